@@ -149,6 +149,11 @@ export function toRingloadError(thrown: unknown): RingloadError {
   return new RingloadError('internal', message, { cause: thrown });
 }
 
+/** For an error from another thread. Clients see the message of a RingloadError, and of no other error. */
+export function withoutInternals(error: RingloadError): Error {
+  return error.code === 'internal' ? new Error(error.message) : error;
+}
+
 /** The fields of a log line about an error. */
 export function errorFields(thrown: unknown): { code: ErrorCode; reason: string } {
   const { code, message } = toRingloadError(thrown);

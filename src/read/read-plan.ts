@@ -1,9 +1,10 @@
 /**
  * What the engine and the server of a serving thread say to each other. The engine plans a response: its
- * head, and where its bytes are. The server reads, checks and sends them, and gives the request to the
- * main thread where a plan fails.
+ * head, and where its bytes are. The server reads, checks and sends them, and asks the engine for another
+ * plan where one fails.
  */
 import type { RingloadError } from '../base/errors.ts';
+import type { ByteRange } from '../base/http/byte-range.ts';
 import type { Field } from '../base/http/header-map.ts';
 import type { TalliedReads } from '../base/read-tally.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
@@ -13,7 +14,7 @@ import {
   type HeldSegment,
   type PlacedSegment,
 } from '../cache/segment-store.ts';
-import type { HeldReads, PieceFlow, Resumed } from '../load/fill/pieces.ts';
+import type { HeldReads, PieceFlow } from '../load/fill/pieces.ts';
 import type { SegmentRequest } from '../load/fill/segment-request.ts';
 
 export interface PlannedHead {
@@ -51,18 +52,33 @@ export interface RemotePart {
   readonly onSent: () => void;
 }
 
-/** A response that is sent part by part, or has no body. */
+/** A range of one version, for which the main thread is to name the sources. Plain values. */
+export interface RangeOrder {
+  readonly path: string;
+  readonly version: string;
+  /** As the main thread has found the file for this request. Absent: it has to find it. */
+  readonly found: FileRecord | undefined;
+  readonly range: ByteRange;
+  /** The principal for which the bytes count. */
+  readonly reader: string;
+}
+
+/** The bytes of a file that are the body of a response. */
+export interface PlannedBody {
+  readonly length: number;
+  /** As {@link next} gives it for 0. Whoever drops the plan has to close it. */
+  readonly first: LocalPart | RemotePart | undefined;
+  /** Keeps the version until the returned function is called. Undefined: no need. */
+  keep(): (() => void) | undefined;
+  /** The part that begins after so many bytes; undefined: this thread knows no source of it. */
+  next(sentBytes: number): LocalPart | RemotePart | undefined;
+  /** All that follows so many bytes. */
+  rest(sentBytes: number): RangeOrder;
+}
+
+/** A response that is sent part by part, or has no bytes of a file. */
 export interface StreamedPlan extends PlannedHead {
-  readonly body?: {
-    readonly length: number;
-    /** Of the object. The main thread continues the response with this version if a part is missing. */
-    readonly version: string;
-    readonly first: LocalPart | RemotePart;
-    /** Keeps the version until the returned function is called. Absent or undefined: no need. */
-    readonly keep?: () => (() => void) | undefined;
-    /** The part that begins after so many bytes; undefined: the main thread has to find it. */
-    readonly next: (sentBytes: number) => LocalPart | RemotePart | undefined;
-  };
+  readonly body?: PlannedBody;
 }
 
 /** A short response with bytes of another peer, which has them at hand. */
@@ -74,7 +90,7 @@ export interface RemotePlan {
    * The head of the response, when all bytes are here.
    * @param headers of the peer's response
    * @returns undefined: this is no response to the request
-   * @throws if the client is to get an error, which the main thread makes
+   * @throws if the record of the peer is not enough for a response
    */
   readonly headOf: (
     headers: Readonly<Record<string, string>>,
@@ -121,8 +137,27 @@ export interface ListingPlan {
   readonly list: () => Promise<PlannedHead>;
 }
 
-/** How a serving thread responds without the main thread. */
+/** How a serving thread responds. */
 export type ReadPlan = StreamedPlan | RemotePlan;
+
+/** A request for a file that the engine has taken. */
+export interface FileRead {
+  /** What the thread knows by itself; undefined: too little. */
+  readonly plan: ReadPlan | undefined;
+  /**
+   * Plans with the help of the main thread, if there is no plan or the last one has failed before its
+   * first byte. The result may be an error response. Never rejects.
+   * @param failure of the sources that the main thread has named
+   * @returns undefined: the request is to go to its route
+   */
+  replan(failure?: RingloadError): Promise<StreamedPlan> | undefined;
+}
+
+/** What the engine makes of a request. */
+export type Planned = (FileRead | ListingPlan) & {
+  /** Called when the response has ended, unless the request went to its route. */
+  onDone?(): void;
+};
 
 /** The head of a request, from either parser. Plain values. */
 export interface RequestHead {
@@ -159,11 +194,8 @@ export interface InnerResponse extends PlannedHead {
   readonly chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 }
 
-/** @param target for the main thread, which responds if there is no plan or the plan fails */
-export type InnerRequest = (
-  plan: () => ReadPlan | undefined,
-  target: () => string,
-) => Promise<InnerResponse>;
+/** @param read is called when the file has its turn */
+export type InnerRequest = (read: () => FileRead) => Promise<InnerResponse>;
 
 /** A body of unknown length. */
 export interface ProducedBody extends AsyncIterable<Uint8Array> {
@@ -186,12 +218,7 @@ export interface ThreadEngine {
    * Undefined: the main thread has to respond.
    * @param guest absent at the thread's own port
    */
-  plan(
-    head: RequestHead,
-    guest: GuestClient | undefined,
-  ):
-    | { readonly plan: ReadPlan | ListingPlan; readonly onDone?: (() => void) | undefined }
-    | undefined;
+  plan(head: RequestHead, guest: GuestClient | undefined): Planned | undefined;
   /** For a request with a body. Undefined: the main thread has to respond. */
   posted(head: RequestHead, guest: GuestClient): PostedOrder | undefined;
   /** Makes the body that {@link ThreadSender.produce} or a {@link PostedOrder} has ordered. `recycle` takes used inner chunks. */
@@ -229,28 +256,18 @@ export interface ThreadRead {
   readonly target: string;
   /** Other peers are read by the thread that serves the client. */
   readonly via: HeldReads;
-  /** A part of the response was sent: the body of this one is the rest. Its head is not sent. */
-  readonly resumed?: Resumed;
 }
 
 export interface ThreadResponse {
   readonly status: number;
   /** With `content-length` where there is a body. */
   readonly headers: readonly Field[];
-  readonly body?: Uint8Array | { readonly length: number; readonly pieces: PieceFlow };
+  readonly body?: Uint8Array;
   /**
    * Present if `body` is only the beginning, of an unknown length: blanks follow, so that the client
    * waits on, and then these bytes. Never rejects.
    */
   readonly rest?: Promise<Uint8Array>;
-}
-
-/** How the main thread responds to the inner requests of a produced body. */
-export interface InnerResponder {
-  /** Never rejects. */
-  readonly answer: (request: ThreadRead) => Promise<ThreadResponse>;
-  /** In place of a response whose body failed before its first byte. */
-  readonly failed: (error: RingloadError, request: ThreadRead) => ThreadResponse;
 }
 
 /** What a handler of `node:http` gets besides, if a serving thread has the connection. */

@@ -5,7 +5,6 @@
 import { foreignNameIn, isFromForeignPage, unknownNameMessage } from '../auth/foreign-page.ts';
 import { ANYONE, type Principal } from '../../read/rights/principal.ts';
 import type { HeaderMap } from '../../base/http/header-map.ts';
-import type { HeldReads, Resumed } from '../../load/fill/pieces.ts';
 import { S3Error } from './s3-error.ts';
 import {
   SignatureVerifier,
@@ -53,9 +52,6 @@ export interface Call extends ParsedRequest {
   readonly body: AsyncIterable<Uint8Array> | undefined;
   /** In place of `body`: a document that the main thread has made. */
   readonly document?: Uint8Array | undefined;
-  /** Set if another thread sends the bytes to the client. */
-  readonly via: HeldReads | undefined;
-  readonly resumed: Resumed | undefined;
 }
 
 const ALGORITHM = 'AWS4-HMAC-SHA256';

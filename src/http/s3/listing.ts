@@ -14,7 +14,7 @@ import { groupOf } from '../../stores/browse.ts';
 import { comparePaths } from '../../stores/path.ts';
 import type { BrowsedObject } from '../../stores/under-store.ts';
 import type { Bucket, BucketMount } from '../contract/buckets.ts';
-import { xmlAnswer, type WholeAnswer } from './message.ts';
+import { xmlAnswer, type S3Answer } from './message.ts';
 import { S3Error } from './s3-error.ts';
 import { queryValue, type Target } from './target.ts';
 import { listingXml, type ListedObject, type Owner } from '../contract/s3-xml.ts';
@@ -51,7 +51,7 @@ export async function listObjects(
   names: Names,
   bucket: Bucket,
   target: Target,
-): Promise<WholeAnswer> {
+): Promise<S3Answer> {
   const apiVersion = versionOf(target);
   const prefix = queryValue(target, 'prefix') ?? '';
   const delimiter = queryValue(target, 'delimiter') ?? '';

@@ -7,8 +7,6 @@ import { textFor, type Principal } from '../../read/rights/principal.ts';
 import { announcedWaitMs, toRingloadError } from '../../base/errors.ts';
 import type { Field } from '../../base/http/header-map.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { HeldReads, Resumed } from '../../load/fill/pieces.ts';
-import type { OpenRange } from '../../read/engine/door.ts';
 import { toS3Error } from './s3-error.ts';
 import { errorXml } from '../contract/s3-xml.ts';
 
@@ -19,26 +17,16 @@ export interface S3Request {
   /** As received: same order, same upper and lower case, one byte per character. */
   readonly headers: readonly Field[];
   readonly body?: AsyncIterable<Uint8Array>;
-  /** Set if another thread sends the bytes to the client. */
-  readonly via?: HeldReads;
-  /** Set if a part of the answer was sent: only the rest of the body is wanted, in the same version. */
-  readonly resumed?: Resumed;
 }
 
 export interface S3Answer {
   readonly status: number;
   /** Includes `content-length` if the length is known, also for HEAD. */
   readonly headers: readonly Field[];
-  /**
-   * Absent if the answer has no body. An `OpenRange` already has its first bytes; the receiver has to
-   * close it.
-   */
-  readonly body?: Uint8Array | OpenRange;
+  readonly body?: Uint8Array;
   /** Present if `body` is only the beginning: blanks follow, and then these bytes. Never rejects. */
   readonly rest?: Promise<Uint8Array>;
 }
-
-export type WholeAnswer = S3Answer & { readonly body?: Uint8Array };
 
 /** An XML document that may take longer than a client waits in silence. */
 export interface LongAnswer {
@@ -49,7 +37,7 @@ export interface LongAnswer {
 }
 
 /** An answer with an XML document as its body. */
-export function xmlAnswer(status: number, xml: string): WholeAnswer {
+export function xmlAnswer(status: number, xml: string): S3Answer {
   const body = Buffer.from(xml);
   const headers: Field[] = [
     ['content-type', 'application/xml'],
@@ -88,7 +76,7 @@ export function refusalAnswer(
   thrown: unknown,
   request: Pick<S3Request, 'method' | 'target'>,
   { requestId, principal, logger }: { requestId: string; principal: Principal; logger: Logger },
-): WholeAnswer {
+): S3Answer {
   const error = toS3Error(thrown);
   const { code, message, stack } = toRingloadError(thrown);
   // S3 has no code for some faults of a store, such as a damaged file.

@@ -1,93 +1,142 @@
-/**
- * GetObject, HeadObject and ListObjects as a door of the engine in a serving thread. Requests are
- * authenticated and responses are built by the same code as in `service.ts`, which gets all other requests.
- */
-import { parseRange } from '../../base/http/byte-range.ts';
+/** GetObject, HeadObject and ListObjects, with their errors. `service.ts` gets all other requests. */
+import { parseRange, type RangeSpec } from '../../base/http/byte-range.ts';
 import { HeaderMap, type Field } from '../../base/http/header-map.ts';
+import type { Logger } from '../../base/logger.ts';
 import type { DescribedFile } from '../../cache/file-catalog.ts';
-import type { FileRequest } from '../../read/engine/door.ts';
+import type { FileRequest, FileResponse, FoundResponder, StoreFacts } from '../../read/engine/door.ts';
+import type { MarkedFile } from '../../read/engine/file-finder.ts';
 import type { ListingRequest } from '../../read/engine/permitted-files.ts';
 import type { RequestHead } from '../../read/read-plan.ts';
-import { principalOf, type Authenticator, type Caller } from './authenticator.ts';
+import { mayUse, NOBODY, type Principal } from '../../read/rights/principal.ts';
 import { bucketFor, pathOf, type Bucket } from '../contract/buckets.ts';
+import { principalOf, type Authenticator } from './authenticator.ts';
 import { listObjects } from './listing.ts';
 import { commonHeaders, newRequestId, refusalAnswer } from './message.ts';
-import { headOfKnown, usualFieldsOf } from './objects.ts';
+import { headOfFound, headOfKnown, usualFieldsOf, type ObjectCall } from './objects.ts';
 import { refuseSubResources, versionIdOf, partNumberOf, overridesOf } from './parameters.ts';
+import { noSuchBucket, S3Error } from './s3-error.ts';
 import { bucketOfHost, parseTarget, queryValue, type Target } from './target.ts';
 
 export interface ObjectDoorOptions {
   /** The present ones. */
   readonly buckets: () => ReadonlyMap<string, Bucket>;
   readonly authenticator: Authenticator;
-  /** Requests to host names below this one are the main thread's. Default: there are none. */
+  /** Host names below this one begin with the name of a bucket. Default: the path always has it. */
   readonly domain?: string | undefined;
+  readonly logger: Logger;
+}
+
+/** Who has asked what, for an error response. */
+interface Asker {
+  readonly head: RequestHead;
+  readonly principal: Principal;
+  readonly logger: Logger;
 }
 
 export class ObjectDoor {
   readonly #options: ObjectDoorOptions;
-  /** Readers of one large file get the same headers again and again. */
-  #recent: { readonly record: DescribedFile; readonly fields: readonly Field[] } | undefined;
 
   constructor(options: ObjectDoorOptions) {
     this.#options = options;
   }
 
-  /** Undefined: it is no plain read of an object, and no listing. @throws S3Error */
-  match(head: RequestHead): FileRequest | ListingRequest | undefined {
-    const { buckets, domain, authenticator } = this.#options;
+  /** For GET and HEAD. A response is a refusal. Undefined: it asks for no object and no listing. */
+  match(head: RequestHead): FileRequest | ListingRequest | FileResponse | undefined {
+    const { buckets, domain = '', authenticator, logger } = this.#options;
     const { method } = head;
-    const headers = HeaderMap.ofFlat(head.headers);
-    if (domain && bucketOfHost(headers.get('host'), domain) !== undefined) return undefined;
-    const target = parseTarget(head.target);
-    const bucket = buckets().get(target.bucket);
-    if (!bucket) return undefined;
-    const caller = authenticator.authenticate({ method, target, headers });
-    refuseSubResources(target);
-    if (target.key === '') return listingOf(head, target, caller, bucket);
-    if (partNumberOf(target) !== undefined || versionIdOf(target) !== undefined) return undefined;
-    const path = pathOf(bucket, target.key);
-    const overrides = overridesOf(target, caller);
-    const isHead = method === 'HEAD';
-    const call = { method: isHead ? 'HEAD' : 'GET', path, headers, overrides } as const;
-    return {
-      path,
-      principal: principalOf(caller),
-      range: parseRange(headers.get('range')),
-      isHead,
-      respond: (record) => {
-        const own = headOfKnown(record, call, () => this.#usualFieldsOf(record));
-        const { status, range } = own;
-        return { status, headers: [...commonHeaders(newRequestId()), ...own.headers], range };
-      },
-    };
-  }
-
-  #usualFieldsOf(record: DescribedFile): readonly Field[] {
-    if (this.#recent?.record !== record) this.#recent = { record, fields: usualFieldsOf(record) };
-    return this.#recent.fields;
+    let principal = NOBODY;
+    try {
+      const headers = HeaderMap.ofFlat(head.headers);
+      const target = parseTarget(head.target, bucketOfHost(headers.get('host'), domain));
+      if (!isRead(method, target)) return undefined;
+      const caller = authenticator.authenticate({ method, target, headers });
+      principal = principalOf(caller);
+      const bucket = buckets().get(target.bucket);
+      if (!bucket) throw noSuchBucket(target.bucket);
+      const asker = { head, principal, logger };
+      if (target.key === '') return listingOf(asker, target, bucket);
+      refuseSubResources(target);
+      const path = pathOf(bucket, target.key);
+      if (!mayUse(principal, path)) throw new S3Error('AccessDenied');
+      const overrides = overridesOf(target, caller);
+      const partNumber = partNumberOf(target);
+      if (partNumber !== undefined && headers.get('range') !== '') {
+        throw new S3Error('InvalidRequest', 'Cannot specify both Range header and partNumber');
+      }
+      const versionId = versionIdOf(target);
+      const isHead = method === 'HEAD';
+      return new ObjectRequest(asker, path, { isHead, headers, overrides, partNumber, versionId });
+    } catch (thrown) {
+      return refusalOf({ head, principal, logger }, thrown);
+    }
   }
 }
 
-function listingOf(
-  head: RequestHead,
-  target: Target,
-  caller: Caller,
-  bucket: Bucket,
-): ListingRequest | undefined {
-  const principal = principalOf(caller);
+function isRead(method: string, target: Target): boolean {
+  if (target.bucket === '') return false;
+  if (target.key === '') return method === 'GET' && queryValue(target, 'location') === undefined;
+  return method !== 'GET' || queryValue(target, 'uploadId') === undefined;
+}
+
+/** Readers of one large file get the same headers again and again. */
+let recent: { readonly record: DescribedFile; readonly fields: readonly Field[] } | undefined;
+
+class ObjectRequest implements FileRequest, FoundResponder {
+  readonly path: string;
+  readonly principal: Principal;
+  readonly range: RangeSpec | undefined;
+  readonly isHead: boolean;
+  readonly needsMainThread: boolean;
+  readonly found: FoundResponder = this;
+  readonly #asker: Asker;
+  readonly #call: ObjectCall;
+
+  constructor(asker: Asker, path: string, call: ObjectCall) {
+    this.path = path;
+    this.principal = asker.principal;
+    this.range = parseRange(call.headers.get('range'));
+    this.isHead = call.isHead;
+    this.needsMainThread = call.partNumber !== undefined || call.versionId !== undefined;
+    this.#asker = asker;
+    this.#call = call;
+  }
+
+  respond(record: DescribedFile): FileResponse {
+    if (recent?.record !== record) recent = { record, fields: usualFieldsOf(record) };
+    return withCommonHeaders(headOfKnown(record, this.#call, recent.fields));
+  }
+
+  async respondFound(found: MarkedFile, store: StoreFacts): Promise<FileResponse> {
+    return withCommonHeaders(await headOfFound(found, this.#call, store));
+  }
+
+  refuse(thrown: unknown): FileResponse {
+    return refusalOf(this.#asker, thrown);
+  }
+}
+
+/** @throws S3Error */
+function listingOf(asker: Asker, target: Target, bucket: Bucket): ListingRequest {
+  const { principal } = asker;
   const seen = bucketFor(principal, bucket);
-  const isListing = head.method === 'GET' && queryValue(target, 'location') === undefined;
-  if (!isListing || seen.mounts.length === 0) return undefined;
+  if (seen.mounts.length === 0) throw new S3Error('AccessDenied');
+  refuseSubResources(target);
   return {
     principal,
-    list: async (names, logger) => {
-      const requestId = newRequestId();
-      const { status, headers, body } = await listObjects(names, seen, target).then(
-        (answer) => ({ ...answer, headers: [...commonHeaders(requestId), ...answer.headers] }),
-        (thrown: unknown) => refusalAnswer(thrown, head, { requestId, principal, logger }),
-      );
-      return { status, headers, bytes: body };
-    },
+    list: (names) =>
+      listObjects(names, seen, target).then(
+        ({ status, headers, body }) => withCommonHeaders({ status, headers, bytes: body }),
+        (thrown: unknown) => refusalOf(asker, thrown),
+      ),
   };
+}
+
+function withCommonHeaders({ status, headers, range, bytes }: FileResponse): FileResponse {
+  return { status, headers: [...commonHeaders(newRequestId()), ...headers], range, bytes };
+}
+
+function refusalOf({ head, principal, logger }: Asker, thrown: unknown): FileResponse {
+  const who = { requestId: newRequestId(), principal, logger };
+  const { status, headers, body } = refusalAnswer(thrown, head, who);
+  return { status, headers, bytes: body };
 }

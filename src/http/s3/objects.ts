@@ -13,26 +13,12 @@ import {
 import type { Field, HeaderMap } from '../../base/http/header-map.ts';
 import type { ObjectAttributes } from '../../base/object-attributes.ts';
 import type { DescribedFile, FileRecord } from '../../cache/file-catalog.ts';
-import {
-  openResponse,
-  type FileResponse,
-  type FileSource,
-  type ReadCall,
-} from '../../read/engine/door.ts';
-import type { FileFinder, FoundFile } from '../../read/engine/file-finder.ts';
-import type { UnderStores } from '../../stores/under-store.ts';
-import type { S3Answer } from './message.ts';
+import type { FileResponse, StoreFacts } from '../../read/engine/door.ts';
+import type { FoundFile } from '../../read/engine/file-finder.ts';
 import { S3Error } from './s3-error.ts';
-import { livePathOf } from '../../base/snapshot-path.ts';
 
-/** Where the attributes of an object and the places of its parts come from. */
-export interface ObjectFacts {
-  readonly files: Pick<FileFinder, 'attributesAtStore'>;
-  readonly stores: UnderStores;
-}
-
-export interface ObjectCall extends ReadCall {
-  readonly method: 'GET' | 'HEAD';
+export interface ObjectCall {
+  readonly isHead: boolean;
   readonly headers: HeaderMap;
   /** Headers that the client asked for in place of the object's own headers. */
   readonly overrides: readonly Field[];
@@ -42,25 +28,16 @@ export interface ObjectCall extends ReadCall {
   readonly versionId?: string | undefined;
 }
 
-export async function answerObject(
-  source: FileSource,
-  { files, stores }: ObjectFacts,
-  call: ObjectCall,
-): Promise<S3Answer> {
-  if (call.partNumber !== undefined && call.headers.get('range') !== '') {
-    throw new S3Error('InvalidRequest', 'Cannot specify both Range header and partNumber');
-  }
-  const { status, headers, opened } = await openResponse(source, call, async (found) => {
-    const refused = refusalOf(found, call.headers);
-    if (refused) return refused;
-    const part = await partOf(stores, call, found);
-    const own = found.attributes;
-    const isEnough = own && (!asksChecksums(call) || tellsChecksums(found, own));
-    const known = isEnough ? own : ((await files.attributesAtStore(found)) ?? own);
-    if (call.versionId !== undefined) checkVersionId(call.versionId, known);
-    return headOf(found, call, known ?? [], part);
-  });
-  return { status, headers, ...(opened && { body: opened }) };
+/** The response for an object of which the store may have to tell more. @throws S3Error */
+export async function headOfFound(found: FoundFile, call: ObjectCall, store: StoreFacts): Promise<FileResponse> {
+  const refused = refusalOf(found, call.headers);
+  if (refused) return refused;
+  const part = await partOf(store, call, found);
+  const own = found.attributes;
+  const isEnough = own && (!asksChecksums(call) || tellsChecksums(found, own));
+  const known = isEnough ? own : ((await store.attributesAtStore(found)) ?? own);
+  if (call.versionId !== undefined) checkVersionId(call.versionId, known);
+  return headOf(found, call, known ?? [], part);
 }
 
 /** @throws S3Error unless the object that is read has this version id */
@@ -81,13 +58,13 @@ export function usualFieldsOf(record: DescribedFile): readonly Field[] {
 
 /**
  * The answer for an object whose record and attributes are known. Not for parts.
- * @param usualFields gives {@link usualFieldsOf} the record
+ * @param usualFields {@link usualFieldsOf} the record
  * @throws S3Error
  */
 export function headOfKnown(
   record: DescribedFile,
   call: ObjectCall,
-  usualFields: () => readonly Field[],
+  usualFields: readonly Field[],
 ): FileResponse {
   const refused = refusalOf(record, call.headers);
   if (refused) return refused;
@@ -96,7 +73,7 @@ export function headOfKnown(
     throw new S3Error('NotImplemented', 'The checksums of the object are not known here.');
   }
   const isUsual = !asksChecksums(call) && call.overrides.length === 0;
-  return headOf(record, call, attributes, undefined, isUsual ? usualFields() : undefined);
+  return headOf(record, call, attributes, undefined, isUsual ? usualFields : undefined);
 }
 
 /** @param usualFields the first headers, if they are known already */
@@ -117,7 +94,7 @@ function headOf(
     headers.push(['content-range', `bytes ${offset}-${offset + length - 1}/${sizeBytes}`]);
   }
   if (part?.partCount !== undefined) headers.push(['x-amz-mp-parts-count', String(part.partCount)]);
-  return { status: within ? 206 : 200, headers, range: call.method === 'HEAD' ? undefined : range };
+  return { status: within ? 206 : 200, headers, range: call.isHead ? undefined : range };
 }
 
 /** Checks the four conditions of a read. @param prefix of the names of their headers */
@@ -204,26 +181,24 @@ function asksChecksums({ headers, partNumber }: ObjectCall): boolean {
 
 /** @throws S3Error if the part does not exist, or the under store does not say where it is */
 async function partOf(
-  stores: UnderStores,
+  store: StoreFacts,
   { partNumber }: ObjectCall,
   found: FoundFile,
 ): Promise<(ByteRange & { readonly partCount?: number }) | undefined> {
   if (partNumber === undefined) return undefined;
-  const { version } = found;
-  const path = livePathOf(found.path);
-  const store = stores.storeOf(path);
   // An object that was not written by a multipart upload has one part: the whole object.
   // So has an empty one: the AWS CRT asks for its first part, which no store can place.
-  if (found.sizeBytes === 0 || !/-\d+$/.test(version) || !store.part) {
+  const hasParts = found.sizeBytes > 0 && /-\d+$/.test(found.version);
+  const part = hasParts
+    ? await store.partAtStore(found, partNumber).catch((thrown: unknown) => {
+        const { code } = toRingloadError(thrown);
+        throw code === 'range_not_satisfiable' ? new S3Error('InvalidPartNumber') : thrown;
+      })
+    : 'whole';
+  if (part === 'whole') {
     if (partNumber > 1) throw new S3Error('InvalidPartNumber');
     return { offset: 0, length: found.sizeBytes };
   }
-  const { signal } = new AbortController();
-  const part = await store.part({ path, version, partNumber }, signal).catch((thrown: unknown) => {
-    const { code } = toRingloadError(thrown);
-    if (code === 'range_not_satisfiable') throw new S3Error('InvalidPartNumber');
-    throw thrown;
-  });
   if (part) return part;
   throw new S3Error('NotImplemented', 'The under store does not say where the parts are.');
 }

@@ -96,6 +96,10 @@ export class S3Error extends Error {
   }
 }
 
+export function noSuchBucket(name: string): S3Error {
+  return new S3Error('NoSuchBucket', undefined, { fields: [['BucketName', name]] });
+}
+
 /** The S3 code for each error code of Ringload. Clients get InternalError for all others. */
 const COUNTERPARTS: Partial<Record<ErrorCode, S3ErrorCode>> = {
   invalid_argument: 'NoSuchKey',

@@ -1,39 +1,32 @@
 /**
- * The S3 endpoint as a function from a request to an answer. It authenticates the client first, then
- * answers the request. It has no sockets: a thread of `src/read/server/io` receives requests and sends answers.
+ * The requests of the S3 endpoint that the main thread responds to: writes, and those about buckets. It
+ * authenticates the client first. It has no sockets: a serving thread receives requests and sends
+ * responses, and serves objects by itself (`object-door.ts`).
  *
  * Every error is an S3 XML document with a request id. Clients are never redirected, because common S3
  * clients follow redirects wrongly.
  */
 import { linkResolver } from '../../read/rights/link-rights.ts';
-import { ANYONE, mayUse, NOBODY } from '../../read/rights/principal.ts';
+import { NOBODY } from '../../read/rights/principal.ts';
 import { within, type Clock } from '../../base/clock.ts';
-import { toRingloadError } from '../../base/errors.ts';
 import { HeaderMap, type Field } from '../../base/http/header-map.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { FileService } from '../../read/engine/door.ts';
-import { PermittedFiles } from '../../read/engine/permitted-files.ts';
+import type { NameSource } from '../../read/engine/door.ts';
+import { PermittedNames } from '../../read/engine/permitted-files.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
 import { principalOf, type Authenticator, type Call } from './authenticator.ts';
-import { bucketFor, bucketsOf, pathOf, type Bucket } from '../contract/buckets.ts';
+import { bucketFor, bucketsOf, type Bucket } from '../contract/buckets.ts';
 import { listObjects, OWNER } from './listing.ts';
 import { commonHeaders, refusalAnswer, xmlAnswer } from './message.ts';
 import type { LongAnswer, S3Answer, S3Request } from './message.ts';
-import { answerObject, type ObjectFacts } from './objects.ts';
-import {
-  refuseSubResources,
-  versionIdOf,
-  partNumberOf,
-  bucketLimitOf,
-  overridesOf,
-} from './parameters.ts';
-import { S3Error, toS3Error } from './s3-error.ts';
+import { refuseSubResources, bucketLimitOf } from './parameters.ts';
+import { noSuchBucket, S3Error, toS3Error } from './s3-error.ts';
 import { bucketOfHost, parseTarget, queryValue } from './target.ts';
 import type { Writes } from './writes/object-writes.ts';
 import { bucketsXml, locationXml, XML_HEAD } from '../contract/s3-xml.ts';
 
-export interface S3ServiceOptions extends ObjectFacts {
-  readonly files: FileService & ObjectFacts['files'];
+export interface S3ServiceOptions {
+  readonly files: NameSource;
   readonly stores: UnderStores;
   readonly writes: Writes;
   readonly authenticator: Authenticator;
@@ -70,23 +63,15 @@ export class S3Service {
       const headers = new HeaderMap(request.headers);
       const named = bucketOfHost(headers.get('host'), this.#options.domain ?? '');
       const target = parseTarget(request.target, named);
-      const { method, body, via, resumed } = request;
+      const { method, body } = request;
       const caller = this.#options.authenticator.authenticate({ method, target, headers });
       principal = principalOf(caller);
-      const routed = await this.#route({ method, target, headers, caller, body, via, resumed });
+      const routed = await this.#route({ method, target, headers, caller, body });
       const answer = 'pending' in routed ? await this.#inTime(routed, refuse) : routed;
       return { ...answer, headers: [...commonHeaders(requestId), ...answer.headers] };
     } catch (thrown) {
       return refuse(thrown);
     }
-  }
-
-  /** The answer to send if the body of an answer fails before any byte was sent. */
-  errorAnswer(thrown: unknown, request: Pick<S3Request, 'method' | 'target'>): S3Answer {
-    // The caller is not known here. Only a full cache names paths besides that of the object.
-    const principal = toRingloadError(thrown).code === 'cache_full' ? NOBODY : ANYONE;
-    const { logger, newRequestId } = this.#options;
-    return refusalAnswer(thrown, request, { requestId: newRequestId(), principal, logger });
   }
 
   /**
@@ -117,12 +102,9 @@ export class S3Service {
     if (method !== 'GET' && method !== 'HEAD' && !isWrite) throw notAllowed();
     if (target.bucket === '') return this.#listBuckets(call);
     const bucket = this.#buckets.get(target.bucket);
-    if (!bucket) {
-      const fields: Field[] = [['BucketName', target.bucket]];
-      throw new S3Error('NoSuchBucket', undefined, { fields });
-    }
-    if (isWrite) return this.#options.writes.answer(call, bucket);
-    if (target.key !== '') return this.#object(call, bucket);
+    if (!bucket) throw noSuchBucket(target.bucket);
+    // The one GET of a key that comes here is for the parts of an upload.
+    if (isWrite || target.key !== '') return this.#options.writes.answer(call, bucket);
     const seen = bucketFor(principalOf(call.caller), bucket);
     if (seen.mounts.length === 0) throw new S3Error('AccessDenied');
     return this.#bucket(call, seen);
@@ -145,9 +127,9 @@ export class S3Service {
     return xmlAnswer(200, bucketsXml({ owner: OWNER, buckets, prefix, next }));
   }
 
-  #filesFor({ caller }: Call): PermittedFiles {
+  #namesFor({ caller }: Call): PermittedNames {
     const { files, stores, clock } = this.#options;
-    return new PermittedFiles(files, principalOf(caller), linkResolver(stores, clock));
+    return new PermittedNames(files, principalOf(caller), linkResolver(stores, clock));
   }
 
   async #bucket(call: Call, bucket: Bucket): Promise<S3Answer> {
@@ -159,7 +141,7 @@ export class S3Service {
     }
     if (queryValue(target, 'location') !== undefined) return xmlAnswer(200, locationXml(region));
     refuseSubResources(target);
-    return listObjects(this.#filesFor(call), bucket, target);
+    return listObjects(this.#namesFor(call), bucket, target);
   }
 
   /**
@@ -169,27 +151,8 @@ export class S3Service {
   async #requireBucket(call: Call, bucket: Bucket): Promise<void> {
     const query: Field[] = [['max-keys', '1']];
     const target = { rawPath: '/', bucket: bucket.name, key: '', query };
-    await listObjects(this.#filesFor(call), bucket, target).catch((thrown: unknown) => {
+    await listObjects(this.#namesFor(call), bucket, target).catch((thrown: unknown) => {
       if (toS3Error(thrown).code === 'NoSuchBucket') throw thrown;
-    });
-  }
-
-  async #object(call: Call, bucket: Bucket): Promise<S3Answer | LongAnswer> {
-    const { method, target, headers, caller, via, resumed } = call;
-    const isUpload = method === 'GET' && queryValue(target, 'uploadId') !== undefined;
-    if (isUpload) return this.#options.writes.answer(call, bucket);
-    refuseSubResources(target);
-    const path = pathOf(bucket, target.key);
-    if (!mayUse(principalOf(caller), path)) throw new S3Error('AccessDenied');
-    return answerObject(this.#filesFor(call), this.#options, {
-      method: method === 'HEAD' ? 'HEAD' : 'GET',
-      path,
-      headers,
-      overrides: overridesOf(target, caller),
-      partNumber: partNumberOf(target),
-      versionId: versionIdOf(target),
-      via,
-      resumed,
     });
   }
 }

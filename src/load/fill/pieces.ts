@@ -48,12 +48,6 @@ export interface PieceFlow {
   return(): Promise<void>;
 }
 
-/** Where a response that a serving thread has begun is to be continued. */
-export interface Resumed {
-  readonly sentBytes: number;
-  readonly version: string;
-}
-
 /** Reads from other peers for one client. The bytes stay in the thread that serves the client. */
 export interface HeldReads {
   /** Resolves when the peer has begun to answer. @throws peer_unreachable, or what it answered. */

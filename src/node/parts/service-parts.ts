@@ -8,7 +8,6 @@ import type { KnownNames } from '../../upkeep/changes/known-names.ts';
 import { presentIds } from '../../cluster/state/member.ts';
 import { NodeSupportService } from '../../admin/doctor/support-service.ts';
 import { createHttpApp } from '../../http/app.ts';
-import { batchItems } from '../../http/rest/doors/send.ts';
 import type { HttpServices } from '../../http/contract/services.ts';
 import type { Coordinator } from '../../load/job/leader/coordinator.ts';
 import type { Caches } from '../../load/job/leader/deleted-files.ts';
@@ -250,7 +249,6 @@ export function openServices(context: Context): Services {
   const answer = app.callback();
   cluster.rest.answerWith(
     (request, response) => void answer(request, response),
-    batchItems(services),
   );
   const sight = (): Sight => ({
     self,

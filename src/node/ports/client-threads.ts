@@ -10,8 +10,9 @@ import {
   HEAD_MAX_BYTES,
   startClientServer,
   type ClientServer,
-  type ShortResponse,
 } from '../../read/server/io/client-server.ts';
+import type { ThreadResponse } from '../../read/read-plan.ts';
+import { openOrdered } from '../../read/engine/door.ts';
 import type { FileReader } from '../../read/engine/file-reader.ts';
 import type { ServedRecords } from '../../read/engine/served-records.ts';
 import { Authenticator } from '../../http/s3/authenticator.ts';
@@ -29,7 +30,7 @@ import type { NodeOptions } from '../node-options.ts';
 import type { OthersNews, EngineThreadData } from './engine-thread.ts';
 import type { WriteNotices } from '../../http/s3/writes/write-steps.ts';
 import { handleLogs } from '../parts/store-calls.ts';
-import { nameHandlers } from './name-calls.ts';
+import { fileHandlers } from './file-calls.ts';
 import { ownNames } from './listen.ts';
 import { cacheThread, type SharedCache } from './shared-cache.ts';
 import type { Wiring } from '../parts/cluster-parts.ts';
@@ -72,7 +73,7 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
   const service = createService(context, authenticator, writes);
   const { descriptors, peerReads } = local;
   const threadMaxCount = s3ThreadCount(config.s3, descriptors);
-  const handleNames = nameHandlers(
+  const handleFiles = fileHandlers(
     context.files,
     linkResolver(local.stores, local.clock),
     local.clock,
@@ -83,8 +84,8 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
     what: 'S3 endpoint',
     grace: closer.newGrace(),
     logger,
-    answer: (request) => service.answer(request),
-    failed: (error, request) => service.errorAnswer(error, request),
+    respond: (request) => service.answer(request),
+    openRange: (order, via) => openOrdered(context.files, order, via),
     tooMany: fixedResponse(
       new RingloadError('overloaded', 'this peer has as many connections as it may'),
     ),
@@ -107,7 +108,7 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
     threadMaxCount,
     thread: cacheThread('engine', local, () => threadData(context)),
     handleCalls: (thread) => {
-      handleNames(thread);
+      handleFiles(thread);
       handleLogs(thread, logger);
     },
     onReport: ({
@@ -258,7 +259,7 @@ function threadData({ local, loaded, access }: Context): Omit<EngineThreadData, 
  * An error for connections whose requests are not read. It is created once and writes no log line,
  * because it is sent when the peer is overloaded.
  */
-function fixedResponse(error: Error): ShortResponse {
+function fixedResponse(error: Error): ThreadResponse {
   const request = { method: 'GET', target: '/' };
   const who = { requestId: newRequestId(), principal: ANYONE, logger: silentLogger };
   return refusalAnswer(error, request, who);

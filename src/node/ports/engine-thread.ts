@@ -3,11 +3,11 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { workerData } from 'node:worker_threads';
 import type { Principal } from '../../read/rights/principal.ts';
 import { sidecarBeside } from '../../cache/regions/layout.ts';
-import type { FileRequest } from '../../read/engine/door.ts';
+import type { FileRequest, FileResponse } from '../../read/engine/door.ts';
 import { PermittedNames, type ListingRequest } from '../../read/engine/permitted-files.ts';
 import { keyOf } from '../../read/engine/segment-slice.ts';
 import { SourceChoice } from '../../read/engine/source-choice.ts';
-import { ThreadFiles } from '../../read/engine/thread-files.ts';
+import { plannedHead, ThreadFiles } from '../../read/engine/thread-files.ts';
 import { threadBatchBody, type BatchOrder } from '../../http/rest/doors/batch.ts';
 import {
   ThreadDoors,
@@ -28,8 +28,8 @@ import { openPlaceSocket } from '../../read/server/io/threads/clients/place-sock
 import { Dispatcher } from '../../read/server/io/threads/clients/dispatcher.ts';
 import type {
   GuestClient,
-  ListingPlan,
   LocalPart,
+  Planned,
   ReadPlan,
   RequestHead,
   ThreadEngine,
@@ -38,7 +38,7 @@ import { isAtOrBelow } from '../../stores/path.ts';
 import type { PlaceRequest, WantedPlace } from '../../base/net/places.ts';
 import { loggerOver } from '../parts/store-calls.ts';
 import { systemClock, systemRandom } from '../system.ts';
-import { namesFrom } from './name-calls.ts';
+import { calledFiles } from './file-calls.ts';
 import { openSharedCache, type SharedCache } from './shared-cache.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
 import { livePathOf } from '../../base/snapshot-path.ts';
@@ -87,14 +87,15 @@ let others: OthersNews | undefined;
 let { mounts } = data;
 let buckets = bucketsOf(data);
 const authenticator = new Authenticator({ ...data.who, wallMs: () => systemClock.wallMs() });
-const objects = new ObjectDoor({ buckets: () => buckets, authenticator, domain: data.domain });
-const doors = new ThreadDoors(data.doors, nowMs, (path) => records.find(path)?.version);
-const names = namesFrom(mainThreadCalls);
+const main = calledFiles(mainThreadCalls);
 const logger = loggerOver(mainThreadCalls);
+const objects = new ObjectDoor({ buckets: () => buckets, authenticator, domain: data.domain, logger });
+const doors = new ThreadDoors(data.doors, { nowMs, logger, versionOf: (path) => records.find(path)?.version });
 const files = new ThreadFiles({
   findRecord: (path) => records.find(path),
   openSegment: (key) => segments.open(key),
   reads: records.reads,
+  main,
   ownersOf: (segment, count) => {
     const { path } = segment;
     if (!others || others.view !== records.view || !records.mayAskOthers(path)) return undefined;
@@ -119,32 +120,29 @@ const files = new ThreadFiles({
 function match(
   head: RequestHead,
   guest: GuestClient | undefined,
-): FileRequest | ListingRequest | undefined {
+): FileRequest | ListingRequest | FileResponse | undefined {
   if (head.method !== 'GET' && head.method !== 'HEAD') return undefined;
+  if (!guest) return objects.match(head);
   try {
-    if (!guest) return objects.match(head);
     return doors.match(head, guest) ?? doors.matchListing(head, guest);
   } catch {
-    // The main thread refuses the request and sends the error.
+    // The route refuses the request and sends the error.
     return undefined;
   }
 }
 
-function listingPlan({ principal, list }: ListingRequest): ListingPlan {
-  return {
-    list: async () => {
-      const permitted = new PermittedNames(names, principal, names.resolveLinks);
-      const { status, headers, bytes } = await list(permitted, logger);
-      return { status, headers: headers.flat(), bytes };
-    },
-  };
+function listingPlan({ principal, list, onDone }: ListingRequest): Planned {
+  const permitted = new PermittedNames(main, principal, main.resolveLinks);
+  return { list: () => list(permitted).then(plannedHead), onDone: () => onDone?.() };
 }
 
 const engine: ThreadEngine = {
   plan: (head, guest) => {
     const request = match(head, guest);
-    const plan = request && ('list' in request ? listingPlan(request) : files.plan(request));
-    return plan && { plan, onDone: request.onDone };
+    if (!request) return undefined;
+    if ('path' in request) return files.read(request);
+    if ('list' in request) return listingPlan(request);
+    return { plan: plannedHead(request), replan: () => undefined };
   },
   posted: (head, guest) => {
     try {
@@ -154,7 +152,7 @@ const engine: ThreadEngine = {
     }
   },
   produce: (order, request, recycle) =>
-    threadBatchBody(order as BatchOrder, (item) => files.plan(item), request, recycle),
+    threadBatchBody(order as BatchOrder, (item) => files.read(item), request, recycle),
   onNews: (news) => {
     const { clients } = news as OthersNews;
     if (clients && clients.number !== others?.clients?.number) {
@@ -176,8 +174,8 @@ const engine: ThreadEngine = {
     return count === 0 ? undefined : report;
   },
 };
-const answering = new Dispatcher(data, { engine, files: sourceFiles });
-answering.listen();
+const dispatcher = new Dispatcher(data, { engine, files: sourceFiles });
+dispatcher.listen();
 if (data.localSocket && data.place.number === 0) {
   const parts = { files: sourceFiles, logger, find: findPlaces, logOf: sidecarBeside };
   openPlaceSocket({ local: data.localSocket, ...parts });
@@ -185,9 +183,9 @@ if (data.localSocket && data.place.number === 0) {
 
 function findPlaces({ token, wanted }: PlaceRequest): Promise<(LocalPart[] | undefined)[]> {
   const principal = doors.principalOf(token === undefined ? '' : `Bearer ${token}`);
-  const found = new Map<string, ReturnType<typeof names.find>>();
-  const find: typeof names.find = (path) => {
-    const finding = found.get(path) ?? names.find(path);
+  const found = new Map<string, ReturnType<typeof main.findSoon>>();
+  const find: typeof main.findSoon = (path) => {
+    const finding = found.get(path) ?? main.findSoon(path);
     found.set(path, finding);
     return finding;
   };
@@ -195,27 +193,23 @@ function findPlaces({ token, wanted }: PlaceRequest): Promise<(LocalPart[] | und
     checkFilePath(place[0]);
     return principal && files.partsOf(principal, place, find);
   };
-  answering.noteClient();
+  dispatcher.noteClient();
   return Promise.all(wanted.map((place) => partsOf(place).catch(() => undefined)));
 }
 
 /** Through a door of its own, which only the thread itself reaches. No other peer is asked. */
 async function warmUp(paths: readonly string[]): Promise<void> {
   const anyone = new Authenticator({ accessKeys: new Map(), allowsAnonymous: true, wallMs: nowMs });
-  const door = new ObjectDoor({ buckets: () => buckets, authenticator: anyone, domain: undefined });
+  const door = new ObjectDoor({ buckets: () => buckets, authenticator: anyone, logger });
   const planOf = (head: RequestHead): ReadPlan | undefined => {
-    try {
-      const request = door.match(head);
-      const plan = request && 'path' in request ? files.plan(request) : undefined;
-      return plan && !('peer' in plan) ? plan : undefined;
-    } catch {
-      return undefined;
-    }
+    const request = door.match(head);
+    const plan = request && 'path' in request ? files.plan(request) : undefined;
+    return plan && !('peer' in plan) && plan.body?.first ? plan : undefined;
   };
   // After a start the index may be read still, and a change of the ring takes the records away.
   for (let attempt = 0; attempt < WARM_UP_ATTEMPT_COUNT; attempt++) {
     await delay(attempt * WARM_UP_RETRY_MS, undefined, { ref: false });
-    if (await answering.warmUp(paths.filter(isOneSegmentHere).flatMap(targetsOf), planOf)) return;
+    if (await dispatcher.warmUp(paths.filter(isOneSegmentHere).flatMap(targetsOf), planOf)) return;
   }
 }
 

@@ -26,7 +26,6 @@ import { PEER_PATH } from '../../cluster/links/handshake/headers.ts';
 import type { ClientServer } from '../../read/server/io/client-server.ts';
 import { Handover, httpReaderOf } from '../../read/server/io/handover.ts';
 import { descriptorCopier } from '../../read/server/io/kernel.ts';
-import type { InnerResponder } from '../../read/read-plan.ts';
 import { ConnectionForms } from '../../base/tls/connection-forms.ts';
 import type { Closer } from '../closer.ts';
 import type { NodeOptions } from '../node-options.ts';
@@ -179,8 +178,7 @@ export class HttpPort {
     };
   }
 
-  answerWith(answer: Answer, inner?: InnerResponder): void {
-    this.#handover.inner = inner;
+  answerWith(answer: Answer): void {
     this.#answer = answer;
   }
 

@@ -1,21 +1,22 @@
 /**
  * What a door gives the engine. A door is a protocol in which clients read files: S3, REST, the hub,
  * batches, Alluxio's pages. It parses a request into a {@link FileRequest}, and formats the head of the
- * response for a version of the file. The engine finds the version and the bytes: in a serving thread
- * where it can (`thread-files.ts`), and else in the main thread ({@link openResponse}). Both call the
- * same `respond`, so a client cannot tell which of them it met.
+ * response for a version of the file, or an error. The engine of the serving thread (`thread-files.ts`)
+ * does the rest, and calls the main thread for what it does not know.
  *
  * Invariant: the head of a response and its bytes come from one record, so they belong to one version.
  */
+import type { ResolveLinks } from '../rights/link-rights.ts';
 import type { Principal } from '../rights/principal.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { ByteRange, RangeSpec } from '../../base/http/byte-range.ts';
 import type { Field } from '../../base/http/header-map.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { DescribedFile, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
-import type { HeldReads, PieceFlow, Resumed } from '../../load/fill/pieces.ts';
+import type { HeldReads, PieceFlow } from '../../load/fill/pieces.ts';
 import type { BrowsePage, BrowseRequest } from '../../stores/under-store.ts';
-import type { MarkedFile } from './file-finder.ts';
+import type { RangeOrder } from '../read-plan.ts';
+import type { FileFinder, MarkedFile } from './file-finder.ts';
 
 /** Each of them has a row in the test of all doors. */
 export const DOORS = ['s3', 'rest', 'hub', 'batch', 'alluxio'] as const;
@@ -36,10 +37,31 @@ export interface FileRequest {
   readonly range: RangeSpec | undefined;
   /** Only the record is needed. */
   readonly isHead: boolean;
-  /** @throws the error that the client is to get. A serving thread leaves that to the main thread. */
-  readonly respond: (record: DescribedFile) => FileResponse;
-  /** Called if the serving thread has ended the response without the main thread. */
-  readonly onDone?: () => void;
+  /** No record of the caches is enough for the response. */
+  readonly needsMainThread?: boolean;
+  /** For a record that the threads share, or that a home has sent. @throws if it is not enough */
+  respond(record: DescribedFile): FileResponse;
+  /** Absent: only its route knows how to find the file, so it goes there if `respond` is not enough. */
+  readonly found?: FoundResponder | undefined;
+  /** Called when the response has ended, unless the request went to its route. */
+  onDone?(): void;
+}
+
+/** How a door responds when the main thread has looked for the file. */
+export interface FoundResponder {
+  /** @throws the error that the client is to get */
+  respondFound(found: MarkedFile, store: StoreFacts): FileResponse | Promise<FileResponse>;
+  refuse(thrown: unknown): FileResponse;
+}
+
+/** What only the under store knows of a version. */
+export type StoreFacts = Pick<FileFinder, 'attributesAtStore' | 'partAtStore'>;
+
+/** What a serving thread asks of the main thread. No rights are applied there. */
+export interface MainThreadFiles extends StoreFacts {
+  /** @throws as {@link FileSource.find} */
+  find(path: string): Promise<{ readonly found: MarkedFile; readonly skipsCaches: boolean }>;
+  readonly resolveLinks: ResolveLinks;
 }
 
 export interface OpenRange {
@@ -117,37 +139,37 @@ export interface FileService extends FileSource, NameSource {
   placement(path: string, from?: number): Promise<FilePlacement>;
 }
 
-export interface ReadCall {
-  readonly path: string;
-  readonly via?: HeldReads | undefined;
-  /** Present if a serving thread has sent a part of the body: only the rest is opened. */
-  readonly resumed?: Resumed | undefined;
+/** How often a file may change between its lookup and its read before the request fails. */
+export const ATTEMPT_MAX_COUNT = 3;
+
+/** Opens what a serving thread has ordered. @throws as {@link FileSource} */
+export async function openOrdered(
+  files: FileSource,
+  { path, version, found, range, reader }: RangeOrder,
+  via: HeldReads,
+): Promise<PieceFlow> {
+  const file = (found as MarkedFile | undefined) ?? (await files.find(path));
+  if (file.version !== version) {
+    throw new RingloadError('ufs_changed', 'the file has changed since the response began');
+  }
+  return (await files.open(file, range, via, reader)).pieces;
 }
 
-/** How often a file may change between its lookup and its read before the request fails. */
-const ATTEMPT_MAX_COUNT = 3;
-
-/** Finds the file, lets the door make its response, and opens the bytes of that response. */
+/** For the main thread: finds the file, lets the caller make its response, and opens the bytes of that. */
 export async function openResponse<Response extends Pick<FileResponse, 'range'>>(
   files: FileSource,
-  { path, via, resumed }: ReadCall,
-  respond: (found: MarkedFile) => Response | Promise<Response>,
+  { path, via }: { readonly path: string; readonly via?: HeldReads | undefined },
+  respond: (found: MarkedFile) => Response,
 ): Promise<Response & { readonly opened?: OpenRange }> {
   for (let attempt = 1; ; attempt++) {
     const found = await files.find(path);
-    if (resumed && resumed.version !== found.version) {
-      throw new RingloadError('ufs_changed', 'the file has changed since the response began');
-    }
-    const response = await respond(found);
+    const response = respond(found);
     if (!response.range) return response;
-    const sentBytes = resumed?.sentBytes ?? 0;
-    const { offset, length } = response.range;
     try {
-      const rest = { offset: offset + sentBytes, length: length - sentBytes };
-      return { ...response, opened: await files.open(found, rest, via) };
+      return { ...response, opened: await files.open(found, response.range, via) };
     } catch (thrown) {
       const isChanged = toRingloadError(thrown).code === 'ufs_changed';
-      if (!isChanged || resumed || attempt === ATTEMPT_MAX_COUNT) throw thrown;
+      if (!isChanged || attempt === ATTEMPT_MAX_COUNT) throw thrown;
     }
   }
 }

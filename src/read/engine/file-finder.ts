@@ -25,8 +25,9 @@ import {
   type FileRecord,
 } from '../../cache/file-catalog.ts';
 import type { SharedRecords } from '../../cache/index/shared-records.ts';
+import { livePathOf } from '../../base/snapshot-path.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
-import type { UfsObject, UnderStores } from '../../stores/under-store.ts';
+import type { ObjectPart, UfsObject, UnderStores } from '../../stores/under-store.ts';
 import { checkValidatorKept } from '../../stores/validators.ts';
 import type { Currency } from './currency.ts';
 import { HeadCache } from './head-cache.ts';
@@ -161,6 +162,20 @@ export class FileFinder {
       if (!object) this.#attributesPausedUntilMs = clock.nowMs() + ATTRIBUTES_PAUSE_MS;
     }
     return object?.version === version ? (object.attributes ?? []) : undefined;
+  }
+
+  /**
+   * Where a part of a multipart upload lies in this version. `whole`: the store has no objects of parts.
+   * Undefined: it does not say. @throws range_not_satisfiable, ufs_*
+   */
+  async partAtStore(
+    { path: given, version }: Pick<FileRecord, 'path' | 'version'>,
+    partNumber: number,
+  ): Promise<ObjectPart | 'whole' | undefined> {
+    const path = livePathOf(given);
+    const store = this.#options.stores.storeOf(path);
+    const { signal } = new AbortController();
+    return store.part ? store.part({ path, version, partNumber }, signal) : 'whole';
   }
 
   /** The record that `stat` finds, or the mark for which it refuses the file. */

@@ -88,12 +88,16 @@ export class FileReader extends FileFinder implements FileService {
     const onSent: ReadHints['onSent'] = (from, bytes) => {
       if (reader !== undefined) this.#options.onRead?.(reader, record.path, from, bytes);
     };
-    const isSkipped = !record.snapshot && this.#options.freshnessOf?.(record.path) === 'skip';
-    const given = isSkipped
+    const given = this.skipsCaches(record)
       ? this.#passThrough(record, { offset, length }, onSent, controller)
       : this.#stitch({ record, offset, length, onSent, ...(via && { via }) }, controller);
     const pieces = new RangePieces(await given.next(), given, controller);
     return { record, offset, length, body: new RangeBody(pieces), pieces };
+  }
+
+  /** Whether the bytes have to come from the store, by the rule of the path. */
+  skipsCaches({ path, snapshot }: FileRecord): boolean {
+    return !snapshot && this.#options.freshnessOf?.(path) === 'skip';
   }
 
   /** A serving thread has read `count` ranges of a segment from another peer by itself. */

@@ -9,7 +9,6 @@ import { LinkRights, type ResolveLinks } from '../rights/link-rights.ts';
 import { partsOf, requireUse, type Principal } from '../rights/principal.ts';
 import type { ByteRange } from '../../base/http/byte-range.ts';
 import type { PeerId } from '../../base/ids.ts';
-import type { Logger } from '../../base/logger.ts';
 import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import type { HeldReads } from '../../load/fill/pieces.ts';
 import { isOwnFile } from '../../stores/table.ts';
@@ -50,7 +49,7 @@ export interface ChildrenPage {
 export interface ListingRequest {
   readonly principal: Principal;
   /** Lists, and formats the page or the error. Never rejects. */
-  readonly list: (names: PermittedNames, logger: Logger) => Promise<FileResponse>;
+  readonly list: (names: PermittedNames) => Promise<FileResponse>;
   /** Called when the response has ended. */
   readonly onDone?: () => void;
 }

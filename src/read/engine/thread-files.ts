@@ -1,20 +1,22 @@
 /**
- * The engine in a serving thread. It plans the response to a request of any door without the main
- * thread, from what the threads share in memory.
+ * The engine of reading. It runs in a serving thread, and plans the response to a request of any door.
  *
- * - This peer is a home of the file: its record and the places of its segments are in that memory. A
+ * - This peer is a home of the file: its record and the places of its segments are in shared memory. A
  *   segment that is not in this cache is requested from the owner that `source-choice.ts` picks.
  * - Otherwise the first home of the file is asked for the record and the bytes at once. If it sends only
  *   the record, the response is planned as at a home.
  * - If that home is in another zone, the home in this zone is asked before it. Only the record tells how
  *   many homes a file has, so the thread goes by the last file of the same directory.
+ * - Where none of that works, the main thread finds the record: it may ask every peer and the under store.
+ *   It also names the sources of the bytes that this thread does not find.
  *
- * Rights are checked here for all doors. Every error, and every file that is not found like this, is left
- * to the main thread, which knows more sources and may ask the under store.
+ * Rights are checked here for all doors.
  */
-import { staysWithin } from '../rights/link-rights.ts';
-import { mayUse, type Principal } from '../rights/principal.ts';
+import { LinkRights, staysWithin } from '../rights/link-rights.ts';
+import { mayUse, requireUse, type Principal } from '../rights/principal.ts';
 import { BoundedMap } from '../../base/bounded-map.ts';
+import { withoutInternals, type RingloadError } from '../../base/errors.ts';
+import type { ByteRange } from '../../base/http/byte-range.ts';
 import { ReadTally } from '../../base/read-tally.ts';
 import type { FileSegment } from '../../base/placement.ts';
 import { decodeRecord } from '../../cache/index/record-text.ts';
@@ -34,10 +36,15 @@ import {
   type CountedReads,
   type PeerFailure,
   type RemotePart,
+  type RangeOrder,
   type ReadPlan,
+  type FileRead,
+  type Planned,
+  type PlannedBody,
+  type StreamedPlan,
 } from '../read-plan.ts';
 import type { WantedPlace } from '../../base/net/places.ts';
-import type { FileRequest } from './door.ts';
+import { ATTEMPT_MAX_COUNT, type FileRequest, type FileResponse, type FoundResponder, type MainThreadFiles } from './door.ts';
 import { keyOf, slicesOf } from './segment-slice.ts';
 import type { SourceChoice } from './source-choice.ts';
 
@@ -58,6 +65,7 @@ export interface ThreadFilesOptions {
   readonly openSegment: (key: SegmentKey) => HeldSegment | undefined;
   /** Those of the first `count` owners that can be reached; undefined: only the main thread may ask. */
   readonly ownersOf: (segment: FileSegment, count: number) => OtherPeers | undefined;
+  readonly main: MainThreadFiles;
   readonly reads?: Pick<OpenReads, 'begin'>;
   readonly choice: SourceChoice<string>;
   readonly nowMs: () => number;
@@ -74,6 +82,11 @@ interface Within {
   readonly index: number;
   readonly from: number;
   readonly length: number;
+}
+
+interface WantedRange extends Pick<RangeOrder, 'found' | 'reader'> {
+  readonly record: FileRecord;
+  readonly range: ByteRange;
 }
 
 /** A peer that responded to another request within this time is busy and not silent. */
@@ -102,10 +115,23 @@ export class ThreadFiles {
     this.#options = options;
   }
 
-  /** Undefined: the main thread has to respond. */
+  read(request: FileRequest): Planned & FileRead {
+    let attemptCount = 0;
+    return {
+      plan: this.plan(request),
+      replan: (failure) => {
+        const isLast = failure?.code !== 'ufs_changed' || attemptCount === ATTEMPT_MAX_COUNT;
+        attemptCount++;
+        return request.found && this.#withMainThread(request, request.found, isLast ? failure : undefined);
+      },
+      onDone: () => request.onDone?.(),
+    };
+  }
+
+  /** Without the main thread. Undefined: this thread does not know enough. */
   plan(request: FileRequest): ReadPlan | undefined {
     const { path, principal } = request;
-    if (!mayUse(principal, path)) return undefined;
+    if (request.needsMainThread === true || !mayUse(principal, path)) return undefined;
     const record = this.#options.findRecord(path);
     try {
       return record ? this.#fromRecord(record, request) : this.#fromHome(request);
@@ -151,27 +177,71 @@ export class ThreadFiles {
     return { entries, entryBytes, distant, crossZoneBytes, tallied: this.tally.take() };
   }
 
-  #fromRecord(record: DescribedFile, request: FileRequest): ReadPlan | undefined {
+  /** Never rejects. @param failure what the client is to get in place of the file */
+  async #withMainThread(
+    { path, principal }: FileRequest,
+    door: FoundResponder,
+    failure: RingloadError | undefined,
+  ): Promise<StreamedPlan> {
+    const { main } = this.#options;
+    if (failure) return plannedHead(door.refuse(withoutInternals(failure)));
+    try {
+      requireUse(principal, path);
+      let skipsCaches = false;
+      const found = await new LinkRights(principal, main.resolveLinks).found(path, async () => {
+        const result = await main.find(path);
+        ({ skipsCaches } = result);
+        return result.found;
+      });
+      const response = await door.respondFound(found, main);
+      const { range } = response;
+      if (!range || range.length === 0) return plannedHead(response);
+      const reader = principal.name;
+      const partAt = (within: Within): LocalPart | undefined =>
+        skipsCaches ? undefined : this.#localPart(found, within, reader);
+      const first = partAt(withinOf(found, range.offset, range.length));
+      const body = this.#bodyOf({ record: found, found, range, reader }, first, partAt);
+      return { ...plannedHead(response), body };
+    } catch (thrown) {
+      return plannedHead(door.refuse(thrown));
+    }
+  }
+
+  #fromRecord(record: DescribedFile, request: FileRequest): ReadPlan {
     const { head, within } = headOf(record, request);
     if (!within) return head;
-    const { from, length } = within;
+    const { index, from, length } = within;
     const reader = request.principal.name;
     const here = this.#localPart(record, within, reader);
     const isShort = length <= REMOTE_MAX_BYTES && from + length <= record.segmentSizeBytes;
-    if (!here && isShort) return this.#fromOwner(record, within, head, reader);
-    const first = here ?? this.#remotePart(record, within, reader);
-    if (!first) return undefined;
-    const begin = within.index * record.segmentSizeBytes + from;
-    const next = (sentBytes: number): LocalPart | RemotePart | undefined => {
-      const rest = withinOf(record, begin + sentBytes, length - sentBytes);
-      return this.#localPart(record, rest, reader) ?? this.#remotePart(record, rest, reader);
+    const remote = !here && isShort ? this.#fromOwner(record, within, head, reader) : undefined;
+    if (remote) return remote;
+    const first = here ?? (isShort ? undefined : this.#remotePart(record, within, reader));
+    const range = { offset: index * record.segmentSizeBytes + from, length };
+    const body = this.#bodyOf(
+      { record, found: undefined, range, reader },
+      first,
+      (rest) => this.#localPart(record, rest, reader) ?? this.#remotePart(record, rest, reader),
+    );
+    return { status: head.status, headers: head.headers, body };
+  }
+
+  #bodyOf(
+    { record, found, range, reader }: WantedRange,
+    first: PlannedBody['first'],
+    partAt: (within: Within) => PlannedBody['first'],
+  ): PlannedBody {
+    const { offset, length } = range;
+    return {
+      length,
+      first,
+      keep: () => this.#options.reads?.begin(record, range),
+      next: (sentBytes) => partAt(withinOf(record, offset + sentBytes, length - sentBytes)),
+      rest: (sentBytes) => {
+        const rest = { offset: offset + sentBytes, length: length - sentBytes };
+        return { path: record.path, version: record.version, found, range: rest, reader };
+      },
     };
-    const { status, headers } = head;
-    const { version } = record;
-    if (from + length <= record.segmentSizeBytes)
-      return { status, headers, body: { length, version, first, next } };
-    const keep = () => this.#options.reads?.begin(record, { offset: begin, length });
-    return { status, headers, body: { length, version, first, next, keep } };
   }
 
   /** The part of the range that is in its first segment; undefined: it is not in this cache. */
@@ -321,18 +391,23 @@ export class ThreadFiles {
  */
 function headOf(
   record: DescribedFile,
-  { principal, respond }: FileRequest,
+  request: FileRequest,
 ): { readonly head: PlannedHead; readonly within?: Within } {
-  if (!staysWithin(principal, record)) throw new Error('the main thread decides about links');
-  const { status, headers, range, bytes } = respond(record);
-  const fields: string[] = [];
-  for (const field of headers) fields.push(field[0], field[1]);
-  const head = { status, headers: fields, bytes };
+  if (!staysWithin(request.principal, record)) throw new Error('the links have to be resolved');
+  const response = request.respond(record);
+  const head = plannedHead(response);
+  const { range } = response;
   if (!range || range.length === 0) return { head };
   return { head, within: withinOf(record, range.offset, range.length) };
 }
 
-function withinOf({ segmentSizeBytes }: DescribedFile, offset: number, length: number): Within {
+export function plannedHead({ status, headers, bytes }: FileResponse): PlannedHead {
+  const fields: string[] = [];
+  for (const field of headers) fields.push(field[0], field[1]);
+  return { status, headers: fields, bytes };
+}
+
+function withinOf({ segmentSizeBytes }: FileRecord, offset: number, length: number): Within {
   const index = Math.floor(offset / segmentSizeBytes);
   return { index, from: offset - index * segmentSizeBytes, length };
 }

@@ -1,5 +1,6 @@
 /** What the door of the hub in a serving thread does with the advice of a route. */
 import test from 'ava';
+import { silentLogger } from '../../../src/base/logger.ts';
 import { ThreadDoors } from '../../../src/http/rest/doors/thread-doors.ts';
 
 const CLIENT = { port: 'rest', remoteAddress: '127.0.0.1', localAddress: '127.0.0.1' };
@@ -12,11 +13,7 @@ const RECORD = {
 function advised() {
   const state: { nowMs: number; index: string | undefined } = { nowMs: 0, index: 'first' };
   const settings = { hosts: [], queryMaxBytes: 1000, bodyMaxBytes: 1000, pageSizeBytes: 1 };
-  const doors = new ThreadDoors(
-    settings,
-    () => state.nowMs,
-    () => state.index,
-  );
+  const doors = new ThreadDoors(settings, { nowMs: () => state.nowMs, versionOf: () => state.index, logger: silentLogger });
   doors.principals = undefined;
   doors.advise({
     ...{ prefix: PREFIX, route: 'hub', root: 'hf://org/model', commit: 'c1' },

@@ -65,7 +65,7 @@ test('distant: whatever is asked again is answered alike, by threads alone', asy
   }
 });
 
-test("distant: a request that is refused is the main thread's", async (t) => {
+test('distant: the thread refuses requests, by the record of the main thread', async (t) => {
   await using world = await DistantWorld.open();
   const { reader } = world;
   await world.home.load('a', versionBytes('a', 1, SIZE));
@@ -80,8 +80,9 @@ test("distant: a request that is refused is the main thread's", async (t) => {
   ] as const) {
     const asked = reader.askedCount;
     t.is((await ask(reader, '/b/a', { method, headers })).status, status);
-    t.is(reader.askedCount, asked + 1, `${method} ${status} was not the main thread's`);
+    t.is(reader.askedCount, asked + (status === 403 ? 0 : 1), `${method} ${status}`);
   }
+  t.is(reader.forwardedCount, 0);
 });
 
 test('distant: what the home loads anew, drops or forgets is not answered as it was', async (t) => {

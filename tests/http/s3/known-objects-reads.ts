@@ -24,7 +24,7 @@ export async function ask(
 /** Loads that a run has at least, and those after which it does not wait for its readers. */
 const ROUNDS = 40;
 const ROUNDS_MAX = 4000;
-/** An object that changes so often during one request is refused, see `answerObject`. */
+/** An object that changes so often during one request is refused, see `ATTEMPT_MAX_COUNT`. */
 const REFUSED_CHANGE_COUNT = 3;
 
 /**

@@ -21,7 +21,8 @@ import { allHotFigures, hotMemory } from '../../../src/read/server/hot-memory.ts
 import type { CountedReads } from '../../../src/read/read-plan.ts';
 import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
 import type { OthersNews } from '../../../src/node/ports/engine-thread.ts';
-import { nameHandlers } from '../../../src/node/ports/name-calls.ts';
+import { fileHandlers } from '../../../src/node/ports/file-calls.ts';
+import { openOrdered } from '../../../src/read/engine/door.ts';
 import { FileReader } from '../../../src/read/engine/file-reader.ts';
 import { ServedRecords } from '../../../src/read/engine/served-records.ts';
 import type { ReadNetwork, ReadPlacement } from '../../../src/read/engine/read-network.ts';
@@ -57,8 +58,10 @@ export interface Others {
 export class KnownObjectsWorld implements AsyncDisposable {
   readonly under: MemoryUnderStore;
   readonly reads: CountedReads[] = [];
-  /** Requests that the thread did not answer by itself. */
+  /** How often the main thread has looked for a file. */
   askedCount = 0;
+  /** Requests that the thread has given to the main thread as they came. */
+  forwardedCount = 0;
   /** Segments that the thread has read without the main thread, as far as it has told. */
   get ownReadCount(): number {
     return this.reads.reduce(
@@ -164,14 +167,19 @@ export class KnownObjectsWorld implements AsyncDisposable {
 
   async #listen(shortMaxMs: number): Promise<void> {
     const { service, reader, store, shared } = this;
+    const find = reader.find.bind(reader);
+    reader.find = (path) => {
+      this.askedCount++;
+      return find(path);
+    };
     this.#server = await startClientServer({
       grace: fixedGrace(1000),
       ...PATIENT_SERVER,
-      answer: (request) => {
-        this.askedCount++;
+      respond: (request) => {
+        this.forwardedCount++;
         return service.answer(request);
       },
-      failed: (error, request) => service.errorAnswer(error, request),
+      openRange: (order, via) => openOrdered(reader, order, via),
       peers: { ...PATIENT_SERVER.peers, token: () => TOKEN, socketMaxCount: 16, shortMaxMs },
       ...{ hot: this.memory, threadMaxCount: this.#threadMaxCount, busyShare: 0 },
       thread: {
@@ -187,7 +195,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
           return { data: { ...who, records: shared.shared, segments } };
         },
       },
-      handleCalls: nameHandlers(reader, (path) => Promise.resolve(path), this.#clock),
+      handleCalls: fileHandlers(reader, (path) => Promise.resolve(path), this.#clock),
       onReport: (reads) => {
         this.reads.push(reads);
         store.noteReads(reads.entries);

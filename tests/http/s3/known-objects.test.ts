@@ -87,7 +87,7 @@ test('known objects: the main thread continues an answer at the byte that was re
   await t.throwsAsync(ask(world, '/b/a'), { any: true }, 'a part of another version was sent');
 });
 
-test("known objects: who is refused is the main thread's", async (t) => {
+test('known objects: the thread refuses requests, and asks the main thread only for records', async (t) => {
   await using world = await KnownObjectsWorld.open();
   await world.load('a', versionBytes('a', 1, SIZE));
   await ask(world, '/b/a', { headers: { range: 'bytes=0-9' } });
@@ -96,19 +96,33 @@ test("known objects: who is refused is the main thread's", async (t) => {
   const wrong = signed({ method: 'GET', target: '/b/a', host, secret: 'another' });
   const old = signed({ method: 'GET', target: '/b/a', host, at: new Date(Date.now() - 3_600_000) });
   const range = 'bytes=0-9';
-  for (const [status, target, headers] of [
+  for (const [status, target, headers, findCount = 0] of [
     [403, '/b/a', { ...wrong, range }],
     [403, '/b/a', { ...old, range }],
-    [416, '/b/a', { range: `bytes=${SIZE}-` }],
-    [412, '/b/a', { range, 'if-match': '"other"' }],
+    [416, '/b/a', { range: `bytes=${SIZE}-` }, 1],
+    [412, '/b/a', { range, 'if-match': '"other"' }, 1],
     [400, '/b/a?response-content-type=text/html', { range }],
     [501, '/b/a?acl', { range }],
-    [404, '/b/b', { range }],
+    [404, '/b/b', { range }, 1],
+    [404, '/other/a', { range }],
   ] as const) {
     const asked = world.askedCount;
     t.is((await ask(world, target, { headers })).status, status, `${target} ${range}`);
-    t.is(world.askedCount, asked + 1, `${target} was not the main thread's`);
+    t.is(world.askedCount, asked + findCount, target);
   }
+  t.is(world.forwardedCount, 0);
+});
+
+test('known objects: of a file that was read through, the main thread finds only the record', async (t) => {
+  await using world = await KnownObjectsWorld.open();
+  const bytes = versionBytes('a', 1, SIZE);
+  world.under.put('s3://b/a', bytes);
+  const isReadByThread = async (): Promise<boolean> => {
+    t.true((await ask(world, '/b/a')).body.equals(bytes));
+    return world.ownReadCount > 0;
+  };
+  await waitFor(isReadByThread, { what: 'the thread to find the segments' });
+  t.is(world.forwardedCount, 0);
 });
 
 test('known objects: nothing that was replaced, dropped or forgotten is answered', async (t) => {
@@ -167,5 +181,5 @@ test('known objects: the thread makes listings and their errors, as the main thr
     const expected = await world.service.answer({ method: 'GET', target, headers: [] });
     t.deepEqual([status, withoutId(body)], [expected.status, withoutId(expected.body)]);
   }
-  t.is(world.askedCount, 0);
+  t.is(world.forwardedCount, 0);
 });

@@ -26,8 +26,8 @@ test('objects: a whole one comes with its length, tag, date and type', async (t)
     'last-modified': LAST_MODIFIED,
     'accept-ranges': 'bytes',
     'content-type': 'binary/octet-stream',
-    'x-amz-request-id': 'REQUEST',
   });
+  t.regex(String(headers['x-amz-request-id']), /^[0-9A-F]{16}$/);
   t.is(headers['content-range'], undefined);
 });
 
@@ -222,7 +222,7 @@ test('objects: a missing one is NoSuchKey, a missing bucket NoSuchBucket', async
   t.is(missing.status, 404);
   t.is(missing.code, 'NoSuchKey');
   t.is(missing.headers['content-type'], 'application/xml');
-  t.true(missing.body.includes('<RequestId>REQUEST</RequestId>'));
+  t.true(missing.body.includes(`<RequestId>${String(missing.headers['x-amz-request-id'])}</RequestId>`));
   t.is((await world.get('/other/key')).code, 'NoSuchBucket');
   const head = await world.send('HEAD', '/b/no%20such');
   t.is(head.status, 404);

@@ -67,8 +67,8 @@ test('principals: a key pair that was withdrawn or changed is refused', async (t
   await using world = await openFor(ANYONE);
   t.is((await send(world, 'GET', '/b/a')).status, 200);
   const clients = { allowsAnonymous: false };
-  world.authenticator.replace({ ...clients, accessKeys: new Map([[KEY_ID, `${SECRET}-new`]]) });
+  world.replaceClients({ ...clients, accessKeys: new Map([[KEY_ID, `${SECRET}-new`]]) });
   t.is((await send(world, 'GET', '/b/a')).code, 'SignatureDoesNotMatch');
-  world.authenticator.replace({ ...clients, accessKeys: new Map([['OTHER', SECRET]]) });
+  world.replaceClients({ ...clients, accessKeys: new Map([['OTHER', SECRET]]) });
   t.is((await send(world, 'GET', '/b/a')).code, 'InvalidAccessKeyId');
 });

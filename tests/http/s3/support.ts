@@ -3,13 +3,16 @@ import { createHash, createHmac } from 'node:crypto';
 import { once } from 'node:events';
 import { request as httpRequest } from 'node:http';
 import { MessageChannel } from 'node:worker_threads';
+import { linkResolver } from '../../../src/read/rights/link-rights.ts';
 import type { Principal } from '../../../src/read/rights/principal.ts';
 import type { Field } from '../../../src/base/http/header-map.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import type { ObjectAttributes } from '../../../src/base/object-attributes.ts';
 import { type ClientServer, startClientServer } from '../../../src/read/server/io/client-server.ts';
-import { Authenticator } from '../../../src/http/s3/authenticator.ts';
+import { fileHandlers } from '../../../src/node/ports/file-calls.ts';
+import { openOrdered } from '../../../src/read/engine/door.ts';
+import { Authenticator, type S3Clients } from '../../../src/http/s3/authenticator.ts';
 import { newRunningSum } from '../../../src/http/s3/io/running-sums.ts';
 import { handleWrites, ThreadWrites } from '../../../src/http/s3/io/thread-writes.ts';
 import { PortCalls } from '../../../src/load/fill/io/store-thread/thread-calls.ts';
@@ -18,8 +21,9 @@ import { ObjectWrites } from '../../../src/http/s3/writes/object-writes.ts';
 import type { WriteNotices } from '../../../src/http/s3/writes/write-steps.ts';
 import { MountTable } from '../../../src/stores/mounts.ts';
 import type { ObjectPart, UfsObject, UnderStores } from '../../../src/stores/under-store.ts';
+import type { ClientThreadData } from '../../support/client-thread.ts';
 import { ReadWorld } from '../../read/engine/support.ts';
-import { CLIENT_THREAD } from '../../support/threads.ts';
+import { clientThread } from '../../support/threads.ts';
 
 export const KEY_ID = 'RINGLOADKEY';
 export const SECRET = 'canary-secret/with+signs';
@@ -78,13 +82,13 @@ export class S3World implements AsyncDisposable {
   readonly parts = new Map<string, readonly ObjectPart[]>();
   /** Questions about objects that the under store got. */
   statCount = 0;
-  /** The endpoint's clock. */
-  wallMs = Date.now();
   /** Set: stats of the under store fail with it. */
   fault: Error | undefined;
   /** Has the timers of the endpoint. */
   readonly clock = new ManualClock();
-  readonly authenticator: Authenticator;
+  readonly #authenticator: Authenticator;
+  readonly #stores: UnderStores;
+  readonly #door: NonNullable<ClientThreadData['s3']>;
   readonly service: S3Service;
   readonly #channel = new MessageChannel();
   #server: ClientServer | undefined;
@@ -118,20 +122,22 @@ export class S3World implements AsyncDisposable {
     });
     const table = new MountTable(mounts.map((path) => ({ path, store: under })));
     const stores: UnderStores = { mounts, storeOf: (path) => table.storeOf(path) };
-    this.authenticator = new Authenticator({
+    this.#stores = stores;
+    const clients = {
       accessKeys: new Map(hasKeys ? [[KEY_ID, SECRET]] : []),
       owners: new Map(owner && [[KEY_ID, owner]]),
       allowsAnonymous: anonymous,
       ...(region !== undefined && { region }),
-      wallMs: () => this.wallMs,
-    });
+    };
+    this.#authenticator = new Authenticator({ ...clients, wallMs: () => Date.now() });
+    this.#door = { mounts, domain: 's3.example', clients };
     this.service = new S3Service({
       stores,
       files: reader,
       writes: this.#writes(options.writtenStores ?? stores),
-      authenticator: this.authenticator,
+      authenticator: this.#authenticator,
       region: region ?? 'us-east-1',
-      domain: 's3.example',
+      domain: this.#door.domain,
       newRequestId: () => 'REQUEST',
       clock: this.clock,
       logger: silentLogger,
@@ -140,12 +146,13 @@ export class S3World implements AsyncDisposable {
 
   static async open(options: S3WorldOptions = {}): Promise<S3World> {
     const world = new S3World(options);
-    const { service } = world;
+    const { service, reads, clock } = world;
     world.#server = await startClientServer({
-      thread: CLIENT_THREAD,
+      thread: clientThread({ s3: world.#door }),
       ...PATIENT_SERVER,
-      answer: (request) => service.answer(request),
-      failed: (error, request) => service.errorAnswer(error, request),
+      respond: (request) => service.answer(request),
+      openRange: (order, via) => openOrdered(reads.reader, order, via),
+      handleCalls: fileHandlers(reads.reader, linkResolver(world.#stores, clock), clock),
       ...(options.bodyStallMs !== undefined && { requestTimeoutMs: options.bodyStallMs }),
     });
     return world;
@@ -153,6 +160,11 @@ export class S3World implements AsyncDisposable {
 
   get endpoint(): string {
     return `http://127.0.0.1:${this.#server?.port ?? 0}`;
+  }
+
+  replaceClients(clients: S3Clients): void {
+    this.#authenticator.replace(clients);
+    this.#server?.tell(clients);
   }
 
   put(key: string, text = key, bucket = 's3://b'): UfsObject {

@@ -21,12 +21,18 @@ const OWNERS = {
   endpoints: [null, 'a', 'b', 'c'],
 };
 
+const unused = (): never => {
+  throw new Error('the main thread was called');
+};
+const MAIN = { find: unused, attributesAtStore: unused, partAtStore: unused, resolveLinks: unused };
+
 /** @returns gives the peer that the thread asks for a range of this length */
 function chooser(length: number): () => ChosenPeer | undefined {
   const clock = new ManualClock();
   const files = new ThreadFiles({
     findRecord: () => RECORD,
     openSegment: () => undefined,
+    main: MAIN,
     ownersOf: (segment, count) => ({
       endpoints: otherOwnersOf(OWNERS, segment, count),
       token: undefined,
@@ -55,6 +61,7 @@ test('thread files: the home in this zone is asked first, unless the directory h
   const files = new ThreadFiles({
     findRecord: () => undefined,
     openSegment: () => undefined,
+    main: MAIN,
     ownersOf: (_segment, count) => ({
       ...{ endpoints: ['far', 'near'].slice(0, count), token: undefined, view: '', zoneCount: 2 },
     }),

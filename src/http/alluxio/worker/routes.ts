@@ -16,7 +16,7 @@ import { foreignRoute, type Route } from '../../rest/route.ts';
 import type { FileService } from '../../contract/services.ts';
 import { Directory, type UfsInfo, type WorkerServices } from './directory.ts';
 import { pathFromQuery, KnownIds } from './file-id.ts';
-import { countOf, edgeOf, pageOf, rangeOf, windowOf } from './windows.ts';
+import { countOf, edgeOf, pageError, pageOf, rangeOf, windowOf } from './windows.ts';
 
 const WRITES = ['mkdir', 'touch', 'mv', 'copy', 'chunk'] as const;
 /** Shortest time between two warnings: a client with another page size reads on. */
@@ -93,10 +93,8 @@ export function workerRoutes(
       if (!page) throw beyondPage(ctx.state.query);
       const path = await filePath(ctx);
       await serveContent(ctx, path, windowOf(page)).catch((thrown: unknown) => {
-        // Clients read pages until the answer is 404, so a page after the end must be `not_found`.
-        if (toRingloadError(thrown).code !== 'range_not_satisfiable') throw thrown;
         ctx.remove('Content-Range');
-        throw new RingloadError('not_found', `${path} has no page ${index}`);
+        throw pageError(thrown, path, index);
       });
     }),
 

@@ -5,7 +5,7 @@
  * this port, the response would have other bytes of the file, or fewer. A range that goes beyond a page
  * proves a difference and is refused, as Alluxio's page store refuses it. A range that fits proves nothing.
  */
-import { invalidArgument, RingloadError } from '../../../base/errors.ts';
+import { invalidArgument, RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { resolveRange, type ByteRange, type RangeSpec } from '../../../base/http/byte-range.ts';
 import { quoted } from '../../../load/job/spec/canonical-path.ts';
 import type { Query } from '../../rest/query.ts';
@@ -48,6 +48,12 @@ export function pageOf(query: Query, index: string, pageSizeBytes: number): Rang
   if (length === 0) throw new RingloadError('not_found', 'the range is empty');
   const first = Number(index) * pageSizeBytes + offset;
   return { kind: 'from', first, last: first + length - 1 };
+}
+
+/** Clients read pages until the response is 404, so a page after the end must be `not_found`. */
+export function pageError(thrown: unknown, path: string, index: string): unknown {
+  if (toRingloadError(thrown).code !== 'range_not_satisfiable') return thrown;
+  return new RingloadError('not_found', `${path} has no page ${index}`);
 }
 
 /** A query parameter with a number of bytes. @throws invalid_argument */

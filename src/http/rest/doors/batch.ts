@@ -2,8 +2,8 @@
  * The body of a batch, which a serving thread makes. Many small files leave as few large chunks, because a
  * chunk for each file would cost more than its bytes. The memory of a sent chunk is used for the next ones.
  */
-import type { Principal } from '../../../read/rights/principal.ts';
-import { fromWireError, RingloadError, toWireError, type WireError } from '../../../base/errors.ts';
+import { errorFor, type Principal } from '../../../read/rights/principal.ts';
+import { fromWireError, RingloadError, toRingloadError, toWireError, type WireError } from '../../../base/errors.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import {
   rangeOf,
@@ -15,13 +15,11 @@ import {
   Gatherer,
   type GatheredRange,
   type ReadRange,
-  type WantedRange,
 } from '../../../read/engine/gatherer.ts';
 import type {
+  FileRead,
   InnerRequest,
   ProducedBody,
-  ReadPlan,
-  ThreadResponse,
 } from '../../../read/read-plan.ts';
 import type { BatchRequest } from '../../contract/batch-request.ts';
 import { FRAMES, TAR, type EntryFormat } from '../../contract/batch-formats.ts';
@@ -33,29 +31,27 @@ export interface BatchOrder extends BatchRequest {
   readonly principal: Principal;
 }
 
-/** The target of an inner request, as JSON. */
-export interface ItemTarget extends WantedRange {
-  readonly principal: Principal;
-}
-
 /** One for all batches of a thread: it bounds their memory. */
 const gatherer = new Gatherer();
 
 /** The door of batches in a serving thread: each file is an inner request to the engine. */
 export function threadBatchBody(
   { principal, format, items }: BatchOrder,
-  plan: (request: FileRequest) => ReadPlan | undefined,
+  readOf: (request: FileRequest) => FileRead,
   request: InnerRequest,
   recycle: (chunk: Uint8Array) => void,
 ): ProducedBody {
-  const read: ReadRange = async (wanted) => {
-    const { path, range: part } = wanted;
+  const refuse = (thrown: unknown): FileResponse => {
+    const error = errorFor(principal, toRingloadError(thrown));
+    return { status: error.httpStatus, headers: [['error', JSON.stringify(toWireError(error))]] };
+  };
+  const read: ReadRange = async ({ path, range: part }) => {
     const last = part?.length === undefined ? {} : { last: part.offset + part.length - 1 };
     const range = part && ({ kind: 'from', first: part.offset, ...last } as const);
     const respond = (record: FileRecord): FileResponse => itemResponse(record, part);
-    const { status, headers, chunks } = await request(
-      () => plan({ path, principal, range, isHead: false, respond }),
-      () => JSON.stringify({ ...wanted, principal } satisfies ItemTarget),
+    const found = { respondFound: respond, refuse };
+    const { status, headers, chunks } = await request(() =>
+      readOf({ path, principal, range, isHead: false, respond, found }),
     );
     const text = headers[1];
     if (text === undefined) throw new RingloadError('cancelled', 'the request has ended');
@@ -71,14 +67,10 @@ export function threadBatchBody(
 }
 
 /** The response to an inner request. Its one field has the facts of the entry. @throws as `rangeOf` */
-export function itemResponse(record: FileRecord, part: WantedPart | undefined): FileResponse {
+function itemResponse(record: FileRecord, part: WantedPart | undefined): FileResponse {
   const range = rangeOf(record, part);
   const facts = JSON.stringify([range.length, record.version, record.mtimeMs]);
   return { status: 200, headers: [['entry', facts]], range };
-}
-
-export function itemRefusal(error: RingloadError): ThreadResponse {
-  return { status: error.httpStatus, headers: [['error', JSON.stringify(toWireError(error))]] };
 }
 
 const BLOCK_BYTES = 256 * 1024;

@@ -50,13 +50,14 @@ export function jsonResponse(value: object, status = 200, type = JSON_TYPE): Fil
 /** The response and the log line that a route gives for this error. */
 export function problemResponse(
   thrown: unknown,
-  request: { readonly requestId: string; readonly caller: Principal },
+  request: { readonly requestId: string; readonly caller: Principal; readonly tellsMessage?: boolean },
   logger: Logger,
 ): FileResponse {
   const error = thrown instanceof Error && thrown.message === OVERLOADED ? refusal() : thrown;
   const problem = problemOf(error, request);
   if (problem.status >= 500) logFault(logger, request.requestId, error);
-  const response = jsonResponse(problem, problem.status, PROBLEM_TYPE);
+  const body = request.tellsMessage === true ? { message: problem.detail, ...problem } : problem;
+  const response = jsonResponse(body, problem.status, PROBLEM_TYPE);
   if (!isTemporary(problem.status)) return response;
   return { ...response, headers: [['Retry-After', retryAfterOf(problem)], ...response.headers] };
 }

@@ -1,13 +1,15 @@
-/** Sends files for the routes. The serving thread that has the connection reads and sends the bytes. */
-import { errorFor, NOBODY } from '../../../read/rights/principal.ts';
+/**
+ * Sends files for the routes: those that only a route can find, by the id of Alluxio or a revision of the
+ * hub, and requests in forms that `thread-doors.ts` does not take. The serving thread that has the
+ * connection reads and sends the bytes.
+ */
+import { NOBODY } from '../../../read/rights/principal.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { openResponse, type FileSource } from '../../../read/engine/door.ts';
-import { PermittedFiles } from '../../../read/engine/permitted-files.ts';
-import type { InnerResponder, ThreadSender } from '../../../read/read-plan.ts';
+import type { ThreadSender } from '../../../read/read-plan.ts';
 import type { HttpContext, HttpDeps } from '../context.ts';
-import type { HttpServices } from '../../contract/services.ts';
 import type { BatchRequest } from '../../contract/batch-request.ts';
-import { FORMATS, itemRefusal, itemResponse, type BatchOrder, type ItemTarget } from './batch.ts';
+import { FORMATS, type BatchOrder } from './batch.ts';
 import { contentResponse, type ContentRequest } from './content.ts';
 
 /** Undefined: the main thread has the connection. */
@@ -34,7 +36,7 @@ export async function serveContent(
   const request = { isHead: ctx.method === 'HEAD', headers: ctx, window };
   const path = typeof file === 'string' ? file : file.path;
   const source = typeof file === 'string' ? files : { ...file, open: files.open.bind(files) };
-  const call = { path, via: thread.via, resumed: thread.resumed };
+  const call = { path, via: thread.via };
   const { status, headers, opened } = await openResponse(source, call, (record) => {
     try {
       return contentResponse(record, request);
@@ -65,24 +67,4 @@ export function serveBatch(ctx: HttpContext, deps: HttpDeps, batch: BatchRequest
     await thread.produce({ ...batch, principal: ctx.state.caller ?? NOBODY } satisfies BatchOrder);
     ctx.respond = false;
   });
-}
-
-/** Sends those files of batches that a serving thread cannot find by itself. */
-export function batchItems(services: Pick<HttpServices, 'files' | 'resolveLinks'>): InnerResponder {
-  const failed: InnerResponder['failed'] = (error, { target }) =>
-    itemRefusal(errorFor((JSON.parse(target) as ItemTarget).principal, error));
-  return {
-    failed,
-    answer: (request) => {
-      const { target, via, resumed } = request;
-      const { path, range, principal } = JSON.parse(target) as ItemTarget;
-      const files = new PermittedFiles(services.files, principal, services.resolveLinks);
-      return openResponse(files, { path, via, resumed }, (record) =>
-        itemResponse(record, range),
-      ).then(
-        ({ opened, ...head }) => ({ ...head, ...(opened && { body: opened }) }),
-        (thrown: unknown) => failed(toRingloadError(thrown), request),
-      );
-    },
-  };
 }

@@ -1,15 +1,14 @@
 /**
  * The doors of the REST port and of the port for Alluxio's clients in a serving thread: files by path,
- * their metadata and listings, batches, the files of the hub's protocol, and Alluxio's pages. Whatever they do not
- * take, or refuse, goes to the routes.
+ * their metadata and listings, batches, the files of the hub's protocol, and Alluxio's pages. A request
+ * that is not valid, or has no valid token, goes to the routes.
  */
 import { hashOf } from '../../auth/access-list.ts';
 import { ANYONE, mayUse, type Principal } from '../../../read/rights/principal.ts';
 import { BoundedMap } from '../../../base/bounded-map.ts';
-import { parseRange, type RangeSpec } from '../../../base/http/byte-range.ts';
-import { HeaderMap, type Field } from '../../../base/http/header-map.ts';
-import type { DescribedFile } from '../../../cache/file-catalog.ts';
-import type { FileRequest, FileResponse } from '../../../read/engine/door.ts';
+import { HeaderMap } from '../../../base/http/header-map.ts';
+import type { Logger } from '../../../base/logger.ts';
+import type { FileRequest } from '../../../read/engine/door.ts';
 import type { ListingRequest } from '../../../read/engine/permitted-files.ts';
 import { checkFilePath, jobPathOf } from '../../../load/job/spec/canonical-path.ts';
 import type {
@@ -20,13 +19,13 @@ import type {
 } from '../../../read/read-plan.ts';
 import { tokenOf } from '../access/guard.ts';
 import { pathFromQuery } from '../../alluxio/worker/file-id.ts';
-import { pageOf, rangeOf, windowOf } from '../../alluxio/worker/windows.ts';
+import { edgeOf, pageOf, rangeOf, windowOf } from '../../alluxio/worker/windows.ts';
 import { refuseForeignPage, NOSNIFF, requestIdOf } from '../middleware.ts';
 import { parseTarget, type RequestTarget } from '../query.ts';
 import { parseJsonObject } from '../../contract/strict-json.ts';
 import { parseBatchRequest } from '../../contract/batch-request.ts';
 import { FORMATS, type BatchOrder } from './batch.ts';
-import { contentResponse, minimalStat, prefersMinimal, type ContentRequest } from './content.ts';
+import { RestFileRequest, type Named } from './file-request.ts';
 import { jsonResponse, listingOf, problemResponse } from './listings.ts';
 
 /** Plain values. */
@@ -51,19 +50,15 @@ export interface RepositoryAdvice {
   readonly index?: { readonly path: string; readonly version: string } | undefined;
 }
 
-/** What a target asks for. */
-interface Named extends Pick<ContentRequest, 'window'> {
-  /** For metrics. */
-  readonly route: string;
-  readonly path: string;
-  /** Default: that of the Range header. */
-  readonly range?: RangeSpec | undefined;
-  /** The file has to be in this version, which belongs to this commit. */
-  readonly pinned?: { readonly version: string; readonly commit: string };
+export interface DoorParts {
+  readonly nowMs: () => number;
+  readonly logger: Logger;
+  /** The version of a file that this thread serves; undefined: it does not know. */
+  readonly versionOf: (path: string) => string | undefined;
 }
 
 export const RESOLVE = /^(\/hf\/(?:datasets\/)?[^/]+\/[^/]+\/resolve\/[^/]+\/)(.+)$/;
-const BY_ID = /^\/v1\/(chunk|range|file)\/([0-9a-fA-F]{64})(?:\/page\/([^/]+))?$/;
+const BY_ID = /^\/v1\/(chunk|range|file|head|tail)\/([0-9a-fA-F]{64})(?:\/page\/([^/]+))?$/;
 /** After this time one request goes to the route, which renews the advice. */
 const ADVICE_RENEW_MS = 2000;
 const REPOSITORY_MAX_COUNT = 32;
@@ -76,18 +71,15 @@ export class ThreadDoors {
   principals: ReadonlyMap<string, Principal> | undefined = new Map();
   readonly #settings: DoorSettings;
   readonly #nowMs: () => number;
+  readonly #logger: Logger;
   readonly #versionOf: (path: string) => string | undefined;
   readonly #repositories = new BoundedMap<string, RepositoryAdvice & { sinceMs: number }>(
     REPOSITORY_MAX_COUNT,
   );
   #counted: CountedRequests[] = [];
 
-  /** @param versionOf the version of a file that this thread serves; undefined: it does not know */
-  constructor(
-    settings: DoorSettings,
-    nowMs: () => number,
-    versionOf: (path: string) => string | undefined,
-  ) {
+  constructor(settings: DoorSettings, { nowMs, logger, versionOf }: DoorParts) {
+    this.#logger = logger;
     this.#versionOf = versionOf;
     this.#settings = settings;
     this.#nowMs = nowMs;
@@ -105,34 +97,15 @@ export class ThreadDoors {
     refuseForeignPage(headers, client.localAddress, hosts);
     const isWorker = client.port === 'worker';
     const target = parseTarget(head.target, queryMaxBytes, { isLenient: isWorker });
-    const asked = parseRange(headers.get('range'));
-    const isStat = target.path === '/v1/files' && !asked;
     const named = isWorker
       ? this.#page(target, head.target)
       : (fileOf(target, isHead) ?? (isHead ? undefined : this.#hubFile(target, principal)));
     if (!named) return undefined;
-    const { route, path, window, pinned } = named;
-    let status = 0;
-    return {
-      path,
-      principal,
-      range: window ? named.range : asked,
-      isHead: isHead || isStat,
-      respond: (record) => {
-        if (pinned && pinned.version !== record.version) throw new Error('another commit');
-        const response = isStat
-          ? statResponse(record, prefersMinimal(headers))
-          : contentResponse(record, { isHead, headers, window });
-        const all: Field[] = [['X-Request-Id', requestIdOf(headers.get('x-request-id'))], NOSNIFF];
-        if (pinned) all.push(['X-Repo-Commit', pinned.commit]);
-        all.push(...response.headers);
-        ({ status } = response);
-        return { ...response, headers: all };
-      },
-      onDone: () => {
-        this.#count(route, method, status).push((this.#nowMs() - sinceMs) / 1000);
-      },
+    const onDone = (status: number): void => {
+      this.#count(named.route, method, status).push((this.#nowMs() - sinceMs) / 1000);
     };
+    const logger = this.#logger;
+    return new RestFileRequest(named, { principal, headers, isHead, isWorker, logger, onDone });
   }
 
   /** Undefined: it is no listing of the REST port. @throws where the route would refuse the request */
@@ -149,9 +122,9 @@ export class ThreadDoors {
     let status: number | undefined;
     return {
       principal,
-      list: async (names, logger) => {
+      list: async (names) => {
         const response = await listing(names).then(jsonResponse, (thrown: unknown) =>
-          problemResponse(thrown, { requestId, caller: principal }, logger),
+          problemResponse(thrown, { requestId, caller: principal }, this.#logger),
         );
         ({ status } = response);
         return {
@@ -248,10 +221,13 @@ export class ThreadDoors {
     if (given === undefined || given.startsWith('/')) return undefined;
     const path = checkFilePath(jobPathOf(given));
     if (kind === 'chunk') return { route: '/v1/chunk/:id', path, window: windowOf() };
+    if (kind === 'head' || kind === 'tail') {
+      return { route: `/v1/${kind}/:id`, path, window: edgeOf(query, kind), isUnplaced: true };
+    }
     const range =
       index === undefined ? rangeOf(query) : pageOf(query, index, this.#settings.pageSizeBytes);
     const route = index === undefined ? '/v1/range/:id' : '/v1/file/:id/page/:index';
-    return range && { route, path, range, window: windowOf(range) };
+    return range && { route, path, range, window: windowOf(range), page: index };
   }
 
   #count(route: string, method: string, status: number): number[] {
@@ -261,14 +237,6 @@ export class ThreadDoors {
     if (!counted) this.#counted.push((counted = { route, method, status, seconds: [] }));
     return counted.seconds;
   }
-}
-
-/** @throws if only the main thread has the whole record */
-function statResponse(record: DescribedFile, isMinimal: boolean): FileResponse {
-  if (isMinimal) return jsonResponse(minimalStat(record, 'catalog'));
-  const { hasOwnAttributes, attributes, ...rest } = record;
-  if (hasOwnAttributes === undefined) throw new Error('the record is not whole');
-  return jsonResponse({ ...rest, ...(hasOwnAttributes && { attributes }), source: 'catalog' });
 }
 
 function fileOf({ path: route, query }: RequestTarget, isHead: boolean): Named | undefined {

@@ -99,7 +99,7 @@ export function handleWrites(
     const body = order.body && new ChunkReceiver(order.body, GONE);
     const headers = new HeaderMap(order.headers);
     try {
-      const call = { ...order, headers, body, via: undefined, resumed: undefined };
+      const call = { ...order, headers, body };
       const answer = await (await open(notices)).answer(call, bucket);
       if (!('pending' in answer)) return { answer };
       const emitHeaders = (): void => {

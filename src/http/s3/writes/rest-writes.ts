@@ -61,8 +61,6 @@ export class RestWrites {
       caller,
       body,
       document,
-      via: undefined,
-      resumed: undefined,
     };
     try {
       const begun = await this.#writes.answer(call, bucket);

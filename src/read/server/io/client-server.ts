@@ -14,15 +14,11 @@ import type { GuestClient, PortRules, ThreadReport, ThreadResponse } from '../..
 import { SERVING_THREAD_MAX_COUNT, ThreadLoads } from '../thread-loads.ts';
 import { descriptorCopier } from './kernel.ts';
 import { relay, RelayedSocket } from './relayed-socket.ts';
-import { ServingThread, threadOptionsOf, type PortOptions } from './serving-thread.ts';
-import type { Responder, ThreadExchange } from './thread-exchange.ts';
+import { ServingThread, threadOptionsOf, type OpenOrdered, type PortOptions } from './serving-thread.ts';
+import type { ThreadExchange, ThreadRequest } from './thread-exchange.ts';
 import { TIMED_OUT } from './threads/http/plain-connection.ts';
 import { takesFiles } from './threads/sending/socket-files.ts';
 import type { ClientThreadOptions, FromThread, PeerReadBounds } from './threads/thread-messages.ts';
-
-export interface ShortResponse extends ThreadResponse {
-  readonly body?: Uint8Array;
-}
 
 /** A port of the main thread whose connections are handed to the serving threads. */
 export interface GuestPort {
@@ -38,17 +34,20 @@ export interface GuestPort {
   readonly onThreadAccepts: (accepts: boolean) => void;
 }
 
-export interface ClientServerOptions extends Responder, PortOptions {
+export interface ClientServerOptions extends PortOptions {
+  /** For the requests at the threads' own port that they do not serve. Never rejects. */
+  readonly respond: (request: ThreadRequest) => Promise<ThreadResponse>;
+  readonly openRange?: OpenOrdered | undefined;
   /** 0: any free port. Undefined: the threads only serve connections that are handed to them. */
   readonly port: number | undefined;
   /** For logs and errors: `S3 endpoint`. */
   readonly what: string;
   /** The response to connections beyond the bounds. */
-  readonly tooMany: ShortResponse;
+  readonly tooMany: ThreadResponse;
   /** The response to a request whose head is larger than {@link HEAD_MAX_BYTES}. */
-  readonly headTooLarge: ShortResponse;
+  readonly headTooLarge: ThreadResponse;
   /** The response to bytes that are not HTTP. */
-  readonly notHttp: ShortResponse;
+  readonly notHttp: ThreadResponse;
   readonly peers: PeerReadBounds & { readonly token: () => string | undefined };
   readonly headersTimeoutMs: number;
   /** A client is cut off when the body of its request stands still for this time while it is read. */
@@ -197,7 +196,7 @@ export class ClientServer {
       }),
       onRequest: (exchange, guest) => {
         if (guest) this.#guestPorts.get(guest.port)?.respond(exchange, guest);
-        else void exchange.respondWith(options);
+        else void exchange.respondWith(options.respond(exchange.request));
       },
       onMessage: (message) => {
         if (message.kind === 'call') calls.receive(message.call);
@@ -266,7 +265,7 @@ function rulesOf(options: ClientServerOptions): PortRules {
 }
 
 /** The response as HTTP/1.1 text. */
-function rawText({ status, headers, body }: ShortResponse): string {
+function rawText({ status, headers, body }: ThreadResponse): string {
   const lines = headers.map(([name, value]) => `${name}: ${value}\r\n`).join('');
   const text = body ? Buffer.from(body).toString() : '';
   return `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ''}\r\n${lines}connection: close\r\n\r\n${text}`;

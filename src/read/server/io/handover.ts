@@ -17,7 +17,7 @@ import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import type { Field } from '../../../base/http/header-map.ts';
 import { LinkHandshakes } from '../../../base/tls/connection-forms.ts';
-import type { GuestClient, InnerResponder, PortRules, ThreadSender } from '../../read-plan.ts';
+import type { GuestClient, PortRules, ThreadSender } from '../../read-plan.ts';
 import type { ClientServer, GuestPort } from './client-server.ts';
 import { descriptorCopier } from './kernel.ts';
 import { RelayedSocket } from './relayed-socket.ts';
@@ -48,8 +48,6 @@ export function httpReaderOf(server: Server): (socket: Socket) => void {
 export class Handover {
   /** Undefined while there are none: connections stay in the main thread. */
   threads: Pick<ClientServer, 'adopt' | 'isClosed'> | undefined;
-  /** Responds to the inner requests of the bodies that threads produce for this port. */
-  inner: InnerResponder | undefined;
   readonly port: GuestPort;
   readonly #server: Server;
   readonly #links = new LinkHandshakes();
@@ -61,11 +59,6 @@ export class Handover {
     this.port = {
       ...port,
       respond: (exchange, client) => {
-        if (exchange.isInner) {
-          if (this.inner) void exchange.respondWith(this.inner);
-          else exchange.cut();
-          return;
-        }
         const request = requestOf(exchange, client);
         if (request.headers.upgrade?.toLowerCase() === 'websocket') {
           this.#links.noteLinkFrom(client.remoteAddress);

@@ -9,10 +9,11 @@ import { WRITE_STALL_MAX_MS, type Grace } from '../../../base/http/closing.ts';
 import { inGroups } from '../../../base/in-groups.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { BodyWatch } from '../../../load/fill/peer-segments.ts';
-import type { HeldReads, Piece } from '../../../load/fill/pieces.ts';
+import type { HeldReads, Piece, PieceFlow } from '../../../load/fill/pieces.ts';
 import type { SegmentRequest } from '../../../load/fill/segment-request.ts';
 import { hotMemory, type HotMemory } from '../hot-memory.ts';
-import type { GuestClient } from '../../read-plan.ts';
+import type { GuestClient, RangeOrder } from '../../read-plan.ts';
+import { PieceExchange, type ExchangeUses } from './piece-exchange.ts';
 import { ThreadExchange } from './thread-exchange.ts';
 import {
   portOf,
@@ -36,6 +37,9 @@ export interface PortOptions extends Omit<ThreadOptions, 'port' | 'hot' | 'write
   readonly logger: Logger;
 }
 
+/** Resolves when the first piece is open. @param via the thread that has ordered the range */
+export type OpenOrdered = (order: RangeOrder, via: HeldReads) => Promise<PieceFlow>;
+
 interface ThreadShare {
   /** Plain values. */
   readonly data: object;
@@ -58,6 +62,8 @@ interface ServingThreadOptions extends PortOptions {
   readonly token: () => string | undefined;
   /** @param guest absent at the thread's own port */
   readonly onRequest: (exchange: ThreadExchange, guest: GuestClient | undefined) => void;
+  /** Absent: the thread orders no ranges. */
+  readonly openRange?: OpenOrdered | undefined;
   /** Gets `listening`, and the messages that only one kind of thread sends. */
   readonly onMessage: (message: FromThread) => void;
   /** The thread has ended, and its requests with it. */
@@ -79,7 +85,8 @@ export class ServingThread {
 
   readonly #options: ServingThreadOptions;
   readonly #reads: ThreadReads;
-  readonly #exchanges = new Map<number, ThreadExchange>();
+  readonly #uses: ExchangeUses;
+  readonly #exchanges = new Map<number, PieceExchange>();
   #worker: Worker | undefined;
   #listenerFd: number | undefined;
   #restart: NodeJS.Timeout | undefined;
@@ -90,6 +97,7 @@ export class ServingThread {
   constructor(options: ServingThreadOptions) {
     this.#options = options;
     this.#reads = new ThreadReads(options.token, this.post);
+    this.#uses = { post: this.post, via: this.#reads, logger: options.logger };
   }
 
   /** Resolves with the port when it listens. @throws address_in_use */
@@ -159,6 +167,9 @@ export class ServingThread {
       case 'request':
         this.#take(message);
         break;
+      case 'range':
+        this.#openRange(message);
+        break;
       case 'ended':
         this.#exchanges.get(message.id)?.ended(message.end);
         break;
@@ -185,11 +196,17 @@ export class ServingThread {
   }
 
   #take(message: Extract<FromThread, { kind: 'request' }>): void {
-    const { id, guest } = message;
-    const { onRequest, logger } = this.#options;
-    const exchange = new ThreadExchange(message, { post: this.post, via: this.#reads, logger });
+    const exchange = new ThreadExchange(message, this.#uses);
+    this.#exchanges.set(message.id, exchange);
+    this.#options.onRequest(exchange, message.guest);
+  }
+
+  #openRange({ id, order, isBegun }: Extract<FromThread, { kind: 'range' }>): void {
+    const exchange = new PieceExchange(id, this.#uses);
     this.#exchanges.set(id, exchange);
-    onRequest(exchange, guest);
+    const opening = this.#options.openRange?.(order, this.#reads);
+    if (opening) void exchange.sendOrdered(opening, order.range.length, isBegun);
+    else exchange.cut();
   }
 
   #over(id: number): void {

@@ -32,7 +32,7 @@ test('thread writes: if the thread fails, the client may retry and the path coun
   });
   const call: Call = {
     ...{ method: 'DELETE', target: parseTarget('/b/k'), headers: new HeaderMap([]) },
-    ...{ caller: { kind: 'unverified' }, body: undefined, via: undefined, resumed: undefined },
+    ...{ caller: { kind: 'unverified' }, body: undefined },
   };
   await t.throwsAsync(writes.answer(call, { name: 'b', mounts: [] }), {
     code: 'ServiceUnavailable',

@@ -22,13 +22,14 @@ import {
   type Piece,
   type Pieces,
 } from '../../../../src/load/fill/pieces.ts';
+import type { OpenOrdered } from '../../../../src/read/server/io/serving-thread.ts';
 import type { ThreadRequest } from '../../../../src/read/server/io/thread-exchange.ts';
 import type { ThreadResponse } from '../../../../src/read/read-plan.ts';
 import { fixedGrace } from '../../../support/fixed-grace.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 import { BLOCK, OFFSET, segmentFile } from '../../../load/fill/io/segment-file.ts';
 import { keyOf } from '../../../load/fill/support.ts';
-import { CLIENT_THREAD, DATA_THREAD } from '../../../support/threads.ts';
+import { clientThread, DATA_THREAD } from '../../../support/threads.ts';
 
 /** More than two sockets hold between them; the last block is a part of one. */
 const LENGTH = 256 * BLOCK + 1234;
@@ -49,6 +50,7 @@ interface Stage {
   heldAtPeer: number;
   peerOpenings: number;
   answer: (request: ThreadRequest) => Promise<ThreadResponse>;
+  open: OpenOrdered;
 }
 
 async function start(
@@ -99,14 +101,15 @@ async function start(
     },
     peer: `http://127.0.0.1:${peerServer.port}`,
     answer: () => Promise.resolve({ status: 204, headers: [] }),
+    open: ranges(),
   };
   const server = await startClientServer({
-    thread: CLIENT_THREAD,
+    thread: clientThread({ ordersRanges: true }),
     host: '127.0.0.1',
     port: 0,
     what: 'test endpoint',
-    answer: (request) => stage.answer(request),
-    failed: ({ code }) => ({ status: 500, headers: [['x-code', code]] }),
+    respond: (request) => stage.answer(request),
+    openRange: (order, via) => stage.open(order, via),
     tooMany: { status: 503, headers: [['content-length', '4']], body: Buffer.from('full') },
     headTooLarge: { status: 400, headers: [] },
     notHttp: { status: 400, headers: [] },
@@ -151,10 +154,9 @@ async function* piecesOf(
   throw failure ?? new RingloadError('internal', 'all sources ended early');
 }
 
-/** Answers `/from/length` with bytes of these sources. */
-function ranges(...openers: readonly Opener[]): Stage['answer'] {
-  return ({ target, via }) => {
-    const [from = 0, length = 0] = target.split('/').slice(1).map(Number);
+/** Opens ranges at these sources. */
+function ranges(...openers: readonly Opener[]): OpenOrdered {
+  return ({ range: { offset: from, length } }, via) => {
     const pieces = piecesOf(openers, { from, length }, via);
     const flow = {
       next: (report?: Parameters<Pieces['next']>[0]) => pieces.next(report ?? { sentBytes: 0 }),
@@ -162,8 +164,7 @@ function ranges(...openers: readonly Opener[]): Stage['answer'] {
         await pieces.return();
       },
     };
-    const headers = [['Content-Length', String(length)]] as const;
-    return Promise.resolve({ status: 206, headers, body: { length, pieces: flow } });
+    return Promise.resolve(flow);
   };
 }
 
@@ -234,7 +235,7 @@ test('answers: any range of a place, of a peer, and in chunks', async (t) => {
   const edges = [0, 1, BLOCK - 1, BLOCK, 9 * BLOCK - 7, lengthBytes - 1235, lengthBytes - 1];
   const stage = await start(t, {}, lengthBytes);
   for (const opener of [here(stage), at(stage.peer), inChunks(stage, 50_000)]) {
-    stage.answer = ranges(opener);
+    stage.open = ranges(opener);
     for (const from of edges) {
       for (const length of [1, 100, BLOCK, 5 * BLOCK + 3, lengthBytes - from]) {
         if (from + length <= lengthBytes) await expectRange(t, stage, from, length);
@@ -281,7 +282,7 @@ test('answers: whole ones, heads as they are given, and requests as they came', 
 test('answers: damage before the first byte is another answer, later it cuts the connection', async (t) => {
   const stage = await start(t);
   await spoil(stage, 30 * BLOCK + 10);
-  stage.answer = ranges(here(stage));
+  stage.open = ranges(here(stage));
   const early = await get(stage, 30 * BLOCK, 10);
   t.is(early.status, 500);
   t.is(early.headers.get('x-code'), 'segment_corrupt');
@@ -295,7 +296,7 @@ test('answers: damage before the first byte is another answer, later it cuts the
 test('answers: damage here is continued by a peer at the byte that was reached', async (t) => {
   const stage = await start(t);
   await spoil(stage, 30 * BLOCK + 10);
-  stage.answer = ranges(here(stage), at(stage.peer));
+  stage.open = ranges(here(stage), at(stage.peer));
   await expectRange(t, stage, 30 * BLOCK, 10);
   await expectRange(t, stage, 5, LENGTH - 5);
   t.deepEqual(stage.told, ['damaged', 'damaged']);
@@ -337,7 +338,7 @@ for (const does of ['breaks', 'stalls'] as const) {
       peers: { token: () => TOKEN, socketMaxCount: 8, headTimeoutMs: 5000, stallTimeoutMs: 300 },
     });
     const bad = await badPeer(t, stage, does);
-    stage.answer = ranges(at(bad), here(stage));
+    stage.open = ranges(at(bad), here(stage));
     for (const [from, length] of [
       [0, LENGTH],
       [7, 300_000],
@@ -345,7 +346,7 @@ for (const does of ['breaks', 'stalls'] as const) {
     ] as const) {
       await expectRange(t, stage, from, length);
     }
-    stage.answer = ranges(at(bad), at(bad), at(bad));
+    stage.open = ranges(at(bad), at(bad), at(bad));
     const cut = await get(stage, 0, LENGTH);
     await t.throwsAsync(() => cut.arrayBuffer(), undefined, 'a body that has an end is whole');
     await allGivenBack(stage);
@@ -354,7 +355,7 @@ for (const does of ['breaks', 'stalls'] as const) {
 
 test('answers: what a peer sends beyond its promise reaches nobody', async (t) => {
   const stage = await start(t);
-  stage.answer = ranges(at(await badPeer(t, stage, 'overdoes')), here(stage));
+  stage.open = ranges(at(await badPeer(t, stage, 'overdoes')), here(stage));
   for (const [from, length] of [
     [0, 100],
     [0, 3 * BLOCK],
@@ -382,7 +383,7 @@ test('answers: a fill may take longer than an answer of what is there', async (t
   });
   const fill = { lengthBytes: LENGTH, fileSizeBytes: LENGTH };
   const { signal } = new AbortController();
-  stage.answer = ranges((offset, length, via) =>
+  stage.open = ranges((offset, length, via) =>
     via.open(stage.peer, { key: keyOf(), offset, length, fill }, signal),
   );
   await expectRange(t, stage, 7, 300_000);
@@ -391,28 +392,20 @@ test('answers: a fill may take longer than an answer of what is there', async (t
 
 test('answers: a peer that refuses, and one that is not there, are errors of the opening', async (t) => {
   const stage = await start(t);
-  const errors: string[] = [];
-  const tries =
-    (endpoint: string, from: number): Stage['answer'] =>
-    async ({ via }) => {
-      await at(endpoint)(from, 10, via).catch((thrown: unknown) => {
-        errors.push((thrown as RingloadError).code);
-      });
-      return { status: 200, headers: [['content-length', '0']] };
-    };
-  stage.answer = tries(stage.peer, LENGTH);
-  await get(stage, 0, 1);
-  stage.answer = tries('http://127.0.0.1:1', 0);
-  await get(stage, 0, 1);
-  t.deepEqual(errors, ['range_not_satisfiable', 'peer_unreachable']);
-  stage.answer = ranges(at(stage.peer));
+  const errorAt = async (endpoint: string, from: number): Promise<string | null> => {
+    stage.open = ranges(at(endpoint));
+    return (await get(stage, from, 10)).headers.get('x-code');
+  };
+  t.is(await errorAt(stage.peer, LENGTH), 'range_not_satisfiable');
+  t.is(await errorAt('http://127.0.0.1:1', 0), 'peer_unreachable');
+  stage.open = ranges(at(stage.peer));
   await expectRange(t, stage, 0, 100);
 });
 
 test('answers: chunks whose source fails after the last byte never look whole', async (t) => {
   const stage = await start(t);
   const fault = new RingloadError('ufs_bad_response', 'a checksum of the whole does not match');
-  stage.answer = ranges(inChunks(stage, 100_000, fault));
+  stage.open = ranges(inChunks(stage, 100_000, fault));
   const answer = await get(stage, 0, 500_000);
   await t.throwsAsync(() => answer.arrayBuffer());
   t.is((await get(stage, 0, 50_000)).status, 500, 'one chunk has not left');
@@ -431,7 +424,7 @@ async function stall({ port }: Stage): Promise<Socket> {
 test('answers: who takes nothing is cut off, who leaves gives back what it had', async (t) => {
   const stage = await start(t, { writeStallMs: 400 });
   for (const opener of [here(stage), at(stage.peer), inChunks(stage, BLOCK)]) {
-    stage.answer = ranges(opener);
+    stage.open = ranges(opener);
     const stalled = await stall(stage);
     const closed = once(stalled, 'close');
     // What was received is to be read before the end is seen.
@@ -455,7 +448,7 @@ test('answers: slow readers of peers lend their connections to others', async (t
   const stage = await start(t, {
     peers: { token: () => TOKEN, socketMaxCount: 4, headTimeoutMs: 5000, stallTimeoutMs: 3000 },
   });
-  stage.answer = ranges(at(stage.peer));
+  stage.open = ranges(at(stage.peer));
   const slow = await Promise.all(
     Array.from({ length: 6 }, async () => {
       const answer = await get(stage, 0, LENGTH);
@@ -562,7 +555,7 @@ test('answers: connections beyond the bounds are told so', async (t) => {
 
 test('answers: closing waits for what is under way', async (t) => {
   const stage = await start(t, { grace: fixedGrace(60_000) });
-  stage.answer = ranges(here(stage));
+  stage.open = ranges(here(stage));
   const answer = await get(stage, 0, LENGTH);
   const closing = stage.server.close();
   const body = Buffer.from(await answer.arrayBuffer());
@@ -589,7 +582,7 @@ test.serial(
   async (t) => {
     const workers = watchWorkers(t);
     const stage = await start(t);
-    stage.answer = ranges(here(stage));
+    stage.open = ranges(here(stage));
     const stalled = await stall(stage);
     await waitFor(() => stage.heldCount === 1, { what: 'a reader to be served' });
     await Promise.all([...workers].map((worker) => worker.terminate()));
@@ -601,7 +594,7 @@ test.serial(
       },
       { what: 'the thread to answer again' },
     );
-    stage.answer = ranges(at(stage.peer));
+    stage.open = ranges(at(stage.peer));
     await waitFor(async () => (await get(stage, 0, BLOCK).catch(() => undefined))?.status === 206, {
       what: 'peers to be read again',
     });
@@ -616,10 +609,10 @@ test.serial(
     const workers = watchWorkers(t);
     const stage = await start(t, { threadMaxCount: 2, busyShare: 0 });
     const seen = new Set<HeldReads>();
-    const answer = ranges(here(stage));
-    stage.answer = (request) => {
-      seen.add(request.via);
-      return answer(request);
+    const open = ranges(here(stage));
+    stage.open = (order, via) => {
+      seen.add(via);
+      return open(order, via);
     };
     let isOver = false;
     const agents = Array.from({ length: 6 }, () => new Agent({ keepAlive: true, maxSockets: 1 }));

@@ -2,9 +2,10 @@
  * What the main thread and a thread that serves clients or other peers say to each other. Plain values:
  * they are cloned.
  *
- * The thread speaks HTTP, reads, checks and sends; the main thread decides what is sent. A body is
- * given in pieces, one after another, and the thread reports how each ended. Heads wait in the thread
- * for the first bytes, so that until then another response may take their place.
+ * The thread speaks HTTP, reads, checks and sends. It forwards the requests that it does not serve, and
+ * orders the ranges whose sources it does not know. The main thread names the pieces of a body one after
+ * another, and the thread reports how each ended. Heads wait in the thread for the first bytes, so that
+ * until then another response may take their place.
  */
 import { parentPort, type MessagePort } from 'node:worker_threads';
 import type { GateBounds } from '../../../../base/descriptors.ts';
@@ -16,13 +17,12 @@ import {
   MessageCalls,
   type CallMessage,
 } from '../../../../load/fill/io/store-thread/thread-calls.ts';
-import type { Resumed } from '../../../../load/fill/pieces.ts';
 import type { HotMemory } from '../../hot-memory.ts';
 import type {
   PeerConnectionsOptions,
   PeerOrder,
 } from '../../../../load/fill/io/peer-connections.ts';
-import type { GuestClient, ThreadReport, PortRules, ServedRange } from '../../../read-plan.ts';
+import type { GuestClient, ThreadReport, PortRules, RangeOrder, ServedRange } from '../../../read-plan.ts';
 import type { ThreadPlace } from '../../thread-loads.ts';
 import type { SendEnd } from './sending/sender.ts';
 
@@ -121,6 +121,8 @@ export type ToThread =
       readonly head: WholeResponse;
       readonly order: unknown;
     }
+  /** No byte of an ordered range can be had, and none of its response has left. */
+  | { readonly kind: 'failed'; readonly id: number; readonly error: WireError }
   /** What was sent cannot be completed. */
   | { readonly kind: 'cut'; readonly id: number }
   /** The request's body goes into this port, see `chunk-port.ts`. */
@@ -163,12 +165,15 @@ export type FromThread =
       /** Names and values in turn, as received. */
       readonly headers: readonly string[];
       readonly hasBody: boolean;
-      /** The response was begun by the thread: only the rest is wanted. */
-      readonly resumed?: Resumed | undefined;
       /** Absent at the thread's own port. */
       readonly guest?: GuestClient | undefined;
-      /** It asks for a part of a body that the thread produces. */
-      readonly isInner?: boolean | undefined;
+    }
+  /** The thread wants the pieces of a range. `isBegun`: earlier bytes of the response have left. */
+  | {
+      readonly kind: 'range';
+      readonly id: number;
+      readonly order: RangeOrder;
+      readonly isBegun: boolean;
     }
   /** A piece has ended. */
   | { readonly kind: 'ended'; readonly id: number; readonly end: PieceEnd }

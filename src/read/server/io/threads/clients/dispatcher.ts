@@ -1,8 +1,9 @@
 /**
  * The server in a serving thread. It gives each request to the engine, and sends what the engine plans
- * (`plan-runner.ts`). Every other request, and the rest of a response whose plan fails, goes to the main
- * thread, which says what to send (`forwarded-exchange.ts`, `thread-messages.ts`).
+ * (`plan-runner.ts`). The requests that the engine does not take go to the main thread
+ * (`forwarded-exchange.ts`).
  */
+import type { IncomingMessage } from 'node:http';
 import { parentPort } from 'node:worker_threads';
 import { toRingloadError, toWireError } from '../../../../../base/errors.ts';
 import { ReadBudget } from '../../../../../cache/read-budget.ts';
@@ -11,7 +12,7 @@ import { PeerConnections } from '../../../../../load/fill/io/peer-connections.ts
 import type { PeerRead } from '../../../../../load/fill/io/peer-read.ts';
 import { NICENESS, lowerPriority } from '../../../../../load/fill/io/thread-priority.ts';
 import type {
-  GuestClient,
+  FileRead,
   InnerRequest,
   ProducedBody,
   ReadPlan,
@@ -34,11 +35,12 @@ import {
 import { ClientPorts, type ClientRequest } from './client-ports.ts';
 import {
   ForwardedExchange,
+  UNWANTED_MAX_BYTES,
   type ExchangeParts,
   type ForwardedRequest,
 } from './forwarded-exchange.ts';
 import { InnerWriter, recycleInner } from './inner-response.ts';
-import type { ReadEnds } from './streamed-read.ts';
+import type { Exchange } from './piece-sender.ts';
 import { PostedOrders } from './posted-orders.ts';
 import { PlanRunner } from './plan-runner.ts';
 
@@ -53,7 +55,7 @@ const nowMs = (): number => performance.now();
 export class Dispatcher {
   readonly #engine: ThreadEngine;
   readonly #ports: ClientPorts;
-  readonly #exchanges = new Map<number, ForwardedExchange>();
+  readonly #exchanges = new Map<number, Exchange>();
   /** Ids of exchanges that carry no file. They may last, so a thread that closes does not wait for them. */
   readonly #controls = new Set<number>();
   readonly #plans: PlanRunner;
@@ -99,11 +101,18 @@ export class Dispatcher {
       writeStallMs: options.writeStallMs,
       bodyStallMs: options.requestTimeoutMs,
       heldOf: (heldId: number) => this.#held.get(heldId),
-      produce: (order, guest) => this.#produce(order, guest),
-      onOver: ({ id }: ForwardedExchange) => {
-        this.#exchanges.delete(id);
-        this.#controls.delete(id);
-        this.#endIfDone();
+      produce: (order) => this.#produce(order),
+      exchanges: {
+        add: (exchange) => {
+          this.#exchanges.set(++this.#lastId, exchange);
+          return this.#lastId;
+        },
+        end: (id) => {
+          tell({ kind: 'over', id });
+          this.#exchanges.delete(id);
+          this.#controls.delete(id);
+          this.#endIfDone();
+        },
       },
     };
     const { shortMaxMs = SHORT_RANGE_TIMEOUT_MS } = options.peers;
@@ -151,12 +160,11 @@ export class Dispatcher {
     let isRead = true;
     const respond = (head: RequestHead, response: ClientResponse): void => {
       const plan = planOf(head);
-      const onForward = (): void => {
+      const fail = (): void => {
         isRead = false;
         response.destroy();
       };
-      if (plan) this.#plans.run(response, plan, { onForward });
-      else onForward();
+      this.#plans.run(response, { plan, replan: () => undefined }, fail);
     };
     const warmUpCount = await warmUp({ targets, respond, signal });
     running.abort();
@@ -217,13 +225,11 @@ export class Dispatcher {
   #take(request: ClientRequest): void {
     this.#watch();
     const { head, body, response, guest, rules } = request;
-    const planned = body ? undefined : this.#engine.plan(head, guest);
+    const planned = body && guest ? undefined : this.#engine.plan(head, guest);
     if (planned) {
       this.#warmUp?.abort();
-      this.#plans.run(response, planned.plan, {
-        onForward: (resumed) => this.#forward({ ...request, resumed }),
-        onDone: planned.onDone,
-      });
+      if (body) throwAway(body);
+      this.#plans.run(response, planned, () => this.#forward({ ...request, body: undefined }));
       return;
     }
     const posted = body && guest && this.#engine.posted(head, guest);
@@ -234,26 +240,26 @@ export class Dispatcher {
   }
 
   #forward(request: ForwardedRequest): number {
-    const id = ++this.#lastId;
-    this.#exchanges.set(id, new ForwardedExchange(id, request, this.#parts));
-    return id;
+    return new ForwardedExchange(request, this.#parts).id;
   }
 
-  #produce(order: unknown, guest: GuestClient | undefined): ProducedBody {
+  #produce(order: unknown): ProducedBody {
     this.#warmUp?.abort();
     const waiting: (() => void)[] = [];
     let runningCount = 0;
-    const request: InnerRequest = async (planOf, target) => {
+    const request: InnerRequest = async (readOf) => {
       if (++runningCount > INNER_MAX_COUNT) await new Promise<void>((go) => waiting.push(go));
       const response = new InnerWriter();
       await new Promise<unknown>((leave) => {
-        const onForward: ReadEnds['onForward'] = (resumed) => {
-          const head = { method: 'GET', target: target(), headers: [] };
-          leave(this.#forward({ head, response, resumed, guest, isInner: true }));
+        const read = readOf();
+        const { plan } = read;
+        // The main thread has its own limits for what it finds and opens.
+        if (plan && 'body' in plan && !plan.body.first) leave(undefined);
+        const replan: FileRead['replan'] = (failure) => {
+          leave(undefined);
+          return read.replan(failure);
         };
-        const plan = planOf();
-        if (plan) this.#plans.run(response, plan, { onForward });
-        else onForward();
+        this.#plans.run(response, { plan, replan }, () => response.destroy());
         void response.response.then(leave);
       });
       runningCount--;
@@ -337,4 +343,13 @@ export class Dispatcher {
     const report = this.#engine.takeReport();
     if (report) tell({ kind: 'report', report });
   }
+}
+
+/** For the body of a GET. */
+function throwAway(body: IncomingMessage): void {
+  let unwantedBytes = 0;
+  body.on('error', () => undefined);
+  body.on('data', ({ length }: Buffer) => {
+    if ((unwantedBytes += length) > UNWANTED_MAX_BYTES) body.destroy();
+  });
 }

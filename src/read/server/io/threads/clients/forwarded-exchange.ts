@@ -1,37 +1,16 @@
-/**
- * One request of a client and its response: the head waits for the first bytes, pieces follow one
- * another, and whatever cannot be completed costs the client its connection.
- */
+/** A request that the main thread responds to, and the body of that request. */
 import type { IncomingMessage } from 'node:http';
 import type { MessagePort } from 'node:worker_threads';
-import { RingloadError, toRingloadError, toWireError } from '../../../../../base/errors.ts';
-import {
-  ChunkReceiver,
-  ChunkSender,
-  GONE,
-  INTERRUPTED,
-} from '../../../../../load/fill/io/store-thread/chunk-port.ts';
-import type { Resumed } from '../../../../../load/fill/pieces.ts';
-import type { GuestClient, ProducedBody, RequestHead, ServedRange } from '../../../../read-plan.ts';
-import {
-  portOf,
-  tellMainThread as tell,
-  type PieceEnd,
-  type WholeResponse,
-  type SentPiece,
-  type ToThread,
-} from '../thread-messages.ts';
-import type { PeerRead } from '../../../../../load/fill/io/peer-read.ts';
+import { ChunkSender, GONE } from '../../../../../load/fill/io/store-thread/chunk-port.ts';
+import type { GuestClient, ProducedBody, RequestHead } from '../../../../read-plan.ts';
+import { portOf, tellMainThread as tell, type WholeResponse } from '../thread-messages.ts';
 import { BodyWriter, type ClientResponse } from '../http/plain-response.ts';
-import { RangeSender, type SenderParts } from '../sending/range-sender.ts';
+import { PieceSender, type ExchangeMessage, type PieceParts } from './piece-sender.ts';
 
-export interface ExchangeParts extends SenderParts {
-  readonly writeStallMs: number;
+export interface ExchangeParts extends PieceParts {
   /** A client is cut off when the body of its request stands still for this time while it is read. */
   readonly bodyStallMs: number;
-  readonly heldOf: (heldId: number) => PeerRead | undefined;
-  readonly produce: (order: unknown, guest: GuestClient | undefined) => ProducedBody;
-  readonly onOver: (exchange: ForwardedExchange) => void;
+  readonly produce: (order: unknown) => ProducedBody;
 }
 
 /** A request that the main thread has to respond to. */
@@ -41,14 +20,11 @@ export interface ForwardedRequest {
   readonly response: ClientResponse;
   /** Whether the client waits for `100 Continue`. */
   readonly isAsked?: boolean;
-  /** A part of the response was sent: the main thread sends the rest. */
-  readonly resumed?: Resumed | undefined;
   readonly guest?: GuestClient | undefined;
-  readonly isInner?: boolean | undefined;
 }
 
 /** Most bytes of an unwanted body that are thrown away before the client is cut off. */
-const UNWANTED_MAX_BYTES = 64 * 1024 * 1024;
+export const UNWANTED_MAX_BYTES = 64 * 1024 * 1024;
 
 /** How long a response that closes its connection waits for the rest of the request. */
 const CLOSING_MAX_MS = 1_000;
@@ -56,17 +32,13 @@ const CLOSING_MAX_MS = 1_000;
 const BLANK = Buffer.from(' ');
 const BLANK_INTERVAL_MS = 1_000;
 
-type Chunks = (Iterable<Uint8Array> | AsyncIterable<Uint8Array>) &
-  Partial<Pick<ProducedBody, 'recycle'>>;
-
 export class ForwardedExchange {
   readonly id: number;
   /** The request, where it has a body. */
   readonly #body: IncomingMessage | undefined;
   readonly #response: ClientResponse;
-  readonly #guest: GuestClient | undefined;
   readonly #parts: ExchangeParts;
-  #writer: BodyWriter | undefined;
+  #pieces: PieceSender | undefined;
   /** Ends what is being sent. */
   #stop: (() => void) | undefined;
   /** Passes the body on to the thread that reads it. */
@@ -79,10 +51,9 @@ export class ForwardedExchange {
   #isAnswered = false;
   #isOver = false;
 
-  constructor(id: number, exchange: ForwardedRequest, parts: ExchangeParts) {
-    this.id = id;
-    const { head, body, resumed, guest, isInner } = exchange;
-    this.#guest = guest;
+  constructor(exchange: ForwardedRequest, parts: ExchangeParts) {
+    const id = (this.id = parts.exchanges.add(this));
+    const { head, body, guest } = exchange;
     this.#body = body;
     this.#response = exchange.response;
     this.#parts = parts;
@@ -92,11 +63,11 @@ export class ForwardedExchange {
     });
     const { method, target, headers } = head;
     const hasBody = body !== undefined;
-    tell({ kind: 'request', id, method, target, headers, hasBody, resumed, guest, isInner });
+    tell({ kind: 'request', id, method, target, headers, hasBody, guest });
     if (body) this.#takeBody(body);
   }
 
-  hear(message: Extract<ToThread, { readonly id: number }>): void {
+  hear(message: ExchangeMessage): void {
     if (this.#leftBody) {
       if (message.kind === 'body') this.#sender = new ChunkSender(message.port, ignore);
       else portOf(message)?.close();
@@ -115,13 +86,14 @@ export class ForwardedExchange {
         this.#response.end(message.bytes);
         break;
       case 'piece':
-        if (message.head) this.#writer = this.#writerOf(message.head, message.head.length);
-        if (this.#writer) this.#send(message.piece, this.#writer);
+        if (message.head) this.#pieces = this.#senderOf(message.head, message.head.length);
+        this.#pieces?.send(message.piece);
         break;
       case 'produce':
-        this.#writer = this.#writerOf(message.head, Infinity);
-        void this.#sendAll(() => this.#parts.produce(message.order, this.#guest), this.#writer);
+        this.#pieces = this.#senderOf(message.head, Infinity);
+        void this.#pieces.sendAll(() => this.#parts.produce(message.order));
         break;
+      case 'failed':
       case 'cut':
         this.#response.destroy();
         break;
@@ -130,8 +102,9 @@ export class ForwardedExchange {
     }
   }
 
-  #writerOf(head: WholeResponse, length: number): BodyWriter {
-    return new BodyWriter(this.#response, head, length, this.#parts.writeStallMs);
+  #senderOf(head: WholeResponse, length: number): PieceSender {
+    const writer = new BodyWriter(this.#response, head, length, this.#parts.writeStallMs);
+    return new PieceSender(this.id, writer, this.#parts);
   }
 
   /** The body waits until a reader is connected. */
@@ -221,71 +194,6 @@ export class ForwardedExchange {
     };
   }
 
-  #send(piece: SentPiece, writer: BodyWriter): void {
-    this.#watch();
-    if (piece.kind === 'place') this.#sendPlace(piece.range, writer);
-    else if (piece.kind === 'held') this.#sendHeld(piece.heldId, writer);
-    else if (piece.kind === 'chunk') void this.#sendAll(() => [piece.bytes], writer);
-    else void this.#sendAll(() => new ChunkReceiver(piece.port, INTERRUPTED), writer);
-  }
-
-  #sendPlace(range: ServedRange, writer: BodyWriter): void {
-    const sender = new RangeSender(writer, { range }, this.#parts, (end) => {
-      const { sentBytes } = sender;
-      this.#ended(end.kind === 'sent' ? { sentBytes } : { sentBytes, fault: end });
-    });
-    this.#stop = () => sender.stop();
-    sender.start();
-  }
-
-  #sendHeld(heldId: number, writer: BodyWriter): void {
-    const held = this.#parts.heldOf(heldId);
-    this.#stop = () => held?.drop();
-    if (held) held.sendTo(writer, (failure) => this.#ended(endOf(held.sentBytes, failure)));
-    else
-      this.#ended(
-        endOf(0, new RingloadError('peer_unreachable', 'the answer of the peer is gone')),
-      );
-  }
-
-  /** Sends chunks as one piece. Never rejects. */
-  async #sendAll(open: () => Chunks, writer: BodyWriter): Promise<void> {
-    let sentBytes = 0;
-    try {
-      const body = open();
-      for await (const chunk of body) {
-        if (!(await this.#sendChunk(chunk, sentBytes, writer))) return;
-        sentBytes += chunk.length;
-        body.recycle?.(chunk);
-      }
-      this.#ended({ sentBytes });
-    } catch (thrown) {
-      this.#ended(endOf(sentBytes, toRingloadError(thrown)));
-    }
-  }
-
-  /** False: the client is gone. */
-  #sendChunk(chunk: Uint8Array, earlierBytes: number, writer: BodyWriter): Promise<boolean> {
-    if (this.#isOver) return Promise.resolve(false);
-    return new Promise((resolve) => {
-      this.#stop = () => resolve(false);
-      this.#watch();
-      writer.write(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length), (error) => {
-        if (!writer.isComplete) this.#response.socket?.setTimeout(0);
-        // The response closes next, and the main thread would take that for a client that has left.
-        else if (!error) this.#ended({ sentBytes: earlierBytes + chunk.length });
-        resolve(!error);
-      });
-    });
-  }
-
-  #ended(end: PieceEnd): void {
-    this.#stop = undefined;
-    // The wait for the next piece does not count against the client.
-    if (this.#writer?.isComplete !== true) this.#response.socket?.setTimeout(0);
-    tell({ kind: 'ended', id: this.id, end });
-  }
-
   /** A client that takes nothing is cut off; Node sets the time of its own after the response. */
   #watch(): void {
     this.#response.socket?.setTimeout(this.#parts.writeStallMs);
@@ -309,13 +217,9 @@ export class ForwardedExchange {
     this.#leftBody = undefined;
     this.#stop?.();
     this.#stop = undefined;
-    tell({ kind: 'over', id: this.id });
-    this.#parts.onOver(this);
+    this.#pieces?.stop();
+    this.#parts.exchanges.end(this.id);
   }
-}
-
-function endOf(sentBytes: number, failure: RingloadError | undefined): PieceEnd {
-  return { sentBytes, ...(failure && { fault: { kind: 'broken', error: toWireError(failure) } }) };
 }
 
 function ignore(): void {

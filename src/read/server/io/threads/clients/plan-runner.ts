@@ -1,35 +1,17 @@
-/** The requests that this thread serves by itself. */
-import type { ReadBudget } from '../../../../../cache/read-budget.ts';
-import { formatDataRequest } from '../../../../../load/fill/io/data-endpoint.ts';
-import type {
-  PeerConnections,
-  TakenConnection,
-} from '../../../../../load/fill/io/peer-connections.ts';
-import type { Resumed } from '../../../../../load/fill/pieces.ts';
-import { giveBackScratch, type HttpResponse } from '../../../../../base/net/io/http-connection.ts';
-import type {
-  ListingPlan,
-  ReadPlan,
-  RemotePlan,
-  StreamedPlan,
-  PlannedHead,
-} from '../../../../read-plan.ts';
-import type { SenderParts } from '../sending/range-sender.ts';
+/** Runs the plans of the engine: for each request one after another, until one of them has a response. */
+import type { RingloadError } from '../../../../../base/errors.ts';
+import type { FileRead, ListingPlan, Planned, ReadPlan } from '../../../../read-plan.ts';
 import type { ClientResponse } from '../http/plain-response.ts';
-import { StreamedRead, type ReadEnds } from './streamed-read.ts';
+import { RemoteRead, type RemoteReadParts } from './remote-read.ts';
+import { StreamedRead, type ReadEnds, type StreamedReadParts } from './streamed-read.ts';
 
 /** Time between two checks for peers that take too long. */
 const LOOK_MS = 50;
 /** While clients have not taken so many bytes of listings, further ones are left to the main thread. */
 const LISTED_MAX_BYTES = 16 * 1024 * 1024;
 
-interface PlanEnds extends Pick<ReadEnds, 'onForward'> {
-  /** The response has ended without the main thread. */
-  readonly onDone?: (() => void) | undefined;
-}
-
 export class PlanRunner {
-  readonly #parts: SenderParts & RemoteReadParts;
+  readonly #parts: StreamedReadParts & RemoteReadParts;
   readonly #onOver: () => void;
   #runningCount = 0;
   #listedBytes = 0;
@@ -40,55 +22,84 @@ export class PlanRunner {
   readonly #asking: RemoteRead[] = [];
   #looking: NodeJS.Timeout | undefined;
 
-  constructor(parts: SenderParts & RemoteReadParts, onOver: () => void) {
+  constructor(parts: StreamedReadParts & RemoteReadParts, onOver: () => void) {
     this.#parts = parts;
     this.#onOver = onOver;
   }
 
   get count(): number {
-    return this.#runningCount + this.#asking.length;
+    return this.#runningCount;
   }
 
-  run(response: ClientResponse, answer: ReadPlan | ListingPlan, ends: PlanEnds): void {
-    if ('list' in answer) this.#list(response, answer, ends);
-    else if ('peer' in answer) {
-      const leave = (): void => {
-        const last = this.#asking.pop();
-        if (last && last !== exchange) this.#asking[this.#asking.indexOf(exchange)] = last;
-      };
-      const onInstead = (instead: ReadPlan): void => {
-        leave();
-        this.run(response, instead, ends);
-      };
-      const uses = { onInstead, ...this.#usesOf(leave, ends) };
-      const exchange = new RemoteRead(response, answer, this.#parts, uses);
-      this.#asking.push(exchange);
-      this.#watch();
-      exchange.start();
-    } else {
-      const release = answer.body?.keep?.();
-      const uses = this.#usesOf(() => {
+  /** @param forward gives the request to its route */
+  run(response: ClientResponse, planned: Planned, forward: () => void): void {
+    const onOver = (): void => {
+      this.#runningCount--;
+      planned.onDone?.();
+      this.#onOver();
+    };
+    this.#runningCount++;
+    const ends: ReadEnds = {
+      onOver,
+      onFailed: (failure) => {
+        if ('replan' in planned && this.#replan(response, planned, ends, failure)) return;
         this.#runningCount--;
-        release?.();
-      }, ends);
-      this.#runningCount++;
-      new StreamedRead(response, answer, this.#parts, uses).start();
-    }
+        forward();
+      },
+    };
+    if ('list' in planned) this.#list(response, planned, ends);
+    else if (planned.plan) this.#start(response, planned.plan, ends);
+    else ends.onFailed();
   }
 
-  #list(response: ClientResponse, { list }: ListingPlan, ends: PlanEnds): void {
-    if (this.#listedBytes >= LISTED_MAX_BYTES) {
-      ends.onForward();
+  #start(response: ClientResponse, plan: ReadPlan, ends: ReadEnds): void {
+    if (!('peer' in plan)) {
+      new StreamedRead(response, plan, this.#parts, ends).start();
       return;
     }
-    const { onOver } = this.#usesOf(() => this.#runningCount--, ends);
+    const read: RemoteRead = new RemoteRead(response, plan, this.#parts, (instead) => {
+      const last = this.#asking.pop();
+      if (last && last !== read) this.#asking[this.#asking.indexOf(read)] = last;
+      if (instead === 'over') ends.onOver();
+      else if (instead) this.#start(response, instead, ends);
+      else ends.onFailed();
+    });
+    this.#asking.push(read);
+    this.#watch();
+    read.start();
+  }
+
+  /** False: the engine has no other plan. */
+  #replan(response: ClientResponse, read: FileRead, ends: ReadEnds, failure?: RingloadError): boolean {
+    const planning = read.replan(failure);
+    if (!planning) return false;
+    let isWaiting = true;
+    response.socket?.setTimeout(0);
+    response.once('close', () => {
+      if (isWaiting) ends.onOver();
+      isWaiting = false;
+    });
+    void planning.then((plan) => {
+      const first = plan.body?.first;
+      const isWanted = isWaiting;
+      isWaiting = false;
+      if (isWanted) this.#start(response, plan, ends);
+      else if (first && 'close' in first) first.close();
+    });
+    return true;
+  }
+
+  #list(response: ClientResponse, { list }: ListingPlan, ends: ReadEnds): void {
+    if (this.#listedBytes >= LISTED_MAX_BYTES) {
+      ends.onFailed();
+      return;
+    }
     let isOver = false;
     let heldBytes = 0;
-    this.#runningCount++;
     response.once('close', () => {
       isOver = true;
       this.#listedBytes -= heldBytes;
-      onOver();
+      ends.onOver();
     });
     void list().then(({ status, headers, bytes }) => {
       if (isOver) return;
@@ -97,20 +108,6 @@ export class PlanRunner {
       response.writeHead(status, headers as string[]);
       response.end(bytes);
     });
-  }
-
-  #usesOf(leave: () => void, { onForward, onDone }: PlanEnds): ReadEnds {
-    return {
-      onForward: (resumed?: Resumed) => {
-        leave();
-        onForward(resumed);
-      },
-      onOver: () => {
-        leave();
-        onDone?.();
-        this.#onOver();
-      },
-    };
   }
 
   /** While any peer is waited for: a timer for each request would cost more than the request. */
@@ -125,149 +122,3 @@ export class PlanRunner {
   }
 }
 
-export interface RemoteReadParts {
-  readonly peers: PeerConnections;
-  readonly room: ReadBudget;
-  readonly writeStallMs: number;
-  /** Longest wait for the peer, in milliseconds. Then the main thread takes over: it knows other sources. */
-  readonly shortMaxMs: number;
-  readonly nowMs: () => number;
-}
-
-interface PeerUses extends ReadEnds {
-  /** In place of both: the request is to follow that plan. */
-  readonly onInstead: (answer: StreamedPlan | RemotePlan) => void;
-}
-
-/**
- * One request that this thread serves by itself with bytes of another peer. All of them are here
- * before anything leaves, so that until then the request can be given to the main thread, which knows
- * other sources. The peer has checked the bytes. A refusal of the peer is never a response here.
- *
- * Longer ranges are relayed by `PeerRead`, which cannot do this job: here the head of the response is made
- * of the peer's record, which arrives with the bytes, and the bytes leave from the buffer that received
- * them. A timer, a signal and promises for each request would cost more than such a request.
- */
-class RemoteRead {
-  readonly #response: ClientResponse;
-  readonly #answer: RemotePlan;
-  readonly #parts: RemoteReadParts;
-  readonly #uses: PeerUses;
-  readonly #sinceMs: number;
-  #taken: TakenConnection | undefined;
-  #request: { ended(): void } | undefined;
-  /** On its way to the client. */
-  #sending: Buffer | undefined;
-  /** The response is complete, the client is gone, or the main thread has taken over. */
-  #isOver = false;
-
-  constructor(
-    response: ClientResponse,
-    answer: RemotePlan,
-    parts: RemoteReadParts,
-    uses: PeerUses,
-  ) {
-    this.#response = response;
-    this.#answer = answer;
-    this.#parts = parts;
-    this.#uses = uses;
-    this.#sinceMs = parts.nowMs();
-  }
-
-  start(): void {
-    const { peer, target } = this.#answer;
-    const { endpoint, token } = peer;
-    const taken = this.#parts.peers.take(endpoint);
-    if (!taken) {
-      this.#forward();
-      return;
-    }
-    this.#taken = taken;
-    this.#request = peer.begin();
-    this.#response.once('close', () => {
-      this.#closed();
-    });
-    taken.connection.begin(formatDataRequest({ endpoint, target, token }), {
-      isWhole: true,
-      resolve: (answered) => {
-        this.#answered(answered);
-      },
-      reject: () => {
-        this.#failed('broken');
-      },
-    });
-  }
-
-  /** To be called now and then. */
-  check(nowMs: number): void {
-    if (this.#taken && nowMs - this.#sinceMs > this.#parts.shortMaxMs) this.#failed('slow');
-  }
-
-  #answered({ head: { status, headers }, bodyBytes, rest }: HttpResponse): void {
-    const taken = this.#taken;
-    if (!taken) return;
-    this.#taken = undefined;
-    this.#request?.ended();
-    const { peers, room, writeStallMs } = this.#parts;
-    let head: PlannedHead | undefined;
-    let instead: StreamedPlan | RemotePlan | undefined;
-    try {
-      if (status === 200) head = this.#answer.headOf(headers, bodyBytes);
-      else instead = this.#answer.insteadOf?.(headers);
-      if (!head && !instead) this.#answer.peer.onFailed(status === 200 ? 'broken' : 'refused');
-    } catch {
-      // The client is to get an error.
-    }
-    if (!head) {
-      peers.giveBack(taken);
-      this.#forward(instead);
-      return;
-    }
-    const scratch = taken.connection.takeScratch();
-    peers.giveBack(taken);
-    room.take(scratch.length);
-    this.#sending = scratch;
-    const response = this.#response;
-    response.socket?.setTimeout(writeStallMs);
-    response.writeHead(head.status, head.headers as string[]);
-    // The head of the peer's response is not needed any more, so its place is free.
-    if (!head.bytes) response.useRoom?.(scratch.subarray(0, rest.byteOffset - scratch.byteOffset));
-    response.end(head.bytes ?? rest, () => {
-      this.#sending = undefined;
-      room.giveBack(scratch.length);
-      giveBackScratch(scratch);
-    });
-    this.#answer.onSent();
-  }
-
-  #failed(why: 'broken' | 'slow'): void {
-    if (!this.#taken) return;
-    this.#letGo('it is asked for elsewhere');
-    this.#answer.peer.onFailed(why);
-    this.#forward();
-  }
-
-  #forward(instead?: StreamedPlan | RemotePlan): void {
-    this.#isOver = true;
-    if (instead) this.#uses.onInstead(instead);
-    else this.#uses.onForward();
-  }
-
-  /** The response is complete, or the client is gone. */
-  #closed(): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
-    this.#letGo('the client is gone');
-    // Not used again: the system may still read it.
-    if (this.#sending) this.#parts.room.giveBack(this.#sending.length);
-    this.#uses.onOver();
-  }
-
-  #letGo(reason: string): void {
-    const taken = this.#taken;
-    this.#taken = undefined;
-    this.#request?.ended();
-    taken?.connection.close(reason);
-    taken?.lease.end();
-  }
-}

@@ -25,7 +25,7 @@ export class PostedOrders {
 
   /** False: it is not taken. `forward` gives one that was taken to the main thread. */
   take(request: ForwardedRequest, posted: PostedOrder, forward: () => void): boolean {
-    const { body, response, isAsked, guest } = request;
+    const { body, response, isAsked } = request;
     if (!body || isAsked === true || this.count >= RUNNING_MAX_COUNT) return false;
     this.count++;
     const client = { isGone: false };
@@ -43,7 +43,7 @@ export class PostedOrders {
         return;
       }
       const writer = new BodyWriter(response, parsed, Infinity, this.#parts.writeStallMs);
-      await this.#send(this.#parts.produce(parsed.order, guest), writer, response, gone);
+      await this.#send(this.#parts.produce(parsed.order), writer, response, gone);
       posted.onDone();
     };
     void serve().finally(() => {

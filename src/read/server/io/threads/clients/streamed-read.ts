@@ -1,18 +1,18 @@
 /**
- * One request that this thread serves by itself, segment by segment: from this cache or from the
- * segment's owner. What cannot be sent the main thread sends, from the byte that was reached: it
- * knows other sources, and what to do about damage.
+ * Sends a planned response, segment by segment: from this cache or from the segment's owner. Where neither
+ * has the bytes, the main thread names the sources of the rest: it knows all of them, and what to do about
+ * damage.
  */
-import { toRingloadError } from '../../../../../base/errors.ts';
+import { fromWireError, toRingloadError, type RingloadError } from '../../../../../base/errors.ts';
 import type { PeerConnections } from '../../../../../load/fill/io/peer-connections.ts';
 import type { PeerRead } from '../../../../../load/fill/io/peer-read.ts';
-import type { Resumed } from '../../../../../load/fill/pieces.ts';
-import type { StreamedPlan, LocalPart, RemotePart, PeerFailure } from '../../../../read-plan.ts';
-import { RangeSender, type SenderParts } from '../sending/range-sender.ts';
+import type { StreamedPlan, LocalPart, RemotePart, PeerFailure, RangeOrder } from '../../../../read-plan.ts';
+import { RangeSender } from '../sending/range-sender.ts';
 import { BodyWriter, type ClientResponse } from '../http/plain-response.ts';
+import { tellMainThread as tell } from '../thread-messages.ts';
+import { PieceSender, type PieceParts } from './piece-sender.ts';
 
-interface StreamedReadParts extends SenderParts {
-  readonly writeStallMs: number;
+export interface StreamedReadParts extends PieceParts {
   readonly peers: PeerConnections;
   /** Longest wait for the head of a peer's response, in milliseconds. */
   readonly shortMaxMs: number;
@@ -21,11 +21,12 @@ interface StreamedReadParts extends SenderParts {
 /** The least that the main thread waits for a body that stands still. */
 const BODY_PATIENCE_MS = 2000;
 
-/** An exchange calls exactly one of both, once. */
+/** The run of a plan calls exactly one of both, once. */
 export interface ReadEnds {
-  /** The main thread is to respond. @param resumed present if a part was sent */
-  readonly onForward: (resumed?: Resumed) => void;
-  readonly onOver: () => void;
+  /** No byte has left. @param failure of the sources that the main thread has named */
+  onFailed(failure?: RingloadError): void;
+  /** The response is complete, or the client is gone. */
+  onOver(): void;
 }
 
 export class StreamedRead extends BodyWriter {
@@ -34,7 +35,8 @@ export class StreamedRead extends BodyWriter {
   readonly #uses: ReadEnds;
   #part: LocalPart | undefined;
   #sender: { stop(): void } | undefined;
-  /** The response is complete, the client is gone, or the main thread has taken over. */
+  #release: (() => void) | undefined;
+  /** The response is complete, the client is gone, or the plan has failed. */
   #isOver = false;
 
   constructor(
@@ -54,17 +56,45 @@ export class StreamedRead extends BodyWriter {
     const { response } = this;
     response.once('close', () => {
       if (this.#isOver) return;
-      this.#isOver = true;
-      this.#sender?.stop();
-      this.#part?.close();
+      this.#end();
       this.#uses.onOver();
     });
     if (body) {
-      this.#send(body.first);
+      this.#release = body.keep();
+      if (body.first) this.#send(body.first);
+      else this.#order(body.rest(0));
       return;
     }
     response.writeHead(status, headers as string[]);
     response.end(bytes);
+  }
+
+  #end(): void {
+    this.#isOver = true;
+    this.#sender?.stop();
+    this.#part?.close();
+    this.#release?.();
+  }
+
+  #order(order: RangeOrder): void {
+    const { exchanges } = this.#parts;
+    const id = exchanges.add({
+      hear: (message) => {
+        if (message.kind === 'piece') pieces.send(message.piece);
+        else if (message.kind === 'failed') {
+          this.#end();
+          this.#uses.onFailed(fromWireError(message.error));
+        } else this.response.destroy();
+      },
+    });
+    const pieces = new PieceSender(id, this, this.#parts);
+    this.#sender = {
+      stop: () => {
+        pieces.stop();
+        exchanges.end(id);
+      },
+    };
+    tell({ kind: 'range', id, order, isBegun: this.sentBytes > 0 });
   }
 
   #send(part: LocalPart | RemotePart): void {
@@ -132,11 +162,7 @@ export class StreamedRead extends BodyWriter {
     const { sentBytes } = this;
     if (this.#isOver || !body || this.isComplete) return;
     const next = isWhole ? body.next(sentBytes) : undefined;
-    if (next) {
-      this.#send(next);
-      return;
-    }
-    this.#isOver = true;
-    this.#uses.onForward(sentBytes > 0 ? { sentBytes, version: body.version } : undefined);
+    if (next) this.#send(next);
+    else this.#order(body.rest(sentBytes));
   }
 }

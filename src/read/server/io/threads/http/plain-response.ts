@@ -30,7 +30,7 @@ export interface ClientResponse {
 /** Sends a body. Its head waits for the first bytes, so that until then an error can be the response. */
 export class BodyWriter {
   sentBytes = 0;
-  protected readonly response: ClientResponse;
+  readonly response: ClientResponse;
   readonly #head: PlannedHead;
   readonly #length: number;
   readonly #stallMs: number;

@@ -14,7 +14,7 @@ import {
   startClientServer,
 } from '../../../../../../src/read/server/io/client-server.ts';
 import { seedOf } from '../../../../../support/seed.ts';
-import { CLIENT_THREAD } from '../../../../../support/threads.ts';
+import { clientThread } from '../../../../../support/threads.ts';
 
 /** The same from both servers: what was understood, in a header and in the body. */
 function answerTo(method: string, target: string, bodyBytes: number) {
@@ -26,7 +26,7 @@ function answerTo(method: string, target: string, bodyBytes: number) {
 }
 
 /** @param seen gets what was understood */
-function answerAll(seen: string[] = []): ClientServerOptions['answer'] {
+function answerAll(seen: string[] = []): ClientServerOptions['respond'] {
   return async ({ method, target, body }): Promise<ThreadResponse> => {
     let bodyBytes = 0;
     for await (const piece of body ?? []) bodyBytes += piece.length;
@@ -41,11 +41,10 @@ async function start(
   options: Partial<ClientServerOptions> = {},
 ): Promise<number> {
   const server = await startClientServer({
-    thread: CLIENT_THREAD,
+    thread: clientThread(),
     grace: fixedGrace(2000),
     ...{ host: '127.0.0.1', port: 0, what: 'test endpoint', logger: silentLogger },
-    answer: answerAll(),
-    failed: () => ({ status: 500, headers: [] }),
+    respond: answerAll(),
     tooMany: { status: 503, headers: [] },
     headTooLarge: { status: 400, headers: [] },
     notHttp: { status: 400, headers: [] },
@@ -147,7 +146,7 @@ test('plain connections: any requests in any pieces are answered as Node alone a
   const random = new SeededRandom(seedOf(t));
   const [ours, theirs]: [string[], string[]] = [[], []];
   const [own, node] = await Promise.all([
-    start(t, { answer: answerAll(ours) }),
+    start(t, { respond: answerAll(ours) }),
     startNode(t, theirs),
   ]);
   for (let round = 0; round < 50; round++) {
@@ -176,7 +175,7 @@ for (const [place, before] of [
     const left = new Promise<void>((resolve) => (leave = resolve));
     let hasArrived = false;
     const port = await start(t, {
-      answer: async (request) => {
+      respond: async (request) => {
         if (request.method === 'GET') return answerAll()(request);
         const isPut = request.method === 'PUT';
         hasArrived ||= isPut;
@@ -227,7 +226,7 @@ test('plain connections: a head that does not come to an end, and nothing at all
 
 test('plain connections: what would be another line of a head never leaves', async (t) => {
   const port = await start(t, {
-    answer: () =>
+    respond: () =>
       Promise.resolve({
         status: 200,
         headers: [
@@ -242,7 +241,7 @@ test('plain connections: what would be another line of a head never leaves', asy
 
 test('plain connections: an answer that is longer or shorter than it promised ends its connection', async (t) => {
   const port = await start(t, {
-    answer: ({ target }) =>
+    respond: ({ target }) =>
       Promise.resolve({
         status: 200,
         headers: [['Content-Length', '5']],

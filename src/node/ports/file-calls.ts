@@ -1,0 +1,79 @@
+/** The calls with which a serving thread gets records, facts of the store and pages of names from the main thread, and both their ends. */
+import type { ResolveLinks } from '../../read/rights/link-rights.ts';
+import { type Clock, withTimeout } from '../../base/clock.ts';
+import { toRingloadError, withoutInternals } from '../../base/errors.ts';
+import { unlessAborted } from '../../base/stop-signal.ts';
+import { WorkLimit } from '../../base/work-limit.ts';
+import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
+import type { CallName, ThreadCalls } from '../../load/fill/io/store-thread/thread-calls.ts';
+import type { FilePage, LevelRequest, MainThreadFiles, NameSource, StoreFacts } from '../../read/engine/door.ts';
+import type { FileReader } from '../../read/engine/file-reader.ts';
+
+type CallOf<Name extends keyof MainThreadFiles> = CallName<
+  Parameters<MainThreadFiles[Name]>,
+  Awaited<ReturnType<MainThreadFiles[Name]>>
+>;
+
+/** Pages travel as JSON: to clone their objects would cost the main thread several times as much. */
+const LIST: CallName<ScanRequest, string> = 'list';
+const BROWSE: CallName<LevelRequest, string> = 'browse';
+const FIND: CallOf<'find'> = 'find';
+const ATTRIBUTES: CallOf<'attributesAtStore'> = 'attributes';
+const PART: CallOf<'partAtStore'> = 'part';
+const FIND_SOON: CallName<string, FileRecord | undefined> = 'find-soon';
+const RESOLVE_LINKS: CallName<string, string | undefined> = 'resolve-links';
+
+/** Pages of the catalogues that are made at once for all threads; others wait. */
+const LIST_MAX_COUNT = 8;
+
+/** Other reads wait behind it. A record that takes longer is left to a request of its own. */
+const FIND_MAX_MS = 200;
+
+interface CalledFiles extends NameSource, MainThreadFiles {
+  /** Undefined in place of any error. */
+  readonly findSoon: (path: string) => Promise<FileRecord | undefined>;
+}
+
+/** For the main thread. @returns handles the calls of one serving thread */
+export function fileHandlers(
+  files: NameSource & StoreFacts & Pick<FileReader, 'find' | 'skipsCaches'>,
+  resolveLinks: ResolveLinks,
+  clock: Clock,
+): (thread: ThreadCalls) => void {
+  const lists = new WorkLimit(clock, { runningMaxCount: LIST_MAX_COUNT });
+  const textOf = (page: object | string): string =>
+    typeof page === 'string' ? page : JSON.stringify(page);
+  return (thread) => {
+    thread.handle(LIST, (request) => lists.run(() => files.list(request)).then(textOf));
+    thread.handle(BROWSE, (request) => files.browse(request).then(textOf));
+    thread.handle(FIND, async ([path]) => {
+      const found = await files.find(path);
+      return { found, skipsCaches: files.skipsCaches(found) };
+    });
+    thread.handle(ATTRIBUTES, (input) => files.attributesAtStore(...input));
+    thread.handle(PART, (input) => files.partAtStore(...input));
+    thread.handle(FIND_SOON, (path) =>
+      withTimeout(clock, FIND_MAX_MS, (signal) => unlessAborted(files.find(path), signal)).catch(
+        () => undefined,
+      ),
+    );
+    thread.handle(RESOLVE_LINKS, resolveLinks);
+  };
+}
+
+/** For a serving thread. */
+export function calledFiles(main: ThreadCalls): CalledFiles {
+  const hide = (thrown: unknown): never => {
+    throw withoutInternals(toRingloadError(thrown));
+  };
+  return {
+    list: async (request) =>
+      JSON.parse(await main.call(LIST, request).result.catch(hide)) as FilePage,
+    browse: (request) => main.call(BROWSE, request).result.catch(hide),
+    find: (...input) => main.call(FIND, input).result.catch(hide),
+    attributesAtStore: (...input) => main.call(ATTRIBUTES, input).result.catch(hide),
+    partAtStore: (...input) => main.call(PART, input).result.catch(hide),
+    findSoon: (path) => main.call(FIND_SOON, path).result,
+    resolveLinks: (path) => main.call(RESOLVE_LINKS, path).result,
+  };
+}
