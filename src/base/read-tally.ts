@@ -2,8 +2,8 @@
  * Who has read how much, and below which path. Every way of reading calls {@link ReadTally.count} of its
  * thread, and the main thread adds up what the threads report (`upkeep/retention/usage/read-book.ts`).
  *
- * A count costs three look-ups in maps and leaves nothing behind for the file, so a report has one entry
- * for each principal and path, however many files were read.
+ * A count leaves nothing behind for the file, so a report has one entry for each principal and path,
+ * however many files were read. Most counts go to the entry of the one before, and cost one comparison.
  */
 
 /** Where the bytes were found: on this peer, on another one, in the under store. */
@@ -28,10 +28,17 @@ export interface TalliedReads {
 export class UsagePaths {
   readonly #named: PathSet;
   readonly #mounts: PathSet;
+  /** The directories above all these paths. */
+  readonly #above = new Set<string>();
 
   constructor({ named, mounts }: UsagePathList = { named: [], mounts: [] }) {
     this.#named = new PathSet(named);
     this.#mounts = new PathSet(mounts);
+    for (const path of [...named, ...mounts]) {
+      for (let end = path.indexOf('/'); end >= 0; end = path.indexOf('/', end + 1)) {
+        this.#above.add(path.slice(0, end));
+      }
+    }
   }
 
   /** The innermost named path of a file; without one, its first directory in its mount, or the mount. */
@@ -41,6 +48,12 @@ export class UsagePaths {
     const mount = this.mountOf(file);
     const end = file.indexOf('/', mount.length + 1);
     return mount === '' || end < 0 ? mount : file.slice(0, end);
+  }
+
+  /** Whether {@link of} gives this path, which it has given for a file, for all files below it. */
+  holdsAllBelow(path: string): boolean {
+    const isFallback = path === '' || (this.mountOf(path) === path && !this.isNamed(path));
+    return !isFallback && !path.endsWith('/') && !this.#above.has(path);
   }
 
   /** Empty if the path is in no mount. */
@@ -75,27 +88,51 @@ class PathSet {
   }
 }
 
+interface Entry {
+  readonly reads: TalliedReads;
+  readonly paths: UsagePaths;
+  /** All files that begin like this count here. Undefined: there is no such beginning. */
+  readonly prefix: string | undefined;
+}
+
 export class ReadTally {
   paths = new UsagePaths();
   /** By principal, then by path. */
-  #reads = new Map<string, Map<string, TalliedReads>>();
+  #entries = new Map<string, Map<string, Entry>>();
+  #last: Entry | undefined;
 
   /** A principal has read so many bytes of one segment of the file. */
   count(principal: string, file: string, result: ReadResult, bytes: number): void {
-    const path = this.paths.of(file);
-    let own = this.#reads.get(principal);
-    if (!own) this.#reads.set(principal, (own = new Map<string, TalliedReads>()));
-    let reads = own.get(path);
-    if (!reads) own.set(path, (reads = { principal, path, counts: none(), bytes: none() }));
+    const last = this.#last;
+    const isSame =
+      last?.prefix !== undefined &&
+      last.paths === this.paths &&
+      last.reads.principal === principal &&
+      file.slice(0, last.prefix.length) === last.prefix;
+    const { reads } = isSame ? last : (this.#last = this.#entryOf(principal, file));
     reads.counts[result] += 1;
     reads.bytes[result] += bytes;
   }
 
   /** The reads since the last call. */
   take(): TalliedReads[] {
-    const reads = [...this.#reads.values()].flatMap((own) => [...own.values()]);
-    this.#reads = new Map();
-    return reads;
+    const entries = [...this.#entries.values()].flatMap((own) => [...own.values()]);
+    this.#entries = new Map();
+    this.#last = undefined;
+    return entries.map(({ reads }) => reads);
+  }
+
+  #entryOf(principal: string, file: string): Entry {
+    const { paths } = this;
+    const path = paths.of(file);
+    let own = this.#entries.get(principal);
+    if (!own) this.#entries.set(principal, (own = new Map<string, Entry>()));
+    const known = own.get(path);
+    if (known?.paths === paths) return known;
+    const reads = known?.reads ?? { principal, path, counts: none(), bytes: none() };
+    const entry = { reads, paths, prefix: paths.holdsAllBelow(path) ? `${path}/` : undefined };
+    own.set(path, entry);
+    return entry;
   }
 }
 

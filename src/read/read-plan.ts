@@ -17,10 +17,18 @@ import {
 import type { HeldReads, PieceFlow } from '../load/fill/pieces.ts';
 import type { SegmentRequest } from '../load/fill/segment-request.ts';
 
+/** The header fields that all responses of one door for one record have. None tells a length. */
+export interface FixedFields {
+  readonly fields: readonly Field[];
+  /** As they are sent. The first response that needs them writes them here. */
+  lines: string | undefined;
+}
+
 export interface PlannedHead {
   readonly status: number;
   /** Names and values in turn. */
   readonly headers: readonly string[];
+  readonly fixed?: FixedFields | undefined;
   /** The whole body, of a response that has no bytes of the file. */
   readonly bytes?: Uint8Array | undefined;
 }
@@ -78,7 +86,7 @@ export interface PlannedBody {
 
 /** A response that is sent part by part, or has no bytes of a file. */
 export interface StreamedPlan extends PlannedHead {
-  readonly body?: PlannedBody;
+  readonly body?: PlannedBody | undefined;
 }
 
 /** A short response with bytes of another peer, which has them at hand. */

@@ -46,6 +46,24 @@ test('shared records: another thread finds what was put, until it is forgotten',
   t.deepEqual(reader.find(plain.path), plain);
 });
 
+test('shared records: what a thread has derived lasts from the second look-up to the next change', (t) => {
+  const records = new SharedRecords();
+  const reader = new SharedRecords(records.shared);
+  const path = 's3://b/a';
+  for (const version of ['v1', 'v2', 'v3']) {
+    // The next record has the same place in the memory.
+    records.forgetAll();
+    records.put(recordOf(path, { version }));
+    t.like(reader.findWithText(path), { record: { version }, derived: undefined });
+    Object.assign(reader.findWithText(path) ?? {}, { derived: version });
+    t.is(reader.findWithText(path)?.derived, version);
+  }
+  records.put(recordOf(path, { version: 'v4' }));
+  t.like(reader.findWithText(path), { record: { version: 'v4' }, derived: undefined });
+  records.forget(path);
+  t.is(reader.findWithText(path), undefined);
+});
+
 test('shared records: full memory keeps the newest, and no more than its size', (t) => {
   const records = new SharedRecords(3 * 2 ** 20);
   const pathOf = (number: number): string => `s3://bucket/folder/file-${number}`;

@@ -4,6 +4,8 @@ export type Field = readonly [name: string, value: string];
 
 /** Headers by lower-case name. There are few of them: looking through all is faster than a `Map`. */
 export class HeaderMap {
+  /** Whether the name of any field begins with `if-`. */
+  hasConditions = false;
   readonly #names: string[] = [];
   readonly #values: string[] = [];
 
@@ -42,7 +44,9 @@ export class HeaderMap {
   }
 
   #add(name: string, value: string): void {
-    this.#names.push(name.toLowerCase());
+    const known = name.toLowerCase();
+    this.hasConditions ||= known.startsWith('if-');
+    this.#names.push(known);
     this.#values.push(value);
   }
 }

@@ -41,6 +41,12 @@ export interface SharedRecordMemory {
 export interface FoundRecord {
   readonly record: DescribedFile;
   readonly text: string;
+  /** For the finder: what it has made of the record. It is found again while the record is kept. */
+  derived: unknown;
+}
+
+interface KeptRecord extends FoundRecord {
+  readonly serial: number;
 }
 
 const PIECE_BYTES = 1024 * 1024;
@@ -62,12 +68,17 @@ const TEXT_BYTES = 3;
 /** A bit for each lease under which alone the entry counts. */
 const NEEDS_LEASE = 4;
 const LEASES = ['changes', 'snapshots'] as const;
-const HEAD_WORDS = 5;
+/** Counts the entries that were ever put. */
+const SERIAL = 5;
+const HEAD_WORDS = 6;
 /** No entry has this address: the first one begins behind it. */
 const NONE = 0;
 const FIRST_WORD = 2;
 /** Half a change may make a circle of a chain. */
 const STEP_MAX_COUNT = 1000;
+/** Decoded records that a thread keeps, each at the place that its hash gives. */
+const KEPT_COUNT = 4096;
+const KEPT_MAX_LENGTH = 2048;
 /** Between path and content. No path contains it. */
 const SEPARATOR = '\0';
 
@@ -93,7 +104,11 @@ export class SharedRecords {
   /** By piece: the word behind its last entry. */
   readonly #ends: number[] = [];
   #forgotten: Set<number> | undefined;
-  #last: FoundRecord | undefined;
+  #putSerial = 0;
+  #foundSerial = 0;
+  readonly #kept = Array.from<KeptRecord | undefined>({ length: KEPT_COUNT });
+  /** By the same places: the hash that was looked up there last. */
+  readonly #seen = new Int32Array(KEPT_COUNT);
 
   /**
    * @param from the memory of the main thread, or the size of a new one in bytes
@@ -118,8 +133,8 @@ export class SharedRecords {
   }
 
   /**
-   * For every thread. Undefined: the main thread is to be asked. Only the last record is kept for the
-   * next call: more would cost garbage collection more than it saves, since most files are read once.
+   * For every thread. Undefined: the main thread is to be asked. A record stays decoded from its second
+   * look-up on: to keep those that are read once would cost garbage collection more than it saves.
    * @param view finds nothing in any other view; absent: in the present one
    */
   find(path: string, view?: string): DescribedFile | undefined {
@@ -129,14 +144,19 @@ export class SharedRecords {
   /** As {@link find}, with the text that `record-text.ts` makes of the record. */
   findWithText(path: string, view?: string): FoundRecord | undefined {
     const hash = hashOfText(path) | 0;
+    const place = bucketOf(hash) % KEPT_COUNT;
+    const last = this.#kept[place];
+    const kept = last?.record.path === path ? last : undefined;
     const text = this.#lock.read(() =>
-      view === undefined || view === this.#viewNow() ? this.#textOf(hash, path) : undefined,
+      view === undefined || view === this.#viewNow() ? this.#textOf(hash, path, kept) : undefined,
     )?.value;
     if (text === undefined) return undefined;
-    if (this.#last?.text !== text || this.#last.record.path !== path) {
-      this.#last = { text, record: decodeRecord(path, text) };
-    }
-    return this.#last;
+    const serial = this.#foundSerial;
+    if (kept?.serial === serial) return kept;
+    const found = { record: decodeRecord(path, text), text, derived: undefined, serial };
+    if (this.#seen[place] === hash && text.length <= KEPT_MAX_LENGTH) this.#kept[place] = found;
+    this.#seen[place] = hash;
+    return found;
   }
 
   /** For every thread. Empty: this peer does not know the cluster yet. */
@@ -196,6 +216,7 @@ export class SharedRecords {
       words[at + WORD_COUNT] = wordCount;
       words[at + TEXT_BYTES] = textBytes;
       words[at + NEEDS_LEASE] = needsLease;
+      words[at + SERIAL] = ++this.#putSerial;
       this.#buckets[bucket] = this.#piece * PIECE_WORDS + at;
       this.#word = at + wordCount;
       this.#ends[this.#piece] = this.#word;
@@ -252,7 +273,8 @@ export class SharedRecords {
     return high === 0 && low === 0 ? '' : `${high >>> 0}.${low >>> 0}`;
   }
 
-  #textOf(hash: number, path: string): string | undefined {
+  /** Also sets `#foundSerial`. */
+  #textOf(hash: number, path: string, kept: KeptRecord | undefined): string | undefined {
     let entry = this.#buckets[bucketOf(hash)] ?? NONE;
     for (let step = 0; entry !== NONE && step < STEP_MAX_COUNT; step++) {
       const piece = Math.floor(entry / PIECE_WORDS);
@@ -261,6 +283,8 @@ export class SharedRecords {
       const at = entry % PIECE_WORDS;
       if (((words[at + HASH] ?? 0) | 0) === hash) {
         if (this.#lacksLease(words[at + NEEDS_LEASE] ?? 0)) return undefined;
+        this.#foundSerial = words[at + SERIAL] ?? 0;
+        if (kept?.serial === this.#foundSerial) return kept.text;
         const from = 4 * (at + HEAD_WORDS);
         const end = Math.min(PIECE_BYTES, from + (words[at + TEXT_BYTES] ?? 0));
         const text = from < end ? this.#textsOf(piece).toString('utf8', from, end) : '';

@@ -90,8 +90,7 @@ export class SharedSegments {
   }
 
   /** Undefined: not resident, or the main thread has to find out. Close it after the last read. */
-  open(key: SegmentKey): HeldSegment | undefined {
-    const hash = hashSegmentKey(key);
+  open(key: SegmentKey, hash = hashSegmentKey(key)): HeldSegment | undefined {
     return this.#enter(hash, (found) => this.#checksumsOf(key, hash, found));
   }
 
@@ -151,8 +150,9 @@ export class SharedSegments {
     const { id, slot, offset, lengthBytes, crc32c } = found;
     const generation = this.#board.generationOf(slot);
     const isOneBlock = lengthBytes <= CHECKSUM_BLOCK_BYTES;
-    const blockCrc32c = isOneBlock ? Uint32Array.of(crc32c) : checksumsOf(found);
+    const blockCrc32c = isOneBlock ? new Uint32Array(1) : checksumsOf(found);
     if (!blockCrc32c) return undefined;
+    if (isOneBlock) blockCrc32c[0] = crc32c;
     this.#reads.mark(id, found.isStable);
     const path = this.#pathsOf(slot).data;
     let isOpen = true;

@@ -1,9 +1,9 @@
 /** GetObject, HeadObject and ListObjects, with their errors. `service.ts` gets all other requests. */
 import { parseRange, type RangeSpec } from '../../base/http/byte-range.ts';
-import { HeaderMap, type Field } from '../../base/http/header-map.ts';
+import { HeaderMap } from '../../base/http/header-map.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { DescribedFile } from '../../cache/file-catalog.ts';
-import type { FileRequest, FileResponse, FoundResponder, StoreFacts } from '../../read/engine/door.ts';
+import type { FileRequest, FileResponse, FoundResponder, KeptFields, StoreFacts } from '../../read/engine/door.ts';
 import type { MarkedFile } from '../../read/engine/file-finder.ts';
 import type { ListingRequest } from '../../read/engine/permitted-files.ts';
 import type { RequestHead } from '../../read/read-plan.ts';
@@ -12,7 +12,7 @@ import { bucketFor, pathOf, type Bucket } from '../contract/buckets.ts';
 import { principalOf, type Authenticator } from './authenticator.ts';
 import { listObjects } from './listing.ts';
 import { commonHeaders, newRequestId, refusalAnswer } from './message.ts';
-import { headOfFound, headOfKnown, usualFieldsOf, type ObjectCall } from './objects.ts';
+import { headOfFound, headOfKnown, type ObjectCall } from './objects.ts';
 import { refuseSubResources, versionIdOf, partNumberOf, overridesOf } from './parameters.ts';
 import { noSuchBucket, S3Error } from './s3-error.ts';
 import { bucketOfHost, parseTarget, queryValue, type Target } from './target.ts';
@@ -65,7 +65,9 @@ export class ObjectDoor {
       }
       const versionId = versionIdOf(target);
       const isHead = method === 'HEAD';
-      return new ObjectRequest(asker, path, { isHead, headers, overrides, partNumber, versionId });
+      const range = parseRange(headers.get('range'));
+      const call = { isHead, headers, range, overrides, partNumber, versionId };
+      return new ObjectRequest(asker, path, call);
     } catch (thrown) {
       return refusalOf({ head, principal, logger }, thrown);
     }
@@ -77,9 +79,6 @@ function isRead(method: string, target: Target): boolean {
   if (target.key === '') return method === 'GET' && queryValue(target, 'location') === undefined;
   return method !== 'GET' || queryValue(target, 'uploadId') === undefined;
 }
-
-/** Readers of one large file get the same headers again and again. */
-let recent: { readonly record: DescribedFile; readonly fields: readonly Field[] } | undefined;
 
 class ObjectRequest implements FileRequest, FoundResponder {
   readonly path: string;
@@ -94,16 +93,15 @@ class ObjectRequest implements FileRequest, FoundResponder {
   constructor(asker: Asker, path: string, call: ObjectCall) {
     this.path = path;
     this.principal = asker.principal;
-    this.range = parseRange(call.headers.get('range'));
+    this.range = call.range;
     this.isHead = call.isHead;
     this.needsMainThread = call.partNumber !== undefined || call.versionId !== undefined;
     this.#asker = asker;
     this.#call = call;
   }
 
-  respond(record: DescribedFile): FileResponse {
-    if (recent?.record !== record) recent = { record, fields: usualFieldsOf(record) };
-    return withCommonHeaders(headOfKnown(record, this.#call, recent.fields));
+  respond(record: DescribedFile, kept: KeptFields): FileResponse {
+    return withCommonHeaders(headOfKnown(record, this.#call, kept));
   }
 
   async respondFound(found: MarkedFile, store: StoreFacts): Promise<FileResponse> {
@@ -131,8 +129,10 @@ function listingOf(asker: Asker, target: Target, bucket: Bucket): ListingRequest
   };
 }
 
-function withCommonHeaders({ status, headers, range, bytes }: FileResponse): FileResponse {
-  return { status, headers: [...commonHeaders(newRequestId()), ...headers], range, bytes };
+function withCommonHeaders({ status, headers, fixed, range, bytes }: FileResponse): FileResponse {
+  const all = commonHeaders(newRequestId());
+  for (const field of headers) all.push(field);
+  return { status, headers: all, fixed, range, bytes };
 }
 
 function refusalOf({ head, principal, logger }: Asker, thrown: unknown): FileResponse {

@@ -3,7 +3,7 @@
  * RFC 9110.
  */
 import { toRingloadError } from '../../base/errors.ts';
-import { parseRange, resolveRange, type ByteRange } from '../../base/http/byte-range.ts';
+import { resolveRange, type ByteRange, type RangeSpec } from '../../base/http/byte-range.ts';
 import {
   checkPreconditions,
   entityTagOf,
@@ -13,13 +13,16 @@ import {
 import type { Field, HeaderMap } from '../../base/http/header-map.ts';
 import type { ObjectAttributes } from '../../base/object-attributes.ts';
 import type { DescribedFile, FileRecord } from '../../cache/file-catalog.ts';
-import type { FileResponse, StoreFacts } from '../../read/engine/door.ts';
+import type { FileResponse, KeptFields, StoreFacts } from '../../read/engine/door.ts';
 import type { FoundFile } from '../../read/engine/file-finder.ts';
+import type { FixedFields } from '../../read/read-plan.ts';
 import { S3Error } from './s3-error.ts';
 
 export interface ObjectCall {
   readonly isHead: boolean;
   readonly headers: HeaderMap;
+  /** Of the Range header. */
+  readonly range: RangeSpec | undefined;
   /** Headers that the client asked for in place of the object's own headers. */
   readonly overrides: readonly Field[];
   /** The requested part. It cannot be combined with a range. */
@@ -37,7 +40,7 @@ export async function headOfFound(found: FoundFile, call: ObjectCall, store: Sto
   const isEnough = own && (!asksChecksums(call) || tellsChecksums(found, own));
   const known = isEnough ? own : ((await store.attributesAtStore(found)) ?? own);
   if (call.versionId !== undefined) checkVersionId(call.versionId, known);
-  return headOf(found, call, known ?? [], part);
+  return headOf(found, call, fieldsOf(found, call.overrides, known ?? [], asksChecksums(call)), part);
 }
 
 /** @throws S3Error unless the object that is read has this version id */
@@ -51,50 +54,38 @@ export function checkVersionId(asked: string, attributes: ObjectAttributes = [])
   throw new S3Error('NoSuchVersion', why, { fields: [['VersionId', asked]] });
 }
 
-/** The first headers of a usual answer, which are the same for every range. */
-export function usualFieldsOf(record: DescribedFile): readonly Field[] {
-  return fieldsOf(record, [], record.attributes, false);
-}
-
-/**
- * The answer for an object whose record and attributes are known. Not for parts.
- * @param usualFields {@link usualFieldsOf} the record
- * @throws S3Error
- */
-export function headOfKnown(
-  record: DescribedFile,
-  call: ObjectCall,
-  usualFields: readonly Field[],
-): FileResponse {
+/** The response for an object whose record and attributes are known. Not for parts. @throws S3Error */
+export function headOfKnown(record: DescribedFile, call: ObjectCall, kept: KeptFields): FileResponse {
   const refused = refusalOf(record, call.headers);
   if (refused) return refused;
   const { attributes } = record;
-  if (asksChecksums(call) && !tellsChecksums(record, attributes)) {
+  const isTelling = asksChecksums(call);
+  if (isTelling && !tellsChecksums(record, attributes)) {
     throw new S3Error('NotImplemented', 'The checksums of the object are not known here.');
   }
-  const isUsual = !asksChecksums(call) && call.overrides.length === 0;
-  return headOf(record, call, attributes, undefined, isUsual ? usualFields : undefined);
+  const isUsual = call.overrides.length === 0 && !(isTelling && attributes.some(isChecksum));
+  const fixed = isUsual
+    ? (kept.s3 ??= fieldsOf(record, [], attributes, false))
+    : fieldsOf(record, call.overrides, attributes, isTelling);
+  return headOf(record, call, fixed, undefined);
 }
 
-/** @param usualFields the first headers, if they are known already */
 function headOf(
   record: FileRecord,
   call: ObjectCall,
-  attributes: ObjectAttributes,
+  fixed: FixedFields,
   part: (ByteRange & { readonly partCount?: number }) | undefined,
-  usualFields?: readonly Field[],
 ): FileResponse {
   const { sizeBytes } = record;
-  const within = part ?? rangeWithin(record, call.headers);
+  const within = part ?? rangeWithin(record, call);
   const range = within ?? { offset: 0, length: sizeBytes };
   const { offset, length } = range;
-  const first = usualFields ?? fieldsOf(record, call.overrides, attributes, asksChecksums(call));
-  const headers: Field[] = [...first, ['content-length', String(length)]];
+  const headers: Field[] = [['content-length', String(length)]];
   if (within && length > 0) {
     headers.push(['content-range', `bytes ${offset}-${offset + length - 1}/${sizeBytes}`]);
   }
   if (part?.partCount !== undefined) headers.push(['x-amz-mp-parts-count', String(part.partCount)]);
-  return { status: within ? 206 : 200, headers, range: call.isHead ? undefined : range };
+  return { status: within ? 206 : 200, headers, fixed, range: call.isHead ? undefined : range };
 }
 
 /** Checks the four conditions of a read. @param prefix of the names of their headers */
@@ -113,6 +104,7 @@ export function verdictOf(
 
 /** The answer 304 if a condition asks for it. @throws S3Error (412) if a condition is not met */
 function refusalOf(record: FileRecord, headers: HeaderMap): FileResponse | undefined {
+  if (!headers.hasConditions) return undefined;
   const verdict = verdictOf(record, headers);
   if (verdict === 'go-on') return undefined;
   if (verdict === 'failed') {
@@ -130,9 +122,8 @@ function withQuotes(header: string): string {
 }
 
 /** Undefined: the whole object. @throws S3Error if the range is outside the object */
-function rangeWithin(record: FileRecord, headers: HeaderMap): ByteRange | undefined {
+function rangeWithin(record: FileRecord, { range, headers }: ObjectCall): ByteRange | undefined {
   const { sizeBytes } = record;
-  const range = parseRange(headers.get('range'));
   if (!range || !ifRangeHolds(record, headers.get('if-range'))) return undefined;
   const within = resolveRange(range, sizeBytes);
   if (within) return within;
@@ -151,26 +142,30 @@ function fieldsOf(
   overrides: readonly Field[],
   attributes: ObjectAttributes,
   isTelling: boolean,
-): Field[] {
-  const isOverridden = (name: string): boolean => overrides.some(([known]) => known === name);
-  const own = attributes.filter(
-    ([name, value]) =>
-      (isTelling || !name.startsWith('x-amz-checksum-')) &&
-      !(name === 'x-amz-storage-class' && value === 'STANDARD') &&
-      !isOverridden(name),
-  );
+): FixedFields {
   const fields = identityOf(record);
   fields.push(RANGES_FIELD);
-  if (!own.some(isType) && !overrides.some(isType)) fields.push(DEFAULT_TYPE_FIELD);
-  fields.push(...own, ...overrides);
-  return fields;
+  if (!attributes.some(isType) && !overrides.some(isType)) fields.push(DEFAULT_TYPE_FIELD);
+  for (const field of attributes) {
+    const isHidden =
+      (!isTelling && isChecksum(field)) ||
+      (field[0] === 'x-amz-storage-class' && field[1] === 'STANDARD') ||
+      overrides.some(([name]) => name === field[0]);
+    if (!isHidden) fields.push(field);
+  }
+  fields.push(...overrides);
+  return { fields, lines: undefined };
 }
 
 const RANGES_FIELD: Field = ['accept-ranges', 'bytes'];
 const DEFAULT_TYPE_FIELD: Field = ['content-type', 'binary/octet-stream'];
 
-function isType([name]: Field): boolean {
-  return name === 'content-type';
+function isType(field: Field): boolean {
+  return field[0] === 'content-type';
+}
+
+function isChecksum(field: Field): boolean {
+  return field[0].startsWith('x-amz-checksum-');
 }
 
 /** As in S3, checksums are sent only for whole objects and only if the client asks for them. */
@@ -220,5 +215,5 @@ function tellsChecksums(
   const { source, sizeBytes, segmentSizeBytes } = found;
   // An object of several segments is fetched in ranges, and answers to ranges give no checksums.
   if (source === 'ufs' || sizeBytes <= segmentSizeBytes) return true;
-  return attributes.some(([name]) => name.startsWith('x-amz-checksum-'));
+  return attributes.some(isChecksum);
 }

@@ -92,8 +92,8 @@ const logger = loggerOver(mainThreadCalls);
 const objects = new ObjectDoor({ buckets: () => buckets, authenticator, domain: data.domain, logger });
 const doors = new ThreadDoors(data.doors, { nowMs, logger, versionOf: (path) => records.find(path)?.version });
 const files = new ThreadFiles({
-  findRecord: (path) => records.find(path),
-  openSegment: (key) => segments.open(key),
+  findRecord: (path) => records.findWithText(path),
+  openSegment: (key, hash) => segments.open(key, hash),
   reads: records.reads,
   main,
   ownersOf: (segment, count) => {

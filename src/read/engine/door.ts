@@ -15,7 +15,7 @@ import type { PeerId } from '../../base/ids.ts';
 import type { DescribedFile, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import type { HeldReads, PieceFlow } from '../../load/fill/pieces.ts';
 import type { BrowsePage, BrowseRequest } from '../../stores/under-store.ts';
-import type { RangeOrder } from '../read-plan.ts';
+import type { FixedFields, RangeOrder } from '../read-plan.ts';
 import type { FileFinder, MarkedFile } from './file-finder.ts';
 
 /** Each of them has a row in the test of all doors. */
@@ -24,11 +24,16 @@ export const DOORS = ['s3', 'rest', 'hub', 'batch', 'alluxio'] as const;
 export interface FileResponse {
   readonly status: number;
   readonly headers: readonly Field[];
+  /** Further header fields. */
+  readonly fixed?: FixedFields | undefined;
   /** The bytes of the file that are the body. */
   readonly range?: ByteRange | undefined;
   /** In place of `range`, in a serving thread: a body that the door has made of the record. */
   readonly bytes?: Uint8Array | undefined;
 }
+
+/** Where doors keep their fields of one record, for as long as the thread keeps the record. */
+export type KeptFields = Record<'s3' | 'rest', FixedFields | undefined>;
 
 export interface FileRequest {
   readonly path: string;
@@ -40,7 +45,7 @@ export interface FileRequest {
   /** No record of the caches is enough for the response. */
   readonly needsMainThread?: boolean;
   /** For a record that the threads share, or that a home has sent. @throws if it is not enough */
-  respond(record: DescribedFile): FileResponse;
+  respond(record: DescribedFile, kept: KeptFields): FileResponse;
   /** Absent: only its route knows how to find the file, so it goes there if `respond` is not enough. */
   readonly found?: FoundResponder | undefined;
   /** Called when the response has ended, unless the request went to its route. */

@@ -16,10 +16,11 @@ import { LinkRights, staysWithin } from '../rights/link-rights.ts';
 import { mayUse, requireUse, type Principal } from '../rights/principal.ts';
 import { BoundedMap } from '../../base/bounded-map.ts';
 import { withoutInternals, type RingloadError } from '../../base/errors.ts';
-import type { ByteRange } from '../../base/http/byte-range.ts';
 import { ReadTally } from '../../base/read-tally.ts';
 import type { FileSegment } from '../../base/placement.ts';
 import { decodeRecord } from '../../cache/index/record-text.ts';
+import type { KeyHash } from '../../cache/index/key-hash.ts';
+import type { FoundRecord } from '../../cache/index/shared-records.ts';
 import type { OpenReads } from '../../cache/index/open-reads.ts';
 import type { DescribedFile, FileRecord } from '../../cache/file-catalog.ts';
 import type { HeldSegment, SegmentKey } from '../../cache/segment-store.ts';
@@ -36,16 +37,15 @@ import {
   type CountedReads,
   type PeerFailure,
   type RemotePart,
-  type RangeOrder,
   type ReadPlan,
   type FileRead,
   type Planned,
-  type PlannedBody,
   type StreamedPlan,
 } from '../read-plan.ts';
 import type { WantedPlace } from '../../base/net/places.ts';
 import { ATTEMPT_MAX_COUNT, type FileRequest, type FileResponse, type FoundResponder, type MainThreadFiles } from './door.ts';
 import { keyOf, slicesOf } from './segment-slice.ts';
+import { FileBody, ServedFile, withinOf, type BodySources, type Within } from './served-file.ts';
 import type { SourceChoice } from './source-choice.ts';
 
 /** The data endpoints of other peers. */
@@ -60,9 +60,9 @@ interface OtherPeers {
 
 export interface ThreadFilesOptions {
   /** Finds the record with which every read of the file is served. */
-  readonly findRecord: (path: string) => DescribedFile | undefined;
+  readonly findRecord: (path: string) => Omit<FoundRecord, 'text'> | undefined;
   /** Finds a segment in this peer's cache. */
-  readonly openSegment: (key: SegmentKey) => HeldSegment | undefined;
+  readonly openSegment: (key: SegmentKey, hash: KeyHash) => HeldSegment | undefined;
   /** Those of the first `count` owners that can be reached; undefined: only the main thread may ask. */
   readonly ownersOf: (segment: FileSegment, count: number) => OtherPeers | undefined;
   readonly main: MainThreadFiles;
@@ -75,18 +75,6 @@ export interface ThreadFilesOptions {
 interface Counted extends RemoteReads {
   count: number;
   bytes: number;
-}
-
-/** A range of bytes that begins in that segment. */
-interface Within {
-  readonly index: number;
-  readonly from: number;
-  readonly length: number;
-}
-
-interface WantedRange extends Pick<RangeOrder, 'found' | 'reader'> {
-  readonly record: FileRecord;
-  readonly range: ByteRange;
 }
 
 /** A peer that responded to another request within this time is busy and not silent. */
@@ -102,6 +90,7 @@ export class ThreadFiles {
   /** Whoever sends bytes of a file in this thread without a plan counts them here. */
   readonly tally = new ReadTally();
   readonly #options: ThreadFilesOptions;
+  readonly #sources: Record<'all' | 'local' | 'none', BodySources>;
   #entries: number[] = [];
   #entryBytes = 0;
   #reads = new Map<string, Counted>();
@@ -113,6 +102,15 @@ export class ThreadFiles {
 
   constructor(options: ThreadFilesOptions) {
     this.#options = options;
+    const { reads } = options;
+    const local: BodySources['partAt'] = (file, within, reader) => this.#localPart(file, within, reader);
+    const any: BodySources['partAt'] = (file, within, reader) =>
+      local(file, within, reader) ?? this.#remotePart(file.record, within, reader);
+    this.#sources = {
+      all: { partAt: any, reads, isFound: false },
+      local: { partAt: local, reads, isFound: true },
+      none: { partAt: () => undefined, reads, isFound: true },
+    };
   }
 
   read(request: FileRequest): Planned & FileRead {
@@ -132,9 +130,11 @@ export class ThreadFiles {
   plan(request: FileRequest): ReadPlan | undefined {
     const { path, principal } = request;
     if (request.needsMainThread === true || !mayUse(principal, path)) return undefined;
-    const record = this.#options.findRecord(path);
+    const found = this.#options.findRecord(path);
     try {
-      return record ? this.#fromRecord(record, request) : this.#fromHome(request);
+      if (!found) return this.#fromHome(request);
+      found.derived ??= new ServedFile(found.record);
+      return this.#fromRecord(found.derived as ServedFile<DescribedFile>, request);
     } catch {
       return undefined;
     }
@@ -150,12 +150,13 @@ export class ThreadFiles {
     find: (path: string) => Promise<FileRecord | undefined>,
   ): Promise<LocalPart[] | undefined> {
     if (!mayUse(principal, path)) return undefined;
-    const record = this.#options.findRecord(path) ?? (await find(path));
+    const record = this.#options.findRecord(path)?.record ?? (await find(path));
     if (!record || !staysWithin(principal, record)) return undefined;
     if (record.version !== version || offset + length > record.sizeBytes) return undefined;
     const parts: LocalPart[] = [];
+    const file = new ServedFile(record);
     for (const slice of slicesOf(record, offset, length)) {
-      const part = this.#localPart(record, { ...slice, from: slice.offset }, principal.name);
+      const part = this.#localPart(file, { ...slice, from: slice.offset }, principal.name);
       if (!part) {
         for (const { close } of parts) close();
         return undefined;
@@ -187,68 +188,47 @@ export class ThreadFiles {
     if (failure) return plannedHead(door.refuse(withoutInternals(failure)));
     try {
       requireUse(principal, path);
-      let skipsCaches = false;
-      const found = await new LinkRights(principal, main.resolveLinks).found(path, async () => {
-        const result = await main.find(path);
-        ({ skipsCaches } = result);
-        return result.found;
-      });
+      const finding = main.find(path);
+      const links = new LinkRights(principal, main.resolveLinks);
+      const found = await links.found(path, async () => (await finding).found);
+      const { skipsCaches } = await finding;
       const response = await door.respondFound(found, main);
       const { range } = response;
       if (!range || range.length === 0) return plannedHead(response);
-      const reader = principal.name;
-      const partAt = (within: Within): LocalPart | undefined =>
-        skipsCaches ? undefined : this.#localPart(found, within, reader);
-      const first = partAt(withinOf(found, range.offset, range.length));
-      const body = this.#bodyOf({ record: found, found, range, reader }, first, partAt);
+      const sources = this.#sources[skipsCaches ? 'none' : 'local'];
+      const body = new FileBody(new ServedFile(found), range, principal.name, sources);
+      body.first = body.next(0);
       return { ...plannedHead(response), body };
     } catch (thrown) {
       return plannedHead(door.refuse(thrown));
     }
   }
 
-  #fromRecord(record: DescribedFile, request: FileRequest): ReadPlan {
-    const { head, within } = headOf(record, request);
-    if (!within) return head;
-    const { index, from, length } = within;
+  #fromRecord(file: ServedFile<DescribedFile>, request: FileRequest): ReadPlan {
+    const { record } = file;
+    const response = responseOf(file, request);
+    const head = plannedHead(response);
+    const { range } = response;
+    if (!range || range.length === 0) return head;
+    const within = withinOf(record, range.offset, range.length);
+    const { from, length } = within;
     const reader = request.principal.name;
-    const here = this.#localPart(record, within, reader);
+    const here = this.#localPart(file, within, reader);
     const isShort = length <= REMOTE_MAX_BYTES && from + length <= record.segmentSizeBytes;
     const remote = !here && isShort ? this.#fromOwner(record, within, head, reader) : undefined;
     if (remote) return remote;
-    const first = here ?? (isShort ? undefined : this.#remotePart(record, within, reader));
-    const range = { offset: index * record.segmentSizeBytes + from, length };
-    const body = this.#bodyOf(
-      { record, found: undefined, range, reader },
-      first,
-      (rest) => this.#localPart(record, rest, reader) ?? this.#remotePart(record, rest, reader),
-    );
-    return { status: head.status, headers: head.headers, body };
-  }
-
-  #bodyOf(
-    { record, found, range, reader }: WantedRange,
-    first: PlannedBody['first'],
-    partAt: (within: Within) => PlannedBody['first'],
-  ): PlannedBody {
-    const { offset, length } = range;
-    return {
-      length,
-      first,
-      keep: () => this.#options.reads?.begin(record, range),
-      next: (sentBytes) => partAt(withinOf(record, offset + sentBytes, length - sentBytes)),
-      rest: (sentBytes) => {
-        const rest = { offset: offset + sentBytes, length: length - sentBytes };
-        return { path: record.path, version: record.version, found, range: rest, reader };
-      },
-    };
+    const body = new FileBody(file, range, reader, this.#sources.all);
+    body.first = here ?? (isShort ? undefined : this.#remotePart(record, within, reader));
+    return { status: head.status, headers: head.headers, fixed: head.fixed, body };
   }
 
   /** The part of the range that is in its first segment; undefined: it is not in this cache. */
-  #localPart(record: FileRecord, within: Within, reader: string): LocalPart | undefined {
+  #localPart(file: ServedFile, within: Within, reader: string): LocalPart | undefined {
+    const { record } = file;
     const { index, from } = within;
     const length = Math.min(within.length, record.segmentSizeBytes - from);
-    const held = this.#options.openSegment(keyOf({ record, index }));
+    const { key, hash } = file.segment(index);
+    const held = this.#options.openSegment(key, hash);
     const range = held && heldRange(held, from, length);
     if (!range) return undefined;
     return {
@@ -279,7 +259,7 @@ export class ThreadFiles {
   }
 
   /** The part of the range that is in its first segment, from an owner of that segment. */
-  #remotePart(record: DescribedFile, within: Within, reader: string): RemotePart | undefined {
+  #remotePart(record: FileRecord, within: Within, reader: string): RemotePart | undefined {
     const { path, segmented } = record;
     const { index, from } = within;
     const length = Math.min(within.length, record.segmentSizeBytes - from);
@@ -337,17 +317,18 @@ export class ThreadFiles {
         const record = recordIn(path, text);
         if (!record) return undefined;
         learn?.(record.replicaCount);
-        const { head, within } = headOf(record, request);
-        if ((within?.length ?? 0) !== bodyBytes) return undefined;
-        if (within) sent = { record, within };
-        return head;
+        const response = responseOf(new ServedFile(record), request);
+        const { offset = 0, length = 0 } = response.range ?? {};
+        if (length !== bodyBytes) return undefined;
+        if (length > 0) sent = { record, within: withinOf(record, offset, length) };
+        return plannedHead(response);
       },
       insteadOf: ({ [RECORD_HEADER]: text }) => {
         this.#options.choice.noteAlive(endpoint);
         const record = text === undefined ? undefined : recordIn(path, text);
         if (!record) return orElse?.();
         learn?.(record.replicaCount);
-        return this.#fromRecord(record, request);
+        return this.#fromRecord(new ServedFile(record), request);
       },
       onSent: () => {
         if (sent) this.#count(endpoint, sent.record, sent.within, request.principal.name);
@@ -373,7 +354,7 @@ export class ThreadFiles {
     return { endpoint, token, begin: () => choice.begin(endpoint), onFailed };
   }
 
-  #count(endpoint: string, record: DescribedFile, { index, length }: Within, reader: string): void {
+  #count(endpoint: string, record: FileRecord, { index, length }: Within, reader: string): void {
     this.tally.count(reader, record.path, 'peer', length);
     this.#options.choice.noteAlive(endpoint);
     const name = `${record.path}\0${index}`;
@@ -385,31 +366,16 @@ export class ThreadFiles {
   }
 }
 
-/**
- * `within` is absent if the response has no body.
- * @throws as `respond` does, and if a link may lead the file outside the paths of the principal
- */
-function headOf(
-  record: DescribedFile,
-  request: FileRequest,
-): { readonly head: PlannedHead; readonly within?: Within } {
-  if (!staysWithin(request.principal, record)) throw new Error('the links have to be resolved');
-  const response = request.respond(record);
-  const head = plannedHead(response);
-  const { range } = response;
-  if (!range || range.length === 0) return { head };
-  return { head, within: withinOf(record, range.offset, range.length) };
+/** @throws as `respond` does, and if a link may lead the file outside the paths of the principal */
+function responseOf(file: ServedFile<DescribedFile>, request: FileRequest): FileResponse {
+  if (!staysWithin(request.principal, file.record)) throw new Error('the links have to be resolved');
+  return request.respond(file.record, file);
 }
 
-export function plannedHead({ status, headers, bytes }: FileResponse): PlannedHead {
+export function plannedHead({ status, headers, fixed, bytes }: FileResponse): PlannedHead {
   const fields: string[] = [];
   for (const field of headers) fields.push(field[0], field[1]);
-  return { status, headers: fields, bytes };
-}
-
-function withinOf({ segmentSizeBytes }: FileRecord, offset: number, length: number): Within {
-  const index = Math.floor(offset / segmentSizeBytes);
-  return { index, from: offset - index * segmentSizeBytes, length };
+  return { status, headers: fields, fixed, bytes };
 }
 
 /** @param text as a home sends it */

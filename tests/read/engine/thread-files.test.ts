@@ -30,7 +30,7 @@ const MAIN = { find: unused, attributesAtStore: unused, partAtStore: unused, res
 function chooser(length: number): () => ChosenPeer | undefined {
   const clock = new ManualClock();
   const files = new ThreadFiles({
-    findRecord: () => RECORD,
+    findRecord: () => ({ record: RECORD, derived: undefined }),
     openSegment: () => undefined,
     main: MAIN,
     ownersOf: (segment, count) => ({

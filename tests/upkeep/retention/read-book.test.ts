@@ -32,6 +32,22 @@ test('read tally: a report has one entry for a principal and path, however many 
   t.deepEqual(tally.take(), []);
 });
 
+test('read tally: a read counts toward its own path and principal, whichever came before it', (t) => {
+  const paths = new UsagePaths({ ...LIST, mounts: [...LIST.mounts, 's3://b/m/n'] });
+  const keys = ['a/f', 'a/x/f', 'a/xy/f', 'ab/f', 'one', 'f', 'm/f', 'm/n/f', 'm/n/d/f'];
+  const files = [...keys.map((key) => `s3://b/${key}`), 'gs://c', 'gs://c/f', 's3://bb/f'];
+  for (const [first, second] of files.flatMap((a) => files.map((b) => [a, b] as const))) {
+    for (const principal of ['p', 'q']) {
+      const tally = new ReadTally();
+      tally.paths = paths;
+      tally.count('p', first, 'hit', 1);
+      tally.count(principal, second, 'miss', 1);
+      const missed = tally.take().find(({ counts }) => counts.miss > 0);
+      t.like(missed, { principal, path: paths.of(second) }, `${second} after ${first}`);
+    }
+  }
+});
+
 test('read book: beyond the bounds on paths and labels no read is lost', async (t) => {
   const metrics = new Metrics('1');
   t.teardown(() => metrics.close());

@@ -13,7 +13,8 @@ import {
 } from '../../contract/conditions.ts';
 import type { Field } from '../../../base/http/header-map.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
-import type { FileResponse } from '../../../read/engine/door.ts';
+import type { FileResponse, KeptFields } from '../../../read/engine/door.ts';
+import type { FixedFields } from '../../../read/read-plan.ts';
 import { quoted } from '../../../load/job/spec/canonical-path.ts';
 import { RefusedRequest } from '../problem.ts';
 import type { FileStat } from '../../contract/services.ts';
@@ -33,14 +34,11 @@ const RANGES: Field = ['Accept-Ranges', 'bytes'];
 const TYPE: Field = ['Content-Type', 'application/octet-stream'];
 
 /** Follows RFC 9110. @throws conflict (412), range_not_satisfiable */
-export function contentResponse(record: FileRecord, request: ContentRequest): FileResponse {
+export function contentResponse(record: FileRecord, request: ContentRequest, kept?: KeptFields): FileResponse & { readonly fixed: FixedFields } {
   const { isHead, window } = request;
   const { sizeBytes } = record;
-  const headers: Field[] = [['ETag', entityTagOf(record)]];
-  const lastModified = lastModifiedOf(record);
-  if (lastModified !== undefined) headers.push(['Last-Modified', lastModified]);
-  headers.push(RANGES);
-  if (!window && !isModified(record, request)) return { status: 304, headers };
+  const fixed = kept ? (kept.rest ??= fieldsOf(record)) : fieldsOf(record);
+  if (!window && !isModified(record, request)) return { status: 304, headers: [], fixed };
   const header = request.headers.get('range');
   const mayBePartial = !window && !isHead && ifRangeHolds(record, request.headers.get('if-range'));
   const asked = mayBePartial ? parseRange(header) : undefined;
@@ -51,9 +49,17 @@ export function contentResponse(record: FileRecord, request: ContentRequest): Fi
     throw new RingloadError('range_not_satisfiable', message);
   }
   const { offset, length } = range;
-  headers.push(TYPE, ['Content-Length', String(length)]);
+  const headers: Field[] = [TYPE, ['Content-Length', String(length)]];
   if (asked) headers.push(['Content-Range', `bytes ${offset}-${offset + length - 1}/${sizeBytes}`]);
-  return { status: asked ? 206 : 200, headers, range: isHead ? undefined : range };
+  return { status: asked ? 206 : 200, headers, fixed, range: isHead ? undefined : range };
+}
+
+function fieldsOf(record: FileRecord): FixedFields {
+  const fields: Field[] = [['ETag', entityTagOf(record)]];
+  const lastModified = lastModifiedOf(record);
+  if (lastModified !== undefined) fields.push(['Last-Modified', lastModified]);
+  fields.push(RANGES);
+  return { fields, lines: undefined };
 }
 
 /** @throws conflict (412) */

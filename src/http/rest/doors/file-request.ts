@@ -4,7 +4,7 @@ import { parseRange, type RangeSpec } from '../../../base/http/byte-range.ts';
 import type { Field, HeaderMap } from '../../../base/http/header-map.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { DescribedFile, FileRecord } from '../../../cache/file-catalog.ts';
-import type { FileRequest, FileResponse, FoundResponder } from '../../../read/engine/door.ts';
+import type { FileRequest, FileResponse, FoundResponder, KeptFields } from '../../../read/engine/door.ts';
 import type { MarkedFile } from '../../../read/engine/file-finder.ts';
 import type { Principal } from '../../../read/rights/principal.ts';
 import { pageError } from '../../alluxio/worker/windows.ts';
@@ -66,10 +66,10 @@ export class RestFileRequest implements FileRequest, FoundResponder {
     this.found = named.pinned ? undefined : this;
   }
 
-  respond(record: DescribedFile): FileResponse {
+  respond(record: DescribedFile, kept: KeptFields): FileResponse {
     const { pinned } = this.#named;
     if (pinned && pinned.version !== record.version) throw new Error('another commit');
-    if (!this.#isStat) return this.#content(record);
+    if (!this.#isStat) return this.#content(record, kept);
     return this.#sent(statResponse(record, prefersMinimal(this.#asker.headers)));
   }
 
@@ -96,18 +96,18 @@ export class RestFileRequest implements FileRequest, FoundResponder {
     if (this.#status !== undefined) this.#asker.onDone(this.#status);
   }
 
-  #content(record: FileRecord): FileResponse {
+  #content(record: FileRecord, kept?: KeptFields): FileResponse {
     const { isHead, headers } = this.#asker;
-    return this.#sent(contentResponse(record, { isHead, headers, window: this.#named.window }));
+    return this.#sent(contentResponse(record, { isHead, headers, window: this.#named.window }, kept));
   }
 
-  #sent({ status, headers, range, bytes }: FileResponse): FileResponse {
+  #sent({ status, headers, fixed, range, bytes }: FileResponse): FileResponse {
     const { pinned } = this.#named;
     const all: Field[] = [['X-Request-Id', this.#requestId], NOSNIFF];
     if (pinned) all.push(['X-Repo-Commit', pinned.commit]);
     all.push(...headers);
     this.#status = status;
-    return { status, headers: all, range, bytes };
+    return { status, headers: all, fixed, range, bytes };
   }
 }
 

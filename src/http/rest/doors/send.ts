@@ -37,7 +37,7 @@ export async function serveContent(
   const path = typeof file === 'string' ? file : file.path;
   const source = typeof file === 'string' ? files : { ...file, open: files.open.bind(files) };
   const call = { path, via: thread.via };
-  const { status, headers, opened } = await openResponse(source, call, (record) => {
+  const { opened, ...head } = await openResponse(source, call, (record) => {
     try {
       return contentResponse(record, request);
     } catch (thrown) {
@@ -46,7 +46,8 @@ export async function serveContent(
       throw thrown;
     }
   });
-  ctx.status = status;
+  const headers = [...head.fixed.fields, ...head.headers];
+  ctx.status = head.status;
   for (const [name, value] of headers) ctx.set(name, value);
   if (!opened) return;
   try {

@@ -254,7 +254,7 @@ export class Dispatcher {
         const read = readOf();
         const { plan } = read;
         // The main thread has its own limits for what it finds and opens.
-        if (plan && 'body' in plan && !plan.body.first) leave(undefined);
+        if (plan && !('peer' in plan) && !plan.body?.first) leave(undefined);
         const replan: FileRead['replan'] = (failure) => {
           leave(undefined);
           return read.replan(failure);

@@ -12,7 +12,7 @@ import type { ReadBudget } from '../../../../../cache/read-budget.ts';
 import { formatDataRequest } from '../../../../../load/fill/io/data-endpoint.ts';
 import type { PeerConnections, TakenConnection } from '../../../../../load/fill/io/peer-connections.ts';
 import type { PlannedHead, ReadPlan, RemotePlan } from '../../../../read-plan.ts';
-import type { ClientResponse } from '../http/plain-response.ts';
+import { writeHead, type ClientResponse } from '../http/plain-response.ts';
 
 export interface RemoteReadParts {
   readonly peers: PeerConnections;
@@ -107,7 +107,7 @@ export class RemoteRead {
     this.#sending = scratch;
     const response = this.#response;
     response.socket?.setTimeout(writeStallMs);
-    response.writeHead(head.status, head.headers as string[]);
+    writeHead(response, head);
     // The head of the peer's response is not needed any more, so its place is free.
     if (!head.bytes) response.useRoom?.(scratch.subarray(0, rest.byteOffset - scratch.byteOffset));
     response.end(head.bytes ?? rest, () => {

@@ -8,7 +8,7 @@ import type { PeerConnections } from '../../../../../load/fill/io/peer-connectio
 import type { PeerRead } from '../../../../../load/fill/io/peer-read.ts';
 import type { StreamedPlan, LocalPart, RemotePart, PeerFailure, RangeOrder } from '../../../../read-plan.ts';
 import { RangeSender } from '../sending/range-sender.ts';
-import { BodyWriter, type ClientResponse } from '../http/plain-response.ts';
+import { BodyWriter, writeHead, type ClientResponse } from '../http/plain-response.ts';
 import { tellMainThread as tell } from '../thread-messages.ts';
 import { PieceSender, type PieceParts } from './piece-sender.ts';
 
@@ -52,7 +52,7 @@ export class StreamedRead extends BodyWriter {
   }
 
   start(): void {
-    const { status, headers, body, bytes } = this.#plan;
+    const { body, bytes } = this.#plan;
     const { response } = this;
     response.once('close', () => {
       if (this.#isOver) return;
@@ -65,7 +65,7 @@ export class StreamedRead extends BodyWriter {
       else this.#order(body.rest(0));
       return;
     }
-    response.writeHead(status, headers as string[]);
+    writeHead(response, this.#plan);
     response.end(bytes);
   }
 

@@ -3,7 +3,7 @@
  * head promises, or its connection ends. One that begins without a length is sent in chunks.
  */
 import { STATUS_CODES } from 'node:http';
-import type { PlannedHead } from '../../../../read-plan.ts';
+import type { FixedFields, PlannedHead } from '../../../../read-plan.ts';
 import { FileBytes } from '../sending/memory-file.ts';
 
 /** What responses are written to: a response of `node:http`, or one of our own. */
@@ -15,6 +15,8 @@ export interface ClientResponse {
   readonly socket: { setTimeout(ms: number): unknown } | null;
   /** @param headers names and values in turn */
   writeHead(status: number, headers: string[]): unknown;
+  /** The head has these fields, too. */
+  useFixed?(fixed: FixedFields): void;
   /** `done` is called when the system has taken them; or never, or with an error. */
   write(bytes: Uint8Array | FileBytes, done: (error?: Error | null) => void): unknown;
   /** The last bytes, if any. */
@@ -25,6 +27,12 @@ export interface ClientResponse {
   destroy(): unknown;
   /** The response was sent, or the client is gone. */
   once(event: 'close', listener: () => void): unknown;
+}
+
+export function writeHead(response: ClientResponse, { status, headers, fixed }: PlannedHead): void {
+  if (fixed) response.useFixed?.(fixed);
+  const all = !fixed || response.useFixed ? headers : [...headers, ...fixed.fields.flat()];
+  response.writeHead(status, all as string[]);
 }
 
 /** Sends a body. Its head waits for the first bytes, so that until then an error can be the response. */
@@ -55,7 +63,7 @@ export class BodyWriter {
     const { response } = this;
     if (!response.headersSent) {
       response.socket?.setTimeout(this.#stallMs);
-      response.writeHead(this.#head.status, this.#head.headers as string[]);
+      writeHead(response, this.#head);
       if (room) response.useRoom?.(room);
     }
     this.sentBytes += bytes.length;
@@ -88,6 +96,7 @@ export class PlainResponse implements ClientResponse {
   readonly socket: ResponseOutlet;
   readonly #isHead: boolean;
   #head: { readonly status: number; readonly headers: readonly string[] } | undefined;
+  #fixed: FixedFields | undefined;
   #isHeadSent = false;
   #room: Buffer | undefined;
   #unsentBytes = 0;
@@ -129,6 +138,10 @@ export class PlainResponse implements ClientResponse {
       this.over();
       this.socket.onResponded();
     });
+  }
+
+  useFixed(fixed: FixedFields): void {
+    this.#fixed = fixed;
   }
 
   useRoom(room: Buffer): void {
@@ -203,11 +216,16 @@ export class PlainResponse implements ClientResponse {
     for (let at = 0; at + 1 < headers.length; at += 2) {
       const name = headers[at] ?? '';
       const value = headers[at + 1] ?? '';
-      const line = lineOf(name, value, at / 2);
-      if (line === undefined) return undefined;
-      if (isNamed(name, 'content-length')) lengthBytes = Number(value);
-      else if (isNamed(name, 'connection')) isClosed = true;
-      text += line;
+      const line = lineOf(recentLines, at / 2, name, value);
+      if (!line) return undefined;
+      if (line.known === 'content-length') lengthBytes = Number(value);
+      else if (line.known === 'connection') isClosed = true;
+      text += line.text;
+    }
+    if (this.#fixed) {
+      const lines = (this.#fixed.lines ??= linesOf(this.#fixed));
+      if (lines === undefined) return undefined;
+      text += lines;
     }
     if (lengthBytes === undefined && this.#hasBody) {
       lengthBytes = bodyBytes;
@@ -218,12 +236,8 @@ export class PlainResponse implements ClientResponse {
     }
     this.#unsentBytes = this.#hasBody ? (lengthBytes ?? 0) : 0;
     this.#isHeadSent = true;
-    const rest = isClosed
-      ? ''
-      : this.socket.keepsAlive()
-        ? KEEP_ALIVE_LINES
-        : 'Connection: close\r\n';
-    return `${text}Date: ${dateLine()}\r\n${rest}\r\n`;
+    const ends = endsOfHeads();
+    return text + (isClosed ? ends.plain : this.socket.keepsAlive() ? ends.keptAlive : ends.last);
   }
 }
 
@@ -234,35 +248,66 @@ function chunkOf(head: string, body: Uint8Array | undefined, isLast: boolean): U
   return [start, body, Buffer.from(`\r\n${end}`)];
 }
 
+const statusLines: (string | undefined)[] = [];
+
 export function statusLine(status: number): string {
-  return `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? 'unknown'}\r\n`;
+  return (statusLines[status] ??= flat(`HTTP/1.1 ${status} `, STATUS_CODES[status] ?? 'unknown', '\r\n'));
+}
+
+interface Line {
+  readonly name: string;
+  /** The name in lower case. */
+  readonly known: string;
+  value: string | undefined;
+  /** With its end. */
+  text: string;
 }
 
 /** By their places in the head: most lines of a response are those of the response before. */
-const recentLines: { readonly name: string; readonly value: string; readonly line: string }[] = [];
+const recentLines: Line[] = [];
+const recentFixedLines: Line[] = [];
 
-/** With its end. Undefined: it cannot be sent. */
-function lineOf(name: string, value: string, place: number): string | undefined {
-  const recent = recentLines[place];
-  if (recent?.name === name && recent.value === value) return recent.line;
-  if (!SAFE.test(name) || !SAFE.test(value)) return undefined;
-  const line = `${name}: ${value}\r\n`;
-  recentLines[place] = { name, value, line };
+/** Valid until the next call. Undefined: it cannot be sent. */
+function lineOf(recent: Line[], place: number, name: string, value: string): Line | undefined {
+  let line = recent[place];
+  if (line?.name !== name) {
+    if (!SAFE.test(name)) return undefined;
+    line = recent[place] = { name, known: name.toLowerCase(), value: undefined, text: '' };
+  }
+  if (line.value === value) return line;
+  if (!SAFE.test(value)) return undefined;
+  line.value = value;
+  line.text = `${name}: ${value}\r\n`;
   return line;
 }
 
-function isNamed(name: string, known: string): boolean {
-  return name.length === known.length && name.toLowerCase() === known;
+/** Undefined: they cannot be sent. */
+function linesOf({ fields }: FixedFields): string | undefined {
+  const texts: string[] = [];
+  for (const field of fields) {
+    const line = lineOf(recentFixedLines, texts.length, field[0], field[1]);
+    if (!line) return undefined;
+    texts.push(line.text);
+  }
+  return texts.join('');
 }
 
-let date = { atMs: 0, text: '' };
+/** In one piece of memory. V8 keeps a sum of texts as a tree, and walks it for every copy. */
+function flat(...texts: string[]): string {
+  return texts.join('');
+}
 
-/** The same text for a second. */
-function dateLine(): string {
+let ends = { atMs: 0, plain: '', keptAlive: '', last: '' };
+
+/** The date, what becomes of the connection, and the empty line: the same texts for a second. */
+function endsOfHeads(): typeof ends {
   const nowMs = Date.now();
-  if (Math.abs(nowMs - date.atMs) >= DATE_MS) {
+  if (Math.abs(nowMs - ends.atMs) >= DATE_MS) {
     const atMs = nowMs - (nowMs % DATE_MS);
-    date = { atMs, text: new Date(atMs).toUTCString() };
+    const endWith = (lines: string): string =>
+      flat('Date: ', new Date(atMs).toUTCString(), '\r\n', lines, '\r\n');
+    const last = endWith('Connection: close\r\n');
+    ends = { atMs, plain: endWith(''), keptAlive: endWith(KEEP_ALIVE_LINES), last };
   }
-  return date.text;
+  return ends;
 }

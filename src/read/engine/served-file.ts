@@ -1,0 +1,80 @@
+/** One version of a file as a serving thread has it, and a range of it as the body of a response. */
+import type { ByteRange } from '../../base/http/byte-range.ts';
+import type { FileRecord } from '../../cache/file-catalog.ts';
+import { hashSegmentKey, type KeyHash } from '../../cache/index/key-hash.ts';
+import type { OpenReads } from '../../cache/index/open-reads.ts';
+import { segmentKeyOf, type SegmentKey } from '../../cache/segment-store.ts';
+import type { FixedFields, LocalPart, PlannedBody, RangeOrder, RemotePart } from '../read-plan.ts';
+import type { KeptFields } from './door.ts';
+
+/** A range of bytes that begins in that segment. */
+export interface Within {
+  readonly index: number;
+  readonly from: number;
+  readonly length: number;
+}
+
+export function withinOf({ segmentSizeBytes }: FileRecord, offset: number, length: number): Within {
+  const index = Math.floor(offset / segmentSizeBytes);
+  return { index, from: offset - index * segmentSizeBytes, length };
+}
+
+/** A record, with what each read would have to make of it again. */
+export class ServedFile<Record extends FileRecord = FileRecord> implements KeptFields {
+  readonly record: Record;
+  s3: FixedFields | undefined;
+  rest: FixedFields | undefined;
+  #last: { readonly key: SegmentKey; readonly hash: KeyHash } | undefined;
+
+  constructor(record: Record) {
+    this.record = record;
+  }
+
+  segment(index: number): { readonly key: SegmentKey; readonly hash: KeyHash } {
+    if (this.#last?.key.index === index) return this.#last;
+    const key = segmentKeyOf(this.record, index);
+    return (this.#last = { key, hash: hashSegmentKey(key) });
+  }
+}
+
+/** The sources that a serving thread may use for a body. */
+export interface BodySources {
+  /** The part of the range that is in its first segment. */
+  partAt(file: ServedFile, within: Within, reader: string): LocalPart | RemotePart | undefined;
+  readonly reads: Pick<OpenReads, 'begin'> | undefined;
+  /** The main thread has found the record for this request, and need not look for it again. */
+  readonly isFound: boolean;
+}
+
+export class FileBody implements PlannedBody {
+  readonly length: number;
+  first: LocalPart | RemotePart | undefined;
+  readonly #file: ServedFile;
+  readonly #range: ByteRange;
+  readonly #reader: string;
+  readonly #sources: BodySources;
+
+  constructor(file: ServedFile, range: ByteRange, reader: string, sources: BodySources) {
+    this.length = range.length;
+    this.#file = file;
+    this.#range = range;
+    this.#reader = reader;
+    this.#sources = sources;
+  }
+
+  keep(): (() => void) | undefined {
+    return this.#sources.reads?.begin(this.#file.record, this.#range);
+  }
+
+  next(sentBytes: number): LocalPart | RemotePart | undefined {
+    const within = withinOf(this.#file.record, this.#range.offset + sentBytes, this.length - sentBytes);
+    return this.#sources.partAt(this.#file, within, this.#reader);
+  }
+
+  rest(sentBytes: number): RangeOrder {
+    const { record } = this.#file;
+    const range = { offset: this.#range.offset + sentBytes, length: this.length - sentBytes };
+    const found = this.#sources.isFound ? record : undefined;
+    return { path: record.path, version: record.version, found, range, reader: this.#reader };
+  }
+}
