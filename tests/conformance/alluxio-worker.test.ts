@@ -7,7 +7,7 @@ import { silentLogger } from '../../src/base/logger.ts';
 import { createHttpApp } from '../../src/http/app.ts';
 import type { WorkerServices } from '../../src/http/alluxio/worker/directory.ts';
 import { pathsOf } from '../../src/http/contract/buckets.ts';
-import { storeBrowser } from '../../src/read/engine/names.ts';
+import { storeBrowser } from '../../src/read/engine/records/names.ts';
 import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';
 import { fakeServices, type FakeServices } from '../http/rest/fake-services.ts';
 import { routesOf } from '../http/rest/route-table.ts';

@@ -12,7 +12,7 @@ import type { Coordinator } from '../../src/load/job/leader/coordinator.ts';
 import type { Executor } from '../../src/load/job/owner/executor.ts';
 import type { ResultFrame, TaskBatch } from '../../src/load/job/protocol.ts';
 import { ownerLink as openOwnerLink } from '../../src/load/job/owner-link.ts';
-import { ReadLink } from '../../src/read/engine/read-link.ts';
+import { ReadLink } from '../../src/read/engine/sources/read-link.ts';
 import {
   allLinked,
   idOf,

@@ -7,7 +7,7 @@ import { Authenticator, type S3Clients } from '../../src/http/s3/authenticator.t
 import { ObjectDoor } from '../../src/http/s3/object-door.ts';
 import { calledFiles } from '../../src/node/ports/file-calls.ts';
 import { systemClock, systemRandom } from '../../src/node/system.ts';
-import { SourceChoice } from '../../src/read/engine/source-choice.ts';
+import { SourceChoice } from '../../src/read/engine/sources/source-choice.ts';
 import { plannedHead, ThreadFiles } from '../../src/read/engine/thread-files.ts';
 import { Dispatcher } from '../../src/read/server/io/threads/clients/dispatcher.ts';
 import { SourceFiles } from '../../src/read/server/io/threads/sending/source-files.ts';

@@ -22,7 +22,7 @@ import type { CheckRequest, CacheService } from '../../http/contract/services.ts
 import { FreeExecutor } from '../../upkeep/retention/free-executor.ts';
 import type { CheckEvent, FreeEvent, FreeStatus } from '../../upkeep/reports/cache-report.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
-import type { ReadLink } from '../../read/engine/read-link.ts';
+import type { ReadLink } from '../../read/engine/sources/read-link.ts';
 import type { PathRule, RuleChanges } from '../../base/path-rule.ts';
 import type { RulesInForce } from '../../cluster/state/rule-book.ts';
 import type { FileService } from '../../read/engine/door.ts';

@@ -13,8 +13,8 @@ import { RingloadError, toRingloadError, type ErrorCode } from '../../base/error
 import { SharedResults } from '../../base/shared-results.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { FileSource } from '../../read/engine/door.ts';
-import type { MarkedFile } from '../../read/engine/file-finder.ts';
-import type { Revisions } from '../../read/engine/revisions.ts';
+import type { MarkedFile } from '../../read/engine/records/file-finder.ts';
+import type { Revisions } from '../../read/engine/records/revisions.ts';
 import {
   DEFAULT_REVISION,
   HUB_INDEX_FILE,

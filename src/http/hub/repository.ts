@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import type { Principal } from '../../read/rights/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { FileSource } from '../../read/engine/door.ts';
-import type { MarkedFile } from '../../read/engine/file-finder.ts';
+import type { MarkedFile } from '../../read/engine/records/file-finder.ts';
 import { DEFAULT_REVISION } from '../../stores/hub/kind.ts';
 import { pagesOf } from '../../stores/browse.ts';
 import type { HubFile, HubIndex, HubInfo } from '../../stores/repository-index.ts';

@@ -4,7 +4,7 @@ import { HeaderMap } from '../../base/http/header-map.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { DescribedFile } from '../../cache/file-catalog.ts';
 import type { FileRequest, FileResponse, FoundResponder, KeptFields, StoreFacts } from '../../read/engine/door.ts';
-import type { MarkedFile } from '../../read/engine/file-finder.ts';
+import type { MarkedFile } from '../../read/engine/records/file-finder.ts';
 import type { ListingRequest } from '../../read/engine/permitted-files.ts';
 import type { RequestHead } from '../../read/read-plan.ts';
 import { mayUse, NOBODY, type Principal } from '../../read/rights/principal.ts';

@@ -14,7 +14,7 @@ import type { Field, HeaderMap } from '../../base/http/header-map.ts';
 import type { ObjectAttributes } from '../../base/object-attributes.ts';
 import type { DescribedFile, FileRecord } from '../../cache/file-catalog.ts';
 import type { FileResponse, KeptFields, StoreFacts } from '../../read/engine/door.ts';
-import type { FoundFile } from '../../read/engine/file-finder.ts';
+import type { FoundFile } from '../../read/engine/records/file-finder.ts';
 import type { FixedFields } from '../../read/read-plan.ts';
 import { S3Error } from './s3-error.ts';
 

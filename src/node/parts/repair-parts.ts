@@ -15,7 +15,7 @@ import type { Closer } from '../closer.ts';
 import { copySegments } from '../../upkeep/repair/copy-orders.ts';
 import { RepairCauses } from '../../cluster/membership/repair-causes.ts';
 import type { LocalParts } from './local-parts.ts';
-import type { ReadLink } from '../../read/engine/read-link.ts';
+import type { ReadLink } from '../../read/engine/sources/read-link.ts';
 import { SnapshotKeeper } from '../../read/snapshots/snapshot-keeper.ts';
 import { isRepaired, namesInSnapshots } from '../../read/snapshots/spaces.ts';
 

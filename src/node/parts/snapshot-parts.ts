@@ -1,5 +1,5 @@
 /** Opens what the engine needs to serve snapshots. */
-import type { ReadLink } from '../../read/engine/read-link.ts';
+import type { ReadLink } from '../../read/engine/sources/read-link.ts';
 import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
 import { catchUpWithin } from '../../admin/services/catch-up.ts';
 import { LaterWrites } from '../../read/snapshots/later-writes.ts';

@@ -14,7 +14,7 @@ import {
 import type { ThreadResponse } from '../../read/read-plan.ts';
 import { openOrdered } from '../../read/engine/door.ts';
 import type { FileReader } from '../../read/engine/file-reader.ts';
-import type { ServedRecords } from '../../read/engine/served-records.ts';
+import type { ServedRecords } from '../../read/engine/records/served-records.ts';
 import { Authenticator } from '../../http/s3/authenticator.ts';
 import { newRequestId, refusalAnswer } from '../../http/s3/message.ts';
 import { S3Error } from '../../http/s3/s3-error.ts';

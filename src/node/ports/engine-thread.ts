@@ -5,8 +5,8 @@ import type { Principal } from '../../read/rights/principal.ts';
 import { sidecarBeside } from '../../cache/regions/layout.ts';
 import type { FileRequest, FileResponse } from '../../read/engine/door.ts';
 import { PermittedNames, type ListingRequest } from '../../read/engine/permitted-files.ts';
-import { keyOf } from '../../read/engine/segment-slice.ts';
-import { SourceChoice } from '../../read/engine/source-choice.ts';
+import { keyOf } from '../../read/engine/sources/segment-slice.ts';
+import { SourceChoice } from '../../read/engine/sources/source-choice.ts';
 import { plannedHead, ThreadFiles } from '../../read/engine/thread-files.ts';
 import { threadBatchBody, type BatchOrder } from '../../http/rest/doors/batch.ts';
 import {

@@ -16,7 +16,7 @@ import type { DescribedFile, FileRecord, ScanRequest } from '../../cache/file-ca
 import type { HeldReads, PieceFlow } from '../../load/fill/pieces.ts';
 import type { BrowsePage, BrowseRequest } from '../../stores/under-store.ts';
 import type { FixedFields, RangeOrder } from '../read-plan.ts';
-import type { FileFinder, MarkedFile } from './file-finder.ts';
+import type { FileFinder, MarkedFile } from './records/file-finder.ts';
 
 /** Each of them has a row in the test of all doors. */
 export const DOORS = ['s3', 'rest', 'hub', 'batch', 'alluxio'] as const;

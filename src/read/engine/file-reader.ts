@@ -20,13 +20,13 @@ import {
   type StoreRanges,
 } from '../../load/fill/pieces.ts';
 import type { FilePage, FilePlacement, FileService, LevelRequest, OpenRange } from './door.ts';
-import { FileFinder, type FileFinderOptions, type MarkedFile } from './file-finder.ts';
-import { RangeBody, RangePieces, stitch, type StitchOptions } from './range-pieces.ts';
-import { AHEAD_MAX_BYTES } from './read-ahead.ts';
-import { listFiles, type LeftOut, storeBrowser, type BrowserOptions } from './names.ts';
-import type { SegmentSources } from './segment-sources.ts';
+import { FileFinder, type FileFinderOptions, type MarkedFile } from './records/file-finder.ts';
+import { RangeBody, RangePieces, stitch, type StitchOptions } from './sources/range-pieces.ts';
+import { AHEAD_MAX_BYTES } from './sources/read-ahead.ts';
+import { listFiles, type LeftOut, storeBrowser, type BrowserOptions } from './records/names.ts';
+import type { SegmentSources } from './sources/segment-sources.ts';
 import { livePathOf } from '../../base/snapshot-path.ts';
-import type { ReadHints, ServedFrom } from './source-ways.ts';
+import type { ReadHints, ServedFrom } from './sources/source-ways.ts';
 
 export interface FileReaderOptions extends FileFinderOptions, StoreRanges, BrowserOptions {
   readonly catalog: Pick<FileCatalog, 'get' | 'scan'>;

@@ -25,7 +25,7 @@ import type {
   NameSource,
   OpenRange,
 } from './door.ts';
-import type { MarkedFile } from './file-finder.ts';
+import type { MarkedFile } from './records/file-finder.ts';
 import { livePathOf } from '../../base/snapshot-path.ts';
 
 export interface ChildrenRequest extends Pick<LevelRequest, 'after' | 'limit'> {

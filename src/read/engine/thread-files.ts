@@ -44,9 +44,9 @@ import {
 } from '../read-plan.ts';
 import type { WantedPlace } from '../../base/net/places.ts';
 import { ATTEMPT_MAX_COUNT, type FileRequest, type FileResponse, type FoundResponder, type MainThreadFiles } from './door.ts';
-import { keyOf, slicesOf } from './segment-slice.ts';
+import { keyOf, slicesOf } from './sources/segment-slice.ts';
 import { FileBody, ServedFile, withinOf, type BodySources, type Within } from './served-file.ts';
-import type { SourceChoice } from './source-choice.ts';
+import type { SourceChoice } from './sources/source-choice.ts';
 
 /** The data endpoints of other peers. */
 interface OtherPeers {

@@ -34,7 +34,7 @@ import {
 } from '../../cluster/state/snapshot-record.ts';
 import type { HeldReads } from '../../load/fill/pieces.ts';
 import type { FilePage, LevelRequest, NameLevel, OpenRange } from '../engine/door.ts';
-import type { MarkedFile } from '../engine/file-finder.ts';
+import type { MarkedFile } from '../engine/records/file-finder.ts';
 import { FileReader, type FileReaderOptions } from '../engine/file-reader.ts';
 import { comparePaths, isAmong, isAtOrBelow } from '../../stores/path.ts';
 import type { LaterWrites } from './later-writes.ts';

@@ -13,7 +13,7 @@ import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { isActiveState, type JobRecord, rootsOf } from '../../cluster/state/job-record.ts';
 import type { FilePage } from '../../read/engine/door.ts';
-import type { LeftOut } from '../../read/engine/names.ts';
+import type { LeftOut } from '../../read/engine/records/names.ts';
 import { hasLinks, kindOf } from '../../stores/table.ts';
 import { browseByList, isWithinLimit, keptPage, pagesOf } from '../../stores/browse.ts';
 import { isAtOrBelow } from '../../stores/path.ts';

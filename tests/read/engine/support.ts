@@ -14,10 +14,10 @@ import type { DataPlane } from '../../../src/load/fill/data-plane.ts';
 import { beginPiece, type HeldReads, type Piece } from '../../../src/load/fill/pieces.ts';
 import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
 import { FileReader, type FileReaderOptions } from '../../../src/read/engine/file-reader.ts';
-import type { ReadNetwork } from '../../../src/read/engine/read-network.ts';
+import type { ReadNetwork } from '../../../src/read/engine/sources/read-network.ts';
 import { openSegment } from '../../../src/node/parts/open-segment.ts';
-import { SegmentSources } from '../../../src/read/engine/segment-sources.ts';
-import { SourceChoice } from '../../../src/read/engine/source-choice.ts';
+import { SegmentSources } from '../../../src/read/engine/sources/segment-sources.ts';
+import { SourceChoice } from '../../../src/read/engine/sources/source-choice.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
 import { newMutes, newStore } from '../../load/fill/support.ts';
 

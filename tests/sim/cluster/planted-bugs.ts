@@ -10,7 +10,7 @@ import { Executor } from '../../../src/load/job/owner/executor.ts';
 import { FileWindow } from '../../../src/load/job/leader/file-window.ts';
 import { InventoryRound } from '../../../src/load/job/leader/inventory-comparison.ts';
 import { FileSegmentStore } from '../../../src/cache/io/file-segment-store.ts';
-import { HeadCache } from '../../../src/read/engine/head-cache.ts';
+import { HeadCache } from '../../../src/read/engine/records/head-cache.ts';
 import { FreeExecutor } from '../../../src/upkeep/retention/free-executor.ts';
 import { Proposer } from '../../../src/cluster/membership/proposer.ts';
 import { Repairer } from '../../../src/upkeep/repair/repairer.ts';

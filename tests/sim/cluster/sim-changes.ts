@@ -1,7 +1,7 @@
 /** The order of changes on a simulated peer, wired as production does. */
 import { silentLogger } from '../../../src/base/logger.ts';
 import type { Journal, JournalEntry } from '../../../src/upkeep/changes/writes/journal.ts';
-import { WrittenPaths } from '../../../src/read/engine/written-paths.ts';
+import { WrittenPaths } from '../../../src/read/engine/records/written-paths.ts';
 import type { ClusterParts } from '../../../src/cluster/membership/cluster-parts.ts';
 import type { Closer } from '../../../src/node/closer.ts';
 import {

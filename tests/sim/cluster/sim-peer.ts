@@ -24,7 +24,7 @@ import { NodeScheduleService } from '../../../src/admin/services/schedule-servic
 import { NodeSnapshotService } from '../../../src/admin/services/snapshot-service.ts';
 import type { LocalParts } from '../../../src/node/parts/local-parts.ts';
 import { openSegment } from '../../../src/node/parts/open-segment.ts';
-import { ReadLink } from '../../../src/read/engine/read-link.ts';
+import { ReadLink } from '../../../src/read/engine/sources/read-link.ts';
 import { openRepairParts, type RepairParts } from '../../../src/node/parts/repair-parts.ts';
 import type { MemoryPeerHub } from '../../support/memory/memory-peer-network.ts';
 import { WalLogStorage } from '../../../src/raft/log/wal-log-storage.ts';

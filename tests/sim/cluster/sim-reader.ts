@@ -5,7 +5,7 @@ import { drainAwareCatalog } from '../../../src/node/parts/read-parts.ts';
 import type { Closer } from '../../../src/node/closer.ts';
 import { RetentionKeeper } from '../../../src/upkeep/retention/retention-keeper.ts';
 import type { LocalParts } from '../../../src/node/parts/local-parts.ts';
-import type { ReadLink } from '../../../src/read/engine/read-link.ts';
+import type { ReadLink } from '../../../src/read/engine/sources/read-link.ts';
 import type { RepairParts } from '../../../src/node/parts/repair-parts.ts';
 import {
   openSnapshotParts,
@@ -13,8 +13,8 @@ import {
 } from '../../../src/node/parts/snapshot-parts.ts';
 import { RulesInForce } from '../../../src/cluster/state/rule-book.ts';
 import type { FileReader } from '../../../src/read/engine/file-reader.ts';
-import { SegmentSources } from '../../../src/read/engine/segment-sources.ts';
-import { SourceChoice } from '../../../src/read/engine/source-choice.ts';
+import { SegmentSources } from '../../../src/read/engine/sources/segment-sources.ts';
+import { SourceChoice } from '../../../src/read/engine/sources/source-choice.ts';
 import { NodeCacheService } from '../../../src/admin/services/cache-service.ts';
 import { SnapshotReader, type SnapshotParts } from '../../../src/read/snapshots/snapshot-reader.ts';
 import type { SimChanges } from './sim-changes.ts';

@@ -14,7 +14,7 @@ import { DemandCount } from '../../../src/load/fill/demand-count.ts';
 import { StreamDataPlane } from '../../../src/load/fill/io/stream-data-plane.ts';
 import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
 import { SilentPeers } from '../../../src/load/fill/silent-peers.ts';
-import { ReadLink } from '../../../src/read/engine/read-link.ts';
+import { ReadLink } from '../../../src/read/engine/sources/read-link.ts';
 import { Announcer } from '../../../src/cluster/membership/announcer.ts';
 import type { ClusterParts } from '../../../src/cluster/membership/cluster-parts.ts';
 import type { Identity } from '../../../src/cluster/membership/membership.ts';

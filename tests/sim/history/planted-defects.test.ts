@@ -2,7 +2,7 @@
 import test from 'ava';
 import { ChangeQueue } from '../../../src/upkeep/changes/writes/change-queue.ts';
 import { ChangesInForce } from '../../../src/cluster/state/changes-in-force.ts';
-import { Currency } from '../../../src/read/engine/currency.ts';
+import { Currency } from '../../../src/read/engine/records/currency.ts';
 import { LaterWrites } from '../../../src/read/snapshots/later-writes.ts';
 import { StepLease } from '../../../src/read/snapshots/snapshot-steps.ts';
 import type { PeerFault } from '../../history/rounds.ts';

@@ -5,7 +5,7 @@ import type { Field, HeaderMap } from '../../../base/http/header-map.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { DescribedFile, FileRecord } from '../../../cache/file-catalog.ts';
 import type { FileRequest, FileResponse, FoundResponder, KeptFields } from '../../../read/engine/door.ts';
-import type { MarkedFile } from '../../../read/engine/file-finder.ts';
+import type { MarkedFile } from '../../../read/engine/records/file-finder.ts';
 import type { Principal } from '../../../read/rights/principal.ts';
 import { pageError } from '../../alluxio/worker/windows.ts';
 import { NOSNIFF, requestIdOf } from '../middleware.ts';

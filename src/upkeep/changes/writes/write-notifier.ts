@@ -18,7 +18,7 @@ import type { PeerId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { type Call, type LinkEvents } from '../../../base/peer-call.ts';
 import type { FileCatalog, FileRecord } from '../../../cache/file-catalog.ts';
-import type { WrittenPaths } from '../../../read/engine/written-paths.ts';
+import type { WrittenPaths } from '../../../read/engine/records/written-paths.ts';
 import type { WrittenNames, WriteBegin, WriteEnd } from '../written-names.ts';
 import type { Journal } from './journal.ts';
 

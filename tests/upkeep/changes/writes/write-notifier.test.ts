@@ -15,7 +15,7 @@ import { MemoryFileCatalog } from '../../../support/memory/memory-file-catalog.t
 import { WriteNotifier } from '../../../../src/upkeep/changes/writes/write-notifier.ts';
 import type { LinkStatus, PeerNetwork } from '../../../../src/cluster/peer-network.ts';
 import { FileReader } from '../../../../src/read/engine/file-reader.ts';
-import { WrittenPaths } from '../../../../src/read/engine/written-paths.ts';
+import { WrittenPaths } from '../../../../src/read/engine/records/written-paths.ts';
 import { MemoryUnderStore } from '../../../support/memory/memory-under-store.ts';
 import { SEED } from '../../../support/seed.ts';
 

@@ -8,12 +8,12 @@
  * check. An entry here is true only for a time that depends on the rule of its path, may say "missing",
  * and is compared with the record: a file can have both, in different versions.
  */
-import { BoundedMap } from '../../base/bounded-map.ts';
-import type { Clock } from '../../base/clock.ts';
-import { RingloadError, toRingloadError } from '../../base/errors.ts';
-import { hasLinks } from '../../stores/table.ts';
-import { isAtOrBelow } from '../../stores/path.ts';
-import type { UfsObject } from '../../stores/under-store.ts';
+import { BoundedMap } from '../../../base/bounded-map.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { RingloadError, toRingloadError } from '../../../base/errors.ts';
+import { hasLinks } from '../../../stores/table.ts';
+import { isAtOrBelow } from '../../../stores/path.ts';
+import type { UfsObject } from '../../../stores/under-store.ts';
 
 /** An entry takes up to 1 KB. */
 const ENTRY_MAX_COUNT = 20_000;

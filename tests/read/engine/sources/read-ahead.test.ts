@@ -1,8 +1,8 @@
 import test from 'ava';
-import type { FileRecord } from '../../../src/cache/file-catalog.ts';
-import { ByteRoom } from '../../../src/base/byte-room.ts';
-import { AHEAD_MAX_BYTES, ReadAhead } from '../../../src/read/engine/read-ahead.ts';
-import { slicesOf } from '../../../src/read/engine/segment-slice.ts';
+import type { FileRecord } from '../../../../src/cache/file-catalog.ts';
+import { ByteRoom } from '../../../../src/base/byte-room.ts';
+import { AHEAD_MAX_BYTES, ReadAhead } from '../../../../src/read/engine/sources/read-ahead.ts';
+import { slicesOf } from '../../../../src/read/engine/sources/segment-slice.ts';
 
 const SEGMENT_BYTES = 100;
 const RECORD: FileRecord = {

@@ -11,27 +11,27 @@
  *
  * The finder keeps no metadata itself: see `head-cache.ts` for the two memories.
  */
-import { BoundedMap } from '../../base/bounded-map.ts';
-import { hashOfText, type Mark } from '../../base/change-marks.ts';
-import { within, withTimeout, type Clock } from '../../base/clock.ts';
-import { RingloadError, toRingloadError } from '../../base/errors.ts';
-import type { ObjectAttributes } from '../../base/object-attributes.ts';
-import { withPart } from '../../base/part.ts';
-import type { Freshness } from '../../base/path-rule.ts';
+import { BoundedMap } from '../../../base/bounded-map.ts';
+import { hashOfText, type Mark } from '../../../base/change-marks.ts';
+import { within, withTimeout, type Clock } from '../../../base/clock.ts';
+import { RingloadError, toRingloadError } from '../../../base/errors.ts';
+import type { ObjectAttributes } from '../../../base/object-attributes.ts';
+import { withPart } from '../../../base/part.ts';
+import type { Freshness } from '../../../base/path-rule.ts';
 import {
   isCorrupt,
   withLinkTarget,
   type FileCatalog,
   type FileRecord,
-} from '../../cache/file-catalog.ts';
-import type { SharedRecords } from '../../cache/index/shared-records.ts';
-import { livePathOf } from '../../base/snapshot-path.ts';
-import { isAtOrBelow } from '../../stores/path.ts';
-import type { ObjectPart, UfsObject, UnderStores } from '../../stores/under-store.ts';
-import { checkValidatorKept } from '../../stores/validators.ts';
+} from '../../../cache/file-catalog.ts';
+import type { SharedRecords } from '../../../cache/index/shared-records.ts';
+import { livePathOf } from '../../../base/snapshot-path.ts';
+import { isAtOrBelow } from '../../../stores/path.ts';
+import type { ObjectPart, UfsObject, UnderStores } from '../../../stores/under-store.ts';
+import { checkValidatorKept } from '../../../stores/validators.ts';
 import type { Currency } from './currency.ts';
 import { HeadCache } from './head-cache.ts';
-import { isHome, recordAtHomes, type ReadNetwork, type ReadPlacement } from './read-network.ts';
+import { isHome, recordAtHomes, type ReadNetwork, type ReadPlacement } from '../sources/read-network.ts';
 import type { WrittenPaths } from './written-paths.ts';
 
 export interface FileFinderOptions {

@@ -6,10 +6,10 @@
  * before the write may still record the old version. Such a record counts only if the store still
  * has that version. While the store is unreachable, the record of a later load counts.
  */
-import { BoundedMap } from '../../base/bounded-map.ts';
-import type { Clock } from '../../base/clock.ts';
-import type { FileRecord } from '../../cache/file-catalog.ts';
-import type { SharedRecords } from '../../cache/index/shared-records.ts';
+import { BoundedMap } from '../../../base/bounded-map.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { FileRecord } from '../../../cache/file-catalog.ts';
+import type { SharedRecords } from '../../../cache/index/shared-records.ts';
 
 /** `open`: a write is under way. `noted`: a write ended a short time ago. */
 export type WriteState = 'open' | 'noted';

@@ -7,8 +7,8 @@
  * requests are answered. A silent way stays in the race: when no other way has the bytes, it is
  * waited for.
  */
-import type { Clock, Timer } from '../../base/clock.ts';
-import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import type { Clock, Timer } from '../../../base/clock.ts';
+import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 
 /** A timer that fires so late shows that this process stood still. */
 const LATE_MS = 250;

@@ -3,15 +3,15 @@
  * a file from its first read on: when it was loaded, and for all files after a start and after a
  * change that concerns all of them.
  */
-import type { Clock, Timer } from '../../base/clock.ts';
-import type { ObjectAttributes } from '../../base/object-attributes.ts';
+import type { Clock, Timer } from '../../../base/clock.ts';
+import type { ObjectAttributes } from '../../../base/object-attributes.ts';
 import {
   nameOf,
   type DescribedFile,
   type FileCatalog,
   type FileRecord,
-} from '../../cache/file-catalog.ts';
-import type { SharedRecords } from '../../cache/index/shared-records.ts';
+} from '../../../cache/file-catalog.ts';
+import type { SharedRecords } from '../../../cache/index/shared-records.ts';
 import type { MarkedFile } from './file-finder.ts';
 
 export interface ServedRecordsOptions {

@@ -1,13 +1,13 @@
 import test from 'ava';
-import { ManualClock } from '../../support/memory/manual-clock.ts';
-import { RingloadError } from '../../../src/base/errors.ts';
-import { silentLogger } from '../../../src/base/logger.ts';
-import { randomInt, SeededRandom } from '../../../src/base/random.ts';
-import { HotCopies } from '../../../src/read/engine/hot-copies.ts';
-import { segmentLengthOf } from '../../../src/cache/segment-store.ts';
-import type { SegmentSlice } from '../../../src/read/engine/segment-slice.ts';
-import { settle } from '../../load/fill/support.ts';
-import { seeds } from '../../support/seed.ts';
+import { ManualClock } from '../../../support/memory/manual-clock.ts';
+import { RingloadError } from '../../../../src/base/errors.ts';
+import { silentLogger } from '../../../../src/base/logger.ts';
+import { randomInt, SeededRandom } from '../../../../src/base/random.ts';
+import { HotCopies } from '../../../../src/read/engine/sources/hot-copies.ts';
+import { segmentLengthOf } from '../../../../src/cache/segment-store.ts';
+import type { SegmentSlice } from '../../../../src/read/engine/sources/segment-slice.ts';
+import { settle } from '../../../load/fill/support.ts';
+import { seeds } from '../../../support/seed.ts';
 
 const SEGMENT = 100;
 

@@ -4,11 +4,11 @@
  * A source that fails or stalls is replaced by the next one at the byte that was reached. So a
  * reader gets every byte of one version, or an error.
  */
-import { RingloadError, toRingloadError } from '../../base/errors.ts';
-import type { PeerId } from '../../base/ids.ts';
-import type { Logger } from '../../base/logger.ts';
-import { isInPart } from '../../base/part.ts';
-import type { Piece, PieceReport, Pieces } from '../../load/fill/pieces.ts';
+import { RingloadError, toRingloadError } from '../../../base/errors.ts';
+import type { PeerId } from '../../../base/ids.ts';
+import type { Logger } from '../../../base/logger.ts';
+import { isInPart } from '../../../base/part.ts';
+import type { Piece, PieceReport, Pieces } from '../../../load/fill/pieces.ts';
 import { Opening, WayQueue } from './opening.ts';
 import type { ReadPlacement } from './read-network.ts';
 import { keyOf, type SegmentSlice } from './segment-slice.ts';

@@ -7,15 +7,15 @@
  * A file that is only read through has no record. A note is a record without bytes, in which a door keeps
  * what it needs to find such files while their store is unreachable. A free removes it like any file.
  */
-import type { Clock } from '../../base/clock.ts';
-import type { PeerId } from '../../base/ids.ts';
-import { SharedResults } from '../../base/shared-results.ts';
-import type { FileRecord } from '../../cache/file-catalog.ts';
-import { segmentKeyOf, type SegmentKey } from '../../cache/segment-store.ts';
-import type { Twin, Twins } from '../../load/fill/load-request.ts';
-import { kindOf } from '../../stores/table.ts';
-import type { FileReader } from './file-reader.ts';
-import type { ReadNetwork, ReadPlacement } from './read-network.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { PeerId } from '../../../base/ids.ts';
+import { SharedResults } from '../../../base/shared-results.ts';
+import type { FileRecord } from '../../../cache/file-catalog.ts';
+import { segmentKeyOf, type SegmentKey } from '../../../cache/segment-store.ts';
+import type { Twin, Twins } from '../../../load/fill/load-request.ts';
+import { kindOf } from '../../../stores/table.ts';
+import type { FileReader } from '../file-reader.ts';
+import type { ReadNetwork, ReadPlacement } from '../sources/read-network.ts';
 
 export interface RevisionsOptions {
   readonly files: Pick<FileReader, 'list' | 'mayTrustCaches'>;

@@ -1,13 +1,13 @@
 /** How far readers trust what is known of a file, by rules of freshness. */
 import test from 'ava';
-import { RingloadError } from '../../../src/base/errors.ts';
-import type { Freshness } from '../../../src/base/path-rule.ts';
-import { randomInt, SeededRandom } from '../../../src/base/random.ts';
-import type { FileRecord } from '../../../src/cache/file-catalog.ts';
-import { readRange } from '../../../src/read/engine/door.ts';
-import { sampleOf } from '../../support/depth.ts';
-import { bytesOf, collect, PATH, ReadWorld } from './support.ts';
-import { seeds } from '../../support/seed.ts';
+import { RingloadError } from '../../../../src/base/errors.ts';
+import type { Freshness } from '../../../../src/base/path-rule.ts';
+import { randomInt, SeededRandom } from '../../../../src/base/random.ts';
+import type { FileRecord } from '../../../../src/cache/file-catalog.ts';
+import { readRange } from '../../../../src/read/engine/door.ts';
+import { sampleOf } from '../../../support/depth.ts';
+import { bytesOf, collect, PATH, ReadWorld } from '../support.ts';
+import { seeds } from '../../../support/seed.ts';
 
 class FreshWorld extends ReadWorld {
   statCount = 0;

@@ -6,16 +6,16 @@
  * Invariant: the known copies never take more than the budget. A copy is not freed when this peer
  * has become an owner of the segment.
  */
-import { BoundedMap } from '../../base/bounded-map.ts';
-import type { Clock, Timer } from '../../base/clock.ts';
-import { toRingloadError } from '../../base/errors.ts';
-import type { Logger } from '../../base/logger.ts';
+import { BoundedMap } from '../../../base/bounded-map.ts';
+import type { Clock, Timer } from '../../../base/clock.ts';
+import { toRingloadError } from '../../../base/errors.ts';
+import type { Logger } from '../../../base/logger.ts';
 import {
   segmentLengthOf,
   segmentName,
   type SegmentKey,
   type SegmentStore,
-} from '../../cache/segment-store.ts';
+} from '../../../cache/segment-store.ts';
 import { keyOf, type SegmentSlice } from './segment-slice.ts';
 
 export interface HotCopiesOptions {

@@ -1,7 +1,7 @@
 import test from 'ava';
-import type { PeerId } from '../../../src/base/ids.ts';
-import { listFiles, type ListParts } from '../../../src/read/engine/names.ts';
-import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
+import type { PeerId } from '../../../../src/base/ids.ts';
+import { listFiles, type ListParts } from '../../../../src/read/engine/records/names.ts';
+import { MemoryFileCatalog } from '../../../support/memory/memory-file-catalog.ts';
 
 async function catalogOf(...names: string[]): Promise<MemoryFileCatalog> {
   const catalog = new MemoryFileCatalog();

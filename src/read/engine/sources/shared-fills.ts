@@ -6,13 +6,13 @@
  * asked over its link whether it works on the segment. If it does not answer, or does not know of
  * the fill, the request is cancelled.
  */
-import type { StopSignal } from '../../base/stop-signal.ts';
-import type { Clock, Timer } from '../../base/clock.ts';
-import { RingloadError } from '../../base/errors.ts';
-import type { PeerId } from '../../base/ids.ts';
-import { segmentName, type SegmentKey } from '../../cache/segment-store.ts';
-import { SingleFlight } from '../../cache/single-flight.ts';
-import type { HeldReads, Piece } from '../../load/fill/pieces.ts';
+import type { StopSignal } from '../../../base/stop-signal.ts';
+import type { Clock, Timer } from '../../../base/clock.ts';
+import { RingloadError } from '../../../base/errors.ts';
+import type { PeerId } from '../../../base/ids.ts';
+import { segmentName, type SegmentKey } from '../../../cache/segment-store.ts';
+import { SingleFlight } from '../../../cache/single-flight.ts';
+import type { HeldReads, Piece } from '../../../load/fill/pieces.ts';
 import type { ReadNetwork } from './read-network.ts';
 import type { SourceChoice } from './source-choice.ts';
 

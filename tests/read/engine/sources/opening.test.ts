@@ -1,8 +1,8 @@
 import test from 'ava';
-import { ManualClock } from '../../support/memory/manual-clock.ts';
-import { RingloadError, toRingloadError, type ErrorCode } from '../../../src/base/errors.ts';
-import { Opening, WayQueue, type Way } from '../../../src/read/engine/opening.ts';
-import { settle } from '../../load/fill/support.ts';
+import { ManualClock } from '../../../support/memory/manual-clock.ts';
+import { RingloadError, toRingloadError, type ErrorCode } from '../../../../src/base/errors.ts';
+import { Opening, WayQueue, type Way } from '../../../../src/read/engine/sources/opening.ts';
+import { settle } from '../../../load/fill/support.ts';
 
 class Door {
   readonly name: string;

@@ -8,12 +8,12 @@
  * same peer. Owners in other zones come after those in this zone. A peer that was silent for too long is *quiet*: it is asked last until it answers
  * again. Every 5 s one reader tests whether it does.
  */
-import type { Clock } from '../../base/clock.ts';
-import { toRingloadError, type ErrorCode } from '../../base/errors.ts';
-import type { PeerId } from '../../base/ids.ts';
-import { randomInt, type Random } from '../../base/random.ts';
-import type { HeldReads, Piece } from '../../load/fill/pieces.ts';
-import { SilentPeers } from '../../load/fill/silent-peers.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { toRingloadError, type ErrorCode } from '../../../base/errors.ts';
+import type { PeerId } from '../../../base/ids.ts';
+import { randomInt, type Random } from '../../../base/random.ts';
+import type { HeldReads, Piece } from '../../../load/fill/pieces.ts';
+import { SilentPeers } from '../../../load/fill/silent-peers.ts';
 import type { ReadNetwork } from './read-network.ts';
 import { keyOf, type SegmentSlice } from './segment-slice.ts';
 

@@ -3,8 +3,8 @@
  * asks the store for the version. A silent store delays these reads once; until the store responds
  * again, they get what the peer last knew.
  */
-import { sleep, within, type Clock } from '../../base/clock.ts';
-import { toRingloadError } from '../../base/errors.ts';
+import { sleep, within, type Clock } from '../../../base/clock.ts';
+import { toRingloadError } from '../../../base/errors.ts';
 
 const PATIENCE_MS = 3000;
 const PROBE_PAUSE_MS = 250;

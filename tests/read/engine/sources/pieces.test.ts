@@ -1,11 +1,11 @@
 /** Ranges as a thread takes them: piece by piece, each with a word about how the last one ended. */
 import test from 'ava';
-import { RingloadError } from '../../../src/base/errors.ts';
-import type { HeldReads, Piece, PieceFlow } from '../../../src/load/fill/pieces.ts';
+import { RingloadError } from '../../../../src/base/errors.ts';
+import type { HeldReads, Piece, PieceFlow } from '../../../../src/load/fill/pieces.ts';
 
-import { readRange } from '../../../src/read/engine/door.ts';
-import { settle } from '../../load/fill/support.ts';
-import { bytesOf, PATH, ReadWorld, SEGMENT, segmentKey } from './support.ts';
+import { readRange } from '../../../../src/read/engine/door.ts';
+import { settle } from '../../../load/fill/support.ts';
+import { bytesOf, PATH, ReadWorld, SEGMENT, segmentKey } from '../support.ts';
 
 const SIZE = 35;
 const VIA = {} as HeldReads;

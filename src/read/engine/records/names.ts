@@ -2,20 +2,20 @@
  * The pages of names that the main thread gives to listings, because they need its state: the catalogue,
  * the links to other peers, and the stores. They are the same for all principals and doors.
  */
-import type { Clock } from '../../base/clock.ts';
-import type { PeerId } from '../../base/ids.ts';
-import { WorkLimit } from '../../base/work-limit.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { PeerId } from '../../../base/ids.ts';
+import { WorkLimit } from '../../../base/work-limit.ts';
 import {
   isCorrupt,
   type FileCatalog,
   type FileRecord,
   type ScanRequest,
-} from '../../cache/file-catalog.ts';
-import { browseStore } from '../../stores/browse.ts';
-import { comparePaths, isAtOrBelow } from '../../stores/path.ts';
-import type { BrowsePage, BrowseRequest, UnderStores } from '../../stores/under-store.ts';
-import type { FilePage, NameLevel, NameSource } from './door.ts';
-import type { ReadNetwork, ReadPlacement } from './read-network.ts';
+} from '../../../cache/file-catalog.ts';
+import { browseStore } from '../../../stores/browse.ts';
+import { comparePaths, isAtOrBelow } from '../../../stores/path.ts';
+import type { BrowsePage, BrowseRequest, UnderStores } from '../../../stores/under-store.ts';
+import type { FilePage, NameLevel, NameSource } from '../door.ts';
+import type { ReadNetwork, ReadPlacement } from '../sources/read-network.ts';
 
 /** Most files of one page. A peer sends no more than these, so a larger page would have gaps. */
 const LIST_MAX_COUNT = 1000;

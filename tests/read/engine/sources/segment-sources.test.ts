@@ -1,13 +1,13 @@
 /** Peers that are late, silent, or break, on virtual time. */
 import test from 'ava';
-import { RingloadError, type ErrorCode } from '../../../src/base/errors.ts';
-import { jobId, peerId, type PeerId } from '../../../src/base/ids.ts';
-import { SeededRandom } from '../../../src/base/random.ts';
-import { readRange } from '../../../src/read/engine/door.ts';
-import { Gate, settle } from '../../load/fill/support.ts';
-import type { SegmentSlice } from '../../../src/read/engine/segment-slice.ts';
-import { TrialWorld } from './trial-world.ts';
-import { bytesOf, collect, PATH, ReadWorld, SEGMENT, segmentKey } from './support.ts';
+import { RingloadError, type ErrorCode } from '../../../../src/base/errors.ts';
+import { jobId, peerId, type PeerId } from '../../../../src/base/ids.ts';
+import { SeededRandom } from '../../../../src/base/random.ts';
+import { readRange } from '../../../../src/read/engine/door.ts';
+import { Gate, settle } from '../../../load/fill/support.ts';
+import type { SegmentSlice } from '../../../../src/read/engine/sources/segment-slice.ts';
+import { TrialWorld } from '../trial-world.ts';
+import { bytesOf, collect, PATH, ReadWorld, SEGMENT, segmentKey } from '../support.ts';
 
 const SIZE = 35;
 

@@ -8,21 +8,21 @@
  *
  * A segment outside the part that a load has chosen goes from the first way to the last one.
  */
-import { ownersOfCopies } from '../../base/copies.ts';
-import { peersNear, type FileSegment } from '../../base/placement.ts';
-import { BoundedMap } from '../../base/bounded-map.ts';
-import type { Clock } from '../../base/clock.ts';
-import { RingloadError, toRingloadError } from '../../base/errors.ts';
-import type { PeerId } from '../../base/ids.ts';
-import { isInPart } from '../../base/part.ts';
-import type { SegmentStore } from '../../cache/segment-store.ts';
+import { ownersOfCopies } from '../../../base/copies.ts';
+import { peersNear, type FileSegment } from '../../../base/placement.ts';
+import { BoundedMap } from '../../../base/bounded-map.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { RingloadError, toRingloadError } from '../../../base/errors.ts';
+import type { PeerId } from '../../../base/ids.ts';
+import { isInPart } from '../../../base/part.ts';
+import type { SegmentStore } from '../../../cache/segment-store.ts';
 import {
   storePiece,
   type HeldReads,
   type Piece,
   type StoreRanges,
-} from '../../load/fill/pieces.ts';
-import type { SegmentLoader } from '../../load/fill/segment-loader.ts';
+} from '../../../load/fill/pieces.ts';
+import type { SegmentLoader } from '../../../load/fill/segment-loader.ts';
 import type { Way } from './opening.ts';
 import { PeerReads, type SourceChoice } from './source-choice.ts';
 import type { ReadNetwork, ReadPlacement } from './read-network.ts';
