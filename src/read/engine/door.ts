@@ -96,19 +96,19 @@ export interface SegmentPlacement {
   readonly index: number;
   readonly lengthBytes: number;
   readonly owners: readonly PeerId[];
-  /** Peers that have the segment now. Contains only peers that answered. */
+  /** Peers that have the segment now. Contains only peers that responded. */
   readonly residentOn: readonly PeerId[];
 }
 
 export interface FilePlacement {
   readonly record: FileRecord;
-  /** Segments of the whole file. Absent in answers of peers that do not count them. */
+  /** Segments of the whole file. Absent in responses of peers that do not count them. */
   readonly segmentCount?: number;
   /** At most 10,000, in order. */
   readonly segments: readonly SegmentPlacement[];
   /** Index of the first segment of the next page; absent on the last page. */
   readonly next?: number;
-  /** Members that did not answer. They may have segments too. */
+  /** Members that did not respond. They may have segments too. */
   readonly unanswered: readonly PeerId[];
 }
 
@@ -116,7 +116,7 @@ export interface FilePage {
   readonly files: readonly FileRecord[];
   /** The path after which the next page begins; absent on the last page. */
   readonly next?: string;
-  /** Members that did not answer. Files that only they know are missing in the page. */
+  /** Members that did not respond. Files that only they know are missing in the page. */
   readonly unanswered?: readonly PeerId[];
 }
 

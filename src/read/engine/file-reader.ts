@@ -139,8 +139,8 @@ export class FileReader extends FileFinder implements FileService {
     await Promise.all(
       members.map(async (peer) => {
         if (peer !== placement.self && !placement.isReachable(peer)) return;
-        const answer = await network.holds(peer, keys).catch(() => undefined);
-        if (answer) held.set(peer, answer);
+        const response = await network.holds(peer, keys).catch(() => undefined);
+        if (response) held.set(peer, response);
       }),
     );
     const segments = keys.map(({ index }, position) => ({

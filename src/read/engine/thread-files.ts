@@ -347,7 +347,7 @@ export class ThreadFiles {
       if (why === 'refused') {
         choice.noteAlive(endpoint);
         this.#missed.set(name, nowMs() + MISSED_MS);
-      } else if (why === 'broken' || choice.isMute(endpoint, nowMs() - BUSY_MS)) {
+      } else if (why === 'broken' || choice.isSilent(endpoint, nowMs() - BUSY_MS)) {
         choice.noteSilence(endpoint);
       }
     };

@@ -1,9 +1,9 @@
 /**
  * Finds files of the whole cluster on any peer: their size, version and attributes.
  *
- * A loaded file is answered as it was loaded, without the under store and without a quorum. A file that
+ * A loaded file is served as it was loaded, without the under store and without a quorum. A file that
  * was never loaded is looked up in the under store. A path with a freshness rule is looked up as often
- * as the rule says. It is not answered when the under store cannot be asked, so the promised bound on
+ * as the rule says. It is not served when the under store cannot be asked, so the promised bound on
  * its age holds. A version that a load has marked as corrupt is refused.
  *
  * A record counts only if the store confirms it while its file is written, when a change has overtaken
@@ -58,7 +58,7 @@ export interface FileFinderOptions {
    * exist. Default: 0.
    */
   readonly metadataMaxAgeMs?: number;
-  /** Is told to forget files that are not to be answered with their records any more. */
+  /** Is told to forget files that are not to be served with their records any more. */
   readonly shared?: SharedRecords;
   /** The ordered changes of files. Absent: there are none. */
   readonly changes?: { isOpen(path: string): boolean; doubts(record: FileRecord): boolean };
@@ -76,7 +76,7 @@ export interface FoundFile extends FileRecord {
 
 export interface MarkedFile extends FoundFile {
   /**
-   * Present if every read of the file is answered like this, as long as the mark of the path in
+   * Present if every read of the file is served like this, as long as the mark of the path in
    * {@link SharedRecords} is the same.
    */
   readonly mark?: Mark;
@@ -140,7 +140,7 @@ export class FileFinder {
       return this.#validate(path, record, this.#options.metadataMaxAgeMs ?? 0);
     }
     if (written) return this.#validateWritten(path, record);
-    // Where the rule says that files never change, the first answer of the store is valid for ever.
+    // Where the rule says that files never change, the first response of the store is valid for ever.
     const maxAgeMs = said === 'immutable' ? Infinity : (this.#options.metadataMaxAgeMs ?? 0);
     const found = await this.#statImmutable(path, record, maxAgeMs);
     const isServed = isOwn && !isLinked && record?.version !== this.#incomplete.get(path);
@@ -198,7 +198,7 @@ export class FileFinder {
   }
 
   /**
-   * Whether every read of the file is answered with this record, which is in the catalogue of this
+   * Whether every read of the file is served with this record, which is in the catalogue of this
    * peer, until {@link SharedRecords} forgets it.
    */
   isServed(record: FileRecord): boolean {

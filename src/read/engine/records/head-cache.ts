@@ -24,14 +24,14 @@ interface Entry {
   readonly object?: UfsObject;
   /** The version of the file's record at the time of the request. */
   readonly loadedVersion?: string | undefined;
-  /** The file was forgotten. Answers to earlier questions are ignored. */
+  /** The file was forgotten. Responses to earlier questions are ignored. */
   readonly isForgotten?: true;
 }
 
 interface Limits {
-  /** Greatest age of an answer that the file does not exist, if that is less. */
+  /** Greatest age of a response that the file does not exist, if that is less. */
   readonly absentMaxAgeMs?: number;
-  /** The version of the file's record. An answer from before that load cannot contradict it. */
+  /** The version of the file's record. A response from before that load cannot contradict it. */
   readonly loadedVersion?: string | undefined;
 }
 
@@ -40,7 +40,7 @@ export class HeadCache {
   readonly #ask: (path: string) => Promise<UfsObject>;
   readonly #requests = new SharedStat<UfsObject>();
   readonly #entries = new BoundedMap<string, Entry>(ENTRY_MAX_COUNT);
-  /** Answers to questions from before this time are not remembered. */
+  /** Responses to questions from before this time are not remembered. */
   #forgotMs = Number.NEGATIVE_INFINITY;
   /** When a file of a store with symbolic links was last forgotten. Any link may lead to it. */
   #targetForgotMs = Number.NEGATIVE_INFINITY;
@@ -94,7 +94,7 @@ export class HeadCache {
     this.#entries.set(path, { askedMs: this.#clock.nowMs(), isForgotten: true });
   }
 
-  /** Forgets all files at or below `root`. Answers to questions under way are ignored, too. */
+  /** Forgets all files at or below `root`. Responses to questions under way are ignored, too. */
   forgetBelow(root: string): void {
     this.#forgotMs = this.#clock.nowMs();
     if (hasLinks(root)) this.#targetForgotMs = this.#forgotMs;
@@ -110,7 +110,7 @@ export class HeadCache {
   #remember(path: string, entry: Entry): void {
     const known = this.#entries.get(path);
     if (entry.askedMs < this.#forgotMs) return;
-    // The answer to a later question arrived first.
+    // The response to a later question arrived first.
     if (known && known.askedMs > entry.askedMs) return;
     // Asked in the same millisecond as the file was forgotten: the order is unknown.
     if (known?.isForgotten === true && known.askedMs === entry.askedMs) return;
@@ -130,7 +130,7 @@ interface Line<T> {
 
 /**
  * Shares look-ups of a path among readers, one at a time. A reader that comes while a look-up runs
- * shares the next one. So every answer belongs to a question that was asked after its reader came,
+ * shares the next one. So every response belongs to a question that was asked after its reader came,
  * and no reader gets a version that was replaced before.
  */
 export class SharedStat<T> {

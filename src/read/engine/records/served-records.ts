@@ -1,5 +1,5 @@
 /**
- * Puts records of the catalogue into the memory that serving threads share, so that they answer for
+ * Puts records of the catalogue into the memory that serving threads share, so that they serve
  * a file from its first read on: when it was loaded, and for all files after a start and after a
  * change that concerns all of them.
  */
@@ -109,7 +109,7 @@ export class ServedRecords {
     const request = { root: '', limit: PAGE_COUNT, ...(after !== undefined && { after }) };
     let page: readonly FileRecord[] = [];
     await shared.putAll(async () => {
-      // Without this walk the main thread answers the first read of each file.
+      // Without this walk the main thread finds the record for the first read of each file.
       page = await catalog.scan(request).catch(() => []);
       return walk === this.#walk ? this.#served(page) : [];
     });

@@ -4,7 +4,7 @@
  *
  * The next way is tried when one fails, or when one is silent for longer than its patience. Where
  * the next way is alike (another owner), it is also tried after the time within which nearly all
- * requests are answered. A silent way stays in the race: when no other way has the bytes, it is
+ * requests get their response. A silent way stays in the race: when no other way has the bytes, it is
  * waited for.
  */
 import type { Clock, Timer } from '../../../base/clock.ts';
@@ -17,12 +17,12 @@ export interface Way<Opened extends Closable> {
   /** `onAsked` is to be called when the request is sent: the patience counts from then on. */
   open(signal: AbortSignal, onAsked: () => void): Promise<Opened>;
   /**
-   * How long an answer may take before the next way is tried. Absent: the way has its own
+   * How long a response may take before the next way is tried. Absent: the way has its own
    * time-outs.
    */
   readonly patienceMs?: number;
   /**
-   * No answer came within the patience. @returns true to go on waiting, because the peer is only
+   * No response came within the patience. @returns true to go on waiting, because the peer is only
    * slow
    */
   onSilent?(): boolean;
@@ -59,7 +59,7 @@ export interface OpeningOptions<Opened extends Closable> {
   readonly clock: Clock;
   readonly ways: WayQueue<Opened>;
   readonly signal: AbortSignal;
-  /** After this time without an answer a second way that is alike is tried, too. */
+  /** After this time without a response a second way that is alike is tried, too. */
   readonly hedgeAfterMs: number;
   /** Whether the budget allows a second request now. */
   readonly takeHedge: () => boolean;
@@ -133,7 +133,7 @@ export class Opening<Opened extends Closable> {
     const { clock } = this.#options;
     const dueMs = clock.nowMs() + patienceMs;
     const timer = clock.setTimer(patienceMs, () => {
-      // After a standstill of this process the answer may have arrived unnoticed.
+      // After a standstill of this process the response may have arrived unnoticed.
       const isLate = clock.nowMs() - dueMs > LATE_MS;
       if (isLate || way.onSilent?.() === true) this.#watch(way, attempt);
       else {
@@ -171,7 +171,7 @@ export class Opening<Opened extends Closable> {
     this.#goOn();
   }
 
-  /** Tries the next way, unless another one may still answer within its patience. */
+  /** Tries the next way, unless another one may still respond within its patience. */
   #goOn(): void {
     if ([...this.#tries].every(({ isSilent }) => isSilent)) this.#tryNext();
   }
@@ -191,7 +191,7 @@ export class Opening<Opened extends Closable> {
     this.#options.signal.removeEventListener('abort', this.#onAbort);
     for (const attempt of [...this.#tries]) {
       this.#leave(attempt);
-      attempt.controller.abort(new RingloadError('cancelled', 'another source answered first'));
+      attempt.controller.abort(new RingloadError('cancelled', 'another source responded first'));
     }
   }
 }

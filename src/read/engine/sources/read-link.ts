@@ -30,7 +30,7 @@ export interface ReadLinkOptions {
   /** Default: no client writes through peers. */
   readonly written?: Pick<WrittenPaths, 'trusts'>;
   /**
-   * Endpoints that did not answer lately, which loads skip. They are told when an endpoint answers
+   * Endpoints that did not respond lately, which loads skip. They are told when an endpoint responds
    * again.
    */
   readonly mutes: Pick<SilentPeers, 'responded'>;
@@ -102,7 +102,7 @@ export class ReadLink implements ReadNetwork {
       throw new RingloadError('peer_unreachable', `peer ${peer} has no data endpoint`);
     // The link tells a busy peer from a dead or cut-off one, if the data port is slow to respond.
     this.#options.network.touch(peer);
-    // Why an endpoint is used even if it did not answer lately: a segment that only this peer holds
+    // Why an endpoint is used even if it did not respond lately: a segment that only this peer holds
     // would otherwise be read from the under store.
     const opened = await (via ?? this.#options.client).open(endpoint, request, signal, watch);
     const piece = 'body' in opened ? await beginPiece(opened.lengthBytes, opened.body) : opened;

@@ -17,7 +17,7 @@ export interface ReadNetwork {
   holds(peer: PeerId, keys: readonly SegmentKey[]): Promise<readonly boolean[]>;
   /**
    * Bytes `[offset, offset + length)` of a segment from that peer. With `fill` the peer first fills
-   * a missing segment from the under store. Resolves when the peer has begun to answer. With
+   * a missing segment from the under store. Resolves when the peer has begun to respond. With
    * `watch.via` the bytes stay in the thread that will send them.
    * @throws not_found, peer_unreachable, ufs_*
    */
@@ -67,9 +67,9 @@ export async function recordAtHomes(
   const ask = (peer: PeerId): Promise<FileRecord | undefined> =>
     network.recordAt(peer, name).catch(() => void away.add(peer));
   const reachable = near.filter((peer) => peer !== placement.self && !away.has(peer));
-  const answers = isUnlikely ? reachable.map(ask) : [];
+  const responses = isUnlikely ? reachable.map(ask) : [];
   for (const [position, peer] of reachable.entries()) {
-    const found = await (answers[position] ?? ask(peer));
+    const found = await (responses[position] ?? ask(peer));
     if (found && !isFreed(found)) return found;
   }
   if (!near[0] || !away.has(near[0])) return undefined;

@@ -159,7 +159,7 @@ export class SegmentSources {
     if (code === 'deadline_exceeded' && peer !== undefined) {
       progress.stalled.add(peer);
       const sinceMs = this.#options.clock.nowMs() - choice.bodyPatienceMs(peer);
-      if (choice.isMute(peer, sinceMs)) choice.noteSilence(peer);
+      if (choice.isSilent(peer, sinceMs)) choice.noteSilence(peer);
       onTrouble?.('stall');
     }
     logger.debug('a source of a segment has failed', { code, reason: message });

@@ -1,9 +1,9 @@
 /**
  * Asks owners to fill segments, once for all readers of this peer. Only the reader that asked first
- * keeps a connection, and its bytes come with the answer.
+ * keeps a connection, and its bytes come with the response.
  *
  * A fill may take long for good reasons, so no time-out ends it. While the owner is silent, it is
- * asked over its link whether it works on the segment. If it does not answer, or does not know of
+ * asked over its link whether it works on the segment. If it does not respond, or does not know of
  * the fill, the request is cancelled.
  */
 import type { StopSignal } from '../../../base/stop-signal.ts';
@@ -17,7 +17,7 @@ import type { ReadNetwork } from './read-network.ts';
 import type { SourceChoice } from './source-choice.ts';
 
 /**
- * The request is cancelled after so many "no" in a row. After one "no" the request or its answer
+ * The request is cancelled after so many "no" in a row. After one "no" the request or its response
  * may still be on its way.
  */
 const DOUBT_MAX_COUNT = 2;
@@ -41,7 +41,7 @@ const ANY_BYTE: FilledRange = { offset: 0, length: 1 };
 /** The reader that began a fill, and its bytes once they arrived. */
 interface Beginner {
   readonly range: FilledRange;
-  /** Ends the request and the body of its answer. */
+  /** Ends the request and the body of its response. */
   readonly controller: AbortController;
   piece?: Piece;
   hasLeft: boolean;
@@ -51,11 +51,11 @@ export interface SharedFillsOptions {
   readonly network: Pick<ReadNetwork, 'openSegment' | 'isLoading'>;
   readonly clock: Clock;
   /**
-   * Tells how long an owner may be silent before it is asked, and whether it answers other readers.
+   * Tells how long an owner may be silent before it is asked, and whether it serves other readers.
    */
   readonly choice: Pick<
     SourceChoice,
-    'headPatienceMs' | 'bodyPatienceMs' | 'isMute' | 'noteAlive' | 'noteFailure'
+    'headPatienceMs' | 'bodyPatienceMs' | 'isSilent' | 'noteAlive' | 'noteFailure'
   >;
 }
 
@@ -92,7 +92,7 @@ export class SharedFills {
       await this.#flights.run(name, (all) => this.#fill(peer, request, beginner, all), signal);
       if (!beginner.piece) return undefined;
       signal.throwIfAborted();
-      // Not earlier: other readers wait for the same answer until the fill has ended.
+      // Not earlier: other readers wait for the same response until the fill has ended.
       signal.addEventListener('abort', () => {
         controller.abort(signal.reason);
       });
@@ -156,10 +156,10 @@ export class SharedFills {
     };
     const look = async (): Promise<void> => {
       const isAtWork = await network.isLoading(peer, key).catch(() => undefined);
-      // An owner that answers other readers is busy, and has not reached this request yet.
-      const isBusy = isAtWork === true || !choice.isMute(peer, sinceMs);
+      // An owner that serves other readers is busy, and has not reached this request yet.
+      const isBusy = isAtWork === true || !choice.isSilent(peer, sinceMs);
       doubtCount = isBusy ? 0 : doubtCount + 1;
-      // An owner that does not answer over its link either is gone, or its process stands still.
+      // An owner that does not respond over its link either is gone, or its process stands still.
       const isGivenUp = (isAtWork === undefined && !isBusy) || doubtCount >= DOUBT_MAX_COUNT;
       if (!isGivenUp) wait();
       else if (!isOver) {

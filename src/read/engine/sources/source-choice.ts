@@ -5,8 +5,8 @@
  *
  * Of two owners drawn at random, the one with fewer open requests is asked. This is nearly as good
  * as asking the least busy of all, and readers that choose at the same moment do not all choose the
- * same peer. Owners in other zones come after those in this zone. A peer that was silent for too long is *quiet*: it is asked last until it answers
- * again. Every 5 s one reader tests whether it does.
+ * same peer. Owners in other zones come after those in this zone. A peer that was silent for too
+ * long is *quiet*: it is asked last until it responds again. Every 5 s one reader tests whether it does.
  */
 import type { Clock } from '../../../base/clock.ts';
 import { toRingloadError, type ErrorCode } from '../../../base/errors.ts';
@@ -22,7 +22,7 @@ const HEDGE_SHARE = 0.05;
 const HEDGE_BURST_COUNT = 10;
 /** An earlier second request costs more than it saves. */
 const HEDGE_MIN_MS = 10;
-/** Used until enough answers were measured. */
+/** Used until enough responses were measured. */
 const HEDGE_START_MS = 100;
 const PATIENCE_MIN_MS = 2000;
 const PATIENCE_MAX_MS = 10_000;
@@ -33,9 +33,9 @@ const STEP_BYTES = 256 * 1024;
 /** Weight of a new rate against the average of the earlier ones. */
 const RATE_WEIGHT = 0.2;
 /**
- * Errors that say nothing about the peer: it may not have answered. Any other error is an answer.
+ * Errors that say nothing about the peer: it may not have responded. Any other error is a response.
  */
-const NO_ANSWER: ReadonlySet<ErrorCode> = new Set([
+const NO_RESPONSE: ReadonlySet<ErrorCode> = new Set([
   'peer_unreachable',
   'deadline_exceeded',
   'cancelled',
@@ -121,34 +121,34 @@ export class SourceChoice<Peer extends string = PeerId> {
     return !this.#silent.mayAsk(peer);
   }
 
-  /** Whether the peer was silent for too long and has not answered since. */
+  /** Whether the peer was silent for too long and has not responded since. */
   isQuiet(peer: Peer): boolean {
     return this.#silent.isSilent(peer);
   }
 
-  /** The peer answered, or its link is back. */
+  /** The peer responded, or its link is back. */
   noteAlive(peer: Peer): void {
     this.#silent.responded(peer);
   }
 
-  /** A request failed. An error that the peer sent, such as `not_found`, proves that it answers. */
+  /** A request failed. An error that the peer sent, such as `not_found`, proves that it responds. */
   noteFailure(peer: Peer, thrown: unknown): void {
-    if (!NO_ANSWER.has(toRingloadError(thrown).code)) this.noteAlive(peer);
+    if (!NO_RESPONSE.has(toRingloadError(thrown).code)) this.noteAlive(peer);
   }
 
   /**
-   * An answer is late.
-   * @returns whether the peer sent nothing to any reader since then. A peer that answers others is
+   * A response is late.
+   * @returns whether the peer sent nothing to any reader since then. A peer that serves others is
    * only busy: to read its segments from elsewhere would make more work for all.
    */
-  isMute(peer: Peer, sinceMs: number): boolean {
+  isSilent(peer: Peer, sinceMs: number): boolean {
     this.#firstByteMs.add(this.#clock.nowMs() - sinceMs);
     return !this.#silent.hasResponded(peer, sinceMs);
   }
 
   /**
    * Whether the peer was heard over its link since then: its data port may be blocked, or the peer
-   * too busy to answer there.
+   * too busy to respond there.
    */
   isLinked(peer: Peer, sinceMs: number): boolean {
     return (this.#lastHeardMs(peer) ?? -Infinity) > sinceMs;
@@ -161,7 +161,7 @@ export class SourceChoice<Peer extends string = PeerId> {
 
   /**
    * After so long without a first byte a second peer is asked as well: the time within which 19 of
-   * 20 requests are answered.
+   * 20 requests get their response.
    */
   get hedgeAfterMs(): number {
     return Math.max(HEDGE_MIN_MS, this.#firstByteMs.quantile(0.95) ?? HEDGE_START_MS);

@@ -31,7 +31,7 @@ import { SharedFills } from './shared-fills.ts';
 
 /** Peers that are asked one after another to fill a segment, before this peer fills it. */
 const FILLER_MAX_COUNT = 2;
-/** How often a peer that answers other readers gets more time. */
+/** How often a peer that serves other readers gets more time. */
 const SLOW_MAX_COUNT = 5;
 /** How often a peer that is heard only over its link gets more time. */
 const LINKED_MAX_COUNT = 2;
@@ -218,13 +218,13 @@ export class SourceWays {
     };
   }
 
-  /** A peer that answers other readers is busy, so it gets more time. */
+  /** A peer that serves other readers is busy, so it gets more time. */
   #patienceWith(peer: PeerId): Pick<SourceWay, 'patienceMs' | 'onSilent'> {
     const { choice, clock, onTrouble } = this.#options;
     let slowCount = 0;
     let waitedSinceMs = clock.nowMs();
     const maxCountOf = (sinceMs: number): number => {
-      if (!choice.isMute(peer, sinceMs)) return SLOW_MAX_COUNT;
+      if (!choice.isSilent(peer, sinceMs)) return SLOW_MAX_COUNT;
       return choice.isLinked(peer, sinceMs) ? LINKED_MAX_COUNT : 0;
     };
     return {
@@ -264,7 +264,7 @@ export class SourceWays {
 
   #askHolders(peers: readonly PeerId[], slice: SegmentSlice): Promise<PeerId> {
     const asked = firstHolder(this.#options.network, peers, slice);
-    // The answer may not be needed in the end: then its failure must not count as unhandled.
+    // The response may not be needed in the end: then its failure must not count as unhandled.
     asked.catch(() => undefined);
     return asked;
   }
@@ -361,12 +361,12 @@ async function firstHolder(
   peers: readonly PeerId[],
   slice: SegmentSlice,
 ): Promise<PeerId> {
-  const answers = peers.map(async (peer) => {
+  const responses = peers.map(async (peer) => {
     const [isHeld] = await network.holds(peer, [keyOf(slice)]);
     if (isHeld !== true) throw new RingloadError('not_found', `${peer} does not hold it`);
     return peer;
   });
-  return Promise.any(answers).catch(() => {
+  return Promise.any(responses).catch(() => {
     throw new RingloadError('not_found', 'no reachable member holds the segment');
   });
 }

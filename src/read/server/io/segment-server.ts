@@ -72,7 +72,7 @@ export async function startSegmentServer(options: SegmentServerOptions): Promise
       });
     },
     onMessage: (message) => {
-      if (message.kind === 'spoilt') void drop(options, message.key);
+      if (message.kind === 'corrupt') void drop(options, message.key);
       else if (message.kind === 'read') options.onReads?.(message.entries);
       else if (message.kind === 'followed') options.onFollowed?.(message);
     },

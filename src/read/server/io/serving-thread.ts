@@ -119,7 +119,7 @@ export class ServingThread {
             this.#hasListened = true;
             resolve((boundPort = message.port));
             this.#options.onMessage(message);
-          } else if (message.kind === 'deaf') {
+          } else if (message.kind === 'listen-failed') {
             const code = message.systemCode === 'EADDRINUSE' ? 'address_in_use' : 'internal';
             const text = `listen on port ${String(port)} for the ${what}: ${message.message}`;
             reject(new RingloadError(code, text));

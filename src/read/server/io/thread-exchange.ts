@@ -35,13 +35,13 @@ export class ThreadExchange extends PieceExchange {
   async respondWith(responding: Promise<ThreadResponse>): Promise<void> {
     const response = await responding;
     if (response.rest) {
-      this.post({ kind: 'begin', id: this.id, answer: plainOf(response) });
+      this.post({ kind: 'begin', id: this.id, response: plainOf(response) });
       this.finish(await response.rest);
     } else this.sendWhole(response);
   }
 
   sendWhole(response: ThreadResponse): void {
-    this.post({ kind: 'answer', id: this.id, answer: plainOf(response) });
+    this.post({ kind: 'response', id: this.id, response: plainOf(response) });
   }
 
   /** @throws the error of a source that fails before any byte has left. Later ones cut the connection. */

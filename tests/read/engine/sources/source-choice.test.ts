@@ -131,12 +131,12 @@ test('source choice: who answers others is slow, and not mute', (t) => {
   const late = choice.begin(A);
   const sinceMs = clock.nowMs();
   clock.advance(2000);
-  t.true(choice.isMute(A, sinceMs));
+  t.true(choice.isSilent(A, sinceMs));
   choice.begin(A).firstByte();
-  t.false(choice.isMute(A, sinceMs));
+  t.false(choice.isSilent(A, sinceMs));
   const laterMs = clock.nowMs();
   clock.advance(10);
-  t.true(choice.isMute(A, laterMs));
+  t.true(choice.isSilent(A, laterMs));
   late.received(10, 1);
-  t.false(choice.isMute(A, laterMs));
+  t.false(choice.isSilent(A, laterMs));
 });

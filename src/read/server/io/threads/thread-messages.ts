@@ -103,9 +103,9 @@ export type ToThread =
       readonly rules: PortRules;
       readonly fd: number;
     }
-  | { readonly kind: 'answer'; readonly id: number; readonly answer: WholeResponse }
+  | { readonly kind: 'response'; readonly id: number; readonly response: WholeResponse }
   /** The beginning of a response. Blanks follow it until `finish` brings the rest. */
-  | { readonly kind: 'begin'; readonly id: number; readonly answer: WholeResponse }
+  | { readonly kind: 'begin'; readonly id: number; readonly response: WholeResponse }
   | { readonly kind: 'finish'; readonly id: number; readonly bytes: Uint8Array }
   /** `head`: comes with the first piece, and says how long the body is. Infinity: until `finish`. */
   | {
@@ -139,7 +139,7 @@ export type ToThread =
 
 export type FromThread =
   | { readonly kind: 'listening'; readonly port: number; readonly fd?: number }
-  | { readonly kind: 'deaf'; readonly systemCode: string; readonly message: string }
+  | { readonly kind: 'listen-failed'; readonly systemCode: string; readonly message: string }
   /** A response has sent or received bytes. Sent up to four times a second. */
   | { readonly kind: 'progress' }
   /** After `close`: the last response has ended. */
@@ -186,7 +186,7 @@ export type FromThread =
   /** Reads of other peers that the thread has served by itself: one entry of the index for each. */
   | { readonly kind: 'read'; readonly entries: Uint32Array }
   /** A block of a segment that the thread found by itself does not match its checksum. */
-  | { readonly kind: 'spoilt'; readonly key: SegmentKey }
+  | { readonly kind: 'corrupt'; readonly key: SegmentKey }
   /** A fill was followed to its end: bytes that came from the ring, and those from the disk. */
   | { readonly kind: 'followed'; readonly ringBytes: number; readonly diskBytes: number }
   /** What the thread has served to clients by itself. */

@@ -99,7 +99,7 @@ export class ClientPorts {
     };
     server.once('listening', onListening);
     server.on('error', ({ code = '', message }: NodeJS.ErrnoException) => {
-      if (!server.listening) tell({ kind: 'deaf', systemCode: code, message });
+      if (!server.listening) tell({ kind: 'listen-failed', systemCode: code, message });
     });
     if (port === undefined) onListening();
     else if (listenerFd === undefined) server.listen(port, host);

@@ -48,7 +48,7 @@ export class ForwardedExchange {
   #unwantedBytes = 0;
   #wantsBody: boolean;
   /** The response is given: what still comes is thrown away. */
-  #isAnswered = false;
+  #hasResponded = false;
   #isOver = false;
 
   constructor(exchange: ForwardedRequest, parts: ExchangeParts) {
@@ -75,11 +75,11 @@ export class ForwardedExchange {
     }
     if (this.#isOver) return;
     switch (message.kind) {
-      case 'answer':
-        this.#answer(message.answer);
+      case 'response':
+        this.#respond(message.response);
         break;
       case 'begin':
-        this.#begin(message.answer);
+        this.#begin(message.response);
         break;
       case 'finish':
         this.#stop?.();
@@ -111,12 +111,12 @@ export class ForwardedExchange {
   #takeBody(request: IncomingMessage): void {
     request.on('error', ignore);
     request.on('data', (bytes: Buffer) => {
-      if (this.#isAnswered) this.#throwAway(bytes.length);
+      if (this.#hasResponded) this.#throwAway(bytes.length);
       else this.#sender?.write(bytes);
       if (this.#sender?.hasRoom !== true) this.#adjustFlow();
     });
     request.once('end', () => {
-      if (!this.#isAnswered) this.#response.socket?.setTimeout(0);
+      if (!this.#hasResponded) this.#response.socket?.setTimeout(0);
       this.#sender?.end();
     });
     request.pause();
@@ -126,7 +126,7 @@ export class ForwardedExchange {
     this.#sender = new ChunkSender(port, () => {
       this.#adjustFlow();
     });
-    if (this.#isAnswered) this.#sender.end(GONE);
+    if (this.#hasResponded) this.#sender.end(GONE);
     else if (this.#body?.readableEnded !== false) this.#sender.end();
     this.#adjustFlow();
   }
@@ -134,7 +134,7 @@ export class ForwardedExchange {
   /** Receives the body while its reader has room. Only then does the client's time run. */
   #adjustFlow(): void {
     const body = this.#body;
-    if (!body || body.readableEnded || this.#isAnswered || this.#isOver) return;
+    if (!body || body.readableEnded || this.#hasResponded || this.#isOver) return;
     if (!this.#wantsBody && this.#sender?.isWanted === true) {
       this.#wantsBody = true;
       this.#response.writeContinue();
@@ -150,12 +150,12 @@ export class ForwardedExchange {
     if (this.#unwantedBytes > UNWANTED_MAX_BYTES) this.#body?.destroy();
   }
 
-  #answer({ status, headers, body }: WholeResponse): void {
+  #respond({ status, headers, body }: WholeResponse): void {
     const response = this.#response;
     if (response.headersSent) return void response.destroy();
     this.#watch();
     const request = this.#body;
-    this.#isAnswered = true;
+    this.#hasResponded = true;
     this.#sender?.end(GONE);
     if (!request || request.complete) {
       request?.resume();
@@ -202,7 +202,7 @@ export class ForwardedExchange {
   /** A request that has arrived whole is carried out, even if its client has left. */
   #over(): void {
     this.#isOver = true;
-    if (this.#body?.complete === true && !this.#isAnswered && !this.#response.headersSent) {
+    if (this.#body?.complete === true && !this.#hasResponded && !this.#response.headersSent) {
       const body = this.#body.removeAllListeners('data').pause();
       this.#leftBody = (body.read() as Buffer | null) ?? Buffer.alloc(0);
       if (!this.#sender) return;

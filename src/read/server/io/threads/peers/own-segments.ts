@@ -70,7 +70,7 @@ export class OwnSegments {
     this.#sources = sources;
   }
 
-  /** The main thread has answered a request with this authorization. */
+  /** The main thread has accepted a request with this authorization. */
   accept(authorization: string): void {
     if (this.#isAccepted(authorization)) return;
     this.#accepted = [Buffer.from(authorization), ...this.#accepted].slice(0, ACCEPTED_MAX_COUNT);
@@ -93,9 +93,9 @@ export class OwnSegments {
    * request that names none.
    */
   findBatch({ target, authorization }: Asked): readonly (HeldSegment | undefined)[] | undefined {
-    const mayAnswer = this.#isAccepted(authorization);
+    const mayRespond = this.#isAccepted(authorization);
     return parseBatchRequest(target)?.map((hash) => {
-      const held = mayAnswer ? this.#sources.openWhole(hash) : undefined;
+      const held = mayRespond ? this.#sources.openWhole(hash) : undefined;
       if (held === undefined || held.lengthBytes <= BATCHED_MAX_BYTES) return held;
       held.close();
       return undefined;

@@ -112,7 +112,7 @@ export class PeerExchange {
       this.#follow(message.order as FollowedFill, message.head.headers);
     } else if (message.kind === 'finish' && this.#sender instanceof FillFollower) {
       this.#sender.judged(Buffer.from(message.bytes).toString('latin1'));
-    } else if (message.kind === 'answer') this.#refuse(message.answer.status, message.answer.body);
+    } else if (message.kind === 'response') this.#refuse(message.response.status, message.response.body);
   }
 
   /** A fill may take as long as it has to: the main thread has its deadlines. */
@@ -137,7 +137,7 @@ export class PeerExchange {
       if (kind === 'sent') {
         own.onSent();
       } else if (this.#response.headersSent) {
-        if (kind === 'damaged' && own.key) this.#parts.tell({ kind: 'spoilt', key: own.key });
+        if (kind === 'damaged' && own.key) this.#parts.tell({ kind: 'corrupt', key: own.key });
         this.#response.destroy();
       } else {
         this.#release = undefined;

@@ -125,7 +125,7 @@ export function servePeers(
 
   server.on('error', (error: NodeJS.ErrnoException) => {
     if (!server.listening)
-      tell({ kind: 'deaf', systemCode: error.code ?? '', message: error.message });
+      tell({ kind: 'listen-failed', systemCode: error.code ?? '', message: error.message });
   });
 
   server.listen(options.port, options.host, () => {
