@@ -11,12 +11,19 @@ import { SourceChoice } from '../../src/read/engine/sources/source-choice.ts';
 import { plannedHead, ThreadFiles } from '../../src/read/engine/thread-files.ts';
 import { Dispatcher } from '../../src/read/server/io/threads/clients/dispatcher.ts';
 import { SourceFiles } from '../../src/read/server/io/threads/sending/source-files.ts';
-import { mainThreadCalls, type ClientThreadOptions } from '../../src/read/server/io/threads/thread-messages.ts';
+import {
+  mainThreadCalls,
+  type ClientThreadOptions,
+} from '../../src/read/server/io/threads/thread-messages.ts';
 import type { FileRead, RequestHead, ThreadEngine } from '../../src/read/read-plan.ts';
 
 export interface ClientThreadData {
   /** Present: the thread has the door for objects. News are other clients. */
-  readonly s3?: { readonly mounts: readonly string[]; readonly domain: string; readonly clients: S3Clients };
+  readonly s3?: {
+    readonly mounts: readonly string[];
+    readonly domain: string;
+    readonly clients: S3Clients;
+  };
   /** The thread orders the range that a target `/from/length` names. */
   readonly ordersRanges?: boolean;
 }
@@ -33,7 +40,12 @@ const files = new ThreadFiles({
 const authenticator = s3 && new Authenticator({ ...s3.clients, wallMs: () => Date.now() });
 const objects =
   authenticator &&
-  new ObjectDoor({ buckets: () => bucketsOf(s3), authenticator, domain: s3.domain, logger: silentLogger });
+  new ObjectDoor({
+    buckets: () => bucketsOf(s3),
+    authenticator,
+    domain: s3.domain,
+    logger: silentLogger,
+  });
 
 function objectOf(head: RequestHead): FileRead | undefined {
   const request = /^(?:GET|HEAD)$/.test(head.method) ? objects?.match(head) : undefined;
@@ -44,7 +56,13 @@ function objectOf(head: RequestHead): FileRead | undefined {
 function rangeOf({ target }: RequestHead): FileRead | undefined {
   if (!/^\/\d+\/\d+$/.test(target)) return undefined;
   const [offset = 0, length = 0] = target.split('/').slice(1).map(Number);
-  const order = { path: target, version: '', found: undefined, reader: '', range: { offset, length } };
+  const order = {
+    path: target,
+    version: '',
+    found: undefined,
+    reader: '',
+    range: { offset, length },
+  };
   const body = { length, first: undefined, keep: nothing, next: nothing, rest: () => order };
   return {
     plan: { status: 206, headers: ['Content-Length', String(length)], body },
@@ -59,4 +77,7 @@ const engine: ThreadEngine = {
   produce: (order, request, recycle) =>
     threadBatchBody(order as BatchOrder, (item) => files.read(item), request, recycle),
 };
-new Dispatcher(options, { engine, files: new SourceFiles(options.openFileMaxCount, nowMs) }).listen();
+new Dispatcher(options, {
+  engine,
+  files: new SourceFiles(options.openFileMaxCount, nowMs),
+}).listen();

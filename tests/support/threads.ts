@@ -9,7 +9,11 @@ import { fileHandlers } from '../../src/node/ports/file-calls.ts';
 import { systemClock } from '../../src/node/system.ts';
 import { openOrdered } from '../../src/read/engine/door.ts';
 import { portRules } from '../../src/http/server.ts';
-import { startClientServer, type ClientServer, type ClientServerOptions } from '../../src/read/server/io/client-server.ts';
+import {
+  startClientServer,
+  type ClientServer,
+  type ClientServerOptions,
+} from '../../src/read/server/io/client-server.ts';
 import { Handover, httpReaderOf } from '../../src/read/server/io/handover.ts';
 import type { ClientThreadData } from './client-thread.ts';
 

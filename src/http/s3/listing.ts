@@ -47,11 +47,7 @@ export const OWNER: Owner = { id: 'ringload', displayName: 'ringload' };
 const FROM_CACHE: Field = ['x-ringload-listing', 'cached'];
 
 /** @param bucket as the caller sees it. @throws S3Error, ufs_* */
-export async function listObjects(
-  names: Names,
-  bucket: Bucket,
-  target: Target,
-): Promise<S3Answer> {
+export async function listObjects(names: Names, bucket: Bucket, target: Target): Promise<S3Answer> {
   const apiVersion = versionOf(target);
   const prefix = queryValue(target, 'prefix') ?? '';
   const delimiter = queryValue(target, 'delimiter') ?? '';

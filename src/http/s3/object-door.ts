@@ -3,7 +3,13 @@ import { parseRange, type RangeSpec } from '../../base/http/byte-range.ts';
 import { HeaderMap } from '../../base/http/header-map.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { DescribedFile } from '../../cache/file-catalog.ts';
-import type { FileRequest, FileResponse, FoundResponder, KeptFields, StoreFacts } from '../../read/engine/door.ts';
+import type {
+  FileRequest,
+  FileResponse,
+  FoundResponder,
+  KeptFields,
+  StoreFacts,
+} from '../../read/engine/door.ts';
 import type { MarkedFile } from '../../read/engine/records/file-finder.ts';
 import type { ListingRequest } from '../../read/engine/permitted-files.ts';
 import type { RequestHead } from '../../read/read-plan.ts';

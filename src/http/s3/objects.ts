@@ -32,7 +32,11 @@ export interface ObjectCall {
 }
 
 /** The response for an object of which the store may have to tell more. @throws S3Error */
-export async function headOfFound(found: FoundFile, call: ObjectCall, store: StoreFacts): Promise<FileResponse> {
+export async function headOfFound(
+  found: FoundFile,
+  call: ObjectCall,
+  store: StoreFacts,
+): Promise<FileResponse> {
   const refused = refusalOf(found, call.headers);
   if (refused) return refused;
   const part = await partOf(store, call, found);
@@ -40,7 +44,12 @@ export async function headOfFound(found: FoundFile, call: ObjectCall, store: Sto
   const isEnough = own && (!asksChecksums(call) || tellsChecksums(found, own));
   const known = isEnough ? own : ((await store.attributesAtStore(found)) ?? own);
   if (call.versionId !== undefined) checkVersionId(call.versionId, known);
-  return headOf(found, call, fieldsOf(found, call.overrides, known ?? [], asksChecksums(call)), part);
+  return headOf(
+    found,
+    call,
+    fieldsOf(found, call.overrides, known ?? [], asksChecksums(call)),
+    part,
+  );
 }
 
 /** @throws S3Error unless the object that is read has this version id */
@@ -55,7 +64,11 @@ export function checkVersionId(asked: string, attributes: ObjectAttributes = [])
 }
 
 /** The response for an object whose record and attributes are known. Not for parts. @throws S3Error */
-export function headOfKnown(record: DescribedFile, call: ObjectCall, kept: KeptFields): FileResponse {
+export function headOfKnown(
+  record: DescribedFile,
+  call: ObjectCall,
+  kept: KeptFields,
+): FileResponse {
   const refused = refusalOf(record, call.headers);
   if (refused) return refused;
   const { attributes } = record;

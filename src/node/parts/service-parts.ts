@@ -247,9 +247,7 @@ export function openServices(context: Context): Services {
     },
   });
   const answer = app.callback();
-  cluster.rest.answerWith(
-    (request, response) => void answer(request, response),
-  );
+  cluster.rest.answerWith((request, response) => void answer(request, response));
   const sight = (): Sight => ({
     self,
     members: [...state.current.members.values()],

@@ -89,8 +89,17 @@ let buckets = bucketsOf(data);
 const authenticator = new Authenticator({ ...data.who, wallMs: () => systemClock.wallMs() });
 const main = calledFiles(mainThreadCalls);
 const logger = loggerOver(mainThreadCalls);
-const objects = new ObjectDoor({ buckets: () => buckets, authenticator, domain: data.domain, logger });
-const doors = new ThreadDoors(data.doors, { nowMs, logger, versionOf: (path) => records.find(path)?.version });
+const objects = new ObjectDoor({
+  buckets: () => buckets,
+  authenticator,
+  domain: data.domain,
+  logger,
+});
+const doors = new ThreadDoors(data.doors, {
+  nowMs,
+  logger,
+  versionOf: (path) => records.find(path)?.version,
+});
 const files = new ThreadFiles({
   findRecord: (path) => records.findWithText(path),
   openSegment: (key, hash) => segments.open(key, hash),

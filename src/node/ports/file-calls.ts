@@ -6,7 +6,13 @@ import { unlessAborted } from '../../base/stop-signal.ts';
 import { WorkLimit } from '../../base/work-limit.ts';
 import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import type { CallName, ThreadCalls } from '../../load/fill/io/store-thread/thread-calls.ts';
-import type { FilePage, LevelRequest, MainThreadFiles, NameSource, StoreFacts } from '../../read/engine/door.ts';
+import type {
+  FilePage,
+  LevelRequest,
+  MainThreadFiles,
+  NameSource,
+  StoreFacts,
+} from '../../read/engine/door.ts';
 import type { FileReader } from '../../read/engine/file-reader.ts';
 
 type CallOf<Name extends keyof MainThreadFiles> = CallName<

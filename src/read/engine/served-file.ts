@@ -67,7 +67,11 @@ export class FileBody implements PlannedBody {
   }
 
   next(sentBytes: number): LocalPart | RemotePart | undefined {
-    const within = withinOf(this.#file.record, this.#range.offset + sentBytes, this.length - sentBytes);
+    const within = withinOf(
+      this.#file.record,
+      this.#range.offset + sentBytes,
+      this.length - sentBytes,
+    );
     return this.#sources.partAt(this.#file, within, this.#reader);
   }
 

@@ -43,7 +43,13 @@ import {
   type StreamedPlan,
 } from '../read-plan.ts';
 import type { WantedPlace } from '../../base/net/places.ts';
-import { ATTEMPT_MAX_COUNT, type FileRequest, type FileResponse, type FoundResponder, type MainThreadFiles } from './door.ts';
+import {
+  ATTEMPT_MAX_COUNT,
+  type FileRequest,
+  type FileResponse,
+  type FoundResponder,
+  type MainThreadFiles,
+} from './door.ts';
 import { keyOf, slicesOf } from './sources/segment-slice.ts';
 import { FileBody, ServedFile, withinOf, type BodySources, type Within } from './served-file.ts';
 import type { SourceChoice } from './sources/source-choice.ts';
@@ -103,7 +109,8 @@ export class ThreadFiles {
   constructor(options: ThreadFilesOptions) {
     this.#options = options;
     const { reads } = options;
-    const local: BodySources['partAt'] = (file, within, reader) => this.#localPart(file, within, reader);
+    const local: BodySources['partAt'] = (file, within, reader) =>
+      this.#localPart(file, within, reader);
     const any: BodySources['partAt'] = (file, within, reader) =>
       local(file, within, reader) ?? this.#remotePart(file.record, within, reader);
     this.#sources = {
@@ -120,7 +127,10 @@ export class ThreadFiles {
       replan: (failure) => {
         const isLast = failure?.code !== 'ufs_changed' || attemptCount === ATTEMPT_MAX_COUNT;
         attemptCount++;
-        return request.found && this.#withMainThread(request, request.found, isLast ? failure : undefined);
+        return (
+          request.found &&
+          this.#withMainThread(request, request.found, isLast ? failure : undefined)
+        );
       },
       onDone: () => request.onDone?.(),
     };
@@ -368,7 +378,8 @@ export class ThreadFiles {
 
 /** @throws as `respond` does, and if a link may lead the file outside the paths of the principal */
 function responseOf(file: ServedFile<DescribedFile>, request: FileRequest): FileResponse {
-  if (!staysWithin(request.principal, file.record)) throw new Error('the links have to be resolved');
+  if (!staysWithin(request.principal, file.record))
+    throw new Error('the links have to be resolved');
   return request.respond(file.record, file);
 }
 

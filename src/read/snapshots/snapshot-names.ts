@@ -20,7 +20,11 @@ import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { startsDigestOf, type SnapshotRecord } from '../../cluster/state/snapshot-record.ts';
 import type { FilePage } from '../engine/door.ts';
 import { listFiles, type LeftOut } from '../engine/records/names.ts';
-import { recordAtHomes, type ReadNetwork, type ReadPlacement } from '../engine/sources/read-network.ts';
+import {
+  recordAtHomes,
+  type ReadNetwork,
+  type ReadPlacement,
+} from '../engine/sources/read-network.ts';
 import { pagesOf } from '../../stores/browse.ts';
 import type { Run } from './runs.ts';
 import { scanIn } from './spaces.ts';

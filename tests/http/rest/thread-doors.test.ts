@@ -14,7 +14,11 @@ const RECORD = {
 function advised() {
   const state: { nowMs: number; index: string | undefined } = { nowMs: 0, index: 'first' };
   const settings = { hosts: [], queryMaxBytes: 1000, bodyMaxBytes: 1000, pageSizeBytes: 1 };
-  const doors = new ThreadDoors(settings, { nowMs: () => state.nowMs, versionOf: () => state.index, logger: silentLogger });
+  const doors = new ThreadDoors(settings, {
+    nowMs: () => state.nowMs,
+    versionOf: () => state.index,
+    logger: silentLogger,
+  });
   doors.principals = undefined;
   doors.advise({
     ...{ prefix: PREFIX, route: 'hub', root: 'hf://org/model', commit: 'c1' },
@@ -29,7 +33,10 @@ function advised() {
 test('hub door: it takes GET for a file of the commit, in the version of the commit', (t) => {
   const { match } = advised();
   t.is(match()?.path, RECORD.path);
-  t.is(new Map(match()?.respond(RECORD, new ServedFile(RECORD)).headers).get('X-Repo-Commit'), 'c1');
+  t.is(
+    new Map(match()?.respond(RECORD, new ServedFile(RECORD)).headers).get('X-Repo-Commit'),
+    'c1',
+  );
   t.throws(() => match()?.respond({ ...RECORD, version: 'two' }, new ServedFile(RECORD)));
   t.is(match('other'), undefined);
   t.is(match('a%20b', 'HEAD'), undefined);

@@ -222,7 +222,9 @@ test('objects: a missing one is NoSuchKey, a missing bucket NoSuchBucket', async
   t.is(missing.status, 404);
   t.is(missing.code, 'NoSuchKey');
   t.is(missing.headers['content-type'], 'application/xml');
-  t.true(missing.body.includes(`<RequestId>${String(missing.headers['x-amz-request-id'])}</RequestId>`));
+  t.true(
+    missing.body.includes(`<RequestId>${String(missing.headers['x-amz-request-id'])}</RequestId>`),
+  );
   t.is((await world.get('/other/key')).code, 'NoSuchBucket');
   const head = await world.send('HEAD', '/b/no%20such');
   t.is(head.status, 404);

@@ -3,7 +3,13 @@
  * chunk for each file would cost more than its bytes. The memory of a sent chunk is used for the next ones.
  */
 import { errorFor, type Principal } from '../../../read/rights/principal.ts';
-import { fromWireError, RingloadError, toRingloadError, toWireError, type WireError } from '../../../base/errors.ts';
+import {
+  fromWireError,
+  RingloadError,
+  toRingloadError,
+  toWireError,
+  type WireError,
+} from '../../../base/errors.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import {
   rangeOf,
@@ -11,16 +17,8 @@ import {
   type FileResponse,
   type WantedPart,
 } from '../../../read/engine/door.ts';
-import {
-  Gatherer,
-  type GatheredRange,
-  type ReadRange,
-} from '../../../read/engine/gatherer.ts';
-import type {
-  FileRead,
-  InnerRequest,
-  ProducedBody,
-} from '../../../read/read-plan.ts';
+import { Gatherer, type GatheredRange, type ReadRange } from '../../../read/engine/gatherer.ts';
+import type { FileRead, InnerRequest, ProducedBody } from '../../../read/read-plan.ts';
 import type { BatchRequest } from '../../contract/batch-request.ts';
 import { FRAMES, TAR, type EntryFormat } from '../../contract/batch-formats.ts';
 

@@ -34,7 +34,11 @@ const RANGES: Field = ['Accept-Ranges', 'bytes'];
 const TYPE: Field = ['Content-Type', 'application/octet-stream'];
 
 /** Follows RFC 9110. @throws conflict (412), range_not_satisfiable */
-export function contentResponse(record: FileRecord, request: ContentRequest, kept?: KeptFields): FileResponse & { readonly fixed: FixedFields } {
+export function contentResponse(
+  record: FileRecord,
+  request: ContentRequest,
+  kept?: KeptFields,
+): FileResponse & { readonly fixed: FixedFields } {
   const { isHead, window } = request;
   const { sizeBytes } = record;
   const fixed = kept ? (kept.rest ??= fieldsOf(record)) : fieldsOf(record);

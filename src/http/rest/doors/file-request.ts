@@ -4,7 +4,12 @@ import { parseRange, type RangeSpec } from '../../../base/http/byte-range.ts';
 import type { Field, HeaderMap } from '../../../base/http/header-map.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { DescribedFile, FileRecord } from '../../../cache/file-catalog.ts';
-import type { FileRequest, FileResponse, FoundResponder, KeptFields } from '../../../read/engine/door.ts';
+import type {
+  FileRequest,
+  FileResponse,
+  FoundResponder,
+  KeptFields,
+} from '../../../read/engine/door.ts';
 import type { MarkedFile } from '../../../read/engine/records/file-finder.ts';
 import type { Principal } from '../../../read/rights/principal.ts';
 import { pageError } from '../../alluxio/worker/windows.ts';
@@ -98,7 +103,9 @@ export class RestFileRequest implements FileRequest, FoundResponder {
 
   #content(record: FileRecord, kept?: KeptFields): FileResponse {
     const { isHead, headers } = this.#asker;
-    return this.#sent(contentResponse(record, { isHead, headers, window: this.#named.window }, kept));
+    return this.#sent(
+      contentResponse(record, { isHead, headers, window: this.#named.window }, kept),
+    );
   }
 
   #sent({ status, headers, fixed, range, bytes }: FileResponse): FileResponse {
@@ -118,4 +125,3 @@ function statResponse(record: DescribedFile, isMinimal: boolean): FileResponse {
   if (hasOwnAttributes === undefined) throw new Error('the record is not whole');
   return jsonResponse({ ...rest, ...(hasOwnAttributes && { attributes }), source: 'catalog' });
 }
-

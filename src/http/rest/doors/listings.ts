@@ -50,7 +50,11 @@ export function jsonResponse(value: object, status = 200, type = JSON_TYPE): Fil
 /** The response and the log line that a route gives for this error. */
 export function problemResponse(
   thrown: unknown,
-  request: { readonly requestId: string; readonly caller: Principal; readonly tellsMessage?: boolean },
+  request: {
+    readonly requestId: string;
+    readonly caller: Principal;
+    readonly tellsMessage?: boolean;
+  },
   logger: Logger,
 ): FileResponse {
   const error = thrown instanceof Error && thrown.message === OVERLOADED ? refusal() : thrown;

@@ -31,7 +31,12 @@ import type { ObjectPart, UfsObject, UnderStores } from '../../../stores/under-s
 import { checkValidatorKept } from '../../../stores/validators.ts';
 import type { Currency } from './currency.ts';
 import { HeadCache } from './head-cache.ts';
-import { isHome, recordAtHomes, type ReadNetwork, type ReadPlacement } from '../sources/read-network.ts';
+import {
+  isHome,
+  recordAtHomes,
+  type ReadNetwork,
+  type ReadPlacement,
+} from '../sources/read-network.ts';
 import type { WrittenPaths } from './written-paths.ts';
 
 export interface FileFinderOptions {

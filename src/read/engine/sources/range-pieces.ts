@@ -3,7 +3,13 @@ import { isInPart } from '../../../base/part.ts';
 import { ByteRoom } from '../../../base/byte-room.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
-import type { HeldReads, Piece, Pieces, PieceFlow, PieceReport } from '../../../load/fill/pieces.ts';
+import type {
+  HeldReads,
+  Piece,
+  Pieces,
+  PieceFlow,
+  PieceReport,
+} from '../../../load/fill/pieces.ts';
 import { READER_MAX_BYTES, ReadAhead } from './read-ahead.ts';
 import { slicesOf, type SegmentSlice } from './segment-slice.ts';
 import type { SegmentSources } from './segment-sources.ts';

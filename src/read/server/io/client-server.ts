@@ -14,7 +14,12 @@ import type { GuestClient, PortRules, ThreadReport, ThreadResponse } from '../..
 import { SERVING_THREAD_MAX_COUNT, ThreadLoads } from '../thread-loads.ts';
 import { descriptorCopier } from './kernel.ts';
 import { relay, RelayedSocket } from './relayed-socket.ts';
-import { ServingThread, threadOptionsOf, type OpenOrdered, type PortOptions } from './serving-thread.ts';
+import {
+  ServingThread,
+  threadOptionsOf,
+  type OpenOrdered,
+  type PortOptions,
+} from './serving-thread.ts';
 import type { ThreadExchange, ThreadRequest } from './thread-exchange.ts';
 import { TIMED_OUT } from './threads/http/plain-connection.ts';
 import { takesFiles } from './threads/sending/socket-files.ts';

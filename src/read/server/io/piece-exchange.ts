@@ -3,14 +3,25 @@
  * checks and sends; a piece keeps its place until the thread reports how it ended.
  */
 import type { MessagePort } from 'node:worker_threads';
-import { fromWireError, RingloadError, toRingloadError, toWireError } from '../../../base/errors.ts';
+import {
+  fromWireError,
+  RingloadError,
+  toRingloadError,
+  toWireError,
+} from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { PlacedSegment } from '../../../cache/segment-store.ts';
 import { GONE } from '../../../load/fill/io/store-thread/chunk-port.ts';
 import { exactly } from '../../../load/fill/pieces.ts';
 import type { HeldReads, Piece, PieceFlow, PieceReport } from '../../../load/fill/pieces.ts';
 import { servedRange } from '../../read-plan.ts';
-import { portOf, type PieceEnd, type SentPiece, type ToThread, type WholeResponse } from './threads/thread-messages.ts';
+import {
+  portOf,
+  type PieceEnd,
+  type SentPiece,
+  type ToThread,
+  type WholeResponse,
+} from './threads/thread-messages.ts';
 
 export interface ExchangeUses {
   readonly post: (message: ToThread) => void;
@@ -168,4 +179,3 @@ export class PieceExchange {
     });
   }
 }
-

@@ -3,7 +3,10 @@ import { ManualClock } from '../../../support/memory/manual-clock.ts';
 import { RingloadError } from '../../../../src/base/errors.ts';
 import { peerId, type PeerId } from '../../../../src/base/ids.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
-import { SourceChoice, type PeerRequest } from '../../../../src/read/engine/sources/source-choice.ts';
+import {
+  SourceChoice,
+  type PeerRequest,
+} from '../../../../src/read/engine/sources/source-choice.ts';
 import { seedOf } from '../../../support/seed.ts';
 
 const PEERS = ['a', 'b', 'c', 'd'].map(peerId);

@@ -22,7 +22,13 @@ import type {
   PeerConnectionsOptions,
   PeerOrder,
 } from '../../../../load/fill/io/peer-connections.ts';
-import type { GuestClient, ThreadReport, PortRules, RangeOrder, ServedRange } from '../../../read-plan.ts';
+import type {
+  GuestClient,
+  ThreadReport,
+  PortRules,
+  RangeOrder,
+  ServedRange,
+} from '../../../read-plan.ts';
 import type { ThreadPlace } from '../../thread-loads.ts';
 import type { SendEnd } from './sending/sender.ts';
 

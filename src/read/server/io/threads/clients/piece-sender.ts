@@ -5,7 +5,12 @@ import { ChunkReceiver, INTERRUPTED } from '../../../../../load/fill/io/store-th
 import type { ProducedBody, ServedRange } from '../../../../read-plan.ts';
 import type { BodyWriter } from '../http/plain-response.ts';
 import { RangeSender, type SenderParts } from '../sending/range-sender.ts';
-import { tellMainThread as tell, type PieceEnd, type SentPiece, type ToThread } from '../thread-messages.ts';
+import {
+  tellMainThread as tell,
+  type PieceEnd,
+  type SentPiece,
+  type ToThread,
+} from '../thread-messages.ts';
 
 export type ExchangeMessage = Extract<ToThread, { readonly id: number }>;
 
@@ -123,4 +128,3 @@ export class PieceSender {
 function endOf(sentBytes: number, failure: RingloadError | undefined): PieceEnd {
   return { sentBytes, ...(failure && { fault: { kind: 'broken', error: toWireError(failure) } }) };
 }
-

@@ -70,7 +70,12 @@ export class PlanRunner {
   }
 
   /** False: the engine has no other plan. */
-  #replan(response: ClientResponse, read: FileRead, ends: ReadEnds, failure?: RingloadError): boolean {
+  #replan(
+    response: ClientResponse,
+    read: FileRead,
+    ends: ReadEnds,
+    failure?: RingloadError,
+  ): boolean {
     const planning = read.replan(failure);
     if (!planning) return false;
     let isWaiting = true;
@@ -121,4 +126,3 @@ export class PlanRunner {
     }, LOOK_MS);
   }
 }
-

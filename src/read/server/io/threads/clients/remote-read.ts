@@ -10,7 +10,10 @@
 import { giveBackScratch, type HttpResponse } from '../../../../../base/net/io/http-connection.ts';
 import type { ReadBudget } from '../../../../../cache/read-budget.ts';
 import { formatDataRequest } from '../../../../../load/fill/io/data-endpoint.ts';
-import type { PeerConnections, TakenConnection } from '../../../../../load/fill/io/peer-connections.ts';
+import type {
+  PeerConnections,
+  TakenConnection,
+} from '../../../../../load/fill/io/peer-connections.ts';
 import type { PlannedHead, ReadPlan, RemotePlan } from '../../../../read-plan.ts';
 import { writeHead, type ClientResponse } from '../http/plain-response.ts';
 
@@ -39,12 +42,7 @@ export class RemoteRead {
   /** The response is complete, the client is gone, or the plan has failed. */
   #isOver = false;
 
-  constructor(
-    response: ClientResponse,
-    plan: RemotePlan,
-    parts: RemoteReadParts,
-    onEnd: OnEnd,
-  ) {
+  constructor(response: ClientResponse, plan: RemotePlan, parts: RemoteReadParts, onEnd: OnEnd) {
     this.#response = response;
     this.#plan = plan;
     this.#parts = parts;

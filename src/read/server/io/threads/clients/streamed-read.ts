@@ -6,7 +6,13 @@
 import { fromWireError, toRingloadError, type RingloadError } from '../../../../../base/errors.ts';
 import type { PeerConnections } from '../../../../../load/fill/io/peer-connections.ts';
 import type { PeerRead } from '../../../../../load/fill/io/peer-read.ts';
-import type { StreamedPlan, LocalPart, RemotePart, PeerFailure, RangeOrder } from '../../../../read-plan.ts';
+import type {
+  StreamedPlan,
+  LocalPart,
+  RemotePart,
+  PeerFailure,
+  RangeOrder,
+} from '../../../../read-plan.ts';
 import { RangeSender } from '../sending/range-sender.ts';
 import { BodyWriter, writeHead, type ClientResponse } from '../http/plain-response.ts';
 import { tellMainThread as tell } from '../thread-messages.ts';

@@ -251,7 +251,11 @@ function chunkOf(head: string, body: Uint8Array | undefined, isLast: boolean): U
 const statusLines: (string | undefined)[] = [];
 
 export function statusLine(status: number): string {
-  return (statusLines[status] ??= flat(`HTTP/1.1 ${status} `, STATUS_CODES[status] ?? 'unknown', '\r\n'));
+  return (statusLines[status] ??= flat(
+    `HTTP/1.1 ${status} `,
+    STATUS_CODES[status] ?? 'unknown',
+    '\r\n',
+  ));
 }
 
 interface Line {

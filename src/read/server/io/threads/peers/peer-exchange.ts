@@ -112,7 +112,8 @@ export class PeerExchange {
       this.#follow(message.order as FollowedFill, message.head.headers);
     } else if (message.kind === 'finish' && this.#sender instanceof FillFollower) {
       this.#sender.judged(Buffer.from(message.bytes).toString('latin1'));
-    } else if (message.kind === 'response') this.#refuse(message.response.status, message.response.body);
+    } else if (message.kind === 'response')
+      this.#refuse(message.response.status, message.response.body);
   }
 
   /** A fill may take as long as it has to: the main thread has its deadlines. */
