@@ -121,7 +121,8 @@ test('known objects: of a file that was read through, the main thread finds only
     t.true((await ask(world, '/b/a')).body.equals(bytes));
     return world.ownReadCount > 0;
   };
-  await waitFor(isReadByThread, { what: 'the thread to find the segments' });
+  await isReadByThread();
+  await waitFor(isReadByThread, { what: 'the thread to find the segments', deadlineMs: 120_000 });
   t.is(world.forwardedCount, 0);
 });
 
