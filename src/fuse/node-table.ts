@@ -9,7 +9,7 @@
  *
  * A listing creates its nodes in its order: {@link NodeTable.after} is what a walk reads next.
  *
- * A node in a renamed directory keeps its id. It gets a later record, which ends with that id, and its
+ * A node that is renamed, or whose directory is, keeps its id. It gets a later record, which ends with that id, and its
  * first record leads there.
  *
  * The format outlives an upgrade of the daemon. Further fields may be appended to a record.

@@ -41,8 +41,6 @@ export interface Overlay {
   lookup(request: FuseRequest, parent: Node, name: string): Promise<Found>;
   /** What a listing that the peers gave at that time may lack. These take the place of its entries. */
   namesIn(directory: Node, sinceMs: number): readonly Node[];
-  /** The node that has the bytes of an open file, which may have been renamed. */
-  nodeOf(id: number): Node;
 }
 
 /** A name of the store, one that only this mount has, or neither. */
@@ -104,7 +102,7 @@ export function readingOperations(parts: ReadingParts): Operations {
         request.respond(statuses.bytes(request.nodeId).subarray(offset, offset + length));
         return;
       }
-      const node = overlay?.nodeOf(request.nodeId) ?? table.get(request.nodeId);
+      const node = table.get(request.nodeId);
       counters.reads++;
       try {
         await reader.read(request, node, { offset, length, flags: body.readUInt32LE(32) });

@@ -360,10 +360,12 @@ test('the next daemon knows the new names of open files and directories', async 
     `
 import time
 write('p/sub/file', b'bytes'); top = os.getcwd()
+write('a', b'moved'); moved = os.open('a', os.O_RDONLY | os.O_DIRECT); os.rename('a', 'b'); os.rename('b', 'c')
 reader = os.open('p/sub/file', os.O_RDONLY | os.O_DIRECT); os.chdir('p/sub')
 os.rename(top + '/p', top + '/q'); os.rename(top + '/q', top + '/r'); write(top + '/p/sub/file', b'other')
 os.kill(${daemonPid}, 9)
 while os.path.exists('/proc/${daemonPid}'): time.sleep(0.02)
+same(os.pread(moved, 9, 0), b'moved')
 print(os.pread(reader, 9, 0), read('file'), read(top + '/p/sub/file'), os.path.relpath(os.getcwd(), top))
 `,
   );
@@ -390,6 +392,24 @@ test('on file:// a rename outlives a restart of its peer', async (t) => {
   t.false((await readdir(directory)).includes('before'));
 });
 
+test('the rename of a file whose peer has died does not replace what is written later', async (t) => {
+  await put('late/from', 'old');
+  const { ETag = '' } = await s3.headObject({ Bucket: 'demo', Key: 'late/from' });
+  const [source, path] = ['s3://demo/late/from', `s3://demo/late/to&version=${ETag.slice(1, -1)}`];
+  const held = hold('PUT', 'late/to');
+  const renaming = rename(source, path).catch(() => undefined);
+  const release = await held;
+  intercept = undefined;
+  await cluster.peers[0]!.kill();
+  release();
+  await Promise.all([renaming, put('late/to', 'new')]);
+  await cluster.peers[0]!.start();
+  await cluster.peers[0]!.waitReady();
+  t.is(await rename(source, path), 499);
+  const { Body } = await s3.getObject({ Bucket: 'demo', Key: 'late/to' });
+  t.deepEqual([await Body?.transformToString(), await keysBelow('late')], ['new', ['from', 'to']]);
+});
+
 test('others finish the rename of a dead leader, and without a quorum only files are renamed', async (t) => {
   await fill('third');
   const leader = await cluster.waitForLeader();
@@ -410,7 +430,10 @@ test('others finish the rename of a dead leader, and without a quorum only files
   await Promise.all([renaming, moving]);
   t.deepEqual(await keysBelow('files'), ['b', 'twin']);
   t.deepEqual([await keysBelow('third'), await keysBelow('fourth')], [[], NAMES]);
-  t.regex(cluster.runningPeers.map((peer) => peer.logs()).join(''), /finishing the rename/);
+  t.regex(
+    cluster.runningPeers.map((peer) => peer.logs()).join(''),
+    /ending the rename of a directory/,
+  );
   await brief.until('test -d "$M/fourth"');
   await cluster.runningPeers[0]!.kill();
   await python(brief, `fails(errno.EXDEV, os.rename, 'fourth', 'fifth')`);

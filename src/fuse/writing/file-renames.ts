@@ -5,7 +5,8 @@
  * quorum, beside older members, and between two stores.
  */
 import { randomUUID } from 'node:crypto';
-import { type ErrorCode, toRingloadError } from '../../base/errors.ts';
+import { type ErrorCode, RingloadError, toRingloadError } from '../../base/errors.ts';
+import { retried } from '../../client/retried.ts';
 import { entityTagOf } from '../../http/contract/conditions.ts';
 import { ERRNO, Refusal } from '../channel.ts';
 import type { Node } from '../node-table.ts';
@@ -30,10 +31,12 @@ export class FileRenames {
    * @throws ufs_changed if the store has another version; ENOENT if it has none
    */
   async rename(source: Node, to: Place): Promise<string> {
-    const { uploads, settings } = this.#parts;
+    const { uploads, table, settings } = this.#parts;
     const wasToLoad = uploads.takeLoad(source.path);
     try {
       const etag = (await this.#inOrder(source, to)) ?? (await this.#byCopy(source, to));
+      // Its readers go on in the copy.
+      table.move([{ ...source, ...to, version: etag.replace(/^"(.*)"$/, '$1'), replicaCount: 0 }]);
       if (settings.write?.keepsWritten === true) uploads.load(to.path);
       return etag;
     } catch (thrown) {
@@ -53,9 +56,25 @@ export class FileRenames {
       if ((await this.#drafts.findStored(to))?.version !== version) return undefined;
       if (!(await renames.ready().catch(unlessUnable))) return undefined;
     }
-    const ask = { id: randomUUID(), source: source.path, path: to.path, version };
-    const versions = await untilRenamed(this.#parts, ask).catch(unlessUnable);
-    return versions && (versions.find((it) => it.version === version)?.etag ?? entityTagOf(source));
+    const { settings, logger } = this.#parts;
+    const attempt = (round: number) => this.#attempt(source, to, round > 1);
+    return retried(performance.now() + settings.timeoutMs, logger, attempt).catch(unlessUnable);
+  }
+
+  /** The cluster gives up a rename that is interrupted, which may leave the file under either name or both. */
+  async #attempt(source: Node, to: Place, isRepeated: boolean): Promise<string> {
+    const { path, version, sizeBytes } = source;
+    try {
+      const ask = { id: randomUUID(), source: path, path: to.path, version };
+      const versions = await untilRenamed(this.#parts, ask);
+      return versions.find((it) => it.version === version)?.etag ?? entityTagOf(source);
+    } catch (cause) {
+      const { code, message } = toRingloadError(cause);
+      if (code === 'cancelled') throw new RingloadError('overloaded', message, { cause });
+      const copy = isRepeated && code === 'ufs_not_found' && (await this.#drafts.findStored(to));
+      if (copy && copy.sizeBytes === sizeBytes) return entityTagOf(copy);
+      throw cause;
+    }
   }
 
   async #byCopy(source: Node, to: Place): Promise<string> {

@@ -9,7 +9,6 @@
 import { constants } from 'node:fs';
 import { BoundedMap } from '../../base/bounded-map.ts';
 import { errorFields, toRingloadError } from '../../base/errors.ts';
-import { entityTagOf } from '../../http/contract/conditions.ts';
 import { isAtOrBelow, PATH_MAX_BYTES } from '../../stores/path.ts';
 import { ERRNO, type FuseRequest, Refusal } from '../channel.ts';
 import { shownName } from '../names.ts';
@@ -35,8 +34,6 @@ export class WrittenFolder implements Overlay {
   readonly #directories = new BoundedMap<string, Node>(REMEMBERED_MAX_COUNT);
   /** Some stores list a directory for a while after its removal. */
   readonly #removed = new BoundedMap<string, true>(REMEMBERED_MAX_COUNT);
-  /** Nodes that the kernel has moved to another name, each with the node of its copy there. */
-  readonly #renamed = new BoundedMap<number, number>(REMEMBERED_MAX_COUNT);
   readonly #locks: Locks | undefined;
 
   constructor(parts: WritingParts, drafts: Drafts, renames: DirectoryRenames, locks?: Locks) {
@@ -52,10 +49,7 @@ export class WrittenFolder implements Overlay {
     const path = `${parent.path}/${name}`;
     const found = await this.#find(request, parent, name);
     if (found instanceof Draft) return { own: found };
-    if (found) {
-      this.#renamed.delete(found.node.id);
-      return { entry: found };
-    }
+    if (found) return { entry: found };
     const own = this.#directories.get(path);
     if (!own) this.#drafts.endReopen(request.pid);
     return { own };
@@ -71,15 +65,10 @@ export class WrittenFolder implements Overlay {
     return [...this.#directoriesIn(directory), ...files];
   }
 
-  nodeOf(id: number): Node {
-    const copy = this.#renamed.get(id) ?? id;
-    return copy === id ? this.#parts.table.get(id) : this.nodeOf(copy);
-  }
-
   /** All nodes of a name have one key: the id of a node that has only that name. */
   lockKeyOf(file: Draft | number): LockKey {
     if (typeof file === 'number')
-      return file >= DRAFT_END_ID ? file : this.#keyAt(this.nodeOf(file));
+      return file >= DRAFT_END_ID ? file : this.#keyAt(this.#parts.table.get(file));
     return file.isUnlinked ? file.id : this.#keyAt(file);
   }
 
@@ -87,7 +76,6 @@ export class WrittenFolder implements Overlay {
     const { nodeId, pid } = request;
     const isRepeated = this.#drafts.endReopen(pid);
     if (!writes(flags)) {
-      if (this.#renamed.has(nodeId)) throw this.#drafts.reopen(request, flags);
       request.respond(openResponse(0, OPEN_FLAG.KEEP_CACHE | OPEN_FLAG.NOFLUSH));
       return;
     }
@@ -193,23 +181,13 @@ export class WrittenFolder implements Overlay {
     ];
     await this.#change(request, [from.path, path], async () => {
       const replaced = this.#drafts.at(path);
+      const rename = (stored: Node) => this.#files.rename(stored, to);
       await (source instanceof Draft
-        ? this.#drafts.move(source, to, (stored) => this.#files.rename(stored, to))
-        : this.#moveStored(source, to));
+        ? this.#drafts.move(source, to, rename)
+        : this.#drafts.remove(path, () => this.#drafts.remove(from.path, () => rename(source))));
       this.#moveLocks(to, () => replaced?.id);
       this.#moveLocks(from, () => this.#keyAt(to));
     });
-  }
-
-  async #moveStored(source: Node, to: Place): Promise<void> {
-    let etag = '';
-    await this.#drafts.remove(to.path, () =>
-      this.#drafts.remove(source.path, async () => (etag = await this.#files.rename(source, to))),
-    );
-    // Readers of the source go on in the copy, unless another host has replaced it already.
-    const copy = await this.#drafts.findStored(to);
-    this.#renamed.set(source.id, copy && entityTagOf(copy) === etag ? copy.id : source.id);
-    if (copy) this.#renamed.delete(copy.id);
   }
 
   #keyAt(place: Place): LockKey {

@@ -5,6 +5,7 @@
  * version that was copied. An attempt needs to know nothing of an earlier one: it moves what the source
  * still has.
  */
+import { backoff, sleep } from '../../../base/clock.ts';
 import {
   errorFields,
   invalidArgument,
@@ -25,6 +26,9 @@ const PAGE_COUNT = 1000;
 /** Files that share one intent. */
 const BATCH_COUNT = 256;
 const RUNNING_MAX_COUNT = 16;
+/** How long one request is repeated while the store is away. */
+const PATIENCE_MS = 3_600_000;
+const QUORUM_POLL_MS = 250;
 
 interface Tree {
   readonly files: UfsObject[];
@@ -156,6 +160,30 @@ export class DirectoryMove extends Move {
       const batch = items.slice(at, at + BATCH_COUNT);
       await this.noticed(batch.map(pathOf), () => allOf(batch, change));
     }
+  }
+
+  /** Repeats a request while the store is away, or refuses credentials that may be renewed. */
+  protected async ask<T>(request: (store: WritableStore) => Promise<T>): Promise<T> {
+    const { store, signal, clock, logger } = this.parts;
+    const untilMs = clock.nowMs() + PATIENCE_MS;
+    for (let round = 1; ; round++) {
+      signal.throwIfAborted();
+      try {
+        return await request(store());
+      } catch (thrown) {
+        const { retryable, code } = toRingloadError(thrown);
+        const mayPass = retryable || code === 'ufs_credentials' || code === 'cancelled';
+        if (!mayPass || signal.aborted || clock.nowMs() > untilMs) throw thrown;
+        logger.warn('a rename waits for its store', { ...this.rename, ...errorFields(thrown) });
+      }
+      await sleep(clock, backoff(round, 200, 10_000), signal);
+      await this.confirm();
+    }
+  }
+
+  protected async confirm(): Promise<void> {
+    const { confirm, clock, signal } = this.parts;
+    while (!(await confirm())) await sleep(clock, QUORUM_POLL_MS, signal);
   }
 }
 

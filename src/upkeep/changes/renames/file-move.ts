@@ -3,31 +3,46 @@
  *
  * The condition of that delete is not enough. On S3, equal bytes have equal versions, so of two renames in
  * opposite directions each would delete the other's copy. The log lets only one of them run at a time.
+ *
+ * It waits for neither store nor quorum, and no other peer finishes it. Its client may have given up by
+ * then, and a late copy would replace what was written since.
  */
-import { RingloadError } from '../../../base/errors.ts';
+import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { Rename } from '../../../cluster/state/renames.ts';
 import { deleteVersion } from '../../../stores/copy-object.ts';
 import type { UfsObject, UnderStore } from '../../../stores/under-store.ts';
-import { COPY_MAX_COUNT, Move, unlessOutdated } from './move.ts';
+import { COPY_MAX_COUNT, Move, unlessOutdated, type WritableStore } from './move.ts';
 
-/** @throws ufs_* unless the rename can begin */
+/** @returns the source. @throws ufs_* unless the rename can begin */
 export async function checkFile(store: UnderStore, rename: Rename, signal: AbortSignal) {
-  requireVersion(await store.stat(rename.source, signal), rename);
+  const { source, version } = rename;
+  const file = await store.stat(source, signal);
+  if (file.version === version) return file;
+  throw new RingloadError('ufs_changed', `${source} has another version than ${version}`);
 }
 
 export class FileMove extends Move {
-  run(isFirst: boolean): Promise<void> {
+  async run(isFirst: boolean): Promise<void> {
     const { source, target } = this.rename;
-    return this.noticed([source, target], async () => {
-      const file = await this.stat(source);
-      if (!file) {
-        if (!isFirst && (await this.stat(target))) return;
-        throw new RingloadError('ufs_not_found', `the file ${source} does not exist`);
-      }
-      if (isFirst) requireVersion(file, this.rename);
+    if (!isFirst) throw interrupted('its peer or its quorum was lost');
+    await this.noticed([source, target], async () => {
+      const file = await this.ask((store) => checkFile(store, this.rename, this.parts.signal));
       await this.copy(file);
       await this.#delete(file, 1);
     });
+  }
+
+  protected async ask<T>(request: (store: WritableStore) => Promise<T>): Promise<T> {
+    try {
+      return await request(this.parts.store());
+    } catch (thrown) {
+      const { retryable, message } = toRingloadError(thrown);
+      throw retryable ? interrupted(message) : thrown;
+    }
+  }
+
+  protected async confirm(): Promise<void> {
+    if (!(await this.parts.confirm())) throw interrupted('its quorum was lost');
   }
 
   /** What a write that was under way has stored moves too. A further version stays under the old name. */
@@ -39,7 +54,6 @@ export class FileMove extends Move {
   }
 }
 
-function requireVersion(file: UfsObject, { source, version }: Rename): void {
-  if (file.version === version) return;
-  throw new RingloadError('ufs_changed', `${source} has another version than ${version}`);
+function interrupted(reason: string): RingloadError {
+  return new RingloadError('cancelled', `the rename was given up, and needs a new id: ${reason}`);
 }

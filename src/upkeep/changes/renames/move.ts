@@ -1,6 +1,6 @@
 /** What the attempts to rename a file and a directory share: the steps in the store, and their results. */
-import { backoff, type Clock, sleep } from '../../../base/clock.ts';
-import { errorFields, toRingloadError } from '../../../base/errors.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { toRingloadError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { Rename } from '../../../cluster/state/renames.ts';
 import type { StoredWrite } from '../../../load/fill/kept-writes.ts';
@@ -11,8 +11,6 @@ import type { WriteOrder } from '../writes/write-order.ts';
 
 /** Versions of one file whose copy is tried. */
 export const COPY_MAX_COUNT = 3;
-/** How long one request is repeated while the store is away. */
-const PATIENCE_MS = 3_600_000;
 
 export type WritableStore = UnderStore & { readonly writer: StoreWriter };
 
@@ -20,8 +18,8 @@ export interface MoveParts {
   /** Asked for each request, because the settings of a mount may change. */
   readonly store: () => WritableStore;
   readonly writes: Pick<WriteOrder, 'begin'>;
-  /** Resolves if the rename is still this attempt's at some time after the call. */
-  readonly confirm: () => Promise<void>;
+  /** Whether the rename is still this attempt's at some time after the call. False without a quorum. */
+  readonly confirm: () => Promise<boolean>;
   readonly signal: AbortSignal;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -51,6 +49,11 @@ export abstract class Move {
   /** @param isFirst no earlier attempt has changed the store */
   abstract run(isFirst: boolean): Promise<void>;
 
+  protected abstract ask<T>(request: (store: WritableStore) => Promise<T>): Promise<T>;
+
+  /** Resolves if this attempt may touch the store. */
+  protected abstract confirm(): Promise<void>;
+
   /** Undefined: the store has no such file. */
   protected stat(path: string): Promise<UfsObject | undefined> {
     return this.ask((store) => store.stat(path, this.parts.signal)).catch(unlessOutdated);
@@ -68,29 +71,10 @@ export abstract class Move {
   protected async noticed<T>(paths: readonly string[], change: () => Promise<T>): Promise<T> {
     const notice = await this.parts.writes.begin(paths);
     try {
-      await this.parts.confirm();
+      await this.confirm();
       return await change();
     } finally {
       await notice.end(true);
-    }
-  }
-
-  /** Repeats a request while the store is away, or refuses credentials that may be renewed. */
-  protected async ask<T>(request: (store: WritableStore) => Promise<T>): Promise<T> {
-    const { store, confirm, signal, clock, logger } = this.parts;
-    const untilMs = clock.nowMs() + PATIENCE_MS;
-    for (let round = 1; ; round++) {
-      signal.throwIfAborted();
-      try {
-        return await request(store());
-      } catch (thrown) {
-        const { retryable, code } = toRingloadError(thrown);
-        const mayPass = retryable || code === 'ufs_credentials' || code === 'cancelled';
-        if (!mayPass || signal.aborted || clock.nowMs() > untilMs) throw thrown;
-        logger.warn('a rename waits for its store', { ...this.rename, ...errorFields(thrown) });
-      }
-      await sleep(clock, backoff(round, 200, 10_000), signal);
-      await confirm();
     }
   }
 

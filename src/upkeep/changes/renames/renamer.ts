@@ -1,5 +1,5 @@
 /**
- * Renames files and directories for clients, and finishes the renames of peers that have died.
+ * Renames files and directories for clients, and ends the renames of peers that have died.
  *
  * The peer that is asked checks both names, and opens the rename in the log with itself as its runner.
  * All else follows from the state: a peer runs the open renames that are its own, and claims those whose
@@ -69,6 +69,8 @@ export class Renamer {
   readonly #unsubscribe: () => void;
   /** Renames that this peer is checking, or has refused without having told the client. */
   readonly #opening = new BoundedMap<string, Promise<true>>(REMEMBERED_MAX_COUNT);
+  /** Renames whose proposal is under way. */
+  readonly #proposing = new Set<string>();
   /** By number and attempt: what this peer runs, or is about to claim. */
   readonly #busy = new Map<string, AbortController>();
   /** By number. */
@@ -96,7 +98,7 @@ export class Renamer {
   async rename(rename: Rename): Promise<RenameProgress> {
     const { clock } = this.#options;
     const untilMs = clock.nowMs() + RESPONSE_MS;
-    const key = JSON.stringify([rename.id, rename.source, rename.target]);
+    const key = keyOf(rename);
     const opening = this.#opening.get(key) ?? this.#open(rename);
     this.#opening.set(key, opening);
     const told = opening.finally(() => {
@@ -138,8 +140,13 @@ export class Renamer {
         () => undefined,
         (thrown: unknown) => ({ thrown, after }),
       );
-      if (!refusal) await commit({ kind: 'rename.begin', ...rename, runner, after });
-      if (!recordOf(this.#log, rename)) await this.#catchUp();
+      this.#proposing.add(keyOf(rename));
+      try {
+        if (!refusal) await commit({ kind: 'rename.begin', ...rename, runner, after });
+        if (!recordOf(this.#log, rename)) await this.#catchUp();
+      } finally {
+        this.#proposing.delete(keyOf(rename));
+      }
     }
     return true;
   }
@@ -190,16 +197,19 @@ export class Renamer {
     const { writes, catchUp, clock, logger } = this.#options;
     const { id, source, target, version, number, attempt } = record;
     // A newer attempt in the state aborts the signal.
-    const confirm = async (): Promise<void> => {
-      while (!(await catchUp())) await sleep(clock, RETRY_MS, signal);
+    const confirm = async (): Promise<boolean> => {
+      const isCurrent = await catchUp();
       signal.throwIfAborted();
+      return isCurrent;
     };
     const store = () => this.#storeOf(record);
     const parts = { store, writes, confirm, signal, clock, logger };
     const [kind, Move] = isOfDirectory(record) ? ['directory', DirectoryMove] : ['file', FileMove];
     const move = new Move({ id, source, target, version }, parts);
-    if (attempt > 1) logger.info(`finishing the rename of a ${kind}`, { source, target });
-    const failure = await move.run(attempt === 1).then(() => undefined, toWireError);
+    // A proposal may reach the log long after its client was told of a failure.
+    const isFirst = attempt === 1 && (isOfDirectory(record) || this.#proposing.has(keyOf(record)));
+    if (!isFirst) logger.info(`ending the rename of a ${kind}`, { source, target });
+    const failure = await move.run(isFirst).then(() => undefined, toWireError);
     signal.throwIfAborted();
     if (failure) {
       const fields = { source, target, ...errorFields(fromWireError(failure)) };
@@ -246,6 +256,10 @@ export class Renamer {
     if (store.writer) return store as WritableStore;
     throw unable(`the mount of ${source} refuses writes`);
   }
+}
+
+function keyOf({ id, source, target }: Rename): string {
+  return JSON.stringify([id, source, target]);
 }
 
 function isLost({ members }: ClusterState, { peer, generation }: Runner): boolean {
