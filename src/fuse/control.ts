@@ -61,7 +61,10 @@ export async function prepareMountpoint(mountpoint: string): Promise<void> {
   if (there?.state === 'dead') unmountDevice(mountpoint, true);
   else if (there) {
     const hint = there.state === 'unresponsive' ? ', and hangs: use fuse unmount --force' : '';
-    throw new RingloadError('conflict', `${there.path} is mounted at ${mountpoint}${hint}`);
+    throw new RingloadError(
+      'conflict',
+      `${mountpoint} is in use: ${there.path} is mounted at it${hint}`,
+    );
   }
   if (statSync(mountpoint, { throwIfNoEntry: false })?.isDirectory() !== true) {
     throw invalidArgument(`${mountpoint} is not a directory: create it first`);

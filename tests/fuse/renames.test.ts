@@ -398,10 +398,9 @@ test('the rename of a file whose peer has died does not replace what is written 
   const [source, path] = ['s3://demo/late/from', `s3://demo/late/to&version=${ETag.slice(1, -1)}`];
   const held = hold('PUT', 'late/to');
   const renaming = rename(source, path).catch(() => undefined);
-  const release = await held;
+  await held;
   intercept = undefined;
   await cluster.peers[0]!.kill();
-  release();
   await Promise.all([renaming, put('late/to', 'new')]);
   await cluster.peers[0]!.start();
   await cluster.peers[0]!.waitReady();

@@ -204,3 +204,27 @@ test('run: a host of a list that cannot start ends the job on all hosts', async 
   for (const job of jobs) t.notRegex(job.logs(), /started/);
   await site.untilClean();
 });
+
+test('run: tasks or hosts whose options differ are all refused', async (t) => {
+  await using site = await openSite();
+  const task = (local: number): Promise<Child> =>
+    site.start(String(local), [], STARTED, {
+      ...{ SLURM_JOB_ID: '2', SLURM_STEP_ID: '0', SLURM_STEP_NUM_NODES: '1', SLURM_NODEID: '0' },
+      ...{ SLURM_STEP_TASKS_PER_NODE: '2', SLURM_LOCALID: String(local) },
+    });
+  const hosts = ['--hosts', '127.0.0.1,127.0.0.2', '--job', 'test', '--host'];
+  const jobs = await Promise.all([
+    task(0),
+    task(1),
+    site.start('a', [...hosts, '127.0.0.1'], STARTED),
+    site.start('b', [...hosts, '127.0.0.2', '--replicas', '2'], STARTED),
+  ]);
+  t.deepEqual(
+    await Promise.all(jobs.map(async ({ exited }) => (await exited).code)),
+    [2, 2, 75, 2],
+  );
+  t.regex(jobs[1].logs(), /the tasks of a job need the same options.*mnt-0.*mnt-1/);
+  t.regex(jobs[2].logs(), /the hosts of a job need the same options.*"replicas":2/);
+  for (const job of jobs) t.notRegex(job.logs(), /started/);
+  await site.untilClean();
+});

@@ -6,6 +6,7 @@
  * | file      | written when                                        | has                  |
  * |-----------|-----------------------------------------------------|----------------------|
  * | `secrets` | host 0 has made the folder                          | secret and token     |
+ * | `terms`   | the same                                            | what the job loads   |
  * | `peer-N`  | the peer of host N is a member                      | its address          |
  * | `ready-N` | host N has its folders; host 0 has loaded, too      |                      |
  * | `left-N`  | host N needs the others no more                     | its error, if any    |
@@ -20,7 +21,7 @@ import { get } from 'node:http';
 import { join } from 'node:path';
 import { RingloadError } from '../../base/errors.ts';
 import { systemWords } from '../format.ts';
-import type { Plan } from './plan.ts';
+import { type Plan, termsOf } from './plan.ts';
 import { poll } from './poll.ts';
 
 export interface Secrets {
@@ -66,6 +67,7 @@ export class Meeting {
       await rm(folder, { recursive: true });
       throw unusable(plan, 'a folder there cannot be closed to other users');
     }
+    await put(folder, 'terms', termsOf(plan, 'hosts'));
     await put(folder, 'secrets', JSON.stringify(secrets));
     return new Meeting(plan, folder, secrets);
   }
@@ -89,6 +91,11 @@ export class Meeting {
       return undefined;
     };
     return poll(look, signal, { maxMs: plan.startMaxMs, what: () => what });
+  }
+
+  /** Those of host 0. */
+  terms(): Promise<string> {
+    return readFile(join(this.seat.folder, 'terms'), 'utf8');
   }
 
   /** Tells the address of this host's peer, and waits for those of all others. */

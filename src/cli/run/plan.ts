@@ -1,6 +1,7 @@
 /** Checks the options of `run` before anything is started. */
-import { homedir } from 'node:os';
-import { resolve } from 'node:path';
+import { readlinkSync, realpathSync } from 'node:fs';
+import { homedir, tmpdir } from 'node:os';
+import { basename, dirname, join, resolve } from 'node:path';
 import { invalidArgument } from '../../base/errors.ts';
 import { MIB } from '../../base/units.ts';
 import { parseMount, splitMount } from '../../admin/config/schema/list-items.ts';
@@ -54,7 +55,7 @@ export async function planOf(input: CommandInput, env: NodeJS.ProcessEnv): Promi
     );
   }
   const cacheDir = input.text('cacheDir');
-  return {
+  const plan = {
     place: placeOf(input, env),
     stores: [...new Set(loads.map(({ store }) => store))],
     load: submit,
@@ -65,6 +66,63 @@ export async function planOf(input: CommandInput, env: NodeJS.ProcessEnv): Promi
     startMaxMs: parseTimeoutMs('--start-timeout', input.text('startTimeout') ?? '5m'),
     isQuiet: input.flag('quiet'),
   };
+  checkFolders(plan, paths);
+  return plan;
+}
+
+/** A folder must hide nothing that the job needs, and a load must not read what the job makes. */
+function checkFolders(
+  { folders, cacheDir, sharedDir, place }: Plan,
+  paths: readonly string[],
+): void {
+  const sources = paths.flatMap((path) => /^file:\/\/(\/.*)$/s.exec(path)?.[1] ?? []);
+  const own = [
+    ['TMPDIR', tmpdir()],
+    ...(cacheDir === undefined ? [] : [['--cache-dir', cacheDir]]),
+  ];
+  const mounts = folders.map(({ mountpoint }) => ['--mount', mountpoint]);
+  const loads = sources.map((source) => ['--load', source]);
+  const refuse = (outer: string[][], inner: string[][], consequence: string): void => {
+    for (const [name, folder = ''] of outer) {
+      const found = inner.find(([, path = '']) =>
+        isInside(withoutLinks(folder), withoutLinks(path)),
+      );
+      if (found)
+        throw invalidArgument(
+          `${name} ${folder} would ${consequence} ${found.join(' ')}: name folders that lie apart`,
+        );
+    }
+  };
+  const shared = place.hostCount > 1 ? [['--shared-dir', sharedDir]] : [];
+  refuse(mounts, [...own, ...shared, ...loads, ['the working directory', process.cwd()]], 'hide');
+  refuse(loads, [...own, ...mounts], 'include');
+}
+
+/** Its end may be missing, or be a mount that hangs. */
+function withoutLinks(path: string): string {
+  if (path === dirname(path)) return path;
+  const own = join(withoutLinks(dirname(path)), basename(path));
+  try {
+    readlinkSync(own);
+    return realpathSync(own);
+  } catch {
+    return own;
+  }
+}
+
+/** What all hosts of a job must have in common, in words. The tasks of one host share more. */
+export function termsOf({ load, stores, folders }: Plan, among: 'hosts' | 'tasks'): string {
+  const mountpoints = folders.map(({ mountpoint }) => mountpoint);
+  return JSON.stringify(among === 'hosts' ? load : { ...load, stores, mountpoints });
+}
+
+/** @throws invalid_argument */
+export function requireSameTerms(terms: readonly string[], among: 'hosts' | 'tasks'): void {
+  const [first, other] = new Set(terms);
+  if (other === undefined) return;
+  throw invalidArgument(
+    `the ${among} of a job need the same options, but one has ${first} and another ${other}; --alone gives each a cache of its own`,
+  );
 }
 
 function foldersOf(paths: readonly string[], typed: readonly string[]): Plan['folders'] {
@@ -84,5 +142,5 @@ function folderOf(flag: string, typed: string): string {
 }
 
 export function isInside(folder: string, path: string): boolean {
-  return `${path}/`.startsWith(`${folder}/`);
+  return folder === '/' || `${path}/`.startsWith(`${folder}/`);
 }

@@ -10,7 +10,7 @@ import { invalidArgument, toRingloadError, toWireError } from '../../base/errors
 import { systemWords } from '../format.ts';
 import { Terminal } from '../terminal.ts';
 import { Meeting, type Secrets } from './meeting.ts';
-import { isInside, type Plan } from './plan.ts';
+import { type Plan, requireSameTerms, termsOf } from './plan.ts';
 import { poll } from './poll.ts';
 import { Services, warn } from './services.ts';
 import { Tasks } from './tasks.ts';
@@ -84,12 +84,18 @@ class Steward {
     await removeAbandoned();
     await openWorkspace(workspace, (socket) => tasks.add(socket));
     this.#workspace = workspace;
-    await poll(() => tasks.arrivedCount >= taskCount, signal, {
+    await poll(() => tasks.plans.length >= taskCount, signal, {
       maxMs: plan.startMaxMs,
       what: () => `all ${taskCount} tasks on this host; if not all run ringload, use --alone`,
     });
 
     const meeting = hostCount === 1 ? undefined : await this.#meet(workspace, signal);
+    // After the meeting, so that the other hosts are told.
+    requireSameTerms(
+      tasks.plans.map((each) => termsOf(each, 'tasks')),
+      'tasks',
+    );
+    if (meeting) requireSameTerms([await meeting.terms(), termsOf(plan, 'hosts')], 'hosts');
     const secrets = meeting?.secrets ?? newSecrets();
     const check = () => meeting?.check();
     const services = new Services({
@@ -123,12 +129,6 @@ class Steward {
   }
 
   async #makeFolder(workspace: string, mountpoint: string): Promise<void> {
-    const covered = [workspace, this.#plan.cacheDir, this.#meeting?.seat.folder].find(
-      (own) => own !== undefined && isInside(mountpoint, own),
-    );
-    if (covered !== undefined) {
-      throw invalidArgument(`--mount ${mountpoint} would hide ${covered}, which the job needs`);
-    }
     const made = await mkdir(mountpoint, { recursive: true }).catch((cause: unknown) => {
       // `fuse mount` replaces a dead mount, and names what else is there.
       if (['EEXIST', 'ENOTCONN'].includes((cause as NodeJS.ErrnoException).code ?? ''))

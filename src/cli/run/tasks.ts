@@ -8,7 +8,7 @@ export class Tasks {
   /** That of the first task; undefined if it was killed before it had told it. */
   readonly plan: Promise<Plan | undefined>;
   readonly #sockets = new Set<Socket>();
-  readonly #arrived = new Set<number>();
+  readonly #arrived = new Map<number, Plan>();
   readonly #working = new Set<StewardLine>();
   readonly #ended = new AbortController();
   readonly #hurry = new AbortController();
@@ -30,8 +30,8 @@ export class Tasks {
     return this.#hurry.signal;
   }
 
-  get arrivedCount(): number {
-    return this.#arrived.size;
+  get plans(): Plan[] {
+    return [...this.#arrived.values()];
   }
 
   tell(message: FromSteward): void {
@@ -79,7 +79,7 @@ export class Tasks {
       line.close();
       return;
     }
-    this.#arrived.add(taskIndex);
+    this.#arrived.set(taskIndex, plan);
     this.#working.add(line);
     this.#onPlan(plan);
   }
