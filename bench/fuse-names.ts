@@ -5,7 +5,7 @@
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { directoryFacts, NodeTable } from '../src/fuse/node-table.ts';
+import { directoryFacts, NodeTable } from '../src/fuse/nodes/node-table.ts';
 import { Folder } from '../tests/fuse/folder.ts';
 import { Cluster, STEADY } from '../tests/support/cluster.ts';
 import { tempFolder } from '../tests/support/temp-folder.ts';

@@ -8,7 +8,7 @@ import { once } from 'node:events';
 import { request } from 'node:http';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { forEachAtOnce } from '../src/base/work-limit.ts';
+import { forEachAtOnce } from '../src/base/limits/work-limit.ts';
 import { Folder } from '../tests/fuse/folder.ts';
 import { Cluster } from '../tests/support/cluster.ts';
 import { DEFAULT_TIMERS } from './support/default-timers.ts';

@@ -2,9 +2,9 @@
  * The file catalogue: one record for each file whose home is this peer. A record says which version
  * was loaded and how the file is cut into segments.
  */
-import type { Copies } from '../base/copies.ts';
+import type { Copies } from '../base/model/copies.ts';
 import type { JobId } from '../base/ids.ts';
-import type { ObjectAttributes } from '../base/object-attributes.ts';
+import type { ObjectAttributes } from '../base/model/object-attributes.ts';
 
 /** Its copies are all that loads of this content have asked for. */
 export interface FileRecord extends Copies {
@@ -20,7 +20,7 @@ export interface FileRecord extends Copies {
   readonly segmentSizeBytes: number;
   /** False: all segments are placed with the file's metadata. */
   readonly segmented: boolean;
-  /** Only the segments of this part belong in the caches: see `base/part.ts`. Absent: all. */
+  /** Only the segments of this part belong in the caches: see `base/model/part.ts`. Absent: all. */
   readonly part?: number;
   /** The job that wrote the record; absent when a reader caused it. */
   readonly loadedBy?: JobId;
@@ -30,7 +30,7 @@ export interface FileRecord extends Copies {
    */
   readonly afterFree?: number;
   /**
-   * Number of a change (see `cluster/state/changes.ts`) after which the store had this version. A later
+   * Number of a change (see `cluster/state/records/changes.ts`) after which the store had this version. A later
    * change of the path makes the record doubtful. Absent: 0.
    */
   readonly afterChange?: number;

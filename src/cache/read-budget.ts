@@ -1,6 +1,6 @@
 /** The memory that reads use: its budget, the pool of chunks, and the records of hot segments. */
-import { BoundedMap } from '../base/bounded-map.ts';
-import { ByteRoom } from '../base/byte-room.ts';
+import { BoundedMap } from '../base/collections/bounded-map.ts';
+import { ByteRoom } from '../base/limits/byte-room.ts';
 import type { SegmentBody } from './regions/sidecar-format.ts';
 import { CHECKSUM_BLOCK_BYTES } from './segment-store.ts';
 

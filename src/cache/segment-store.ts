@@ -3,11 +3,11 @@
  * cache does not handle the bytes of a segment: it reserves an extent, the data plane fills it, and
  * `commit` makes the whole segment visible at once.
  */
-import type { DiskShortage } from '../base/disk-shortage.ts';
+import type { DiskShortage } from '../base/model/disk-shortage.ts';
 import type { RingloadError } from '../base/errors.ts';
 import type { JobId } from '../base/ids.ts';
 import type { Admission, Retention } from './index/retention.ts';
-import { livePathOf } from '../base/snapshot-path.ts';
+import { livePathOf } from '../base/model/snapshot-path.ts';
 
 /** Names one segment of one version of one file. */
 export interface SegmentKey {

@@ -9,7 +9,7 @@ import { textOf } from '../base/text/saved-text.ts';
 import { parseDurationMs } from '../base/units.ts';
 import type { RingloadClient } from '../client/client.ts';
 import { DEFAULT_PEER, parsePeers } from '../client/peer-list.ts';
-import { systemWords } from './format.ts';
+import { systemWords } from './text/format.ts';
 import type { CommandInput } from './input.ts';
 import type { Terminal } from './terminal.ts';
 

@@ -7,7 +7,7 @@ import { invalidArgument, type RingloadError, toRingloadError } from '../base/er
 import { type CommandSpec, type OptionSpec, OUTPUT_OPTIONS, PEER_OPTIONS } from './command.ts';
 import { CommandInput } from './input.ts';
 import { CliContext } from './context.ts';
-import { printable } from './format.ts';
+import { printable } from './text/format.ts';
 import { commonOptions, helpText } from './help.ts';
 import { Terminal, type TerminalOptions } from './terminal.ts';
 import { ROOT } from './tree.ts';

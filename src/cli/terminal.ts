@@ -8,7 +8,7 @@ import { devNull } from 'node:os';
 import { Writable } from 'node:stream';
 import { isatty } from 'node:tty';
 import { RingloadError } from '../base/errors.ts';
-import { systemWords } from './format.ts';
+import { systemWords } from './text/format.ts';
 
 export interface OutputStream extends NodeJS.WritableStream {
   readonly isTTY?: boolean;

@@ -27,19 +27,22 @@ const cluster: CommandSpec = {
       name: 'status',
       summary: 'show the cluster as the answering peer sees it',
       examples: [{ line: 'cluster status --peer 10.0.0.7:19999', does: 'ask that peer first' }],
-      run: async (context) => (await import('./commands/cluster.ts')).runClusterStatus(context),
+      run: async (context) =>
+        (await import('./commands/cluster/cluster.ts')).runClusterStatus(context),
     },
     {
       name: 'peers',
       summary: 'list the members',
       examples: [{ line: 'cluster peers --json', does: 'for programs' }],
-      run: async (context) => (await import('./commands/cluster.ts')).runClusterPeers(context),
+      run: async (context) =>
+        (await import('./commands/cluster/cluster.ts')).runClusterPeers(context),
     },
     {
       name: 'leader',
       summary: 'print address and id of the leader; exit 4 when there is none',
       examples: [{ line: 'cluster leader', does: 'address and id' }],
-      run: async (context) => (await import('./commands/cluster.ts')).runClusterLeader(context),
+      run: async (context) =>
+        (await import('./commands/cluster/cluster.ts')).runClusterLeader(context),
     },
     {
       name: 'transfer',
@@ -49,7 +52,7 @@ const cluster: CommandSpec = {
       ],
       arguments: [PEER_ARGUMENT],
       run: async (context, input) =>
-        (await import('./commands/cluster.ts')).runClusterTransfer(context, input),
+        (await import('./commands/cluster/cluster.ts')).runClusterTransfer(context, input),
     },
     {
       name: 'remove',
@@ -61,7 +64,7 @@ const cluster: CommandSpec = {
       arguments: [PEER_ARGUMENT],
       options: [{ flags: '--force', description: 'remove a dead member without moving its data' }],
       run: async (context, input) =>
-        (await import('./commands/cluster.ts')).runClusterRemove(context, input),
+        (await import('./commands/cluster/cluster.ts')).runClusterRemove(context, input),
     },
     {
       name: 'placement',
@@ -73,7 +76,7 @@ const cluster: CommandSpec = {
       arguments: [{ name: '<kind>', description: 'zones or ring', completes: ['zones', 'ring'] }],
       options: [{ flags: '--dry-run', description: 'only say what would move' }],
       run: async (context, input) =>
-        (await import('./commands/cluster.ts')).runClusterPlacement(context, input),
+        (await import('./commands/cluster/cluster.ts')).runClusterPlacement(context, input),
     },
     {
       name: 'recover',
@@ -87,19 +90,21 @@ const cluster: CommandSpec = {
         { flags: '--yes', description: 'do not ask' },
       ],
       run: async (context, input) =>
-        (await import('./commands/recover.ts')).runClusterRecover(context, input),
+        (await import('./commands/cluster/recover.ts')).runClusterRecover(context, input),
     },
     {
       name: 'audit',
       summary: 'list the last 1,000 changes: who submitted, stopped, freed, pinned, removed',
       examples: [{ line: 'cluster audit --json', does: 'for programs' }],
-      run: async (context) => (await import('./commands/cluster.ts')).runClusterAudit(context),
+      run: async (context) =>
+        (await import('./commands/cluster/cluster.ts')).runClusterAudit(context),
     },
     {
       name: 'export',
       summary: 'print the mounts, rules and schedules as YAML, without secrets',
       examples: [{ line: 'cluster export > cluster.yaml', does: 'a backup, or a file for git' }],
-      run: async (context) => (await import('./commands/setup.ts')).runClusterExport(context),
+      run: async (context) =>
+        (await import('./commands/cluster/setup.ts')).runClusterExport(context),
     },
     {
       name: 'apply',
@@ -123,7 +128,7 @@ const cluster: CommandSpec = {
         },
       ],
       run: async (context, input) =>
-        (await import('./commands/setup.ts')).runClusterApply(context, input),
+        (await import('./commands/cluster/setup.ts')).runClusterApply(context, input),
     },
   ],
 };
@@ -138,14 +143,15 @@ const files: readonly CommandSpec[] = [
     ],
     arguments: [{ name: '<path>', description: 'file or directory' }],
     options: [{ flags: '-l', description: 'one line with size, time and copies for each file' }],
-    run: async (context, input) => (await import('./commands/files.ts')).runLs(context, input),
+    run: async (context, input) => (await import('./commands/data/files.ts')).runLs(context, input),
   },
   {
     name: 'stat',
     summary: 'show what is known about a file',
     examples: [{ line: 'stat s3://bucket/data/part-0', does: 'size, version, segments' }],
     arguments: [FILE_ARGUMENT],
-    run: async (context, input) => (await import('./commands/files.ts')).runStat(context, input),
+    run: async (context, input) =>
+      (await import('./commands/data/files.ts')).runStat(context, input),
   },
   {
     name: 'cat',
@@ -163,7 +169,8 @@ const files: readonly CommandSpec[] = [
       },
     ],
     bytesOnly: true,
-    run: async (context, input) => (await import('./commands/files.ts')).runCat(context, input),
+    run: async (context, input) =>
+      (await import('./commands/data/files.ts')).runCat(context, input),
   },
   {
     name: 'get',
@@ -194,7 +201,8 @@ const files: readonly CommandSpec[] = [
         description: 'with --sync: remove local files that the directory does not have',
       },
     ],
-    run: async (context, input) => (await import('./commands/files.ts')).runGet(context, input),
+    run: async (context, input) =>
+      (await import('./commands/data/files.ts')).runGet(context, input),
   },
   {
     name: 'explain',
@@ -202,7 +210,8 @@ const files: readonly CommandSpec[] = [
     examples: [{ line: 'explain s3://bucket/data/part-0', does: 'owners, holders, reasons' }],
     arguments: [FILE_ARGUMENT],
     options: [{ flags: '--all', description: 'show every segment' }],
-    run: async (context, input) => (await import('./commands/files.ts')).runExplain(context, input),
+    run: async (context, input) =>
+      (await import('./commands/data/files.ts')).runExplain(context, input),
   },
 ];
 

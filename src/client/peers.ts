@@ -13,7 +13,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { errorFields, errorText, RingloadError } from '../base/errors.ts';
 import type { Epoch } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
-import { livePathOf } from '../base/snapshot-path.ts';
+import { livePathOf } from '../base/model/snapshot-path.ts';
 import { Exchanger, problemOf, transportError } from './exchange.ts';
 import { addressOf } from './peer-list.ts';
 import { entityTagOf } from '../http/contract/conditions.ts';

@@ -1,6 +1,6 @@
 /** The client's calls about schedules and the setup. */
 import { RingloadError, toRingloadError } from '../base/errors.ts';
-import type { PlacementKind } from '../base/placement.ts';
+import type { PlacementKind } from '../base/model/placement.ts';
 import { placementChange } from '../http/contract/schemas/cluster.ts';
 import type { ScheduleStatus, SetupChange, SetupEntry } from '../http/contract/setup-services.ts';
 import type { ValueOf } from '../http/contract/schemas/json-schema.ts';

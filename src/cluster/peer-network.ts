@@ -3,7 +3,7 @@
  * pair of peers. Requests have deadlines; messages are best effort. File contents take another way.
  */
 import type { PeerId } from '../base/ids.ts';
-import type { CallTransport } from '../base/peer-call.ts';
+import type { CallTransport } from '../base/calls/peer-call.ts';
 import type { RefusalReason } from './refusal.ts';
 
 export interface PeerAddress {

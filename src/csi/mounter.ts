@@ -23,9 +23,9 @@ import {
   type WireError,
 } from '../base/errors.ts';
 import type { Logger } from '../base/logger.ts';
-import { snapshotPlaceOf } from '../base/snapshot-path.ts';
+import { snapshotPlaceOf } from '../base/model/snapshot-path.ts';
 import { statusOfMounts } from '../fuse/control.ts';
-import { abortDevice, listMounts, system, unmountDevice } from '../fuse/system.ts';
+import { abortDevice, listMounts, system, unmountDevice } from '../fuse/kernel/system.ts';
 import {
   type MounterCalls,
   type MounterResponse,

@@ -27,7 +27,7 @@ import {
   type MountEntry,
   system,
   unmountDevice,
-} from './system.ts';
+} from './kernel/system.ts';
 
 export { keep };
 export { runWatchdog } from './watchdog.ts';

@@ -2,21 +2,21 @@
 import { errorFields, errorText, toRingloadError } from '../base/errors.ts';
 import { RingloadClient } from '../client/client.ts';
 import { followAccess } from './access.ts';
-import { Changes } from './changes.ts';
-import { Channel, type FuseRequest } from './channel.ts';
+import { Changes } from './nodes/changes.ts';
+import { Channel, type FuseRequest } from './kernel/channel.ts';
 import { Renewal } from './hold.ts';
 import { mountLogger } from './log.ts';
-import { NodeTable } from './node-table.ts';
+import { NodeTable } from './nodes/node-table.ts';
 import { readingOperations } from './operations.ts';
 import { Peers } from '../client/peers.ts';
 import { LocalPeers } from './places/local-peers.ts';
-import { notifications, OP } from './protocol.ts';
-import { Reader } from './reader.ts';
+import { notifications, OP } from './kernel/protocol.ts';
+import { Reader } from './reading/reader.ts';
 import { Counters, type DaemonOrder, type DaemonStatus } from './settings.ts';
 import { DEVICE_FD, LOCKS_FD, STOP_MAX_MS, TABLE_FD } from './settings.ts';
 import { Spool } from './writing/spool.ts';
-import { cloneDevice, listMounts } from './system.ts';
-import { Tree } from './tree.ts';
+import { cloneDevice, listMounts } from './kernel/system.ts';
+import { Tree } from './nodes/tree.ts';
 import type { Writing } from './writing/operations.ts';
 
 const HEARTBEAT_MS = 1000;

@@ -22,7 +22,7 @@ import {
   REQUEST_MAX_BYTES,
   responseHead,
   TRANSFER_MAX_BYTES,
-} from './protocol.ts';
+} from './kernel/protocol.ts';
 import { type DaemonOrder, type KernelFacts, type MountSettings, poolSizeOf } from './settings.ts';
 import { STOP_MAX_MS } from './settings.ts';
 import {
@@ -33,7 +33,7 @@ import {
   stopBlocking,
   system,
   tellKernel,
-} from './system.ts';
+} from './kernel/system.ts';
 import { startWatchdog } from './watchdog.ts';
 
 const ROOT_ATTEMPT_MAX_COUNT = 10;

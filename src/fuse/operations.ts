@@ -3,12 +3,12 @@
  * opens files by itself and keeps their pages and listings, so a second epoch sends no request. FORGET is
  * not needed, because the table keeps every node.
  */
-import { BoundedMap } from '../base/bounded-map.ts';
+import { BoundedMap } from '../base/collections/bounded-map.ts';
 import { toRingloadError } from '../base/errors.ts';
-import type { Changes } from './changes.ts';
-import { ERRNO, type FuseRequest, type Operations } from './channel.ts';
-import { isAlias, shownName } from './names.ts';
-import { nameOf, type Node, type NodeTable } from './node-table.ts';
+import type { Changes } from './nodes/changes.ts';
+import { ERRNO, type FuseRequest, type Operations } from './kernel/channel.ts';
+import { isAlias, shownName } from './nodes/names.ts';
+import { nameOf, type Node, type NodeTable } from './nodes/node-table.ts';
 import {
   type Attributes,
   attributesResponse,
@@ -20,10 +20,10 @@ import {
   readU64,
   ROOT_ID,
   statfsResponse,
-} from './protocol.ts';
-import type { Reader } from './reader.ts';
+} from './kernel/protocol.ts';
+import type { Reader } from './reading/reader.ts';
 import { type Counters, type DaemonStatus, type MountSettings, STATUS_NAME } from './settings.ts';
-import { compareKeys, type Entry, type Tree } from './tree.ts';
+import { compareKeys, type Entry, type Tree } from './nodes/tree.ts';
 
 export interface ReadingParts {
   readonly settings: MountSettings;

@@ -11,7 +11,7 @@ import { closeSync } from 'node:fs';
 import { constants } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { DEVICE_FD } from './settings.ts';
-import { cloneDevice, failRequests, openPair, stopBlocking, system } from './system.ts';
+import { cloneDevice, failRequests, openPair, stopBlocking, system } from './kernel/system.ts';
 
 const PIPE_FD = 5;
 const SCRIPT = `read -r line <&3; timeout 1 cat <&${PIPE_FD} || exec "$@"`;

@@ -3,7 +3,7 @@ import type { LoadedConfig } from '../admin/config/load.ts';
 import type { LoadJobConfig, UfsConfig } from '../admin/config/schema/schema.ts';
 import type { ExecutorLimits } from '../load/job/owner/executor.ts';
 import { FULL_SEGMENT_BYTES } from '../load/job/owner/intake.ts';
-import type { RunLimits } from '../load/job/leader/run-contract.ts';
+import type { RunLimits } from '../load/job/leader/run/run-contract.ts';
 import { MIB } from '../base/units.ts';
 
 /**

@@ -6,7 +6,7 @@
 import type { RingloadError } from '../base/errors.ts';
 import type { ByteRange } from '../base/http/byte-range.ts';
 import type { Field } from '../base/http/header-map.ts';
-import type { TalliedReads } from '../base/read-tally.ts';
+import type { TalliedReads } from '../base/model/read-tally.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import {
   blocksFrom,
@@ -15,7 +15,7 @@ import {
   type PlacedSegment,
 } from '../cache/segment-store.ts';
 import type { HeldReads, PieceFlow } from '../load/fill/pieces.ts';
-import type { SegmentRequest } from '../load/fill/segment-request.ts';
+import type { SegmentRequest } from '../load/fill/peers/segment-request.ts';
 
 /** The header fields that all responses of one door for one record have. None tells a length. */
 export interface FixedFields {

@@ -14,7 +14,7 @@ import { createHash, hash } from 'node:crypto';
 import HashRing from 'hashring';
 import type { PeerId } from '../base/ids.ts';
 import { invariant } from '../base/invariant.ts';
-import type { FileSegment } from '../base/placement.ts';
+import type { FileSegment } from '../base/model/placement.ts';
 import { readUint32Le } from '../base/text/binary-text.ts';
 
 /**

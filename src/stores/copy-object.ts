@@ -1,7 +1,7 @@
 /** Copies and deletes one version of an object within its store, by what the store can do. */
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import { MIB } from '../base/units.ts';
-import { forEachAtOnce } from '../base/work-limit.ts';
+import { forEachAtOnce } from '../base/limits/work-limit.ts';
 import type { StoreWriter, UploadWriter, WriteAnswer } from './store-writer.ts';
 import type { UfsObject, UnderStore } from './under-store.ts';
 

@@ -2,7 +2,7 @@
  * What the store of the hub and its door both know of a repository: the index of a commit, which the store
  * makes and the door reads from the caches, and the description that travels with it.
  */
-import type { ObjectAttributes } from '../base/object-attributes.ts';
+import type { ObjectAttributes } from '../base/model/object-attributes.ts';
 import { comparePaths } from './path.ts';
 
 /** What a client of the hub has to know about a commit, without asking the hub. */

@@ -2,7 +2,7 @@
  * The settings of mounts, gathered from the table of kinds. The configuration, `mount add`, the record
  * in Raft, OpenAPI and the help all take their names and rules from here.
  */
-import { parseFreshness } from '../base/path-rule.ts';
+import { parseFreshness } from '../base/model/path-rule.ts';
 import type { CredentialSource, MountSettings } from './mounts.ts';
 import { BUCKET_NAME, type Setting, type Settings, type StoreKind } from './kind.ts';
 import { STORE_KINDS } from './table.ts';

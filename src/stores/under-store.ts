@@ -7,7 +7,7 @@
 import type { CombinableSum, HashAlgorithm, SumAlgorithm } from '../base/checksums/crc-combine.ts';
 import type { WireError } from '../base/errors.ts';
 import { invariant } from '../base/invariant.ts';
-import type { ObjectAttributes } from '../base/object-attributes.ts';
+import type { ObjectAttributes } from '../base/model/object-attributes.ts';
 import type { StopSignal } from '../base/stop-signal.ts';
 import type { Endpoint } from '../base/net/endpoint.ts';
 import type { ResponseHead } from '../base/net/http-head.ts';

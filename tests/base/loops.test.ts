@@ -1,7 +1,7 @@
 import test from 'ava';
 import { pollUntil, repeat, sleep } from '../../src/base/clock.ts';
 import { StopController, unlessAborted } from '../../src/base/stop-signal.ts';
-import { forEachAtOnce } from '../../src/base/work-limit.ts';
+import { forEachAtOnce } from '../../src/base/limits/work-limit.ts';
 import { pass } from '../node/support/fakes.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 

@@ -5,7 +5,7 @@ import { retentionOf } from '../../src/upkeep/retention/retention-keeper.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import { RingloadError } from '../../src/base/errors.ts';
 import { jobId } from '../../src/base/ids.ts';
-import type { PathRule } from '../../src/base/path-rule.ts';
+import type { PathRule } from '../../src/base/model/path-rule.ts';
 import { randomInt, SeededRandom } from '../../src/base/random.ts';
 import type { Retention } from '../../src/cache/index/retention.ts';
 import type { Admission, SegmentKey } from '../../src/cache/segment-store.ts';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { lineOf } from '../../src/cli/commands/events.ts';
+import { lineOf } from '../../src/cli/commands/cluster/events.ts';
 
 function jobLine(state: string, counters: Record<string, number>): string {
   const value = { id: 'j1', state, path: 's3://b', counters };

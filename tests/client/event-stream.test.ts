@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import test from 'ava';
 import { RingloadError, toRingloadError } from '../../src/base/errors.ts';
-import { type EventSource, followEvents } from '../../src/cli/commands/events.ts';
+import { type EventSource, followEvents } from '../../src/cli/commands/cluster/events.ts';
 
 const event = (number: number, id: string): string =>
   `id: ${number}\nevent: rule\ndata: {"id":"${id}"}\n\n`;

@@ -1,7 +1,7 @@
 /** Every door through which the bytes of a file leave a peer, as its clients use it. */
 import { createHash } from 'node:crypto';
 import { RingloadError, type WireError } from '../../src/base/errors.ts';
-import { formatSegmentRequest } from '../../src/load/fill/segment-request.ts';
+import { formatSegmentRequest } from '../../src/load/fill/peers/segment-request.ts';
 import { signed } from '../http/s3/support.ts';
 import type { Peer } from '../support/peer-process.ts';
 

@@ -6,7 +6,7 @@
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import ava from 'ava';
-import { listMounts, unmountDevice } from '../../src/fuse/system.ts';
+import { listMounts, unmountDevice } from '../../src/fuse/kernel/system.ts';
 import { demoObjects } from '../../src/cli/sample/object-set.ts';
 import { readableBytes } from '../../src/cli/sample/readable.ts';
 import { startSampleStore } from '../../src/cli/sample/sample-store.ts';

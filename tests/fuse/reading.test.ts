@@ -7,7 +7,7 @@ import { createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { randomInt, SeededRandom } from '../../src/base/random.ts';
-import { shownName } from '../../src/fuse/names.ts';
+import { shownName } from '../../src/fuse/nodes/names.ts';
 import { Cluster, STEADY } from '../support/cluster.ts';
 import { ODD_KEYS, S3_ONLY_ODD_KEYS } from '../support/odd-keys.ts';
 import { requires } from '../support/requires.ts';

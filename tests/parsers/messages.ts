@@ -6,8 +6,11 @@ import {
   BATCH_MAX_COUNT,
   formatBatchRequest,
   parseBatchRequest,
-} from '../../src/load/fill/batch-request.ts';
-import { formatSegmentRequest, parseSegmentRequest } from '../../src/load/fill/segment-request.ts';
+} from '../../src/load/fill/peers/batch-request.ts';
+import {
+  formatSegmentRequest,
+  parseSegmentRequest,
+} from '../../src/load/fill/peers/segment-request.ts';
 import {
   decodeFrame,
   encodeFrame,

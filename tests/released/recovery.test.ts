@@ -1,5 +1,5 @@
 /** A recovery beside members of a release. */
-import { presentIds } from '../../src/cluster/state/member.ts';
+import { presentIds } from '../../src/cluster/state/records/member.ts';
 import { pass } from '../node/support/fakes.ts';
 import { requires } from '../support/requires.ts';
 import { CURRENT, MixedCluster } from './mixed-cluster.ts';

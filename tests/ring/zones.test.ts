@@ -1,7 +1,7 @@
 /** The ring by zone, compared with its definition, and its balance in unequal zones. */
 import test from 'ava';
 import { epoch } from '../../src/base/ids.ts';
-import { peersNear, type FileSegment } from '../../src/base/placement.ts';
+import { peersNear, type FileSegment } from '../../src/base/model/placement.ts';
 import { randomInt, SeededRandom } from '../../src/base/random.ts';
 import { Ring, type RingMember } from '../../src/ring/ring.ts';
 import { keysOf, memberOf, ringOf, zonedMembers } from './fixtures.ts';

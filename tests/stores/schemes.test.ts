@@ -19,11 +19,11 @@ const ALLOWED: readonly (readonly [path: string, text: RegExp, reason: string])[
   ['src/cluster/state/cluster-format.ts', /\(\?:s3\|hf\):/g, 'what released peers know'],
   ['src/cli/commands/sample-store.ts', /s3:\/\//g, 'the sample store speaks S3'],
   ['src/cli/demo/stage.ts', /s3:\/\//g, 'the demo mounts the sample store'],
-  ['src/cli/load-summary.ts', /s3:\/\/\$\{name\}/g, 'a bucket of the S3 port'],
+  ['src/cli/text/load-summary.ts', /s3:\/\/\$\{name\}/g, 'a bucket of the S3 port'],
   ['src/http/alluxio/load-request.ts', /s3:\/\$\{path\}/g, 'a bucket of the S3 port'],
   ['src/node/ports/worker-port.ts', /stores\/s3\/kind/g, "Alluxio's clients take keys of S3"],
   ['src/http/hub/', /hf:\/\/|stores\/hub\//g, "the hub's door"],
-  ['src/cli/reader-addresses.ts', /stores\/hub\/kind/g, "the address of the hub's door"],
+  ['src/cli/text/reader-addresses.ts', /stores\/hub\/kind/g, "the address of the hub's door"],
   ['src/admin/config/schema/data-options.ts', /stores\/hub\/kind/g, "the option of the hub's door"],
 ];
 

@@ -2,7 +2,7 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { formatSize } from '../../src/base/units.ts';
-import { plural } from '../../src/cli/format.ts';
+import { plural } from '../../src/cli/text/format.ts';
 import type { ClusterView } from '../../src/http/contract/services.ts';
 import { DataVerdict, Loaded } from '../parts/loaded.tsx';
 import { Members } from '../parts/members.tsx';

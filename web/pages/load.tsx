@@ -1,7 +1,7 @@
 /** One load: its figures, its peers, what failed and why, and what can be done with it. */
 import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
-import { formatCopies, formatCount, formatSize, plural } from '../../src/cli/format.ts';
+import { formatCopies, formatCount, formatSize, plural } from '../../src/cli/text/format.ts';
 import { isActive, type JobStatus } from '../../src/load/job/report/job-status.ts';
 import { Failures } from '../parts/failures.tsx';
 import { Icon } from '../parts/icon.tsx';

@@ -1,7 +1,7 @@
 /** Loads: those that run, those that wait, those that are repeated, and those that have ended. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { formatCount, formatSize, plural } from '../../src/cli/format.ts';
+import { formatCount, formatSize, plural } from '../../src/cli/text/format.ts';
 import type { JobState } from '../../src/load/job/report/job-status.ts';
 import { Icon } from '../parts/icon.tsx';
 import { nameOf, RunningLoads } from '../parts/running-loads.tsx';

@@ -1,7 +1,7 @@
 /** The last hour: what clients read, where it came from, what the stores had to do. */
 import type { JSX } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
-import { formatCount, formatPercent, formatSize } from '../../src/cli/format.ts';
+import { formatCount, formatPercent, formatSize } from '../../src/cli/text/format.ts';
 import type { ClusterHistory } from '../../src/http/contract/services.ts';
 import { Chart } from '../parts/chart.tsx';
 import { Problem } from '../parts/problem.tsx';

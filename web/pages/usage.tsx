@@ -1,7 +1,7 @@
 /** Who uses the caches, by owner and by path. */
 import type { ComponentChildren, JSX } from 'preact';
-import { formatSize } from '../../src/cli/format.ts';
-import { figuresOf, limitsOf, pinnedText } from '../../src/cli/usage-text.ts';
+import { formatSize } from '../../src/cli/text/format.ts';
+import { figuresOf, limitsOf, pinnedText } from '../../src/cli/text/usage-text.ts';
 import type { OwnerUsage, PathUsage, Usage } from '../../src/http/contract/schemas/usage.ts';
 import { Problem } from '../parts/problem.tsx';
 import { ask } from '../state/api.ts';

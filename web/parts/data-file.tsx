@@ -2,8 +2,8 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { RuleAnswer } from '../../src/client/answers.ts';
-import { explainFile, type CachedExtent } from '../../src/cli/explain.ts';
-import { formatCopies, formatSize, plural } from '../../src/cli/format.ts';
+import { explainFile, type CachedExtent } from '../../src/cli/text/explain.ts';
+import { formatCopies, formatSize, plural } from '../../src/cli/text/format.ts';
 import type { ClusterView, FilePlacement } from '../../src/http/contract/services.ts';
 import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { sentenceOf } from '../words/sentence.ts';

@@ -1,7 +1,7 @@
 /** A directory: what is in it, how large it is, how much of it the caches hold. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { formatCount, formatPartOf, formatSize, plural } from '../../src/cli/format.ts';
+import { formatCount, formatPartOf, formatSize, plural } from '../../src/cli/text/format.ts';
 import type { CheckReport } from '../../src/upkeep/reports/cache-report.ts';
 import type { ChildrenPage } from '../../src/http/contract/services.ts';
 import { isOwnFile, kindOf } from '../../src/stores/table.ts';

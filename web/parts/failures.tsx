@@ -1,6 +1,6 @@
 /** Files that a load could not load, by cause. */
 import type { JSX } from 'preact';
-import { formatCount, plural } from '../../src/cli/format.ts';
+import { formatCount, plural } from '../../src/cli/text/format.ts';
 import type { FailedFile, JobStatus } from '../../src/load/job/report/job-status.ts';
 import { meaningOf } from '../words/problems.ts';
 import { Icon } from './icon.tsx';

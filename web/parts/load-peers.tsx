@@ -1,6 +1,6 @@
 /** What each peer has done for a load. */
 import type { JSX } from 'preact';
-import { formatCount, formatSize } from '../../src/cli/format.ts';
+import { formatCount, formatSize } from '../../src/cli/text/format.ts';
 import { isActive, type JobStatus } from '../../src/load/job/report/job-status.ts';
 import { useCell } from '../state/cell.ts';
 import { cluster } from '../state/polled.ts';

@@ -1,6 +1,6 @@
 /** Is my data there? What was loaded, and how much of it the caches still hold. */
 import type { JSX } from 'preact';
-import { formatSize } from '../../src/cli/format.ts';
+import { formatSize } from '../../src/cli/text/format.ts';
 import { book } from '../state/book.ts';
 import { useCell } from '../state/cell.ts';
 import { isAtOrBelow, presence, shareThere, type LoadedPath } from '../state/presence.ts';

@@ -1,7 +1,7 @@
 /** The members with their part of the ring, their disks and what comes in. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { formatPercent, formatSize, plural } from '../../src/cli/format.ts';
+import { formatPercent, formatSize, plural } from '../../src/cli/text/format.ts';
 import type { ClusterView, MemberView } from '../../src/http/contract/services.ts';
 import { shortNames } from '../words/names.ts';
 import { isLeading, standingOf, type Standing } from '../words/troubles.ts';

@@ -1,6 +1,6 @@
 /** All mounts: whether the peers reach their stores, and what is cached of them. */
 import type { JSX } from 'preact';
-import { formatSize, plural } from '../../src/cli/format.ts';
+import { formatSize, plural } from '../../src/cli/text/format.ts';
 import type { MountView } from '../../src/http/contract/services.ts';
 import { kindOf } from '../../src/stores/table.ts';
 import { useCell } from '../state/cell.ts';

@@ -1,7 +1,7 @@
 /** What can be done with a path: load it, keep it, let go of it. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { formatSize } from '../../src/cli/format.ts';
+import { formatSize } from '../../src/cli/text/format.ts';
 import type { RuleAnswer } from '../../src/client/answers.ts';
 import type { FreeEvent, FreeReport } from '../../src/upkeep/reports/cache-report.ts';
 import { ask, askLines, query } from '../state/api.ts';

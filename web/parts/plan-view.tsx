@@ -1,6 +1,6 @@
 /** The plan of a load: does it fit, what comes, from where, at whose cost. */
 import type { JSX } from 'preact';
-import { formatCount, formatDurationRange, formatSize, plural } from '../../src/cli/format.ts';
+import { formatCount, formatDurationRange, formatSize, plural } from '../../src/cli/text/format.ts';
 import type { LoadPlan, PlannedPeer } from '../../src/load/job/report/load-plan.ts';
 import { useCell } from '../state/cell.ts';
 import type { usePlan } from '../state/plan.ts';

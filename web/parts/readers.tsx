@@ -6,7 +6,7 @@ import {
   isOfHub,
   restEndpointOf,
   servingMembers,
-} from '../../src/cli/reader-addresses.ts';
+} from '../../src/cli/text/reader-addresses.ts';
 import type { ClusterView } from '../../src/http/contract/services.ts';
 import { book } from '../state/book.ts';
 import { useCell } from '../state/cell.ts';

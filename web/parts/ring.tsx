@@ -4,7 +4,7 @@
  */
 import type { JSX } from 'preact';
 import type { ClusterView, MemberView } from '../../src/http/contract/services.ts';
-import { formatPercent, formatSize } from '../../src/cli/format.ts';
+import { formatPercent, formatSize } from '../../src/cli/text/format.ts';
 import { isLeading, standingOf, type Standing } from '../words/troubles.ts';
 import { hueOf } from './hue.ts';
 

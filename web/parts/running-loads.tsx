@@ -1,8 +1,8 @@
 /** Loads that run: how far, how fast, how long still. */
 import type { JSX } from 'preact';
-import { formatCount, formatSize, plural } from '../../src/cli/format.ts';
+import { formatCount, formatSize, plural } from '../../src/cli/text/format.ts';
 import { averageRates, progressView } from '../../src/cli/progress/view.ts';
-import { bottleneckText } from '../../src/cli/bottleneck-text.ts';
+import { bottleneckText } from '../../src/cli/text/bottleneck-text.ts';
 import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { useCell } from '../state/cell.ts';
 import { active, cluster } from '../state/polled.ts';

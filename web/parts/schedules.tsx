@@ -1,6 +1,6 @@
 /** The loads that the cluster repeats, each with its last success and a button that ends it. */
 import type { JSX } from 'preact';
-import { plural } from '../../src/cli/format.ts';
+import { plural } from '../../src/cli/text/format.ts';
 import type { ScheduleStatus } from '../../src/http/contract/setup-services.ts';
 import { ask } from '../state/api.ts';
 import { useCell } from '../state/cell.ts';

@@ -1,7 +1,7 @@
 /** Reads all copies of a load from the disks, and tells whether they are as they were certified. */
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { formatCount, formatSize, plural } from '../../src/cli/format.ts';
+import { formatCount, formatSize, plural } from '../../src/cli/text/format.ts';
 import type { VerifyEvent } from '../../src/upkeep/reports/verify-report.ts';
 import { askLines } from '../state/api.ts';
 import { useDeed } from '../state/use-answer.ts';

@@ -1,5 +1,5 @@
 /** Times for people. */
-import { formatDuration } from '../../src/cli/format.ts';
+import { formatDuration } from '../../src/cli/text/format.ts';
 
 const DAY_MS = 86_400_000;
 

@@ -2,7 +2,7 @@
  * What is wrong in the cluster and what to do about it, in words, the most important first. Pure: tests call
  * it with views of clusters.
  */
-import { plural } from '../../src/cli/format.ts';
+import { plural } from '../../src/cli/text/format.ts';
 import { formatSize } from '../../src/base/units.ts';
 import type { ClusterView, MemberView } from '../../src/http/contract/services.ts';
 import type { JobState, JobStatus } from '../../src/load/job/report/job-status.ts';

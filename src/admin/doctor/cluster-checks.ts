@@ -1,5 +1,5 @@
 /** Checks the cluster as a whole: leader, members, and what differs between them. */
-import { groupBy } from '../../base/group-by.ts';
+import { groupBy } from '../../base/collections/group-by.ts';
 import type { CheckResult, ClusterView, MemberView } from '../../http/contract/services.ts';
 import type { ScheduleStatus } from '../../http/contract/setup-services.ts';
 import { note, ok, startOrRemove, wrong } from './check.ts';

@@ -2,7 +2,7 @@
 import type { Clock } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { StallWatch } from '../../base/stall-watch.ts';
-import { isPresent, presentIds } from '../../cluster/state/member.ts';
+import { isPresent, presentIds } from '../../cluster/state/records/member.ts';
 import type {
   CheckResult,
   ClusterChecks,
@@ -15,7 +15,7 @@ import { checkCluster, checkSchedules, leastOffset } from './cluster-checks.ts';
 import { withHostCheck } from './host-checks.ts';
 import { checkReach } from './peer-checks.ts';
 import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
-import { gather } from '../../base/peer-call.ts';
+import { gather } from '../../base/calls/peer-call.ts';
 import type { DoctorReport } from '../../cluster/membership/peer-calls.ts';
 import type { Principal } from '../../read/rights/principal.ts';
 import { checkTeams } from './team-checks.ts';

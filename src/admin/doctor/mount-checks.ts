@@ -2,7 +2,7 @@
 import { type Clock, withTimeout } from '../../base/clock.ts';
 import { type ErrorCode, type RingloadError, toRingloadError } from '../../base/errors.ts';
 import { formatSize, MIB } from '../../base/units.ts';
-import { forEachAtOnce } from '../../base/work-limit.ts';
+import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import type { CheckResult } from '../../http/contract/services.ts';
 import type { UfsObject, UnderStore, UnderStores } from '../../stores/under-store.ts';
 import { note, ok, timed, wrong } from './check.ts';

@@ -2,10 +2,10 @@
 import { connect } from 'node:net';
 import { availableParallelism } from 'node:os';
 import type { PeerId } from '../../base/ids.ts';
-import { FAN_OUT } from '../../base/relay-tree.ts';
+import { FAN_OUT } from '../../base/calls/relay-tree.ts';
 import { formatSize, MIB } from '../../base/units.ts';
-import { forEachAtOnce } from '../../base/work-limit.ts';
-import type { Member } from '../../cluster/state/member.ts';
+import { forEachAtOnce } from '../../base/limits/work-limit.ts';
+import type { Member } from '../../cluster/state/records/member.ts';
 import type { LoadedConfig } from '../config/load.ts';
 import { memoryLimit, openFileLimit } from '../config/system-limits.ts';
 import { allowsAnonymousS3, isLoopback, isRestOpen, mayOpenS3 } from '../config/trust.ts';

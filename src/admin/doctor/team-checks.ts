@@ -1,6 +1,6 @@
 /** Checks that no principal can take the whole cluster from the others. */
 import type { Principal } from '../../read/rights/principal.ts';
-import type { PinRecord } from '../../cluster/state/pin-record.ts';
+import type { PinRecord } from '../../cluster/state/records/pin-record.ts';
 import type { CheckResult } from '../../http/contract/services.ts';
 import { note, ok } from './check.ts';
 

@@ -9,7 +9,7 @@
 import type { Clock, Timer } from '../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { MountRecord } from '../../cluster/state/mount-record.ts';
+import type { MountRecord } from '../../cluster/state/records/mount-record.ts';
 import type { UfsConfig } from '../config/schema/schema.ts';
 import { MountTable, type MountConfig } from '../../stores/mounts.ts';
 import { canonicalRoot } from '../../stores/path.ts';

@@ -4,7 +4,7 @@
  */
 import { sleep, withTimeout, type Clock, type Timer, repeat } from '../../base/clock.ts';
 import { toRingloadError, type ErrorCode, type RingloadError } from '../../base/errors.ts';
-import { forEachAtOnce } from '../../base/work-limit.ts';
+import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import type { UnderStore, UnderStores } from '../../stores/under-store.ts';
 import { kindOf } from '../../stores/table.ts';
 

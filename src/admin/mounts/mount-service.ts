@@ -2,8 +2,8 @@
 import { type Clock, pollUntil } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { presentIds } from '../../cluster/state/member.ts';
-import { changedMount, type MountRecord } from '../../cluster/state/mount-record.ts';
+import { presentIds } from '../../cluster/state/records/member.ts';
+import { changedMount, type MountRecord } from '../../cluster/state/records/mount-record.ts';
 import { checkClusterMountPath, checkMountSettings } from '../config/cluster-mount.ts';
 import type {
   MountAnswer,

@@ -9,9 +9,9 @@
 import { readdir } from 'node:fs/promises';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
-import type { DiskShortage } from '../../base/disk-shortage.ts';
+import type { DiskShortage } from '../../base/model/disk-shortage.ts';
 import type { ErrorCode } from '../../base/errors.ts';
-import type { TalliedReads } from '../../base/read-tally.ts';
+import type { TalliedReads } from '../../base/model/read-tally.ts';
 import {
   type Counted,
   COUNTED,

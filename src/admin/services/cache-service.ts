@@ -5,7 +5,7 @@
 import { type Clock, pollUntil } from '../../base/clock.ts';
 import { invalidArgument } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
-import { snapshotPlaceOf } from '../../base/snapshot-path.ts';
+import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
 import type { FileCatalog } from '../../cache/file-catalog.ts';
 import type { SegmentKey, SegmentStore } from '../../cache/segment-store.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -23,7 +23,7 @@ import { FreeExecutor } from '../../upkeep/retention/free-executor.ts';
 import type { CheckEvent, FreeEvent, FreeStatus } from '../../upkeep/reports/cache-report.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
 import type { ReadLink } from '../../read/engine/sources/read-link.ts';
-import type { PathRule, RuleChanges } from '../../base/path-rule.ts';
+import type { PathRule, RuleChanges } from '../../base/model/path-rule.ts';
 import type { RulesInForce } from '../../cluster/state/rule-book.ts';
 import type { FileService } from '../../read/engine/door.ts';
 import { isSpace } from '../../read/snapshots/spaces.ts';

@@ -4,13 +4,13 @@
  * a client that is not connected.
  */
 import type { Clock } from '../../base/clock.ts';
-import { formatFreshness } from '../../base/path-rule.ts';
+import { formatFreshness } from '../../base/model/path-rule.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { isActiveState, rootsOf } from '../../cluster/state/job-record.ts';
-import { isOnRing } from '../../cluster/state/member.ts';
+import { isActiveState, rootsOf } from '../../cluster/state/records/job-record.ts';
+import { isOnRing } from '../../cluster/state/records/member.ts';
 import type { RuleBook } from '../../cluster/state/rule-book.ts';
 import type { ChangeService, FileChanges } from '../../http/contract/services.ts';
-import type { ReplicatedState } from '../../cluster/membership/replicated-state.ts';
+import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 
 export interface ChangeFeedOptions {

@@ -1,5 +1,5 @@
 /** Shows the cluster and carries out the requests of operators, on any peer. */
-import type { MountRecord } from '../../cluster/state/mount-record.ts';
+import type { MountRecord } from '../../cluster/state/records/mount-record.ts';
 import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
 import type { RepairReport, PeerFacts } from '../../cluster/membership/peer-calls.ts';
 import { type Clock, pollUntil } from '../../base/clock.ts';
@@ -7,9 +7,9 @@ import { RingloadError } from '../../base/errors.ts';
 import { clusterId, type PeerId } from '../../base/ids.ts';
 import type { FileCatalog } from '../../cache/file-catalog.ts';
 import type { CacheUsage, SegmentStore } from '../../cache/segment-store.ts';
-import type { PlacementKind } from '../../base/placement.ts';
+import type { PlacementKind } from '../../base/model/placement.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { isPresent, type Member } from '../../cluster/state/member.ts';
+import { isPresent, type Member } from '../../cluster/state/records/member.ts';
 import type {
   ClusterService,
   ClusterView,
@@ -20,7 +20,7 @@ import type {
   DifferenceView,
 } from '../../http/contract/services.ts';
 import { forceOut, checkLeave } from '../../cluster/membership/leaving.ts';
-import { COMMIT_DEADLINE_MS } from '../../cluster/membership/proposer.ts';
+import { COMMIT_DEADLINE_MS } from '../../cluster/membership/consensus/proposer.ts';
 import { changePlacement, expectedMoves } from './placement-change.ts';
 
 /** Short, because reports are only displayed: an unreachable member must not delay the answer. */

@@ -3,7 +3,10 @@ import type { LogIndex } from '../../base/ids.ts';
 import { type ClusterEvent, eventsBetween, eventsOf } from '../../cluster/state/cluster-events.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { EventPage, EventService } from '../../http/contract/services.ts';
-import type { ReplicatedState, StateChange } from '../../cluster/membership/replicated-state.ts';
+import type {
+  ReplicatedState,
+  StateChange,
+} from '../../cluster/membership/consensus/replicated-state.ts';
 
 /** Some 2 MB at most. A client that is further behind gets the whole state. */
 const KEPT_MAX_COUNT = 2_000;

@@ -1,9 +1,9 @@
 /** Reports whether this peer can do its work, with the reasons if it cannot. */
-import { shortageText } from '../../base/disk-shortage.ts';
+import { shortageText } from '../../base/model/disk-shortage.ts';
 import type { PeerId, RaftId } from '../../base/ids.ts';
 import type { SegmentStore } from '../../cache/segment-store.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { isPresent, type Member } from '../../cluster/state/member.ts';
+import { isPresent, type Member } from '../../cluster/state/records/member.ts';
 import type { HealthService } from '../../http/contract/services.ts';
 
 export interface HealthOptions {

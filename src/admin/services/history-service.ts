@@ -9,7 +9,7 @@ import type {
 import { History, type HistoryView, STEP_MS } from '../obs/history.ts';
 import type { Metrics } from '../obs/metrics.ts';
 import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
-import { presentIds } from '../../cluster/state/member.ts';
+import { presentIds } from '../../cluster/state/records/member.ts';
 import type { PeerHistory } from '../../cluster/membership/peer-calls.ts';
 
 type View = HistoryView<HistorySeries>;

@@ -6,9 +6,9 @@
 import type { Clock } from '../../base/clock.ts';
 import type { FileCatalog } from '../../cache/file-catalog.ts';
 import { formatNeededBy } from '../../cluster/state/cluster-format.ts';
-import type { PlacementKind } from '../../base/placement.ts';
+import type { PlacementKind } from '../../base/model/placement.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { isOnRing } from '../../cluster/state/member.ts';
+import { isOnRing } from '../../cluster/state/records/member.ts';
 import type { PlacementChange } from '../../http/contract/services.ts';
 import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
 import { expectedCopies, type Amount } from '../../upkeep/repair/repair-progress.ts';

@@ -2,13 +2,13 @@
 import { mayUse } from '../../read/rights/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { ScheduleResult } from '../../cluster/state/commands.ts';
-import { isBehind, type ScheduleRecord } from '../../cluster/state/schedule-record.ts';
+import { isBehind, type ScheduleRecord } from '../../cluster/state/records/schedule-record.ts';
 import type {
   ScheduleRequest,
   ScheduleService,
   ScheduleStatus,
 } from '../../http/contract/setup-services.ts';
-import { Scheduler, type SchedulerOptions } from '../../load/job/leader/scheduler.ts';
+import { Scheduler, type SchedulerOptions } from '../../load/job/leader/schedules/scheduler.ts';
 import { JobPreflight, type PreflightOptions } from '../../load/job/listing/job-preflight.ts';
 import { hiddenWarnings } from '../../load/job/report/warnings.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';

@@ -1,11 +1,11 @@
 /** Snapshots, offered by every peer. While this peer leads, it ends the holds and steps that were left. */
 import { repeat, type Timer } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
-import { copiesOf } from '../../base/copies.ts';
-import { snapshotPathOf } from '../../base/snapshot-path.ts';
+import { copiesOf } from '../../base/model/copies.ts';
+import { snapshotPathOf } from '../../base/model/snapshot-path.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { Command } from '../../cluster/state/commands.ts';
-import type { SnapshotRecord, SnapshotSet } from '../../cluster/state/snapshot-record.ts';
+import type { SnapshotRecord, SnapshotSet } from '../../cluster/state/records/snapshot-record.ts';
 import type { SnapshotService, SnapshotStatus } from '../../http/contract/snapshot-services.ts';
 import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
 import type { SnapshotNames } from '../../read/snapshots/snapshot-names.ts';

@@ -1,16 +1,16 @@
 /** Who uses the caches: what all peers hold and have served, by path and by owner. See docs/guide/cache.md. */
 import { mayUse, type Principal } from '../../read/rights/principal.ts';
-import { groupBy } from '../../base/group-by.ts';
-import type { LimitsOf } from '../../base/principal-limits.ts';
+import { groupBy } from '../../base/collections/group-by.ts';
+import type { LimitsOf } from '../../base/model/principal-limits.ts';
 import type { CachedBytesCount, PeerUsage } from '../../upkeep/retention/usage/cached-bytes.ts';
 import { NO_READS, sumOfReads, type ReadBook } from '../../upkeep/retention/usage/read-book.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { rootsOf } from '../../cluster/state/job-record.ts';
+import { rootsOf } from '../../cluster/state/records/job-record.ts';
 import { keptItems, sumOfBytes } from '../../cluster/state/kept-bytes.ts';
-import { presentIds } from '../../cluster/state/member.ts';
-import { activeJobsOf, schedulesOf } from '../../cluster/state/owner-limits.ts';
+import { presentIds } from '../../cluster/state/records/member.ts';
+import { activeJobsOf, schedulesOf } from '../../cluster/state/apply/owner-limits.ts';
 import { pathsUpwards, type RuleBook } from '../../cluster/state/rule-book.ts';
-import { currentOf } from '../../cluster/state/snapshot-record.ts';
+import { currentOf } from '../../cluster/state/records/snapshot-record.ts';
 import type { OwnerUsage, PathUsage, Usage } from '../../http/contract/schemas/usage.ts';
 import type { UsageService } from '../../http/contract/services.ts';
 import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';

@@ -2,8 +2,8 @@
  * Verifies jobs, on any peer: reads the certificate from the replicated state and lets the owners
  * check their disks.
  */
-import { copiesOf } from '../../base/copies.ts';
-import { wholeCopyAmong } from '../../cluster/state/job-record.ts';
+import { copiesOf } from '../../base/model/copies.ts';
+import { wholeCopyAmong } from '../../cluster/state/records/job-record.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
 import { Attempts, type AttemptsOptions } from '../../load/job/leader/attempts.ts';

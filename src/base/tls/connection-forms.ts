@@ -4,7 +4,7 @@
  */
 import type { Socket } from 'node:net';
 import { createServer, type Server } from 'node:tls';
-import { BoundedMap } from '../bounded-map.ts';
+import { BoundedMap } from '../collections/bounded-map.ts';
 import type { ErrorCode } from '../errors.ts';
 import { sendLastAnswer } from '../http/closing.ts';
 import type { TlsPort } from '../tls-files.ts';

@@ -4,7 +4,7 @@
  *
  * Versions share counters by their hash: one may look read that is not, and is then dropped later.
  */
-import { hashOfText } from '../../base/change-marks.ts';
+import { hashOfText } from '../../base/collections/change-marks.ts';
 import type { ByteRange } from '../../base/http/byte-range.ts';
 import type { SegmentKey } from '../segment-store.ts';
 

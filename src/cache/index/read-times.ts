@@ -6,7 +6,7 @@
  * threads have no clock of their own for this: they copy the time that the main thread has set last.
  * A write that comes after the entry was given to another segment only makes that one look younger.
  */
-import { GrowingMemory } from '../../base/shared-memory.ts';
+import { GrowingMemory } from '../../base/threads/shared-memory.ts';
 import type { EntryId } from './segment-memory.ts';
 
 /** Times count hundredths of a second since the cache was opened, modulo 2^32: 497 days. */

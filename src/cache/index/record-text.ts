@@ -1,5 +1,5 @@
 /** Records of files as short texts, for threads and other peers. The path is not in them. */
-import type { ObjectAttributes } from '../../base/object-attributes.ts';
+import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { DescribedFile } from '../file-catalog.ts';
 
 type Encoded = readonly [

@@ -2,7 +2,7 @@
  * The memory of the segment index, which the threads that serve readers share. The main thread
  * writes it through {@link SegmentIndex}; other threads look segments up with {@link SharedSegments}.
  */
-import { GrowingMemory, SequenceLock } from '../../base/shared-memory.ts';
+import { GrowingMemory, SequenceLock } from '../../base/threads/shared-memory.ts';
 import type { KeyHash } from './key-hash.ts';
 
 /** Number of an entry, 1 or more. */

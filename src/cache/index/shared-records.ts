@@ -20,12 +20,12 @@
  * path of 60 characters takes about 260 bytes.
  */
 import { createHash } from 'node:crypto';
-import { ChangeMarks, hashOfText } from '../../base/change-marks.ts';
-import { GrowingMemory, SequenceLock } from '../../base/shared-memory.ts';
+import { ChangeMarks, hashOfText } from '../../base/collections/change-marks.ts';
+import { GrowingMemory, SequenceLock } from '../../base/threads/shared-memory.ts';
 import type { DescribedFile } from '../file-catalog.ts';
 import { OpenReads } from './open-reads.ts';
 import { decodeRecord, encodeRecord } from './record-text.ts';
-import { snapshotPlaceOf } from '../../base/snapshot-path.ts';
+import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
 
 /** Memory for 1.2 million records. */
 export const SHARED_RECORDS_MAX_BYTES = 320 * 1024 * 1024;

@@ -43,7 +43,7 @@ import {
   residentOf,
   type StoreParts,
 } from './store-parts.ts';
-import type { FilePool } from '../../base/file-pool.ts';
+import type { FilePool } from '../../base/limits/file-pool.ts';
 import { cacheIoError, type DiskFile } from './regions/disk.ts';
 import {
   FileReservation,

@@ -26,7 +26,7 @@ import { SegmentTable } from '../index/segment-table.ts';
 import { CacheDirectory } from './regions/cache-directory.ts';
 import { ChangeSignal } from '../regions/place-finder.ts';
 import { nodeDisk, type Disk } from './regions/disk.ts';
-import { FilePool } from '../../base/file-pool.ts';
+import { FilePool } from '../../base/limits/file-pool.ts';
 import { FileSegmentStore } from './file-segment-store.ts';
 import { LateReading } from './late-reading.ts';
 import { LeaseRecords } from './regions/lease-records.ts';

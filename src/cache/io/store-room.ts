@@ -3,7 +3,7 @@ import type { JobId } from '../../base/ids.ts';
 import { formatSize } from '../../base/units.ts';
 import { EVICTABLE, RANK_PINNED, type Quota, type Retention } from '../index/retention.ts';
 import type { EntryId } from '../index/segment-index.ts';
-import { isInPart, stepOf, WHOLE_PART } from '../../base/part.ts';
+import { isInPart, stepOf, WHOLE_PART } from '../../base/model/part.ts';
 import {
   Contents,
   largestParts,

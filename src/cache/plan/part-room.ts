@@ -2,7 +2,7 @@
  * Finds the largest part of a load that one cache has room for. It counts region by region, because room
  * is gained only by emptying a region, and what has to stay is moved.
  */
-import { WHOLE_PART } from '../../base/part.ts';
+import { WHOLE_PART } from '../../base/model/part.ts';
 import { GAIN_MIN_SHARE, paddingOf } from '../regions/region-set.ts';
 
 /** What a load would put on one peer. Bytes include padding. */

@@ -4,7 +4,7 @@
  * waits for a limited time until a place is free.
  */
 import type { Clock } from '../../base/clock.ts';
-import { shortageText } from '../../base/disk-shortage.ts';
+import { shortageText } from '../../base/model/disk-shortage.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { RANK_PINNED } from '../index/retention.ts';
 import type { EvictionSteps } from './eviction-steps.ts';

@@ -8,7 +8,7 @@ import type { MountStatus } from '../../fuse/control.ts';
 import type { DaemonOrder, MountSettings, WriteSettings } from '../../fuse/settings.ts';
 import { canonicalRoot } from '../../load/job/spec/canonical-path.ts';
 import { type CliContext, parseTimeoutMs } from '../context.ts';
-import { formatCount, formatSize, plural, printable, tableLines } from '../format.ts';
+import { formatCount, formatSize, plural, printable, tableLines } from '../text/format.ts';
 import type { CommandInput } from '../input.ts';
 import { packageVersion } from './version.ts';
 
@@ -124,7 +124,7 @@ async function checkDirectory(
 ): Promise<void> {
   const client = await context.connect();
   // Loaded directories below it can be read while the store is away.
-  const { hasCachedBelow } = await import('../../fuse/tree.ts');
+  const { hasCachedBelow } = await import('../../fuse/nodes/tree.ts');
   const cached = await hasCachedBelow(client, path).catch(() => undefined);
   if (cached === true) return;
   const { files, directories } = await client

@@ -11,7 +11,7 @@ import { CONFIG_OPTIONS, type ConfigOption } from '../../admin/config/schema/sch
 import { PRESET_NAMES } from '../../admin/config/schema/presets.ts';
 import { checkTlsFiles } from '../../admin/config/trust.ts';
 import type { CliContext } from '../context.ts';
-import { printable, tableLines } from '../format.ts';
+import { printable, tableLines } from '../text/format.ts';
 import type { OptionSpec } from '../command.ts';
 import type { CommandInput } from '../input.ts';
 import { packageVersion } from './version.ts';

@@ -5,7 +5,7 @@ import { silentLogger } from '../../base/logger.ts';
 import { localPathOf } from '../content.ts';
 import { Peers } from '../../client/peers.ts';
 import { authoritiesIn, type CliContext } from '../context.ts';
-import { formatCount, formatSize, plural, printable } from '../format.ts';
+import { formatCount, formatSize, plural, printable } from '../text/format.ts';
 import { cachedFiles } from './cached-files.ts';
 import { Copier, type Copy } from './copier.ts';
 import { allFiles, placed, ringOf } from './listing.ts';

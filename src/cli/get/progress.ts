@@ -1,5 +1,5 @@
 /** The figures of `get -r`, and their bar on a terminal. */
-import { formatCount, formatDuration, formatRate, formatSize } from '../format.ts';
+import { formatCount, formatDuration, formatRate, formatSize } from '../text/format.ts';
 import { RateMeter } from '../progress/reporter.ts';
 import { renderBar } from '../progress/view.ts';
 import type { Terminal } from '../terminal.ts';

@@ -4,7 +4,7 @@
  * time, so that tests can control it.
  */
 import { isActive, type JobStatus } from '../../load/job/report/job-status.ts';
-import { printable } from '../format.ts';
+import { printable } from '../text/format.ts';
 import { averageRates, percentOf, type ProgressView, progressView, renderBar } from './view.ts';
 
 export const PLAIN_INTERVAL_MS = 10_000;

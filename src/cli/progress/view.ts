@@ -7,7 +7,7 @@ import {
   formatSize,
   plural,
   printable,
-} from '../format.ts';
+} from '../text/format.ts';
 
 export interface ProgressView {
   readonly state: string;

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { RingloadError } from '../../base/errors.ts';
 import { isUuid, type PeerId, peerId } from '../../base/ids.ts';
 import { MIB } from '../../base/units.ts';
-import { formatSize, systemWords } from '../format.ts';
+import { formatSize, systemWords } from '../text/format.ts';
 import { isPrivate } from './meeting.ts';
 import { CACHE_MIN_BYTES } from './plan.ts';
 

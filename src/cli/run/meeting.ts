@@ -20,7 +20,7 @@ import { lstat, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:f
 import { get } from 'node:http';
 import { join } from 'node:path';
 import { RingloadError } from '../../base/errors.ts';
-import { systemWords } from '../format.ts';
+import { systemWords } from '../text/format.ts';
 import { type Plan, termsOf } from './plan.ts';
 import { poll } from './poll.ts';
 

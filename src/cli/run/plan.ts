@@ -9,7 +9,7 @@ import { mount } from '../../admin/config/schema/mount.ts';
 import { canonicalRoot, quoted } from '../../load/job/spec/canonical-path.ts';
 import { kindOf } from '../../stores/table.ts';
 import type { SubmitRequest } from '../../client/client.ts';
-import { parseOwnLoad } from '../commands/load-request.ts';
+import { parseOwnLoad } from '../commands/loads/load-request.ts';
 import { parseTimeoutMs } from '../context.ts';
 import { CommandInput } from '../input.ts';
 import { type Place, placeOf } from './place.ts';

@@ -12,8 +12,8 @@ import {
 } from '../../base/errors.ts';
 import { MIB } from '../../base/units.ts';
 import { RingloadClient } from '../../client/client.ts';
-import { commonCause, failureLine } from '../commands/load-run.ts';
-import { printable } from '../format.ts';
+import { commonCause, failureLine } from '../commands/loads/load-run.ts';
+import { printable } from '../text/format.ts';
 import { Processes, type Started, textOf } from '../processes.ts';
 import { ProgressReporter } from '../progress/reporter.ts';
 import type { Terminal } from '../terminal.ts';

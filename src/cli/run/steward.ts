@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { mkdir } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import { invalidArgument, toRingloadError, toWireError } from '../../base/errors.ts';
-import { systemWords } from '../format.ts';
+import { systemWords } from '../text/format.ts';
 import { Terminal } from '../terminal.ts';
 import { Meeting, type Secrets } from './meeting.ts';
 import { type Plan, requireSameTerms, termsOf } from './plan.ts';

@@ -11,7 +11,7 @@ import type { Socket } from 'node:net';
 import { getSystemErrorMap } from 'node:util';
 import { fromWireError, RingloadError } from '../../base/errors.ts';
 import type { CliContext } from '../context.ts';
-import { printable, systemWords } from '../format.ts';
+import { printable, systemWords } from '../text/format.ts';
 import type { CommandInput } from '../input.ts';
 import { wordsOfNode } from '../processes.ts';
 import { type Command, endProcess, exitCodeOf, mayExist, startCommand } from './command.ts';

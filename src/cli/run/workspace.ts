@@ -11,7 +11,7 @@ import { connect, createServer, type Socket } from 'node:net';
 import { hostname, tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { RingloadError } from '../../base/errors.ts';
-import { systemWords } from '../format.ts';
+import { systemWords } from '../text/format.ts';
 import { isPrivate, leaveMeeting, type Seat } from './meeting.ts';
 import type { Place } from './place.ts';
 import { isInside } from './plan.ts';

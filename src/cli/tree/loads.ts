@@ -1,6 +1,6 @@
 /** Commands for loads, jobs and caches, and the older names that Alluxio uses for them. */
 import type { CommandSpec, OptionSpec } from '../command.ts';
-import { ALLUXIO_LOAD_OPTIONS, OWN_LOAD_OPTIONS } from '../commands/load-request.ts';
+import { ALLUXIO_LOAD_OPTIONS, OWN_LOAD_OPTIONS } from '../commands/loads/load-request.ts';
 
 const JOB_ARGUMENT = {
   name: '<job>',
@@ -27,9 +27,9 @@ const alluxioLoad: CommandSpec = {
   options: ALLUXIO_LOAD_OPTIONS,
   usageExitCode: 1,
   run: async (context, input) => {
-    const { parseAlluxioLoad } = await import('../commands/load-request.ts');
+    const { parseAlluxioLoad } = await import('../commands/loads/load-request.ts');
     const request = await parseAlluxioLoad(input);
-    const { runAlluxioLoad } = await import('../commands/load-run.ts');
+    const { runAlluxioLoad } = await import('../commands/loads/load-run.ts');
     return runAlluxioLoad(context, request);
   },
 };
@@ -51,9 +51,9 @@ export const load: CommandSpec = {
   ],
   options: OWN_LOAD_OPTIONS,
   run: async (context, input) => {
-    const { parseOwnLoad } = await import('../commands/load-request.ts');
+    const { parseOwnLoad } = await import('../commands/loads/load-request.ts');
     const request = await parseOwnLoad(input);
-    const { runOwnLoad } = await import('../commands/load-run.ts');
+    const { runOwnLoad } = await import('../commands/loads/load-run.ts');
     return runOwnLoad(context, request);
   },
 };
@@ -74,7 +74,8 @@ const jobFree: CommandSpec = {
     { flags: '--stop', description: 'stop a free that was started at the same peer' },
     { flags: '--even-pinned', description: 'also free pinned files' },
   ],
-  run: async (context, input) => (await import('../commands/cache.ts')).runJobFree(context, input),
+  run: async (context, input) =>
+    (await import('../commands/data/cache.ts')).runJobFree(context, input),
 };
 
 export const job: CommandSpec = {
@@ -109,7 +110,7 @@ export const job: CommandSpec = {
         { flags: '--ids', description: 'print only ids' },
       ],
       run: async (context, input) =>
-        (await import('../commands/job.ts')).runJobList(context, input),
+        (await import('../commands/loads/job.ts')).runJobList(context, input),
     },
     {
       name: 'status',
@@ -121,7 +122,7 @@ export const job: CommandSpec = {
       arguments: [JOB_ARGUMENT],
       options: [WAIT_OPTION],
       run: async (context, input) =>
-        (await import('../commands/job.ts')).runJobStatus(context, input),
+        (await import('../commands/loads/job.ts')).runJobStatus(context, input),
     },
     {
       name: 'stop',
@@ -129,7 +130,7 @@ export const job: CommandSpec = {
       examples: [{ line: 'job stop s3://bucket/data', does: 'exit 1 if nothing was running' }],
       arguments: [JOB_ARGUMENT],
       run: async (context, input) =>
-        (await import('../commands/job.ts')).runJobStop(context, input),
+        (await import('../commands/loads/job.ts')).runJobStop(context, input),
     },
     {
       name: 'retry',
@@ -138,7 +139,7 @@ export const job: CommandSpec = {
       arguments: [JOB_ARGUMENT],
       options: [WAIT_OPTION],
       run: async (context, input) =>
-        (await import('../commands/job.ts')).runJobRetry(context, input),
+        (await import('../commands/loads/job.ts')).runJobRetry(context, input),
     },
     {
       name: 'verify',
@@ -155,7 +156,7 @@ export const job: CommandSpec = {
         },
       ],
       run: async (context, input) =>
-        (await import('../commands/job.ts')).runJobVerify(context, input),
+        (await import('../commands/loads/job.ts')).runJobVerify(context, input),
     },
     jobFree,
     {
@@ -164,7 +165,7 @@ export const job: CommandSpec = {
       examples: [{ line: 'job unschedule s3://bucket/data', does: 'load it no more' }],
       arguments: [{ name: '<schedule>', description: 'id, alias or path of a schedule' }],
       run: async (context, input) =>
-        (await import('../commands/schedule.ts')).runJobUnschedule(context, input),
+        (await import('../commands/loads/schedule.ts')).runJobUnschedule(context, input),
     },
   ],
 };
@@ -186,7 +187,7 @@ const checkCached: CommandSpec = {
   arguments: [PATH_ARGUMENT],
   options: CHECK_OPTIONS,
   run: async (context, input) =>
-    (await import('../commands/cache.ts')).runCacheCheck(context, input),
+    (await import('../commands/data/cache.ts')).runCacheCheck(context, input),
 };
 
 const PRIORITY_OPTION: OptionSpec = {
@@ -211,7 +212,7 @@ export const cache: CommandSpec = {
       arguments: [PATH_ARGUMENT],
       options: [{ flags: '--even-pinned', description: 'also free pinned files' }],
       run: async (context, input) =>
-        (await import('../commands/cache.ts')).runCacheFree(context, input),
+        (await import('../commands/data/cache.ts')).runCacheFree(context, input),
     },
     {
       name: 'check',
@@ -223,7 +224,7 @@ export const cache: CommandSpec = {
       arguments: [PATH_ARGUMENT],
       options: CHECK_OPTIONS,
       run: async (context, input) =>
-        (await import('../commands/cache.ts')).runCacheCheck(context, input),
+        (await import('../commands/data/cache.ts')).runCacheCheck(context, input),
     },
     {
       name: 'pin',
@@ -232,7 +233,7 @@ export const cache: CommandSpec = {
       arguments: [PATH_ARGUMENT],
       options: [PRIORITY_OPTION],
       run: async (context, input) =>
-        (await import('../commands/cache.ts')).runPin(context, input, true),
+        (await import('../commands/data/cache.ts')).runPin(context, input, true),
     },
     {
       name: 'unpin',
@@ -240,7 +241,7 @@ export const cache: CommandSpec = {
       examples: [{ line: 'cache unpin s3://bucket/models', does: 'remove the pin' }],
       arguments: [PATH_ARGUMENT],
       run: async (context, input) =>
-        (await import('../commands/cache.ts')).runPin(context, input, false),
+        (await import('../commands/data/cache.ts')).runPin(context, input, false),
     },
     {
       name: 'rule',
@@ -266,19 +267,20 @@ export const cache: CommandSpec = {
         },
         { flags: '--remove', description: 'remove the rule, including a pin' },
       ],
-      run: async (context, input) => (await import('../commands/cache.ts')).runRule(context, input),
+      run: async (context, input) =>
+        (await import('../commands/data/cache.ts')).runRule(context, input),
     },
     {
       name: 'usage',
       summary: 'show who uses the caches, by path and by owner',
       examples: [{ line: 'cache usage', does: 'cached and pinned bytes, limits, reads' }],
-      run: async (context) => (await import('../commands/usage.ts')).runUsage(context),
+      run: async (context) => (await import('../commands/data/usage.ts')).runUsage(context),
     },
     {
       name: 'rules',
       summary: 'list the rules of all paths',
       examples: [{ line: 'cache rules --json', does: 'for programs' }],
-      run: async (context) => (await import('../commands/cache.ts')).listRules(context),
+      run: async (context) => (await import('../commands/data/cache.ts')).listRules(context),
     },
   ],
 };
@@ -299,7 +301,7 @@ export const priority: CommandSpec = {
       ],
       options: [{ flags: '--path <path>', description: 'file or directory' }, PRIORITY_OPTION],
       run: async (context, input) =>
-        (await import('../commands/cache.ts')).runPriorityAdd(context, input),
+        (await import('../commands/data/cache.ts')).runPriorityAdd(context, input),
     },
   ],
 };

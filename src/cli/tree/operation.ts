@@ -32,7 +32,8 @@ export const events: CommandSpec = {
       description: 'begin after this event; its number is the same on all peers',
     },
   ],
-  run: async (context, input) => (await import('../commands/events.ts')).runEvents(context, input),
+  run: async (context, input) =>
+    (await import('../commands/cluster/events.ts')).runEvents(context, input),
 };
 
 export const doctor: CommandSpec = {
@@ -43,7 +44,7 @@ export const doctor: CommandSpec = {
     { line: 'doctor', does: 'what is wrong comes first, with what mends it' },
     { line: 'doctor --peer 10.0.0.7:19999 --json', does: 'for programs' },
   ],
-  run: async (context) => (await import('../commands/doctor.ts')).runDoctor(context),
+  run: async (context) => (await import('../commands/cluster/doctor.ts')).runDoctor(context),
 };
 
 export const support: CommandSpec = {
@@ -54,7 +55,8 @@ export const support: CommandSpec = {
     { line: 'support /tmp/report.tar.gz', does: 'into that file, which must not exist' },
   ],
   arguments: [{ name: '[file]', description: 'file to write', completes: 'file' }],
-  run: async (context, input) => (await import('../commands/doctor.ts')).runSupport(context, input),
+  run: async (context, input) =>
+    (await import('../commands/cluster/doctor.ts')).runSupport(context, input),
 };
 
 const NAME_ARGUMENT = { name: '<name>', description: 'of a person or program' } as const;
@@ -102,7 +104,7 @@ export const access: CommandSpec = {
       options: OPTIONS,
       local: true,
       run: async (context, input) =>
-        (await import('../commands/access.ts')).runAccessToken(context, input),
+        (await import('../commands/cluster/access.ts')).runAccessToken(context, input),
     },
     {
       name: 'key',
@@ -117,7 +119,7 @@ export const access: CommandSpec = {
       options: OPTIONS,
       local: true,
       run: async (context, input) =>
-        (await import('../commands/access.ts')).runAccessKey(context, input),
+        (await import('../commands/cluster/access.ts')).runAccessKey(context, input),
     },
   ],
 };
@@ -152,13 +154,13 @@ export const mount: CommandSpec = {
       ],
       arguments: [PATH_ARGUMENT, SETTINGS_ARGUMENT],
       run: async (context, input) =>
-        (await import('../commands/mount.ts')).runMountChange(context, input, 'add'),
+        (await import('../commands/cluster/mount.ts')).runMountChange(context, input, 'add'),
     },
     {
       name: 'list',
       summary: 'list the mounts, and whether each peer can use their stores',
       examples: [{ line: 'mount list --json', does: 'for programs' }],
-      run: async (context) => (await import('../commands/mount.ts')).runMountList(context),
+      run: async (context) => (await import('../commands/cluster/mount.ts')).runMountList(context),
     },
     {
       name: 'set',
@@ -169,7 +171,7 @@ export const mount: CommandSpec = {
       ],
       arguments: [PATH_ARGUMENT, SETTINGS_ARGUMENT],
       run: async (context, input) =>
-        (await import('../commands/mount.ts')).runMountChange(context, input, 'set'),
+        (await import('../commands/cluster/mount.ts')).runMountChange(context, input, 'set'),
     },
     {
       name: 'remove',
@@ -177,7 +179,7 @@ export const mount: CommandSpec = {
       examples: [{ line: 'mount remove s3://bucket', does: 'the under store is not changed' }],
       arguments: [PATH_ARGUMENT],
       run: async (context, input) =>
-        (await import('../commands/mount.ts')).runMountRemove(context, input),
+        (await import('../commands/cluster/mount.ts')).runMountRemove(context, input),
     },
   ],
 };

@@ -1,6 +1,6 @@
 /** The command that gives one job a cache and a folder. */
 import type { CommandSpec } from '../command.ts';
-import { OWN_LOAD_OPTIONS } from '../commands/load-request.ts';
+import { OWN_LOAD_OPTIONS } from '../commands/loads/load-request.ts';
 
 /** The options of `load` that `run` has too. */
 const LOAD_FLAGS = ['replicas', 'include', 'exclude', 'fit'];

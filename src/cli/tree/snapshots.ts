@@ -21,7 +21,7 @@ export const snapshot: CommandSpec = {
       arguments: [{ ...PATH, name: '[path]' }],
       options: [{ flags: '--check', description: 'look for every file on the peers' }],
       run: async (context, input) =>
-        (await import('../commands/snapshot.ts')).runSnapshotList(context, input),
+        (await import('../commands/data/snapshot.ts')).runSnapshotList(context, input),
     },
     {
       name: 'rollback',
@@ -35,7 +35,7 @@ export const snapshot: CommandSpec = {
       ],
       arguments: [PATH, { name: '[id]', description: 'id of a snapshot, or its number' }],
       run: async (context, input) =>
-        (await import('../commands/snapshot.ts')).runSnapshotRollback(context, input),
+        (await import('../commands/data/snapshot.ts')).runSnapshotRollback(context, input),
     },
     {
       name: 'remove',
@@ -53,7 +53,7 @@ export const snapshot: CommandSpec = {
         { flags: '--force', description: 'also snapshots that somebody holds' },
       ],
       run: async (context, input) =>
-        (await import('../commands/snapshot.ts')).runSnapshotRemove(context, input),
+        (await import('../commands/data/snapshot.ts')).runSnapshotRemove(context, input),
     },
   ],
 };

@@ -31,7 +31,7 @@ import type {
   PeerIdentity,
   PeerNetwork,
 } from '../peer-network.ts';
-import type { MessageHandler, RequestHandler } from '../../base/peer-call.ts';
+import type { MessageHandler, RequestHandler } from '../../base/calls/peer-call.ts';
 import { refusalOf, unreachable, type RefusalReason } from '../refusal.ts';
 import { overloaded, type SessionContext } from './sessions/session-context.ts';
 import type { Admission, Dialler, Hello, Wire } from './frames/wire.ts';

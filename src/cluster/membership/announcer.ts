@@ -16,11 +16,16 @@ import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import { announcedFormat, COPIES_FORMAT, mayUseFormat } from '../state/cluster-format.ts';
-import { hasSameLabels, isPresent, type Announcement, type Member } from '../state/member.ts';
+import {
+  hasSameLabels,
+  isPresent,
+  type Announcement,
+  type Member,
+} from '../state/records/member.ts';
 import type { PeerNetwork } from '../peer-network.ts';
 import type { PeerCalls } from './peer-calls.ts';
-import type { Proposer } from './proposer.ts';
-import type { ReplicatedState } from './replicated-state.ts';
+import type { Proposer } from './consensus/proposer.ts';
+import type { ReplicatedState } from './consensus/replicated-state.ts';
 
 const CHECK_MS = 250;
 const COMMIT_DEADLINE_MS = 5000;

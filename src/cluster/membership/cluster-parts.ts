@@ -1,7 +1,7 @@
 /** What a peer has once it is connected to its cluster. */
 import type { PeerId } from '../../base/ids.ts';
 import type { ChangesInForce } from '../state/changes-in-force.ts';
-import type { Announcement } from '../state/member.ts';
+import type { Announcement } from '../state/records/member.ts';
 import type { PeerNetwork } from '../peer-network.ts';
 import type { Consensus } from '../../raft/consensus.ts';
 import type { DuplicateIdWatch } from './duplicate-id-watch.ts';
@@ -9,9 +9,9 @@ import type { HomeListener } from './entering/home-calls.ts';
 import type { FreesInForce } from './frees-in-force.ts';
 import type { Membership } from './membership.ts';
 import type { PeerCalls } from './peer-calls.ts';
-import type { Proposer } from './proposer.ts';
-import type { Recovery } from './recovery.ts';
-import type { ReplicatedState } from './replicated-state.ts';
+import type { Proposer } from './consensus/proposer.ts';
+import type { Recovery } from './consensus/recovery.ts';
+import type { ReplicatedState } from './consensus/replicated-state.ts';
 import type { RingView } from './ring-view.ts';
 
 export interface ClusterParts {

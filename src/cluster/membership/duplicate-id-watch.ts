@@ -17,7 +17,7 @@
 import { sleep, type Clock, type Timer, repeat } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { PeerId, RaftId } from '../../base/ids.ts';
-import { gather } from '../../base/peer-call.ts';
+import { gather } from '../../base/calls/peer-call.ts';
 import type { PeerAddress, PeerNetwork } from '../peer-network.ts';
 import type { AliveReply, PeerCalls } from './peer-calls.ts';
 

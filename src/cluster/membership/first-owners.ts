@@ -2,7 +2,7 @@
  * The owners of all keys as plain values, for threads that ask other peers by themselves: the
  * points of the ring, and the data endpoints of its members.
  */
-import type { FileSegment } from '../../base/placement.ts';
+import type { FileSegment } from '../../base/model/placement.ts';
 import { placementKey, pointOf } from '../../ring/hash-points.ts';
 import { collectOwners, firstIndexAt, type PointTable } from '../../ring/point-table.ts';
 

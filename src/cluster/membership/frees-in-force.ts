@@ -1,8 +1,8 @@
 /** The frees that this peer knows of, and what they mean for the data that it holds or receives. */
 import type { StopSignal } from '../../base/stop-signal.ts';
 import type { PeerId } from '../../base/ids.ts';
-import { FreeTable, type LoadedPath } from '../state/frees.ts';
-import type { ReplicatedState } from './replicated-state.ts';
+import { FreeTable, type LoadedPath } from '../state/records/frees.ts';
+import type { ReplicatedState } from './consensus/replicated-state.ts';
 
 export class FreesInForce {
   readonly #self: PeerId;

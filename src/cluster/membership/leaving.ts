@@ -5,7 +5,7 @@ import type { PeerId, RaftId } from '../../base/ids.ts';
 import { unlessAborted } from '../../base/stop-signal.ts';
 import { PRUNE_FORMAT } from '../state/cluster-format.ts';
 import type { ClusterState } from '../state/cluster-state.ts';
-import { isOnRing, isPresent, type Member } from '../state/member.ts';
+import { isOnRing, isPresent, type Member } from '../state/records/member.ts';
 import type { PeerNetwork } from '../peer-network.ts';
 import type { RaftStatus } from '../../raft/consensus.ts';
 import type { PeerCalls } from './peer-calls.ts';

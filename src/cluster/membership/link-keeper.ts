@@ -16,11 +16,11 @@
 import { repeat, type Clock, type Timer } from '../../base/clock.ts';
 import type { PeerId, RaftId } from '../../base/ids.ts';
 import { readsFormat } from '../state/cluster-format.ts';
-import { isPresent, type Member } from '../state/member.ts';
+import { isPresent, type Member } from '../state/records/member.ts';
 import type { LinkTarget, PeerAddress, PeerNetwork } from '../peer-network.ts';
 import type { Consensus } from '../../raft/consensus.ts';
 import type { AddressBook } from './member-search.ts';
-import type { ReplicatedState } from './replicated-state.ts';
+import type { ReplicatedState } from './consensus/replicated-state.ts';
 
 /** Peers that read this cluster format open links on demand; older ones expect all links. */
 const ON_DEMAND_FORMAT = 5;

@@ -3,18 +3,18 @@
  * deadline. Peers of released versions use the same names and payloads, so a row never changes its
  * meaning; CONTRIBUTING.md tells what those peers do with a new row or field.
  */
-import type { AuditEntry } from '../../base/audit.ts';
-import type { DiskShortage } from '../../base/disk-shortage.ts';
+import type { AuditEntry } from '../../base/model/audit.ts';
+import type { DiskShortage } from '../../base/model/disk-shortage.ts';
 import type { ClusterId, PeerId, RaftId } from '../../base/ids.ts';
-import type { ObjectAttributes } from '../../base/object-attributes.ts';
+import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import {
   bindCalls,
   call,
   message,
   type BoundCalls,
   type CallTransport,
-} from '../../base/peer-call.ts';
-import type { TreeOptions } from '../../base/relay-tree.ts';
+} from '../../base/calls/peer-call.ts';
+import type { TreeOptions } from '../../base/calls/relay-tree.ts';
 import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import type { CacheUsage, SegmentCheck, SegmentKey } from '../../cache/segment-store.ts';
 import type { VersionName } from '../../cache/index/open-reads.ts';
@@ -23,14 +23,14 @@ import type { PeerUsage } from '../../upkeep/retention/usage/cached-bytes.ts';
 import type { SpaceByRule } from '../../upkeep/retention/usage/pin-meter.ts';
 import type { FreedAmounts, FreeStatus } from '../../upkeep/reports/cache-report.ts';
 import type { WriteBegin, WriteEnd, WriteNote } from '../../upkeep/changes/written-names.ts';
-import type { PlacementKind } from '../../base/placement.ts';
-import type { ChangeGroup } from '../state/changes.ts';
+import type { PlacementKind } from '../../base/model/placement.ts';
+import type { ChangeGroup } from '../state/records/changes.ts';
 import type { Command, CommandResult } from '../state/commands.ts';
-import type { ExpectedInventory, JobRef } from '../state/job-record.ts';
-import type { Announcement } from '../state/member.ts';
-import type { MountRecord } from '../state/mount-record.ts';
+import type { ExpectedInventory, JobRef } from '../state/records/job-record.ts';
+import type { Announcement } from '../state/records/member.ts';
+import type { MountRecord } from '../state/records/mount-record.ts';
 import type { KeptNote } from '../../load/fill/kept-writes.ts';
-import { type Lease, LEASE_DEADLINE_MS, type LeaseRequest } from './lease-book.ts';
+import { type Lease, LEASE_DEADLINE_MS, type LeaseRequest } from './limits/lease-book.ts';
 import type { LargestParts, PartDemand } from '../../cache/plan/part-room.ts';
 import type { RoomLimit } from '../../load/job/room/rooms.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';

@@ -1,16 +1,16 @@
 /** The current ring and which of its members can be reached, as schedulers, readers and repair need it. */
-import { isSelected, ownersOfCopies } from '../../base/copies.ts';
+import { isSelected, ownersOfCopies } from '../../base/model/copies.ts';
 import {
   crossesZones,
   type FileSegment,
   type Owners,
   type PlacementKind,
   type SelectedPeer,
-} from '../../base/placement.ts';
+} from '../../base/model/placement.ts';
 import type { Clock } from '../../base/clock.ts';
-import { groupBy } from '../../base/group-by.ts';
+import { groupBy } from '../../base/collections/group-by.ts';
 import type { PeerId } from '../../base/ids.ts';
-import { isOnRing, isPresent, presentIds } from '../state/member.ts';
+import { isOnRing, isPresent, presentIds } from '../state/records/member.ts';
 import type { ClusterState } from '../state/cluster-state.ts';
 import type { Placement } from '../../load/job/placement.ts';
 import type { PeerNetwork } from '../peer-network.ts';

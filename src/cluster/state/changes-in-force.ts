@@ -1,5 +1,5 @@
 /** The changes of files that this peer has applied, and what they mean for a record. */
-import { NO_CHANGES, type Change, type ChangeLog, type ChangeMark } from './changes.ts';
+import { NO_CHANGES, type Change, type ChangeLog, type ChangeMark } from './records/changes.ts';
 import { pathsUpwards } from './rule-book.ts';
 
 interface Source {

@@ -1,7 +1,7 @@
 /** What one log entry has changed, in the words of clients that watch the cluster. */
 import type { LogIndex } from '../../base/ids.ts';
 import type { ClusterState } from './cluster-state.ts';
-import { rootsOf } from './job-record.ts';
+import { rootsOf } from './records/job-record.ts';
 
 export const EVENT_KINDS = ['job', 'member', 'mount', 'rule'] as const;
 export type EventKind = (typeof EVENT_KINDS)[number];

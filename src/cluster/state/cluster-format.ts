@@ -16,12 +16,12 @@
 import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { FORMAT_2_SETTINGS } from '../../stores/settings.ts';
-import { CHANGES_FORMAT } from './changes.ts';
+import { CHANGES_FORMAT } from './records/changes.ts';
 import type { Command } from './commands.ts';
-import { isPresent, type Announcement, type Member } from './member.ts';
-import type { MountChanges } from './mount-record.ts';
-import { OWNERS_FORMAT } from './pin-record.ts';
-import { RENAMES_FORMAT } from './renames.ts';
+import { isPresent, type Announcement, type Member } from './records/member.ts';
+import type { MountChanges } from './records/mount-record.ts';
+import { OWNERS_FORMAT } from './records/pin-record.ts';
+import { RENAMES_FORMAT } from './records/renames.ts';
 
 /** Format of the first release, whose peers do not announce a format. */
 export const FIRST_FORMAT = 1;
@@ -155,7 +155,7 @@ export function startsOf({ members }: State): [PeerId, number][] {
 const BATCH_FORMAT = 2;
 
 /**
- * Whether the peer responds to requests for many small segments, see `load/fill/batch-request.ts`.
+ * Whether the peer responds to requests for many small segments, see `load/fill/peers/batch-request.ts`.
  * @param endpoint the data endpoint of the peer, with `http:` or `https:`
  */
 export function knowsBatches({ members }: State, endpoint: string): boolean {

@@ -6,12 +6,12 @@
  */
 import { RingloadError, toWireError, type ErrorCode } from '../../base/errors.ts';
 import { epoch, type ClusterId, type Epoch, type JobId, type PeerId } from '../../base/ids.ts';
-import type { PathRule } from '../../base/path-rule.ts';
-import type { PlacementKind } from '../../base/placement.ts';
-import { NO_CHANGES, type ChangeLog } from './changes.ts';
+import type { PathRule } from '../../base/model/path-rule.ts';
+import type { PlacementKind } from '../../base/model/placement.ts';
+import { NO_CHANGES, type ChangeLog } from './records/changes.ts';
 import { CLUSTER_FORMAT, FIRST_FORMAT, newerFormat } from './cluster-format.ts';
 import type { CommandResult } from './commands.ts';
-import type { FreeRecord } from './frees.ts';
+import type { FreeRecord } from './records/frees.ts';
 import {
   isMeant,
   isSameLoad,
@@ -19,13 +19,13 @@ import {
   isActiveState,
   type JobRecord,
   type RecordedSpec,
-} from './job-record.ts';
-import type { Member } from './member.ts';
-import type { MountRecord } from './mount-record.ts';
-import type { PinState } from './pin-record.ts';
-import { NO_RENAMES, type RenameLog } from './renames.ts';
-import type { ScheduleRecord } from './schedule-record.ts';
-import type { SnapshotState, SnapshotSet } from './snapshot-record.ts';
+} from './records/job-record.ts';
+import type { Member } from './records/member.ts';
+import type { MountRecord } from './records/mount-record.ts';
+import type { PinState } from './records/pin-record.ts';
+import { NO_RENAMES, type RenameLog } from './records/renames.ts';
+import type { ScheduleRecord } from './records/schedule-record.ts';
+import type { SnapshotState, SnapshotSet } from './records/snapshot-record.ts';
 
 export interface ClusterState extends SnapshotState, PinState {
   /** The cluster format in use; see `cluster-format.ts`. */

@@ -5,16 +5,16 @@
  */
 import type { WireError } from '../../base/errors.ts';
 import type { ClusterId, JobId, PeerId, Term } from '../../base/ids.ts';
-import type { RuleChanges } from '../../base/path-rule.ts';
-import type { PlacementKind } from '../../base/placement.ts';
-import type { PrincipalLimits } from '../../base/principal-limits.ts';
-import type { ChangeGroup } from './changes.ts';
-import type { JobCheckpoint, RecordedSpec, RecordedState } from './job-record.ts';
-import type { Announcement } from './member.ts';
-import type { MountChanges, MountRecord } from './mount-record.ts';
-import type { RenameCommand } from './renames.ts';
-import type { RunFailure, ScheduleRecord, ScheduleSettings } from './schedule-record.ts';
-import type { SnapshotHolder, SnapshotRecord } from './snapshot-record.ts';
+import type { RuleChanges } from '../../base/model/path-rule.ts';
+import type { PlacementKind } from '../../base/model/placement.ts';
+import type { PrincipalLimits } from '../../base/model/principal-limits.ts';
+import type { ChangeGroup } from './records/changes.ts';
+import type { JobCheckpoint, RecordedSpec, RecordedState } from './records/job-record.ts';
+import type { Announcement } from './records/member.ts';
+import type { MountChanges, MountRecord } from './records/mount-record.ts';
+import type { RenameCommand } from './records/renames.ts';
+import type { RunFailure, ScheduleRecord, ScheduleSettings } from './records/schedule-record.ts';
+import type { SnapshotHolder, SnapshotRecord } from './records/snapshot-record.ts';
 
 export type Command = Change & {
   /** The command is refused if it takes the principal beyond these. The proposer adds them. */

@@ -1,11 +1,11 @@
 /** What counts toward the bytes that a principal keeps from eviction. */
-import { isSelected, type Copies } from '../../base/copies.ts';
+import { isSelected, type Copies } from '../../base/model/copies.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import type { ClusterState } from './cluster-state.ts';
-import { isActiveState, rootsOf, type JobRecord } from './job-record.ts';
-import { isOnRing } from './member.ts';
-import type { PinRecord } from './pin-record.ts';
-import type { SnapshotRecord } from './snapshot-record.ts';
+import { isActiveState, rootsOf, type JobRecord } from './records/job-record.ts';
+import { isOnRing } from './records/member.ts';
+import type { PinRecord } from './records/pin-record.ts';
+import type { SnapshotRecord } from './records/snapshot-record.ts';
 
 export interface KeptItem {
   /** `load`: what a load has listed, and the other items do not contain yet. */

@@ -3,7 +3,7 @@
  * whole names: a rule for `s3://b/a` does not apply to `s3://b/ab`. When several rules that apply set the
  * same field, the one with the longest path wins. Quotas are the exception: all of them apply.
  */
-import { type PathRule, parseFreshness, type Freshness } from '../../base/path-rule.ts';
+import { type PathRule, parseFreshness, type Freshness } from '../../base/model/path-rule.ts';
 import { isAtOrBelow, canonicalRoot } from '../../stores/path.ts';
 
 export type Effective = Omit<PathRule, 'path' | 'quotaBytes'>;

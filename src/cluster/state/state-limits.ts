@@ -7,11 +7,11 @@
  */
 import { RingloadError } from '../../base/errors.ts';
 import { MIB } from '../../base/units.ts';
-import { apply } from './apply.ts';
+import { apply } from './apply/apply.ts';
 import type { ClusterState } from './cluster-state.ts';
 import type { Command, CommandOf } from './commands.ts';
-import { isActiveState, type JobRecord } from './job-record.ts';
-import { isPresent } from './member.ts';
+import { isActiveState, type JobRecord } from './records/job-record.ts';
+import { isPresent } from './records/member.ts';
 
 export interface StateLimits {
   /**

@@ -17,7 +17,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { entityTagOf } from '../../http/contract/conditions.ts';
-import type { Node } from '../node-table.ts';
+import type { Node } from '../nodes/node-table.ts';
 import type { Peers } from '../../client/peers.ts';
 import type { MountSettings } from '../settings.ts';
 import type { PartUpload } from './part-upload.ts';

@@ -22,8 +22,8 @@
  */
 import { type ErrorCode, errorFields, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { Node } from '../node-table.ts';
-import type { Attributes } from '../protocol.ts';
+import type { Node } from '../nodes/node-table.ts';
+import type { Attributes } from '../kernel/protocol.ts';
 import { Content, type ContentParts, type RenameStored } from './content.ts';
 import {
   type Fate,

@@ -11,12 +11,12 @@
  * another version.
  */
 import { constants } from 'node:fs';
-import { BoundedMap } from '../../base/bounded-map.ts';
+import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { RingloadError } from '../../base/errors.ts';
-import { ERRNO, type FuseRequest, Refusal } from '../channel.ts';
-import type { Node } from '../node-table.ts';
+import { ERRNO, type FuseRequest, Refusal } from '../kernel/channel.ts';
+import type { Node } from '../nodes/node-table.ts';
 import type { ReadingParts } from '../operations.ts';
-import type { Entry } from '../tree.ts';
+import type { Entry } from '../nodes/tree.ts';
 import type { RenameStored } from './content.ts';
 import { type Caller, Draft, type DraftOwner, type DraftParts } from './draft.ts';
 import { processOf } from './processes.ts';

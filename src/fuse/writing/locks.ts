@@ -6,7 +6,7 @@
  * A lock is in a file of the keeper before its holder learns of it, so the next daemon has it too.
  */
 import { readSync, writeSync } from 'node:fs';
-import { ERRNO, type FuseRequest } from '../channel.ts';
+import { ERRNO, type FuseRequest } from '../kernel/channel.ts';
 
 /** What a lock is on. The callers' keys are above 0. */
 export type LockKey = number;

@@ -2,7 +2,13 @@
 import { constants } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { RingloadError } from '../../base/errors.ts';
-import { ERRNO, type FuseRequest, type Operation, type Operations, Refusal } from '../channel.ts';
+import {
+  ERRNO,
+  type FuseRequest,
+  type Operation,
+  type Operations,
+  Refusal,
+} from '../kernel/channel.ts';
 import { readingOperations } from '../operations.ts';
 import {
   attributesResponse,
@@ -13,7 +19,7 @@ import {
   readU64,
   statfsResponse,
   writeResponse,
-} from '../protocol.ts';
+} from '../kernel/protocol.ts';
 import { STOP_MAX_MS } from '../settings.ts';
 import { DirectoryRenames } from './directory-renames.ts';
 import type { Caller, Draft } from './draft.ts';

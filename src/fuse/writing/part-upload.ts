@@ -2,7 +2,7 @@
  * One upload in parts. Parts may go ahead while the file is written: nobody sees them before the
  * completion, and one whose bytes have changed since is sent again then.
  */
-import { forEachAtOnce } from '../../base/work-limit.ts';
+import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 
 /** The requests of an upload. */
 export interface PartRequests {

@@ -5,7 +5,7 @@ import { type ErrorCode, errorFields, RingloadError, toRingloadError } from '../
 import type { RingloadClient } from '../../client/client.ts';
 import { entityTagOf } from '../../http/contract/conditions.ts';
 import type { WriteOutcome } from '../../http/contract/services.ts';
-import type { Node } from '../node-table.ts';
+import type { Node } from '../nodes/node-table.ts';
 import type { Counters } from '../settings.ts';
 import { PART_MAX_COUNT, PartUpload, type SendPart } from './part-upload.ts';
 import { PART_BYTES, type SpoolFile } from './spool.ts';

@@ -7,14 +7,21 @@
  * and stays.
  */
 import { constants } from 'node:fs';
-import { BoundedMap } from '../../base/bounded-map.ts';
+import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { errorFields, toRingloadError } from '../../base/errors.ts';
 import { isAtOrBelow, PATH_MAX_BYTES } from '../../stores/path.ts';
-import { ERRNO, type FuseRequest, Refusal } from '../channel.ts';
-import { shownName } from '../names.ts';
-import { directoryFacts, nameOf, type Node, type NodeFacts } from '../node-table.ts';
+import { ERRNO, type FuseRequest, Refusal } from '../kernel/channel.ts';
+import { shownName } from '../nodes/names.ts';
+import { directoryFacts, nameOf, type Node, type NodeFacts } from '../nodes/node-table.ts';
 import type { Found, Overlay } from '../operations.ts';
-import { entryResponse, OPEN_FLAG, openResponse, readName, readU64, ROOT_ID } from '../protocol.ts';
+import {
+  entryResponse,
+  OPEN_FLAG,
+  openResponse,
+  readName,
+  readU64,
+  ROOT_ID,
+} from '../kernel/protocol.ts';
 import { type DirectoryRenames, isResent } from './directory-renames.ts';
 import { Draft } from './draft.ts';
 import { DRAFT_END_ID, type Drafts, type Place, writes } from './drafts.ts';

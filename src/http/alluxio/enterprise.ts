@@ -5,7 +5,7 @@
 import { bytesOfAllCopies } from '../../load/job/report/report.ts';
 import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import { isUuid, jobId, type JobId } from '../../base/ids.ts';
-import type { JobRef } from '../../cluster/state/job-record.ts';
+import type { JobRef } from '../../cluster/state/records/job-record.ts';
 import { JOB_STATES, type JobState, type JobStatus } from '../../load/job/report/job-status.ts';
 import { jsonReport, longReport } from '../../load/job/report/report.ts';
 import { canonicalLoadPath, jobPathOf, quoted } from '../../load/job/spec/canonical-path.ts';

@@ -4,7 +4,7 @@
  */
 import { invalidArgument } from '../../base/errors.ts';
 import { jobPathOf, quoted } from '../../load/job/spec/canonical-path.ts';
-import type { JobRef } from '../../cluster/state/job-record.ts';
+import type { JobRef } from '../../cluster/state/records/job-record.ts';
 import { canonicalPaths } from '../../load/job/spec/path-list.ts';
 import { SPEC_SPELLINGS, specFieldOf } from '../../load/job/spec/spec.ts';
 import type { HttpState } from '../rest/context.ts';

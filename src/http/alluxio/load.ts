@@ -9,7 +9,7 @@
  * that the cluster cannot decide now gets 503; Alluxio drops the connection in both cases.
  */
 import { invalidArgument, toRingloadError, type ErrorCode } from '../../base/errors.ts';
-import { refText, type JobRef } from '../../cluster/state/job-record.ts';
+import { refText, type JobRef } from '../../cluster/state/records/job-record.ts';
 import type { JobStatus } from '../../load/job/report/job-status.ts';
 import {
   jsonReport,

@@ -28,7 +28,11 @@ import {
 import { invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
 import { decodeSavedText } from '../../base/text/saved-text.ts';
 import { canonicalRoot, isAtOrBelow } from '../../stores/path.ts';
-import { LIMIT_NAMES, parseLimit, type PrincipalLimits } from '../../base/principal-limits.ts';
+import {
+  LIMIT_NAMES,
+  parseLimit,
+  type PrincipalLimits,
+} from '../../base/model/principal-limits.ts';
 import { AccessList, type AccessEntry } from './access-list.ts';
 import { limitTexts } from './file-limits.ts';
 import { type Role, ROLES } from '../../read/rights/principal.ts';

@@ -1,6 +1,6 @@
 /** All principals of a cluster, found by what they present: a token, or a key pair of an S3 client. */
 import { createHash } from 'node:crypto';
-import { finiteLimits, type PrincipalLimits } from '../../base/principal-limits.ts';
+import { finiteLimits, type PrincipalLimits } from '../../base/model/principal-limits.ts';
 import { withDefaults } from './file-limits.ts';
 import type { Principal } from '../../read/rights/principal.ts';
 

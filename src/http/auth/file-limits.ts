@@ -4,7 +4,7 @@ import {
   LIMIT_NAMES,
   type LimitName,
   type PrincipalLimits,
-} from '../../base/principal-limits.ts';
+} from '../../base/model/principal-limits.ts';
 import { formatExactSize } from '../../base/units.ts';
 import type { Principal } from '../../read/rights/principal.ts';
 

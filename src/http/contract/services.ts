@@ -1,5 +1,5 @@
 /** Interfaces of the services that the routes call. `src/admin/services` implements them. */
-import type { AuditEntry } from '../../base/audit.ts';
+import type { AuditEntry } from '../../base/model/audit.ts';
 import type { Principal } from '../../read/rights/principal.ts';
 import type { ResolveLinks } from '../../read/rights/link-rights.ts';
 import type { JobId, LogIndex, PeerId } from '../../base/ids.ts';
@@ -7,14 +7,14 @@ import type { CacheUsage } from '../../cache/segment-store.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { ClusterEvent } from '../../cluster/state/cluster-events.ts';
 import type { SubmitResult } from '../../cluster/state/commands.ts';
-import type { JobRef } from '../../cluster/state/job-record.ts';
-import type { MountRecord } from '../../cluster/state/mount-record.ts';
-import type { Rename } from '../../cluster/state/renames.ts';
+import type { JobRef } from '../../cluster/state/records/job-record.ts';
+import type { MountRecord } from '../../cluster/state/records/mount-record.ts';
+import type { Rename } from '../../cluster/state/records/renames.ts';
 import type { FileService } from '../../read/engine/door.ts';
 import type { JobState, JobStatus } from '../../load/job/report/job-status.ts';
 import type { LoadPlan } from '../../load/job/report/load-plan.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
-import type { PathRule, RuleChanges } from '../../base/path-rule.ts';
+import type { PathRule, RuleChanges } from '../../base/model/path-rule.ts';
 import type {
   CheckEvent,
   CheckList,

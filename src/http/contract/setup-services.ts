@@ -1,6 +1,6 @@
 /** Interfaces of the services for schedules and for the setup. `src/admin/services` implements them. */
 import type { SubmitResult } from '../../cluster/state/commands.ts';
-import type { RunFailure, ScheduleSettings } from '../../cluster/state/schedule-record.ts';
+import type { RunFailure, ScheduleSettings } from '../../cluster/state/records/schedule-record.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
 import type { ValueOf } from './schemas/json-schema.ts';
 import type * as schemas from './schemas/setup.ts';

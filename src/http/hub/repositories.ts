@@ -7,10 +7,10 @@
  * found at any revision that is cached, because clients ask for a name once and then for its commit.
  */
 import { ANYONE, mayUse, type Principal } from '../../read/rights/principal.ts';
-import { BoundedMap } from '../../base/bounded-map.ts';
+import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError, toRingloadError, type ErrorCode } from '../../base/errors.ts';
-import { SharedResults } from '../../base/shared-results.ts';
+import { SharedResults } from '../../base/collections/shared-results.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { FileSource } from '../../read/engine/door.ts';
 import type { MarkedFile } from '../../read/engine/records/file-finder.ts';

@@ -3,10 +3,10 @@
  * path. What exceeds a limit is refused with 503 and Retry-After. All other requests, such as health
  * checks, have no limit, so they are answered while a crowd of clients lists files.
  */
-import { ByteRoom } from '../../base/byte-room.ts';
+import { ByteRoom } from '../../base/limits/byte-room.ts';
 import type { ServerResponse } from 'node:http';
 import type { Clock } from '../../base/clock.ts';
-import { OVERLOADED, WorkLimit } from '../../base/work-limit.ts';
+import { OVERLOADED, WorkLimit } from '../../base/limits/work-limit.ts';
 import { RefusedRequest } from './problem.ts';
 import type { FileService, HttpServices, JobService } from '../contract/services.ts';
 

@@ -18,7 +18,7 @@ import { xmlAnswer, type S3Answer } from './message.ts';
 import { S3Error } from './s3-error.ts';
 import { queryValue, type Target } from './target.ts';
 import { listingXml, type ListedObject, type Owner } from '../contract/s3-xml.ts';
-import { asSeenFrom } from '../../base/snapshot-path.ts';
+import { asSeenFrom } from '../../base/model/snapshot-path.ts';
 
 /** The part of the keys that a page should contain. */
 interface Ask {

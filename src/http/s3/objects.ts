@@ -11,7 +11,7 @@ import {
   lastModifiedOf,
 } from '../contract/conditions.ts';
 import type { Field, HeaderMap } from '../../base/http/header-map.ts';
-import type { ObjectAttributes } from '../../base/object-attributes.ts';
+import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { DescribedFile, FileRecord } from '../../cache/file-catalog.ts';
 import type { FileResponse, KeptFields, StoreFacts } from '../../read/engine/door.ts';
 import type { FoundFile } from '../../read/engine/records/file-finder.ts';

@@ -6,7 +6,7 @@
  * It contains exactly the headers that SignedHeaders names, as received, so clients may sign any headers.
  */
 import { timingSafeEqual } from 'node:crypto';
-import { BoundedMap } from '../../base/bounded-map.ts';
+import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import type { Field, HeaderMap } from '../../base/http/header-map.ts';
 import {
   basicTime,

@@ -6,10 +6,10 @@ import { failpoint } from '../../base/failpoint.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { toRingloadError, type RingloadError } from '../../base/errors.ts';
 import type { CombinableSum } from '../../base/checksums/crc-combine.ts';
-import type { ObjectAttributes } from '../../base/object-attributes.ts';
+import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { Extent, SegmentChecksums, SegmentKey } from '../../cache/segment-store.ts';
 import type { RangeRequest } from '../../stores/under-store.ts';
-import type { Admission } from './bandwidth.ts';
+import type { Admission } from './limits/bandwidth.ts';
 import type { FillTrail, KeptBlocks } from './fill-trail.ts';
 import type { Urgency } from './urgency.ts';
 

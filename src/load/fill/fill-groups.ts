@@ -23,7 +23,7 @@ import type { Filled } from './data-plane.ts';
 import type { Attempt, FillRuns, Received } from './fill-runs.ts';
 import { admissionOf, isSmallObject, storeSourceOf } from './load-request.ts';
 import type { Loaded, LoadOutcome, LoadRequest } from './load-request.ts';
-import type { SilentPeers } from './silent-peers.ts';
+import type { SilentPeers } from './peers/silent-peers.ts';
 import { Urgency } from './urgency.ts';
 
 export interface FillGroupsOptions {

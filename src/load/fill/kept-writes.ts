@@ -11,7 +11,7 @@
  * Invariant: a note is made only of bodies that the store has confirmed, and is used only for the
  * version that the store has named for them.
  */
-import { BoundedMap } from '../../base/bounded-map.ts';
+import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { type Clock, type Timer, within } from '../../base/clock.ts';
 import type { ByteRange } from '../../base/http/byte-range.ts';
 import type { PeerId } from '../../base/ids.ts';

@@ -1,11 +1,11 @@
 /** What is asked of the segment loader, and what it returns. */
-import type { Share } from '../../base/fair-queue.ts';
+import type { Share } from '../../base/collections/fair-queue.ts';
 import type { CombinableSum } from '../../base/checksums/crc-combine.ts';
 import type { RingloadError } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
-import type { ObjectAttributes } from '../../base/object-attributes.ts';
+import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { Admission, ResidentSegment, SegmentKey } from '../../cache/segment-store.ts';
-import { BATCHED_MAX_BYTES } from './batch-request.ts';
+import { BATCHED_MAX_BYTES } from './peers/batch-request.ts';
 import type { FillSource } from './data-plane.ts';
 
 export interface LoadRequest {

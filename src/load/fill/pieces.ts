@@ -8,8 +8,8 @@
 import { RingloadError } from '../../base/errors.ts';
 import type { PlacedSegment } from '../../cache/segment-store.ts';
 import type { RangeRequest, UnderStores } from '../../stores/under-store.ts';
-import type { BodyWatch } from './peer-segments.ts';
-import type { SegmentRequest } from './segment-request.ts';
+import type { BodyWatch } from './peers/peer-segments.ts';
+import type { SegmentRequest } from './peers/segment-request.ts';
 
 export interface Piece {
   readonly length: number;

@@ -5,12 +5,12 @@
  *
  * Invariant: a segment counts as loaded only after its commit: complete, checked and durable.
  */
-import { BoundedMap } from '../../base/bounded-map.ts';
+import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { invariant } from '../../base/invariant.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { ObjectAttributes } from '../../base/object-attributes.ts';
+import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import {
   segmentName,
   type ResidentSegment,
@@ -18,11 +18,11 @@ import {
   type SegmentStore,
 } from '../../cache/segment-store.ts';
 import { SingleFlight } from '../../cache/single-flight.ts';
-import type { Bandwidth } from './bandwidth.ts';
-import { CopyRoute, isOwnFault, isUnreached, type Receive } from './copy-route.ts';
+import type { Bandwidth } from './limits/bandwidth.ts';
+import { CopyRoute, isOwnFault, isUnreached, type Receive } from './peers/copy-route.ts';
 import type { DataPlane, FillResult, FillSource } from './data-plane.ts';
-import type { DemandCount } from './demand-count.ts';
-import type { SilentPeers } from './silent-peers.ts';
+import type { DemandCount } from './limits/demand-count.ts';
+import type { SilentPeers } from './peers/silent-peers.ts';
 import { FillTrail, type Following } from './fill-trail.ts';
 import { FillGroups } from './fill-groups.ts';
 import { FillRuns, type Attempt, type Received } from './fill-runs.ts';

@@ -10,7 +10,7 @@
  * | the disk | `write-turns.ts`, and for syncs `cache/io/regions/group-commit.ts` |
  * | the peer that sends a copy | `io/data-endpoint.ts` tells it |
  */
-import type { Share } from '../../base/fair-queue.ts';
+import type { Share } from '../../base/collections/fair-queue.ts';
 
 /**
  * Whether a reader waits for a fill. A fill that began as a prefetch becomes urgent when the first

@@ -1,6 +1,6 @@
 /** Carries tasks and results between the leader and the owners, which may be the same peer. */
 import type { PeerId } from '../../base/ids.ts';
-import { ifUnknown, type Call, type Message } from '../../base/peer-call.ts';
+import { ifUnknown, type Call, type Message } from '../../base/calls/peer-call.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { Coordinator } from './leader/coordinator.ts';
 import type { Executor } from './owner/executor.ts';

@@ -1,6 +1,6 @@
 /** The cluster as the scheduler of a job sees it: owners of keys, and reachable peers. */
 import type { Epoch, PeerId } from '../../base/ids.ts';
-import type { Owners } from '../../base/placement.ts';
+import type { Owners } from '../../base/model/placement.ts';
 
 export interface Placement extends Pick<Owners, 'ownersOf' | 'selected' | 'clockwiseOf'> {
   readonly epoch: Epoch;

@@ -5,16 +5,16 @@
  * Every order carries (job, run, term, epoch). An owner refuses an order that is older than what it
  * knows.
  */
-import type { Bottleneck } from '../../base/bottleneck.ts';
-import { WEIGHTS, type Share } from '../../base/fair-queue.ts';
-import type { Copies } from '../../base/copies.ts';
+import type { Bottleneck } from '../../base/model/bottleneck.ts';
+import { WEIGHTS, type Share } from '../../base/collections/fair-queue.ts';
+import type { Copies } from '../../base/model/copies.ts';
 import type { CombinableSum, HashAlgorithm } from '../../base/checksums/crc-combine.ts';
 import type { WireError } from '../../base/errors.ts';
 import type { Epoch, JobId, PeerId, Term } from '../../base/ids.ts';
-import type { ObjectAttributes } from '../../base/object-attributes.ts';
+import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { FileRecord, RecordInventory } from '../../cache/file-catalog.ts';
 import type { Inventory } from '../../cache/segment-store.ts';
-import type { TallyCounts } from '../../cluster/state/job-record.ts';
+import type { TallyCounts } from '../../cluster/state/records/job-record.ts';
 
 /** Index that stands for "no segment": the task only stores the file's metadata. */
 export const METADATA_ONLY_INDEX = -1;

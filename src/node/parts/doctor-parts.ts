@@ -12,7 +12,7 @@ import { checkMounts } from '../../admin/doctor/mount-checks.ts';
 import { NodeDoctorService } from '../../admin/doctor/doctor-service.ts';
 import type { NodeScheduleService } from '../../admin/services/schedule-service.ts';
 import { whyCopying } from './hot-memories.ts';
-import type { Wiring } from './cluster-parts.ts';
+import type { Wiring } from './cluster/cluster-parts.ts';
 
 interface Context extends Wiring {
   /** Of the access file and the certificate. */

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import type { PeerId } from '../../base/ids.ts';
 import { KeptWrites } from '../../load/fill/kept-writes.ts';
 import { handleKeeping } from '../../http/s3/io/thread-keeper.ts';
-import type { Wiring } from './cluster-parts.ts';
+import type { Wiring } from './cluster/cluster-parts.ts';
 
 export function openKeptWrites({ local, cluster, closer, loaded }: Wiring): KeptWrites {
   const { self, calls, ring } = cluster;

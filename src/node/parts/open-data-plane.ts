@@ -1,9 +1,9 @@
 /** Opens the data plane, which fills the cache: lane threads and streams. */
 import { availableParallelism } from 'node:os';
 import type { LoadedConfig } from '../../admin/config/load.ts';
-import type { Bandwidth } from '../../load/fill/bandwidth.ts';
+import type { Bandwidth } from '../../load/fill/limits/bandwidth.ts';
 import type { DataPlane } from '../../load/fill/data-plane.ts';
-import type { DemandCount } from '../../load/fill/demand-count.ts';
+import type { DemandCount } from '../../load/fill/limits/demand-count.ts';
 import { DirectChoice, probeDirectory } from '../../load/fill/io/lanes/direct-choice.ts';
 import { LaneDataPlane } from '../../load/fill/io/lanes/lane-data-plane.ts';
 import { LaneThreads } from '../../load/fill/io/lanes/lane-threads.ts';
@@ -11,7 +11,7 @@ import type { PeerAccess } from '../../load/fill/io/data-endpoint.ts';
 import type { StoreThread } from '../../load/fill/io/store-thread/store-thread.ts';
 import { ThreadDataPlane } from '../../load/fill/io/store-thread/thread-fills.ts';
 import { StreamDataPlane } from '../../load/fill/io/stream-data-plane.ts';
-import type { PeerSegments } from '../../load/fill/peer-segments.ts';
+import type { PeerSegments } from '../../load/fill/peers/peer-segments.ts';
 import { RequestControl } from '../../load/fill/control/request-control.ts';
 import { StreamGate } from '../../load/fill/control/stream-gate.ts';
 import { mountOf } from '../../stores/path.ts';

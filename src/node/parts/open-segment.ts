@@ -1,7 +1,7 @@
 /** Answers requests at the data endpoint of this peer. */
 import type { SegmentKey } from '../../cache/segment-store.ts';
 import type { SegmentLoader } from '../../load/fill/segment-loader.ts';
-import type { SegmentRequest } from '../../load/fill/segment-request.ts';
+import type { SegmentRequest } from '../../load/fill/peers/segment-request.ts';
 
 /**
  * Opens a segment that is in the cache. If it is missing and the request says how to load it, loads

@@ -1,5 +1,5 @@
 /** Opens what reads files on this peer: sources, hot copies, records for serving threads. */
-import { ownersOfCopies } from '../../base/copies.ts';
+import { ownersOfCopies } from '../../base/model/copies.ts';
 import { withTimeout } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
@@ -16,15 +16,15 @@ import { SegmentSources, type SourceOptions } from '../../read/engine/sources/se
 import { ServedRecords } from '../../read/engine/records/served-records.ts';
 import { SourceChoice } from '../../read/engine/sources/source-choice.ts';
 import type { WrittenPaths } from '../../read/engine/records/written-paths.ts';
-import type { ReplicatedState } from '../../cluster/membership/replicated-state.ts';
+import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 import type { LiveMounts } from '../../admin/mounts/live-mounts.ts';
-import type { ChangeParts } from './change-parts.ts';
-import type { Wiring } from './cluster-parts.ts';
-import type { RenameParts } from './rename-parts.ts';
-import { BROWSE, OPEN } from './store-calls.ts';
+import type { ChangeParts } from './upkeep/change-parts.ts';
+import type { Wiring } from './cluster/cluster-parts.ts';
+import type { RenameParts } from './upkeep/rename-parts.ts';
+import { BROWSE, OPEN } from './stores/store-calls.ts';
 import { SnapshotReader, type SnapshotParts } from '../../read/snapshots/snapshot-reader.ts';
 import type { ReadBook } from '../../upkeep/retention/usage/read-book.ts';
-import { openReadBook } from './usage-parts.ts';
+import { openReadBook } from './upkeep/usage-parts.ts';
 
 /** Time to copy one segment. It is long because readers have priority. */
 const HOT_COPY_TIMEOUT_MS = 60_000;

@@ -6,7 +6,7 @@ import { LaterWrites } from '../../read/snapshots/later-writes.ts';
 import { SnapshotNames } from '../../read/snapshots/snapshot-names.ts';
 import type { SnapshotParts } from '../../read/snapshots/snapshot-reader.ts';
 import { StepLease } from '../../read/snapshots/snapshot-steps.ts';
-import type { Wiring } from './cluster-parts.ts';
+import type { Wiring } from './cluster/cluster-parts.ts';
 import type { LocalParts } from './local-parts.ts';
 
 /** A reader of a root waits so long for a slow leader or an election, and is not shown another state. */

@@ -4,7 +4,7 @@ import { linkResolver } from '../../read/rights/link-rights.ts';
 import { ANYONE } from '../../read/rights/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { silentLogger } from '../../base/logger.ts';
-import { isActiveState } from '../../cluster/state/job-record.ts';
+import { isActiveState } from '../../cluster/state/records/job-record.ts';
 import { isLoopback, mayOpenS3, tlsOf } from '../../admin/config/trust.ts';
 import {
   HEAD_MAX_BYTES,
@@ -29,11 +29,11 @@ import type { OpenedLocalParts } from '../parts/local-parts.ts';
 import type { NodeOptions } from '../node-options.ts';
 import type { OthersNews, EngineThreadData } from './engine-thread.ts';
 import type { WriteNotices } from '../../http/s3/writes/write-steps.ts';
-import { handleLogs } from '../parts/store-calls.ts';
+import { handleLogs } from '../parts/stores/store-calls.ts';
 import { fileHandlers } from './file-calls.ts';
 import { ownNames } from './listen.ts';
 import { cacheThread, type SharedCache } from './shared-cache.ts';
-import type { Wiring } from '../parts/cluster-parts.ts';
+import type { Wiring } from '../parts/cluster/cluster-parts.ts';
 import type { ReadBook } from '../../upkeep/retention/usage/read-book.ts';
 
 const DEFAULT_REGION = 'us-east-1';

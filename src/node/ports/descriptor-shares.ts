@@ -2,7 +2,7 @@
  * Divides the file descriptors of the process among its parts. Each part has its own limit, so that
  * links, logs and other essential work always find a free descriptor. Clients get the rest.
  */
-import type { GateBounds } from '../../base/descriptors.ts';
+import type { GateBounds } from '../../base/limits/descriptors.ts';
 
 /**
  * Descriptors of an idle peer and of short tasks, such as child processes and syncing directories.

@@ -36,13 +36,13 @@ import type {
 } from '../../read/read-plan.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import type { PlaceRequest, WantedPlace } from '../../base/net/places.ts';
-import { loggerOver } from '../parts/store-calls.ts';
+import { loggerOver } from '../parts/stores/store-calls.ts';
 import { systemClock, systemRandom } from '../system.ts';
 import { calledFiles } from './file-calls.ts';
 import { openSharedCache, type SharedCache } from './shared-cache.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
-import { livePathOf } from '../../base/snapshot-path.ts';
-import { UsagePaths, type UsagePathList } from '../../base/read-tally.ts';
+import { livePathOf } from '../../base/model/snapshot-path.ts';
+import { UsagePaths, type UsagePathList } from '../../base/model/read-tally.ts';
 
 type Mounts = Pick<UnderStores, 'mounts' | 'named'>;
 

@@ -3,7 +3,7 @@ import type { ResolveLinks } from '../../read/rights/link-rights.ts';
 import { type Clock, withTimeout } from '../../base/clock.ts';
 import { toRingloadError, withoutInternals } from '../../base/errors.ts';
 import { unlessAborted } from '../../base/stop-signal.ts';
-import { WorkLimit } from '../../base/work-limit.ts';
+import { WorkLimit } from '../../base/limits/work-limit.ts';
 import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import type { CallName, ThreadCalls } from '../../load/fill/io/store-thread/thread-calls.ts';
 import type {

@@ -5,7 +5,7 @@
  */
 import { createServer, IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { Server as Listener, type Socket } from 'node:net';
-import { DescriptorGate, descriptorOf, type GateBounds } from '../../base/descriptors.ts';
+import { DescriptorGate, descriptorOf, type GateBounds } from '../../base/limits/descriptors.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import { SILENT_MAX_MS, SilentClients, type Grace } from '../../base/http/closing.ts';
 import type { Logger } from '../../base/logger.ts';

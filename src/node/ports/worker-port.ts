@@ -12,7 +12,7 @@ import { ownNames } from './listen.ts';
 import type { LiveMounts } from '../../admin/mounts/live-mounts.ts';
 import { S3 } from '../../stores/s3/kind.ts';
 import { kindOf } from '../../stores/table.ts';
-import type { Wiring } from '../parts/cluster-parts.ts';
+import type { Wiring } from '../parts/cluster/cluster-parts.ts';
 
 interface Context extends Wiring {
   readonly threads: ClientServer;

@@ -9,7 +9,7 @@ import { constants } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { retryForDescriptor } from '../../base/descriptors.ts';
+import { retryForDescriptor } from '../../base/limits/descriptors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { LogFile, LogFiles } from '../log/log-storage.ts';
 import { WalLogStorage } from '../log/wal-log-storage.ts';

@@ -4,12 +4,12 @@
  *
  * A range belongs to exactly one version of its file.
  */
-import { ownersOfCopies } from '../../base/copies.ts';
-import { ByteRoom } from '../../base/byte-room.ts';
+import { ownersOfCopies } from '../../base/model/copies.ts';
+import { ByteRoom } from '../../base/limits/byte-room.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import type { ByteRange } from '../../base/http/byte-range.ts';
 import type { PeerId } from '../../base/ids.ts';
-import type { ObjectAttributes } from '../../base/object-attributes.ts';
+import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { FileCatalog, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import { segmentKeyOf, segmentLengthOf } from '../../cache/segment-store.ts';
 import {
@@ -25,7 +25,7 @@ import { RangeBody, RangePieces, stitch, type StitchOptions } from './sources/ra
 import { AHEAD_MAX_BYTES } from './sources/read-ahead.ts';
 import { listFiles, type LeftOut, storeBrowser, type BrowserOptions } from './records/names.ts';
 import type { SegmentSources } from './sources/segment-sources.ts';
-import { livePathOf } from '../../base/snapshot-path.ts';
+import { livePathOf } from '../../base/model/snapshot-path.ts';
 import type { ReadHints, ServedFrom } from './sources/source-ways.ts';
 
 export interface FileReaderOptions extends FileFinderOptions, StoreRanges, BrowserOptions {

@@ -4,7 +4,7 @@
  * Short ranges are read into memory by many reads at once. A longer range is opened, and its bytes
  * are read when its turn comes. So memory has a bound, however slow the client is.
  */
-import { ByteRoom } from '../../base/byte-room.ts';
+import { ByteRoom } from '../../base/limits/byte-room.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { WantedPart } from './door.ts';

@@ -26,7 +26,7 @@ import type {
   OpenRange,
 } from './door.ts';
 import type { MarkedFile } from './records/file-finder.ts';
-import { livePathOf } from '../../base/snapshot-path.ts';
+import { livePathOf } from '../../base/model/snapshot-path.ts';
 
 export interface ChildrenRequest extends Pick<LevelRequest, 'after' | 'limit'> {
   readonly path: string;

@@ -14,18 +14,18 @@
  */
 import { LinkRights, staysWithin } from '../rights/link-rights.ts';
 import { mayUse, requireUse, type Principal } from '../rights/principal.ts';
-import { BoundedMap } from '../../base/bounded-map.ts';
+import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { withoutInternals, type RingloadError } from '../../base/errors.ts';
-import { ReadTally } from '../../base/read-tally.ts';
-import type { FileSegment } from '../../base/placement.ts';
+import { ReadTally } from '../../base/model/read-tally.ts';
+import type { FileSegment } from '../../base/model/placement.ts';
 import { decodeRecord } from '../../cache/index/record-text.ts';
 import type { KeyHash } from '../../cache/index/key-hash.ts';
 import type { FoundRecord } from '../../cache/index/shared-records.ts';
 import type { OpenReads } from '../../cache/index/open-reads.ts';
 import type { DescribedFile, FileRecord } from '../../cache/file-catalog.ts';
 import type { HeldSegment, SegmentKey } from '../../cache/segment-store.ts';
-import { formatFileRequest, RECORD_HEADER } from '../../load/fill/file-request.ts';
-import { formatSegmentRequest } from '../../load/fill/segment-request.ts';
+import { formatFileRequest, RECORD_HEADER } from '../../load/fill/peers/file-request.ts';
+import { formatSegmentRequest } from '../../load/fill/peers/segment-request.ts';
 import {
   heldRange,
   REMOTE_MAX_BYTES,

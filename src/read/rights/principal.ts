@@ -1,8 +1,8 @@
 /** A person or program that uses the cluster: its role, and the paths that it may use and see. */
 import { RingloadError } from '../../base/errors.ts';
-import type { PrincipalLimits } from '../../base/principal-limits.ts';
+import type { PrincipalLimits } from '../../base/model/principal-limits.ts';
 import { comparePaths, isAtOrBelow } from '../../stores/path.ts';
-import { asSeenFrom, livePathOf } from '../../base/snapshot-path.ts';
+import { asSeenFrom, livePathOf } from '../../base/model/snapshot-path.ts';
 
 /** What a principal may do. Each role includes the roles before it. */
 export const ROLES = ['read', 'load', 'admin'] as const;

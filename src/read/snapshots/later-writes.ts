@@ -22,11 +22,11 @@ import {
   snapshotSetAt,
   type SnapshotRecord,
   type SnapshotState,
-} from '../../cluster/state/snapshot-record.ts';
+} from '../../cluster/state/records/snapshot-record.ts';
 import { isAmong, isAtOrBelow } from '../../stores/path.ts';
 import type { Run } from './runs.ts';
 import { recordsBelow, scanIn, WRITTEN_SPACE } from './spaces.ts';
-import type { Change } from '../../cluster/state/changes.ts';
+import type { Change } from '../../cluster/state/records/changes.ts';
 import type { ChangesInForce, LaterChanges } from '../../cluster/state/changes-in-force.ts';
 
 export interface LaterWritesOptions {

@@ -27,7 +27,7 @@ import {
   snapshotJobs,
   snapshotSetAt,
   type SnapshotState,
-} from '../../cluster/state/snapshot-record.ts';
+} from '../../cluster/state/records/snapshot-record.ts';
 import { isSpace, passSpaceOf, recordsBelow, spacesIn } from './spaces.ts';
 
 export interface SnapshotKeeperOptions {

@@ -5,7 +5,7 @@
  * proves that while every member responds and none has come, gone or started again. Otherwise the records
  * are counted, once for each set of members.
  */
-import { BoundedMap } from '../../base/bounded-map.ts';
+import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
@@ -17,7 +17,10 @@ import {
 } from '../../cache/file-catalog.ts';
 import { segmentKeysOf, type SegmentKey } from '../../cache/segment-store.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { startsDigestOf, type SnapshotRecord } from '../../cluster/state/snapshot-record.ts';
+import {
+  startsDigestOf,
+  type SnapshotRecord,
+} from '../../cluster/state/records/snapshot-record.ts';
 import type { FilePage } from '../engine/door.ts';
 import { listFiles, type LeftOut } from '../engine/records/names.ts';
 import {

@@ -10,10 +10,10 @@
  * What is found has the path that was asked for. Its bytes are the segments of the live path in exactly
  * that version, from a cache or from the store.
  */
-import { hashOfText } from '../../base/change-marks.ts';
+import { hashOfText } from '../../base/collections/change-marks.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { ByteRange } from '../../base/http/byte-range.ts';
-import type { ObjectAttributes } from '../../base/object-attributes.ts';
+import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import {
   asSeenFrom,
   livePathOf,
@@ -21,8 +21,8 @@ import {
   snapshotPathOf,
   snapshotPlaceOf,
   type SnapshotPlace,
-} from '../../base/snapshot-path.ts';
-import { forEachAtOnce } from '../../base/work-limit.ts';
+} from '../../base/model/snapshot-path.ts';
+import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import {
   currentOf,
@@ -31,7 +31,7 @@ import {
   type SnapshotRecord,
   type SnapshotSet,
   type SnapshotState,
-} from '../../cluster/state/snapshot-record.ts';
+} from '../../cluster/state/records/snapshot-record.ts';
 import type { HeldReads } from '../../load/fill/pieces.ts';
 import type { FilePage, LevelRequest, NameLevel, OpenRange } from '../engine/door.ts';
 import type { MarkedFile } from '../engine/records/file-finder.ts';

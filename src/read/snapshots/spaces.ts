@@ -20,7 +20,7 @@ import {
   isDeadSpace,
   snapshotSetAt,
   type SnapshotState,
-} from '../../cluster/state/snapshot-record.ts';
+} from '../../cluster/state/records/snapshot-record.ts';
 
 export const WRITTEN_SPACE = '!';
 

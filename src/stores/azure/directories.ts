@@ -5,7 +5,7 @@
 import { toRingloadError } from '../../base/errors.ts';
 import type { HttpStore } from '../kit/http-store.ts';
 import { encodeKey, type Headers } from '../kit/protocol.ts';
-import { contentOf, withContent } from '../kit/writes.ts';
+import { contentOf, withContent } from '../kit/writing/writes.ts';
 import { type BlobProtocol, nameOf } from './protocol.ts';
 
 export function isDirectory(headers: Headers): boolean {

@@ -12,7 +12,7 @@ import { UFS_DEFAULT_LIMITS } from '../mounts.ts';
 import type { TokenSource } from '../kit/bearer-tokens.ts';
 import type { UnderStoreDependencies } from '../dependencies.ts';
 import type { Secrets } from '../kit/secrets.ts';
-import { createSockets } from '../kit/sockets.ts';
+import { createSockets } from '../kit/requests/sockets.ts';
 import type { AzureMount } from './kind.ts';
 
 const SCOPE = 'https://storage.azure.com/.default';

@@ -1,6 +1,6 @@
 /** The requests for blobs, and what Azure's responses mean. */
 import { RingloadError } from '../../base/errors.ts';
-import { attributesIn, type ObjectAttributes } from '../../base/object-attributes.ts';
+import { attributesIn, type ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { RangeRequest } from '../under-store.ts';
 import type { ResponseHead } from '../../base/net/http-head.ts';
 import { badResponse, CHANGED, FORBIDDEN, forbidden, INVALID, NO_BUCKET } from '../kit/failures.ts';

@@ -16,8 +16,13 @@ import { MalformedDocument } from '../kit/failures.ts';
 import type { HttpStore, StoreDocument, Upload } from '../kit/http-store.ts';
 import { isText, jsonOf, listOf, membersOf } from '../kit/json.ts';
 import { mtimeMsIn, queryOf, type Headers } from '../kit/protocol.ts';
-import { checkJoinedSize, contentOf, keepsAttributes, refusedWrite } from '../kit/writes.ts';
-import { withContent, writtenAs, type Content } from '../kit/writes.ts';
+import {
+  checkJoinedSize,
+  contentOf,
+  keepsAttributes,
+  refusedWrite,
+} from '../kit/writing/writes.ts';
+import { withContent, writtenAs, type Content } from '../kit/writing/writes.ts';
 import { childOf, childrenOf, countIn, textIn, xmlOf } from '../kit/xml.ts';
 import { isDirectory, renameDirectory } from './directories.ts';
 import { etagOf, metadataName, nameOf, STORAGE_CLASSES } from './protocol.ts';

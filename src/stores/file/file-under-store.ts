@@ -38,7 +38,7 @@ import {
   type Place,
 } from './folder.ts';
 import { describeOne, failureOf, leftOut, LeftOutLinks } from './found-files.ts';
-import { KeptWalks } from '../kit/kept-walks.ts';
+import { KeptWalks } from '../kit/trees/kept-walks.ts';
 import { FileWalk, PAST_ALL, type Found, type WalkOptions } from './walk.ts';
 import { latin1, textOf } from './names.ts';
 import { FileWriter } from './writer.ts';

@@ -15,7 +15,7 @@ import { UFS_DEFAULT_LIMITS, type MountConfig } from '../mounts.ts';
 import type { BearerToken, TokenSource } from '../kit/bearer-tokens.ts';
 import type { UnderStoreDependencies } from '../dependencies.ts';
 import { Secrets } from '../kit/secrets.ts';
-import { createSockets } from '../kit/sockets.ts';
+import { createSockets } from '../kit/requests/sockets.ts';
 
 const SCOPES = ['https://www.googleapis.com/auth/cloud-platform'];
 const TOKEN_URL = 'https://oauth2.googleapis.com/token';

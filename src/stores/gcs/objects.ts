@@ -1,5 +1,5 @@
 /** How Google's two APIs describe an object, and what that is in Ringload's terms. */
-import { attributesAmong, type ObjectAttributes } from '../../base/object-attributes.ts';
+import { attributesAmong, type ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { WriteField } from '../store-writer.ts';
 import type { UfsObject } from '../under-store.ts';
 import { MalformedDocument } from '../kit/failures.ts';

@@ -6,7 +6,7 @@
  * objects cannot respond with another one.
  */
 import { RingloadError } from '../../base/errors.ts';
-import { fitInRecord } from '../../base/object-attributes.ts';
+import { fitInRecord } from '../../base/model/object-attributes.ts';
 import type { Failure } from '../retry.ts';
 import type { RangeRequest } from '../under-store.ts';
 import type { ResponseHead } from '../../base/net/http-head.ts';

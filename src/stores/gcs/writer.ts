@@ -12,8 +12,13 @@ import type { HttpStore, StoreDocument } from '../kit/http-store.ts';
 import { isText, jsonOf, memberOf, membersOf } from '../kit/json.ts';
 import { namesOf } from '../kit/key-store.ts';
 import type { Query, StoreRequest } from '../kit/protocol.ts';
-import { checkJoinedSize, keepsAttributes, refusedWrite, writtenAs } from '../kit/writes.ts';
-import { XmlUploads } from '../kit/xml-uploads.ts';
+import {
+  checkJoinedSize,
+  keepsAttributes,
+  refusedWrite,
+  writtenAs,
+} from '../kit/writing/writes.ts';
+import { XmlUploads } from '../kit/writing/xml-uploads.ts';
 import { generationOf, headersOf, objectOf, resourceOf, versionOf } from './objects.ts';
 import { listedResource, type Resource } from './objects.ts';
 import { resourceAt, type GcsProtocol } from './protocol.ts';

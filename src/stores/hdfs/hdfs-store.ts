@@ -14,7 +14,7 @@
  * Data nodes. The name node redirects each range to a data node, from which a lane reads it. A data node
  * that has failed is excluded for a while, unless no other has the block.
  */
-import { BoundedMap } from '../../base/bounded-map.ts';
+import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { MIB } from '../../base/units.ts';
 import { Scope, throwIfCancelled } from '../cancel.ts';
@@ -30,9 +30,9 @@ import {
   type ServiceError,
 } from '../kit/failures.ts';
 import { encodeKey, queryOf, type Query, type StoreRequest } from '../kit/protocol.ts';
-import { bodyOf, isRedirectHead } from '../kit/store-client.ts';
-import { TreeStore } from '../kit/tree-lister.ts';
-import type { TreeBatch, TreeEntry } from '../kit/tree-walk.ts';
+import { bodyOf, isRedirectHead } from '../kit/requests/store-client.ts';
+import { TreeStore } from '../kit/trees/tree-lister.ts';
+import type { TreeBatch, TreeEntry } from '../kit/trees/tree-walk.ts';
 import { hasPageType } from '../kit/web-pages.ts';
 import { documentIn, type Documents, type FileStatus } from './documents.ts';
 import { hdfsProtocol } from './hdfs-protocol.ts';

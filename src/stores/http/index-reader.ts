@@ -7,7 +7,7 @@ import type { Scope } from '../cancel.ts';
 import { nextLinkIn } from '../repository-index.ts';
 import { badResponse, statusOf, unusable } from '../kit/failures.ts';
 import type { HttpStore } from '../kit/http-store.ts';
-import { bodyOf } from '../kit/store-client.ts';
+import { bodyOf } from '../kit/requests/store-client.ts';
 import {
   entriesOf,
   isOfKnownServer,

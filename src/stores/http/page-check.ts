@@ -4,7 +4,7 @@
  * a version of its own, so it would replace the cached file.
  */
 import type { Scope } from '../cancel.ts';
-import { refusedIn, type StoreClient, type StoreResponse } from '../kit/store-client.ts';
+import { refusedIn, type StoreClient, type StoreResponse } from '../kit/requests/store-client.ts';
 import { hasPageType, isPageText } from '../kit/web-pages.ts';
 import { isIndexOf } from './index-page.ts';
 import { nameIn, requestFor, sizeIn } from './web-protocol.ts';

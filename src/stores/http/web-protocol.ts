@@ -6,7 +6,7 @@
  * in each response is compared instead.
  */
 import { RingloadError } from '../../base/errors.ts';
-import { attributesIn, type ObjectAttributes } from '../../base/object-attributes.ts';
+import { attributesIn, type ObjectAttributes } from '../../base/model/object-attributes.ts';
 import { parsePath } from '../path.ts';
 import { checkValidatorKept } from '../validators.ts';
 import type { ResponseHead } from '../../base/net/http-head.ts';

@@ -10,11 +10,11 @@
  * A server that ignores `Range` would begin to send the whole file for each of the segments that a peer
  * requests at once. So one request first finds out whether ranges work, and a yes holds for the directory.
  */
-import { BoundedMap } from '../../base/bounded-map.ts';
+import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
-import { SharedResults } from '../../base/shared-results.ts';
+import { SharedResults } from '../../base/collections/shared-results.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
-import { forEachAtOnce } from '../../base/work-limit.ts';
+import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import { Scope } from '../cancel.ts';
 import {
   checkRange,
@@ -31,9 +31,9 @@ import type { UnderStoreDependencies } from '../dependencies.ts';
 import { badResponse, statusOf, unlessMissing } from '../kit/failures.ts';
 import { isWhole, mtimeMsIn, type StoreRequest } from '../kit/protocol.ts';
 import { Secrets } from '../kit/secrets.ts';
-import { isRedirectHead, type StoreResponse } from '../kit/store-client.ts';
-import { TreeStore } from '../kit/tree-lister.ts';
-import type { TreeBatch, TreeEntry } from '../kit/tree-walk.ts';
+import { isRedirectHead, type StoreResponse } from '../kit/requests/store-client.ts';
+import { TreeStore } from '../kit/trees/tree-lister.ts';
+import type { TreeBatch, TreeEntry } from '../kit/trees/tree-walk.ts';
 import { hasPageType } from '../kit/web-pages.ts';
 import type { IndexEntry } from './index-page.ts';
 import { readIndex } from './index-reader.ts';

@@ -1,5 +1,5 @@
 /** How the hub is asked for bytes, who asks, and what its refusals mean. */
-import { BoundedMap } from '../../base/bounded-map.ts';
+import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import type { SumAlgorithm } from '../../base/checksums/crc-combine.ts';
 import type { MountConfig } from '../mounts.ts';
 import type { Failure } from '../retry.ts';

@@ -8,7 +8,7 @@
  */
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
-import { SharedResults } from '../../base/shared-results.ts';
+import { SharedResults } from '../../base/collections/shared-results.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import type { MountConfig } from '../mounts.ts';
 import { comparePaths, parsePath } from '../path.ts';
@@ -18,7 +18,7 @@ import type { ApiResponse, ListPage, ListRequest, UfsObject } from '../under-sto
 import { onMainThread, openScope, type UnderStoreDependencies } from '../dependencies.ts';
 import { HttpStore } from '../kit/http-store.ts';
 import { encodeKey, type StoreRequest } from '../kit/protocol.ts';
-import { isRedirectHead } from '../kit/store-client.ts';
+import { isRedirectHead } from '../kit/requests/store-client.ts';
 import { isOwnFile } from '../table.ts';
 import { apiValueIn } from './documents.ts';
 import { hashOf, HubProtocol, type FileVersion, type Wanted } from './hub-protocol.ts';

@@ -5,10 +5,10 @@
  * A listing goes on when its callers have left, and one that fails keeps its pages for the next attempt:
  * a large data set needs more requests than the hub allows in one window.
  */
-import { BoundedMap } from '../../base/bounded-map.ts';
+import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import type { Clock } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
-import { SharedResults } from '../../base/shared-results.ts';
+import { SharedResults } from '../../base/collections/shared-results.ts';
 import { comparePaths } from '../path.ts';
 import { essentialsOf, nextLinkIn } from '../repository-index.ts';
 import type { HubFile, HubIndex, HubInfo } from '../repository-index.ts';

@@ -6,7 +6,7 @@
  * HTTP status and the request id. Each of these from the server is checked to be a short word without
  * blanks.
  */
-import { isOutOfDescriptors } from '../../base/descriptors.ts';
+import { isOutOfDescriptors } from '../../base/limits/descriptors.ts';
 import { RingloadError, type ErrorCode } from '../../base/errors.ts';
 import type { Failure } from '../retry.ts';
 import { AUTHORITY_VARIABLES } from '../../base/net/io/authorities.ts';

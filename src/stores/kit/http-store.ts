@@ -21,13 +21,13 @@ import {
 } from '../under-store.ts';
 import { openScope, type UnderStoreDependencies } from '../dependencies.ts';
 import { badResponse, MalformedDocument } from './failures.ts';
-import { LaneReads } from './lane-reads.ts';
+import { LaneReads } from './requests/lane-reads.ts';
 import { checkEncoding, encodingIn } from './protocol.ts';
 import { isWhole, type Headers, type StoreProtocol, type StoreRequest } from './protocol.ts';
-import { Spools } from './spools.ts';
-import { StoreCalls, verifierFor } from './store-calls.ts';
-import { bodyOf, isRedirectHead, StoreClient } from './store-client.ts';
-import type { SendOptions, StoreResponse } from './store-client.ts';
+import { Spools } from './requests/spools.ts';
+import { StoreCalls, verifierFor } from './requests/store-calls.ts';
+import { bodyOf, isRedirectHead, StoreClient } from './requests/store-client.ts';
+import type { SendOptions, StoreResponse } from './requests/store-client.ts';
 import { isPageText, WEB_PAGE } from './web-pages.ts';
 
 /** A page of 5,000 long names fits. */

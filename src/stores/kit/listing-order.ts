@@ -11,7 +11,7 @@
  * has been listed. So another peer can continue a listing. Without a token for the cursor, the peer
  * lists from the beginning until it finds the key.
  */
-import { BoundedMap } from '../../base/bounded-map.ts';
+import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { comparePaths } from '../path.ts';
 

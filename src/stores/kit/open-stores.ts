@@ -5,7 +5,7 @@ import type { UnderStore } from '../under-store.ts';
 import type { UnderStoreDependencies } from '../dependencies.ts';
 import { invariant } from '../../base/invariant.ts';
 import { kindOf } from '../table.ts';
-import { Proxies } from './proxies.ts';
+import { Proxies } from './requests/proxies.ts';
 
 /**
  * Creates the stores without connecting: each store connects at its first call.

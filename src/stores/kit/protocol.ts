@@ -3,7 +3,7 @@
  * `http-store.ts` does the rest.
  */
 import type { SumAlgorithm } from '../../base/checksums/crc-combine.ts';
-import type { ObjectAttributes } from '../../base/object-attributes.ts';
+import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { Failure } from '../retry.ts';
 import type { ObjectSum, RangeRequest, UfsObject } from '../under-store.ts';
 import type { ResponseHead } from '../../base/net/http-head.ts';

@@ -13,7 +13,7 @@ import { proxyHeaders } from '../../base/net/endpoint.ts';
 import { isLinkLocal } from '../../base/net/io/address-book.ts';
 import type { UnderStoreDependencies } from '../dependencies.ts';
 import { Secrets } from '../kit/secrets.ts';
-import { hostOf, urlOf, type StoreNetwork, type StoreSockets } from '../kit/sockets.ts';
+import { hostOf, urlOf, type StoreNetwork, type StoreSockets } from '../kit/requests/sockets.ts';
 import type { S3Mount } from './kind.ts';
 import type { Credentials } from './sigv4.ts';
 

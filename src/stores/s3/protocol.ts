@@ -5,7 +5,7 @@
  * because the endpoint depends on the region, which the store may correct at any time.
  */
 import { RingloadError } from '../../base/errors.ts';
-import { attributesIn, fitInRecord } from '../../base/object-attributes.ts';
+import { attributesIn, fitInRecord } from '../../base/model/object-attributes.ts';
 import type { Failure } from '../retry.ts';
 import type { RangeRequest } from '../under-store.ts';
 import type { ResponseHead } from '../../base/net/http-head.ts';

@@ -1,6 +1,6 @@
 /** S3 and S3-compatible stores as under stores: listings, and descriptions of objects. */
 import { toRingloadError } from '../../base/errors.ts';
-import { attributesIn } from '../../base/object-attributes.ts';
+import { attributesIn } from '../../base/model/object-attributes.ts';
 import { MIB } from '../../base/units.ts';
 import type { Scope } from '../cancel.ts';
 import { checkMount } from '../mounts.ts';

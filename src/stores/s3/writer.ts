@@ -6,8 +6,8 @@ import { badResponse } from '../kit/failures.ts';
 import type { HttpStore } from '../kit/http-store.ts';
 import { namesOf } from '../kit/key-store.ts';
 import { encodeKey, type StoreRequest } from '../kit/protocol.ts';
-import { contentOf, passedOn, withContent } from '../kit/writes.ts';
-import { SLOW, XmlUploads } from '../kit/xml-uploads.ts';
+import { contentOf, passedOn, withContent } from '../kit/writing/writes.ts';
+import { SLOW, XmlUploads } from '../kit/writing/xml-uploads.ts';
 import { textIn, xmlOf } from '../kit/xml.ts';
 import { requestFor } from './protocol.ts';
 

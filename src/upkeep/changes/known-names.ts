@@ -11,7 +11,7 @@ import { RingloadError, toRingloadError, type ErrorCode } from '../../base/error
 import type { PeerId } from '../../base/ids.ts';
 import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { isActiveState, type JobRecord, rootsOf } from '../../cluster/state/job-record.ts';
+import { isActiveState, type JobRecord, rootsOf } from '../../cluster/state/records/job-record.ts';
 import type { FilePage } from '../../read/engine/door.ts';
 import type { LeftOut } from '../../read/engine/records/names.ts';
 import { hasLinks, kindOf } from '../../stores/table.ts';

@@ -1,6 +1,6 @@
 /** Finds and removes deleted files on all members for a load, and does this peer's part of that. */
 import type { JobId, PeerId } from '../../base/ids.ts';
-import { gather, ifUnknown, type Call } from '../../base/peer-call.ts';
+import { gather, ifUnknown, type Call } from '../../base/calls/peer-call.ts';
 import type { FileCatalog, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import { segmentKeyOf, type SegmentStore } from '../../cache/segment-store.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';

@@ -6,10 +6,10 @@
  * that load and all earlier ones; no clock of this peer is involved. Notes are bounded: when there are too
  * many, those of the fullest directory become one note of the directory.
  */
-import { groupBy } from '../../base/group-by.ts';
+import { groupBy } from '../../base/collections/group-by.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { type JobRecord, rootsOf } from '../../cluster/state/job-record.ts';
+import { type JobRecord, rootsOf } from '../../cluster/state/records/job-record.ts';
 import { RootSet } from '../../cluster/state/root-set.ts';
 import { pathsUpwards } from '../../cluster/state/rule-book.ts';
 import { isAtOrBelow } from '../../stores/path.ts';

@@ -2,14 +2,14 @@
  * Copy orders. The first home of a file finds the segments that owners lack and the peers that have
  * them; each owner then copies its segments.
  */
-import { homesOf, ownersOfCopies } from '../../base/copies.ts';
+import { homesOf, ownersOfCopies } from '../../base/model/copies.ts';
 import { withTimeout, type Clock } from '../../base/clock.ts';
 import { errorFields, toRingloadError } from '../../base/errors.ts';
-import { groupBy } from '../../base/group-by.ts';
+import { groupBy } from '../../base/collections/group-by.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
-import { isInPart } from '../../base/part.ts';
-import { crossesZones } from '../../base/placement.ts';
+import { isInPart } from '../../base/model/part.ts';
+import { crossesZones } from '../../base/model/placement.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import { segmentKeyOf, segmentLengthOf } from '../../cache/segment-store.ts';
 import type { SegmentLoader } from '../../load/fill/segment-loader.ts';

@@ -6,10 +6,10 @@
  * jobs do not decide, because an object may be replaced by an older one, or twice within a second.
  * The order is total: all homes choose the same record, whichever peer offers first.
  */
-import { isSameCopies, withCopiesOf } from '../../base/copies.ts';
+import { isSameCopies, withCopiesOf } from '../../base/model/copies.ts';
 import type { JobId } from '../../base/ids.ts';
-import { withAttributes } from '../../base/object-attributes.ts';
-import { WHOLE_PART, withPart } from '../../base/part.ts';
+import { withAttributes } from '../../base/model/object-attributes.ts';
+import { WHOLE_PART, withPart } from '../../base/model/part.ts';
 import {
   isCorrupt,
   isSameContent,

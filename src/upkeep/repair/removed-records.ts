@@ -2,7 +2,7 @@
  * The records that this peer has removed a moment ago, because the store has deleted their files.
  * Another peer's repair may have read them earlier, and would bring them back with its offer.
  */
-import { BoundedMap } from '../../base/bounded-map.ts';
+import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 

@@ -1,7 +1,7 @@
 /** How a repairing peer reaches the other peers, and the rings that it compares. */
-import type { Copies } from '../../base/copies.ts';
+import type { Copies } from '../../base/model/copies.ts';
 import type { Epoch, PeerId } from '../../base/ids.ts';
-import type { FileSegment, Owners } from '../../base/placement.ts';
+import type { FileSegment, Owners } from '../../base/model/placement.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { SegmentKey } from '../../cache/segment-store.ts';
 

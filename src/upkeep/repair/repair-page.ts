@@ -7,12 +7,12 @@
  * checks where the segments are. A peer that is not a home any more offers the record to all homes,
  * and deletes it when all of them have it.
  */
-import { homesOf, ownersOfCopies } from '../../base/copies.ts';
+import { homesOf, ownersOfCopies } from '../../base/model/copies.ts';
 import { errorFields } from '../../base/errors.ts';
-import { groupBy } from '../../base/group-by.ts';
+import { groupBy } from '../../base/collections/group-by.ts';
 import type { JobId, PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
-import { forEachAtOnce } from '../../base/work-limit.ts';
+import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import { nameOf, type FileCatalog, type FileRecord } from '../../cache/file-catalog.ts';
 import { expectedCopies, type Amount, type RepairProgress } from './repair-progress.ts';
 import { bytesOf, placedAmong, planCopies, segmentCountOf, type CopyPlan } from './copy-orders.ts';

@@ -6,11 +6,11 @@
  * its forecast. Work begins when there is something to do after an idle time. Its figures stay
  * until the next work begins.
  */
-import { homesOf, ownersOfCopies } from '../../base/copies.ts';
+import { homesOf, ownersOfCopies } from '../../base/model/copies.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import { segmentLengthOf } from '../../cache/segment-store.ts';
-import { isInPart } from '../../base/part.ts';
+import { isInPart } from '../../base/model/part.ts';
 import { segmentCountOf } from './copy-orders.ts';
 import type { RepairPlacement } from './repair-network.ts';
 

@@ -6,8 +6,8 @@
  * Memory is bounded: one page of the listing, one page of each catalogue, and the segments of one
  * request.
  */
-import { copiesOf } from '../../base/copies.ts';
-import type { Owners, SelectedPeer } from '../../base/placement.ts';
+import { copiesOf } from '../../base/model/copies.ts';
+import type { Owners, SelectedPeer } from '../../base/model/placement.ts';
 import { errorText } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';

@@ -6,7 +6,7 @@
  * Invariant: nothing is deleted before the cluster knows the current start of this peer. Until
  * then, the peer's own log may lack the entry that says that it has already deleted.
  */
-import { BoundedMap } from '../../base/bounded-map.ts';
+import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { sleep, withTimeout, type Clock } from '../../base/clock.ts';
 import { errorFields } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
@@ -14,7 +14,7 @@ import type { Logger } from '../../base/logger.ts';
 import type { FileCatalog } from '../../cache/file-catalog.ts';
 import type { SegmentKey, SegmentStore } from '../../cache/segment-store.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { type FreeRecord, coversRecord, keepReason } from '../../cluster/state/frees.ts';
+import { type FreeRecord, coversRecord, keepReason } from '../../cluster/state/records/frees.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import { NOTHING_FREED, plus, type FreedAmounts } from '../reports/cache-report.ts';
 

@@ -2,9 +2,9 @@
  * Segments under verification: their owners check them, and missing or damaged copies are restored.
  */
 import { toRingloadError } from '../../base/errors.ts';
-import { groupBy } from '../../base/group-by.ts';
+import { groupBy } from '../../base/collections/group-by.ts';
 import type { PeerId } from '../../base/ids.ts';
-import { forEachAtOnce } from '../../base/work-limit.ts';
+import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import {
   segmentKeyOf,

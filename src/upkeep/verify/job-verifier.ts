@@ -15,11 +15,11 @@ import {
   ownersOfCopies,
   selectionText,
   type Copies,
-} from '../../base/copies.ts';
+} from '../../base/model/copies.ts';
 import type { Clock } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import type { Epoch, JobId, PeerId } from '../../base/ids.ts';
-import { isInPart } from '../../base/part.ts';
+import { isInPart } from '../../base/model/part.ts';
 import { isSameContent, type FileRecord } from '../../cache/file-catalog.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import { newestRecord, type JobOrder } from '../repair/record-order.ts';

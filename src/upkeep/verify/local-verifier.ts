@@ -5,7 +5,7 @@
 import { type Clock, withTimeout } from '../../base/clock.ts';
 import { errorText } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
-import { forEachAtOnce } from '../../base/work-limit.ts';
+import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import {
   segmentKeyOf,
   segmentLengthOf,

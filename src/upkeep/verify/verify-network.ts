@@ -1,6 +1,6 @@
 /** How a verifying peer reaches the disks of all peers, including its own. */
 import type { Epoch, PeerId } from '../../base/ids.ts';
-import type { Owners } from '../../base/placement.ts';
+import type { Owners } from '../../base/model/placement.ts';
 import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import type { SegmentCheck } from '../../cache/segment-store.ts';
 

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { changedMount } from '../../../src/cluster/state/mount-record.ts';
+import { changedMount } from '../../../src/cluster/state/records/mount-record.ts';
 import {
   checkClusterMountPath,
   checkMountSettings,

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { mergedChecks, type FoundCheck } from '../../../src/cli/commands/doctor.ts';
+import { mergedChecks, type FoundCheck } from '../../../src/cli/commands/cluster/doctor.ts';
 
 test('doctor: a fault of a store is one line, whatever the ids of the requests', (t) => {
   const found = (peer: string, status: number): FoundCheck => ({

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { RingloadError, type ErrorCode } from '../../../src/base/errors.ts';
 import { peerId } from '../../../src/base/ids.ts';
-import type { Member } from '../../../src/cluster/state/member.ts';
+import type { Member } from '../../../src/cluster/state/records/member.ts';
 import { checkOpenFileLimit } from '../../../src/admin/config/system-limits.ts';
 import { checkLimits, checkReach } from '../../../src/admin/doctor/peer-checks.ts';
 import { checkMounts } from '../../../src/admin/doctor/mount-checks.ts';

@@ -9,7 +9,7 @@ import type { Command } from '../../../src/cluster/state/commands.ts';
 import { NodeClusterService } from '../../../src/admin/services/cluster-service.ts';
 import { ForcedRemovals } from '../../../src/cluster/membership/leaving.ts';
 import { NodeHealthService } from '../../../src/admin/services/health-service.ts';
-import type { Proposer } from '../../../src/cluster/membership/proposer.ts';
+import type { Proposer } from '../../../src/cluster/membership/consensus/proposer.ts';
 import { RingView } from '../../../src/cluster/membership/ring-view.ts';
 import { allLinked, MemoryWorld, mesh } from '../../cluster/links/support/world.ts';
 import {

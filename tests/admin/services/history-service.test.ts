@@ -8,7 +8,7 @@ import {
 import type { HistoryView } from '../../../src/admin/obs/history.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { idOf, memberOf, stateOf } from '../../node/support/fakes.ts';
-import type { CallTransport } from '../../../src/base/peer-call.ts';
+import type { CallTransport } from '../../../src/base/calls/peer-call.ts';
 import { peerCalls } from '../../../src/cluster/membership/peer-calls.ts';
 
 /** Peer `a`, 2 s after the end of a step, beside members that answer as given. */

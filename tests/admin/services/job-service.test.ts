@@ -7,7 +7,7 @@ import type { Coordinator } from '../../../src/load/job/leader/coordinator.ts';
 import { queueOf } from '../../../src/load/job/leader/job-queue.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
 import { NodeJobService } from '../../../src/admin/services/job-service.ts';
-import type { Proposer } from '../../../src/cluster/membership/proposer.ts';
+import type { Proposer } from '../../../src/cluster/membership/consensus/proposer.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
 import { allLinked, MemoryWorld, mesh } from '../../cluster/links/support/world.ts';
 import {

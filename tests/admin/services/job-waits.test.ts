@@ -2,7 +2,7 @@ import test from 'ava';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { clusterId, jobId } from '../../../src/base/ids.ts';
 import type { Command } from '../../../src/cluster/state/commands.ts';
-import { ReplicatedState } from '../../../src/cluster/membership/replicated-state.ts';
+import { ReplicatedState } from '../../../src/cluster/membership/consensus/replicated-state.ts';
 import { JobWaits } from '../../../src/admin/services/job-service.ts';
 import { announcement } from '../../cluster/state/support.ts';
 

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import test from 'ava';
 import { ANYONE } from '../../../src/read/rights/principal.ts';
-import { apply } from '../../../src/cluster/state/apply.ts';
+import { apply } from '../../../src/cluster/state/apply/apply.ts';
 import { formatNeededBy } from '../../../src/cluster/state/cluster-format.ts';
 import { formatSetupFile, SetupFile } from '../../../src/admin/config/sources/setup-file.ts';
 import { requireAdminOrHost } from '../../../src/http/rest/access/guard.ts';

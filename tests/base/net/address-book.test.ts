@@ -9,7 +9,7 @@ import { platform } from 'node:process';
 import { text } from 'node:stream/consumers';
 import type { TLSSocket } from 'node:tls';
 import type { ExecutionContext } from 'ava';
-import { createSockets } from '../../../src/stores/kit/sockets.ts';
+import { createSockets } from '../../../src/stores/kit/requests/sockets.ts';
 import { AddressBook } from '../../../src/base/net/io/address-book.ts';
 import { CertificateAuthority, type Identity } from '../../support/certificates.ts';
 import { freePort } from '../../support/free-port.ts';

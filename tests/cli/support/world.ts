@@ -5,9 +5,9 @@
 import { Readable } from 'node:stream';
 import type { ByteRange } from '../../../src/base/http/byte-range.ts';
 import type { OpenRange } from '../../../src/read/engine/door.ts';
-import { ReplicatedState } from '../../../src/cluster/membership/replicated-state.ts';
+import { ReplicatedState } from '../../../src/cluster/membership/consensus/replicated-state.ts';
 import { EventBook } from '../../../src/admin/services/event-book.ts';
-import { isMeant } from '../../../src/cluster/state/job-record.ts';
+import { isMeant } from '../../../src/cluster/state/records/job-record.ts';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { clusterId, epoch, jobId, peerId, term, type PeerId } from '../../../src/base/ids.ts';
 import type { FileRecord } from '../../../src/cache/file-catalog.ts';

@@ -3,11 +3,11 @@ import { peerCalls } from '../../../src/cluster/membership/peer-calls.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { RingloadError } from '../../../src/base/errors.ts';
 import type { Command } from '../../../src/cluster/state/commands.ts';
-import type { Announcement, Member } from '../../../src/cluster/state/member.ts';
+import type { Announcement, Member } from '../../../src/cluster/state/records/member.ts';
 import { serializeState } from '../../../src/cluster/state/cluster-state.ts';
 import { Announcer } from '../../../src/cluster/membership/announcer.ts';
-import type { Proposer } from '../../../src/cluster/membership/proposer.ts';
-import { ReplicatedState } from '../../../src/cluster/membership/replicated-state.ts';
+import type { Proposer } from '../../../src/cluster/membership/consensus/proposer.ts';
+import { ReplicatedState } from '../../../src/cluster/membership/consensus/replicated-state.ts';
 import {
   announcementOf,
   FakeNetwork,

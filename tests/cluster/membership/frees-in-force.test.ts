@@ -1,7 +1,7 @@
 import test from 'ava';
 import { peerId } from '../../../src/base/ids.ts';
 import { FreesInForce } from '../../../src/cluster/membership/frees-in-force.ts';
-import type { ReplicatedState } from '../../../src/cluster/membership/replicated-state.ts';
+import type { ReplicatedState } from '../../../src/cluster/membership/consensus/replicated-state.ts';
 import { World } from '../state/support.ts';
 
 test('frees: a peer has let go of what it knows of, once the cluster knows that', (t) => {

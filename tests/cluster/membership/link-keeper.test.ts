@@ -1,6 +1,6 @@
 import test from 'ava';
 import { raftId } from '../../../src/base/ids.ts';
-import type { Member } from '../../../src/cluster/state/member.ts';
+import type { Member } from '../../../src/cluster/state/records/member.ts';
 import { linkTargets, type LinkSituation } from '../../../src/cluster/membership/link-keeper.ts';
 import { idOf, memberOf } from '../../node/support/fakes.ts';
 

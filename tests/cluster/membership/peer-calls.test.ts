@@ -1,6 +1,6 @@
 import test from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
-import { bindCalls, call, ifUnknown, message } from '../../../src/base/peer-call.ts';
+import { bindCalls, call, ifUnknown, message } from '../../../src/base/calls/peer-call.ts';
 import { PEER_CALLS, peerCalls } from '../../../src/cluster/membership/peer-calls.ts';
 import { isFrameType } from '../../../src/cluster/links/frames/frame.ts';
 import { errorOf, FakeNetwork } from '../../node/support/fakes.ts';

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { epoch, type PeerId } from '../../../src/base/ids.ts';
 import type { FileRecord } from '../../../src/cache/file-catalog.ts';
-import type { Member } from '../../../src/cluster/state/member.ts';
+import type { Member } from '../../../src/cluster/state/records/member.ts';
 import { recordAtHomes } from '../../../src/read/engine/sources/read-network.ts';
 import { RingView } from '../../../src/cluster/membership/ring-view.ts';
 import { idOf, memberOf, stateOf } from '../../node/support/fakes.ts';

@@ -9,7 +9,7 @@ import {
 } from '../../../src/cluster/state/cluster-format.ts';
 import { parseState, serializeState } from '../../../src/cluster/state/cluster-state.ts';
 import type { Command } from '../../../src/cluster/state/commands.ts';
-import type { Announcement } from '../../../src/cluster/state/member.ts';
+import type { Announcement } from '../../../src/cluster/state/records/member.ts';
 import { World } from './support.ts';
 
 /** A start of a version that reads format 2; without: of the first release. */

@@ -7,21 +7,21 @@ import { peerCalls } from '../../../src/cluster/membership/peer-calls.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { raftId, term } from '../../../src/base/ids.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
-import { apply } from '../../../src/cluster/state/apply.ts';
+import { apply } from '../../../src/cluster/state/apply/apply.ts';
 import {
   parseState,
   serializeState,
   type ClusterState,
 } from '../../../src/cluster/state/cluster-state.ts';
 import type { Command } from '../../../src/cluster/state/commands.ts';
-import { FreeTable } from '../../../src/cluster/state/frees.ts';
+import { FreeTable } from '../../../src/cluster/state/records/frees.ts';
 import { RuleBook } from '../../../src/cluster/state/rule-book.ts';
 import { checkRoom } from '../../../src/cluster/state/state-limits.ts';
 import { queueOf } from '../../../src/load/job/leader/job-queue.ts';
-import { viewJob } from '../../../src/load/job/leader/job-view.ts';
-import { RaftLink } from '../../../src/cluster/membership/raft-link.ts';
+import { viewJob } from '../../../src/load/job/leader/progress/job-view.ts';
+import { RaftLink } from '../../../src/cluster/membership/consensus/raft-link.ts';
 import { RingView, linkView } from '../../../src/cluster/membership/ring-view.ts';
-import { StatePruning } from '../../../src/cluster/membership/state-pruning.ts';
+import { StatePruning } from '../../../src/cluster/membership/leader/state-pruning.ts';
 import { planMembership } from '../../../src/raft/membership.ts';
 import { FakeConsensus, FakeNetwork, idOf } from '../../node/support/fakes.ts';
 import { countWork } from '../../support/counted-work.ts';

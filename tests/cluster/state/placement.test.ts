@@ -1,6 +1,6 @@
 /** When a cluster places copies by zone, and what that does to its epoch. */
 import test from 'ava';
-import { areZonesDue } from '../../../src/cluster/state/apply-member.ts';
+import { areZonesDue } from '../../../src/cluster/state/apply/apply-member.ts';
 import { parseState, serializeState } from '../../../src/cluster/state/cluster-state.ts';
 import { World } from './support.ts';
 

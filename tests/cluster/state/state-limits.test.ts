@@ -1,6 +1,6 @@
 import test from 'ava';
 import type { RingloadError } from '../../../src/base/errors.ts';
-import { apply } from '../../../src/cluster/state/apply.ts';
+import { apply } from '../../../src/cluster/state/apply/apply.ts';
 import type { Command } from '../../../src/cluster/state/commands.ts';
 import {
   checkRoom,

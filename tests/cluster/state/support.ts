@@ -1,10 +1,10 @@
 /** Commands and states for tests of `apply`. */
 import { clusterId, jobId, peerId, term, type PeerId } from '../../../src/base/ids.ts';
-import { apply } from '../../../src/cluster/state/apply.ts';
+import { apply } from '../../../src/cluster/state/apply/apply.ts';
 import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/state/cluster-state.ts';
 import type { Command, CommandResult } from '../../../src/cluster/state/commands.ts';
-import type { JobCheckpoint } from '../../../src/cluster/state/job-record.ts';
-import type { Announcement } from '../../../src/cluster/state/member.ts';
+import type { JobCheckpoint } from '../../../src/cluster/state/records/job-record.ts';
+import type { Announcement } from '../../../src/cluster/state/records/member.ts';
 
 export const CHECKPOINT: JobCheckpoint = {
   pass: 1,

@@ -9,7 +9,7 @@ import {
   type PeerFacts,
   peerCalls,
 } from '../../../src/cluster/membership/peer-calls.ts';
-import type { Proposer } from '../../../src/cluster/membership/proposer.ts';
+import type { Proposer } from '../../../src/cluster/membership/consensus/proposer.ts';
 import { NodeMountService } from '../../../src/admin/mounts/mount-service.ts';
 import { systemClock } from '../../../src/node/system.ts';
 import { World } from '../../cluster/state/support.ts';

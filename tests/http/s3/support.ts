@@ -8,7 +8,7 @@ import type { Principal } from '../../../src/read/rights/principal.ts';
 import type { Field } from '../../../src/base/http/header-map.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
-import type { ObjectAttributes } from '../../../src/base/object-attributes.ts';
+import type { ObjectAttributes } from '../../../src/base/model/object-attributes.ts';
 import { type ClientServer, startClientServer } from '../../../src/read/server/io/client-server.ts';
 import { fileHandlers } from '../../../src/node/ports/file-calls.ts';
 import { openOrdered } from '../../../src/read/engine/door.ts';

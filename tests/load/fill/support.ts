@@ -14,7 +14,7 @@ import type {
 } from '../../../src/load/fill/data-plane.ts';
 import { Checksummer } from '../../../src/cache/io/checksums/checksummer.ts';
 import { sumOf } from '../../../src/base/io/running-sum.ts';
-import { SilentPeers } from '../../../src/load/fill/silent-peers.ts';
+import { SilentPeers } from '../../../src/load/fill/peers/silent-peers.ts';
 import type { LoadRequest } from '../../../src/load/fill/segment-loader.ts';
 
 export const SEGMENT_BYTES = 8;

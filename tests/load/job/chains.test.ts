@@ -2,7 +2,7 @@
 import test from 'ava';
 import { epoch, peerId, type PeerId } from '../../../src/base/ids.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
-import { openFile } from '../../../src/load/job/leader/file-window.ts';
+import { openFile } from '../../../src/load/job/leader/pass/file-window.ts';
 import { Assigner } from '../../../src/load/job/leader/tasks/assigner.ts';
 import { cutUnit, type PassTask, type Unit } from '../../../src/load/job/leader/tasks/unit.ts';
 import { PROGRESS_INTERVAL_MS } from '../../../src/load/job/protocol.ts';

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import test, { type ExecutionContext } from 'ava';
-import type { GateBounds } from '../../../src/base/descriptors.ts';
+import type { GateBounds } from '../../../src/base/limits/descriptors.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import { HttpPort } from '../../../src/node/ports/http-port.ts';
 import { fixedGrace } from '../../support/fixed-grace.ts';

@@ -1,12 +1,12 @@
 /** Stand-ins for what the node's parts work on, each typed by the interface it stands for. */
-import type { RequestHandler } from '../../../src/base/peer-call.ts';
+import type { RequestHandler } from '../../../src/base/calls/peer-call.ts';
 import type { ManualClock } from '../../support/memory/manual-clock.ts';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { epoch, logIndex, raftId, term, type PeerId, type RaftId } from '../../../src/base/ids.ts';
 import type { LogFields, Logger } from '../../../src/base/logger.ts';
 import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/state/cluster-state.ts';
-import type { JobRecord } from '../../../src/cluster/state/job-record.ts';
-import type { Announcement, Member } from '../../../src/cluster/state/member.ts';
+import type { JobRecord } from '../../../src/cluster/state/records/job-record.ts';
+import type { Announcement, Member } from '../../../src/cluster/state/records/member.ts';
 import type { LinkStatus, PeerNetwork } from '../../../src/cluster/peer-network.ts';
 import type { Consensus, MembershipChange, RaftStatus } from '../../../src/raft/consensus.ts';
 import { CLUSTER, drainMicrotasks, idOf } from '../../cluster/links/support/world.ts';

@@ -1,5 +1,5 @@
 /** What clients do in a run, and when. */
-import type { RuleChanges } from '../../../src/base/path-rule.ts';
+import type { RuleChanges } from '../../../src/base/model/path-rule.ts';
 
 export const START_MS = 4000;
 

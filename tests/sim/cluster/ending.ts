@@ -6,8 +6,8 @@ import {
   isActiveState,
   type JobRecord,
   isSameLoad,
-} from '../../../src/cluster/state/job-record.ts';
-import { isOnRing } from '../../../src/cluster/state/member.ts';
+} from '../../../src/cluster/state/records/job-record.ts';
+import { isOnRing } from '../../../src/cluster/state/records/member.ts';
 import { compileFilters } from '../../../src/load/job/spec/file-filter.ts';
 import type { JobSpec } from '../../../src/load/job/spec/spec.ts';
 import { serializeState } from '../../../src/cluster/state/cluster-state.ts';

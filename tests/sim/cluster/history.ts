@@ -11,8 +11,8 @@ import {
   isActiveState,
   type JobCheckpoint,
   type JobRecord,
-} from '../../../src/cluster/state/job-record.ts';
-import { isOnRing } from '../../../src/cluster/state/member.ts';
+} from '../../../src/cluster/state/records/job-record.ts';
+import { isOnRing } from '../../../src/cluster/state/records/member.ts';
 import type { ClusterParts } from '../../../src/cluster/membership/cluster-parts.ts';
 import { isAtOrBelow } from '../../../src/stores/path.ts';
 import { compileFilters, type FileFilter } from '../../../src/load/job/spec/file-filter.ts';

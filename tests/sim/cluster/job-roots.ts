@@ -1,5 +1,5 @@
 /** What jobs of a run load, as roots. */
-import type { RecordedSpec } from '../../../src/cluster/state/job-record.ts';
+import type { RecordedSpec } from '../../../src/cluster/state/records/job-record.ts';
 import { isAtOrBelow } from '../../../src/stores/path.ts';
 import { MOUNT } from './sim-ufs.ts';
 

@@ -1,6 +1,6 @@
 /** A peer's links as production uses them, with an eye on what passes. */
 import type { PeerId } from '../../../src/base/ids.ts';
-import type { RequestHandler, MessageHandler } from '../../../src/base/peer-call.ts';
+import type { RequestHandler, MessageHandler } from '../../../src/base/calls/peer-call.ts';
 import type { TaskBatch } from '../../../src/load/job/protocol.ts';
 import type { LinkStatus, PeerAddress, PeerNetwork } from '../../../src/cluster/peer-network.ts';
 import { never } from './sim-ufs.ts';

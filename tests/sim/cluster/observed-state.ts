@@ -1,7 +1,7 @@
 /** A peer's replicated state that tells the history what is applied to it. */
 import type { LogIndex } from '../../../src/base/ids.ts';
 import type { CommandResult } from '../../../src/cluster/state/commands.ts';
-import { ReplicatedState } from '../../../src/cluster/membership/replicated-state.ts';
+import { ReplicatedState } from '../../../src/cluster/membership/consensus/replicated-state.ts';
 import type { SimPeer } from './sim-peer.ts';
 import type { World } from './world.ts';
 

@@ -2,7 +2,7 @@
  * What clients ask of the caches in some runs: rules of paths, frees, checks, and loads of several
  * roots or of an index file. Drawn by a chance of their own, so that other runs stay as they were.
  */
-import type { Freshness, RuleChanges } from '../../../src/base/path-rule.ts';
+import type { Freshness, RuleChanges } from '../../../src/base/model/path-rule.ts';
 import { Chance } from '../raft/chance.ts';
 import {
   START_MS,

@@ -3,7 +3,7 @@
  * the store had since; a bound on staleness is kept; what is pinned stays; a quota is not outgrown.
  */
 import type { FreeReport } from '../../../src/upkeep/reports/cache-report.ts';
-import { coversRecord } from '../../../src/cluster/state/frees.ts';
+import { coversRecord } from '../../../src/cluster/state/records/frees.ts';
 import { isAtOrBelow } from '../../../src/stores/path.ts';
 import type { RuleBook } from '../../../src/cluster/state/rule-book.ts';
 import { keysOf } from './history.ts';

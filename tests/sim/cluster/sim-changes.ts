@@ -8,7 +8,7 @@ import {
   openChangeParts,
   type ChangeFiles,
   type ChangeParts,
-} from '../../../src/node/parts/change-parts.ts';
+} from '../../../src/node/parts/upkeep/change-parts.ts';
 
 export interface SimChanges extends ChangeParts {
   readonly written: WrittenPaths;

@@ -1,6 +1,6 @@
 /** Simulated peers with their world, and the passing of its time. */
-import { isActiveState } from '../../../src/cluster/state/job-record.ts';
-import { isOnRing } from '../../../src/cluster/state/member.ts';
+import { isActiveState } from '../../../src/cluster/state/records/job-record.ts';
+import { isOnRing } from '../../../src/cluster/state/records/member.ts';
 import { MemoryPeerHub } from '../../support/memory/memory-peer-network.ts';
 import { Chance } from '../raft/chance.ts';
 import { VirtualTime } from '../raft/virtual-time.ts';

@@ -2,7 +2,7 @@
 import { loadConfig } from '../../../src/admin/config/load.ts';
 import type { RingloadConfig } from '../../../src/admin/config/schema/schema.ts';
 import type { ExecutorLimits } from '../../../src/load/job/owner/executor.ts';
-import type { RunLimits } from '../../../src/load/job/leader/run-contract.ts';
+import type { RunLimits } from '../../../src/load/job/leader/run/run-contract.ts';
 import { ownerLimits, runLimits } from '../../../src/node/limits.ts';
 
 export const SEGMENT_BYTES = 1024;

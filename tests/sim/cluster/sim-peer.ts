@@ -9,15 +9,15 @@ import type { FileSegmentStore } from '../../../src/cache/io/file-segment-store.
 import { openFileSegmentStore } from '../../../src/cache/io/open-file-segment-store.ts';
 import { StreamDataPlane } from '../../../src/load/fill/io/stream-data-plane.ts';
 import type { SegmentKey } from '../../../src/cache/segment-store.ts';
-import { DemandCount } from '../../../src/load/fill/demand-count.ts';
-import { SilentPeers } from '../../../src/load/fill/silent-peers.ts';
+import { DemandCount } from '../../../src/load/fill/limits/demand-count.ts';
+import { SilentPeers } from '../../../src/load/fill/peers/silent-peers.ts';
 import { CLUSTER_FORMAT } from '../../../src/cluster/state/cluster-format.ts';
 import { Announcer } from '../../../src/cluster/membership/announcer.ts';
 import type { ClusterParts } from '../../../src/cluster/membership/cluster-parts.ts';
 import type { Identity } from '../../../src/cluster/membership/membership.ts';
 import { Closer } from '../../../src/node/closer.ts';
 import { NodeClusterService } from '../../../src/admin/services/cluster-service.ts';
-import { formCluster, type LinkRules } from '../../../src/node/parts/form-cluster.ts';
+import { formCluster, type LinkRules } from '../../../src/node/parts/cluster/form-cluster.ts';
 import { openJobParts, releaseEndedJobLeases } from '../../../src/node/parts/job-parts.ts';
 import { NodeJobService } from '../../../src/admin/services/job-service.ts';
 import { NodeScheduleService } from '../../../src/admin/services/schedule-service.ts';
@@ -25,7 +25,7 @@ import { NodeSnapshotService } from '../../../src/admin/services/snapshot-servic
 import type { LocalParts } from '../../../src/node/parts/local-parts.ts';
 import { openSegment } from '../../../src/node/parts/open-segment.ts';
 import { ReadLink } from '../../../src/read/engine/sources/read-link.ts';
-import { openRepairParts, type RepairParts } from '../../../src/node/parts/repair-parts.ts';
+import { openRepairParts, type RepairParts } from '../../../src/node/parts/upkeep/repair-parts.ts';
 import type { MemoryPeerHub } from '../../support/memory/memory-peer-network.ts';
 import { WalLogStorage } from '../../../src/raft/log/wal-log-storage.ts';
 import { Chance } from '../raft/chance.ts';

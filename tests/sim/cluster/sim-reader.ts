@@ -6,7 +6,7 @@ import type { Closer } from '../../../src/node/closer.ts';
 import { RetentionKeeper } from '../../../src/upkeep/retention/retention-keeper.ts';
 import type { LocalParts } from '../../../src/node/parts/local-parts.ts';
 import type { ReadLink } from '../../../src/read/engine/sources/read-link.ts';
-import type { RepairParts } from '../../../src/node/parts/repair-parts.ts';
+import type { RepairParts } from '../../../src/node/parts/upkeep/repair-parts.ts';
 import {
   openSnapshotParts,
   type OpenSnapshotParts,

@@ -1,7 +1,7 @@
 /** A cluster of any size on virtual time, and the count of the packets that each peer sends and gets. */
 import { clusterId, logIndex, raftId, term } from '../../../src/base/ids.ts';
 import type { Command } from '../../../src/cluster/state/commands.ts';
-import { ReplicatedState } from '../../../src/cluster/membership/replicated-state.ts';
+import { ReplicatedState } from '../../../src/cluster/membership/consensus/replicated-state.ts';
 import { EMPTY_CONFIGURATION } from '../../../src/raft/log/log-storage.ts';
 import { targetVoterCount } from '../../../src/raft/membership.ts';
 import { MemoryPeerHub } from '../../support/memory/memory-peer-network.ts';

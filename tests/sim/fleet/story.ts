@@ -3,7 +3,7 @@
  * and restart and the leader is lost, frees the load, idles, and takes a write. Each step checks its result.
  */
 import assert from 'node:assert/strict';
-import { isActiveState } from '../../../src/cluster/state/job-record.ts';
+import { isActiveState } from '../../../src/cluster/state/records/job-record.ts';
 import { JOB_DEFAULTS } from '../../../src/load/job/spec/spec.ts';
 import { Ring, type RingSpec } from '../../../src/ring/ring.ts';
 import { MOUNT } from '../cluster/sim-ufs.ts';

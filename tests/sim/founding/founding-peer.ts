@@ -6,7 +6,7 @@ import { RingloadError, toRingloadError } from '../../../src/base/errors.ts';
 import { peerId, raftId, type ClusterId, type PeerId } from '../../../src/base/ids.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
-import type { Announcement } from '../../../src/cluster/state/member.ts';
+import type { Announcement } from '../../../src/cluster/state/records/member.ts';
 import { HomeListener } from '../../../src/cluster/membership/entering/home-calls.ts';
 import {
   FOUNDER_RAFT_ID,
@@ -18,7 +18,7 @@ import {
   OPEN_CALLS,
   peerCalls,
 } from '../../../src/cluster/membership/peer-calls.ts';
-import { answerAsMember, enterCluster } from '../../../src/node/parts/enter-cluster.ts';
+import { answerAsMember, enterCluster } from '../../../src/node/parts/cluster/enter-cluster.ts';
 import type { MemoryPeerHub } from '../../support/memory/memory-peer-network.ts';
 import { Life } from '../cluster/life.ts';
 import type { Chance } from '../raft/chance.ts';

@@ -4,7 +4,7 @@ import test, { type ExecutionContext } from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { jobId } from '../../../src/base/ids.ts';
 import { JOB_DEFAULTS } from '../../../src/load/job/spec/spec.ts';
-import { isActiveState, type JobRecord } from '../../../src/cluster/state/job-record.ts';
+import { isActiveState, type JobRecord } from '../../../src/cluster/state/records/job-record.ts';
 import { canonicalPaths } from '../../../src/load/job/spec/path-list.ts';
 import { isAtOrBelow } from '../../../src/stores/path.ts';
 import { JOB, SEGMENT_BYTES, SimCluster } from './sim-cluster.ts';

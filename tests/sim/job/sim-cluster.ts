@@ -14,11 +14,11 @@ import {
 } from '../../../src/base/ids.ts';
 import { randomInt, SeededRandom } from '../../../src/base/random.ts';
 import type { SegmentKey } from '../../../src/cache/segment-store.ts';
-import { apply } from '../../../src/cluster/state/apply.ts';
+import { apply } from '../../../src/cluster/state/apply/apply.ts';
 import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/state/cluster-state.ts';
 import type { Command, CommandResult } from '../../../src/cluster/state/commands.ts';
-import type { JobCheckpoint, JobRecord } from '../../../src/cluster/state/job-record.ts';
-import { isOnRing } from '../../../src/cluster/state/member.ts';
+import type { JobCheckpoint, JobRecord } from '../../../src/cluster/state/records/job-record.ts';
+import { isOnRing } from '../../../src/cluster/state/records/member.ts';
 import type { Placement } from '../../../src/load/job/placement.ts';
 import type { ResultFrame, TaskBatch } from '../../../src/load/job/protocol.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';

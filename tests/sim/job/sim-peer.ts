@@ -11,17 +11,17 @@ import { MemorySegmentStore } from '../../support/memory/memory-segment-store.ts
 import type { SegmentKey } from '../../../src/cache/segment-store.ts';
 import type { ClusterState } from '../../../src/cluster/state/cluster-state.ts';
 import type { Command } from '../../../src/cluster/state/commands.ts';
-import { isActiveState } from '../../../src/cluster/state/job-record.ts';
+import { isActiveState } from '../../../src/cluster/state/records/job-record.ts';
 import type { DataPlane, FillCommand, FillResult } from '../../../src/load/fill/data-plane.ts';
 import { Checksummer } from '../../../src/cache/io/checksums/checksummer.ts';
 import { sumOf } from '../../../src/base/io/running-sum.ts';
 import { RunningHashes } from '../../../src/load/fill/io/store-thread/thread-hashes.ts';
-import type { HashSegment } from '../../../src/load/fill/peer-segments.ts';
+import type { HashSegment } from '../../../src/load/fill/peers/peer-segments.ts';
 import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
 import { newMutes } from '../../load/fill/support.ts';
 import { Coordinator } from '../../../src/load/job/leader/coordinator.ts';
 import { Executor, type ExecutorLimits } from '../../../src/load/job/owner/executor.ts';
-import type { RunLimits } from '../../../src/load/job/leader/run-contract.ts';
+import type { RunLimits } from '../../../src/load/job/leader/run/run-contract.ts';
 import type { LeaderTransport, OwnerTransport } from '../../../src/load/job/protocol.ts';
 import type { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
 

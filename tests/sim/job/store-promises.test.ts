@@ -5,7 +5,7 @@ import { RingloadError } from '../../../src/base/errors.ts';
 import { jobId } from '../../../src/base/ids.ts';
 import { isCorrupt } from '../../../src/cache/file-catalog.ts';
 import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
-import { isActiveState, type JobRecord } from '../../../src/cluster/state/job-record.ts';
+import { isActiveState, type JobRecord } from '../../../src/cluster/state/records/job-record.ts';
 import { JobPreflight } from '../../../src/load/job/listing/job-preflight.ts';
 import type { JobSpec } from '../../../src/load/job/spec/spec.ts';
 import { sampleOf } from '../../support/depth.ts';

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
 import test from 'ava';
-import type { ObjectAttributes } from '../../../src/base/object-attributes.ts';
+import type { ObjectAttributes } from '../../../src/base/model/object-attributes.ts';
 import { parseMount } from '../../../src/admin/config/schema/list-items.ts';
 import { withoutSecrets } from '../../../src/admin/obs/redact.ts';
 import { respelled } from '../../../src/stores/table.ts';

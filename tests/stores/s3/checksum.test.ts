@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import test from 'ava';
 import { COMBINABLE_SUMS } from '../../../src/base/checksums/crc-combine.ts';
 import { ExtraSum } from '../../../src/base/io/running-sum.ts';
-import { verifierFor, type BodyVerifier } from '../../../src/stores/kit/store-calls.ts';
+import { verifierFor, type BodyVerifier } from '../../../src/stores/kit/requests/store-calls.ts';
 import { objectChecksumIn, sumIn } from '../../../src/stores/s3/checksum.ts';
 import { S3Fixture } from '../../support/s3-fixture.ts';
 

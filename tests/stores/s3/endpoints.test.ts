@@ -12,7 +12,7 @@ import { RingloadError } from '../../../src/base/errors.ts';
 import { ObjectSet } from '../../../src/cli/sample/object-set.ts';
 import { SdkClient } from '../../../src/stores/s3/client.ts';
 import { S3UnderStore } from '../../../src/stores/s3/s3-under-store.ts';
-import { createSockets } from '../../../src/stores/kit/sockets.ts';
+import { createSockets } from '../../../src/stores/kit/requests/sockets.ts';
 import type { MountConfig } from '../../../src/stores/mounts.ts';
 import { FaultyOrigin } from '../../support/faulty-origin.ts';
 import { LaneReader } from '../../support/lane-reader.ts';

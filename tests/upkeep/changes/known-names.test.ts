@@ -4,8 +4,8 @@ import { systemClock } from '../../support/ufs-dependencies.ts';
 import { RingloadError } from '../../../src/base/errors.ts';
 import type { FileRecord } from '../../../src/cache/file-catalog.ts';
 import { KnownNames } from '../../../src/upkeep/changes/known-names.ts';
-import { NO_CHANGES } from '../../../src/cluster/state/changes.ts';
-import type { JobRecord } from '../../../src/cluster/state/job-record.ts';
+import { NO_CHANGES } from '../../../src/cluster/state/records/changes.ts';
+import type { JobRecord } from '../../../src/cluster/state/records/job-record.ts';
 
 const ROOT = 's3://bucket/set';
 const FILE = `${ROOT}/f`;

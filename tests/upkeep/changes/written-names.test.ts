@@ -5,7 +5,7 @@ import {
   type WriteNote,
   WrittenNames,
 } from '../../../src/upkeep/changes/written-names.ts';
-import type { JobRecord } from '../../../src/cluster/state/job-record.ts';
+import type { JobRecord } from '../../../src/cluster/state/records/job-record.ts';
 import { SEED } from '../../support/seed.ts';
 
 const loadOf = (path: string, createdAtMs: number) =>

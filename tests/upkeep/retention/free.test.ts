@@ -1,8 +1,8 @@
 import test from 'ava';
 import { randomInt, SeededRandom } from '../../../src/base/random.ts';
 import type { PeerId } from '../../../src/base/ids.ts';
-import { apply } from '../../../src/cluster/state/apply.ts';
-import { FreeTable, type FreeRecord } from '../../../src/cluster/state/frees.ts';
+import { apply } from '../../../src/cluster/state/apply/apply.ts';
+import { FreeTable, type FreeRecord } from '../../../src/cluster/state/records/frees.ts';
 import { mergeRecords } from '../../../src/upkeep/repair/record-order.ts';
 import { freePath } from '../../../src/upkeep/retention/free-path.ts';
 import type { FreeReport } from '../../../src/upkeep/reports/cache-report.ts';

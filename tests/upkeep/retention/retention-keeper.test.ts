@@ -3,11 +3,11 @@ import { RANK_LOW, RANK_PINNED } from '../../../src/cache/index/retention.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { clusterId } from '../../../src/base/ids.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
-import type { PathRule } from '../../../src/base/path-rule.ts';
+import type { PathRule } from '../../../src/base/model/path-rule.ts';
 import type { Retention } from '../../../src/cache/index/retention.ts';
 import { RuleBook, RulesInForce } from '../../../src/cluster/state/rule-book.ts';
 import { RetentionKeeper, retentionOf } from '../../../src/upkeep/retention/retention-keeper.ts';
-import { ReplicatedState } from '../../../src/cluster/membership/replicated-state.ts';
+import { ReplicatedState } from '../../../src/cluster/membership/consensus/replicated-state.ts';
 import { settle } from '../../load/fill/support.ts';
 import { announcementOf } from '../../node/support/fakes.ts';
 

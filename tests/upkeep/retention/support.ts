@@ -10,7 +10,7 @@ import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
 import { MemorySegmentStore } from '../../support/memory/memory-segment-store.ts';
 import type { SegmentKey } from '../../../src/cache/segment-store.ts';
-import { apply } from '../../../src/cluster/state/apply.ts';
+import { apply } from '../../../src/cluster/state/apply/apply.ts';
 import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/state/cluster-state.ts';
 import type { Command } from '../../../src/cluster/state/commands.ts';
 import { Checksummer } from '../../../src/cache/io/checksums/checksummer.ts';

@@ -3,7 +3,7 @@
  * `schema.ts` has the whole schema and its conventions.
  */
 import * as z from 'zod';
-import { LABEL_FORM, LABEL_MAX_COUNT, LABEL_PATTERN } from '../../../base/copies.ts';
+import { LABEL_FORM, LABEL_MAX_COUNT, LABEL_PATTERN } from '../../../base/model/copies.ts';
 import { GIB, MIB } from '../../../base/units.ts';
 import {
   bytes,

@@ -3,7 +3,7 @@ import { constants } from 'node:fs';
 import { stat, statfs, type FileHandle, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '../../../base/clock.ts';
-import { shortageText } from '../../../base/disk-shortage.ts';
+import { shortageText } from '../../../base/model/disk-shortage.ts';
 import { formatSize, MIB } from '../../../base/units.ts';
 import type { CacheUsage } from '../../../cache/segment-store.ts';
 import { LARGE_BUFFER_BYTES, PageBuffers } from '../../../load/fill/io/lanes/page-buffers.ts';

@@ -11,8 +11,8 @@ import type { PeerId } from '../../../base/ids.ts';
 import { replaceFile } from '../../../base/io/replace-file.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
-import type { MountRecord } from '../../../cluster/state/mount-record.ts';
-import type { ReplicatedState } from '../../../cluster/membership/replicated-state.ts';
+import type { MountRecord } from '../../../cluster/state/records/mount-record.ts';
+import type { ReplicatedState } from '../../../cluster/membership/consensus/replicated-state.ts';
 import type { LiveMounts } from '../live-mounts.ts';
 
 export interface FollowOptions {

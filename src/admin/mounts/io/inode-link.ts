@@ -4,7 +4,7 @@
  * differ, one of them differs from the leader. A difference is sent to all members.
  */
 import type { PeerId } from '../../../base/ids.ts';
-import { FAN_OUT } from '../../../base/relay-tree.ts';
+import { FAN_OUT } from '../../../base/calls/relay-tree.ts';
 import type { ClusterParts } from '../../../cluster/membership/cluster-parts.ts';
 import type { InodeQuestion, OtherHosts } from '../../../stores/dependencies.ts';
 

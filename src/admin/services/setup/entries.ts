@@ -2,7 +2,7 @@
  * The entries of a setup (docs/operate/upgrade.md), in both directions: from a record of the state to the names
  * and texts that people write, and back. Reading what was written gives the same record.
  */
-import { EVERY_PEER, isSameCopies } from '../../../base/copies.ts';
+import { EVERY_PEER, isSameCopies } from '../../../base/model/copies.ts';
 import { invalidArgument, toRingloadError } from '../../../base/errors.ts';
 import {
   formatFreshness,
@@ -11,9 +11,9 @@ import {
   parseQuotaBytes,
   parseTtlMs,
   type PathRule,
-} from '../../../base/path-rule.ts';
+} from '../../../base/model/path-rule.ts';
 import { formatExactDuration, formatExactSize } from '../../../base/units.ts';
-import { changedMount, type MountRecord } from '../../../cluster/state/mount-record.ts';
+import { changedMount, type MountRecord } from '../../../cluster/state/records/mount-record.ts';
 import {
   checkClusterMountPath,
   checkMountSettings,

@@ -4,15 +4,15 @@
  * plan, and nothing has been changed by then.
  */
 import { invalidArgument, RingloadError, toRingloadError } from '../../../base/errors.ts';
-import { RULE_FIELDS, type PathRule, type RuleChanges } from '../../../base/path-rule.ts';
-import { scheduleOf } from '../../../cluster/state/apply-schedule.ts';
-import { apply } from '../../../cluster/state/apply.ts';
+import { RULE_FIELDS, type PathRule, type RuleChanges } from '../../../base/model/path-rule.ts';
+import { scheduleOf } from '../../../cluster/state/apply/apply-schedule.ts';
+import { apply } from '../../../cluster/state/apply/apply.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import type { Command } from '../../../cluster/state/commands.ts';
-import { isSameLoad, rootsOf } from '../../../cluster/state/job-record.ts';
-import type { MountRecord } from '../../../cluster/state/mount-record.ts';
+import { isSameLoad, rootsOf } from '../../../cluster/state/records/job-record.ts';
+import type { MountRecord } from '../../../cluster/state/records/mount-record.ts';
 import { RulesInForce, type RuledMount } from '../../../cluster/state/rule-book.ts';
-import type { ScheduleRecord } from '../../../cluster/state/schedule-record.ts';
+import type { ScheduleRecord } from '../../../cluster/state/records/schedule-record.ts';
 import { didYouMean } from '../../config/nearest.ts';
 import type {
   ScheduleRequest,

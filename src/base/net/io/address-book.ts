@@ -7,8 +7,8 @@
  */
 import { lookup as systemLookup, type LookupAddress } from 'node:dns';
 import { BlockList, isIP, type LookupFunction, type Socket } from 'node:net';
-import { BoundedMap } from '../../bounded-map.ts';
-import { isOutOfDescriptors } from '../../descriptors.ts';
+import { BoundedMap } from '../../collections/bounded-map.ts';
+import { isOutOfDescriptors } from '../../limits/descriptors.ts';
 
 /** The DNS of a store returns only a few of its many addresses each time. */
 const RESOLVED_MS = 20_000;

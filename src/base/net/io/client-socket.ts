@@ -7,7 +7,7 @@ import type { ClientRequest } from 'node:http';
 import { connect as connectPlain, isIP, type Socket } from 'node:net';
 import type { Readable } from 'node:stream';
 import { connect as connectTls, type ConnectionOptions } from 'node:tls';
-import { descriptorOf } from '../../descriptors.ts';
+import { descriptorOf } from '../../limits/descriptors.ts';
 import { peerOptions } from '../../tls/certificates.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { ADDRESS_BOOK, type DialOptions } from './address-book.ts';

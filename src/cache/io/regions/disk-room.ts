@@ -7,7 +7,7 @@
  * room.
  */
 import type { Clock, Timer } from '../../../base/clock.ts';
-import type { DiskShortage } from '../../../base/disk-shortage.ts';
+import type { DiskShortage } from '../../../base/model/disk-shortage.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { Region } from '../../regions/region.ts';
 import type { RegionSet } from '../../regions/region-set.ts';

@@ -16,7 +16,7 @@ import {
 } from 'node:fs/promises';
 import type { Readable, Writable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
-import { retryForDescriptor, isOutOfDescriptors } from '../../../base/descriptors.ts';
+import { retryForDescriptor, isOutOfDescriptors } from '../../../base/limits/descriptors.ts';
 import { RingloadError } from '../../../base/errors.ts';
 
 /**

@@ -18,7 +18,7 @@
 import type { Clock } from '../../../base/clock.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { failpoint } from '../../../base/failpoint.ts';
-import { groupBy } from '../../../base/group-by.ts';
+import { groupBy } from '../../../base/collections/group-by.ts';
 import type { Region } from '../../regions/region.ts';
 import { isDiskFull } from './disk.ts';
 import type { RegionFiles } from './region-files.ts';

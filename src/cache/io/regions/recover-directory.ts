@@ -5,7 +5,7 @@
  */
 import { setImmediate as pause } from 'node:timers/promises';
 import type { JobId } from '../../../base/ids.ts';
-import { forEachAtOnce } from '../../../base/work-limit.ts';
+import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
 import { isSameHash, type KeyHash } from '../../index/key-hash.ts';
 import type { NewSegment } from '../../index/segment-table.ts';
 import { SMALL_ALIGNMENT_BYTES, spaceOf } from '../../regions/layout.ts';

@@ -19,7 +19,7 @@ import {
   type SegmentRecord,
 } from '../../regions/sidecar-format.ts';
 import type { Disk, DiskFile } from './disk.ts';
-import type { FilePool } from '../../../base/file-pool.ts';
+import type { FilePool } from '../../../base/limits/file-pool.ts';
 import type { SidecarSource } from './sidecar-scan.ts';
 
 const FILE_NAME = /^region-(\d{5,})\.(dat|idx|sum)$/;

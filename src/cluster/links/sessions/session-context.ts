@@ -2,7 +2,7 @@
 import type { Clock } from '../../../base/clock.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import type { RequestHandler, MessageHandler } from '../../../base/peer-call.ts';
+import type { RequestHandler, MessageHandler } from '../../../base/calls/peer-call.ts';
 import type { PeerCounters } from '../counters.ts';
 import type { LinkPurpose, WireEnd } from '../frames/wire.ts';
 import type { PeerLimits } from '../limits.ts';

@@ -7,7 +7,7 @@
  */
 import type { Timer } from '../../../base/clock.ts';
 import { fromWireError, RingloadError, toWireError } from '../../../base/errors.ts';
-import type { RequestHandler } from '../../../base/peer-call.ts';
+import type { RequestHandler } from '../../../base/calls/peer-call.ts';
 import { ERROR_MESSAGE_MAX_CHARS, type Frame } from '../frames/frame.ts';
 import type { LinkPurpose, RemotePeer, Wire, WireEnd } from '../frames/wire.ts';
 import {

@@ -13,9 +13,9 @@ import type { Logger } from '../../../base/logger.ts';
 import { jitter, type Random } from '../../../base/random.ts';
 import type { StopSignal } from '../../../base/stop-signal.ts';
 import type { ClusterState } from '../../state/cluster-state.ts';
-import { type Announcement, isPresent } from '../../state/member.ts';
+import { type Announcement, isPresent } from '../../state/records/member.ts';
 import type { MeetReply, JoinReply, PeerCalls } from '../peer-calls.ts';
-import type { Proposer } from '../proposer.ts';
+import type { Proposer } from '../consensus/proposer.ts';
 import {
   agreementAfter,
   emptyPeers,

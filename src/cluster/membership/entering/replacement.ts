@@ -9,7 +9,7 @@ import { toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { ClusterState } from '../../state/cluster-state.ts';
-import type { MemberState } from '../../state/member.ts';
+import type { MemberState } from '../../state/records/member.ts';
 import type { PeerAddress } from '../../peer-network.ts';
 import { forceOut } from '../leaving.ts';
 import type { PeerCalls } from '../peer-calls.ts';

@@ -7,7 +7,7 @@
  * SHA-256 is the path.
  */
 import { createHash } from 'node:crypto';
-import { BoundedMap } from '../../../base/bounded-map.ts';
+import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { invalidArgument } from '../../../base/errors.ts';
 import { quoted } from '../../../load/job/spec/canonical-path.ts';
 import { pagesOf } from '../../../stores/browse.ts';

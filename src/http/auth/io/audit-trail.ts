@@ -1,11 +1,11 @@
 /** Notes the changes that clients make at this peer, and shows those of all peers. */
 import { join } from 'node:path';
 import { appendFile, readFile, rename, writeFile } from 'node:fs/promises';
-import { AUDIT_MAX_COUNT, newestOf, type AuditEntry } from '../../../base/audit.ts';
+import { AUDIT_MAX_COUNT, newestOf, type AuditEntry } from '../../../base/model/audit.ts';
 import { toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
-import type { Call } from '../../../base/peer-call.ts';
+import type { Call } from '../../../base/calls/peer-call.ts';
 
 export interface AuditTrailOptions {
   readonly calls: { readonly audit: Call<null, readonly AuditEntry[]> };

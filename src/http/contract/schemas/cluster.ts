@@ -1,9 +1,9 @@
 /** Requests and responses of the routes for the cluster: members, checks, history, mounts, health. */
-import { AUDIT_ACTIONS, type AuditAction } from '../../../base/audit.ts';
+import { AUDIT_ACTIONS, type AuditAction } from '../../../base/model/audit.ts';
 import type { ClusterId, Epoch, Term } from '../../../base/ids.ts';
 import { freshness } from './files.ts';
-import { PLACEMENTS } from '../../../base/placement.ts';
-import type { MountRecord } from '../../../cluster/state/mount-record.ts';
+import { PLACEMENTS } from '../../../base/model/placement.ts';
+import type { MountRecord } from '../../../cluster/state/records/mount-record.ts';
 import type { StoreKind } from '../../../stores/kind.ts';
 import { inOrder, settingNamesOf, settingsNamed } from '../../../stores/settings.ts';
 import { REMOTE_KINDS, STORE_KINDS } from '../../../stores/table.ts';

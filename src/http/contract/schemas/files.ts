@@ -1,5 +1,5 @@
 /** Requests and responses of the routes for files and caches. */
-import { PRIORITIES } from '../../../base/path-rule.ts';
+import { PRIORITIES } from '../../../base/model/path-rule.ts';
 import { BATCH_FORMATS, BATCH_MAX_COUNT } from '../batch-request.ts';
 import {
   choice,

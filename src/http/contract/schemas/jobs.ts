@@ -1,8 +1,8 @@
 /** Requests and responses of the routes for jobs: loads, plans, verifications. */
-import { BOTTLENECKS } from '../../../base/bottleneck.ts';
+import { BOTTLENECKS } from '../../../base/model/bottleneck.ts';
 import { ERROR_TABLE } from '../../../base/errors.ts';
 import type { JobId } from '../../../base/ids.ts';
-import { PRIORITIES } from '../../../base/path-rule.ts';
+import { PRIORITIES } from '../../../base/model/path-rule.ts';
 import { JOB_STATES } from '../../../load/job/report/job-status.ts';
 import { JOB_LIMITS, JOB_PRIORITIES } from '../../../load/job/spec/spec.ts';
 import { DIFFERENCE_KINDS } from '../../../upkeep/reports/verify-report.ts';

@@ -6,7 +6,7 @@
 import { ANYONE, mayUse, messageFor, textFor } from '../../../read/rights/principal.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { formatExactDuration } from '../../../base/units.ts';
-import { refText, type JobRef } from '../../../cluster/state/job-record.ts';
+import { refText, type JobRef } from '../../../cluster/state/records/job-record.ts';
 import {
   isActive,
   type FailedFile,

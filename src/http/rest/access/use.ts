@@ -1,7 +1,7 @@
 /** One request's use of the services: who sent it, and what is noted of its changes. */
 import type { LinkRights } from '../../../read/rights/link-rights.ts';
 import { requireUse, type Principal } from '../../../read/rights/principal.ts';
-import type { AuditEntry } from '../../../base/audit.ts';
+import type { AuditEntry } from '../../../base/model/audit.ts';
 import { RingloadError } from '../../../base/errors.ts';
 
 export interface Use {

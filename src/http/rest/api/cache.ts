@@ -7,7 +7,7 @@ import {
   parseQuotaBytes,
   parseTtlMs,
   type PathRule,
-} from '../../../base/path-rule.ts';
+} from '../../../base/model/path-rule.ts';
 import { CHECK_LISTS } from '../../../upkeep/reports/cache-report.ts';
 import { canonicalLoadPath } from '../../../load/job/spec/canonical-path.ts';
 import { boolean, fields, json, lines, oneOf, route, type Route } from '../route.ts';

@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { invalidArgument, RingloadError } from '../../../base/errors.ts';
 import { isUuid, peerId, type PeerId } from '../../../base/ids.ts';
-import { PLACEMENTS } from '../../../base/placement.ts';
+import { PLACEMENTS } from '../../../base/model/placement.ts';
 import { quoted } from '../../../load/job/spec/canonical-path.ts';
 import { requireAdminOrHost } from '../access/guard.ts';
 import { boolean, fields, json, route, whole, type Route } from '../route.ts';

@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { invalidArgument, RingloadError } from '../../../base/errors.ts';
 import { isUuid, jobId, type JobId } from '../../../base/ids.ts';
 import { parseDurationMs } from '../../../base/units.ts';
-import { isMeant, refText, type JobRef } from '../../../cluster/state/job-record.ts';
+import { isMeant, refText, type JobRef } from '../../../cluster/state/records/job-record.ts';
 import { isActive, JOB_STATES, type JobState } from '../../../load/job/report/job-status.ts';
 import { jobPathOf, quoted } from '../../../load/job/spec/canonical-path.ts';
 import { parseJobSpec } from '../../../load/job/spec/parse-spec.ts';

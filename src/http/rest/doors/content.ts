@@ -2,7 +2,7 @@
  * The response with the bytes of a file at the REST port and at the port for Alluxio's clients. Pure: the
  * serving threads and the routes both call it.
  */
-import { copiesOf } from '../../../base/copies.ts';
+import { copiesOf } from '../../../base/model/copies.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { parseRange, resolveRange, type ByteRange } from '../../../base/http/byte-range.ts';
 import {

@@ -2,7 +2,7 @@
 import type { Principal } from '../../../read/rights/principal.ts';
 import type { Field } from '../../../base/http/header-map.ts';
 import type { Logger } from '../../../base/logger.ts';
-import { OVERLOADED } from '../../../base/work-limit.ts';
+import { OVERLOADED } from '../../../base/limits/work-limit.ts';
 import type { FileResponse } from '../../../read/engine/door.ts';
 import type { PermittedNames } from '../../../read/engine/permitted-files.ts';
 import { checkFilePath, jobPathOf } from '../../../load/job/spec/canonical-path.ts';

@@ -5,7 +5,7 @@
  */
 import { hashOf } from '../../auth/access-list.ts';
 import { ANYONE, mayUse, type Principal } from '../../../read/rights/principal.ts';
-import { BoundedMap } from '../../../base/bounded-map.ts';
+import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { HeaderMap } from '../../../base/http/header-map.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { FileRequest } from '../../../read/engine/door.ts';

@@ -3,7 +3,7 @@
  * in the main thread knows the files of a snapshot, so that thread finds and reads them piece by piece.
  */
 import type { ByteRange } from '../../../base/http/byte-range.ts';
-import { snapshotPlaceOf } from '../../../base/snapshot-path.ts';
+import { snapshotPlaceOf } from '../../../base/model/snapshot-path.ts';
 import { MIB } from '../../../base/units.ts';
 import type { CallName, ThreadCalls } from '../../../load/fill/io/store-thread/thread-calls.ts';
 import type { FileSource } from '../../../read/engine/door.ts';

@@ -1,7 +1,7 @@
 /** Writes that take one request: PutObject, CopyObject, DeleteObject and DeleteObjects. */
 import { createHash } from 'node:crypto';
 import { RingloadError } from '../../../base/errors.ts';
-import { forEachAtOnce } from '../../../base/work-limit.ts';
+import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
 import { entityTagOf } from '../../contract/conditions.ts';
 import { deleteIf } from '../../../stores/copy-object.ts';
 import type { WriteAnswer } from '../../../stores/store-writer.ts';

@@ -16,7 +16,7 @@ import { S3Error, toWriteError } from '../s3-error.ts';
 import { OBJECT_MAX_BYTES, type CopySource } from './copy-source.ts';
 import { Payload, type PayloadParts } from './payload.ts';
 import { copyXml } from './write-xml.ts';
-import { snapshotPlaceOf } from '../../../base/snapshot-path.ts';
+import { snapshotPlaceOf } from '../../../base/model/snapshot-path.ts';
 
 /** Tells all peers about writes, so that no peer serves an object's old version after its write. */
 export interface WriteNotices {

@@ -19,7 +19,7 @@
  * together. Requests that still wait for their first byte make that estimate too high, so it is kept
  * between the rates of the round's slowest and fastest sample: on a full line these are equal.
  */
-import type { Bottleneck } from '../../../base/bottleneck.ts';
+import type { Bottleneck } from '../../../base/model/bottleneck.ts';
 import { emptySample, type Sample } from './request-meter.ts';
 
 export interface LimitBounds {

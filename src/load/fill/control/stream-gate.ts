@@ -6,7 +6,7 @@
  * rest for long, unless the store refuses requests.
  */
 import { repeat, type Clock, type Timer } from '../../../base/clock.ts';
-import { FairQueue } from '../../../base/fair-queue.ts';
+import { FairQueue } from '../../../base/collections/fair-queue.ts';
 import { cancellation, type StopSignal } from '../../../base/stop-signal.ts';
 import type { FillCommand, FillResult } from '../data-plane.ts';
 import { givesWay } from '../urgency.ts';

@@ -13,7 +13,7 @@ import {
   CRC_HEADER,
   PREVIOUS_TOKEN_HEADER,
   PURPOSE_HEADER,
-} from '../segment-request.ts';
+} from '../peers/segment-request.ts';
 
 /** How long a peer is waited for, in milliseconds. */
 export interface PeerTimeouts {

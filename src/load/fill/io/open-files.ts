@@ -2,8 +2,8 @@
 import { close, constants, open } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { retryForDescriptor } from '../../../base/descriptors.ts';
-import { FilePool, type PooledFile } from '../../../base/file-pool.ts';
+import { retryForDescriptor } from '../../../base/limits/descriptors.ts';
+import { FilePool, type PooledFile } from '../../../base/limits/file-pool.ts';
 
 export type OpenFile = PooledFile<number>;
 

@@ -6,7 +6,7 @@ import { RingloadError } from '../../../base/errors.ts';
 import { cancellation } from '../../../base/stop-signal.ts';
 import { peerEndpoint } from '../../../base/net/endpoint.ts';
 import { ConnectionPool } from '../../../base/net/io/connection-pool.ts';
-import { formatSegmentRequest, type SegmentRequest } from '../segment-request.ts';
+import { formatSegmentRequest, type SegmentRequest } from '../peers/segment-request.ts';
 import { ConnectionShare, type Lease } from './connection-share.ts';
 import {
   asUnreachable,

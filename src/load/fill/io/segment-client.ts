@@ -1,7 +1,7 @@
 /** Reads ranges of other peers' segments for readers on this thread. */
 import { ReadBudget } from '../../../cache/read-budget.ts';
-import type { BodyWatch, PeerSegment, PeerSegments } from '../peer-segments.ts';
-import type { SegmentRequest } from '../segment-request.ts';
+import type { BodyWatch, PeerSegment, PeerSegments } from '../peers/peer-segments.ts';
+import type { SegmentRequest } from '../peers/segment-request.ts';
 import type { PeerAccess } from './data-endpoint.ts';
 import { PeerConnections } from './peer-connections.ts';
 import type { PeerRead } from './peer-read.ts';

@@ -7,7 +7,7 @@
  */
 import { asAbortSignal, cancellation, type StopSignal } from '../../../base/stop-signal.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
-import type { ObjectAttributes } from '../../../base/object-attributes.ts';
+import type { ObjectAttributes } from '../../../base/model/object-attributes.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';
 import {
   partReceived,
@@ -17,8 +17,8 @@ import {
   type FillResult,
 } from '../data-plane.ts';
 import { givesWay } from '../urgency.ts';
-import type { WriteTurns } from '../write-turns.ts';
-import type { PeerSegments } from '../peer-segments.ts';
+import type { WriteTurns } from '../limits/write-turns.ts';
+import type { PeerSegments } from '../peers/peer-segments.ts';
 import { Checksummer } from '../../../cache/io/checksums/checksummer.ts';
 import { ExtraSum } from '../../../base/io/running-sum.ts';
 

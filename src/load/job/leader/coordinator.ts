@@ -8,17 +8,17 @@ import { failpoint } from '../../../base/failpoint.ts';
 import { term as asTerm, type JobId, type PeerId, type Term } from '../../../base/ids.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import type { Command } from '../../../cluster/state/commands.ts';
-import { isActiveState, type JobRecord } from '../../../cluster/state/job-record.ts';
+import { isActiveState, type JobRecord } from '../../../cluster/state/records/job-record.ts';
 import { copyCountOf, keepsData } from '../../../cluster/state/kept-bytes.ts';
 import { compileFilters } from '../spec/file-filter.ts';
 import { type DriverOptions, JobDriver, type FailureSink } from './job-driver.ts';
-import type { RunLimits } from './run-contract.ts';
+import type { RunLimits } from './run/run-contract.ts';
 import type { Placement } from '../placement.ts';
 import type { ResultFrame } from '../protocol.ts';
 import { queueOf, type JobQueue } from './job-queue.ts';
-import type { RunListings } from './runs/run-listings.ts';
+import type { RunListings } from './schedules/run-listings.ts';
 import type { JobSpec } from '../spec/spec.ts';
-import type { LimitsOf } from '../../../base/principal-limits.ts';
+import type { LimitsOf } from '../../../base/model/principal-limits.ts';
 
 export interface CoordinatorOptions extends Omit<
   DriverOptions,
@@ -269,7 +269,7 @@ export class Coordinator {
 
 /**
  * A load that keeps its data claims each page of its listing from its owner's limit
- * (`cluster/state/pin-record.ts`).
+ * (`cluster/state/records/pin-record.ts`).
  * @returns undefined if the job need not claim anything; else it is given the bytes of one copy
  */
 function claimOf(

@@ -17,7 +17,7 @@ import { type RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { JobId, PeerId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
-import type { KeptFiles } from '../../../cluster/state/job-record.ts';
+import type { KeptFiles } from '../../../cluster/state/records/job-record.ts';
 import type { RuleBook } from '../../../cluster/state/rule-book.ts';
 import { kindOf } from '../../../stores/table.ts';
 import { isOwnFile } from '../../../stores/table.ts';

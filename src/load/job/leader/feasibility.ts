@@ -1,5 +1,5 @@
 /** Whether a load can succeed at all in the cluster as it is. */
-import { selectionText } from '../../../base/copies.ts';
+import { selectionText } from '../../../base/model/copies.ts';
 import type { WireError } from '../../../base/errors.ts';
 import { formatSize } from '../../../base/units.ts';
 import type { Placement } from '../placement.ts';

@@ -1,7 +1,7 @@
 /** Which active jobs have a place to run, and in which order the others wait. */
 import type { JobId } from '../../../base/ids.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
-import { isActiveState, type JobRecord } from '../../../cluster/state/job-record.ts';
+import { isActiveState, type JobRecord } from '../../../cluster/state/records/job-record.ts';
 import { JOB_PRIORITIES } from '../spec/spec.ts';
 
 export interface JobQueue {

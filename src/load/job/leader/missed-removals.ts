@@ -7,7 +7,7 @@ import { sleep } from '../../../base/clock.ts';
 import { toRingloadError } from '../../../base/errors.ts';
 import type { JobId, PeerId } from '../../../base/ids.ts';
 import { newestJobOf, type ClusterState } from '../../../cluster/state/cluster-state.ts';
-import type { JobRecord } from '../../../cluster/state/job-record.ts';
+import type { JobRecord } from '../../../cluster/state/records/job-record.ts';
 import { leaseOf } from '../protocol.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import { TaskSignals } from '../task-signals.ts';

@@ -8,14 +8,14 @@
 import { sleep, type Clock } from '../../../base/clock.ts';
 import { toRingloadError, type WireError } from '../../../base/errors.ts';
 import { DigestSum, recordDigestText } from '../../../cache/digest.ts';
-import { wholeCopyAmong, type JobCheckpoint } from '../../../cluster/state/job-record.ts';
-import type { SnapshotRecord } from '../../../cluster/state/snapshot-record.ts';
+import { wholeCopyAmong, type JobCheckpoint } from '../../../cluster/state/records/job-record.ts';
+import type { SnapshotRecord } from '../../../cluster/state/records/snapshot-record.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';
 import type { FileFilter } from '../spec/file-filter.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { TaskSignals } from '../task-signals.ts';
 import type { Attempts } from './attempts.ts';
-import { InventorySum } from './counters.ts';
+import { InventorySum } from './progress/counters.ts';
 import type { JobLister } from './job-lister.ts';
 
 export type Listed = Pick<SnapshotRecord, 'fileCount' | 'bytes' | 'digest'>;

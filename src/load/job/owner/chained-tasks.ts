@@ -2,10 +2,10 @@
  * The running tasks of an owner that are part of a chain of copies (`leader/tasks/copy-chains.ts`).
  * Reports their progress to the leader, and gives them the other sources that it names.
  */
-import { BoundedMap } from '../../../base/bounded-map.ts';
+import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import type { Clock, Timer } from '../../../base/clock.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import type { ObjectAttributes } from '../../../base/object-attributes.ts';
+import type { ObjectAttributes } from '../../../base/model/object-attributes.ts';
 import { segmentKeyOf, segmentName, type SegmentKey } from '../../../cache/segment-store.ts';
 import { PROGRESS_INTERVAL_MS, type Task, type TaskBatch } from '../protocol.ts';
 import { recordOf, type PerformerOptions } from './task-performer.ts';

@@ -1,9 +1,9 @@
-/** The hasher's side of the comparison of a file with its hash: see `leader/hash-checks.ts`. */
+/** The hasher's side of the comparison of a file with its hash: see `leader/pass/hash-checks.ts`. */
 import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { segmentDigestText } from '../../../cache/digest.ts';
 import { segmentKeyOf, segmentLengthOf } from '../../../cache/segment-store.ts';
-import type { HashSegment } from '../../fill/peer-segments.ts';
+import type { HashSegment } from '../../fill/peers/peer-segments.ts';
 import type { HashReply, HashRequest } from '../protocol.ts';
 
 export interface HasherOptions {

@@ -1,10 +1,10 @@
 /**
  * The owner's side of a pass that inherits from the last job of its schedule: see
- * `leader/runs/run-listing.ts`. Only released files cost time. Nothing of it survives a restart, after
+ * `leader/schedules/run-listing.ts`. Only released files cost time. Nothing of it survives a restart, after
  * which the inventory differs.
  */
 import type { JobId } from '../../../base/ids.ts';
-import type { Call } from '../../../base/peer-call.ts';
+import type { Call } from '../../../base/calls/peer-call.ts';
 import { recordDigestText, segmentDigestText } from '../../../cache/digest.ts';
 import { nameOf, type FileCatalog, type FileRecord } from '../../../cache/file-catalog.ts';
 import {
@@ -12,10 +12,10 @@ import {
   type ResidentSegment,
   type SegmentKey,
 } from '../../../cache/segment-store.ts';
-import type { ExpectedInventory } from '../../../cluster/state/job-record.ts';
+import type { ExpectedInventory } from '../../../cluster/state/records/job-record.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { comparePaths } from '../../../stores/path.ts';
-import { InventorySum } from '../leader/counters.ts';
+import { InventorySum } from '../leader/progress/counters.ts';
 
 /** The paths above `after` up to `last`. An absent end is open. */
 export interface PathSpan {

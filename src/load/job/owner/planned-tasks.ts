@@ -4,9 +4,9 @@
  */
 import { RingloadError } from '../../../base/errors.ts';
 import type { Clock, Timer } from '../../../base/clock.ts';
-import { ownersOfCopies } from '../../../base/copies.ts';
+import { ownersOfCopies } from '../../../base/model/copies.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import type { Owners } from '../../../base/placement.ts';
+import type { Owners } from '../../../base/model/placement.ts';
 import { isCorrupt, isSameContent, type FileCatalog } from '../../../cache/file-catalog.ts';
 import { RANK_HIGH, RANK_LOW, type Rank } from '../../../cache/index/retention.ts';
 import type { PlannedSegment, SegmentPlan } from '../../../cache/plan/cache-plan.ts';

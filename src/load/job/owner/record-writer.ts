@@ -2,10 +2,10 @@
  * Writes file records in groups. Records that arrive during a write share the next write, so a
  * million small files do not need a million syncs.
  */
-import { withPart } from '../../../base/part.ts';
-import { withCopiesOf } from '../../../base/copies.ts';
+import { withPart } from '../../../base/model/part.ts';
+import { withCopiesOf } from '../../../base/model/copies.ts';
 import type { JobId } from '../../../base/ids.ts';
-import { withAttributes } from '../../../base/object-attributes.ts';
+import { withAttributes } from '../../../base/model/object-attributes.ts';
 import {
   isCorrupt,
   isSameContent,

@@ -7,7 +7,7 @@ import { toRingloadError } from '../../../base/errors.ts';
 import { failpoint, pausePoint } from '../../../base/failpoint.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
-import type { TallyCounts } from '../../../cluster/state/job-record.ts';
+import type { TallyCounts } from '../../../cluster/state/records/job-record.ts';
 import type { LeaderTransport, PassRef, RunningNews, TaskResult } from '../protocol.ts';
 
 export interface OutboxOptions {

@@ -6,14 +6,14 @@
  * Invariant: a segment or record that is reported as stored is durable and leased, so it is not
  * evicted before the verdict.
  */
-import { hasSeveralCopies } from '../../../base/copies.ts';
-import { BoundedMap } from '../../../base/bounded-map.ts';
+import { hasSeveralCopies } from '../../../base/model/copies.ts';
+import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import type { StopSignal } from '../../../base/stop-signal.ts';
 import { formatSum, type CombinableSum } from '../../../base/checksums/crc-combine.ts';
 import { invalidArgument, RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { JobId, PeerId } from '../../../base/ids.ts';
 import { recordDigestText, segmentDigestText } from '../../../cache/digest.ts';
-import type { ObjectAttributes } from '../../../base/object-attributes.ts';
+import type { ObjectAttributes } from '../../../base/model/object-attributes.ts';
 import { partsSpaceOf, type FileCatalog, type FileRecord } from '../../../cache/file-catalog.ts';
 import {
   segmentKeyOf,
@@ -21,7 +21,7 @@ import {
   type SegmentKey,
   type SegmentStore,
 } from '../../../cache/segment-store.ts';
-import type { TallyCounts } from '../../../cluster/state/job-record.ts';
+import type { TallyCounts } from '../../../cluster/state/records/job-record.ts';
 import type { Loaded, LoadOutcome, LoadRequest } from '../../fill/load-request.ts';
 import type { SegmentLoader } from '../../fill/segment-loader.ts';
 import { checkValidatorKept, lacksValidator } from '../../../stores/validators.ts';

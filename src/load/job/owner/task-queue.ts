@@ -15,7 +15,7 @@
 import { isSmallObject } from '../../fill/load-request.ts';
 import { UrgentFirst } from '../fifo.ts';
 import type { JobId, PeerId } from '../../../base/ids.ts';
-import { COMMON_SHARE, type Share } from '../../../base/fair-queue.ts';
+import { COMMON_SHARE, type Share } from '../../../base/collections/fair-queue.ts';
 import { shareOf, type PassRef, type Task, type TaskBatch } from '../protocol.ts';
 import type { TaskSignals } from '../task-signals.ts';
 import { FULL_SEGMENT_BYTES, type Intake, type Room } from './intake.ts';

@@ -2,13 +2,13 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { Random } from '../../../base/random.ts';
-import type { KeptFiles } from '../../../cluster/state/job-record.ts';
+import type { KeptFiles } from '../../../cluster/state/records/job-record.ts';
 import type { UnderStore, UnderStores, ListPage } from '../../../stores/under-store.ts';
 import { overriding, wrapStores } from '../../../stores/wrap-stores.ts';
 import { Attempts } from '../leader/attempts.ts';
 import { DeletedFiles, type Caches } from '../leader/deleted-files.ts';
 import { JobLister } from '../leader/job-lister.ts';
-import type { RunLimits } from '../leader/run-contract.ts';
+import type { RunLimits } from '../leader/run/run-contract.ts';
 import type { FilteredFiles } from '../report/load-plan.ts';
 import { namedFilters, type FileFilter, type NamedFilter } from '../spec/file-filter.ts';
 import type { JobSpec } from '../spec/spec.ts';

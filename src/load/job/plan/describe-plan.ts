@@ -2,7 +2,11 @@
 import type { PeerId } from '../../../base/ids.ts';
 import { formatSize } from '../../../base/units.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
-import { runElapsedOf, type Fit, type JobRecord } from '../../../cluster/state/job-record.ts';
+import {
+  runElapsedOf,
+  type Fit,
+  type JobRecord,
+} from '../../../cluster/state/records/job-record.ts';
 import { lackOfCapacity, lackOfFiles, lackOfPeers, lackOfRoom } from '../leader/feasibility.ts';
 import type { Placement } from '../placement.ts';
 import {

@@ -4,12 +4,12 @@
  */
 import { sleep } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
-import type { Fit } from '../../../cluster/state/job-record.ts';
+import type { Fit } from '../../../cluster/state/records/job-record.ts';
 import { choosePart } from '../room/choose-part.ts';
 import type { RoomCalls } from '../room/rooms.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { Caches } from '../leader/deleted-files.ts';
-import type { RunLimits } from '../leader/run-contract.ts';
+import type { RunLimits } from '../leader/run/run-contract.ts';
 import type { LoadPlan } from '../report/load-plan.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import {

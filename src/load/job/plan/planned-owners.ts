@@ -1,7 +1,7 @@
 /** What a plan asks the owners, and the sums of their responses. */
 import { toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import { crossesZones } from '../../../base/placement.ts';
+import { crossesZones } from '../../../base/model/placement.ts';
 import { segmentKeyOf, type SegmentKey } from '../../../cache/segment-store.ts';
 import { recordOf, sourcesOf } from '../owner/task-performer.ts';
 import type { Placement } from '../placement.ts';

@@ -7,12 +7,12 @@
 import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId, Term, JobId } from '../../../base/ids.ts';
 import type { Random } from '../../../base/random.ts';
-import type { Fit } from '../../../cluster/state/job-record.ts';
-import { FileWindow } from '../leader/file-window.ts';
-import { IncidentLog } from '../leader/incident-log.ts';
-import { Pass } from '../leader/pass.ts';
-import type { RunLimits } from '../leader/run-contract.ts';
-import type { RunEffect } from '../leader/run-events.ts';
+import type { Fit } from '../../../cluster/state/records/job-record.ts';
+import { FileWindow } from '../leader/pass/file-window.ts';
+import { IncidentLog } from '../leader/progress/incident-log.ts';
+import { Pass } from '../leader/pass/pass.ts';
+import type { RunLimits } from '../leader/run/run-contract.ts';
+import type { RunEffect } from '../leader/run/run-events.ts';
 import { type Placement, withoutPeers } from '../placement.ts';
 import type { PassRef, TaskBatch } from '../protocol.ts';
 import type { FailedFile, JobCounters } from '../report/job-status.ts';

@@ -1,8 +1,8 @@
 /** The status of a job: one value that all reports, API dialects and progress bars use. */
-import type { Bottleneck } from '../../../base/bottleneck.ts';
+import type { Bottleneck } from '../../../base/model/bottleneck.ts';
 import type { ErrorCode } from '../../../base/errors.ts';
 import type { Epoch, JobId, PeerId, Term } from '../../../base/ids.ts';
-import type { Fit } from '../../../cluster/state/job-record.ts';
+import type { Fit } from '../../../cluster/state/records/job-record.ts';
 import type { JobSpec } from '../spec/spec.ts';
 
 export const JOB_STATES = [

@@ -1,6 +1,6 @@
 /** What a load would do, told before anything moves. */
 import type { PeerId } from '../../../base/ids.ts';
-import type { Fit } from '../../../cluster/state/job-record.ts';
+import type { Fit } from '../../../cluster/state/records/job-record.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { FailedFile, JobCounters } from './job-status.ts';
 

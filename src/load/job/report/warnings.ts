@@ -3,16 +3,16 @@
  * promise or makes a load wait for, and deleted files that stay in the caches.
  */
 import { formatSize } from '../../../base/units.ts';
-import type { Fit, KeptFiles } from '../../../cluster/state/job-record.ts';
+import type { Fit, KeptFiles } from '../../../cluster/state/records/job-record.ts';
 import { kindOf } from '../../../stores/table.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { JobCounters } from './job-status.ts';
-import { hasSeveralCopies } from '../../../base/copies.ts';
+import { hasSeveralCopies } from '../../../base/model/copies.ts';
 import {
   currentOf,
   setsAround,
   type SnapshotState,
-} from '../../../cluster/state/snapshot-record.ts';
+} from '../../../cluster/state/records/snapshot-record.ts';
 
 type Counters = Pick<JobCounters, 'listedFiles' | 'filteredFiles'>;
 

@@ -1,15 +1,15 @@
 /**
  * Chooses the part that a load with `fit` caches: lists everything, adds up for each owner the bytes of each
- * step (`base/part.ts`), and takes the largest part for which every owner has room.
+ * step (`base/model/part.ts`), and takes the largest part for which every owner has room.
  */
-import { ownersOfCopies } from '../../../base/copies.ts';
+import { ownersOfCopies } from '../../../base/model/copies.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import { stepOf, WHOLE_PART } from '../../../base/part.ts';
+import { stepOf, WHOLE_PART } from '../../../base/model/part.ts';
 import { bytesBelow, largestPart, type PartDemand } from '../../../cache/plan/part-room.ts';
 import { spaceOf } from '../../../cache/regions/layout.ts';
 import { segmentLengthOf } from '../../../cache/segment-store.ts';
-import type { Fit } from '../../../cluster/state/job-record.ts';
+import type { Fit } from '../../../cluster/state/records/job-record.ts';
 import type { ListPage } from '../../../stores/under-store.ts';
 import type { Placement } from '../placement.ts';
 import { compileFilters } from '../spec/file-filter.ts';

@@ -2,7 +2,7 @@
  * Compares what a load has listed so far with the room of each owner, before any of it is loaded. All sums
  * are lower bounds and all rooms upper bounds, so it never stops a load that would fit.
  */
-import { ownersOfCopies } from '../../../base/copies.ts';
+import { ownersOfCopies } from '../../../base/model/copies.ts';
 import type { WireError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { formatSize } from '../../../base/units.ts';

@@ -1,10 +1,10 @@
 /** Asks the peers how much room they have for a load, and answers these questions on each peer. */
 import { withTimeout, type Clock } from '../../../base/clock.ts';
 import type { JobId, PeerId } from '../../../base/ids.ts';
-import type { Call } from '../../../base/peer-call.ts';
+import type { Call } from '../../../base/calls/peer-call.ts';
 import type { LargestParts, PartDemand } from '../../../cache/plan/part-room.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
-import { setsAround } from '../../../cluster/state/snapshot-record.ts';
+import { setsAround } from '../../../cluster/state/records/snapshot-record.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';
 import { directoriesOf, rootOf, rootsOf } from '../listing/roots.ts';

@@ -1,6 +1,6 @@
 /** Makes the settings of a schedule from the fields of a request: those of a load, and `every`. */
 import { invalidArgument } from '../../../base/errors.ts';
-import { RULE_TIME_MAX_MS } from '../../../base/path-rule.ts';
+import { RULE_TIME_MAX_MS } from '../../../base/model/path-rule.ts';
 import { parseJobSpec, type SpecBounds } from './parse-spec.ts';
 import { durationOf, refused } from './spec-fields.ts';
 import type { JobSpec } from './spec.ts';

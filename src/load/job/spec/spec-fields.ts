@@ -1,9 +1,9 @@
 /** The fields of a load request, with one reader for each kind of value. */
-import { EVERY_PEER, parseSelectors, type Copies } from '../../../base/copies.ts';
+import { EVERY_PEER, parseSelectors, type Copies } from '../../../base/model/copies.ts';
 import { utf8Length } from '../../../stores/path.ts';
 import { invalidArgument, type RingloadError } from '../../../base/errors.ts';
 import { isUuid } from '../../../base/ids.ts';
-import { RULE_TIME_MAX_MS } from '../../../base/path-rule.ts';
+import { RULE_TIME_MAX_MS } from '../../../base/model/path-rule.ts';
 import { parseIsoTimeMs } from '../../../base/text/iso-time.ts';
 import { parseDurationMs, parseBytes } from '../../../base/units.ts';
 import { canonicalLoadPath, canonicalRoot, quoted, refuseWildcard } from './canonical-path.ts';

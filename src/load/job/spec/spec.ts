@@ -1,5 +1,5 @@
 /** The options of a load job. Validated once, by the peer that receives the request. */
-import type { Copies } from '../../../base/copies.ts';
+import type { Copies } from '../../../base/model/copies.ts';
 import { PATH_MAX_BYTES } from '../../../stores/path.ts';
 
 export interface JobSpec extends Copies {

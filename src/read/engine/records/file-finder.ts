@@ -11,13 +11,13 @@
  *
  * The finder keeps no metadata itself: see `head-cache.ts` for the two memories.
  */
-import { BoundedMap } from '../../../base/bounded-map.ts';
-import { hashOfText, type Mark } from '../../../base/change-marks.ts';
+import { BoundedMap } from '../../../base/collections/bounded-map.ts';
+import { hashOfText, type Mark } from '../../../base/collections/change-marks.ts';
 import { within, withTimeout, type Clock } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
-import type { ObjectAttributes } from '../../../base/object-attributes.ts';
-import { withPart } from '../../../base/part.ts';
-import type { Freshness } from '../../../base/path-rule.ts';
+import type { ObjectAttributes } from '../../../base/model/object-attributes.ts';
+import { withPart } from '../../../base/model/part.ts';
+import type { Freshness } from '../../../base/model/path-rule.ts';
 import {
   isCorrupt,
   withLinkTarget,
@@ -25,7 +25,7 @@ import {
   type FileRecord,
 } from '../../../cache/file-catalog.ts';
 import type { SharedRecords } from '../../../cache/index/shared-records.ts';
-import { livePathOf } from '../../../base/snapshot-path.ts';
+import { livePathOf } from '../../../base/model/snapshot-path.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import type { ObjectPart, UfsObject, UnderStores } from '../../../stores/under-store.ts';
 import { checkValidatorKept } from '../../../stores/validators.ts';

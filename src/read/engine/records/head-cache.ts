@@ -8,7 +8,7 @@
  * check. An entry here is true only for a time that depends on the rule of its path, may say "missing",
  * and is compared with the record: a file can have both, in different versions.
  */
-import { BoundedMap } from '../../../base/bounded-map.ts';
+import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { hasLinks } from '../../../stores/table.ts';

@@ -4,7 +4,7 @@
  */
 import type { Clock } from '../../../base/clock.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import { WorkLimit } from '../../../base/work-limit.ts';
+import { WorkLimit } from '../../../base/limits/work-limit.ts';
 import {
   isCorrupt,
   type FileCatalog,

@@ -9,7 +9,7 @@
  */
 import type { Clock } from '../../../base/clock.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import { SharedResults } from '../../../base/shared-results.ts';
+import { SharedResults } from '../../../base/collections/shared-results.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import { segmentKeyOf, type SegmentKey } from '../../../cache/segment-store.ts';
 import type { Twin, Twins } from '../../../load/fill/load-request.ts';

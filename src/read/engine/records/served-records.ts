@@ -4,7 +4,7 @@
  * change that concerns all of them.
  */
 import type { Clock, Timer } from '../../../base/clock.ts';
-import type { ObjectAttributes } from '../../../base/object-attributes.ts';
+import type { ObjectAttributes } from '../../../base/model/object-attributes.ts';
 import {
   nameOf,
   type DescribedFile,

@@ -6,7 +6,7 @@
  * before the write may still record the old version. Such a record counts only if the store still
  * has that version. While the store is unreachable, the record of a later load counts.
  */
-import { BoundedMap } from '../../../base/bounded-map.ts';
+import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import type { SharedRecords } from '../../../cache/index/shared-records.ts';

@@ -6,7 +6,7 @@
  * Invariant: the known copies never take more than the budget. A copy is not freed when this peer
  * has become an owner of the segment.
  */
-import { BoundedMap } from '../../../base/bounded-map.ts';
+import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import type { Clock, Timer } from '../../../base/clock.ts';
 import { toRingloadError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';

@@ -1,6 +1,6 @@
 /** A range of one file version, as the pieces of its segments in order. */
-import { isInPart } from '../../../base/part.ts';
-import { ByteRoom } from '../../../base/byte-room.ts';
+import { isInPart } from '../../../base/model/part.ts';
+import { ByteRoom } from '../../../base/limits/byte-room.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import type {

@@ -3,7 +3,7 @@
  * will meet more. With each miss one more segment is ordered ahead, up to a limit for the reader
  * and one for all readers of this peer. The segments go to caches on disk, not to memory.
  */
-import { ByteRoom } from '../../../base/byte-room.ts';
+import { ByteRoom } from '../../../base/limits/byte-room.ts';
 import type { SegmentSlice } from './segment-slice.ts';
 
 export const READER_MAX_BYTES = 64 * 1024 * 1024;

@@ -3,14 +3,14 @@ import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { FileCatalog, FileRecord, ScanRequest } from '../../../cache/file-catalog.ts';
 import type { SegmentKey, SegmentStore } from '../../../cache/segment-store.ts';
-import type { SilentPeers } from '../../../load/fill/silent-peers.ts';
-import type { PeerSegments } from '../../../load/fill/peer-segments.ts';
+import type { SilentPeers } from '../../../load/fill/peers/silent-peers.ts';
+import type { PeerSegments } from '../../../load/fill/peers/peer-segments.ts';
 import { beginPiece, type Piece, type PieceWatch } from '../../../load/fill/pieces.ts';
 import type { SegmentLoader } from '../../../load/fill/segment-loader.ts';
-import type { SegmentRequest } from '../../../load/fill/segment-request.ts';
+import type { SegmentRequest } from '../../../load/fill/peers/segment-request.ts';
 import type { ReadNetwork } from './read-network.ts';
 import type { WrittenPaths } from '../records/written-paths.ts';
-import type { Call, LinkEvents } from '../../../base/peer-call.ts';
+import type { Call, LinkEvents } from '../../../base/calls/peer-call.ts';
 
 const SCAN_MAX_COUNT = 1000;
 const HOLDS_MAX_COUNT = 1000;

@@ -1,11 +1,11 @@
 /** How readers reach the other peers. The node implements it over links and data endpoints. */
-import { homesOf } from '../../../base/copies.ts';
+import { homesOf } from '../../../base/model/copies.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import { peersNear, type Owners } from '../../../base/placement.ts';
+import { peersNear, type Owners } from '../../../base/model/placement.ts';
 import type { FileRecord, ScanRequest } from '../../../cache/file-catalog.ts';
 import type { SegmentKey } from '../../../cache/segment-store.ts';
 import type { Piece, PieceWatch } from '../../../load/fill/pieces.ts';
-import type { SegmentRequest } from '../../../load/fill/segment-request.ts';
+import type { SegmentRequest } from '../../../load/fill/peers/segment-request.ts';
 
 export interface ReadNetwork {
   /** The record of a file at one of its homes. @throws peer_unreachable, deadline_exceeded */

@@ -7,7 +7,7 @@
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
-import { isInPart } from '../../../base/part.ts';
+import { isInPart } from '../../../base/model/part.ts';
 import type { Piece, PieceReport, Pieces } from '../../../load/fill/pieces.ts';
 import { Opening, WayQueue } from './opening.ts';
 import type { ReadPlacement } from './read-network.ts';

@@ -13,7 +13,7 @@ import { toRingloadError, type ErrorCode } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { randomInt, type Random } from '../../../base/random.ts';
 import type { HeldReads, Piece } from '../../../load/fill/pieces.ts';
-import { SilentPeers } from '../../../load/fill/silent-peers.ts';
+import { SilentPeers } from '../../../load/fill/peers/silent-peers.ts';
 import type { ReadNetwork } from './read-network.ts';
 import { keyOf, type SegmentSlice } from './segment-slice.ts';
 

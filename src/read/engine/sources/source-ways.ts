@@ -8,13 +8,13 @@
  *
  * A segment outside the part that a load has chosen goes from the first way to the last one.
  */
-import { ownersOfCopies } from '../../../base/copies.ts';
-import { peersNear, type FileSegment } from '../../../base/placement.ts';
-import { BoundedMap } from '../../../base/bounded-map.ts';
+import { ownersOfCopies } from '../../../base/model/copies.ts';
+import { peersNear, type FileSegment } from '../../../base/model/placement.ts';
+import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import { isInPart } from '../../../base/part.ts';
+import { isInPart } from '../../../base/model/part.ts';
 import type { SegmentStore } from '../../../cache/segment-store.ts';
 import {
   storePiece,

@@ -7,7 +7,7 @@
  */
 import { STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
-import { descriptorOf } from '../../../base/descriptors.ts';
+import { descriptorOf } from '../../../base/limits/descriptors.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { MessageCalls, type ThreadCalls } from '../../../load/fill/io/store-thread/thread-calls.ts';
 import type { GuestClient, PortRules, ThreadReport, ThreadResponse } from '../../read-plan.ts';

@@ -22,7 +22,7 @@ import {
   TAIL_BYTES,
   TAIL_HEADER,
   type SegmentRequest,
-} from '../../../load/fill/segment-request.ts';
+} from '../../../load/fill/peers/segment-request.ts';
 import { ServingThread, threadOptionsOf, type PortOptions } from './serving-thread.ts';
 import type { ThreadExchange } from './thread-exchange.ts';
 import type { FollowedFill } from './threads/peers/fill-follower.ts';

@@ -6,11 +6,11 @@
 import { Worker } from 'node:worker_threads';
 import { fromWireError, RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { WRITE_STALL_MAX_MS, type Grace } from '../../../base/http/closing.ts';
-import { inGroups } from '../../../base/in-groups.ts';
+import { inGroups } from '../../../base/threads/in-groups.ts';
 import type { Logger } from '../../../base/logger.ts';
-import type { BodyWatch } from '../../../load/fill/peer-segments.ts';
+import type { BodyWatch } from '../../../load/fill/peers/peer-segments.ts';
 import type { HeldReads, Piece, PieceFlow } from '../../../load/fill/pieces.ts';
-import type { SegmentRequest } from '../../../load/fill/segment-request.ts';
+import type { SegmentRequest } from '../../../load/fill/peers/segment-request.ts';
 import { hotMemory, type HotMemory } from '../hot-memory.ts';
 import type { GuestClient, RangeOrder } from '../../read-plan.ts';
 import { PieceExchange, type ExchangeUses } from './piece-exchange.ts';

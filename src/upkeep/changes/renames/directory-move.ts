@@ -12,8 +12,8 @@ import {
   RingloadError,
   toRingloadError,
 } from '../../../base/errors.ts';
-import { forEachAtOnce } from '../../../base/work-limit.ts';
-import type { Rename } from '../../../cluster/state/renames.ts';
+import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
+import type { Rename } from '../../../cluster/state/records/renames.ts';
 import { browseStore } from '../../../stores/browse.ts';
 import { deleteVersion, NO_BYTES } from '../../../stores/copy-object.ts';
 import { comparePaths, lastOf, PATH_MAX_BYTES, utf8Length } from '../../../stores/path.ts';

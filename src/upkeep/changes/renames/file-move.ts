@@ -8,7 +8,7 @@
  * then, and a late copy would replace what was written since.
  */
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
-import type { Rename } from '../../../cluster/state/renames.ts';
+import type { Rename } from '../../../cluster/state/records/renames.ts';
 import { deleteVersion } from '../../../stores/copy-object.ts';
 import type { UfsObject, UnderStore } from '../../../stores/under-store.ts';
 import { COPY_MAX_COUNT, Move, unlessOutdated, type WritableStore } from './move.ts';

@@ -13,8 +13,8 @@ import {
   isOvertaken,
   openRename,
   overlapping,
-} from '../../../cluster/state/renames.ts';
-import type { RenameLog, Touches } from '../../../cluster/state/renames.ts';
+} from '../../../cluster/state/records/renames.ts';
+import type { RenameLog, Touches } from '../../../cluster/state/records/renames.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import type { BrowseRequest } from '../../../stores/under-store.ts';
 

@@ -5,7 +5,7 @@
  * All else follows from the state: a peer runs the open renames that are its own, and claims those whose
  * runner is down, has left or has started again. A client asks again, at any peer, until it has the outcome.
  */
-import { BoundedMap } from '../../../base/bounded-map.ts';
+import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { type Clock, sleep, within } from '../../../base/clock.ts';
 import {
   errorFields,
@@ -17,7 +17,7 @@ import {
 import type { Logger } from '../../../base/logger.ts';
 import { mayUseFormat } from '../../../cluster/state/cluster-format.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
-import { isOnRing } from '../../../cluster/state/member.ts';
+import { isOnRing } from '../../../cluster/state/records/member.ts';
 import {
   isOfDirectory,
   isOvertaken,
@@ -29,7 +29,7 @@ import {
   type Rename,
   type RenameCommand,
   type RenameRecord,
-} from '../../../cluster/state/renames.ts';
+} from '../../../cluster/state/records/renames.ts';
 import type { StoredWrite } from '../../../load/fill/kept-writes.ts';
 import { isAtOrBelow, mountOf } from '../../../stores/path.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';

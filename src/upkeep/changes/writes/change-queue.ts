@@ -6,8 +6,8 @@ import { sleep, type Clock, type Timer } from '../../../base/clock.ts';
 import { toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
-import type { Call } from '../../../base/peer-call.ts';
-import type { ChangeGroup } from '../../../cluster/state/changes.ts';
+import type { Call } from '../../../base/calls/peer-call.ts';
+import type { ChangeGroup } from '../../../cluster/state/records/changes.ts';
 import type { LeaderLine } from './leader-line.ts';
 
 /** Paths of one step, and about the most of one group. Both stay below the largest command. */

@@ -8,7 +8,7 @@
  */
 import { sleep, type Clock } from '../../../base/clock.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import { ifUnknown, type Call } from '../../../base/peer-call.ts';
+import { ifUnknown, type Call } from '../../../base/calls/peer-call.ts';
 import type { ChangesInForce } from '../../../cluster/state/changes-in-force.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import type { LeaderLine } from './leader-line.ts';

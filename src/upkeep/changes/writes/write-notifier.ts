@@ -11,12 +11,12 @@
  * changed, when the writer counts as unreachable, has started again, or has let the lease of the write
  * run out. Requests may arrive twice and late, so the start of a write that has ended is ignored.
  */
-import { BoundedMap } from '../../../base/bounded-map.ts';
+import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { type Clock, type Timer, repeat } from '../../../base/clock.ts';
 import { toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
-import { type Call, type LinkEvents } from '../../../base/peer-call.ts';
+import { type Call, type LinkEvents } from '../../../base/calls/peer-call.ts';
 import type { FileCatalog, FileRecord } from '../../../cache/file-catalog.ts';
 import type { WrittenPaths } from '../../../read/engine/records/written-paths.ts';
 import type { WrittenNames, WriteBegin, WriteEnd } from '../written-names.ts';

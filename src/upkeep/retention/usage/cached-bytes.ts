@@ -4,7 +4,7 @@
  * and however often, a peer counts for a tenth of its time at most.
  */
 import type { Clock } from '../../../base/clock.ts';
-import type { UsagePaths } from '../../../base/read-tally.ts';
+import type { UsagePaths } from '../../../base/model/read-tally.ts';
 import { HELD_PATH } from '../../../cache/segment-store.ts';
 import type { SegmentKey, SegmentStore } from '../../../cache/segment-store.ts';
 import type { BookedReads } from './read-book.ts';

@@ -1,6 +1,6 @@
 /** The paths by which usage is shown: those that somebody has named. */
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
-import { rootsOf } from '../../../cluster/state/job-record.ts';
+import { rootsOf } from '../../../cluster/state/records/job-record.ts';
 
 /** Each serving thread has the list, and each peer answers with a row for each path. */
 const NAMED_MAX_COUNT = 2500;

@@ -1,18 +1,18 @@
 /**
  * While this peer leads, it measures the pins of principals that have a limit, and commits what has
- * changed: see `cluster/state/pin-record.ts`. Each peer answers from sums in its memory.
+ * changed: see `cluster/state/records/pin-record.ts`. Each peer answers from sums in its memory.
  */
 import { repeat, type Clock, type Timer } from '../../../base/clock.ts';
 import { errorFields } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
-import type { LimitsOf } from '../../../base/principal-limits.ts';
-import { UsagePaths } from '../../../base/read-tally.ts';
-import { measurePins } from '../../../cluster/state/apply-pin.ts';
+import type { LimitsOf } from '../../../base/model/principal-limits.ts';
+import { UsagePaths } from '../../../base/model/read-tally.ts';
+import { measurePins } from '../../../cluster/state/apply/apply-pin.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import type { CommandOf } from '../../../cluster/state/commands.ts';
-import { isActiveState } from '../../../cluster/state/job-record.ts';
-import { presentIds } from '../../../cluster/state/member.ts';
+import { isActiveState } from '../../../cluster/state/records/job-record.ts';
+import { presentIds } from '../../../cluster/state/records/member.ts';
 
 /** The bytes of one cache, by the innermost rule of their paths. */
 export type SpaceByRule = readonly (readonly [path: string, bytes: number])[];

@@ -1,12 +1,12 @@
 /** The reads of this peer's clients since its start, by principal and path. */
-import { BoundedMap } from '../../../base/bounded-map.ts';
+import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import type { Clock } from '../../../base/clock.ts';
 import {
   ReadTally,
   UsagePaths,
   type TalliedReads,
   type UsagePathList,
-} from '../../../base/read-tally.ts';
+} from '../../../base/model/read-tally.ts';
 
 export interface ReadSums {
   /** Reads of segments that a cache had, on any peer. */

@@ -12,12 +12,12 @@
  * Whatever cannot be asked makes the verdict `later`. A wrong `dead` costs a fetch and never a wrong
  * byte, because the key of a segment has its version.
  */
-import { homesOf } from '../../../base/copies.ts';
-import { groupBy } from '../../../base/group-by.ts';
+import { homesOf } from '../../../base/model/copies.ts';
+import { groupBy } from '../../../base/collections/group-by.ts';
 import type { JobId, PeerId } from '../../../base/ids.ts';
-import { ifUnknown, type Call } from '../../../base/peer-call.ts';
-import { peersNear, type Owners } from '../../../base/placement.ts';
-import { forEachAtOnce } from '../../../base/work-limit.ts';
+import { ifUnknown, type Call } from '../../../base/calls/peer-call.ts';
+import { peersNear, type Owners } from '../../../base/model/placement.ts';
+import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
 import { isCorrupt, type FileCatalog, type FileRecord } from '../../../cache/file-catalog.ts';
 import type { OpenReads, VersionName } from '../../../cache/index/open-reads.ts';
 

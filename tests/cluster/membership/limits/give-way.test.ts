@@ -1,9 +1,9 @@
 import test from 'ava';
 import { peerId } from '../../../../src/base/ids.ts';
-import type { MessageHandler, CallTransport } from '../../../../src/base/peer-call.ts';
-import { DemandCount } from '../../../../src/load/fill/demand-count.ts';
+import type { MessageHandler, CallTransport } from '../../../../src/base/calls/peer-call.ts';
+import { DemandCount } from '../../../../src/load/fill/limits/demand-count.ts';
 import { peerCalls } from '../../../../src/cluster/membership/peer-calls.ts';
-import { shareDemands } from '../../../../src/cluster/membership/shared-limits.ts';
+import { shareDemands } from '../../../../src/cluster/membership/limits/shared-limits.ts';
 import { World } from '../../state/support.ts';
 import { ManualClock } from '../../../support/memory/manual-clock.ts';
 

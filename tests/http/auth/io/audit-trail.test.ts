@@ -2,9 +2,9 @@
 import { appendFile, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import { AUDIT_MAX_COUNT, type AuditEntry } from '../../../../src/base/audit.ts';
-import { presentIds } from '../../../../src/cluster/state/member.ts';
-import type { ReplicatedState } from '../../../../src/cluster/membership/replicated-state.ts';
+import { AUDIT_MAX_COUNT, type AuditEntry } from '../../../../src/base/model/audit.ts';
+import { presentIds } from '../../../../src/cluster/state/records/member.ts';
+import type { ReplicatedState } from '../../../../src/cluster/membership/consensus/replicated-state.ts';
 import { AuditTrail } from '../../../../src/http/auth/io/audit-trail.ts';
 import { allLinked, MemoryWorld, mesh } from '../../../cluster/links/support/world.ts';
 import { tempFolder } from '../../../support/temp-folder.ts';

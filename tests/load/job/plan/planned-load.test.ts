@@ -1,7 +1,7 @@
 import test from 'ava';
 import { RingloadError } from '../../../../src/base/errors.ts';
 import { jobId, term } from '../../../../src/base/ids.ts';
-import type { JobRecord } from '../../../../src/cluster/state/job-record.ts';
+import type { JobRecord } from '../../../../src/cluster/state/records/job-record.ts';
 import { expectedTime } from '../../../../src/load/job/plan/describe-plan.ts';
 import { FolderSums } from '../../../../src/load/job/plan/folder-sums.ts';
 import { ZERO_COUNTERS } from '../../../../src/load/job/report/job-status.ts';

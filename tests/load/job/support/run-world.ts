@@ -13,9 +13,12 @@ import {
   segmentDigest,
 } from '../../../../src/cache/digest.ts';
 import { MemoryFileCatalog } from '../../../support/memory/memory-file-catalog.ts';
-import type { JobCheckpoint, TallyCounts } from '../../../../src/cluster/state/job-record.ts';
-import { JobRun } from '../../../../src/load/job/leader/job-run.ts';
-import type { RunLimits } from '../../../../src/load/job/leader/run-contract.ts';
+import type {
+  JobCheckpoint,
+  TallyCounts,
+} from '../../../../src/cluster/state/records/job-record.ts';
+import { JobRun } from '../../../../src/load/job/leader/run/job-run.ts';
+import type { RunLimits } from '../../../../src/load/job/leader/run/run-contract.ts';
 import type { Placement } from '../../../../src/load/job/placement.ts';
 import {
   leaseOf,
@@ -26,7 +29,7 @@ import {
   type TaskFile,
   type TaskResult,
 } from '../../../../src/load/job/protocol.ts';
-import type { RunEffect, RunEvent } from '../../../../src/load/job/leader/run-events.ts';
+import type { RunEffect, RunEvent } from '../../../../src/load/job/leader/run/run-events.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../../src/load/job/spec/spec.ts';
 import type { ObjectChecksum, UfsObject } from '../../../../src/stores/under-store.ts';
 

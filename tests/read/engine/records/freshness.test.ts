@@ -1,7 +1,7 @@
 /** How far readers trust what is known of a file, by rules of freshness. */
 import test from 'ava';
 import { RingloadError } from '../../../../src/base/errors.ts';
-import type { Freshness } from '../../../../src/base/path-rule.ts';
+import type { Freshness } from '../../../../src/base/model/path-rule.ts';
 import { randomInt, SeededRandom } from '../../../../src/base/random.ts';
 import type { FileRecord } from '../../../../src/cache/file-catalog.ts';
 import { readRange } from '../../../../src/read/engine/door.ts';

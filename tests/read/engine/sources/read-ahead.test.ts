@@ -1,6 +1,6 @@
 import test from 'ava';
 import type { FileRecord } from '../../../../src/cache/file-catalog.ts';
-import { ByteRoom } from '../../../../src/base/byte-room.ts';
+import { ByteRoom } from '../../../../src/base/limits/byte-room.ts';
 import { AHEAD_MAX_BYTES, ReadAhead } from '../../../../src/read/engine/sources/read-ahead.ts';
 import { slicesOf } from '../../../../src/read/engine/sources/segment-slice.ts';
 

@@ -13,7 +13,7 @@ import { READS_PER_ADMISSION } from '../../../../src/read/server/io/threads/send
 import {
   formatSegmentRequest,
   type SegmentRequest,
-} from '../../../../src/load/fill/segment-request.ts';
+} from '../../../../src/load/fill/peers/segment-request.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 import { keyOf } from '../../../load/fill/support.ts';
 import { BLOCK, OFFSET, segmentFile } from '../../../load/fill/io/segment-file.ts';

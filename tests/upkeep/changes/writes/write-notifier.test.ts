@@ -3,7 +3,7 @@
  * that record what they listed before, and peers that are away, against a model.
  */
 import test from 'ava';
-import type { RequestHandler } from '../../../../src/base/peer-call.ts';
+import type { RequestHandler } from '../../../../src/base/calls/peer-call.ts';
 import { peerCalls } from '../../../../src/cluster/membership/peer-calls.ts';
 import { ManualClock } from '../../../support/memory/manual-clock.ts';
 import { RingloadError } from '../../../../src/base/errors.ts';

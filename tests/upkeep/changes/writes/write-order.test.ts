@@ -2,7 +2,7 @@
 import test, { type ExecutionContext } from 'ava';
 import type { RingloadError } from '../../../../src/base/errors.ts';
 import { LEASE_MS } from '../../../../src/upkeep/changes/writes/read-lease.ts';
-import { RECENT_MAX_COUNT } from '../../../../src/cluster/state/apply-change.ts';
+import { RECENT_MAX_COUNT } from '../../../../src/cluster/state/apply/apply-change.ts';
 import { JOB_DEFAULTS } from '../../../../src/load/job/spec/spec.ts';
 import { MOUNT } from '../../../sim/cluster/sim-ufs.ts';
 import { CONFIG, type FleetPeer } from '../../../sim/fleet/fleet-peer.ts';

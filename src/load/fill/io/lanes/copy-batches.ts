@@ -13,7 +13,7 @@ import {
   BATCH_MAX_COUNT,
   BATCHED_MAX_BYTES,
   formatBatchRequest,
-} from '../../batch-request.ts';
+} from '../../peers/batch-request.ts';
 import type { ExtentPlacer, FillCommand, FillResult } from '../../data-plane.ts';
 import { givesWay, Urgency } from '../../urgency.ts';
 import { checksumsOf } from '../../../../cache/io/checksums/checksummer.ts';

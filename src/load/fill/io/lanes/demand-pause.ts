@@ -10,7 +10,7 @@
  *   pauses for it any more.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import type { DemandCount } from '../../demand-count.ts';
+import type { DemandCount } from '../../limits/demand-count.ts';
 
 const REST_MAX_MS = 200;
 const LOOK_MS = 4;

@@ -17,8 +17,8 @@ import type {
   ResponseHandler,
   ScratchSizes,
 } from '../../../../base/net/io/http-connection.ts';
-import type { BandwidthBuckets, BucketShare } from '../../bandwidth-buckets.ts';
-import { BATCHED_MAX_BYTES } from '../../batch-request.ts';
+import type { BandwidthBuckets, BucketShare } from '../../limits/bandwidth-buckets.ts';
+import { BATCHED_MAX_BYTES } from '../../peers/batch-request.ts';
 import type { DemandPause } from './demand-pause.ts';
 import type { LaneNews, LaneOrder, LaneReport } from './lane-orders.ts';
 import { BatchSink } from './batch-sink.ts';

@@ -11,7 +11,7 @@ import type {
   MoveOutcome,
   RangeMover,
 } from '../../../../stores/under-store.ts';
-import type { BucketShare } from '../../bandwidth-buckets.ts';
+import type { BucketShare } from '../../limits/bandwidth-buckets.ts';
 import type { KeptBlocks } from '../../fill-trail.ts';
 import { checksumsOf } from '../../../../cache/io/checksums/checksummer.ts';
 import type { BlockRun, LaneReport, LaneTarget, UnnumberedOrder } from './lane-orders.ts';

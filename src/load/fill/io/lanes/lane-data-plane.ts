@@ -8,7 +8,7 @@
  */
 import type { StopSignal } from '../../../../base/stop-signal.ts';
 import { RingloadError, toRingloadError } from '../../../../base/errors.ts';
-import type { ObjectAttributes } from '../../../../base/object-attributes.ts';
+import type { ObjectAttributes } from '../../../../base/model/object-attributes.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../../../cache/segment-store.ts';
 import type {
   DirectHop,

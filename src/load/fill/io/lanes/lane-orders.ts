@@ -1,9 +1,9 @@
 /** Messages between the main thread and a lane thread. Plain values: they are cloned. */
-import type { Share } from '../../../../base/fair-queue.ts';
+import type { Share } from '../../../../base/collections/fair-queue.ts';
 import type { CombinableSum } from '../../../../base/checksums/crc-combine.ts';
 import type { AnswerWatch, DirectRequest, ObjectSum } from '../../../../stores/under-store.ts';
 import type { ResponseHead } from '../../../../base/net/http-head.ts';
-import type { BucketShare } from '../../bandwidth-buckets.ts';
+import type { BucketShare } from '../../limits/bandwidth-buckets.ts';
 import type { Sample } from '../../control/request-meter.ts';
 
 /** Order to send one request and to receive its answer into a part of a file. */

@@ -3,8 +3,8 @@
  * endpoint's controller, keeps the orders that wait for one, and replaces connections that are slow. A lane
  * is a connection that carries an order.
  */
-import { isOutOfDescriptors } from '../../../../base/descriptors.ts';
-import { COMMON_SHARE, FairQueue } from '../../../../base/fair-queue.ts';
+import { isOutOfDescriptors } from '../../../../base/limits/descriptors.ts';
+import { COMMON_SHARE, FairQueue } from '../../../../base/collections/fair-queue.ts';
 import { SLOW_CONNECTION, type DirectEndpoint } from '../../../../stores/under-store.ts';
 import type { ConnectionPool } from '../../../../base/net/io/connection-pool.ts';
 import type { HttpConnection } from '../../../../base/net/io/http-connection.ts';

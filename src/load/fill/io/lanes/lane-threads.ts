@@ -10,7 +10,7 @@
 import type { StopSignal } from '../../../../base/stop-signal.ts';
 import { Worker } from 'node:worker_threads';
 import { areFailpointsArmed } from '../../../../base/failpoint.ts';
-import { inGroups } from '../../../../base/in-groups.ts';
+import { inGroups } from '../../../../base/threads/in-groups.ts';
 import { partReceived } from '../../data-plane.ts';
 import type { Logger } from '../../../../base/logger.ts';
 import type { DirectEndpoint } from '../../../../stores/under-store.ts';
@@ -19,7 +19,7 @@ import type { RequestControl } from '../../control/request-control.ts';
 import type { RequestLimit } from '../../control/request-limit.ts';
 import type { FillTrail } from '../../fill-trail.ts';
 import { givesWay, type Urgency } from '../../urgency.ts';
-import { AHEAD_WRITE_MAX_COUNT } from '../../write-turns.ts';
+import { AHEAD_WRITE_MAX_COUNT } from '../../limits/write-turns.ts';
 import type {
   FromLanes,
   GroupOrder,

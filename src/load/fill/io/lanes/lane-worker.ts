@@ -8,11 +8,11 @@ import { parentPort, workerData } from 'node:worker_threads';
 import type { DirectEndpoint } from '../../../../stores/under-store.ts';
 import { nameOf } from '../../../../base/net/endpoint.ts';
 import { ConnectionPool } from '../../../../base/net/io/connection-pool.ts';
-import { BandwidthBuckets } from '../../bandwidth-buckets.ts';
+import { BandwidthBuckets } from '../../limits/bandwidth-buckets.ts';
 import { SAMPLE_MS } from '../../control/request-meter.ts';
 import { NICENESS, lowerPriority } from '../thread-priority.ts';
-import { DemandCount } from '../../demand-count.ts';
-import { WriteTurns } from '../../write-turns.ts';
+import { DemandCount } from '../../limits/demand-count.ts';
+import { WriteTurns } from '../../limits/write-turns.ts';
 import { DemandPause } from './demand-pause.ts';
 import { LANE_SCRATCH } from './exchange.ts';
 import type {

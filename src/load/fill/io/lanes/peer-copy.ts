@@ -9,7 +9,7 @@ import type {
 } from '../../../../stores/under-store.ts';
 import { SLOW_CONNECTION } from '../../../../stores/under-store.ts';
 import { peerEndpoint } from '../../../../base/net/endpoint.ts';
-import { formatSegmentRequest, TAIL_HEADER } from '../../segment-request.ts';
+import { formatSegmentRequest, TAIL_HEADER } from '../../peers/segment-request.ts';
 import type { FillSource } from '../../data-plane.ts';
 import {
   asUnreachable,

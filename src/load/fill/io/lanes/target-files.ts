@@ -7,7 +7,7 @@
  * page cache.
  */
 import { constants, writeSync, writev } from 'node:fs';
-import type { WriteTurns } from '../../write-turns.ts';
+import type { WriteTurns } from '../../limits/write-turns.ts';
 import { OpenFiles, type OpenFile } from '../open-files.ts';
 import { LARGE_BUFFER_BYTES, PAGE_BYTES } from './page-buffers.ts';
 

@@ -5,8 +5,8 @@
 import { RingloadError, toRingloadError } from '../../../../base/errors.ts';
 import type { StopSignal } from '../../../../base/stop-signal.ts';
 import type { UnderStores } from '../../../../stores/under-store.ts';
-import type { BucketShare } from '../../bandwidth-buckets.ts';
-import type { Admission } from '../../bandwidth.ts';
+import type { BucketShare } from '../../limits/bandwidth-buckets.ts';
+import type { Admission } from '../../limits/bandwidth.ts';
 import type {
   DataPlane,
   ExtentPlacer,
@@ -15,7 +15,7 @@ import type {
   FillResult,
 } from '../../data-plane.ts';
 import { givesWay, Urgency } from '../../urgency.ts';
-import type { WriteTurns } from '../../write-turns.ts';
+import type { WriteTurns } from '../../limits/write-turns.ts';
 import type { PeerAccess } from '../data-endpoint.ts';
 import { PAGE_BYTES, PageBuffers } from '../lanes/page-buffers.ts';
 import type { TargetFiles } from '../lanes/target-files.ts';

@@ -4,8 +4,8 @@
  */
 import type { MessagePort } from 'node:worker_threads';
 import type { RangeRequest, UnderStores } from '../../../../stores/under-store.ts';
-import type { BucketShare } from '../../bandwidth-buckets.ts';
-import type { Admission, Bandwidth, FillToLimit } from '../../bandwidth.ts';
+import type { BucketShare } from '../../limits/bandwidth-buckets.ts';
+import type { Admission, Bandwidth, FillToLimit } from '../../limits/bandwidth.ts';
 import { exactly, type Piece } from '../../pieces.ts';
 import { ChunkSender, INTERRUPTED, RemoteChunks } from './chunk-port.ts';
 import type { CallName, ThreadCalls } from './thread-calls.ts';

@@ -6,7 +6,7 @@
 import { appendFile, mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { retryForDescriptor } from '../../../../base/descriptors.ts';
+import { retryForDescriptor } from '../../../../base/limits/descriptors.ts';
 import type { JobId } from '../../../../base/ids.ts';
 import type { Logger } from '../../../../base/logger.ts';
 import type { FailureSink } from '../job-driver.ts';

@@ -7,10 +7,10 @@
  * batches from it. Invariant: a unit without holders has at most one task that may read the under
  * store, so each segment is fetched from there once.
  */
-import type { Copies } from '../../../../base/copies.ts';
+import type { Copies } from '../../../../base/model/copies.ts';
 import type { PeerId } from '../../../../base/ids.ts';
 import type { Random } from '../../../../base/random.ts';
-import type { PassFile } from '../file-window.ts';
+import type { PassFile } from '../pass/file-window.ts';
 import { type ChainLimits, CopyChains } from './copy-chains.ts';
 import { FetcherChoice, type Recall } from './fetcher-choice.ts';
 import type { OwnerQueue } from './owner-queue.ts';

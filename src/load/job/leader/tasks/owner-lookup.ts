@@ -2,8 +2,8 @@
  * Finds the owners of a unit and the peers that may hold it, by the current ring, and tells which
  * peers are reachable.
  */
-import { ownersOfCopies, type Copies } from '../../../../base/copies.ts';
-import { peersNear, type FileSegment } from '../../../../base/placement.ts';
+import { ownersOfCopies, type Copies } from '../../../../base/model/copies.ts';
+import { peersNear, type FileSegment } from '../../../../base/model/placement.ts';
 import type { PeerId } from '../../../../base/ids.ts';
 import { hasSameOwners, type Placement } from '../../placement.ts';
 import { hasChain, taskFor, type Unit } from './unit.ts';

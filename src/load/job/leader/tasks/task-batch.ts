@@ -1,9 +1,9 @@
 /** Builds the message that carries a batch of tasks to an owner. */
-import { copiesOf, hasSeveralCopies } from '../../../../base/copies.ts';
+import { copiesOf, hasSeveralCopies } from '../../../../base/model/copies.ts';
 import type { Epoch, PeerId } from '../../../../base/ids.ts';
-import { withAttributes } from '../../../../base/object-attributes.ts';
+import { withAttributes } from '../../../../base/model/object-attributes.ts';
 import type { OwnerBatch } from './assigner.ts';
-import type { PassFile } from '../file-window.ts';
+import type { PassFile } from '../pass/file-window.ts';
 import type { PassRef, Task, TaskBatch, TaskFile } from '../../protocol.ts';
 import type { JobSpec } from '../../spec/spec.ts';
 import { carriesRecord, hasChain, isFirstCopy, type Unit } from './unit.ts';

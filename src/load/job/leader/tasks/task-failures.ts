@@ -1,11 +1,11 @@
 /** Decides what follows a failed task: another attempt, or the failure of its file or job. */
 import { announcedWaitMs, type WireError } from '../../../../base/errors.ts';
 import type { Assigner } from './assigner.ts';
-import type { PassFile } from '../file-window.ts';
-import type { IncidentLog } from '../incident-log.ts';
-import type { PassAccount } from '../pass-account.ts';
+import type { PassFile } from '../pass/file-window.ts';
+import type { IncidentLog } from '../progress/incident-log.ts';
+import type { PassAccount } from '../pass/pass-account.ts';
 import { beyondPatience, classify, renewalPatienceMs } from '../../retry-policy.ts';
-import type { RunLimits } from '../run-contract.ts';
+import type { RunLimits } from '../run/run-contract.ts';
 import type { PassTask } from './unit.ts';
 
 export interface TaskFailuresOptions {

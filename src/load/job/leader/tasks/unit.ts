@@ -5,9 +5,9 @@
  */
 import type { PeerId } from '../../../../base/ids.ts';
 import { segmentLengthOf } from '../../../../cache/segment-store.ts';
-import { isInPart, WHOLE_PART } from '../../../../base/part.ts';
+import { isInPart, WHOLE_PART } from '../../../../base/model/part.ts';
 import type { UfsObject } from '../../../../stores/under-store.ts';
-import type { PartialFile, PassFile } from '../file-window.ts';
+import type { PartialFile, PassFile } from '../pass/file-window.ts';
 import { METADATA_ONLY_INDEX } from '../../protocol.ts';
 
 export interface Unit {

@@ -8,9 +8,9 @@
  * until then another response may take their place.
  */
 import { parentPort, type MessagePort } from 'node:worker_threads';
-import type { GateBounds } from '../../../../base/descriptors.ts';
+import type { GateBounds } from '../../../../base/limits/descriptors.ts';
 import type { WireError } from '../../../../base/errors.ts';
-import { inGroups } from '../../../../base/in-groups.ts';
+import { inGroups } from '../../../../base/threads/in-groups.ts';
 import type { TlsPort } from '../../../../base/tls-files.ts';
 import type { SegmentKey } from '../../../../cache/segment-store.ts';
 import {

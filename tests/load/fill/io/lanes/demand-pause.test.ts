@@ -1,5 +1,5 @@
 import test from 'ava';
-import { DemandCount } from '../../../../../src/load/fill/demand-count.ts';
+import { DemandCount } from '../../../../../src/load/fill/limits/demand-count.ts';
 import { DemandPause } from '../../../../../src/load/fill/io/lanes/demand-pause.ts';
 
 function stage() {

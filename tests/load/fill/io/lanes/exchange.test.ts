@@ -13,8 +13,8 @@ import {
 } from '../../../../../src/load/fill/io/lanes/exchange.ts';
 import type { LaneOrder, LaneReport } from '../../../../../src/load/fill/io/lanes/lane-orders.ts';
 import { PageBuffers } from '../../../../../src/load/fill/io/lanes/page-buffers.ts';
-import { BandwidthBuckets } from '../../../../../src/load/fill/bandwidth-buckets.ts';
-import { DemandCount } from '../../../../../src/load/fill/demand-count.ts';
+import { BandwidthBuckets } from '../../../../../src/load/fill/limits/bandwidth-buckets.ts';
+import { DemandCount } from '../../../../../src/load/fill/limits/demand-count.ts';
 import { DemandPause } from '../../../../../src/load/fill/io/lanes/demand-pause.ts';
 import { HEAD_MAX_BYTES } from '../../../../../src/base/net/http-head.ts';
 import { TargetFiles } from '../../../../../src/load/fill/io/lanes/target-files.ts';

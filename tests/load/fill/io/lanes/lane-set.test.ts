@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import test, { type ExecutionContext } from 'ava';
-import { BandwidthBuckets } from '../../../../../src/load/fill/bandwidth-buckets.ts';
+import { BandwidthBuckets } from '../../../../../src/load/fill/limits/bandwidth-buckets.ts';
 import { LANE_SCRATCH } from '../../../../../src/load/fill/io/lanes/exchange.ts';
 import type { LaneReport } from '../../../../../src/load/fill/io/lanes/lane-orders.ts';
 import { LaneSet, UNWRITTEN_MAX_BYTES } from '../../../../../src/load/fill/io/lanes/lane-set.ts';

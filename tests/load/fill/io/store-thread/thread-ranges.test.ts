@@ -4,7 +4,7 @@ import { MessageChannel } from 'node:worker_threads';
 import test, { type ExecutionContext } from 'ava';
 import { RingloadError } from '../../../../../src/base/errors.ts';
 import { MIB } from '../../../../../src/base/units.ts';
-import { Bandwidth } from '../../../../../src/load/fill/bandwidth.ts';
+import { Bandwidth } from '../../../../../src/load/fill/limits/bandwidth.ts';
 import {
   ChunkReceiver,
   ChunkSender,

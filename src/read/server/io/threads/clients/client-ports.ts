@@ -10,7 +10,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { Socket, type AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { DescriptorGate, descriptorOf } from '../../../../../base/descriptors.ts';
+import { DescriptorGate, descriptorOf } from '../../../../../base/limits/descriptors.ts';
 import {
   sendLastAnswer,
   SilentClients,

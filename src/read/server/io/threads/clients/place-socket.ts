@@ -5,7 +5,7 @@
  */
 import { lstatSync, unlinkSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
-import { descriptorOf } from '../../../../../base/descriptors.ts';
+import { descriptorOf } from '../../../../../base/limits/descriptors.ts';
 import { errorText } from '../../../../../base/errors.ts';
 import type { Logger } from '../../../../../base/logger.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../../../../cache/segment-store.ts';

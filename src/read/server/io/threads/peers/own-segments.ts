@@ -7,13 +7,16 @@
 import { timingSafeEqual } from 'node:crypto';
 import { resolveRange } from '../../../../../base/http/byte-range.ts';
 import type { HeldSegment, SegmentKey } from '../../../../../cache/segment-store.ts';
-import { BATCHED_MAX_BYTES, parseBatchRequest } from '../../../../../load/fill/batch-request.ts';
+import {
+  BATCHED_MAX_BYTES,
+  parseBatchRequest,
+} from '../../../../../load/fill/peers/batch-request.ts';
 import {
   isFileRequest,
   parseFileRequest,
   RECORD_HEADER,
-} from '../../../../../load/fill/file-request.ts';
-import { CRC_HEADER, parseSegmentRequest } from '../../../../../load/fill/segment-request.ts';
+} from '../../../../../load/fill/peers/file-request.ts';
+import { CRC_HEADER, parseSegmentRequest } from '../../../../../load/fill/peers/segment-request.ts';
 import { heldRange, REMOTE_MAX_BYTES, type ServedRange } from '../../../../read-plan.ts';
 
 /** The record of a file, as far as it says where bytes are. */

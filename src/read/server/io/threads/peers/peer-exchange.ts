@@ -5,14 +5,14 @@
 import type { Socket } from 'node:net';
 import { RingloadError, toWireError } from '../../../../../base/errors.ts';
 import { sendLastAnswer } from '../../../../../base/http/closing.ts';
-import { isBatchRequest } from '../../../../../load/fill/batch-request.ts';
-import { isFileRequest } from '../../../../../load/fill/file-request.ts';
+import { isBatchRequest } from '../../../../../load/fill/peers/batch-request.ts';
+import { isFileRequest } from '../../../../../load/fill/peers/file-request.ts';
 import {
   COPY_PURPOSE,
   PREVIOUS_TOKEN_HEADER,
   PURPOSE_HEADER,
   TAIL_BYTES,
-} from '../../../../../load/fill/segment-request.ts';
+} from '../../../../../load/fill/peers/segment-request.ts';
 import type { RequestHead, ServedRange } from '../../../../read-plan.ts';
 import { BodyWriter, type PlainResponse, statusLine } from '../http/plain-response.ts';
 import { RangeSender } from '../sending/range-sender.ts';

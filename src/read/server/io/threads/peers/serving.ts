@@ -4,7 +4,7 @@
  */
 import { createServer, type AddressInfo, type Socket } from 'node:net';
 import { parentPort } from 'node:worker_threads';
-import { DescriptorGate } from '../../../../../base/descriptors.ts';
+import { DescriptorGate } from '../../../../../base/limits/descriptors.ts';
 import { RingloadError } from '../../../../../base/errors.ts';
 import { SocketProgress } from '../../../../../base/http/closing.ts';
 import { ReadBudget } from '../../../../../cache/read-budget.ts';

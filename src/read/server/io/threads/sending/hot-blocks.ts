@@ -10,7 +10,7 @@
  * Invariant: bytes are found only under the generation of their region, and with the checksum that
  * they are asked for with. So this memory need not be told when a segment leaves its place.
  */
-import { hashOfText } from '../../../../../base/change-marks.ts';
+import { hashOfText } from '../../../../../base/collections/change-marks.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../../../../cache/segment-store.ts';
 import { HotFigures, type HotMemory } from '../../../hot-memory.ts';
 import type { ServedRange } from '../../../../read-plan.ts';

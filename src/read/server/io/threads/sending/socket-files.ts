@@ -7,7 +7,7 @@
  *   that the socket takes bytes again. Errors are found and reported by that write, too.
  */
 import type { Socket } from 'node:net';
-import { descriptorOf } from '../../../../../base/descriptors.ts';
+import { descriptorOf } from '../../../../../base/limits/descriptors.ts';
 import type { FileBytes } from './memory-file.ts';
 
 interface Internals {

@@ -5,8 +5,11 @@ import { silentLogger } from '../../../../../../src/base/logger.ts';
 import type { FileSegmentStore } from '../../../../../../src/cache/io/file-segment-store.ts';
 import { decodeRecord } from '../../../../../../src/cache/index/record-text.ts';
 import { SharedRecords } from '../../../../../../src/cache/index/shared-records.ts';
-import { formatFileRequest, RECORD_HEADER } from '../../../../../../src/load/fill/file-request.ts';
-import { formatSegmentRequest } from '../../../../../../src/load/fill/segment-request.ts';
+import {
+  formatFileRequest,
+  RECORD_HEADER,
+} from '../../../../../../src/load/fill/peers/file-request.ts';
+import { formatSegmentRequest } from '../../../../../../src/load/fill/peers/segment-request.ts';
 import { cacheThread } from '../../../../../../src/node/ports/shared-cache.ts';
 import { startSegmentServer } from '../../../../../../src/read/server/io/segment-server.ts';
 import {

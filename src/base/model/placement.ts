@@ -1,0 +1,53 @@
+/** What all users of the ring know of it: readers, the scheduler of a job, repair and verification. */
+import type { PeerId } from '../ids.ts';
+
+/** How owners are chosen: clockwise on the ring, or spread over zones. */
+export const PLACEMENTS = ['ring', 'zones'] as const;
+export type PlacementKind = (typeof PLACEMENTS)[number];
+
+/** A segment, as far as its owners depend on it. */
+export interface FileSegment {
+  readonly path: string;
+  /** 0-based index of the segment. */
+  readonly index: number;
+  /** False: all segments of the file are placed with its metadata. */
+  readonly segmented: boolean;
+}
+
+/** A member of the ring that a selector matches: see `copies.ts`. */
+export interface SelectedPeer {
+  readonly id: PeerId;
+  readonly address: string;
+  readonly capacityBytes: number;
+}
+
+export interface Owners {
+  /** Peers that may hold data, reachable or not. Their catalogues together list every cached file. */
+  readonly members: readonly PeerId[];
+  /** The first `count` distinct owners of a segment; fewer if the ring has fewer peers. */
+  readonly ownersOf: (segment: FileSegment, count: number) => readonly PeerId[];
+  /** The members of the ring that match one of the selectors, in order of ids. Absent: none. */
+  readonly selected?: (on: readonly string[]) => readonly SelectedPeer[];
+  /** The first `count` peers from the segment's point on. Absent: these are its owners. */
+  readonly clockwiseOf?: ((segment: FileSegment, count: number) => readonly PeerId[]) | undefined;
+  readonly isReachable: (peer: PeerId) => boolean;
+}
+
+/**
+ * The first `count` owners, and the peers that were the first owner before others joined. In a ring by
+ * zone these may come late among the owners: after one peer of every zone.
+ */
+export function peersNear(
+  placement: Pick<Owners, 'ownersOf' | 'clockwiseOf'>,
+  segment: FileSegment,
+  count: number,
+): readonly PeerId[] {
+  const owners = placement.ownersOf(segment, count);
+  const clockwise = placement.clockwiseOf?.(segment, count);
+  return clockwise ? [...new Set([...owners, ...clockwise])] : owners;
+}
+
+/** Whether bytes between peers of these zones are known to leave a zone. Empty: no zone. */
+export function crossesZones(one = '', other = ''): boolean {
+  return one !== other && one !== '' && other !== '';
+}

@@ -1,0 +1,55 @@
+/**
+ * The own path of a snapshot: `ROOT/.snapshot/ID`, with the files of the root below it.
+ *
+ * An id ends in a checksum of the root and of the rest of the id. So any thread tells such a path from
+ * its text alone, and a directory `.snapshot` of a store, with whatever names in it, stays readable.
+ */
+import { hashOfText } from '../collections/change-marks.ts';
+
+export const SNAPSHOT_DIRECTORY = '/.snapshot/';
+
+const OWN = /\/\.snapshot\/(\d{1,15}-[0-9a-f]{4})([0-9a-f]{8})(?=\/|$)/g;
+
+export interface SnapshotPlace {
+  readonly root: string;
+  readonly id: string;
+  /** The path of the same file or directory outside the snapshot. */
+  readonly livePath: string;
+}
+
+function checksumOf(root: string, start: string): string {
+  return hashOfText(`${root} ${start}`).toString(16).padStart(8, '0');
+}
+
+/** @param job its random digits tell snapshots apart that a recovery has given the same number */
+export function snapshotIdOf(root: string, number: number, job: string): string {
+  const start = `${String(number)}-${checksumOf(job, '').slice(0, 4)}`;
+  return start + checksumOf(root, start);
+}
+
+export function snapshotPathOf(root: string, id: string): string {
+  return root + SNAPSHOT_DIRECTORY + id;
+}
+
+/** Undefined unless the path is at or below the own path of a snapshot, which may have been removed. */
+export function snapshotPlaceOf(path: string): SnapshotPlace | undefined {
+  if (!path.includes(SNAPSHOT_DIRECTORY)) return undefined;
+  for (const { 0: whole, 1: start = '', 2: checksum = '', index } of path.matchAll(OWN)) {
+    const root = path.slice(0, index);
+    if (checksum !== checksumOf(root, start)) continue;
+    return { root, id: start + checksum, livePath: root + path.slice(index + whole.length) };
+  }
+  return undefined;
+}
+
+/** The path that decides about the rights, the owners and the segments of a file. */
+export function livePathOf(path: string): string {
+  return snapshotPlaceOf(path)?.livePath ?? path;
+}
+
+/** If `from` is in the own path of a snapshot, and `path` is below its root: `path` in that snapshot. */
+export function asSeenFrom(from: string, path: string): string {
+  const place = snapshotPlaceOf(from);
+  if (!place || !path.startsWith(`${place.root}/`)) return path;
+  return snapshotPathOf(place.root, place.id) + path.slice(place.root.length);
+}

@@ -1,0 +1,338 @@
+/** `cluster status|peers|leader|transfer|remove|placement|audit`. */
+import { shortageText } from '../../../base/model/disk-shortage.ts';
+import { invalidArgument, RingloadError } from '../../../base/errors.ts';
+import { groupBy } from '../../../base/collections/group-by.ts';
+import type { PeerId } from '../../../base/ids.ts';
+import type { ClusterView, MemberView, RepairView } from '../../../http/contract/services.ts';
+import {
+  formatTime,
+  peerNames,
+  plural,
+  printable,
+  tableLines,
+  type Field,
+  fieldLines,
+  formatCount,
+  formatRate,
+  formatSize,
+} from '../../text/format.ts';
+import type { CommandInput } from '../../input.ts';
+import type { CliContext } from '../../context.ts';
+import { didYouMean } from '../../../admin/config/nearest.ts';
+import { lostLines, lostSnapshots } from '../data/snapshot.ts';
+
+export async function runClusterStatus(context: CliContext): Promise<number> {
+  const client = await context.connect();
+  const view = await client.cluster();
+  const leader = leaderOf(view);
+  const lines = fieldLines([
+    ['cluster', view.clusterId],
+    ['leader', leader ? `${leader.address} (${leader.id})` : 'none'],
+    ['term', formatCount(view.term)],
+    ['epoch', formatCount(view.epoch)],
+    [
+      'log',
+      `${formatCount(view.appliedIndex)} applied of ${formatCount(view.commitIndex)} committed`,
+    ],
+    ['members', membersText(view)],
+    view.placement !== undefined && ['placement', placementText(view)],
+    ['repair', repairText(view)],
+    ...warningFields(view),
+    view.stale && ['note', quorumText(view.members)],
+  ]);
+  const repairing = repairTable(view);
+  const tables = ['', ...peerTable(view), ...(repairing.length > 0 ? ['', ...repairing] : [])];
+  await context.print(view, () => [...lines, ...tables]);
+  return 0;
+}
+
+export async function runClusterPeers(context: CliContext): Promise<number> {
+  const client = await context.connect();
+  const view = await client.cluster();
+  await context.print({ members: view.members }, () => peerTable(view));
+  return 0;
+}
+
+export async function runClusterLeader(context: CliContext): Promise<number> {
+  const client = await context.connect();
+  const view = await client.cluster();
+  const leader = leaderOf(view);
+  if (!leader) throw new RingloadError('no_leader', 'no leader is elected at the moment');
+  await context.print({ leader, stale: view.stale }, () => [
+    `${printable(leader.address)} ${leader.id}`,
+  ]);
+  if (view.stale) context.terminal.message(`ringload: ${quorumText(view.members)}`);
+  return 0;
+}
+
+export async function runClusterTransfer(
+  context: CliContext,
+  input: CommandInput,
+): Promise<number> {
+  const client = await context.connect();
+  const member = memberNamed(await client.cluster(), input.argument(0));
+  await client.transferLeadership(member.id);
+  await context.print({ leaderId: member.id }, () => [
+    `${printable(member.address)} (${member.id}) leads now`,
+  ]);
+  return 0;
+}
+
+export async function runClusterRemove(context: CliContext, input: CommandInput): Promise<number> {
+  const client = await context.connect();
+  const view = await client.cluster();
+  const member = memberNamed(view, input.argument(0), 'dead');
+  const force = input.flag('force');
+  const warning = force ? undefined : lackOfRoomWithout(member, view);
+  await client.removeMember(member.id, { force });
+  const text = `${printable(member.address)} (${member.id})`;
+  const lost = force ? await lostSnapshots(context, client) : [];
+  const result = {
+    member: member.id,
+    state: force ? 'left' : 'draining',
+    ...(warning && { warning }),
+  };
+  await context.print({ ...result, ...(lost.length > 0 && { lostSnapshots: lost }) }, () => [
+    force ? `removed ${text}` : `draining ${text}: it leaves after its data has moved`,
+    ...(warning ? [`warning: ${warning}`] : []),
+    ...lostLines(lost),
+  ]);
+  return 0;
+}
+
+/** Undefined if the caches that stay can hold all that is cached, or if one of them does not tell. */
+function lackOfRoomWithout(leaving: MemberView, { members }: ClusterView): string | undefined {
+  const staying = members.filter(({ id, share }) => id !== leaving.id && share > 0);
+  const roomBytes = staying.reduce((sum, each) => sum + (each.capacityBytes ?? Infinity), 0);
+  const usedBytes = members.reduce((sum, each) => sum + (each.usedBytes ?? 0), 0);
+  if (usedBytes <= roomBytes) return undefined;
+  return (
+    `the other members have room for ${formatSize(roomBytes)} of the ${formatSize(usedBytes)} that are cached, ` +
+    "so files may lose replicas, and data that has one copy may evict other data; 'ringload cache check PATH' tells what is left"
+  );
+}
+
+export async function runClusterPlacement(
+  context: CliContext,
+  input: CommandInput,
+): Promise<number> {
+  const wanted = input.argument(0);
+  if (wanted !== 'zones' && wanted !== 'ring') {
+    throw invalidArgument(`the placement must be zones or ring, not '${printable(wanted)}'`);
+  }
+  const isDry = input.flag('dryRun');
+  const client = await context.connect();
+  const change = await client.setup.place(wanted, isDry);
+  const { before, zones, segments, bytes, unanswered } = change;
+  const changed = `${isDry ? 'would change' : 'changed'} from ${before} to ${wanted}`;
+  const moves = `${formatSize(bytes)} in ${plural(segments, 'copy', 'copies')}, from peer to peer`;
+  const silent = plural(unanswered.length, 'member');
+  await context.print({ ...change, dryRun: isDry }, () =>
+    fieldLines([
+      ['placement', before === wanted ? `${wanted}, unchanged` : changed],
+      ['zones', zones.map(zoneName).join(', ')],
+      ['to move', moves],
+      unanswered.length > 0 && ['note', `${silent} did not respond: more may move`],
+      !isDry && segments > 0 && ['progress', 'ringload cluster status'],
+    ]),
+  );
+  return 0;
+}
+
+function zoneName(zone: string): string {
+  return zone === '' ? 'no zone' : printable(zone);
+}
+
+function placementText({ placement, members }: ClusterView): string {
+  if (placement !== 'zones') return 'ring';
+  const owners = members.filter(({ share }) => share > 0);
+  const zones = [...groupBy(owners, ({ zone }) => [zone])].map(
+    ([zone, peers]) => `${zoneName(zone)} (${plural(peers.length, 'peer')})`,
+  );
+  return `zones: ${zones.sort().join(', ')}`;
+}
+
+/**
+ * Finds the member with this address, this id, or an id that begins with the text. A host that was replaced
+ * may have two members with one address, until the cluster has removed the dead one.
+ * @param wanted which of the two
+ * @throws not_found, or invalid_argument when the text fits several members.
+ */
+export function memberNamed(
+  view: ClusterView,
+  name: string,
+  wanted: 'alive' | 'dead' = 'alive',
+): MemberView {
+  const exact = view.members.filter((member) => member.id === name || member.address === name);
+  const fitting =
+    exact.length > 1 ? exact.filter((each) => isDead(each) === (wanted === 'dead')) : exact;
+  if (fitting[0] && fitting.length === 1) return fitting[0];
+  if (exact.length > 1) {
+    const ids = exact.map(({ id }) => id).join(', ');
+    throw invalidArgument(
+      `${exact.length} members have the address '${name}': name one by its id, ${ids}`,
+    );
+  }
+  const byPrefix = view.members.filter((member) => name.length >= 4 && member.id.startsWith(name));
+  const [only] = byPrefix;
+  if (only && byPrefix.length === 1) return only;
+  if (byPrefix.length > 1) {
+    throw invalidArgument(`'${name}' matches the beginning of ${byPrefix.length} member ids`);
+  }
+  const known = view.members.flatMap((member) => [member.address, member.id]);
+  const hint = printable(didYouMean(name, known));
+  throw new RingloadError('not_found', `no member has the id or address '${name}'${hint}`);
+}
+
+function isDead({ state, reachable }: MemberView): boolean {
+  return state === 'down' || reachable === false;
+}
+
+/** Full disks, peers that are open to everybody, troubles, and settings that differ between peers. */
+function warningFields(view: ClusterView): Field[] {
+  const { fullDisks = [], openRest = [], troubles = [], differences = [] } = view;
+  const nameOf = peerNames(view);
+  const namesOf = (peers: readonly PeerId[]): string => peers.map(nameOf).join(', ');
+  const fields: Field[] = [];
+  const add = (label: string, text: string): void => void fields.push([label, printable(text)]);
+  for (const disk of fullDisks) {
+    add('disk', `peer ${nameOf(disk.id)}: ${shortageText(disk.path, disk)}`);
+  }
+  if (openRest.length > 0) {
+    add('access', `REST is open to everybody who reaches ${namesOf(openRest)}: set access.file`);
+  }
+  for (const { id, text } of troubles) add('trouble', `peer ${nameOf(id)}: ${text}`);
+  for (const { setting, values } of differences) {
+    const texts = values.map(({ value, peers }) => `${value || 'none'} on ${namesOf(peers)}`);
+    add('differs', `${setting}: ${texts.join('; ')}`);
+  }
+  return fields;
+}
+
+function leaderOf(view: ClusterView): MemberView | undefined {
+  return view.members.find((member) => member.id === view.leaderId);
+}
+
+/** Why the answer may be out of date. */
+function quorumText(members: readonly MemberView[]): string {
+  const voters = members.filter((member) => member.role !== 'learner');
+  const count = voters.filter((member) => member.reachable !== false).length;
+  if (2 * count > voters.length) return 'no quorum confirms this at the moment';
+  return `no quorum: ${count} of ${plural(voters.length, 'voter')} reachable from here`;
+}
+
+/** Without a quorum no leader judges which members are up, so only the links of the peer that answers count. */
+function stateOf(member: MemberView, { stale }: ClusterView): string {
+  const isLost = stale && member.reachable === false && member.state !== 'down';
+  return isLost ? 'unreachable' : member.state;
+}
+
+function membersText(view: ClusterView): string {
+  const { members } = view;
+  const counts = new Map<string, number>();
+  for (const member of members) {
+    const state = stateOf(member, view);
+    counts.set(state, (counts.get(state) ?? 0) + 1);
+  }
+  const states = [...counts].map(([state, count]) => `${formatCount(count)} ${state}`);
+  const voters = members.filter((member) => member.role !== 'learner').length;
+  return `${formatCount(members.length)}: ${[...states, plural(voters, 'voter')].join(', ')}`;
+}
+
+function peerTable(view: ClusterView): string[] {
+  const hasLabels = view.members.some(({ labels }) => labels);
+  return tableLines(
+    [
+      'PEER',
+      'ID',
+      'STATE',
+      'ROLE',
+      '>SHARE',
+      '>WEIGHT',
+      'ZONE',
+      'VERSION',
+      'STARTED',
+      ...(hasLabels ? ['LABELS'] : []),
+    ],
+    view.members.map((member) => [
+      printable(member.address),
+      member.id,
+      stateOf(member, view),
+      member.role,
+      `${(100 * member.share).toFixed(1)}%`,
+      String(member.weight),
+      printable(member.zone === '' ? '-' : member.zone),
+      printable(member.version ?? '-'),
+      formatTime(member.startedAtMs ?? 0),
+      ...(hasLabels ? [printable(member.labels?.join(',') ?? '-')] : []),
+    ]),
+  );
+}
+
+/** `cluster audit`: the last changes that clients made, with who made them. */
+export async function runClusterAudit(context: CliContext): Promise<number> {
+  const client = await context.connect();
+  const view = await client.audit();
+  await context.print(view, () =>
+    tableLines(
+      ['TIME', 'WHO', 'FROM', 'ACTION', 'SUBJECT', 'DETAILS'],
+      view.entries.map(({ atMs, who, from, action, subject, details = '-' }) => [
+        formatTime(atMs),
+        ...[who, from, action, subject, details].map(printable),
+      ]),
+    ),
+  );
+  if (view.unanswered.length > 0) {
+    const missing = plural(view.unanswered.length, 'member');
+    context.terminal.message(`ringload: ${missing} did not answer: their entries are missing`);
+  }
+  return 0;
+}
+
+/** A summary of the whole cluster in one line. */
+function repairText({ repair, members }: ClusterView): string {
+  const missing = sumOf(repair, 'missingSegments');
+  const leftOut = sumOf(repair, 'leftOutCopies');
+  const silentCount = members.length - repair.length;
+  const notes = [
+    ...(missing > 0 ? [`${plural(missing, 'segment')} without a copy`] : []),
+    ...(leftOut > 0 ? [`${plural(leftOut, 'copy', 'copies')} left out for lack of room`] : []),
+    ...(silentCount > 0 ? [`${plural(silentCount, 'member')} without an answer`] : []),
+  ];
+  return [progressText(repair) ?? (leftOut > 0 ? 'ended' : 'complete'), ...notes].join(', ');
+}
+
+/** Undefined if all are idle. */
+function progressText(repair: readonly RepairView[]): string | undefined {
+  const busy = repair.filter(({ idle }) => !idle);
+  if (busy.length === 0) return undefined;
+  const left = `${formatSize(sumOf(busy, 'leftBytes'))} in ${plural(sumOf(busy, 'leftSegments'), 'copy', 'copies')}`;
+  const files = plural(sumOf(busy, 'leftFiles'), 'file');
+  const moved = formatSize(sumOf(busy, 'movedBytes'));
+  return `${moved} moved, ${left} and ${files} to check left, ${formatRate(sumOf(busy, 'bytesPerSecond'))}`;
+}
+
+/** A table of the members that are repairing; empty when there are none. */
+function repairTable({ repair, members }: ClusterView): string[] {
+  const busy = repair.filter(({ idle }) => !idle);
+  if (busy.length === 0) return [];
+  const nameOf = peerNames({ members });
+  return tableLines(
+    ['REPAIRING', '>MOVED', '>COPIES', '>LEFT', '>COPIES LEFT', '>FILES LEFT', '>RATE'],
+    busy.map((view) => [
+      printable(nameOf(view.id)),
+      formatSize(view.movedBytes),
+      formatCount(view.movedSegments),
+      formatSize(view.leftBytes),
+      formatCount(view.leftSegments),
+      formatCount(view.leftFiles),
+      formatRate(view.bytesPerSecond),
+    ]),
+  );
+}
+
+type Figure = Exclude<keyof RepairView, 'id' | 'epoch' | 'idle'>;
+
+function sumOf(views: readonly RepairView[], figure: Figure): number {
+  return views.reduce((sum, view) => sum + (view[figure] ?? 0), 0);
+}

@@ -1,0 +1,293 @@
+/**
+ * `doctor` gathers the checks of all peers and those from this machine. `support` packs them into one
+ * file with all else that helps to find a fault, without secrets.
+ */
+import { rm, writeFile } from 'node:fs/promises';
+import { promisify } from 'node:util';
+import { gzip } from 'node:zlib';
+import { RingloadError, toRingloadError } from '../../../base/errors.ts';
+import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
+import { formatSize } from '../../../base/units.ts';
+import type {
+  CheckLevel,
+  CheckResult,
+  ClusterChecks,
+  ClusterView,
+} from '../../../http/contract/services.ts';
+import type { RingloadClient } from '../../../client/client.ts';
+import type { CliContext } from '../../context.ts';
+import { formatDuration, plural, printable, systemWords } from '../../text/format.ts';
+import { TAR } from '../../../http/contract/batch-formats.ts';
+import type { CommandInput } from '../../input.ts';
+
+/** A check with the peers that have the same result. */
+export interface FoundCheck extends Omit<CheckResult, 'path'> {
+  /** Addresses of peers; `cluster`, or `here` for this machine. */
+  readonly at: readonly string[];
+}
+
+const HERE = 'here';
+const CLUSTER = 'cluster';
+const LEVELS: readonly CheckLevel[] = ['wrong', 'note', 'ok'];
+/** S3 requests that are signed here are refused from 15 minutes on. */
+const CLOCK_WRONG_MS = 60_000;
+const CLOCK_NOTE_MS = 2000;
+/** Peers that are tried at the same time. */
+const TURN_COUNT = 16;
+
+/**
+ * What is wrong comes first.
+ * @throws unauthenticated, forbidden, and other errors of a peer that answers
+ */
+async function gatherChecks(client: RingloadClient): Promise<readonly FoundCheck[]> {
+  let view: ClusterView;
+  try {
+    view = await client.cluster();
+  } catch (thrown) {
+    return [silence(toRingloadError(thrown))];
+  }
+  const [[checks, clock], ways] = await Promise.all([
+    // The clock is read when the response arrives: a peer that is slow to reach must not count.
+    client.doctor().then((told) => [told, clockHere(told.atMs - Date.now())] as const),
+    waysFromHere(client, view),
+  ]);
+  const found = [
+    ...ways,
+    clock,
+    ...checks.cluster.map((check) => at(CLUSTER, check)),
+    ...checks.peers.flatMap((peer) => peer.checks.map((check) => at(peer.address, check))),
+    ...unansweredOf(checks, view),
+  ];
+  const merged = mergedChecks(found);
+  return LEVELS.flatMap((level) => merged.filter((check) => check.level === level));
+}
+
+function isAnyWrong(checks: readonly FoundCheck[]): boolean {
+  return checks.some(({ level }) => level === 'wrong');
+}
+
+function checkLines(checks: readonly FoundCheck[]): readonly string[] {
+  const addresses = new Set(checks.flatMap((check) => check.at));
+  const peerCount = [...addresses].filter((name) => name !== HERE && name !== CLUSTER).length;
+  const rows = checks.map((check) => ({ ...check, where: placeOf(check.at, peerCount) }));
+  const width = Math.max(0, ...rows.map(({ where }) => where.length));
+  return rows.map(({ level, where, text, remedy }) => {
+    const mended = remedy === undefined ? text : `${text} → ${remedy}`;
+    const shown = level === 'wrong' ? 'WRONG' : level.padEnd(5);
+    return printable(`${shown}  ${where.padEnd(width)}  ${mended}`);
+  });
+}
+
+/** `1 wrong, 2 notes, 14 in order` */
+function summaryOfChecks(checks: readonly FoundCheck[]): string {
+  const countOf = (wanted: CheckLevel): number =>
+    checks.filter(({ level }) => level === wanted).length;
+  return `${countOf('wrong')} wrong, ${plural(countOf('note'), 'note')}, ${countOf('ok')} in order`;
+}
+
+function placeOf(names: readonly string[], peerCount: number): string {
+  const [first = '', ...others] = names;
+  if (others.length === 0) return first;
+  return names.length === peerCount
+    ? 'all peers'
+    : `${first} and ${plural(others.length, 'other')}`;
+}
+
+function at(place: string, { level, subject, text, remedy }: CheckResult): FoundCheck {
+  return { level, at: [place], subject, text, ...(remedy !== undefined && { remedy }) };
+}
+
+function silence(error: RingloadError): FoundCheck {
+  if (error.code !== 'peer_unreachable' && error.code !== 'deadline_exceeded') throw error;
+  const remedy = 'name a peer that runs with --peer, or start one with ringload serve';
+  return at(HERE, { level: 'wrong', subject: 'network', text: error.message, remedy });
+}
+
+async function waysFromHere(
+  client: RingloadClient,
+  { members }: ClusterView,
+): Promise<readonly FoundCheck[]> {
+  const failed: FoundCheck[] = [];
+  let slowestMs = 0;
+  // The peers report a member that they cannot reach either.
+  const running = members.filter(({ reachable }) => reachable !== false);
+  await forEachAtOnce(running, TURN_COUNT, async ({ address }) => {
+    try {
+      slowestMs = Math.max(slowestMs, await client.reach(address));
+    } catch (thrown) {
+      const text = `this machine cannot reach peer ${toRingloadError(thrown).message}`;
+      const remedy = 'open its REST port for clients, or leave this peer out of --peer';
+      failed.push(at(HERE, { level: 'note', subject: 'network', text, remedy }));
+    }
+  });
+  if (failed.length > 0) return failed;
+  const which = running.length < members.length ? 'the peers that run' : 'every peer';
+  const text = `this machine reaches ${which}, within ${formatDuration(slowestMs)}`;
+  return [at(HERE, { level: 'ok', subject: 'network', text })];
+}
+
+/** @param offsetMs what the peer's clock shows, less that of this machine */
+function clockHere(offsetMs: number): FoundCheck {
+  const subject = 'clock';
+  const difference = Math.abs(offsetMs);
+  if (difference <= CLOCK_NOTE_MS) {
+    return at(HERE, {
+      level: 'ok',
+      subject,
+      text: 'the clock of this machine is that of the peers',
+    });
+  }
+  const side = offsetMs > 0 ? 'behind' : 'ahead of';
+  const text = `the clock of this machine is ${formatDuration(difference)} ${side} that of the peers`;
+  const level = difference > CLOCK_WRONG_MS ? 'wrong' : 'note';
+  return at(HERE, { level, subject, text, remedy: 'run a time service, such as chrony' });
+}
+
+/** The peers report a member that is down or unreachable. */
+function unansweredOf({ unanswered }: ClusterChecks, { members }: ClusterView): FoundCheck[] {
+  return members.flatMap(({ id, address, state, reachable, version }) => {
+    if (!unanswered.includes(id) || state !== 'up' || reachable === false) return [];
+    const [text, remedy] =
+      version === undefined
+        ? ['it is busy, or its version is older', 'see its log, or upgrade it']
+        : ['it is busy', 'see its log, and the load of its host'];
+    const told = `did not check itself in time: ${text}`;
+    return [at(address, { level: 'note', subject: 'version', text: told, remedy })];
+  });
+}
+
+/** The id of a request to a store differs from peer to peer: one of them is shown. */
+export function mergedChecks(checks: readonly FoundCheck[]): readonly FoundCheck[] {
+  const merged = new Map<string, FoundCheck>();
+  for (const check of checks) {
+    const { at: places, ...result } = check;
+    const name = JSON.stringify(result).replace(/(\(HTTP \d+), request [^\s)]+/g, '$1');
+    const known = merged.get(name)?.at ?? [];
+    merged.set(name, { ...check, at: [...known, ...places] });
+  }
+  return [...merged.values()];
+}
+
+/** Exit code 0 when nothing is wrong, else 1. */
+export async function runDoctor(context: CliContext): Promise<number> {
+  const client = await context.connect();
+  const checks = await gatherChecks(client);
+  await context.print({ checks }, () => checkLines(checks));
+  context.terminal.message(`ringload: ${summaryOfChecks(checks)}`);
+  return isAnyWrong(checks) ? 1 : 0;
+}
+
+/** Answers of the cluster, by the names that their files get. */
+const DOCUMENTS: Readonly<Record<string, string>> = {
+  'cluster.json': '/v1/cluster',
+  'jobs.json': '/v1/jobs',
+  'mounts.json': '/v1/mounts',
+  'rules.json': '/v1/cache/rules',
+  'audit.json': '/v1/cluster/audit',
+  'history.json': '/v1/history',
+};
+
+/** Exit code 0 also if a part is missing: the file `missing.txt` tells why. */
+export async function runSupport(context: CliContext, input: CommandInput): Promise<number> {
+  const name = `ringload-support-${new Date().toISOString().slice(0, 19).replaceAll(':', '-')}`;
+  const file = input.args[0] ?? `${name}.tar.gz`;
+  const pack = new Pack();
+  const client = await context.connect();
+  await gather(client, pack);
+  const bytes = await promisify(gzip)(pack.archive(name));
+  await write(file, bytes);
+  const { missing } = pack;
+  await context.print({ file, sizeBytes: bytes.length, missing }, () => [
+    `wrote ${printable(file)}, ${formatSize(bytes.length)}`,
+  ]);
+  if (missing.length > 0) {
+    const parts = plural(missing.length, 'part');
+    context.terminal.message(`ringload: ${parts} missing, see missing.txt in the file`);
+  }
+  return 0;
+}
+
+class Pack {
+  readonly missing: string[] = [];
+  readonly #files = new Map<string, string>();
+
+  add(name: string, text: string): void {
+    this.#files.set(name, text);
+  }
+
+  /** Adds what `work` gives, or the reason why it gives nothing. */
+  async try<T>(name: string, work: () => Promise<T>): Promise<T | undefined> {
+    try {
+      return await work();
+    } catch (thrown) {
+      const error = toRingloadError(thrown);
+      if (error.code === 'cancelled') throw error;
+      this.missing.push(`${name}: ${error.message}`);
+      return undefined;
+    }
+  }
+
+  /** @param folder that contains all files */
+  archive(folder: string): Buffer {
+    if (this.missing.length > 0) this.add('missing.txt', `${this.missing.join('\n')}\n`);
+    const mtimeMs = Date.now();
+    const parts = [...this.#files].flatMap(([name, text]) => {
+      const body = Buffer.from(text);
+      const entry = { name: `${folder}/${name}`, length: body.length, mtimeMs, version: '' };
+      const head = TAR.head(entry);
+      return [head, body, Buffer.alloc(TAR.padding(body.length))];
+    });
+    return Buffer.concat([...parts, TAR.end]);
+  }
+}
+
+/** @throws peer_unreachable, unauthenticated, forbidden … if no peer answers as it should */
+async function gather(client: RingloadClient, pack: Pack): Promise<void> {
+  const view = await client.cluster();
+  await addChecks(client, pack);
+  for (const [name, target] of Object.entries(DOCUMENTS)) {
+    const answer = await pack.try(name, () => client.document(target));
+    if (answer !== undefined) pack.add(name, jsonText(answer));
+  }
+  await addPeers(client, view, pack);
+}
+
+async function addChecks(client: RingloadClient, pack: Pack): Promise<void> {
+  const checks = await pack.try('doctor', () => gatherChecks(client));
+  if (!checks) return;
+  pack.add('doctor.txt', `${checkLines(checks).join('\n')}\n`);
+  pack.add('doctor.json', jsonText(checks));
+}
+
+/** One after the other: their logs may be large. */
+async function addPeers(
+  client: RingloadClient,
+  { members }: ClusterView,
+  pack: Pack,
+): Promise<void> {
+  for (const { id, address } of members) {
+    const folder = `peers/${address.replace(/[^\w.-]/g, '_')}-${id.slice(0, 8)}`;
+    const report = await pack.try(folder, () => client.support(id));
+    for (const { name, text } of report?.files ?? []) {
+      pack.add(`${folder}/${name.replace(/[^\w.-]/g, '_')}`, text);
+    }
+  }
+}
+
+function jsonText(value: unknown): string {
+  return `${JSON.stringify(value, null, 2)}\n`;
+}
+
+/** Only its owner may read the file: it names paths, addresses and people. */
+async function write(file: string, bytes: Buffer): Promise<void> {
+  let isCreated = false;
+  try {
+    await writeFile(file, '', { flag: 'wx', mode: 0o600 });
+    isCreated = true;
+    await writeFile(file, bytes, { flush: true });
+  } catch (error) {
+    if (isCreated) await rm(file, { force: true });
+    const message = `write ${file}: ${systemWords(error)}`;
+    throw new RingloadError('conflict', message, { cause: error });
+  }
+}

@@ -1,0 +1,136 @@
+/** `mount add|list|set|remove`: the mounts of the cluster. */
+import type { PeerId } from '../../../base/ids.ts';
+import { parseMountSettings } from '../../../admin/config/cluster-mount.ts';
+import { formatMountSettings, splitMount } from '../../../admin/config/schema/list-items.ts';
+import type { MountList, MountRecord, MountView } from '../../../http/contract/services.ts';
+import { respelled } from '../../../stores/table.ts';
+import type { CliContext } from '../../context.ts';
+import {
+  formatCount,
+  type NameOf,
+  peerNames,
+  plural,
+  printable,
+  tableLines,
+} from '../../text/format.ts';
+import { type CommandInput, withoutSlash } from '../../input.ts';
+
+/** The settings are arguments of their own, or follow the path as in `serve --mount`. */
+function requestOf({ args: [mount = '', ...more] }: CommandInput) {
+  const [path, ...settings] = splitMount(mount);
+  return { path: withoutSlash(path), ...parseMountSettings([...settings, ...more]) };
+}
+
+export async function runMountChange(
+  context: CliContext,
+  input: CommandInput,
+  change: 'add' | 'set',
+): Promise<number> {
+  const request = requestOf(input);
+  const client = await context.connect();
+  const answer = await client.mounts[change](request);
+  const { mount, waitingFor } = answer;
+  const list = await client.mounts.list();
+  const nameOf = peerNames(await client.cluster());
+  await context.print(answer, () => [`${printable(mount.path)}  ${settingsText(mount)}`]);
+  tellLate(context, waitingFor, nameOf);
+  const view = list.mounts.find(({ path }) => path === mount.path);
+  for (const line of view ? troublesOf(view, nameOf) : []) context.terminal.message(line);
+  return 0;
+}
+
+export async function runMountRemove(context: CliContext, input: CommandInput): Promise<number> {
+  const path = withoutSlash(respelled(input.argument(0)));
+  const client = await context.connect();
+  const answer = await client.mounts.remove(path);
+  await context.print(answer, () => [
+    answer.removed
+      ? `removed ${printable(path)}; what was cached of it is freed`
+      : `the cluster has no mount ${printable(path)}`,
+  ]);
+  const nameOf = peerNames(await client.cluster());
+  tellLate(context, answer.waitingFor, nameOf);
+  const left = (await client.mounts.list()).mounts.find((mount) => mount.path === path);
+  if (left) {
+    const peers = left.peers.map(({ id }) => nameOf(id)).join(', ');
+    context.terminal.message(
+      `ringload: ${printable(`${path} stays mounted by the configuration of ${peers}`)}`,
+    );
+  }
+  return 0;
+}
+
+export async function runMountList(context: CliContext): Promise<number> {
+  const client = await context.connect();
+  const list = await client.mounts.list();
+  const nameOf = peerNames(await client.cluster());
+  if (list.mounts.length === 0 && !context.json) context.terminal.message('no mounts');
+  else await context.print(list, () => mountLines(list, nameOf));
+  return 0;
+}
+
+function mountLines({ mounts, unanswered }: MountList, nameOf: NameOf): string[] {
+  const troubles = mounts.flatMap((mount) => troublesOf(mount, nameOf));
+  const silent = unanswered.map((id) => `peer ${nameOf(id)} does not answer`);
+  const notes = [...troubles, ...silent];
+  return [
+    ...tableLines(
+      ['MOUNT', 'SOURCE', 'STORE', 'BUCKET', 'SETTINGS'],
+      mounts.map((mount) => [
+        printable(mount.path),
+        mount.source,
+        storeText(mount),
+        [...new Set(mount.peers.flatMap(({ bucket }) => bucket ?? []))].join(', ') || '-',
+        printable(settingsText(mount)),
+      ]),
+    ),
+    ...(notes.length > 0 ? ['', ...notes.map(printable)] : []),
+  ];
+}
+
+/** On how many of the peers that have the mount its store can be used. */
+function storeText({ peers }: MountView): string {
+  const usable = peers.filter(({ reachable }) => reachable === true).length;
+  if (usable === peers.length) return `ok on ${plural(peers.length, 'peer')}`;
+  if (usable === 0) {
+    const failing = peers.filter(({ reachable }) => reachable === false).length;
+    return failing === 0 ? 'no response yet' : `fails on ${plural(failing, 'peer')}`;
+  }
+  return `ok on ${formatCount(usable)} of ${plural(peers.length, 'peer')}`;
+}
+
+function troublesOf({ path, peers }: MountView, nameOf: NameOf): string[] {
+  const endpoints = new Map<string, string[]>();
+  for (const peer of peers) {
+    const { endpoint } = peer;
+    if (endpoint === undefined) continue;
+    endpoints.set(endpoint, [...(endpoints.get(endpoint) ?? []), nameOf(peer.id)]);
+  }
+  const places = [...endpoints].map(([endpoint, users]) => `${endpoint} by ${users.join(', ')}`);
+  const whyNot = new Set(peers.flatMap(({ whyNoBucket }) => whyNoBucket ?? []));
+  return [
+    ...[...whyNot].map(
+      (why) => `${path} is no bucket at the S3 port: ${why}; bucket=NAME gives it a name`,
+    ),
+    ...peers
+      .filter(({ reachable }) => reachable === false)
+      .map(
+        (peer) => `peer ${nameOf(peer.id)} cannot use the store of ${path}: ${peer.reason ?? ''}`,
+      ),
+    ...(endpoints.size > 1 ? [`${path} is reached at ${places.join(', at ')}`] : []),
+  ];
+}
+
+/** The settings as `mount add` takes them. */
+function settingsText(mount: MountRecord): string {
+  const texts = formatMountSettings({ ...mount });
+  return texts.length === 0 ? '-' : texts.join(' ');
+}
+
+function tellLate(context: CliContext, waitingFor: readonly PeerId[], nameOf: NameOf): void {
+  if (waitingFor.length === 0) return;
+  const peers = waitingFor.map(nameOf).join(', ');
+  context.terminal.message(
+    `ringload: ${printable(`not confirmed by ${peers}: the change is in force there when the peer is back`)}`,
+  );
+}

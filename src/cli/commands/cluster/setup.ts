@@ -1,0 +1,64 @@
+/** `cluster export` and `cluster apply`: the mounts, rules and schedules of a cluster as a YAML file. */
+import { readFile } from 'node:fs/promises';
+import { buffer } from 'node:stream/consumers';
+import { invalidArgument, toRingloadError } from '../../../base/errors.ts';
+import { formatSetupFile, SetupFile } from '../../../admin/config/sources/setup-file.ts';
+import type { SetupChange } from '../../../http/contract/setup-services.ts';
+import type { CliContext } from '../../context.ts';
+import { plural, printable, systemWords } from '../../text/format.ts';
+import type { CommandInput } from '../../input.ts';
+
+export async function runClusterExport(context: CliContext): Promise<number> {
+  const { setup, stale } = await (await context.connect()).setup.export();
+  if (stale) {
+    const warning = 'no leader could be asked: this is what one peer knows, and may lack changes';
+    context.terminal.error(`ringload: warning: ${warning}`);
+  }
+  if (context.json) await context.terminal.writeJson(setup);
+  else await context.terminal.write(formatSetupFile(setup));
+  return 0;
+}
+
+export async function runClusterApply(context: CliContext, input: CommandInput): Promise<number> {
+  const file = await readSetup(input.argument(0));
+  const [dryRun, prune] = [input.flag('dryRun'), input.flag('prune')];
+  const { setup } = await context.connect();
+  const planned = await setup
+    .apply(file.content, { dryRun: true, prune })
+    .catch((thrown: unknown) => {
+      const { code, message } = toRingloadError(thrown);
+      if (code !== 'invalid_argument') throw thrown;
+      const faults = message.split('\n').map((fault) => file.placed(fault));
+      if (context.json) throw invalidArgument(faults.join('\n'));
+      for (const fault of faults) context.terminal.error(printable(fault));
+      throw invalidArgument(`${file.name} is refused, and nothing was changed`);
+    });
+  const isDone = dryRun || planned?.length === 0;
+  const made = isDone ? undefined : await setup.apply(file.content, { dryRun, prune });
+  const changes = made ?? planned ?? [];
+  const count = plural(changes.length, 'change');
+  await context.print({ changes, dryRun }, () => [
+    ...changes.map(changeLine),
+    changes.length === 0
+      ? 'nothing to change'
+      : dryRun
+        ? `dry run: ${count} not made`
+        : `${count} made`,
+  ]);
+  return 0;
+}
+
+async function readSetup(path: string): Promise<SetupFile> {
+  const bytes = await (path === '-' ? buffer(process.stdin) : readFile(path)).catch(
+    (thrown: unknown) => {
+      throw invalidArgument(`read ${path}: ${systemWords(thrown)}`);
+    },
+  );
+  return new SetupFile(bytes, path === '-' ? 'stdin' : path);
+}
+
+function changeLine({ action, kind, path, fields }: SetupChange): string {
+  const isFreed = action === 'remove' && kind === 'mount';
+  const note = isFreed ? 'and what is cached of it' : fields.join(', ');
+  return printable(`${action.padEnd(6)}  ${kind.padEnd(8)}  ${path}${note && `  (${note})`}`);
+}

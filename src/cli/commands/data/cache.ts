@@ -1,0 +1,266 @@
+/** `cache free|check|pin|unpin|rule|rules`, and the same commands with Alluxio's names. */
+import { invalidArgument, toRingloadError } from '../../../base/errors.ts';
+import type { PeerId } from '../../../base/ids.ts';
+import type {
+  Amount,
+  CheckedFile,
+  CheckReport,
+  FreeReport,
+} from '../../../upkeep/reports/cache-report.ts';
+import type { RuleAnswer, RuleRequest } from '../../../client/answers.ts';
+import type { RingloadClient } from '../../../client/client.ts';
+import { type CommandInput, withoutSlash } from '../../input.ts';
+import type { CliContext } from '../../context.ts';
+import {
+  type Field,
+  fieldLines,
+  formatCount,
+  formatDuration,
+  formatPercent,
+  formatSize,
+  formatTime,
+  type NameOf,
+  peerNames,
+  plural,
+  printable,
+  tableLines,
+} from '../../text/format.ts';
+
+export async function runCacheFree(context: CliContext, input: CommandInput): Promise<number> {
+  const path = pathOf(input);
+  const client = await context.connect();
+  const report = await client.freePath(path, { evenPinned: input.flag('evenPinned') });
+  const nameOf = await namesOf(client);
+  await context.print(report, () => freeLines(report, nameOf));
+  return report.complete ? 0 : 1;
+}
+
+/** `job free`. Without `--submit`, `--progress` or `--stop`, it waits like `cache free`. */
+export async function runJobFree(context: CliContext, input: CommandInput): Promise<number> {
+  const operations = (['submit', 'progress', 'stop'] as const).filter((name) => input.flag(name));
+  const [operation, ...others] = operations;
+  if (others.length > 0) throw invalidArgument('use one of --submit, --progress and --stop');
+  if (operation === undefined) return runCacheFree(context, input);
+  const path = pathOf(input);
+  const client = await context.connect();
+  if (operation === 'progress') {
+    const status = await client.freeStatus(path);
+    const nameOf = status.report ? await namesOf(client) : String;
+    await context.print(status, () => [
+      `Free for path '${printable(path)}': ${status.state}`,
+      ...(status.report ? freeLines(status.report, nameOf) : []),
+    ]);
+    return 0;
+  }
+  const answer =
+    operation === 'submit' ? await client.submitFree(path) : await client.stopFree(path);
+  await context.print(answer, () => [printable(answer.message)]);
+  return answer.success ? 0 : 1;
+}
+
+function freeLines(report: FreeReport, nameOf: NameOf): string[] {
+  const { files, freed, leased, inSnapshots, pinned, peers } = report;
+  const inLoads = {
+    segments: leased.segments - (inSnapshots?.segments ?? 0),
+    bytes: leased.bytes - (inSnapshots?.bytes ?? 0),
+  };
+  const amountText = ({ segments, bytes }: Amount): string =>
+    `${plural(segments, 'segment')}, ${formatSize(bytes)}`;
+  return [
+    ...fieldLines([
+      ['path', printable(report.path)],
+      ['files', formatCount(files)],
+      ['freed', amountText(freed)],
+      inLoads.segments > 0 && ['kept', `${amountText(inLoads)}: a running load needs them`],
+      inSnapshots !== undefined && [
+        'kept',
+        `${amountText(inSnapshots)}: snapshots need them ('ringload snapshot list' shows these, and 'snapshot remove' ends them)`,
+      ],
+      pinned.segments > 0 && [
+        'kept',
+        `${amountText(pinned)}: pinned by a rule (--even-pinned frees them, too)`,
+      ],
+    ]),
+    '',
+    ...tableLines(
+      ['PEER', '>FILES', '>SEGMENTS', '>BYTES', 'NOTE'],
+      peers.map((peer) => [
+        printable(nameOf(peer.id)),
+        formatCount(peer.records),
+        formatCount(peer.freed.segments),
+        formatSize(peer.freed.bytes),
+        peer.error === undefined ? '' : `frees the path when it is back: ${printable(peer.error)}`,
+      ]),
+    ),
+  ];
+}
+
+/** Exit code 0 when the whole path is cached, else 1. */
+export async function runCacheCheck(context: CliContext, input: CommandInput): Promise<number> {
+  const path = pathOf(input);
+  const showsFiles = input.flag('files');
+  const { terminal } = context;
+  const client = await context.connect();
+  let count = 0;
+  if (context.json) await terminal.write('{"files":[');
+  const report = await client.checkPath(path, {
+    asksStore: !input.flag('cachedOnly'),
+    onFile: async (file) => {
+      if (context.json) {
+        if (showsFiles)
+          await terminal.write(`${count === 0 ? '\n' : ',\n'}${JSON.stringify(file)}`);
+      } else if (showsFiles) await terminal.writeLine(checkedFileLine(file));
+      count += 1;
+    },
+  });
+  if (context.json) await terminal.write(`],\n"report":${JSON.stringify(report)}}\n`);
+  else for (const line of checkLines(report, await namesOf(client))) await terminal.writeLine(line);
+  return report.residentFiles === report.files && report.files > 0 ? 0 : 1;
+}
+
+const COPIES_SHOWN_COUNT = 4;
+
+/** Numbers of copies with their bytes: the first few, and of the others each last one with these bytes. */
+function shownCopies(replicaBytes: readonly number[]): (readonly [number, number])[] {
+  return replicaBytes
+    .map((bytes, copy) => [copy + 1, bytes] as const)
+    .filter(([count, bytes]) => count <= COPIES_SHOWN_COUNT || bytes !== replicaBytes[count]);
+}
+
+function checkedFileLine({ path, sizeBytes, state, replicaBytes }: CheckedFile): string {
+  const shares =
+    sizeBytes === 0
+      ? ['100%']
+      : shownCopies(replicaBytes).map(([, part]) => formatPercent(part, sizeBytes));
+  const note = state === 'loaded' || state === 'unchecked' ? '' : `  (${state})`;
+  return `${shares.join('/')}  ${formatSize(sizeBytes)}  ${printable(path)}${note}`;
+}
+
+function checkLines(report: CheckReport, nameOf: NameOf): string[] {
+  const { files, sizeBytes, residentFiles, residentBytes, states, replicaBytes } = report;
+  const others = (['outdated', 'not-loaded', 'gone'] as const)
+    .filter((state) => states[state] > 0)
+    .map((state) => `${formatCount(states[state])} ${state}`);
+  return [
+    ...fieldLines([
+      ['path', printable(report.path)],
+      ['files', `${formatCount(residentFiles)} of ${formatCount(files)} fully cached`],
+      ['bytes', `${formatSize(residentBytes)} of ${formatSize(sizeBytes)}`],
+      ['cached', cachedText(report)],
+      ...shownCopies(replicaBytes)
+        .slice(1)
+        .map(([count, bytes]): Field => [
+          `${String(count)} copies`,
+          formatPercent(bytes, sizeBytes),
+        ]),
+      others.length > 0 && ['of these', others.join(', ')],
+      report.storeError !== undefined && [
+        'note',
+        `only files that the cluster knows, because the under store failed: ${printable(report.storeError)}`,
+      ],
+    ]),
+    ...Object.entries(report.peerBytes).map(
+      ([peer, bytes]) =>
+        `  ${printable(nameOf(peer as PeerId))} holds ${formatSize(bytes)}, ${formatPercent(bytes, sizeBytes)}`,
+    ),
+    ...Object.entries(report.lackingBytes ?? {}).map(
+      ([peer, bytes]) =>
+        `  ${printable(nameOf(peer as PeerId))} lacks ${formatSize(bytes)} of its copy`,
+    ),
+    ...report.unanswered.map((peer) => `  ${printable(nameOf(peer))} could not be asked`),
+  ];
+}
+
+function cachedText({ files, sizeBytes, residentFiles, residentBytes }: CheckReport): string {
+  if (files === 0) return 'there are no files below this path';
+  // Of empty files only the records count.
+  return sizeBytes === 0
+    ? formatPercent(residentFiles, files)
+    : formatPercent(residentBytes, sizeBytes);
+}
+
+export async function runPin(
+  context: CliContext,
+  input: CommandInput,
+  pinned: boolean,
+): Promise<number> {
+  const priority = input.text('priority');
+  const change = { pinned: pinned ? true : null, ...(priority !== undefined && { priority }) };
+  return setRule(context, { path: pathOf(input), ...change });
+}
+
+/** Alluxio's `priority add --path P --priority C`. */
+export async function runPriorityAdd(context: CliContext, input: CommandInput): Promise<number> {
+  const priority = input.text('priority');
+  if (priority === undefined) throw invalidArgument('--priority is missing: high, medium or low');
+  return setRule(context, { path: pathOf(input), priority });
+}
+
+/** Changes the rule of a path. Without changes, shows the rules that apply to the path. */
+export async function runRule(context: CliContext, input: CommandInput): Promise<number> {
+  const path = pathOf(input);
+  const names = ['priority', 'ttl', 'quota', 'freshness'] as const;
+  if (input.flag('remove')) {
+    const nothing = Object.fromEntries(names.map((name) => [name, null]));
+    return setRule(context, { path, pinned: null, ...nothing });
+  }
+  const changes = names.flatMap((name) => {
+    const given = input.text(name);
+    return given === undefined ? [] : [[name, given === 'none' ? null : given] as const];
+  });
+  if (changes.length === 0) return listRules(context, path);
+  return setRule(context, { path, ...Object.fromEntries(changes) });
+}
+
+/** Lists all rules, or the rules that apply to a path. */
+export async function listRules(context: CliContext, path?: string): Promise<number> {
+  const client = await context.connect();
+  const rules = await client.rules(path);
+  if (rules.length === 0 && !context.json) context.terminal.message('no rules');
+  else await context.print({ rules }, () => ruleTable(rules));
+  return 0;
+}
+
+async function setRule(context: CliContext, request: RuleRequest): Promise<number> {
+  const client = await context.connect();
+  const rule = await client.setRule(request);
+  await context.print({ rule }, () =>
+    rule ? ruleTable([rule]) : [`no rule for ${printable(request.path)}`],
+  );
+  return 0;
+}
+
+function ruleTable(rules: readonly RuleAnswer[]): string[] {
+  return tableLines(
+    ['PINNED', 'PRIORITY', 'TTL', 'QUOTA', 'FRESHNESS', 'PATH'],
+    rules.map(({ path, pinned, priority, ttlMs, quotaBytes, freshness, keepUntilMs }) => [
+      pinnedText(pinned, keepUntilMs),
+      priority ?? '-',
+      ttlMs === undefined ? '-' : formatDuration(ttlMs),
+      quotaBytes === undefined ? '-' : formatSize(quotaBytes),
+      printable(freshness ?? '-'),
+      printable(path),
+    ]),
+  );
+}
+
+function pinnedText(isPinned = false, untilMs?: number): string {
+  if (untilMs !== undefined) return isPinned ? `until ${formatTime(untilMs)}` : 'lifted';
+  return isPinned ? 'yes' : '-';
+}
+
+function pathOf(input: CommandInput): string {
+  const path = input.text('path') ?? input.args[0];
+  if (path === undefined) throw invalidArgument('the path is missing');
+  return withoutSlash(path);
+}
+
+/** Peers are named by their ids when the cluster does not respond. */
+async function namesOf(client: RingloadClient): Promise<NameOf> {
+  try {
+    return peerNames(await client.cluster());
+  } catch (thrown) {
+    if (toRingloadError(thrown).code === 'cancelled') throw thrown;
+    return (id) => id;
+  }
+}

@@ -1,0 +1,112 @@
+/** `snapshot list`, `rollback` and `remove`, and what other commands say of lost snapshots. */
+import { invalidArgument, toRingloadError } from '../../../base/errors.ts';
+import type { SnapshotStatus } from '../../../http/contract/snapshot-services.ts';
+import type { RingloadClient } from '../../../client/client.ts';
+import type { CliContext } from '../../context.ts';
+import {
+  formatCount,
+  formatSize,
+  formatTime,
+  plural,
+  printable,
+  tableLines,
+} from '../../text/format.ts';
+import type { CommandInput } from '../../input.ts';
+
+export async function runSnapshotList(context: CliContext, input: CommandInput): Promise<number> {
+  const [path] = input.args;
+  const client = await context.connect();
+  const list = await client.snapshots.list(path, input.flag('check'));
+  const { snapshots, stale } = list;
+  const rows = snapshots.map((each) => [
+    `${each.id}${each.current ? ' (current)' : ''}`,
+    formatTime(each.createdAtMs).replace(/\.\d+Z$/, 'Z'),
+    formatCount(each.fileCount),
+    formatSize(each.bytes),
+    printable(each.madeBy),
+    printable(each.holders.map(({ name }) => name).join(', ')) || '-',
+    printable(each.path),
+  ]);
+  const lost = snapshots.filter(isIncomplete);
+  await context.print(list, () => [
+    ...(rows.length > 0
+      ? tableLines(['ID', 'TIME', '>FILES', '>BYTES', 'MAKER', 'HOLDERS', 'PATH'], rows)
+      : ["no snapshots: 'ringload load PATH --snapshot' makes one"]),
+    ...lostLines(lost),
+    ...(stale ? ['no leader could be asked, so the list may be old'] : []),
+  ]);
+  return lost.length > 0 ? 1 : 0;
+}
+
+export async function runSnapshotRollback(
+  context: CliContext,
+  input: CommandInput,
+): Promise<number> {
+  const path = input.argument(0);
+  const client = await context.connect();
+  // By its id, so that a repeated request does not go back twice.
+  const { snapshots } = await client.snapshots.list(path);
+  const id = input.args[1] ?? snapshots[snapshots.findIndex(({ current }) => current) - 1]?.id;
+  const snapshot = await client.snapshots.rollBack({ path, ...(id !== undefined && { id }) });
+  const schedules = await client.schedules.list();
+  const isPaused = schedules.some(({ spec, paused }) => paused && spec.path === snapshot.root);
+  await context.print(snapshot, () => [
+    `${printable(snapshot.root)} shows snapshot ${snapshot.id}, and what was written through peers since`,
+    ...(isPaused
+      ? ["its schedule is paused: 'ringload load --snapshot --every' sets it again"]
+      : []),
+  ]);
+  return 0;
+}
+
+export async function runSnapshotRemove(context: CliContext, input: CommandInput): Promise<number> {
+  const path = input.argument(0);
+  const id = input.args[1];
+  const all = input.flag('all');
+  if (all === (id !== undefined)) throw invalidArgument('name the id of a snapshot, or give --all');
+  const client = await context.connect();
+  const force = input.flag('force');
+  const removed = await client.snapshots.remove({
+    path,
+    force,
+    ...(id === undefined ? { all } : { id }),
+  });
+  await context.print({ removed }, () => [
+    all
+      ? `removed ${plural(removed.length, 'snapshot')}: ${printable(path)} is a path like any other`
+      : `removed snapshot ${removed.join(', ')}`,
+  ]);
+  return 0;
+}
+
+/** The snapshots of which the reachable peers lack files. A failed check is only a warning. */
+export async function lostSnapshots(
+  context: CliContext,
+  client: RingloadClient,
+): Promise<SnapshotStatus[]> {
+  try {
+    return (await client.snapshots.list(undefined, true)).snapshots.filter(isIncomplete);
+  } catch (thrown) {
+    const { code, message } = toRingloadError(thrown);
+    if (code === 'cancelled') throw thrown;
+    const advice = "'ringload snapshot list --check' tells whether one has lost files";
+    context.terminal.error(
+      `ringload: warning: snapshots were not checked (${printable(message)}): ${advice}`,
+    );
+    return [];
+  }
+}
+
+function isIncomplete({ missing }: SnapshotStatus): boolean {
+  return (missing?.count ?? 0) > 0;
+}
+
+export function lostLines(lost: readonly SnapshotStatus[]): string[] {
+  return lost.map(({ id, root, fileCount, missing: { count = 0, examples = [] } = {} }) => {
+    const example = examples[0] === undefined ? '' : `, such as ${examples[0]}`;
+    const files = `${formatCount(count)} of ${plural(fileCount, 'file')}`;
+    return printable(
+      `snapshot ${id} of ${root} is lost in part: no reachable peer has ${files}${example}`,
+    );
+  });
+}

@@ -1,0 +1,42 @@
+/** `cache usage`: who uses the caches, by path and by owner. */
+import type { Usage } from '../../../http/contract/schemas/usage.ts';
+import type { CliContext } from '../../context.ts';
+import { formatSize, formatTime, printable, tableLines } from '../../text/format.ts';
+import { figuresOf, limitsOf, pinnedText } from '../../text/usage-text.ts';
+
+export async function runUsage(context: CliContext): Promise<number> {
+  const usage = await (await context.connect()).usage();
+  await context.print(usage, () => usageLines(usage));
+  return 0;
+}
+
+function usageLines({ paths, owners, unanswered }: Usage): string[] {
+  const reads = ['LAST READ', '>HITS', '>FROM STORE'];
+  const readsOf = (row: Usage['paths' | 'owners'][number]): string[] => [
+    row.lastReadAtMs === undefined ? '-' : formatTime(row.lastReadAtMs).replace(/\.\d+Z$/, 'Z'),
+    ...figuresOf(row),
+  ];
+  const byPath = paths.map((row) => [
+    formatSize(row.cachedBytes),
+    pinnedText(row),
+    row.quotaBytes === undefined ? '-' : formatSize(row.quotaBytes),
+    ...readsOf(row),
+    printable(row.owner ?? '-'),
+    printable(row.path),
+  ]);
+  const byOwner = owners.map((row) => [
+    formatSize(row.cachedBytes),
+    formatSize(row.pinnedBytes),
+    ...limitsOf(row),
+    ...readsOf(row),
+    printable(row.name),
+  ]);
+  const ownerColumns = ['>CACHED', '>PINNED', '>KEPT', '>JOBS', '>SCHEDULES', ...reads, 'OWNER'];
+  return [
+    ...(byPath.length > 0
+      ? tableLines(['>CACHED', '>PINNED', '>QUOTA', ...reads, 'OWNER', 'PATH'], byPath)
+      : ['nothing is cached']),
+    ...(byOwner.length > 0 ? ['', ...tableLines(ownerColumns, byOwner)] : []),
+    ...unanswered.map((peer) => `${printable(peer)} could not be asked: its figures are missing`),
+  ];
+}

@@ -1,0 +1,287 @@
+/**
+ * Runs load commands. The texts are those of Alluxio's command line, so that scripts that read them
+ * keep working.
+ */
+import {
+  announcedWaitMs,
+  RingloadError,
+  toRingloadError,
+  ERROR_TABLE,
+  type ErrorCode,
+} from '../../../base/errors.ts';
+import { formatExactDuration } from '../../../base/units.ts';
+import type { ScheduleStatus } from '../../../http/contract/setup-services.ts';
+import { isActive, type JobStatus } from '../../../load/job/report/job-status.ts';
+import {
+  jsonReport,
+  longReport,
+  reportHeader,
+  shortReport,
+} from '../../../load/job/report/report.ts';
+import { ifNotFound, type SubmitAnswer } from '../../../client/answers.ts';
+import type { RingloadClient } from '../../../client/client.ts';
+import { pause } from '../../../client/peer-caller.ts';
+import type { CliContext } from '../../context.ts';
+import { printable, formatCount, plural } from '../../text/format.ts';
+import { jobReportLines } from '../../text/job-report.ts';
+import { loadSummaryLines } from '../../text/load-summary.ts';
+import { planReportLines } from '../../text/plan-report.ts';
+import { ProgressReporter } from '../../progress/reporter.ts';
+import { waitForJob } from '../../wait.ts';
+import type { LoadOperation, LoadRequest } from './load-request.ts';
+
+/** Exit code of every failed Alluxio command. */
+const ALLUXIO_FAILURE_EXIT_CODE = 1;
+
+const FAILURE_WORDS: Readonly<Record<LoadOperation, string>> = {
+  submit: 'Failed to submit load job',
+  progress: 'Failed to get progress for load job',
+  stop: 'Failed to stop load job',
+};
+
+/** `job load`, `fs load`: Alluxio's texts and exit codes. */
+export async function runAlluxioLoad(context: CliContext, request: LoadRequest): Promise<number> {
+  warnOfList(context, request);
+  // Why outside `try`: a malformed peer address is a usage error, not a failed load.
+  const client = await context.connect();
+  try {
+    return await OPERATIONS[request.operation](context, client, request);
+  } catch (thrown) {
+    const error = toRingloadError(thrown);
+    // Why: after a signal or the end of `--max-wait`, the load itself has not failed.
+    if (error.code === 'cancelled' || error instanceof WaitEnded || context.json) throw error;
+    const path = printable(request.path);
+    const line = `${FAILURE_WORDS[request.operation]} ${path}: ${printable(error.message)}`;
+    if (request.format === 'JSON') context.terminal.error(line);
+    else await context.terminal.writeLine(line);
+    return ALLUXIO_FAILURE_EXIT_CODE;
+  }
+}
+
+function warnOfList({ terminal }: CliContext, { warning }: LoadRequest): void {
+  if (warning !== undefined) terminal.error(`ringload: warning: ${printable(warning)}`);
+}
+
+const OPERATIONS = { submit, progress, stop } as const;
+
+/** `load`: submits and waits, with Ringload's own texts and exit codes. */
+export async function runOwnLoad(context: CliContext, request: LoadRequest): Promise<number> {
+  warnOfList(context, request);
+  const client = await context.connect();
+  if (request.isPlan) return printPlan(context, client, request);
+  const answer = await submitAfterWait(context, client, request);
+  const path = printable(request.path);
+  if (answer.schedule) {
+    const { id, everyMs } = answer.schedule;
+    const hint = `'ringload job unschedule ${id}${context.peerFlag}' ends that`;
+    context.terminal.message(`${path} is loaded every ${formatExactDuration(everyMs)}: ${hint}`);
+  }
+  if (!request.wait) {
+    await context.print({ path: request.path, ...answer }, () => [answer.jobId]);
+    return 0;
+  }
+  context.terminal.message(`${OUTCOME_WORDS[answer.outcome]} ${path}, job ${answer.jobId}`);
+  const { waitMaxMs, hasDetails = false } = request;
+  return waitAndReport(context, client, answer.jobId, { waitMaxMs, mayBeShort: !hasDetails });
+}
+
+/** A submit needs the version of its index file. If the store announces a wait, it is sent once more. */
+async function submitAfterWait(
+  context: CliContext,
+  client: RingloadClient,
+  { submit: load, every, waitMaxMs = Infinity }: LoadRequest,
+): Promise<SubmitAnswer & { readonly schedule?: ScheduleStatus }> {
+  const send = (): Promise<SubmitAnswer> =>
+    every === undefined ? client.submit(load) : client.schedules.set({ ...load, every });
+  try {
+    return await send();
+  } catch (thrown) {
+    const error = toRingloadError(thrown);
+    const waitMs = announcedWaitMs(error);
+    if (waitMs === undefined || !error.retryable || waitMs > waitMaxMs) throw thrown;
+    context.terminal.message(`waiting: ${printable(error.message)}`);
+    await pause(waitMs, context.interrupt());
+    return send();
+  }
+}
+
+/** How long the listing of a plan may take. The peers allow no more. */
+const PLAN_MAX_MS = 5 * 60_000;
+const PLAN_MIN_MS = 100;
+
+/** @returns 1 when the load does not fit */
+async function printPlan(
+  context: CliContext,
+  client: RingloadClient,
+  { submit: load, waitMaxMs = PLAN_MAX_MS }: LoadRequest,
+): Promise<number> {
+  const withinMs = Math.min(PLAN_MAX_MS, Math.max(PLAN_MIN_MS, Math.floor(waitMaxMs)));
+  const plan = await client.plan(load, withinMs, context.interrupt());
+  await context.print(plan, () => planReportLines(plan));
+  if (!plan.fits && context.terminal.quiet) {
+    context.terminal.error(`ringload: ${printable(plan.warnings[0] ?? 'the load does not fit')}`);
+  }
+  return plan.fits ? 0 : 1;
+}
+
+const OUTCOME_WORDS: Readonly<Record<SubmitAnswer['outcome'], string>> = {
+  created: 'loading',
+  'already-running': 'already loading',
+  resumed: 'resuming',
+};
+
+async function submit(
+  context: CliContext,
+  client: RingloadClient,
+  request: LoadRequest,
+): Promise<number> {
+  const answer = await client.submit(request.submit);
+  const path = printable(request.path);
+  if (context.json) {
+    if (!request.wait) await context.terminal.writeJson({ path: request.path, ...answer });
+  } else {
+    await context.terminal.writeLine(
+      answer.outcome === 'created'
+        ? `Load '${path}' is successfully submitted. JobId: ${answer.jobId}`
+        : `Load already running for path '${path}' `,
+    );
+  }
+  if (!request.wait) return 0;
+  const exitCode = await waitAndReport(context, client, answer.jobId, {
+    waitMaxMs: request.waitMaxMs,
+  });
+  return exitCode === 0 ? 0 : ALLUXIO_FAILURE_EXIT_CODE;
+}
+
+async function progress(
+  context: CliContext,
+  client: RingloadClient,
+  request: LoadRequest,
+): Promise<number> {
+  const status = await client.jobOf(request.source).catch(ifNotFound);
+  const { terminal } = context;
+  if (context.json) {
+    if (!status) throw new RingloadError('not_found', `there is no load job for '${request.path}'`);
+    await terminal.writeJson(status);
+    return 0;
+  }
+  const missing = `Load for path '${printable(request.path)}' cannot be found.`;
+  const header = reportHeader(request.path);
+  if (request.format === 'JSON') {
+    terminal.message(header.trimEnd());
+    if (!status) terminal.error(missing);
+    else {
+      const report = jsonReport(status, { verbose: request.verbose, processedInodes: true });
+      await terminal.writeLine(report);
+    }
+  } else {
+    await terminal.write(
+      `${header}${status ? reportText(status, request.verbose) : `${missing}\n`}`,
+    );
+  }
+  return status ? 0 : 1;
+}
+
+function reportText(status: JobStatus, verbose: boolean): string {
+  return verbose ? longReport(status, { verbose }) : shortReport(status);
+}
+
+async function stop(
+  context: CliContext,
+  client: RingloadClient,
+  request: LoadRequest,
+): Promise<number> {
+  const newest = await client.jobOf(request.source).catch(ifNotFound);
+  const running = newest && isActive(newest.state) ? newest : undefined;
+  const stopped = running !== undefined && (await client.stop(running.id));
+  const path = printable(request.path);
+  await context.print({ path: request.path, stopped, jobId: running?.id }, () => [
+    stopped
+      ? `Load '${path}' is successfully stopped.`
+      : `Cannot find load job for path ${path}, it might have already been stopped or finished`,
+  ]);
+  return stopped ? 0 : 1;
+}
+
+interface ReportOptions {
+  readonly waitMaxMs?: number | undefined;
+  /** Whether a job that succeeds ends with a few lines on a terminal. */
+  readonly mayBeShort?: boolean;
+}
+
+/**
+ * Shows progress until the job has ended, then prints the final report.
+ * @returns the exit code, see {@link jobExitCode}
+ */
+export async function waitAndReport(
+  context: CliContext,
+  client: RingloadClient,
+  jobId: string,
+  { waitMaxMs, mayBeShort = false }: ReportOptions = {},
+): Promise<number> {
+  const reporter = new ProgressReporter(context.terminal);
+  let status: JobStatus;
+  try {
+    status = await waitForJob(client, jobId, {
+      reporter,
+      outageMaxMs: context.outageMaxMs(),
+      waitMaxMs,
+      signal: context.interrupt(),
+    });
+  } catch (thrown) {
+    reporter.clear();
+    const hint = `the job continues; see it with 'ringload job status ${jobId}${context.peerFlag}', stop it with 'ringload job stop ${jobId}${context.peerFlag}'`;
+    throw new WaitEnded(toRingloadError(thrown), hint);
+  }
+  reporter.clear();
+  const exitCode = jobExitCode(status);
+  const isShort = mayBeShort && exitCode === 0 && context.terminal.isStdoutScreen && !context.json;
+  const lines = isShort
+    ? await loadSummaryLines(status, client, context.peerFlag)
+    : jobReportLines(status);
+  await context.print(status, () => lines);
+  // Without --quiet the report is enough.
+  if (exitCode !== 0 && context.terminal.quiet) {
+    context.terminal.error(`ringload: ${failureLine(status)}`);
+  }
+  return exitCode;
+}
+
+/** The wait ended before the job. The message tells the user how to see or stop the job. */
+class WaitEnded extends RingloadError {
+  constructor(error: RingloadError, hint: string) {
+    super(error.code, `${error.message}: ${hint}`, { details: error.details, cause: error });
+  }
+}
+
+const FAILURE_EXIT_CODE = 1;
+
+/**
+ * 0 after SUCCEEDED. After FAILED the exit code of the one cause that the job or all its failed
+ * files have, see `docs/reference/errors.md`. Else 1.
+ */
+function jobExitCode(status: JobStatus): number {
+  if (status.state === 'SUCCEEDED') return 0;
+  const cause = status.state === 'FAILED' ? commonCause(status) : undefined;
+  return cause === undefined ? FAILURE_EXIT_CODE : ERROR_TABLE[cause].exitCode;
+}
+
+/** Why the job did not succeed, in one line. */
+export function failureLine(status: JobStatus): string {
+  const { id, state, failure, counters, failedFiles } = status;
+  const [first] = failedFiles;
+  const reason = first
+    ? `${plural(counters.failedFiles, 'file', 'files')} of ${formatCount(counters.listedFiles)} failed, for example ${printable(first.path)}: ${first.code}: ${printable(first.message)}`
+    : failure && `${failure.code}: ${printable(failure.message)}`;
+  return `job ${id} is ${state}${reason === undefined ? '' : `: ${reason}`}`;
+}
+
+export function commonCause({ failure, failedFiles, counters }: JobStatus): ErrorCode | undefined {
+  if (failure?.code !== 'partially_failed') return failure?.code;
+  const [first] = failedFiles;
+  // A status has the newest failures only. The causes of the others are unknown.
+  const isComplete = failedFiles.length >= counters.failedFiles;
+  return isComplete && failedFiles.every(({ code }) => code === first?.code)
+    ? first?.code
+    : undefined;
+}

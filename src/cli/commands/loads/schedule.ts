@@ -1,0 +1,71 @@
+/** Schedules in `job list`, and `job unschedule`. */
+import { RingloadError } from '../../../base/errors.ts';
+import { formatExactDuration } from '../../../base/units.ts';
+import type { ScheduleStatus } from '../../../http/contract/setup-services.ts';
+import { jobPathOf } from '../../../load/job/spec/canonical-path.ts';
+import type { CliContext } from '../../context.ts';
+import { formatTime, printable, ownedTableLines } from '../../text/format.ts';
+import type { CommandInput } from '../../input.ts';
+import { loadedText } from '../../text/job-report.ts';
+
+export async function runJobUnschedule(context: CliContext, input: CommandInput): Promise<number> {
+  const name = input.argument(0);
+  const client = await context.connect();
+  const [schedule, other] = schedulesNamed(await client.schedules.list(), name);
+  if (!schedule) {
+    throw new RingloadError('not_found', `no schedule has the id, alias or path '${name}'`);
+  }
+  if (other) {
+    const message = `'${name}' names several schedules, such as ${schedule.id} and ${other.id}: use the id`;
+    throw new RingloadError('conflict', message);
+  }
+  const { id, spec, running, jobId = '' } = schedule;
+  await client.schedules.remove(id);
+  await context.print({ removed: id }, () => [
+    `ended the schedule of ${printable(loadedText(spec))}`,
+    ...(running
+      ? [`its job goes on: 'ringload job stop ${jobId}${context.peerFlag}' stops it`]
+      : []),
+  ]);
+  return 0;
+}
+
+/** By id, alias, or the only path or index file. */
+export function schedulesNamed(all: readonly ScheduleStatus[], name: string): ScheduleStatus[] {
+  const path = name.includes('/') ? jobPathOf(name) : undefined;
+  return all.filter(
+    ({ id, spec }) =>
+      id === name.toLowerCase() || spec.alias === name || (spec.path === path && !spec.paths),
+  );
+}
+
+export function scheduleLines(schedules: readonly ScheduleStatus[]): string[] {
+  const rows = schedules.map((schedule) => [
+    schedule.id,
+    stateOf(schedule),
+    formatExactDuration(schedule.everyMs),
+    formatTime(schedule.lastSuccessAtMs ?? 0).replace(/\.\d+Z$/, 'Z'),
+    printable(loadedText(schedule.spec)),
+  ]);
+  const failures = schedules.flatMap(({ spec, failure }) =>
+    failure ? printable(`the last run of ${loadedText(spec)} failed: ${failure.message}`) : [],
+  );
+  const warnings = schedules.flatMap(({ spec, warning }) =>
+    warning === undefined
+      ? []
+      : printable(`the schedule of ${loadedText(spec)} makes no snapshots, so ${warning}`),
+  );
+  return [
+    ...ownedTableLines(['SCHEDULE ID', 'STATE', '>EVERY', 'LAST SUCCESS', 'PATH'], rows, schedules),
+    ...failures,
+    ...warnings,
+  ];
+}
+
+function stateOf({ running, paused, behind, failure, lastSuccessAtMs }: ScheduleStatus): string {
+  if (running) return 'RUNNING';
+  if (paused) return 'PAUSED';
+  if (behind) return 'BEHIND';
+  if (failure) return 'FAILED';
+  return lastSuccessAtMs === undefined ? 'WAITING' : 'CURRENT';
+}

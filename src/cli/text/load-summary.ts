@@ -1,0 +1,116 @@
+/** The end of a load that succeeded, for a terminal: what is there, how long it took, how to read it. */
+import { hasSeveralCopies } from '../../base/model/copies.ts';
+import type { JobStatus } from '../../load/job/report/job-status.ts';
+import { bucketsOf } from '../../http/contract/buckets.ts';
+import type { RingloadClient } from '../../client/client.ts';
+import {
+  type Field,
+  fieldLines,
+  formatCopies,
+  formatDuration,
+  formatRate,
+  formatSize,
+  plural,
+  printable,
+} from './format.ts';
+import { caveatFields, loadedText, removedField } from './job-report.ts';
+import { averageRates } from '../progress/view.ts';
+import { hubEndpointOf, isOfHub, servingMembers } from './reader-addresses.ts';
+
+/** @param peerFlag for the commands that it suggests */
+export async function loadSummaryLines(
+  status: JobStatus,
+  client: RingloadClient,
+  peerFlag: string,
+): Promise<string[]> {
+  const { id, spec, counters, warning } = status;
+  const files = counters.loadedFiles + counters.skippedFiles;
+  const isReadable = files > 0 && !spec.metadataOnly;
+  const fields: (Field | false)[] = [
+    warning !== undefined && ['warning', printable(warning)],
+    ...caveatFields(status),
+    ['took', tookText(status)],
+    removedField(counters),
+    files > 0 &&
+      counters.filteredFiles > 0 && [
+        'left out',
+        `${plural(counters.filteredFiles, 'file')}, by ${status.fit ? '--fit and ' : ''}filters`,
+      ],
+    isReadable && ['read it', printable(await readCommand(status, client, peerFlag))],
+    ['details', `ringload job status ${id}${peerFlag}`],
+  ];
+  return [headline(status, files), ...fieldLines(fields).map((line) => `  ${line}`)];
+}
+
+function headline({ spec, counters, fit }: JobStatus, files: number): string {
+  const name = printable(loadedText(spec));
+  if (files === 0) return `Nothing was loaded from ${name}`;
+  if (fit && fit.bytes < fit.totalBytes)
+    return `A part of ${name} is cached: ${formatSize(fit.bytes)} of ${formatSize(fit.totalBytes)}`;
+  if (spec.metadataOnly) return `The metadata of ${name} is cached: ${plural(files, 'file')}`;
+  const size = formatSize(counters.loadedBytes + counters.skippedBytes);
+  const copies = hasSeveralCopies(spec) ? `, ${formatCopies(spec)}` : '';
+  return `${name} ${spec.paths ? 'are' : 'is'} cached: ${plural(files, 'file')}, ${size}${copies}`;
+}
+
+function tookText(status: JobStatus): string {
+  const { loadedFiles, skippedFiles } = status.counters;
+  const { bytesPerSecond } = averageRates(status);
+  const rate = bytesPerSecond === undefined ? '' : ` at ${formatRate(bytesPerSecond)}`;
+  const took = `${formatDuration(status.elapsedMs)}${rate}`;
+  if (skippedFiles === 0) return took;
+  const cached =
+    loadedFiles === 0 ? 'everything was' : plural(skippedFiles, 'file was', 'files were');
+  return `${took}; ${cached} cached already`;
+}
+
+async function readCommand(
+  status: JobStatus,
+  client: RingloadClient,
+  peerFlag: string,
+): Promise<string> {
+  // Why ignored: the load has succeeded, and Ringload's own command needs no address.
+  const usual = await usualReadCommand(status, client).catch(() => undefined);
+  const { path, index } = status.spec;
+  return usual ?? `ringload get -r ${index ? 'PATH' : shellWord(path)} DIRECTORY${peerFlag}`;
+}
+
+/** With the client that people use for this kind of path; undefined when the peer serves none. */
+async function usualReadCommand(
+  { spec, counters }: JobStatus,
+  client: RingloadClient,
+): Promise<string | undefined> {
+  const [member] = servingMembers(await client.cluster());
+  if (member && isOfHub(spec.path)) return `export HF_ENDPOINT=${hubEndpointOf(member)}`;
+  if (member?.s3Endpoint === undefined) return undefined;
+  const options = `--endpoint-url ${member.s3Endpoint}${member.s3Anonymous ? ' --no-sign-request' : ''}`;
+  // An index file is not among the files that it lists.
+  if (spec.index) return `aws s3 ls ${options}`;
+  const path = await s3PathOf(spec.path, client);
+  // Without a slash, `ls` shows a file, or the name of a directory.
+  const slash = counters.listedFiles > (spec.paths?.length ?? 1) ? '/' : '';
+  return path && `aws s3 ls ${shellWord(`${path}${slash}`)} ${options}`;
+}
+
+/** The name of a path at the S3 port; undefined when no bucket there has it. */
+async function s3PathOf(path: string, client: RingloadClient): Promise<string | undefined> {
+  const { mounts } = await client.mounts.list();
+  const told = mounts.flatMap(({ path: mount, peers: [{ bucket, base } = {}] }) =>
+    bucket === undefined || base === undefined ? [] : [{ path: mount, bucket, base }],
+  );
+  // Older peers do not tell their names.
+  const isTold = mounts.some(({ peers }) => peers[0]?.base !== undefined);
+  const buckets = bucketsOf({
+    mounts: mounts.map((each) => each.path),
+    named: isTold ? told : undefined,
+  });
+  for (const { name, mounts: within } of buckets.values()) {
+    const mount = within.find((each) => `${path}/`.startsWith(each.base + each.keyPrefix));
+    if (mount) return `s3://${name}${path.slice(mount.base.length - 1)}`;
+  }
+  return undefined;
+}
+
+function shellWord(text: string): string {
+  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
+}

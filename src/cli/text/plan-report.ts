@@ -1,0 +1,121 @@
+/** The plan of a load for people: what it would load, where it would lie, and what would go. */
+import type { LoadPlan, PlannedEviction, PlannedPeer } from '../../load/job/report/load-plan.ts';
+import {
+  type Field,
+  fieldLines,
+  formatCopies,
+  formatCount,
+  formatDurationRange,
+  formatSize,
+  plural,
+  printable,
+  tableLines,
+} from './format.ts';
+import { caveatFields, failureLines, pathField, removedField } from './job-report.ts';
+
+const EVICTIONS_SHOWN_MAX = 20;
+
+export function planReportLines(plan: LoadPlan): string[] {
+  return [
+    ...fieldLines(fields(plan)),
+    ...peerTable(plan.peers),
+    ...evictionTable(plan.evictions),
+    ...failedLines(plan),
+  ];
+}
+
+function fields(plan: LoadPlan): (Field | false)[] {
+  const { spec, counters, storeRequests, time, warnings, fits } = plan;
+  const filtered = plan.filtered.filter(({ files }) => files > 0);
+  const copies = formatCopies(spec);
+  return [
+    pathField(spec),
+    ['fits', fits ? 'yes' : 'no'],
+    ...warnings.map((warning): Field => [fits ? 'note' : 'reason', printable(warning)]),
+    ...caveatFields(plan),
+    ['files', filesText(plan)],
+    removedField(counters),
+    ...filtered.map(({ filter, files, bytes }): Field => {
+      return [
+        'left out',
+        `${plural(files, 'file')}, ${formatSize(bytes)}, by ${printable(filter)}`,
+      ];
+    }),
+    [
+      'bytes',
+      `${formatSize(counters.listedBytes)}: ${formatSize(counters.loadedBytes)} to load, ${formatSize(counters.skippedBytes)} cached`,
+    ],
+    ['to store', `${formatSize(counters.replicaBytes)} in ${copies}`],
+    ['from ufs', `${formatSize(counters.ufsBytes)} in ${plural(storeRequests.get, 'read')}`],
+    ['from peers', formatSize(counters.copiedBytes)],
+    plan.crossZoneBytes !== undefined && ['between zones', formatSize(plan.crossZoneBytes)],
+    ['requests', requestsText(plan)],
+    time !== undefined && ['time', timeText(time)],
+  ];
+}
+
+function filesText({ counters, complete }: LoadPlan): string {
+  const parts = [
+    `${formatCount(counters.loadedFiles)} to load`,
+    `${formatCount(counters.skippedFiles)} cached`,
+    `${formatCount(counters.failedFiles)} failed`,
+    `${formatCount(counters.filteredFiles)} filtered`,
+  ];
+  return `${formatCount(counters.listedFiles)} listed${complete ? '' : ' so far'}: ${parts.join(', ')}`;
+}
+
+function requestsText({ storeRequests: { list, head, get } }: LoadPlan): string {
+  const total = plural(list + head + get, 'request');
+  return `${total} to the store: ${formatCount(list)} list, ${formatCount(head)} head, ${formatCount(get)} get`;
+}
+
+function timeText({ minMs, maxMs, jobs }: NonNullable<LoadPlan['time']>): string {
+  const loads = jobs === 1 ? 'the last load' : `the last ${formatCount(jobs)} loads`;
+  return `${formatDurationRange(minMs, maxMs)}, judging by ${loads}`;
+}
+
+function peerTable(peers: readonly PlannedPeer[]): string[] {
+  const size = (bytes: number | undefined): string =>
+    bytes === undefined ? '?' : formatSize(bytes);
+  return [
+    '',
+    ...tableLines(
+      ['PEER', '>CACHED', '>NEW', '>EVICTED', '>USED THEN', '>OF', '>NO ROOM FOR'],
+      peers.map((peer) => [
+        printable(peer.address),
+        formatSize(peer.skippedBytes),
+        formatSize(peer.storedBytes),
+        size(peer.evictedBytes),
+        size(peer.usedAfterBytes),
+        size(peer.capacityBytes),
+        peer.lackingBytes === 0 ? '-' : formatSize(peer.lackingBytes),
+      ]),
+    ),
+  ];
+}
+
+function evictionTable(evictions: readonly PlannedEviction[]): string[] {
+  if (evictions.length === 0) return [];
+  const rest = evictions.length - EVICTIONS_SHOWN_MAX;
+  return [
+    '',
+    ...tableLines(
+      ['EVICTED BELOW', 'RULE', 'PRIORITY', '>SEGMENTS', '>BYTES'],
+      evictions
+        .slice(0, EVICTIONS_SHOWN_MAX)
+        .map(({ path, rule, priority, segments, bytes }) => [
+          printable(path ?? 'other paths'),
+          printable(rule ?? '-'),
+          priority,
+          formatCount(segments),
+          formatSize(bytes),
+        ]),
+    ),
+    ...(rest > 0 ? [`… and ${plural(rest, 'folder')} more`] : []),
+  ];
+}
+
+function failedLines({ failedFiles, counters }: LoadPlan): string[] {
+  if (failedFiles.length === 0) return [];
+  return ['', 'cannot be loaded:', ...failureLines(failedFiles, counters.failedFiles)];
+}

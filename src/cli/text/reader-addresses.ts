@@ -1,0 +1,25 @@
+/** Where clients read what is cached. The end of a load and the console both show it. */
+import type { ClusterView, MemberView } from '../../http/contract/services.ts';
+import { HUB } from '../../stores/hub/kind.ts';
+import { kindOf } from '../../stores/table.ts';
+
+/** Members that take requests at the moment; the one that answered is first. */
+export function servingMembers({ members }: Pick<ClusterView, 'members'>): MemberView[] {
+  return members
+    .filter(({ state, reachable }) => state === 'up' && reachable !== false)
+    .sort((a, b) => Number(b.self) - Number(a.self));
+}
+
+export function restEndpointOf({ restEndpoint, address }: MemberView): string {
+  return restEndpoint ?? `http://${address}`;
+}
+
+/** The value of `HF_ENDPOINT`. */
+export function hubEndpointOf(member: MemberView): string {
+  return `${restEndpointOf(member)}/hf`;
+}
+
+/** Whether the clients of Hugging Face read the path, at {@link hubEndpointOf}. */
+export function isOfHub(path: string): boolean {
+  return kindOf(path) === HUB;
+}

@@ -1,0 +1,27 @@
+/** The cells that `cache usage` and the console have in common. */
+import type { OwnerUsage, PathUsage } from '../../http/contract/schemas/usage.ts';
+import { formatCount, formatPercent, formatSize } from './format.ts';
+
+/** Hits, and bytes from the store. */
+export function figuresOf({ hits, misses, storeBytes }: PathUsage | OwnerUsage): string[] {
+  if (hits + misses === 0) return ['-', '-'];
+  return [`${formatCount(hits)} (${formatPercent(hits, hits + misses)})`, formatSize(storeBytes)];
+}
+
+export function pinnedText({ pinnedBytes, pins }: PathUsage): string {
+  return pinnedBytes === 0 && pins.some(({ lifted }) => lifted)
+    ? 'lifted'
+    : formatSize(pinnedBytes);
+}
+
+/** Kept bytes, jobs and schedules, each with its limit. */
+export function limitsOf(owner: OwnerUsage): string[] {
+  const { keptBytes = 0, maxKept } = owner;
+  const counted = (count: number, most: number | undefined): string =>
+    most === undefined ? formatCount(count) : `${formatCount(count)} of ${formatCount(most)}`;
+  return [
+    maxKept === undefined ? 'no limit' : `${formatSize(keptBytes)} of ${formatSize(maxKept)}`,
+    counted(owner.jobs, owner.maxJobs),
+    counted(owner.schedules, owner.maxSchedules),
+  ];
+}

@@ -1,0 +1,63 @@
+/** The cluster state of this peer: applies the log to it, and tells listeners of every change. */
+import { logIndex, type LogIndex } from '../../../base/ids.ts';
+import { apply, parseCommand } from '../../state/apply/apply.ts';
+import {
+  EMPTY_STATE,
+  parseState,
+  serializeState,
+  type ClusterState,
+} from '../../state/cluster-state.ts';
+import type { CommandResult } from '../../state/commands.ts';
+import type { StateMachine } from '../../../raft/consensus.ts';
+
+/** Where a new state comes from. */
+export interface StateChange {
+  /** Of the last log entry in it. */
+  readonly index: LogIndex;
+  /** The state came as a snapshot, and may contain many changes. */
+  readonly isSnapshot: boolean;
+}
+
+type Listener = (state: ClusterState, change: StateChange) => void;
+
+export class ReplicatedState implements StateMachine {
+  #state: ClusterState = EMPTY_STATE;
+  #index = logIndex(0);
+  readonly #listeners = new Set<Listener>();
+
+  get current(): ClusterState {
+    return this.#state;
+  }
+
+  /** Of the last log entry that has changed something. */
+  get index(): LogIndex {
+    return this.#index;
+  }
+
+  apply(command: string, index: LogIndex = this.#index): CommandResult {
+    const { state, result } = apply(this.#state, parseCommand(command));
+    this.#set(state, { index, isSnapshot: false });
+    return result;
+  }
+
+  serialize(): string {
+    return serializeState(this.#state);
+  }
+
+  restore(serialized: string, index: LogIndex = this.#index): void {
+    this.#set(parseState(serialized), { index, isSnapshot: true });
+  }
+
+  /** Called after every change, with the new state. */
+  onChange(listener: Listener): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  #set(state: ClusterState, change: StateChange): void {
+    if (state === this.#state) return;
+    this.#state = state;
+    this.#index = change.index;
+    for (const listener of this.#listeners) listener(state, change);
+  }
+}

@@ -1,0 +1,293 @@
+/**
+ * What the leader does besides running jobs. It judges which members are alive, removes members that have
+ * drained, finds out when placement is in order, chooses the voters, and drops old jobs and members. It
+ * does so in rounds, five times a second, while this peer leads. When one duty fails, the others are still done.
+ */
+import type { Clock, Timer } from '../../../base/clock.ts';
+import { RingloadError, toRingloadError } from '../../../base/errors.ts';
+import type { PeerId } from '../../../base/ids.ts';
+import type { Logger } from '../../../base/logger.ts';
+import type { ClusterState } from '../../state/cluster-state.ts';
+import type { Command } from '../../state/commands.ts';
+import type { PeerNetwork } from '../../peer-network.ts';
+import type { Consensus } from '../../../raft/consensus.ts';
+import { DEFAULT_TUNING } from '../../../raft/options.ts';
+import { planMembership, type MemberHealth } from '../../../raft/membership.ts';
+import { ForcedRemovals, successorOf } from '../leaving.ts';
+import { LivenessJudge, type LivenessLimits } from './liveness-judge.ts';
+import { MemberPruning, type MemberLimits } from './member-pruning.ts';
+import type { RepairReport, PeerCalls } from '../peer-calls.ts';
+import { PlacementWatch } from './placement-watch.ts';
+import { StatePruning, type PruningLimits } from './state-pruning.ts';
+
+export interface DutyLimits extends LivenessLimits, PruningLimits, MemberLimits {
+  readonly maxVoters: number;
+  readonly replaceVoterAfterMs: number;
+}
+
+export interface LeaderDutiesOptions {
+  readonly self: PeerId;
+  readonly consensus: Consensus;
+  readonly network: PeerNetwork;
+  readonly calls: PeerCalls;
+  readonly state: () => ClusterState;
+  readonly commit: (command: Command) => Promise<void>;
+  readonly limits: DutyLimits;
+  readonly repairReport: () => RepairReport;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+const ROUND_MS = 200;
+/** When a tick is so late, this process was stopped, and could not hear the other peers meanwhile. */
+const STALL_MS = 1000;
+const CHANGE_DEADLINE_MS = 10_000;
+/** Removals in one round, so that the other duties do not wait for long. */
+const REMOVE_MAX_COUNT = 8;
+
+export class LeaderDuties {
+  readonly #options: LeaderDutiesOptions;
+  readonly #judge: LivenessJudge;
+  readonly #placement: PlacementWatch;
+  readonly #pruning: StatePruning;
+  readonly #memberPruning: MemberPruning;
+  readonly #forced: ForcedRemovals;
+  #timer: Timer | undefined;
+  #tickMs = 0;
+  #leading = false;
+  /** A round is under way; it may have begun in an earlier leadership. */
+  #busy = false;
+
+  constructor(options: LeaderDutiesOptions) {
+    const { self, limits, repairReport } = options;
+    this.#options = options;
+    this.#judge = new LivenessJudge(self, limits);
+    this.#pruning = new StatePruning(limits);
+    this.#memberPruning = new MemberPruning(limits);
+    this.#forced = new ForcedRemovals(options.calls);
+    this.#placement = new PlacementWatch({ ...options, report: repairReport });
+  }
+
+  start(): void {
+    if (this.#leading) return;
+    this.#leading = true;
+    this.#forced.open();
+    this.#tickMs = this.#options.clock.nowMs();
+    this.#judge.restart(this.#tickMs);
+    this.#pruning.restart();
+    this.#memberPruning.restart();
+    this.#next();
+  }
+
+  /** True when every segment is known to lie on its owners under the current ring. */
+  isPlacementInOrder(): boolean {
+    return this.#placement.wasInOrder();
+  }
+
+  /** A load has left copies on peers that are not their owners. */
+  disturbPlacement(): void {
+    this.#placement.disturb();
+  }
+
+  stop(): void {
+    this.#leading = false;
+    this.#forced.close();
+    this.#timer?.cancel();
+  }
+
+  #next(): void {
+    this.#timer = this.#options.clock.setTimer(ROUND_MS, () => {
+      this.#tick();
+      if (this.#leading) this.#next();
+    });
+  }
+
+  /** Ticks go on while a round waits, so that a stop of this process is noticed at any time. */
+  #tick(): void {
+    const nowMs = this.#options.clock.nowMs();
+    const lengthMs = nowMs - this.#tickMs;
+    if (lengthMs > ROUND_MS + STALL_MS) this.#judge.noteStall({ endMs: nowMs, lengthMs });
+    this.#tickMs = nowMs;
+    if (this.#busy) return;
+    this.#busy = true;
+    void this.#round(nowMs).finally(() => {
+      this.#busy = false;
+    });
+  }
+
+  async #round(nowMs: number): Promise<void> {
+    await this.#attempt(() => this.#judgeMembers(nowMs));
+    await this.#attempt(() => this.#handOverWhenLeaving());
+    await this.#attempt(() => this.#forced.perform((id, proposed) => this.#remove(id, proposed)));
+    await this.#attempt(() => this.#removeDrained());
+    await this.#removeGone();
+    await this.#attempt(() => this.#checkPlacement());
+    await this.#attempt(() => this.#keepVoters());
+    await this.#attempt(() => this.#prune());
+    await this.#attempt(() => this.#pruneMembers());
+    await this.#attempt(() => this.#endKeeping());
+  }
+
+  async #attempt(duty: () => Promise<void>): Promise<void> {
+    if (!this.#leading) return;
+    try {
+      await duty();
+    } catch (thrown) {
+      const { code, message } = toRingloadError(thrown);
+      this.#options.logger.debug('leader duty not done', { code, reason: message });
+    }
+  }
+
+  async #judgeMembers(nowMs: number): Promise<void> {
+    const { clock, state, commit, logger, network } = this.#options;
+    const heard = this.#lastHeard();
+    const now = { nowMs, wallMs: clock.wallMs() };
+    const commands = this.#judge.judge(
+      state().members.values(),
+      (id) => heard.get(id),
+      now,
+      (id) => network.linkTo(id)?.graceMs ?? 0,
+    );
+    for (const { id, verdict } of commands) logger.info('member judged', { member: id, verdict });
+    // Together: a verdict that waited for its turn could be out of date.
+    await Promise.all(commands.map(commit));
+  }
+
+  /** A leader that leaves the cluster hands over first: the next leader then takes its vote. */
+  async #handOverWhenLeaving(): Promise<void> {
+    if (!this.#isLeaving()) return;
+    const { state, consensus, network } = this.#options;
+    const successor = successorOf(consensus.status(), state(), network);
+    // Without a successor, the change of voters later in this round gives a vote to a member that can lead.
+    if (successor !== undefined) await consensus.transferLeadership(successor, CHANGE_DEADLINE_MS);
+  }
+
+  #isLeaving(): boolean {
+    const { self, state } = this.#options;
+    const own = state().members.get(self)?.state;
+    return own === 'draining' || own === 'left';
+  }
+
+  /**
+   * Removes the members that have handed all their data over. This peer itself is not one of them: it
+   * hands the leadership over first.
+   */
+  async #removeDrained(): Promise<void> {
+    const { self, state, limits, clock, logger } = this.#options;
+    const draining = [...state().members.values()].filter((member) => member.state === 'draining');
+    if (draining.length === 0) return;
+    const heard = this.#lastHeard();
+    const nowMs = clock.nowMs();
+    // A member that stays silent is not waited for: the data that only it has is lost.
+    const lost = draining.filter(
+      ({ id }) => this.#judge.silenceMs(id, heard.get(id), nowMs) >= limits.downAfterMs,
+    );
+    if (lost.length === 0 && !(await this.#placement.look())) return;
+    for (const { id } of lost.length > 0 ? lost : draining) {
+      if (id === self) continue;
+      logger.info('member drained', { member: id });
+      await this.#remove(id);
+    }
+  }
+
+  /** Removes the members that are gone for too long. One that cannot lose its vote holds up no other. */
+  async #removeGone(): Promise<void> {
+    const { state, clock, logger, network } = this.#options;
+    const nowMs = clock.nowMs();
+    const silenceMs = (id: PeerId): number =>
+      this.#judge.silenceMs(id, network.linkTo(id)?.lastHeardMs, nowMs);
+    const gone = this.#memberPruning.toRemove(state(), nowMs, silenceMs);
+    for (const id of gone.slice(0, REMOVE_MAX_COUNT)) {
+      await this.#attempt(async () => {
+        await this.#remove(id);
+        logger.warn('removed a member that was gone for liveness.removeAfterMs', { member: id });
+      });
+    }
+  }
+
+  /** @throws not_leader when `id` is this peer: it has handed over, and the new leader has to remove it */
+  async #remove(id: PeerId, proposed: () => void = () => undefined): Promise<void> {
+    const { self, commit, clock, consensus, state, network } = this.#options;
+    if (id === self) {
+      const successor = successorOf(consensus.status(), state(), network);
+      const message = `remove peer ${id}: no other member could lead then`;
+      if (successor === undefined) throw new RingloadError('conflict', message);
+      await consensus.transferLeadership(successor, CHANGE_DEADLINE_MS);
+      throw new RingloadError('not_leader', 'leadership was handed over');
+    }
+    await this.#takeVote(id);
+    const committed = commit({ kind: 'member.remove', id, atMs: clock.wallMs() });
+    proposed();
+    await committed;
+  }
+
+  async #checkPlacement(): Promise<void> {
+    if (!this.#placement.wasInOrder()) await this.#placement.look();
+  }
+
+  /**
+   * Takes the member's vote before it is removed. Why first: the process of a member ends with its removal.
+   * If two voters ended together, the others might have no quorum left to change the voters.
+   */
+  async #takeVote(id: PeerId): Promise<void> {
+    const { consensus, state } = this.#options;
+    const raftId = state().members.get(id)?.raftId;
+    if (raftId === undefined || !consensus.status().voters.includes(raftId)) return;
+    await consensus.changeMembership({ kind: 'demote', id: raftId }, CHANGE_DEADLINE_MS);
+  }
+
+  async #keepVoters(): Promise<void> {
+    const { consensus, state, limits, logger, clock, self } = this.#options;
+    const heard = this.#lastHeard();
+    const nowMs = clock.nowMs();
+    const members = [...state().members.values()].map((member): MemberHealth => {
+      const silentMs = this.#judge.silenceMs(member.id, heard.get(member.id), nowMs);
+      return {
+        raftId: member.raftId,
+        alive: silentMs < limits.suspectAfterMs,
+        goneForMs: silentMs < limits.suspectAfterMs ? 0 : silentMs,
+        zone: member.zone,
+        // Why other members count as leaving only when they have left: until then they still vote.
+        leaving: member.state === 'left' || (member.id === self && this.#isLeaving()),
+      };
+    });
+    const change = planMembership(consensus.status(), members, {
+      maxVoters: limits.maxVoters,
+      replaceAfterMs: limits.replaceVoterAfterMs,
+      promoteLagEntries: DEFAULT_TUNING.promoteLagEntries,
+    });
+    if (!change) return;
+    logger.info('change of the raft configuration', { change: change.kind, member: change.id });
+    await consensus.changeMembership(change, CHANGE_DEADLINE_MS);
+  }
+
+  async #prune(): Promise<void> {
+    const { clock, state, commit } = this.#options;
+    const jobIds = this.#pruning.due(state(), clock.nowMs());
+    if (jobIds.length > 0) await commit({ kind: 'job.prune', jobIds });
+  }
+
+  async #pruneMembers(): Promise<void> {
+    const { clock, state, commit, consensus } = this.#options;
+    const ids = this.#memberPruning.toPrune(state(), consensus.status(), clock.nowMs());
+    if (ids.length > 0) await commit({ kind: 'member.prune', ids });
+  }
+
+  /** Loads pin what they loaded for a time. */
+  async #endKeeping(): Promise<void> {
+    const { clock, state, commit } = this.#options;
+    const atMs = clock.wallMs();
+    const { rules, pins } = state();
+    const over = [
+      ...[...rules.values()].filter(({ keepUntilMs = Infinity }) => keepUntilMs <= atMs),
+      ...pins.filter(({ untilMs = Infinity }) => untilMs <= atMs),
+    ];
+    for (const path of new Set(over.map((each) => each.path))) {
+      await commit({ kind: 'rule.keep', path, untilMs: null, atMs });
+    }
+  }
+
+  #lastHeard(): Map<PeerId, number | undefined> {
+    return new Map(this.#options.network.links().map((link) => [link.peerId, link.lastHeardMs]));
+  }
+}

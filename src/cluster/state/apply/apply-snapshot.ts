@@ -1,0 +1,250 @@
+/** Commands about snapshots, and what the commands about jobs, frees and mounts mean for them. */
+import { copiesOf } from '../../../base/model/copies.ts';
+import { snapshotIdOf } from '../../../base/model/snapshot-path.ts';
+import { isAtOrBelow } from '../../../stores/path.ts';
+import { withChangedTrees } from './apply-change.ts';
+import { done, refuse, type Applied, type ClusterState } from '../cluster-state.ts';
+import type { CommandOf } from '../commands.ts';
+import type { JobRecord, RecordedSpec } from '../records/job-record.ts';
+import {
+  currentOf,
+  snapshotJobs,
+  snapshotRoots,
+  spaceOfPass,
+  startsDigestOf,
+  type SnapshotRecord,
+  type SnapshotSet,
+} from '../records/snapshot-record.ts';
+
+const SNAPSHOT_ROOT_MAX_COUNT = 256;
+/** Of all snapshots of one root: a folder on each host of the largest cluster, twice. */
+const HOLDER_MAX_COUNT = 2000;
+/** So many steps that were taken are remembered, because a proposer may repeat its command. */
+const TAKEN_MAX_COUNT = 16;
+
+export function announceStep(
+  state: ClusterState,
+  { name }: CommandOf<'snapshot.announce'>,
+): Applied {
+  if (state.snapshotSteps.some((step) => step.name === name)) return done(state, null);
+  return done({ ...state, snapshotSteps: [...state.snapshotSteps, { name, isOpen: true }] }, null);
+}
+
+export function withdrawStep(
+  state: ClusterState,
+  { name }: CommandOf<'snapshot.withdraw'>,
+): Applied {
+  const snapshotSteps = state.snapshotSteps.filter((step) => step.name !== name);
+  return done({ ...state, snapshotSteps }, null);
+}
+
+/** Applies a command, and ends the step that it names. That step must be announced. */
+export function asStep<Step extends { readonly step?: string }>(
+  state: ClusterState,
+  command: Step,
+  take: (state: ClusterState, command: Step) => Applied,
+): Applied {
+  const name = command.step;
+  if (name === undefined) return take(state, command);
+  const step = state.snapshotSteps.find((each) => each.name === name);
+  if (!step)
+    return refuse(state, 'overloaded', 'the change of a snapshot took too long: try again');
+  if (!step.isOpen) return done(state, null);
+  const { state: next, result } = take(state, command);
+  const open = next.snapshotSteps.filter((each) => each.isOpen && each !== step);
+  const taken = next.snapshotSteps.filter(({ isOpen }) => !isOpen);
+  if (result.ok) taken.push({ name, isOpen: false });
+  return { state: { ...next, snapshotSteps: [...taken.slice(-TAKEN_MAX_COUNT), ...open] }, result };
+}
+
+/** Why a load may not make a snapshot. Undefined: it may, or makes none. */
+export function snapshotObstacle(state: ClusterState, spec: RecordedSpec): string | undefined {
+  if (!spec.snapshot) return undefined;
+  const { path } = spec;
+  const others = snapshotRoots(state).filter((root) => root !== path);
+  const nested = others.find((root) => isAtOrBelow(root, path) || isAtOrBelow(path, root));
+  if (nested !== undefined) {
+    return `snapshot of ${path}: ${nested} has snapshots, and one such path must not be below another`;
+  }
+  if (others.length < SNAPSHOT_ROOT_MAX_COUNT) return undefined;
+  return `snapshot of ${path}: ${String(SNAPSHOT_ROOT_MAX_COUNT)} paths have snapshots already`;
+}
+
+/** The state with a run that begins. If it makes a snapshot, it takes the next number. */
+export function withNewRun(state: ClusterState, begun: JobRecord): ClusterState {
+  const { snapshotNumber: _, ...job } = begun;
+  if (!job.spec.snapshot) return { ...state, jobs: new Map(state.jobs).set(job.id, job) };
+  const lastSnapshot = state.lastSnapshot + 1;
+  const jobs = new Map(state.jobs).set(job.id, { ...job, snapshotNumber: lastSnapshot });
+  return { ...state, jobs, lastSnapshot };
+}
+
+/**
+ * Makes the snapshot of a job that has SUCCEEDED the current one. A run of a schedule that has found the
+ * files of the current snapshot renews it, so that such runs push out no other. A principal renews and
+ * pushes out only what it has made itself.
+ */
+export function publish(
+  state: ClusterState,
+  job: JobRecord,
+  { checkpoint, atMs, listed }: CommandOf<'job.finish'>,
+): ClusterState {
+  const { spec, snapshotNumber: number, id: jobId } = job;
+  const space = spaceOfPass(job, checkpoint.pass);
+  if (job.state !== 'SUCCEEDED' || !listed || !space || number === undefined) return state;
+  const { path: root, keepSnapshots: keepCount = 1, owner: madeBy = '' } = spec;
+  const set = state.snapshots.get(root);
+  const content = {
+    number,
+    jobId,
+    space,
+    ...listed,
+    ...copiesOf(spec),
+    starts: startsDigestOf(state),
+    madeBy,
+  };
+  const current = set && currentOf(set);
+  const isSame = current?.digest === listed.digest && current.madeBy === madeBy;
+  const same = job.scheduleId && isSame ? current : undefined;
+  const { id, createdAtMs, holders } = same ?? {
+    id: snapshotIdOf(root, number, jobId),
+    createdAtMs: atMs,
+    holders: [],
+  };
+  const others = set?.snapshots.filter((each) => each !== same) ?? [];
+  const all = [...others, { id, createdAtMs, ...content, holders }];
+  const own = all.filter((each) => each.madeBy === madeBy);
+  const surplus = own.slice(0, -keepCount);
+  const snapshots = all.map((each) =>
+    own.includes(each) ? withSurplus(each, surplus.includes(each)) : each,
+  );
+  return withSet(state, { root, current: id, snapshots });
+}
+
+/** Stops the load of a newer snapshot and pauses the schedule: either would undo the rollback. */
+export function rollBack(state: ClusterState, command: CommandOf<'snapshot.rollback'>): Applied {
+  const { root, id, atMs } = command;
+  const set = state.snapshots.get(root);
+  const wanted = set?.snapshots.find((each) => each.id === id);
+  if (!set || !wanted) return missing(state, command);
+  const schedules = new Map(state.schedules);
+  for (const schedule of schedules.values()) {
+    if (!schedule.spec.snapshot || schedule.spec.path !== root) continue;
+    schedules.set(schedule.id, { ...schedule, isPaused: true, revision: schedule.revision + 1 });
+  }
+  const stopped = withoutLoads({ ...state, schedules }, (path) => path === root, atMs);
+  return done(withSnapshot(stopped, { ...set, current: id }, withSurplus(wanted, false)), null);
+}
+
+export function removeSnapshot(
+  state: ClusterState,
+  { root, id, force, atMs }: CommandOf<'snapshot.remove'>,
+): Applied {
+  const set = state.snapshots.get(root);
+  const meant = set?.snapshots.filter((each) => id === undefined || each.id === id) ?? [];
+  if (set && id === set.current) {
+    const message = `remove snapshot ${id} of ${root}: it is the current one; roll back first, or remove all`;
+    return refuse(state, 'conflict', message);
+  }
+  const held = force ? undefined : meant.find(({ holders }) => holders.length > 0);
+  if (held) {
+    const message = `remove snapshot ${held.id} of ${root}: ${held.holders[0]?.name ?? ''} holds it; end that, or use force`;
+    return refuse(state, 'conflict', message);
+  }
+  if (id === undefined)
+    return done(
+      withoutRoots(state, (path) => path === root, atMs),
+      null,
+    );
+  if (!set) return done(state, null);
+  const snapshots = set.snapshots.filter((each) => each.id !== id);
+  return done(withSet(state, { ...set, snapshots }), null);
+}
+
+/**
+ * Ends the arrangement of these roots: their snapshots, and the loads and schedules that make more. The
+ * plain records that the snapshots have hidden may be older than what readers have seen, so they are doubted.
+ */
+export function withoutRoots(
+  state: ClusterState,
+  isMeant: (root: string) => boolean,
+  atMs: number | undefined,
+): ClusterState {
+  const planned = [...state.schedules.values()].filter(({ spec }) => spec.snapshot);
+  const roots = [...snapshotRoots(state), ...planned.map(({ spec }) => spec.path)];
+  if (!roots.some(isMeant)) return state;
+  const snapshots = new Map([...state.snapshots].filter(([root]) => !isMeant(root)));
+  const schedules = new Map(
+    [...state.schedules].filter(([, { spec }]) => !spec.snapshot || !isMeant(spec.path)),
+  );
+  const doubted = withChangedTrees(state, [...state.snapshots.keys()].filter(isMeant));
+  return withoutLoads({ ...doubted, snapshots, schedules }, isMeant, atMs);
+}
+
+function withoutLoads(
+  state: ClusterState,
+  isMeant: (root: string) => boolean,
+  atMs: number | undefined,
+): ClusterState {
+  const jobs = new Map(state.jobs);
+  for (const job of snapshotJobs(state)) {
+    const endedAtMs = atMs ?? job.runStartedAtMs + (job.runElapsedMs ?? 0);
+    if (isMeant(job.spec.path)) jobs.set(job.id, { ...job, state: 'STOPPED', endedAtMs });
+  }
+  return { ...state, jobs };
+}
+
+/** Takes or renews a hold. */
+export function hold(state: ClusterState, command: CommandOf<'snapshot.hold'>): Applied {
+  const { root, id, holder } = command;
+  const set = state.snapshots.get(root);
+  const snapshot = set?.snapshots.find((each) => each.id === id);
+  if (!set || !snapshot) return missing(state, command);
+  const others = snapshot.holders.filter(
+    ({ name, by }) => name !== holder.name || by !== holder.by,
+  );
+  const count = set.snapshots.reduce((sum, { holders }) => sum + holders.length, 0);
+  if (others.length === snapshot.holders.length && count >= HOLDER_MAX_COUNT) {
+    const message = `hold snapshot ${id}: the snapshots of ${root} have ${String(count)} holders already`;
+    return refuse(state, 'conflict', message);
+  }
+  return done(withSnapshot(state, set, { ...snapshot, holders: [...others, holder] }), null);
+}
+
+export function release(state: ClusterState, command: CommandOf<'snapshot.release'>): Applied {
+  const { root, id, name, by, renewedAtMs } = command;
+  const set = state.snapshots.get(root);
+  const snapshot = set?.snapshots.find((each) => each.id === id);
+  if (!set || !snapshot) return done(state, null);
+  const holders = snapshot.holders.filter(
+    (each) =>
+      each.name !== name ||
+      each.by !== by ||
+      each.renewedAtMs !== (renewedAtMs ?? each.renewedAtMs),
+  );
+  return done(withSnapshot(state, set, { ...snapshot, holders }), null);
+}
+
+function missing(state: ClusterState, { root, id }: { root: string; id: string }): Applied {
+  return refuse(state, 'not_found', `${root} has no snapshot ${id}`);
+}
+
+function withSnapshot(state: ClusterState, set: SnapshotSet, next: SnapshotRecord): ClusterState {
+  const snapshots = set.snapshots.map((each) => (each.id === next.id ? next : each));
+  return withSet(state, { ...set, snapshots });
+}
+
+function withSurplus(
+  { isSurplus: _, ...snapshot }: SnapshotRecord,
+  isSurplus: boolean,
+): SnapshotRecord {
+  return { ...snapshot, ...(isSurplus && { isSurplus }) };
+}
+
+/** Drops the surplus snapshots that nobody holds. */
+function withSet(state: ClusterState, set: SnapshotSet): ClusterState {
+  const snapshots = set.snapshots.filter(
+    ({ isSurplus, holders }) => !isSurplus || holders.length > 0,
+  );
+  return { ...state, snapshots: new Map(state.snapshots).set(set.root, { ...set, snapshots }) };
+}

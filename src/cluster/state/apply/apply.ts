@@ -1,0 +1,158 @@
+/**
+ * `apply(state, command)` gives the next state. It handles every kind of command, and the same command
+ * on the same state gives the same bytes on every peer.
+ */
+import { invariant, unreachable } from '../../../base/invariant.ts';
+import { orderChanges, withoutLostWrites } from './apply-change.ts';
+import { free, freed, withOvertakenFrees, withoutGoneMembers } from './apply-free.ts';
+import { checkpoint, finish, prune, retry, stop } from './apply-job.ts';
+import {
+  admitJoiner,
+  announce,
+  changeState,
+  createCluster,
+  judge,
+  place,
+  pruneMembers,
+  useFormat,
+} from './apply-member.ts';
+import { addMount, removeMount, setMount } from './apply-mount.ts';
+import {
+  claim,
+  endPin,
+  keep,
+  measurePins,
+  setOwnedRule,
+  submitAndKeep,
+  withoutRefusedPins,
+} from './apply-pin.ts';
+import { removeSchedule, runSchedule, setSchedule, withEndedRuns } from './apply-schedule.ts';
+import type { ClusterState, Applied } from '../cluster-state.ts';
+import type { Command, CommandOf } from '../commands.ts';
+import { renamesAfter } from '../records/renames.ts';
+import {
+  announceStep,
+  asStep,
+  withdrawStep,
+  hold,
+  release,
+  removeSnapshot,
+  rollBack,
+  withoutRoots,
+} from './apply-snapshot.ts';
+import { withinLimits } from './owner-limits.ts';
+import { isAtOrBelow } from '../../../stores/path.ts';
+
+export function apply(state: ClusterState, command: Command): Applied {
+  return withinLimits(state, command, applyKind(state, command));
+}
+
+function applyKind(state: ClusterState, command: Command): Applied {
+  switch (command.kind) {
+    case 'cluster.create':
+      return createCluster(state, command);
+    case 'cluster.useFormat':
+      return useFormat(state, command);
+    case 'cluster.place':
+      return place(state, command);
+    case 'member.admit':
+      return admitJoiner(state, command);
+    case 'member.announce':
+      return followedBy(withoutLostWrites, announce(state, command));
+    case 'member.judge':
+      return followedBy(withoutLostWrites, judge(state, command));
+    case 'member.drain':
+      return changeState(state, command.id, 'draining', command.atMs);
+    case 'member.remove':
+      return followedBy(
+        withoutLostWrites,
+        followedBy(withoutGoneMembers, changeState(state, command.id, 'left', command.atMs)),
+      );
+    case 'member.prune':
+      return pruneMembers(state, command);
+    case 'job.submit':
+      return followedBy(withOvertakenFrees, submitAndKeep(state, command));
+    case 'job.claim':
+      return claim(state, command);
+    case 'job.retry':
+      return followedBy(withOvertakenFrees, retry(state, command));
+    case 'job.stop':
+      return followedBy(withEndedRuns, stop(state, command));
+    case 'job.checkpoint':
+      return checkpoint(state, command);
+    case 'job.finish':
+      return followedBy(
+        (next) => withoutRefusedPins(withEndedRuns(next), command.jobId),
+        asStep(state, command, finish),
+      );
+    case 'job.prune':
+      return prune(state, command);
+    case 'schedule.set':
+      return followedBy(withOvertakenFrees, setSchedule(state, command));
+    case 'schedule.run':
+      return followedBy(withOvertakenFrees, runSchedule(state, command));
+    case 'schedule.remove':
+      return removeSchedule(state, command);
+    case 'snapshot.announce':
+      return announceStep(state, command);
+    case 'snapshot.withdraw':
+      return withdrawStep(state, command);
+    case 'snapshot.rollback':
+      return followedBy(withEndedRuns, asStep(state, command, rollBack));
+    case 'snapshot.remove':
+      return asStep(state, command, removeSnapshot);
+    case 'snapshot.hold':
+      return hold(state, command);
+    case 'snapshot.release':
+      return release(state, command);
+    case 'rule.set':
+      return setOwnedRule(state, command);
+    case 'rule.keep':
+      return keep(state, command);
+    case 'pin.end':
+      return endPin(state, command);
+    case 'pin.measure':
+      return measurePins(state, command);
+    case 'mount.add':
+      return addMount(state, command);
+    case 'mount.set':
+      return setMount(state, command);
+    case 'mount.remove':
+      return followedBy(withEndedRuns, removeMount(state, command));
+    case 'changes.order':
+      return orderChanges(state, command);
+    case 'rename.begin':
+    case 'rename.claim':
+    case 'rename.end': {
+      const renames = renamesAfter(state.renames, command);
+      return { state: renames ? { ...state, renames } : state, result: { ok: true, value: {} } };
+    }
+    case 'cache.free':
+      return freeWithSnapshots(state, command);
+    case 'cache.freed':
+      return freed(state, command);
+    default:
+      return unreachable(command);
+  }
+}
+
+/** A free of pinned files also removes the snapshots at and below its path. */
+function freeWithSnapshots(state: ClusterState, command: CommandOf<'cache.free'>): Applied {
+  const isMeant = (root: string): boolean => command.evenPinned && isAtOrBelow(command.path, root);
+  const applied = free(withoutRoots(state, isMeant, undefined), command);
+  return applied.result.ok ? applied : { ...applied, state };
+}
+
+function followedBy(
+  change: (state: ClusterState) => ClusterState,
+  { state, result }: Applied,
+): Applied {
+  return { state: change(state), result };
+}
+
+/** @throws InvariantError for text that is not a command of any version */
+export function parseCommand(text: string): Command {
+  const command = JSON.parse(text) as Command;
+  invariant(typeof command.kind === 'string', `a log entry without a kind: ${text.slice(0, 80)}`);
+  return command;
+}

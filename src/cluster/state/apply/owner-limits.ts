@@ -1,0 +1,111 @@
+/**
+ * Holds principals to their limits. A command carries the limits of the principal on whose account it
+ * works, and `apply` compares what that principal has before and after it. The log orders all commands, so
+ * no two requests can take the same room, under one leader or under two.
+ */
+import type { ErrorCode } from '../../../base/errors.ts';
+import type { PrincipalLimits } from '../../../base/model/principal-limits.ts';
+import { formatSize } from '../../../base/units.ts';
+import { refuse, type Applied, type ClusterState } from '../cluster-state.ts';
+import type { Command } from '../commands.ts';
+import { isActiveState } from '../records/job-record.ts';
+import { keptItems, sumOfBytes } from '../kept-bytes.ts';
+
+/** With `maxKept`, a principal gets a quarter of the cluster's rules and roots, however small they are. */
+const PIN_MAX_COUNT = 250;
+const ROOT_MAX_COUNT = 64;
+const NAMED_MAX_COUNT = 5;
+
+/** The principal whose limits apply to the command. */
+export function accountOf(state: ClusterState, command: Command): string | undefined {
+  switch (command.kind) {
+    case 'job.submit':
+      return command.spec.owner;
+    case 'job.retry':
+    case 'job.claim':
+      return state.jobs.get(command.jobId)?.spec.owner;
+    case 'schedule.set':
+      return command.settings.spec.owner;
+    case 'schedule.run':
+      return 'start' in command.outcome ? command.outcome.start.spec.owner : undefined;
+    case 'snapshot.hold':
+      return command.holder.by;
+    default:
+      return undefined;
+  }
+}
+
+/** The paths of the jobs that run or wait. */
+export function activeJobsOf({ jobs }: ClusterState, owner: string): string[] {
+  return [...jobs.values()]
+    .filter(({ state, spec }) => spec.owner === owner && isActiveState(state))
+    .map(({ spec }) => spec.path);
+}
+
+export function schedulesOf({ schedules }: ClusterState, owner: string): string[] {
+  return [...schedules.values()].flatMap(({ spec }) => (spec.owner === owner ? spec.path : []));
+}
+
+function pinsOf({ pins }: ClusterState, owner: string): string[] {
+  return pins.flatMap((pin) => (pin.owner === owner ? pin.path : []));
+}
+
+function snapshotRootsOf({ snapshots, jobs }: ClusterState, owner: string): string[] {
+  const made = [...snapshots.values()].filter((set) =>
+    set.snapshots.some(({ madeBy }) => madeBy === owner),
+  );
+  const begun = [...jobs.values()].filter(
+    ({ state, spec }) => spec.snapshot && spec.owner === owner && isActiveState(state),
+  );
+  return [...new Set([...made.map(({ root }) => root), ...begun.map(({ spec }) => spec.path)])];
+}
+
+interface CountLimit {
+  readonly name: keyof PrincipalLimits;
+  /** Default: the value of the limit. */
+  readonly most?: number;
+  readonly things: string;
+  readonly of: (state: ClusterState, owner: string) => string[];
+  /** Default: `limit_exceeded`. */
+  readonly code?: ErrorCode;
+}
+
+const COUNT_LIMITS: readonly CountLimit[] = [
+  { name: 'maxSchedules', things: 'schedules', of: schedulesOf },
+  { name: 'maxJobs', things: 'jobs that run or wait', of: activeJobsOf, code: 'overloaded' },
+  { name: 'maxKept', most: PIN_MAX_COUNT, things: 'pins', of: pinsOf },
+  { name: 'maxKept', most: ROOT_MAX_COUNT, things: 'paths with snapshots', of: snapshotRootsOf },
+];
+
+/** Refuses a command that adds to what exceeds a limit. What exists beyond a lowered limit goes on. */
+export function withinLimits(before: ClusterState, command: Command, applied: Applied): Applied {
+  const { limits } = command;
+  if (!limits || !applied.result.ok) return applied;
+  const { owner, maxKept = Infinity } = limits;
+  for (const { name, things, of, code = 'limit_exceeded', ...row } of COUNT_LIMITS) {
+    if (limits[name] === undefined) continue;
+    const most = row.most ?? limits[name];
+    const had = of(before, owner);
+    if (of(applied.state, owner).length <= Math.max(most, had.length)) continue;
+    const has = had.length > 0 ? `, and has ${String(had.length)}: ${listText(had)}` : '';
+    return refuse(before, code, `${owner} may have ${String(most)} ${things} (${name})${has}`);
+  }
+  if (maxKept === Infinity) return applied;
+  const items = keptItems(applied.state, owner).filter(({ bytes }) => bytes > 0);
+  const keptBytes = sumOfBytes(items);
+  // A load that keeps what is cached already adds nothing, but must not promise what does not hold.
+  const isPromise = command.kind === 'job.claim' || 'keepUntilMs' in command;
+  const hadBytes = isPromise ? 0 : sumOfBytes(keptItems(before, owner));
+  if (keptBytes <= Math.max(maxKept, hadBytes)) return applied;
+  const texts = items
+    .sort((a, b) => b.bytes - a.bytes)
+    .map(({ kind, path, bytes }) => `${formatSize(bytes)} for the ${kind} of ${path}`);
+  const message = `${owner} may keep ${formatSize(maxKept)} from eviction (maxKept), and needs at least ${formatSize(keptBytes)} with all copies: ${listText(texts)}`;
+  return refuse(before, 'limit_exceeded', message);
+}
+
+function listText(texts: readonly string[]): string {
+  const moreCount = texts.length - NAMED_MAX_COUNT;
+  const more = moreCount > 0 ? ` and ${String(moreCount)} more` : '';
+  return texts.slice(0, NAMED_MAX_COUNT).join(', ') + more;
+}

@@ -1,0 +1,236 @@
+/**
+ * A load job in the cluster state: what was asked for, the last checkpoint and the verdict; which loads
+ * count as the same job, and how a request names a job.
+ */
+import type { Copies } from '../../../base/model/copies.ts';
+import type { ErrorCode } from '../../../base/errors.ts';
+import type { JobId, PeerId, Term } from '../../../base/ids.ts';
+
+/**
+ * What a job has to load. The cluster state only stores it; `src/load/job/spec/spec.ts` defines what it
+ * means. This type has the fields that `apply` looks at.
+ */
+export interface RecordedSpec extends Copies {
+  readonly path: string;
+  /** All paths of a load of several; `path` is the first one. */
+  readonly paths?: readonly string[];
+  /** Present: `path` is an index file, which lists what to load. The state does not hold that list. */
+  readonly index?: unknown;
+  readonly alias?: string;
+  /** Jobs get their places to run in this order. Default medium. */
+  readonly priority?: 'high' | 'medium' | 'low';
+  /** Size of the segments that files are cut into; the same for all active jobs of a path. */
+  readonly segmentSizeBytes?: number;
+  /** False: all segments of a file are placed together. */
+  readonly segmented?: boolean;
+  /** The load caches the part that has room. */
+  readonly fit?: true | number;
+  /** The load makes a snapshot of `path`, of which so many are kept. */
+  readonly snapshot?: true;
+  readonly keepSnapshots?: number;
+  /** The principal on whose account the job runs. */
+  readonly owner?: string;
+}
+
+export type RecordedState =
+  'WAITING' | 'RUNNING' | 'VERIFYING' | 'SUCCEEDED' | 'FAILED' | 'STOPPED';
+
+/** What one peer did for one job, over all starts of the peer. */
+export interface PeerTally {
+  /** Start generation that `current` belongs to. */
+  readonly generation: number;
+  /** Sum of what earlier generations reported. */
+  readonly previous: TallyCounts;
+  readonly current: TallyCounts;
+}
+
+export interface TallyCounts {
+  readonly segmentCount: number;
+  readonly storedBytes: number;
+  readonly ufsBytes: number;
+  readonly copiedBytes: number;
+}
+
+/** What a peer must hold of the job's data when the verdict is made. */
+export interface ExpectedInventory {
+  readonly segmentCount: number;
+  readonly bytes: number;
+  /** Sum modulo 2^64 of segment digests, 16 hex digits. */
+  readonly digest: string;
+  /** Count and digest sum of the files' records. Absent: none, or written by a version without them. */
+  readonly recordCount?: number;
+  readonly recordDigest?: string;
+}
+
+/**
+ * One copy of all that a job with selected peers has loaded: each of them holds that, and no peer more.
+ * Undefined if there is no inventory.
+ */
+export function wholeCopyAmong<T extends ExpectedInventory>(
+  inventories: readonly T[],
+): T | undefined {
+  const size = ({ segmentCount, recordCount = 0 }: T): number => segmentCount + recordCount;
+  return inventories.toSorted((a, b) => size(b) - size(a))[0];
+}
+
+export interface RecordedFailure {
+  readonly path: string;
+  readonly code: ErrorCode;
+  readonly message: string;
+}
+
+/** Files that the under store does not have any more, and that a load has left in the caches. */
+export interface KeptFiles {
+  readonly pinned: number;
+  /** A filter of the load leaves them out. */
+  readonly filtered: number;
+  /** The evidence that they were deleted is weak. */
+  readonly unsure: number;
+  /** One path for each of the three reasons. */
+  readonly examples: Readonly<Partial<Record<'pinned' | 'filtered' | 'unsure', string>>>;
+  /** Members that did not respond. They remove deleted files when they are back. */
+  readonly unreached: readonly PeerId[];
+}
+
+/** The part that a load with `fit` has chosen. */
+export interface Fit {
+  /** In ten-thousandths of the segments: see `base/model/part.ts`. */
+  readonly part: number;
+  /** Of one copy of the part, and of all files, when the part was chosen. */
+  readonly bytes: number;
+  readonly totalBytes: number;
+  /** The size that was asked for needs the room of other loaded data. */
+  readonly evictsLoaded: boolean;
+}
+
+/** What a new leader needs to continue the job. All files up to `cursor` are settled. */
+export interface JobCheckpoint {
+  readonly pass: number;
+  /** Epoch of the ring when the pass began. After a change of the ring the pass proves nothing about replicas. */
+  readonly epoch: number;
+  /** Path of the last file up to which every listed file is settled; absent at the start. */
+  readonly cursor?: string;
+  readonly listingDone: boolean;
+  readonly fit?: Fit;
+  /** Counters of this pass up to `cursor`, by name; `src/load/job/report/job-status.ts` lists them. */
+  readonly counters: Readonly<Record<string, number>>;
+  /** Final counters of the previous pass, shown while a verification pass counts again. */
+  readonly lastPassCounters?: Readonly<Record<string, number>>;
+  readonly tallies: Readonly<Record<PeerId, PeerTally>>;
+  readonly expected: Readonly<Record<PeerId, ExpectedInventory>>;
+  /** The newest failures of this pass, bounded. */
+  readonly failures: readonly RecordedFailure[];
+  /** Failures of the previous pass, shown with its counters. */
+  readonly lastPassFailures?: readonly RecordedFailure[];
+  /** Only with the verdict, and only if the load has looked for deleted files. */
+  readonly kept?: KeptFiles;
+  /** Only with the verdict: the pass has taken most files over from the last job of its schedule. */
+  readonly hasInherited?: true;
+  /** Only with the verdict: the index file has paths that were not loaded. */
+  readonly listWarning?: string;
+  /** Only with the verdict: promises of a load that the protocols of its stores cannot keep. */
+  readonly caveats?: readonly string[];
+}
+
+export interface JobRecord<Spec extends RecordedSpec = RecordedSpec> {
+  readonly id: JobId;
+  readonly spec: Spec;
+  readonly state: RecordedState;
+  /** Grows with every resume and retry. Commands of an earlier run change nothing. */
+  readonly run: number;
+  /** Term of the last leader that ran the job. Commands of a lower term change nothing. */
+  readonly term: Term;
+  /** The schedule that has started the job. */
+  readonly scheduleId?: string;
+  /** `lastRun` of the state when the job was created; see `schedule-record.ts`. Absent: 0. */
+  readonly afterRun?: number;
+  /** Of the snapshot that this run makes: see `snapshot-record.ts`. */
+  readonly snapshotNumber?: number;
+  readonly createdAtMs: number;
+  /** Wall-clock milliseconds at the start of this run. */
+  readonly runStartedAtMs: number;
+  /** Milliseconds spent in earlier runs. */
+  readonly elapsedBeforeMs: number;
+  /**
+   * Milliseconds spent in this run up to the last command about it, by monotonic clocks. Absent: no
+   * command has told it yet.
+   */
+  readonly runElapsedMs?: number;
+  /**
+   * Only for a load by index file: number of the newest free that was committed while the job was
+   * active. That free may have removed segments that the job found resident. Absent: there was none.
+   */
+  readonly lastFree?: number;
+  readonly endedAtMs?: number;
+  readonly checkpoint?: JobCheckpoint;
+  readonly failure?: { readonly code: ErrorCode; readonly message: string };
+  /** Combined inventory digest of a job that SUCCEEDED. */
+  readonly digest?: string;
+}
+
+/** The paths that a job loads; of a load by index file the path of that file. */
+export function rootsOf({ path, paths }: RecordedSpec): readonly string[] {
+  return paths ?? [path];
+}
+
+/** Milliseconds that this run took, as committed; from wall-clock times when no command told it. */
+export function runElapsedOf(job: JobRecord): number {
+  const { runElapsedMs, endedAtMs, runStartedAtMs } = job;
+  return runElapsedMs ?? Math.max(0, (endedAtMs ?? runStartedAtMs) - runStartedAtMs);
+}
+
+/** An epoch that no ring has: a pass with it proves nothing about replicas. */
+export const NO_EPOCH = -1;
+
+export function isActiveState(state: RecordedState): boolean {
+  return state === 'WAITING' || state === 'RUNNING' || state === 'VERIFYING';
+}
+
+type Loaded = Pick<RecordedSpec, 'path' | 'paths' | 'index'>;
+
+/** The name by which a request refers to a job. */
+export type JobRef =
+  | { readonly id: JobId }
+  /** The newest job of that path; of exactly these paths; of that index file. */
+  | { readonly path: string }
+  | { readonly paths: readonly string[] }
+  | { readonly index: string }
+  /** The newest job with that alias. */
+  | { readonly alias: string };
+
+/** Whether both load the same path, the same paths, or what the same index file lists. */
+export function isSameLoad(left: Loaded, right: Loaded): boolean {
+  if ((left.index === undefined) !== (right.index === undefined)) return false;
+  if (left.index === undefined && left.paths && right.paths) {
+    return isSameList(left.paths, right.paths);
+  }
+  return left.path === right.path && (left.index !== undefined || left.paths === right.paths);
+}
+
+export function sameSpec(a: RecordedSpec, b: RecordedSpec): boolean {
+  const canonical = (spec: RecordedSpec): string =>
+    JSON.stringify(Object.entries(spec).sort(([left], [right]) => (left < right ? -1 : 1)));
+  return canonical(a) === canonical(b);
+}
+
+/** Whether the reference names a job with that spec. */
+export function isMeant(ref: Exclude<JobRef, { readonly id: JobId }>, spec: RecordedSpec): boolean {
+  if ('alias' in ref) return spec.alias === ref.alias;
+  const { path, paths } = spec;
+  if ('index' in ref) return spec.index !== undefined && path === ref.index;
+  if (spec.index !== undefined) return false;
+  if ('path' in ref) return paths === undefined && path === ref.path;
+  return paths !== undefined && isSameList(ref.paths, paths);
+}
+
+function isSameList(left: readonly string[], right: readonly string[]): boolean {
+  return left.length === right.length && left.every((path, at) => path === right[at]);
+}
+
+/** The reference as messages show it. */
+export function refText(ref: JobRef): string {
+  if ('id' in ref) return `id '${ref.id}'`;
+  if ('alias' in ref) return `alias '${ref.alias}'`;
+  if ('index' in ref) return `index '${ref.index}'`;
+  return 'path' in ref ? `path '${ref.path}'` : `paths '${ref.paths.join("', '")}'`;
+}

@@ -1,0 +1,62 @@
+/** A member: a peer that the cluster has admitted, as the cluster state holds it. */
+import type { PeerId, RaftId } from '../../../base/ids.ts';
+
+/**
+ * `joining`: admitted, and has not announced itself yet. A `suspect` member keeps its place on the
+ * ring, a `down` one does not. A `draining` member hands its data over before it leaves. A member that
+ * has `left` cannot come back under the same id.
+ */
+export type MemberState = 'joining' | 'up' | 'suspect' | 'down' | 'draining' | 'left';
+
+/** What a peer announces about itself. */
+export interface Announcement {
+  readonly id: PeerId;
+  /** `host:port` of the REST port, which also accepts links of other peers. */
+  readonly address: string;
+  /** `http://host:port` of the data endpoint; empty before the first announcement. */
+  readonly dataEndpoint: string;
+  /** Share of the ring, relative to the weights of the other members; above 0. */
+  readonly weight: number;
+  readonly zone: string;
+  /** `LABEL=VALUE`, sorted. Absent: none. The state holds them from cluster format 5 on. */
+  readonly labels?: readonly string[];
+  /** Bytes that the peer's cache can hold. */
+  readonly capacityBytes: number;
+  /** Start generation of the last process of this peer that announced itself. */
+  readonly generation: number;
+  /** Absent: the peer reads the first format only. */
+  readonly reads?: ReadableFormat;
+}
+
+export interface Member extends Announcement {
+  readonly raftId: RaftId;
+  readonly state: MemberState;
+  /** Wall-clock milliseconds of the last change of `state`: for display only. */
+  readonly stateSinceMs: number;
+}
+
+/** The newest cluster format that one process of a peer reads; see `cluster-format.ts`. */
+export interface ReadableFormat {
+  readonly format: number;
+  /** Start generation of that process. */
+  readonly generation: number;
+}
+
+/** Whether the member owns keys of the ring. */
+export function isOnRing(member: Member): boolean {
+  return member.state === 'up' || member.state === 'suspect';
+}
+
+export function hasSameLabels(a: Announcement, b: Announcement): boolean {
+  return a.labels?.join(',') === b.labels?.join(',');
+}
+
+/** Whether the member belongs to the cluster, alive or not. */
+export function isPresent(member: Member): boolean {
+  return member.state !== 'left';
+}
+
+/** The ids of the members that have not left. */
+export function presentIds(members: ReadonlyMap<PeerId, Member>): PeerId[] {
+  return [...members.values()].filter(isPresent).map(({ id }) => id);
+}

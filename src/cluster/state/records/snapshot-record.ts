@@ -1,0 +1,134 @@
+/**
+ * Snapshots of directories in the cluster state. The state has none of their names: these are records in
+ * the catalogues, in a *space* of their own for each pass of a load. See docs/guide/keep-current.md.
+ *
+ * Each run of a load with `snapshot` takes the next number of the cluster when it is submitted. The
+ * number orders snapshots and writes, and is part of the space. So a peer whose state is old never takes
+ * a space for garbage that it does not know yet.
+ */
+import type { Copies } from '../../../base/model/copies.ts';
+import type { JobId, PeerId } from '../../../base/ids.ts';
+import { isAtOrBelow } from '../../../stores/path.ts';
+import { isActiveState, type JobRecord } from './job-record.ts';
+import { pathsUpwards } from '../rule-book.ts';
+import { hashOfText } from '../../../base/collections/change-marks.ts';
+import { isPresent, type Member } from './member.ts';
+
+/** Somebody who keeps a snapshot from being dropped, such as a mounted folder. */
+export interface SnapshotHolder {
+  readonly name: string;
+  /** The principal. */
+  readonly by: string;
+  /** The hold ends if it is not renewed for this time. */
+  readonly leaseMs: number;
+  /** By the wall clock of the peer that has proposed it. */
+  readonly renewedAtMs: number;
+}
+
+export interface SnapshotRecord extends Copies {
+  readonly id: string;
+  /** Writes that ended before this number was taken are in the snapshot. */
+  readonly number: number;
+  readonly jobId: JobId;
+  readonly space: string;
+  readonly createdAtMs: number;
+  readonly fileCount: number;
+  readonly bytes: number;
+  /** Sum of the digests of its records, each once. */
+  readonly digest: string;
+  /** {@link startsDigestOf} the cluster that has certified it. */
+  readonly starts: number;
+  /** The principal. */
+  readonly madeBy: string;
+  readonly holders: readonly SnapshotHolder[];
+  /** Newer ones of its maker have pushed it out: it goes with its last holder. Never the current one. */
+  readonly isSurplus?: true;
+}
+
+/** The snapshots of one root. No root is below another one. */
+export interface SnapshotSet {
+  readonly root: string;
+  /** Id of the snapshot that the root shows. */
+  readonly current: string;
+  /** Oldest first; never empty. */
+  readonly snapshots: readonly SnapshotRecord[];
+}
+
+/** The part of the cluster state that this module looks at. */
+export interface SnapshotState {
+  readonly jobs: ReadonlyMap<JobId, JobRecord>;
+  /** By root. */
+  readonly snapshots: ReadonlyMap<string, SnapshotSet>;
+  /** The newest number that a load has taken; 0 before the first. */
+  readonly lastSnapshot: number;
+  /** The announced steps (`src/read/snapshots/snapshot-steps.ts`), and the last ones that were taken. */
+  readonly snapshotSteps: readonly { readonly name: string; readonly isOpen: boolean }[];
+}
+
+/** Changes when a member comes, goes or starts again. */
+export function startsDigestOf({
+  members,
+}: {
+  readonly members: ReadonlyMap<PeerId, Member>;
+}): number {
+  const present = [...members.values()].filter(isPresent);
+  return hashOfText(present.map(({ id, generation }) => [id, generation]).join());
+}
+
+/** Undefined unless the job makes a snapshot. */
+export function spaceOfPass({ id, snapshotNumber }: JobRecord, pass: number): string | undefined {
+  if (snapshotNumber === undefined) return undefined;
+  return `@${String(snapshotNumber)}.${id}.${String(pass)}`;
+}
+
+/** Whether no snapshot has this space, or ever will. */
+export function isDeadSpace(state: SnapshotState, space: string): boolean {
+  const [digits = '', jobId] = space.slice(1).split('.');
+  const number = Number(digits);
+  if (number > state.lastSnapshot) return false;
+  const job = state.jobs.get(jobId as JobId);
+  if (job?.snapshotNumber === number && isActiveState(job.state)) return false;
+  for (const { snapshots } of state.snapshots.values()) {
+    if (snapshots.some((each) => each.space === space)) return false;
+  }
+  return true;
+}
+
+/** The set whose root is the path or above it. */
+export function snapshotSetAt(
+  { snapshots }: Pick<SnapshotState, 'snapshots'>,
+  path: string,
+): SnapshotSet | undefined {
+  if (snapshots.size === 0) return undefined;
+  for (const above of pathsUpwards(path)) {
+    const set = snapshots.get(above);
+    if (set) return set;
+  }
+  return undefined;
+}
+
+export function currentOf({ snapshots, current }: SnapshotSet): SnapshotRecord {
+  return snapshots.find(({ id }) => id === current) as SnapshotRecord;
+}
+
+/** Active jobs that make snapshots. */
+export function snapshotJobs({ jobs }: Pick<SnapshotState, 'jobs'>): JobRecord[] {
+  return [...jobs.values()].filter(
+    (job) => job.snapshotNumber !== undefined && isActiveState(job.state),
+  );
+}
+
+/** The roots that have a snapshot, or are getting their first one. */
+export function snapshotRoots(state: SnapshotState): string[] {
+  return [...new Set([...state.snapshots.keys(), ...snapshotJobs(state).map((j) => j.spec.path)])];
+}
+
+/** The sets whose roots are at, above or below the path. */
+export function setsAround(
+  { snapshots }: Pick<SnapshotState, 'snapshots'>,
+  path: string,
+): SnapshotSet[] {
+  return [...snapshots.values()].filter(
+    ({ root }) => isAtOrBelow(root, path) || isAtOrBelow(path, root),
+  );
+}

@@ -1,0 +1,219 @@
+/**
+ * The daemon's end of `/dev/fuse`: reads requests in the event loop, runs their operations from a
+ * table, and responds from the same thread. Every request gets exactly one response, EIO at the latest
+ * when its deadline has passed.
+ *
+ * Most notifications take locks in the kernel that a waiting request may hold. This thread has to stay
+ * free to respond to that request, so other threads write them.
+ */
+import { writev, writevSync } from 'node:fs';
+import { constants } from 'node:os';
+import { type ErrorCode, RingloadError } from '../../base/errors.ts';
+import { Notifier } from './notifier.ts';
+import {
+  IN_HEAD_BYTES,
+  notifications,
+  OP,
+  readU64,
+  REQUEST_MAX_BYTES,
+  responseHead,
+  UNANSWERED,
+} from './protocol.ts';
+import type { Counters } from '../settings.ts';
+import { stopBlocking, system } from './system.ts';
+
+export const { errno: ERRNO } = constants;
+
+export interface FuseRequest {
+  readonly opcode: number;
+  /** The kernel's number of the request. */
+  readonly unique: bigint;
+  readonly nodeId: number;
+  /** The thread that caused it; 0 if that is in another namespace. */
+  readonly pid: number;
+  readonly uid: number;
+  /** By `performance.now()`. An operation may move it. */
+  deadlineMs: number;
+  /** Set by an operation that may wait without end. It is called when a signal reaches the program. */
+  onInterrupt?: () => void;
+  /** The bytes are free again when this returns. Only the first response or failure counts. */
+  respond(...parts: readonly Uint8Array[]): void;
+  /** The same from the thread pool, which copies many responses at a time. Resolves when the bytes are free. */
+  respondBeside(parts: readonly Uint8Array[]): Promise<void>;
+  fail(errno: number): void;
+}
+
+/**
+ * Responds to a request, or throws. `body` is valid until the first `await`. After a restart of the
+ * daemon, the same request may arrive a second time.
+ */
+export type Operation = (request: FuseRequest, body: Buffer) => Promise<void> | void;
+
+/** A result that a program has to expect, such as ENOTEMPTY. It is no failure of the mount. */
+export class Refusal extends Error {
+  readonly errno: number;
+
+  constructor(errno: number) {
+    super(`errno ${errno}`);
+    this.errno = errno;
+  }
+}
+
+/** By opcode. Any other request gets ENOSYS, after which the kernel mostly does without it. */
+export type Operations = Record<number, Operation | undefined>;
+
+interface StoredBytes {
+  readonly nodeId: number;
+  readonly offset: number;
+  /** In shared memory. */
+  readonly bytes: Uint8Array;
+}
+
+export interface ChannelOptions {
+  readonly fd: number;
+  readonly timeoutMs: number;
+  readonly counters: Counters;
+  readonly onFailure: (request: FuseRequest, thrown: unknown) => void;
+  /** The file system was unmounted. */
+  readonly onEnd: () => void;
+}
+
+const ERRNO_OF: Partial<Record<ErrorCode, number>> = {
+  unauthenticated: ERRNO.EACCES,
+  forbidden: ERRNO.EACCES,
+  ufs_forbidden: ERRNO.EACCES,
+  ufs_changed: ERRNO.ESTALE,
+  cache_full: ERRNO.ENOSPC,
+  method_not_allowed: ERRNO.EROFS,
+};
+/** Requests in one turn of the event loop, so that sockets get their turn. */
+const TURN_MAX_COUNT = 64;
+const DEADLINE_CHECK_MS = 250;
+
+export class Channel {
+  readonly #options: ChannelOptions;
+  readonly #pending = new Set<FuseRequest>();
+  readonly #notifier: Notifier;
+  /** A store may wait for a READ, and that for a peer. Changes must not wait behind it. */
+  readonly #storer: Notifier;
+  #polling: { close(): void } | undefined;
+
+  constructor(options: ChannelOptions) {
+    this.#options = options;
+    this.#notifier = new Notifier(options.fd);
+    this.#storer = new Notifier(options.fd);
+  }
+
+  get pendingCount(): number {
+    return this.#pending.size;
+  }
+
+  serve(operations: Operations): void {
+    const { fd, onEnd, onFailure, timeoutMs } = this.#options;
+    const { read, poll } = system();
+    const buffer = Buffer.allocUnsafeSlow(REQUEST_MAX_BYTES);
+    stopBlocking(fd);
+    this.#polling = poll(fd, () => {
+      for (let count = 0; count < TURN_MAX_COUNT; count++) {
+        const length = read(fd, buffer, buffer.length);
+        if (length > 0) this.#dispatch(operations, buffer, length);
+        else if (length === -ERRNO.ENODEV || length === -ERRNO.ECONNABORTED) {
+          this.stopReading();
+          onEnd();
+        }
+        if (length <= 0) return;
+      }
+    });
+    setInterval(() => {
+      const nowMs = performance.now();
+      for (const request of this.#pending) {
+        if (request.deadlineMs > nowMs) continue;
+        const message = `no peer has responded within ${timeoutMs} ms: the peers, or the store behind them, are silent`;
+        onFailure(request, new RingloadError('deadline_exceeded', message));
+        request.fail(ERRNO.EIO);
+      }
+    }, DEADLINE_CHECK_MS).unref();
+  }
+
+  /** Further requests wait in the kernel. Those that were read still get their responses. */
+  stopReading(): void {
+    this.#polling?.close();
+    this.#polling = undefined;
+  }
+
+  /** Only for messages that wait for no request. */
+  send(...parts: readonly Uint8Array[]): void {
+    try {
+      writevSync(this.#options.fd, parts);
+    } catch {
+      // The request was aborted, or the kernel has dropped the node.
+    }
+  }
+
+  /** Resolves when the kernel has taken the notifications, which it gets in their order. */
+  async notify(messages: readonly Buffer[]): Promise<void> {
+    await this.#notifier.write(messages);
+  }
+
+  /** Puts bytes of files into the page cache. False for a part: the kernel does not have its node. */
+  store(parts: readonly StoredBytes[]): Promise<readonly boolean[]> {
+    return this.#storer.write(
+      parts.map(({ nodeId, offset, bytes }) => notifications.store(nodeId, offset, bytes.length)),
+      parts.map(({ bytes }) => bytes),
+    );
+  }
+
+  #dispatch(operations: Operations, buffer: Buffer, length: number): void {
+    const { counters, timeoutMs, onFailure } = this.#options;
+    const opcode = buffer.readUInt32LE(4);
+    const unique = buffer.readBigUInt64LE(8);
+    counters.requests++;
+    if (opcode === OP.IOCTL) {
+      // Python asks each file that it opens whether it is a terminal, in every epoch.
+      this.send(responseHead(unique, ERRNO.ENOTTY, 0));
+      return;
+    }
+    if (opcode === OP.INTERRUPT) {
+      const interrupted = buffer.readBigUInt64LE(IN_HEAD_BYTES);
+      for (const each of this.#pending) if (each.unique === interrupted) each.onInterrupt?.();
+      return;
+    }
+    const request: FuseRequest = {
+      opcode,
+      unique,
+      nodeId: readU64(buffer, 16),
+      pid: buffer.readUInt32LE(32),
+      uid: buffer.readUInt32LE(24),
+      deadlineMs: performance.now() + timeoutMs,
+      respond: (...parts) => {
+        if (this.#pending.delete(request)) this.send(...responseOf(unique, parts));
+      },
+      respondBeside: (parts) =>
+        new Promise((resolve) => {
+          if (!this.#pending.delete(request)) resolve();
+          else writev(this.#options.fd, responseOf(unique, parts), () => resolve());
+        }),
+      fail: (errno) => {
+        if (this.#pending.delete(request)) this.send(responseHead(unique, errno, 0));
+      },
+    };
+    const failed = (thrown: unknown): void => {
+      if (thrown instanceof Refusal) request.fail(thrown.errno);
+      if (this.#pending.has(request)) onFailure(request, thrown);
+      request.fail((thrown instanceof RingloadError && ERRNO_OF[thrown.code]) || ERRNO.EIO);
+    };
+    if (!UNANSWERED.has(opcode)) this.#pending.add(request);
+    const operation = operations[opcode];
+    try {
+      if (operation) operation(request, buffer.subarray(IN_HEAD_BYTES, length))?.catch(failed);
+      else request.fail(ERRNO.ENOSYS);
+    } catch (thrown) {
+      failed(thrown);
+    }
+  }
+}
+
+function responseOf(unique: bigint, parts: readonly Uint8Array[]): Uint8Array[] {
+  const bodyBytes = parts.reduce((sum, part) => sum + part.length, 0);
+  return [responseHead(unique, 0, bodyBytes), ...parts];
+}

@@ -1,0 +1,246 @@
+/**
+ * Keeps what the kernel remembers true. One peer reports the paths that loads, frees and writes change,
+ * and the kernel is told to look the names there up again. A name that still has its version keeps its
+ * node, and so its pages.
+ *
+ * A new stream cannot tell what was missed, so all names are looked up again.
+ */
+import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
+import { BoundedMap } from '../../base/collections/bounded-map.ts';
+import { errorFields, RingloadError, toRingloadError } from '../../base/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { parseFreshness } from '../../base/model/path-rule.ts';
+import type { RingloadClient } from '../../client/client.ts';
+import { discard, linesOf } from '../../client/exchange.ts';
+import { RuleBook } from '../../cluster/state/rule-book.ts';
+import type { FileChanges } from '../../http/contract/services.ts';
+import type { Channel } from '../kernel/channel.ts';
+import { shownName } from './names.ts';
+import { directoryFacts, nameOf, type Node, type NodeTable } from './node-table.ts';
+import type { Peers } from '../../client/peers.ts';
+import { MINOR, notifications } from '../kernel/protocol.ts';
+import type { Counters, KernelFacts } from '../settings.ts';
+import type { Tree } from './tree.ts';
+
+export interface ChangesOptions {
+  readonly kernel: KernelFacts;
+  readonly table: NodeTable;
+  readonly tree: Tree;
+  readonly channel: Pick<Channel, 'notify' | 'send'>;
+  readonly client: RingloadClient;
+  readonly peers: Pick<Peers, 'setMembers'>;
+  readonly counters: Counters;
+  readonly logger: Logger;
+}
+
+/** A peer sends a line every second. */
+const SILENCE_MS = 5000;
+const RETRY_MS = 250;
+const OLD_PEER_RETRY_MS = 10_000;
+/**
+ * The kernel may store a response after the notification that was sent behind it, so a notification is
+ * sent once more.
+ */
+const REPEAT_MS = 300;
+const BATCH_MAX_COUNT = 4096;
+/** More names cannot be expired one by one within a second. */
+const ONE_BY_ONE_MAX_COUNT = 100_000;
+const LISTING_MAX_COUNT = 100_000;
+
+export class Changes {
+  isConnected = false;
+  readonly #options: ChangesOptions;
+  /** By directory, when the listing that the kernel has becomes too old. */
+  readonly #listings = new BoundedMap<number, number>(LISTING_MAX_COUNT, {
+    onDrop: (id) => {
+      this.#dropListing(id);
+    },
+  });
+  /** The directories whose nodes are being expired. True: once more afterwards. */
+  readonly #sweeps = new Map<number, boolean>();
+  #hasOldPeer = false;
+  #endStream: ((reason: RingloadError) => void) | undefined;
+
+  constructor(options: ChangesOptions) {
+    this.#options = options;
+    setInterval(() => {
+      const nowMs = performance.now();
+      for (const [id, untilMs] of this.#listings) if (untilMs <= nowMs) this.#dropListing(id);
+    }, 500).unref();
+  }
+
+  /** Follows the changes for ever. Resolves when the first attempt has brought the rules, or failed. */
+  follow(): Promise<void> {
+    return new Promise((resolve) => {
+      void (async () => {
+        for (;;) {
+          const pauseMs = await this.#followOnce(resolve).catch((thrown: unknown) =>
+            this.#lost(thrown),
+          );
+          resolve();
+          await delay(pauseMs);
+        }
+      })();
+    });
+  }
+
+  reconnect(reason: string): void {
+    this.#endStream?.(new RingloadError('unauthenticated', reason));
+  }
+
+  /** The kernel keeps a listing without a timeout of its own. @param isComplete its end is sent next */
+  limitListing({ id }: Node, validMs: number, isComplete: boolean): void {
+    const nowMs = performance.now();
+    const untilMs = Math.min(nowMs + validMs, this.#listings.get(id) ?? Infinity);
+    if (untilMs < Infinity) this.#listings.set(id, untilMs);
+    if (isComplete && untilMs <= nowMs) this.#dropListing(id);
+  }
+
+  /** Something at or below the path has changed. Resolves when the kernel knows. */
+  async invalidate(path: string, isUrgent = true): Promise<void> {
+    const { table, tree, channel } = this.#options;
+    tree.changed(path);
+    const messages: Buffer[] = [];
+    let directories = [table.root];
+    // A directory on the way may have come or gone with it.
+    for (const part of path.slice(table.root.path.length).split('/').slice(1)) {
+      directories = directories.flatMap(({ id, path: above }) => {
+        const found = [false, true].flatMap(
+          (isShadowed) => table.find(directoryFacts(id, `${above}/${part}`, isShadowed, 0)) ?? [],
+        );
+        for (const name of new Set([shownName(part), ...found.map(nameOf)])) {
+          messages.push(...this.#expiry(id, `${above}/${part}`, name));
+        }
+        messages.push(notifications.dropContent(id));
+        return found;
+      });
+    }
+    messages.push(...directories.map(({ id }) => notifications.dropContent(id)));
+    setTimeout(() => void channel.notify(messages), REPEAT_MS).unref();
+    await Promise.all([
+      channel.notify(messages),
+      ...directories.map((directory) => this.#sweep(directory, isUrgent)),
+    ]);
+  }
+
+  /** As {@link invalidate}, for callers that do not wait. */
+  report(path: string, isUrgent = true): void {
+    this.invalidate(path, isUrgent).catch((thrown: unknown) => {
+      this.#options.logger.error('could not tell the kernel of a change', errorFields(thrown));
+    });
+  }
+
+  async #followOnce(onRules: () => void): Promise<number> {
+    const { client, table, tree, counters, logger } = this.#options;
+    const { body, origin } = await client.openChanges(table.root.path);
+    this.#endStream = (reason) => void body.destroy(reason);
+    const silence = setTimeout(() => {
+      body.destroy(new RingloadError('deadline_exceeded', `${origin} is silent`));
+    }, SILENCE_MS);
+    try {
+      for await (const line of linesOf(body)) {
+        silence.refresh();
+        this.#take(JSON.parse(line) as FileChanges);
+        if (this.isConnected) continue;
+        this.isConnected = tree.areChangesReported = true;
+        this.#hasOldPeer = false;
+        logger.info('following the changes of the cluster', { peer: origin });
+        if (table.count > 0) counters.resets++;
+        this.report(table.root.path, false);
+        onRules();
+      }
+      throw new RingloadError('peer_unreachable', `${origin} has ended its stream of changes`);
+    } catch (thrown) {
+      throw client.brokenBody(origin, thrown);
+    } finally {
+      this.#endStream = undefined;
+      clearTimeout(silence);
+      discard(body);
+    }
+  }
+
+  #take({ ring, freshness, changed = [] }: FileChanges): void {
+    const { client, peers, tree, counters } = this.#options;
+    if (ring) {
+      peers.setMembers(ring);
+      client.learnAddresses(ring.map(({ address }) => address));
+    }
+    if (freshness) {
+      const rules = freshness.map(({ path, value }) => ({
+        path,
+        freshness: parseFreshness(value),
+      }));
+      tree.rules = new RuleBook(rules);
+    }
+    counters.changes += changed.length;
+    for (const path of changed) this.report(path);
+  }
+
+  /** @returns the pause before the next stream */
+  #lost(thrown: unknown): number {
+    const { table, tree, logger } = this.#options;
+    this.isConnected = false;
+    if (toRingloadError(thrown).code !== 'not_found') {
+      logger.warn('no peer reports changes: names may be out of date', errorFields(thrown));
+      return RETRY_MS;
+    }
+    if (!this.#hasOldPeer) {
+      logger.warn('the peer is too old to report changes: names are trusted for --refresh');
+      this.#hasOldPeer = true;
+      tree.areChangesReported = false;
+      this.report(table.root.path, false);
+    }
+    return OLD_PEER_RETRY_MS;
+  }
+
+  /** @param isUrgent it has to show within a second, even if that costs the page cache of the mount */
+  async #sweep(directory: Node, isUrgent: boolean): Promise<void> {
+    const { table, channel, kernel } = this.#options;
+    const isRunning = this.#sweeps.has(directory.id);
+    this.#sweeps.set(directory.id, isRunning);
+    const mayDropAll = isUrgent && kernel.minor >= MINOR.INC_EPOCH;
+    if (mayDropAll && (await this.#isLarge(directory)))
+      channel.send(notifications.dropAllEntries());
+    if (isRunning) return;
+    try {
+      do {
+        this.#sweeps.set(directory.id, false);
+        let messages: Buffer[] = [];
+        let count = 0;
+        for (const node of table.below(directory)) {
+          if (node) messages.push(...this.#expiry(node.parentId, node.path, nameOf(node)));
+          if (node?.isDirectory === true) messages.push(notifications.dropContent(node.id));
+          if (++count % BATCH_MAX_COUNT > 0) continue;
+          await channel.notify(messages);
+          messages = [];
+        }
+        await channel.notify(messages);
+      } while (this.#sweeps.get(directory.id) === true);
+    } finally {
+      this.#sweeps.delete(directory.id);
+    }
+  }
+
+  async #isLarge(directory: Node): Promise<boolean> {
+    const { table } = this.#options;
+    if (table.count <= ONE_BY_ONE_MAX_COUNT) return false;
+    let [count, stepCount] = [0, 0];
+    for (const node of table.below(directory)) {
+      if (node && ++count > ONE_BY_ONE_MAX_COUNT) return true;
+      if (++stepCount % BATCH_MAX_COUNT === 0) await nextTurn();
+    }
+    return false;
+  }
+
+  #expiry(parentId: number, path: string, name: string): Buffer[] {
+    if (this.#options.tree.expiresByItself(parentId, path, name)) return [];
+    const keepsPages = this.#options.kernel.minor >= MINOR.EXPIRE_ONLY;
+    return [notifications.expireEntry(parentId, name, keepsPages)];
+  }
+
+  /** The pages of a directory are never locked while a request waits. */
+  #dropListing(id: number): void {
+    this.#listings.delete(id);
+    this.#options.channel.send(notifications.dropContent(id));
+  }
+}

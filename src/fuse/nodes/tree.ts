@@ -1,0 +1,422 @@
+/**
+ * Names to nodes: lookups and listings, asked of the peers. It knows nothing of the kernel's protocol.
+ *
+ * A listing is the store's, but a loaded file is served as it was loaded. So each page is compared with
+ * the records of the caches, and a name gets the version that a read gets.
+ *
+ * A listing has no state: the place behind an entry is the id of its node, and the node has the path
+ * after which the peers go on. So it continues across a restart of the daemon. The last pages are kept
+ * for the requests that follow.
+ *
+ * | an entry                                  | is valid                                 |
+ * |-------------------------------------------|------------------------------------------|
+ * | of a loaded file, or of a directory       | until a peer reports a change            |
+ * | of a file that was never loaded           | the same, and for `refreshMs` at most    |
+ * | of a file with a bound on its freshness   | not at all: each use asks a peer         |
+ *
+ * Before Linux 6.2 a notification cannot let a name expire, but only remove it, and with the name of a
+ * directory go working directories and mounts inside. There the kernel gets such names for a moment only,
+ * and the tree remembers them for as long as they are valid.
+ */
+import { BoundedMap } from '../../base/collections/bounded-map.ts';
+import { type ErrorCode, RingloadError, toRingloadError } from '../../base/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { compareUtf8 } from '../../base/text/utf8-order.ts';
+import type { FileRecord } from '../../cache/file-catalog.ts';
+import type { RingloadClient } from '../../client/client.ts';
+import { ON_SELECTED } from '../../client/peers.ts';
+import { RuleBook } from '../../cluster/state/rule-book.ts';
+import type { ChildrenPage } from '../../http/contract/services.ts';
+import { isAtOrBelow } from '../../stores/path.ts';
+import { isAlias } from './names.ts';
+import { directoryFacts, nameOf, type Node, type NodeTable } from './node-table.ts';
+import { retried } from '../../client/retried.ts';
+import { MINOR } from '../kernel/protocol.ts';
+import type { Counters, KernelFacts, MountSettings } from '../settings.ts';
+
+export interface TreeOptions {
+  readonly settings: Pick<MountSettings, 'refreshMs' | 'timeoutMs'>;
+  readonly kernel: Pick<KernelFacts, 'minor'>;
+  readonly table: NodeTable;
+  readonly client: Pick<RingloadClient, 'stat' | 'children' | 'listFiles'>;
+  readonly counters: Counters;
+  readonly logger: Logger;
+}
+
+export interface Entry {
+  readonly node: Node;
+  readonly name: string;
+  readonly isLoaded: boolean;
+}
+
+/** When the peers were asked. */
+export interface Stamp {
+  readonly atMs: number;
+  /** Changes that had been reported until then. */
+  readonly changeCount: number;
+}
+
+export interface Page {
+  readonly entries: readonly Entry[];
+  readonly stamp: Stamp;
+  /** Absent on the last page. */
+  readonly next: string | undefined;
+}
+
+/** A page, and where to go on in it. No entry is left only at the end of the directory. */
+export interface Position {
+  readonly page: Page;
+  readonly index: number;
+}
+
+interface KeptPage extends Page {
+  readonly directoryId: number;
+  /** By the id of a node, the index behind it. */
+  readonly indexes: ReadonlyMap<number, number>;
+  following?: Promise<KeptPage> | undefined;
+}
+
+type ListedFile = ChildrenPage['files'][number] & Partial<FileRecord>;
+
+const PAGE_COUNT = 1000;
+const KEPT_MAX_COUNT = 16 * PAGE_COUNT;
+const CHANGE_MAX_COUNT = 256;
+/** A name that is missing may appear through a load, which has to show within a second. */
+const MISSING_VALID_MS = 500;
+const SELF_EXPIRY_MS = 500;
+const DIRECTORY_MAX_COUNT = 100_000;
+const STORE_SILENCE_MS = 2000;
+const MISSING: readonly ErrorCode[] = ['ufs_not_found', 'not_found', 'invalid_argument'];
+
+export class Tree {
+  /** The rules of the cluster that touch the mount. */
+  rules = new RuleBook([]);
+  /** False until the rules are known, and with peers of a version that reports no changes. */
+  areChangesReported = false;
+  readonly #options: TreeOptions;
+  readonly #pages = new BoundedMap<KeptPage, KeptPage>(KEPT_MAX_COUNT, {
+    weightOf: ({ entries }) => Math.max(entries.length, PAGE_COUNT / 8),
+  });
+  /** By the id of the parent and the name. Only for kernels on which they expire by themselves. */
+  readonly #directories = new BoundedMap<string, { entry: Entry; stamp: Stamp }>(
+    DIRECTORY_MAX_COUNT,
+  );
+  readonly #changes: string[] = [];
+  readonly #isKernelOld: boolean;
+  #changeCount = 0;
+
+  constructor(options: TreeOptions) {
+    this.#options = options;
+    this.#isKernelOld = options.kernel.minor < MINOR.EXPIRE_ONLY;
+  }
+
+  stamp(): Stamp {
+    return { atMs: performance.now(), changeCount: this.#changeCount };
+  }
+
+  /** What was asked of the peers before now is not valid at and below the path. */
+  changed(path: string): void {
+    this.#changeCount++;
+    if (this.#changes.push(path) > CHANGE_MAX_COUNT) this.#changes.shift();
+  }
+
+  /** For nodes that have got other paths. Listings go on without their pages. */
+  dropPages(): void {
+    this.#pages.clear();
+    this.#directories.clear();
+  }
+
+  /** How much longer the kernel may use an entry. */
+  entryValidMs({ node, isLoaded }: Entry, stamp: Stamp): number {
+    const validMs = this.#validMs(node.path, node.isDirectory ? 'directory' : isLoaded, stamp);
+    return this.limitedMs(node, validMs);
+  }
+
+  /** The part of a time for which the kernel may get the name of a node. */
+  limitedMs(node: Node, validMs: number): number {
+    if (!this.#isKernelOld) return validMs;
+    const isLimited = this.expiresByItself(node.parentId, node.path, nameOf(node));
+    return isLimited ? Math.min(validMs, SELF_EXPIRY_MS) : validMs;
+  }
+
+  /** Whether the name may be a directory's on an old kernel. It must get no notification then. */
+  expiresByItself(parentId: number, path: string, name: string): boolean {
+    if (!this.#isKernelOld) return false;
+    return [false, true].some((isShadowed) => {
+      const directory = this.#options.table.find(directoryFacts(parentId, path, isShadowed, 0));
+      return directory !== undefined && nameOf(directory) === name;
+    });
+  }
+
+  missingValidMs(path: string, stamp: Stamp): number {
+    return Math.min(MISSING_VALID_MS, this.#validMs(path, false, stamp));
+  }
+
+  /** How much longer the kernel may use a listing with this page. */
+  listingValidMs(directory: Node, { entries, stamp }: Page): number {
+    const files = entries.filter(({ node }) => !node.isDirectory);
+    const isLoaded = files.length > 0 && files.every((file) => file.isLoaded);
+    return this.#validMs(directory.path, isLoaded, stamp);
+  }
+
+  /** Undefined: there is no such name. @throws what peers and connections report */
+  async lookup(parent: Node, name: string, deadlineMs: number): Promise<Entry | undefined> {
+    if (!this.#isKernelOld) return this.#ask(parent, name, deadlineMs);
+    const key = `${parent.id}/${name}`;
+    const known = this.#directories.use(key);
+    if (known && this.#validMs(known.entry.node.path, 'directory', known.stamp) > 0) {
+      // Changes of other paths do not age it.
+      known.stamp = { ...known.stamp, changeCount: this.#changeCount };
+      return known.entry;
+    }
+    const stamp = this.stamp();
+    const entry = await this.#ask(parent, name, deadlineMs);
+    if (entry) this.#remember(entry, stamp);
+    return entry;
+  }
+
+  #remember(entry: Entry, stamp: Stamp): void {
+    if (!entry.node.isDirectory || !this.#isKernelOld) return;
+    this.#directories.set(`${entry.node.parentId}/${entry.name}`, { entry, stamp });
+  }
+
+  #ask(parent: Node, name: string, deadlineMs: number): Promise<Entry | undefined> {
+    this.#options.counters.lookups++;
+    if (isAlias(name)) return this.#search(parent, name, deadlineMs);
+    const path = `${parent.path}/${name}`;
+    return retried(deadlineMs, this.#options.logger, async () => {
+      const entry = await this.#findInTime(parent, path);
+      this.#options.table.flush();
+      return entry;
+    });
+  }
+
+  /** @param after the last entry that the caller has; undefined: from the beginning */
+  async list(directory: Node, after: Node | undefined, deadlineMs: number): Promise<Position> {
+    let page = after && this.#pageWith(directory, after);
+    let index = (after && page?.indexes.get(after.id)) ?? 0;
+    page ??= await this.#fetchPage(directory, after && keyOf(after), deadlineMs);
+    for (; page.next !== undefined; index = 0) {
+      const next: string = page.next;
+      if (!page.following) {
+        const laterMs = performance.now() + this.#options.settings.timeoutMs;
+        const ahead = page;
+        ahead.following = this.#fetchPage(directory, next, laterMs);
+        ahead.following.catch(() => (ahead.following = undefined));
+      }
+      if (index < page.entries.length) break;
+      const before: KeptPage = page;
+      page = await (before.following ?? this.#fetchPage(directory, next, deadlineMs));
+      // Otherwise the first page of a listing would hold all others.
+      before.following = undefined;
+      this.#pages.set(page, page);
+    }
+    return { page, index };
+  }
+
+  #validMs(path: string, isLoaded: boolean | 'directory', { atMs, changeCount }: Stamp): number {
+    const newCount = this.#changeCount - changeCount;
+    if (newCount > this.#changes.length) return 0;
+    const touches = (other: string) => isAtOrBelow(other, path) || isAtOrBelow(path, other);
+    if (newCount > 0 && this.#changes.slice(-newCount).some(touches)) return 0;
+    const { freshness } = this.rules.effective(path);
+    const isBounded = freshness !== undefined && freshness !== 'immutable';
+    // The peer's answer may be as old as the rule allows, so nothing is left for the kernel. The name of
+    // a directory has no version, and its lookup would cost each open two requests to the store.
+    if (isBounded && isLoaded !== 'directory') return 0;
+    if (!isBounded && isLoaded !== false && this.areChangesReported) return Infinity;
+    return atMs + this.#options.settings.refreshMs - performance.now();
+  }
+
+  /** A file comes first, so that its lookup needs no listing. */
+  async #find(parent: Node, path: string): Promise<Entry | undefined> {
+    const { client } = this.#options;
+    let failure: RingloadError | undefined;
+    try {
+      const { source, ...file } = await client.stat(path);
+      return this.#fileEntry(parent, file, source === 'catalog');
+    } catch (thrown) {
+      // A token may not ask for a file above its paths, and the store may be away: both leave a directory.
+      failure = toRingloadError(thrown);
+      if (!('httpStatus' in failure.details)) throw failure;
+    }
+    if (await this.#isDirectory(parent, path)) return this.#directoryEntry(parent, path, false);
+    if (MISSING.includes(failure.code)) return undefined;
+    throw failure;
+  }
+
+  /** While the store is silent, cached files below a name prove that it is a directory. */
+  #findInTime(parent: Node, path: string): Promise<Entry | undefined> {
+    let timer: NodeJS.Timeout | undefined;
+    return new Promise<Entry | undefined>((resolve, reject) => {
+      const askCaches = async (): Promise<void> => {
+        if (await hasCachedBelow(this.#options.client, path))
+          resolve(this.#directoryEntry(parent, path, false));
+      };
+      timer = setTimeout(() => void askCaches().catch(() => undefined), STORE_SILENCE_MS);
+      this.#find(parent, path).then(resolve, reject);
+    }).finally(() => {
+      clearTimeout(timer);
+    });
+  }
+
+  async #isDirectory(parent: Node, path: string): Promise<boolean> {
+    const { client } = this.#options;
+    try {
+      const { files, directories, hasMarker, next } = await client.children({ path, limit: 2 });
+      if (hasMarker === true || files.length + directories.length > 0 || next !== undefined)
+        return true;
+    } catch (thrown) {
+      const error = toRingloadError(thrown);
+      if (MISSING.includes(error.code)) return false;
+      if (!error.code.startsWith('ufs_')) throw error;
+      // Without the store, the way to loaded directories is still known.
+      if (await hasCachedBelow(this.#options.client, path)) return true;
+      throw error;
+    }
+    // Without a marker, an empty directory shows only in its parent.
+    // A dot is the last character before a slash.
+    const beside = { path: parent.path, after: `${path}.\u{10ffff}`, limit: 1 };
+    return client.children(beside).then(
+      ({ directories }) => directories.includes(path),
+      () => false,
+    );
+  }
+
+  /** An alias does not say which key it stands for. */
+  async #search(parent: Node, name: string, deadlineMs: number): Promise<Entry | undefined> {
+    const begin = Array.from(name.slice(0, name.lastIndexOf('~')));
+    let after = begin.length > 1 ? `${parent.path}/${begin.slice(0, -1).join('')}` : undefined;
+    const beyond = `${parent.path}/${begin.join('')}\u{10ffff}`;
+    do {
+      const { entries, next } = await this.#fetchPage(parent, after, deadlineMs);
+      const found = entries.find((entry) => entry.name === name);
+      const last = entries.at(-1)?.node.path ?? '';
+      if (found || compareUtf8(last, beyond) > 0) return found;
+      after = next;
+    } while (after !== undefined && performance.now() < deadlineMs);
+    if (after === undefined) return undefined;
+    throw new RingloadError('deadline_exceeded', `search ${parent.path} for the alias ${name}`);
+  }
+
+  /** The newest one. */
+  #pageWith(directory: Node, { id }: Node): KeptPage | undefined {
+    let found: KeptPage | undefined;
+    for (const page of this.#pages.keys()) {
+      if (page.directoryId !== directory.id || !page.indexes.has(id)) continue;
+      if (!found || found.stamp.atMs < page.stamp.atMs) found = page;
+    }
+    return found && this.#pages.use(found);
+  }
+
+  #fetchPage(directory: Node, after: string | undefined, deadlineMs: number): Promise<KeptPage> {
+    const { client, table, counters } = this.#options;
+    return retried(deadlineMs, this.#options.logger, async () => {
+      const stamp = this.stamp();
+      const listed = await client.children({ path: directory.path, after, limit: PAGE_COUNT });
+      const files = await this.#asServed(directory, listed.files);
+      const paths = new Set(files.map(({ path }) => path));
+      for (const path of listed.directories) {
+        // A file with the name of the directory would be on an earlier page.
+        if (after?.startsWith(path) === true && (await this.#stat(path))) paths.add(path);
+      }
+      const entries = [
+        ...files.map((file) => this.#fileEntry(directory, file, file.loadedBy !== undefined)),
+        ...listed.directories.map((path) => this.#directoryEntry(directory, path, paths.has(path))),
+      ];
+      if (listed.directories.length > 0) {
+        entries.sort((a, b) => compareKeys(a.node, b.node));
+      }
+      table.flush();
+      for (const entry of entries) this.#remember(entry, stamp);
+      counters.listedPages++;
+      const indexes = new Map(entries.map(({ node }, index) => [node.id, index + 1]));
+      const page = { entries, indexes, stamp, next: listed.next, directoryId: directory.id };
+      this.#pages.set(page, page);
+      return page;
+    });
+  }
+
+  /** The listed files, each with its record if it is loaded. */
+  async #asServed(directory: Node, files: readonly ListedFile[]): Promise<ListedFile[]> {
+    const served: ListedFile[] = [];
+    let records = new Map<string, FileRecord>();
+    let next: string | undefined = '';
+    for (const file of files) {
+      // Records come from every depth, so those of subdirectories between two files are skipped.
+      while (next !== undefined && compareUtf8(next, file.path) < 0) {
+        const before = Array.from(file.path).slice(0, -1).join('');
+        const page = await this.#options.client.listFiles({
+          root: `${directory.path}/`,
+          after: compareUtf8(next, before) > 0 ? next : before,
+          limit: PAGE_COUNT,
+        });
+        records = new Map(page.files.map((record) => [record.path, record]));
+        ({ next } = page);
+      }
+      const record = records.get(file.path);
+      if (record?.loadedBy === undefined) served.push(file);
+      else if (record.version === file.version) served.push(record);
+      else served.push((await this.#stat(file.path)) ?? file);
+    }
+    return served;
+  }
+
+  #stat(path: string): Promise<FileRecord | undefined> {
+    return this.#options.client.stat(path).catch((thrown: unknown) => {
+      if (MISSING.includes(toRingloadError(thrown).code)) return undefined;
+      throw thrown;
+    });
+  }
+
+  #fileEntry(parent: Node, file: ListedFile, isLoaded: boolean): Entry {
+    const node = this.#options.table.intern({
+      parentId: parent.id,
+      path: file.path,
+      isDirectory: false,
+      isShadowed: false,
+      version: file.version,
+      sizeBytes: file.sizeBytes,
+      mtimeMs: file.mtimeMs,
+      segmentSizeBytes: file.segmented === true ? (file.segmentSizeBytes ?? 0) : 0,
+      replicaCount: isLoaded ? (file.on ? ON_SELECTED : (file.replicaCount ?? 1)) : 0,
+    });
+    return this.#entry(node, isLoaded);
+  }
+
+  #directoryEntry(parent: Node, path: string, isShadowed: boolean): Entry {
+    const facts = directoryFacts(parent.id, path, isShadowed, parent.mtimeMs);
+    return this.#entry(this.#options.table.intern(facts), false);
+  }
+
+  #entry(node: Node, isLoaded: boolean): Entry {
+    const { counters, logger } = this.#options;
+    const name = nameOf(node);
+    if (isAlias(name)) {
+      counters.aliases++;
+      logger.warn('a key cannot be the name of a file, and has an alias', {
+        path: node.path,
+        name,
+      });
+    }
+    return { node, name, isLoaded };
+  }
+}
+
+/** A file of that very path does not count. */
+export async function hasCachedBelow(
+  client: TreeOptions['client'],
+  path: string,
+): Promise<boolean> {
+  const { files } = await client.listFiles({ root: path, limit: 2 });
+  return files.some((file) => file.path !== path);
+}
+
+/** The order of a listing. */
+export function compareKeys(left: Node, right: Node): number {
+  return compareUtf8(keyOf(left), keyOf(right));
+}
+
+function keyOf({ path, isDirectory }: Node): string {
+  return isDirectory ? `${path}/` : path;
+}

@@ -1,0 +1,215 @@
+/**
+ * The bytes that the daemon holds. The kernel keeps what was read in its page cache, so a block stays
+ * only until it has been read or stored once.
+ *
+ * Blocks are cut from slabs, and a slab is used again when its last block is gone. Slabs are never freed:
+ * a buffer for each block would cost page faults and full collections of garbage, more than its bytes do.
+ */
+import type { Channel } from '../kernel/channel.ts';
+import type { Node } from '../nodes/node-table.ts';
+import type { Peers } from '../../client/peers.ts';
+import { TRANSFER_MAX_BYTES } from '../kernel/protocol.ts';
+import type { MountSettings } from '../settings.ts';
+import { newSlabMemory } from './slab-memory.ts';
+
+export interface BlocksOptions {
+  readonly settings: Pick<MountSettings, 'readAheadBytes' | 'timeoutMs'>;
+  readonly peers: Pick<Peers, 'read' | 'readFiles'>;
+  readonly channel: Pick<Channel, 'store'>;
+}
+
+/** Valid until {@link Blocks.release}. */
+export interface Memory {
+  readonly bytes: Buffer;
+  readonly slab: Slab | undefined;
+}
+
+/** A small file, or an aligned part of a large one. */
+export interface Block extends Memory {
+  readonly node: Node;
+  readonly index: number;
+  readonly slab: Slab;
+  readonly isFilled: Promise<boolean>;
+  /** Ends its fetch. */
+  readonly done: (isFilled: boolean) => void;
+  isFetching: boolean;
+  unreadBytes: number;
+}
+
+interface Slab {
+  readonly bytes: Buffer;
+  usedBytes: number;
+  /** Each block in the map, and each fetch, store and reader of one. */
+  holders: number;
+}
+
+export const BLOCK_BYTES = TRANSFER_MAX_BYTES;
+/** Most blocks that one request to a peer fetches. */
+export const RUN_MAX_COUNT = 4;
+const SLAB_BYTES = RUN_MAX_COUNT * BLOCK_BYTES;
+/** Beyond `readAheadBytes`, for the requests of the kernel that are under way. */
+const SPARE_SLAB_COUNT = 2;
+export const PAGE_BYTES = 4096;
+
+export class Blocks {
+  readonly #options: BlocksOptions;
+  /** The oldest first. */
+  readonly #blocks = new Map<number | string, Block>();
+  readonly #free: Slab[] = [];
+  #current: Slab | undefined;
+  #unmadeCount: number;
+  /** Of the blocks that are being fetched or stored. */
+  #busyBytes = 0;
+
+  constructor(options: BlocksOptions) {
+    this.#options = options;
+    this.#unmadeCount = Math.floor(options.settings.readAheadBytes / SLAB_BYTES) + SPARE_SLAB_COUNT;
+  }
+
+  /** Bytes that may be fetched ahead now. */
+  get roomBytes(): number {
+    return this.#options.settings.readAheadBytes / 2 - this.#busyBytes;
+  }
+
+  /** Whether it is there or under way. */
+  has(node: Node, index: number): boolean {
+    return this.#blocks.has(keyOf(node, index));
+  }
+
+  hold(node: Node, index: number): Block | undefined {
+    const block = this.#blocks.get(keyOf(node, index));
+    if (block) block.slab.holders++;
+    return block;
+  }
+
+  /** Memory for a read that cannot wait. */
+  take(length: number): Memory {
+    const slab = length <= SLAB_BYTES ? this.#slabFor(length) : undefined;
+    return { slab, bytes: slab ? cut(slab, length) : Buffer.allocUnsafe(length) };
+  }
+
+  release({ slab }: Memory): void {
+    if (!slab || --slab.holders > 0) return;
+    slab.usedBytes = 0;
+    if (slab !== this.#current) this.#free.push(slab);
+  }
+
+  /** The kernel has got so many more of its bytes. */
+  consume(block: Block, byteCount: number): void {
+    block.unreadBytes -= byteCount;
+    if (block.unreadBytes <= 0) this.#drop(block);
+  }
+
+  /** Fetches neighbouring blocks with one request. None: there is no memory. */
+  fetchRun(node: Node, first: number, count: number): Block[] {
+    const { peers, settings } = this.#options;
+    const offset = first * BLOCK_BYTES;
+    const length = Math.min(count * BLOCK_BYTES, node.sizeBytes - offset);
+    const slab = this.#slabFor(length);
+    if (!slab) return [];
+    const bytes = slab.bytes.subarray(slab.usedBytes, slab.usedBytes + length);
+    const blocks = Array.from({ length: count }, (_, at) => this.#add(node, first + at, slab));
+    const end = (isFilled: boolean) => (): void => {
+      for (const { done } of blocks) done(isFilled);
+    };
+    const deadlineMs = performance.now() + settings.timeoutMs / 2;
+    peers.read(node, offset, bytes, deadlineMs).then(end(true), end(false));
+    return blocks;
+  }
+
+  /** Fetches small files in batches, as many as there is memory for. */
+  fetchFiles(nodes: readonly Node[]): Block[] {
+    const blocks: Block[] = [];
+    for (const node of nodes) {
+      const slab = this.#slabFor(node.sizeBytes);
+      if (!slab) break;
+      blocks.push(this.#add(node, 0, slab));
+    }
+    this.#options.peers.readFiles(blocks);
+    return blocks;
+  }
+
+  /** Moves blocks that have just been requested into the page cache. False: none has got there. */
+  async store(blocks: readonly Block[]): Promise<boolean> {
+    for (const { slab } of blocks) slab.holders++;
+    const areFilled = await Promise.all(blocks.map(({ isFilled }) => isFilled));
+    const parts = blocks
+      .filter(({ unreadBytes }, at) => areFilled[at] === true && unreadBytes > 0)
+      .map(({ node, index, bytes }) => ({ nodeId: node.id, offset: index * BLOCK_BYTES, bytes }));
+    const byteCount = parts.reduce((sum, { bytes }) => sum + bytes.length, 0);
+    this.#busyBytes += byteCount;
+    const areStored = parts.length > 0 ? await this.#options.channel.store(parts) : areFilled;
+    this.#busyBytes -= byteCount;
+    for (const block of blocks) {
+      this.#drop(block);
+      this.release(block);
+    }
+    return areStored.includes(true);
+  }
+
+  #add(node: Node, index: number, slab: Slab): Block {
+    const bytes = cut(slab, Math.min(BLOCK_BYTES, node.sizeBytes - index * BLOCK_BYTES));
+    let settle: (isFilled: boolean) => void;
+    const block: Block = {
+      node,
+      index,
+      slab,
+      bytes,
+      isFilled: new Promise((resolve) => (settle = resolve)),
+      done: (isFilled) => {
+        block.isFetching = false;
+        this.#busyBytes -= bytes.length;
+        if (!isFilled) this.#drop(block);
+        this.release(block);
+        settle(isFilled);
+      },
+      isFetching: true,
+      unreadBytes: bytes.length,
+    };
+    slab.holders++;
+    this.#busyBytes += bytes.length;
+    const earlier = this.#blocks.get(keyOf(node, index));
+    if (earlier) this.#drop(earlier);
+    this.#blocks.set(keyOf(node, index), block);
+    return block;
+  }
+
+  #drop(block: Block): void {
+    const key = keyOf(block.node, block.index);
+    if (this.#blocks.get(key) === block && this.#blocks.delete(key)) this.release(block);
+  }
+
+  /** A slab with room for so many bytes. The oldest blocks make room, unless they are under way. */
+  #slabFor(length: number): Slab | undefined {
+    const current = this.#current;
+    const fits = (): boolean => current !== undefined && current.usedBytes + length <= SLAB_BYTES;
+    if (fits()) return current;
+    if (this.#free.length === 0 && this.#unmadeCount > 0) {
+      this.#unmadeCount--;
+      return (this.#current = { bytes: newSlabMemory(SLAB_BYTES), usedBytes: 0, holders: 0 });
+    }
+    for (const block of this.#blocks.values()) {
+      if (this.#free.length > 0 || block.isFetching) break;
+      this.#drop(block);
+      if (fits()) return current;
+    }
+    const slab = this.#free.pop();
+    return slab && (this.#current = slab);
+  }
+}
+
+export function blockIndexOf(offset: number): number {
+  return Math.floor(offset / BLOCK_BYTES);
+}
+
+/** Whole pages are used, which bounds the number of blocks. */
+function cut(slab: Slab, length: number): Buffer {
+  const at = slab.usedBytes;
+  slab.usedBytes += Math.ceil(length / PAGE_BYTES) * PAGE_BYTES;
+  slab.holders++;
+  return slab.bytes.subarray(at, at + length);
+}
+
+function keyOf({ id }: Node, index: number): number | string {
+  return index === 0 ? id : `${id} ${index}`;
+}

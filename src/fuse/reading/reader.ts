@@ -1,0 +1,98 @@
+/** Responds to READ: from the blocks that were fetched ahead, and with what a peer sends for the rest. */
+import { constants } from 'node:fs';
+import { setTimeout as delay } from 'node:timers/promises';
+import { toRingloadError } from '../../base/errors.ts';
+import { BLOCK_BYTES, blockIndexOf, Blocks, type BlocksOptions, type Memory } from './blocks.ts';
+import type { FuseRequest } from '../kernel/channel.ts';
+import { isSmallFile, type Node, type NodeTable } from '../nodes/node-table.ts';
+import { LargeFiles, SmallFiles } from './read-ahead.ts';
+import type { Counters } from '../settings.ts';
+
+export interface ReaderOptions extends BlocksOptions {
+  readonly table: NodeTable;
+  readonly counters: Counters;
+}
+
+/** `flags` are those with which the file was opened. */
+export interface WantedBytes {
+  readonly offset: number;
+  readonly length: number;
+  readonly flags: number;
+}
+
+/** A peer trusts what the store said about a file that was never loaded for a second. */
+const PEER_MEMORY_MS = 1100;
+/** A shorter response is copied in less time than it takes to hand it to another thread. */
+const BESIDE_MIN_BYTES = 128 * 1024;
+
+export class Reader {
+  readonly #options: ReaderOptions;
+  readonly #blocks: Blocks;
+  readonly #small: SmallFiles;
+  readonly #large: LargeFiles;
+
+  constructor(options: ReaderOptions) {
+    this.#options = options;
+    this.#blocks = new Blocks(options);
+    this.#small = new SmallFiles(this.#blocks, options.table, options.counters);
+    this.#large = new LargeFiles(this.#blocks, options.counters);
+  }
+
+  /** @throws as `Peers.read` */
+  async read(request: FuseRequest, node: Node, wanted: WantedBytes): Promise<void> {
+    const { offset, flags } = wanted;
+    const end = Math.min(offset + wanted.length, node.sizeBytes);
+    if (end <= offset) {
+      request.respond();
+      return;
+    }
+    this.#options.counters.readBytes += end - offset;
+    if (this.#options.settings.readAheadBytes > 0) {
+      const files = isSmallFile(node) ? this.#small : this.#large;
+      files.readAhead(node, offset, end - offset, (flags & constants.O_DIRECT) === 0);
+    }
+    const blocks = this.#blocks;
+    // The kernel takes a short response for the end of the file, so a read may span any number of blocks.
+    const first = blockIndexOf(offset);
+    const count = blockIndexOf(end - 1) + 1 - first;
+    const ahead = Array.from({ length: count }, (_, at) => blocks.hold(node, first + at));
+    const held: Memory[] = ahead.filter((block) => block !== undefined);
+    const parts: Buffer[] = [];
+    let partsEnd = offset;
+    const fetchUpTo = async (upTo: number): Promise<void> => {
+      const missing = blocks.take(upTo - partsEnd);
+      held.push(missing);
+      await this.#fetch(node, partsEnd, missing.bytes, request.deadlineMs);
+      parts.push(missing.bytes);
+      partsEnd = upTo;
+    };
+    try {
+      for (const block of ahead) {
+        if (!block || !(await block.isFilled)) continue;
+        const begin = block.index * BLOCK_BYTES;
+        if (partsEnd < begin) await fetchUpTo(begin);
+        const part = block.bytes.subarray(partsEnd - begin, end - begin);
+        blocks.consume(block, part.length);
+        parts.push(part);
+        partsEnd += part.length;
+      }
+      if (partsEnd < end) await fetchUpTo(end);
+      if (end - offset < BESIDE_MIN_BYTES) request.respond(...parts);
+      else await request.respondBeside(parts);
+    } finally {
+      for (const memory of held) blocks.release(memory);
+    }
+  }
+
+  async #fetch(node: Node, offset: number, bytes: Buffer, deadlineMs: number): Promise<void> {
+    const { peers } = this.#options;
+    try {
+      await peers.read(node, offset, bytes, deadlineMs);
+    } catch (thrown) {
+      if (node.replicaCount > 0 || toRingloadError(thrown).code !== 'ufs_changed') throw thrown;
+      // The listing may have been newer than what the peer remembers.
+      await delay(PEER_MEMORY_MS);
+      await peers.read(node, offset, bytes, deadlineMs);
+    }
+  }
+}

@@ -1,0 +1,489 @@
+/**
+ * One pass of a job run: lists the path once and settles every file in it.
+ *
+ * Pure. It takes listing pages, answers of owners and ring changes, and emits effects. The job run
+ * decides what a completed pass proves and what follows. Memory is bounded by the windows in the
+ * limits, independent of the size of the job.
+ */
+import type { WireError } from '../../../../base/errors.ts';
+import type { PeerId } from '../../../../base/ids.ts';
+import type { UfsObject, UnlistedPath } from '../../../../stores/under-store.ts';
+import { comparePaths } from '../../../../stores/path.ts';
+import type { Fit } from '../../../../cluster/state/records/job-record.ts';
+import { Assigner } from '../tasks/assigner.ts';
+import { FileRestarts } from './file-restarts.ts';
+import { countedOf, openFile, type PassFile, type FileWindow } from './file-window.ts';
+import { Fifo } from '../../fifo.ts';
+import { HashChecks } from './hash-checks.ts';
+import type { IncidentLog } from '../progress/incident-log.ts';
+import { OriginChecks, type ChecksumAnswer } from './origin-checks.ts';
+import { PassAccount } from './pass-account.ts';
+import type { JobPage } from '../../listing/root-pages.ts';
+import type { Placement } from '../../placement.ts';
+import {
+  leaseOf,
+  type HashReply,
+  type PassRef,
+  type ResultFrame,
+  type RunningNews,
+  type TaskResult,
+} from '../../protocol.ts';
+import { Replacements } from './replacements.ts';
+import type { RunStart } from '../run/run-contract.ts';
+import { isWireError, type RunEffect } from '../run/run-events.ts';
+import { buildBatch } from '../tasks/task-batch.ts';
+import { TaskFailures } from '../tasks/task-failures.ts';
+import {
+  cutUnit,
+  isFirstCopy,
+  partOf,
+  unitCountOf,
+  type PassTask,
+  type Unit,
+} from '../tasks/unit.ts';
+
+const LIST_PAGE_MAX_COUNT = 1000;
+
+export interface PassOptions extends Pick<
+  RunStart,
+  'spec' | 'limits' | 'accepts' | 'placement' | 'random'
+> {
+  readonly ref: PassRef;
+  /** The files that are settled already, when the pass continues from a checkpoint. */
+  readonly window: FileWindow;
+  readonly listingDone: boolean;
+  /** Of a load with `fit`. It is known before the first page. */
+  readonly fit?: () => Fit | undefined;
+  readonly firstTaskId: number;
+  /** Segments may be on non-owners, so peers are asked before the under store. */
+  readonly askPeersFirst: boolean;
+  /** Objects that did not match their checksums in earlier passes. The pass adds to the set. */
+  readonly corrupt: Set<string>;
+  readonly incidents: IncidentLog;
+  readonly emit: (effect: RunEffect) => void;
+  /** Called when the job cannot succeed, whatever happens to its other files. */
+  readonly failJob: (error: WireError) => void;
+}
+
+export class Pass {
+  readonly #options: PassOptions;
+  readonly #assigner: Assigner;
+  readonly #account: PassAccount;
+  readonly #restarts = new FileRestarts();
+  readonly #toOpen = new Fifo<PassFile>();
+  readonly #checks: OriginChecks;
+  readonly #hashes: HashChecks;
+  readonly #failures: TaskFailures;
+  readonly #replacements: Replacements;
+  #placement: Placement;
+  #listed: string | undefined;
+  #listing = false;
+  #listingDone: boolean;
+  #nowMs = 0;
+
+  constructor(options: PassOptions) {
+    const { limits, spec, placement, random, firstTaskId, askPeersFirst } = options;
+    this.#options = options;
+    this.#placement = placement;
+    [this.#hashes, this.#checks] = this.#openChecks();
+    this.#account = new PassAccount(options.window, {
+      segmentSizeBytes: spec.segmentSizeBytes,
+      // Only the first pass counts checksums. Later passes find the files resident.
+      countsChecks: options.ref.pass === 1 && !spec.metadataOnly,
+      isSound: (file) => this.#checks.isSound(file),
+    });
+    this.#listed = options.window.cursor;
+    this.#listingDone = options.listingDone;
+    this.#assigner = new Assigner({
+      limits,
+      placement,
+      random,
+      firstTaskId,
+      askPeersFirst,
+      shape: spec,
+      onSettled: (unit) => {
+        this.#unitSettled(unit);
+      },
+      onMoved: (unit) => {
+        this.#account.countMoved(unit.file);
+      },
+    });
+    this.#failures = this.#openFailures();
+    this.#replacements = new Replacements({
+      assigner: this.#assigner,
+      retry: (task, error) => this.#failures.retry(task, error, this.#nowMs),
+      fail: (task, error) => this.#failures.fail(task, error),
+    });
+  }
+
+  #openFailures(): TaskFailures {
+    const { limits, spec, incidents, failJob } = this.#options;
+    return new TaskFailures({
+      limits,
+      assigner: this.#assigner,
+      account: this.#account,
+      incidents,
+      failJob,
+      waitsForRoom: (task, error) => this.#replacements.waitsForRoom(task, error),
+      failFile: (file, error) => {
+        // A reader's fetch fails in the same way, unless it takes the file in several segments.
+        const isCut = file.object.sizeBytes > (limits.readSegmentBytes ?? spec.segmentSizeBytes);
+        if (error.code === 'ufs_corrupt' && isCut && !file.failure) this.#checks.discard(file);
+        this.#failFile(file, error);
+      },
+      restat: (task, error) => {
+        this.#restat(task, error);
+      },
+    });
+  }
+
+  #openChecks(): [HashChecks, OriginChecks] {
+    const { ref, spec, limits, corrupt, emit, firstTaskId } = this.#options;
+    const placement = (): Placement => this.#placement;
+    const restart = this.#startOver.bind(this);
+    const fail = this.#failFile.bind(this);
+    const name = `${leaseOf(ref)}/${String(ref.term)}.${String(firstTaskId)}`;
+    const hashes = new HashChecks({ name, shape: spec, limits, placement, emit, restart, fail });
+    const parts = { jobId: ref.jobId, spec, hashes, placement, corrupt, emit, fail };
+    const isInForce = (file: PassFile): boolean => this.#replacements.isInForce(file);
+    return [hashes, new OriginChecks({ ...parts, isInForce, refetch: restart })];
+  }
+
+  #unitSettled(unit: Unit): void {
+    if (this.#replacements.takeSettled(unit)) {
+      this.#account.settleIfOver(unit.file);
+      return;
+    }
+    this.#hashes.unitSettled(unit);
+    this.#account.unitSettled(unit);
+  }
+
+  get window(): FileWindow {
+    return this.#options.window;
+  }
+  get listingDone(): boolean {
+    return this.#listingDone;
+  }
+  /** Every listed file is settled, and the listing is complete. */
+  get isSettled(): boolean {
+    return this.#listingDone && this.window.length === 0;
+  }
+  get retryQueueLength(): number {
+    return this.#assigner.retryQueueLength;
+  }
+  get openUnitCount(): number {
+    return this.#assigner.openUnitCount;
+  }
+  /** The end of the longest wait that the under store has announced to tasks. */
+  get pausedUntilMs(): number {
+    return this.#failures.pausedUntilMs;
+  }
+  get nextTaskId(): number {
+    return this.#assigner.nextTaskId;
+  }
+  outCountOf(peer: PeerId): number {
+    return this.#assigner.outCountOf(peer);
+  }
+
+  /** The silent owners that the pass waits for. Empty when it can go on without them. */
+  get awaitedPeers(): readonly PeerId[] {
+    return this.#listing ? [] : this.#assigner.awaitedPeers;
+  }
+
+  setPlacement(placement: Placement): void {
+    this.#placement = placement;
+    this.#assigner.setPlacement(placement);
+  }
+
+  losePeer(peer: PeerId): void {
+    this.#assigner.losePeer(peer);
+  }
+
+  /** Does everything that the current state allows. */
+  pump(nowMs: number): void {
+    this.#nowMs = nowMs;
+    this.settleWhatIsOver();
+    this.#openUnits();
+    this.#listMore();
+    this.#hashes.pump();
+    if (!this.#hashes.isBusy) this.#replacements.pump();
+    if (nowMs >= this.pausedUntilMs) this.#sendBatches();
+    this.window.mergeSettled();
+  }
+
+  /** Settles files whose last answers have arrived. Also called during the comparison. */
+  settleWhatIsOver(): void {
+    for (const { file, found } of this.#restarts.takeReady()) if (found) this.#restart(file, found);
+    this.#account.settleFailed();
+    this.window.mergeSettled();
+  }
+
+  tick(nowMs: number): void {
+    this.#nowMs = nowMs;
+    this.#hashes.tick(nowMs);
+    for (const task of this.#assigner.tick(nowMs)) this.#failures.takeSilence(task, nowMs);
+    for (const { to, ...tasks } of this.#assigner.takeRecalls(nowMs)) {
+      const recall = { ...this.#options.ref, ...tasks };
+      this.#options.emit({ kind: 'recall', to, recall });
+    }
+  }
+
+  // --- listing ---
+
+  #listMore(): void {
+    if (this.#listing || this.#listingDone) return;
+    // Each page costs a request, so a page is requested only when there is room for many files.
+    const { windowFiles } = this.#options.limits;
+    const limit = Math.min(LIST_PAGE_MAX_COUNT, Math.max(1, Math.floor(windowFiles / 4)));
+    if (this.window.length + limit > windowFiles) return;
+    this.#listing = true;
+    this.#options.emit({ kind: 'list', after: this.#listed, limit });
+  }
+
+  takePage(page: JobPage): void {
+    if (!this.#listing) return;
+    this.#listing = false;
+    const { unlisted = [] } = page;
+    let unlistedCount = 0;
+    for (const object of page.objects) {
+      for (let root = unlisted[unlistedCount]; root; root = unlisted[unlistedCount]) {
+        if (comparePaths(root.path, object.path) > 0) break;
+        this.#addUnlisted(root);
+        unlistedCount += 1;
+      }
+      this.#addFile(object);
+    }
+    for (const root of unlisted.slice(unlistedCount)) this.#addUnlisted(root);
+    if (page.cursor !== undefined) this.#listed = page.cursor;
+    this.#listingDone = page.done;
+  }
+
+  /**
+   * Adds a path that cannot be listed, at its place in the order. It counts as a failed file, or as
+   * filtered if a rule of the store excludes it.
+   */
+  #addUnlisted({ path, error, isExcluded }: UnlistedPath): void {
+    const object = { path, sizeBytes: 0, version: '', mtimeMs: 0 };
+    if (isExcluded) {
+      this.window.addFiltered(object);
+      return;
+    }
+    const file = openFile(object, 0);
+    this.window.add(file);
+    this.#failFile(file, error);
+  }
+
+  #addFile(object: UfsObject): void {
+    if (!this.#options.accepts(object)) {
+      this.window.addFiltered(object);
+      return;
+    }
+    const file = openFile(object, 0);
+    this.#cut(file, object);
+    if (file.partial) countedOf(file).listedBytes = file.partial.bytes;
+    this.window.add(file);
+    // The file is not fetched once more: it is unknown now which of its copies were deleted.
+    const refusal = object.refusal ?? this.#checks.corruptionOf(file);
+    if (refusal) this.#failFile(file, refusal);
+    else this.#toOpen.push(file);
+  }
+
+  /** Gives the file this object, and the units that the load needs of it. */
+  #cut(file: PassFile, object: UfsObject): void {
+    const { spec, fit } = this.#options;
+    const { segmentSizeBytes, metadataOnly } = spec;
+    file.object = object;
+    file.partial = partOf(object, segmentSizeBytes, fit?.()?.part);
+    file.unitCount =
+      file.partial?.indexes.length ?? unitCountOf(object.sizeBytes, segmentSizeBytes, metadataOnly);
+    if (!file.partial) return;
+    // A checksum needs all bytes.
+    const { hash: _hash, mayHaveChecksum: _sum, ...unchecked } = object;
+    file.object = unchecked;
+  }
+
+  #openUnits(): void {
+    const { segmentSizeBytes, metadataOnly } = this.#options.spec;
+    while (this.#assigner.openUnitCount < this.#options.limits.windowUnits) {
+      const file = this.#toOpen.peek();
+      if (!file) return;
+      if (file.failure !== undefined || file.openedCount >= file.unitCount) {
+        this.#toOpen.shift();
+        continue;
+      }
+      if (this.#checks.awaitsChecksum(file)) {
+        // The file is added to the queue again when the answer arrives.
+        this.#toOpen.shift();
+        continue;
+      }
+      const unit = cutUnit(file, file.openedCount, segmentSizeBytes, metadataOnly);
+      file.openedCount += 1;
+      this.#assigner.open(unit);
+    }
+  }
+
+  takeChecksum(answer: ChecksumAnswer): void {
+    const file = this.#checks.takeChecksum(answer);
+    if (file) this.#toOpen.push(file);
+  }
+
+  takeDiscarded(path: string): void {
+    const file = this.#checks.takeOrderEnd(path);
+    if (file?.failure) this.#account.settleIfOver(file);
+    else if (file) this.#startOver(file);
+  }
+
+  takeHash(id: string, reply: HashReply | WireError, nowMs: number): void {
+    const file = this.#hashes.takeReply(id, reply, nowMs);
+    if (file) this.#account.settleIfOver(file);
+  }
+
+  takeRecorded(path: string, error: WireError | undefined): void {
+    const marked = error && this.#checks.markedFile(path);
+    // Its home would go on refusing the file, although the load says that it is cached.
+    if (error && marked) this.#failFile(marked, error);
+    const file = this.#checks.takeOrderEnd(path);
+    if (file) this.#account.settleIfOver(file);
+  }
+
+  /** The same version once more. Its owners acknowledge everything again. */
+  #startOver(file: PassFile): void {
+    file.check?.reset();
+    file.acknowledged = [];
+    this.#restart(file, file.object);
+  }
+
+  // --- assignment and answers ---
+
+  #sendBatches(): void {
+    const { ref, spec, limits, emit } = this.#options;
+    const { taskRetryMaxCount, followMinBytes } = limits;
+    const context = {
+      pass: ref,
+      epoch: this.#placement.epoch,
+      spec,
+      taskRetryMaxCount,
+      followMinBytes,
+      isSparing: this.#options.fit?.()?.evictsLoaded === false,
+    };
+    for (const batch of this.#assigner.takeBatches(this.#nowMs)) {
+      emit({ kind: 'send', to: batch.to, batch: buildBatch(context, batch) });
+    }
+  }
+
+  batchTaken(to: PeerId, window: { windowTasks: number; windowBytes: number }): void {
+    this.#assigner.acknowledge(to, window);
+  }
+
+  batchFailed(to: PeerId, taskIds: readonly number[], nowMs: number): void {
+    this.#assigner.returnBatch(to, taskIds, nowMs);
+  }
+
+  /** @returns true when an owner acknowledged something for the first time. */
+  takeResults(
+    from: PeerId,
+    frame: Pick<ResultFrame, 'results' | keyof RunningNews>,
+    nowMs: number,
+  ): boolean {
+    this.#nowMs = nowMs;
+    this.#assigner.hear(from, nowMs);
+    this.#assigner.takeNews(from, frame);
+    let holdsMore = false;
+    for (const result of frame.results) {
+      const stored = result.status !== 'failed';
+      const answered = this.#assigner.takeAnswered(from, result.id, { stored, nowMs });
+      if (!answered) continue;
+      const { task, isLate } = answered;
+      this.#replacements.takeResult(task, result);
+      if (stored) holdsMore = this.#takeStored(task, result) || holdsMore;
+      else if (!isLate) this.#failures.take(task, result.error ?? NO_REASON, nowMs);
+      this.#account.settleIfOver(task.unit.file);
+    }
+    return holdsMore;
+  }
+
+  #takeStored(task: PassTask, result: TaskResult): boolean {
+    const isNew = this.#account.takeStored(task, result);
+    if (isFirstCopy(task) && result.status === 'loaded') this.#failures.takeProgress();
+    if (task.unit.closed) return isNew;
+    if (result.digest !== undefined) this.#hashes.takeCopy(task.unit, result.digest);
+    this.#assigner.addHolder(task);
+    return isNew;
+  }
+
+  #failFile(file: PassFile, error: WireError): void {
+    if (file.failure) return;
+    const { path } = file.object;
+    this.#account.fail(file, error);
+    this.#restarts.end(path);
+    this.#assigner.closeAll(file);
+    const failure = { path, code: error.code, message: error.message };
+    this.#options.incidents.fileFailed(failure);
+    this.#options.emit({ kind: 'file-failed', failure });
+    this.#account.settleIfOver(file);
+  }
+
+  // --- files that change under us ---
+
+  /** The object has changed or is gone. It is looked up before any other work on its file. */
+  #restat(task: PassTask, error: WireError): void {
+    const { file } = task.unit;
+    const { restartMaxCount } = this.#options.limits;
+    if (!this.#restarts.isUnderWay(file) && file.restartCount >= restartMaxCount) {
+      this.#failures.fail(task, error);
+      return;
+    }
+    this.#assigner.park(task.unit);
+    if (!this.#restarts.report(task, error)) return;
+    file.restartCount += 1;
+    file.openedCount = file.unitCount;
+    const { path, hash } = file.object;
+    this.#options.emit({ kind: 'stat', path, wantsHash: hash !== undefined });
+  }
+
+  takeStat(path: string, found: UfsObject | WireError): void {
+    const restart = this.#restarts.of(path);
+    if (!restart || restart.found) return;
+    const { file, reports, openedCount } = restart;
+    if (isWireError(found)) {
+      this.#failFile(file, found);
+    } else if (!isSameObject(file.object, found)) {
+      this.#assigner.closeAll(file);
+      restart.found = found;
+    } else {
+      // The owner saw an outdated answer of the under store: the object has not changed. The work
+      // that is already done counts.
+      this.#restarts.end(path);
+      file.openedCount = openedCount;
+      this.#toOpen.push(file);
+      for (const { task, error } of reports) {
+        if (!task.unit.closed) this.#failures.retry(task, error, this.#nowMs);
+      }
+    }
+  }
+
+  /** The file starts over with `found` as its object. No task of the old version is out. */
+  #restart(file: PassFile, found: UfsObject): void {
+    if (found.version !== file.object.version) {
+      file.checksumState = 'unasked';
+      file.check = undefined;
+      file.isRefetched = false;
+    }
+    file.hashCheck = undefined;
+    file.isChecked = false;
+    file.isMarked = false;
+    file.switching = 'none';
+    file.recorded = [];
+    // Its counters begin with the size that it was listed with.
+    countedOf(file);
+    this.#cut(file, found);
+    this.#account.restart(file);
+    this.#toOpen.push(file);
+  }
+}
+
+const NO_REASON: WireError = { code: 'internal', message: 'the owner gave no reason' };
+
+function isSameObject(a: UfsObject, b: UfsObject): boolean {
+  return a.version === b.version && a.sizeBytes === b.sizeBytes;
+}

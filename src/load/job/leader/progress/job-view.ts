@@ -1,0 +1,260 @@
+/** Builds the status of a job from its record and, on the leader, from its live run. */
+import type { PeerId, Term } from '../../../../base/ids.ts';
+import type { ClusterState } from '../../../../cluster/state/cluster-state.ts';
+import {
+  isActiveState,
+  type JobRecord,
+  type PeerTally,
+} from '../../../../cluster/state/records/job-record.ts';
+import type { Bottlenecks } from './bottleneck-watch.ts';
+import { addTally, countersFrom, InventorySum } from './counters.ts';
+import type { RunView } from '../run/run-contract.ts';
+import type {
+  Certificate,
+  FailedFile,
+  JobCounters,
+  JobStatus,
+  PeerRow,
+} from '../../report/job-status.ts';
+import {
+  caveatsOf,
+  FREE_ADVICE,
+  hiddenWarnings,
+  keptFileWarnings,
+  noMatchWarning,
+  partWarning,
+  storeWaitWarning,
+} from '../../report/warnings.ts';
+import type { JobSpec } from '../../spec/spec.ts';
+
+export interface ViewContext {
+  readonly state: ClusterState;
+  readonly term: Term;
+  readonly leaderId: PeerId | undefined;
+  /** Total time of the job's runs. */
+  readonly elapsedMs: number;
+  /** True when the answering peer could not confirm that its state is current. */
+  readonly stale: boolean;
+  /** Path of the list of failed files on this peer. */
+  readonly failuresSavedTo: string | undefined;
+  /** Leaves out failures, incidents and peers: for lists of many jobs. Default false. */
+  readonly brief?: boolean;
+  /** Place of a waiting job in the queue. */
+  readonly queuePlace?: number | undefined;
+  /** What is left of a wait that a store has announced to the live run. Default 0. */
+  readonly storeWaitMs?: number | undefined;
+  /** Of the live run. */
+  readonly bottlenecks?: Bottlenecks | undefined;
+}
+
+/** @param run the live run, on the leader. Without it the figures come from the last checkpoint. */
+export function viewJob(
+  record: JobRecord,
+  run: RunView | undefined,
+  context: ViewContext,
+): JobStatus {
+  const tallies = run?.tallies ?? recordedTallies(record);
+  const counters = withTraffic(run?.counters ?? recordedCounters(record), tallies);
+  const { leaderId, brief = false } = context;
+  const failures = run?.failures ?? recordedFailures(record);
+  // Why not while it runs: a file that matches may still be listed.
+  const noMatch =
+    record.state === 'SUCCEEDED' ? noMatchWarning(record.spec as JobSpec, counters) : undefined;
+  const storeWaitMs = isActiveState(record.state) ? Math.ceil(context.storeWaitMs ?? 0) : 0;
+  const bottlenecks = run && isActiveState(record.state) ? context.bottlenecks : undefined;
+  const bottleneck = storeWaitMs > 0 ? 'store' : bottlenecks?.ofJob;
+  const caveats = record.checkpoint?.caveats ?? caveatsOf(record.spec as JobSpec);
+  const fit = run?.fit ?? record.checkpoint?.fit;
+  const warnings = [
+    partWarning(fit, record.state === 'SUCCEEDED' ? 'cached' : 'to be cached') ?? [],
+    storeWaitMs > 0 ? storeWaitWarning(storeWaitMs) : [],
+    noMatch ?? warningOf(counters, failures) ?? [],
+    record.checkpoint?.listWarning ?? [],
+    removalWarnings(record, context.state),
+    hiddenWarnings(record.spec as JobSpec, context.state),
+    run && counters.listedFiles === 0 ? markerWarnings(record) : [],
+  ].flat();
+  return {
+    id: record.id,
+    spec: brief ? briefly(record.spec as JobSpec) : (record.spec as JobSpec),
+    ...(record.scheduleId !== undefined && { scheduleId: record.scheduleId }),
+    state: stateOf(record, run, context),
+    ...(context.queuePlace !== undefined && { queuePlace: context.queuePlace }),
+    ...(warnings.length > 0 && { warning: warnings.join('; ') }),
+    ...(storeWaitMs > 0 && { storeWaitMs }),
+    ...(bottleneck && { bottleneck }),
+    ...(caveats.length > 0 && { caveats }),
+    ...(record.failure && { failure: record.failure }),
+    createdAtMs: record.createdAtMs,
+    ...(record.endedAtMs !== undefined && { endedAtMs: record.endedAtMs }),
+    elapsedMs: context.elapsedMs,
+    counters,
+    ...(fit && { fit }),
+    listingDone: run?.listingDone ?? record.checkpoint?.listingDone ?? false,
+    pass: run?.pass ?? record.checkpoint?.pass ?? 1,
+    retryQueueLength: run?.retryQueueLength ?? 0,
+    peers: brief ? [] : peerRows(context.state, tallies, run, bottlenecks),
+    ...missedPeersOf(run, context.state),
+    ...(counters.loadedBytes > 0 && { amplification: counters.ufsBytes / counters.loadedBytes }),
+    trafficIncomplete: isTrafficIncomplete(record, tallies),
+    ...(record.digest !== undefined && {
+      digest: record.digest,
+      certificate: certificateOf(record, context),
+    }),
+    failedFiles: brief ? [] : failures,
+    recentFailedTasks: brief ? [] : (run?.failedTasks ?? []),
+    recentRetryingTasks: brief ? [] : (run?.retryingTasks ?? []),
+    ...(counters.failedFiles > 0 &&
+      context.failuresSavedTo !== undefined && { failedFilesSavedTo: context.failuresSavedTo }),
+    term: context.term,
+    epoch: context.state.epoch,
+    ...(leaderId !== undefined && { leaderId }),
+    stale: context.stale,
+  };
+}
+
+/** The record of a job that has given way keeps the state of its last checkpoint. */
+function stateOf(
+  { state }: JobRecord,
+  run: RunView | undefined,
+  { queuePlace }: ViewContext,
+): JobStatus['state'] {
+  if (!isActiveState(state)) return state;
+  return queuePlace === undefined ? (run?.state ?? state) : 'WAITING';
+}
+
+function missedPeersOf(
+  run: RunView | undefined,
+  { members }: ClusterState,
+): Pick<JobStatus, 'missedPeers'> {
+  const missed = (run?.missedPeers ?? []).map((peer) => members.get(peer)?.address ?? peer);
+  return missed.length === 0 ? {} : { missedPeers: missed.sort() };
+}
+
+/** From so many failed files on, it is no accident that nearly all of them do not exist. */
+const WARNED_MIN_COUNT = 100;
+const WARNED_SHARE = 0.9;
+
+/**
+ * Says that a load has not heard from the store; and early that it has a wrong list of paths, because a
+ * long list takes hours.
+ */
+function warningOf(
+  { listedFiles, failedFiles, uncomparedFiles }: JobCounters,
+  failures: readonly FailedFile[],
+): string | undefined {
+  if (uncomparedFiles > 0) {
+    return `the store did not answer: ${uncomparedFiles} cached files could not be compared with it, and no deleted file was removed: ${FREE_ADVICE}`;
+  }
+  if (failedFiles < WARNED_MIN_COUNT || failedFiles < WARNED_SHARE * listedFiles) return undefined;
+  const missing = failures.filter(({ code }) => code === 'ufs_not_found').length;
+  if (missing < WARNED_SHARE * failures.length) return undefined;
+  return `nearly all paths do not exist: ${failedFiles} of ${listedFiles}`;
+}
+
+function markerWarnings({ spec, state }: JobRecord): string[] {
+  const { path, when } = spec as JobSpec;
+  return when !== undefined && isActiveState(state) ? [`the load waits for ${path}/${when}`] : [];
+}
+
+/** Says why files that the store has deleted may still be cached. */
+function removalWarnings(
+  { spec, failure, checkpoint }: JobRecord,
+  { members }: ClusterState,
+): string[] {
+  if (checkpoint?.kept) {
+    const { skippedFiles, removedFiles } = countersFrom(checkpoint.counters);
+    // Without files of earlier loads there is no sign that anything was deleted.
+    const unreached = skippedFiles + removedFiles > 0 ? checkpoint.kept.unreached : [];
+    const late = unreached.map(
+      (peer) =>
+        `${members.get(peer)?.address ?? peer} was unreachable: if it has deleted files, it removes them when it is back`,
+    );
+    return [...keptFileWarnings(checkpoint.kept), ...late];
+  }
+  const hasListingFailed = failure?.code.startsWith('ufs_') === true && !checkpoint?.listingDone;
+  if (!hasListingFailed || (spec as JobSpec).keepDeleted) return [];
+  return [`the listing was empty or incomplete, so no deleted file was removed: ${FREE_ADVICE}`];
+}
+
+/** Shortens a long list of paths, because a list of jobs is one answer. */
+function briefly(spec: JobSpec): JobSpec {
+  if (spec.paths === undefined || spec.paths.length <= BRIEF_PATH_COUNT) return spec;
+  return { ...spec, paths: spec.paths.slice(0, BRIEF_PATH_COUNT) };
+}
+
+const BRIEF_PATH_COUNT = 10;
+
+function certificateOf({ checkpoint }: JobRecord, { state, brief }: ViewContext): Certificate {
+  const combined = new InventorySum();
+  const peers: Certificate['peers'][number][] = [];
+  for (const [id, sum] of Object.entries(checkpoint?.expected ?? {})) {
+    const peerId = id as PeerId;
+    combined.addAll(new InventorySum(sum));
+    const address = state.members.get(peerId)?.address ?? '';
+    peers.push({ peerId, address, ...new InventorySum(sum).toJSON() });
+  }
+  peers.sort((a, b) => (a.address < b.address ? -1 : 1));
+  const epoch = checkpoint?.epoch ?? 0;
+  return { ...combined.toJSON(), epoch, peers: brief === true ? [] : peers };
+}
+
+/** Whether a peer ended before it reported all its work. That part of the traffic is unknown. */
+function isTrafficIncomplete(
+  { checkpoint, digest }: JobRecord,
+  tallies: ReadonlyMap<PeerId, PeerTally>,
+): boolean {
+  const isGone = (peer: PeerId): boolean => digest !== undefined && !checkpoint?.expected[peer];
+  return [...tallies].some(([peer, { previous }]) => previous.ufsBytes > 0 || isGone(peer));
+}
+
+function recordedTallies(record: JobRecord): ReadonlyMap<PeerId, PeerTally> {
+  return new Map(Object.entries(record.checkpoint?.tallies ?? {}) as [PeerId, PeerTally][]);
+}
+
+/**
+ * While a later pass counts again, the counters of the previous pass apply. This is also true for a
+ * job that was stopped in the meantime.
+ */
+function recordedCounters({ checkpoint }: JobRecord): JobCounters {
+  return countersFrom(checkpoint?.lastPassCounters ?? checkpoint?.counters ?? {});
+}
+
+function recordedFailures({ checkpoint }: JobRecord): readonly FailedFile[] {
+  const failures = checkpoint?.lastPassCounters ? checkpoint.lastPassFailures : undefined;
+  return failures ?? checkpoint?.failures ?? [];
+}
+
+function withTraffic(counters: JobCounters, tallies: ReadonlyMap<PeerId, PeerTally>): JobCounters {
+  let ufsBytes = 0;
+  let copiedBytes = 0;
+  for (const { previous, current } of tallies.values()) {
+    ufsBytes += previous.ufsBytes + current.ufsBytes;
+    copiedBytes += previous.copiedBytes + current.copiedBytes;
+  }
+  return { ...counters, ufsBytes, copiedBytes };
+}
+
+function peerRows(
+  state: ClusterState,
+  tallies: ReadonlyMap<PeerId, PeerTally>,
+  run: RunView | undefined,
+  bottlenecks: Bottlenecks | undefined,
+): PeerRow[] {
+  const rows: PeerRow[] = [];
+  for (const [peerId, { previous, current }] of tallies) {
+    const sum = addTally(previous, current);
+    const bottleneck = bottlenecks?.ofOwner(peerId);
+    rows.push({
+      peerId,
+      address: state.members.get(peerId)?.address ?? '',
+      segmentCount: sum.segmentCount,
+      storedBytes: sum.storedBytes,
+      ufsBytes: sum.ufsBytes,
+      copiedBytes: sum.copiedBytes,
+      inflightTaskCount: run?.outCountOf(peerId) ?? 0,
+      ...(bottleneck && { bottleneck }),
+    });
+  }
+  return rows.sort((a, b) => (a.address < b.address ? -1 : 1));
+}

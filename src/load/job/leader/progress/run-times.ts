@@ -1,0 +1,78 @@
+/**
+ * Measures how long runs take. Uses the monotonic clock of this peer, because wall clocks jump.
+ * Every peer measures all active runs. The leader commits its figure with each checkpoint. The next
+ * leader continues from that figure and adds the time that passed on its own clock, so time without
+ * a leader counts, too. Time since the last checkpoint is lost only if all peers end at once.
+ *
+ * Invariant: while this peer lives and the run is active, the figure never gets smaller.
+ */
+import type { Clock } from '../../../../base/clock.ts';
+import type { JobId } from '../../../../base/ids.ts';
+import type { ClusterState } from '../../../../cluster/state/cluster-state.ts';
+import type { Command } from '../../../../cluster/state/commands.ts';
+import {
+  isActiveState,
+  runElapsedOf,
+  type JobRecord,
+} from '../../../../cluster/state/records/job-record.ts';
+
+interface Mark {
+  readonly record: JobRecord;
+  /** Time that the run had taken when the monotonic clock was at `atMs`. */
+  readonly elapsedMs: number;
+  readonly atMs: number;
+}
+
+export class RunTimes {
+  readonly #clock: Pick<Clock, 'nowMs'>;
+  readonly #marks = new Map<JobId, Mark>();
+  #jobs: ClusterState['jobs'] | undefined;
+
+  constructor(clock: Pick<Clock, 'nowMs'>) {
+    this.#clock = clock;
+  }
+
+  /** Must be called after every change of the replicated state. */
+  follow({ jobs }: ClusterState): void {
+    if (jobs === this.#jobs) return;
+    this.#jobs = jobs;
+    for (const id of this.#marks.keys()) if (!jobs.has(id)) this.#marks.delete(id);
+    for (const record of jobs.values()) {
+      if (!isActiveState(record.state)) this.#marks.delete(record.id);
+      else if (this.#marks.get(record.id)?.record !== record) this.#mark(record);
+    }
+  }
+
+  /** Time of all runs of the job, in whole milliseconds. */
+  elapsedOf(record: JobRecord): number {
+    return record.elapsedBeforeMs + this.#runOf(record);
+  }
+
+  /** The command to commit, with the time that the run has taken. */
+  timed(command: Command): Command {
+    switch (command.kind) {
+      case 'job.checkpoint':
+      case 'job.finish':
+      case 'job.stop': {
+        const record = this.#jobs?.get(command.jobId);
+        return record ? { ...command, elapsedMs: this.#runOf(record) } : command;
+      }
+      default:
+        return command;
+    }
+  }
+
+  #runOf(record: JobRecord): number {
+    const mark = this.#marks.get(record.id);
+    if (!mark || mark.record.run !== record.run) return runElapsedOf(record);
+    return Math.round(mark.elapsedMs + this.#clock.nowMs() - mark.atMs);
+  }
+
+  #mark(record: JobRecord): void {
+    const atMs = this.#clock.nowMs();
+    const before = this.#marks.get(record.id);
+    const knownMs = before?.record.run === record.run ? before.elapsedMs + atMs - before.atMs : 0;
+    const elapsedMs = Math.max(knownMs, record.runElapsedMs ?? 0);
+    this.#marks.set(record.id, { record, elapsedMs, atMs });
+  }
+}

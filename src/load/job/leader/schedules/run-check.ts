@@ -1,0 +1,137 @@
+/**
+ * Finds out whether a load that has SUCCEEDED is still current, without a task for any file.
+ *
+ * The job's certificate has the sum of the digests of all records, and such a digest follows from what a
+ * listing tells of a file. So the leader lists the paths and adds the digests up: an equal sum means the
+ * same files in the same versions. Then each owner counts what it still has of the segments and records
+ * that the job held there. If the ring is the same and all counts are those of the certificate, a new
+ * job would load nothing. Files that others have brought into the caches since, and that the store has
+ * deleted, are removed as a job would do it.
+ *
+ * Every doubt counts as a change: the job that follows decides. If the leader has the sums of the last
+ * listing by ranges of paths, the check marks the ranges that differ, and that job loads only these.
+ */
+import type { PeerId } from '../../../../base/ids.ts';
+import { DigestSum } from '../../../../cache/digest.ts';
+import type { ClusterState } from '../../../../cluster/state/cluster-state.ts';
+import {
+  sameSpec,
+  wholeCopyAmong,
+  type JobCheckpoint,
+  type JobRecord,
+} from '../../../../cluster/state/records/job-record.ts';
+import { leaseOf, type OwnerTransport, type PassRef } from '../../protocol.ts';
+import { hasOneRoot } from '../../listing/roots.ts';
+import type { JobSpec } from '../../spec/spec.ts';
+import type { TaskSignals } from '../../task-signals.ts';
+import { Attempts, type AttemptsOptions } from '../attempts.ts';
+import { InventorySum } from '../progress/counters.ts';
+import { type Caches, DeletedFiles } from '../deleted-files.ts';
+import { InventoryRound } from '../run/inventory-comparison.ts';
+import { JobLister, type JobListerOptions } from '../job-lister.ts';
+import { ListedRanges } from './listed-ranges.ts';
+import type { RunListings } from './run-listings.ts';
+import { currentOf } from '../../../../cluster/state/records/snapshot-record.ts';
+
+export interface RunCheckOptions
+  extends AttemptsOptions, Pick<JobListerOptions, 'stores' | 'logger'> {
+  readonly state: () => ClusterState;
+  readonly owners: Pick<OwnerTransport, 'inventory'>;
+  /** Absent: deleted files stay. */
+  readonly caches: Caches | undefined;
+  readonly listings?: RunListings;
+}
+
+interface CheckedRun {
+  readonly schedule: { readonly id: string; readonly revision: number };
+  /** The last one of the schedule. */
+  readonly job: JobRecord;
+  /** What would be loaded now. */
+  readonly spec: JobSpec;
+}
+
+const PAGE_MAX_COUNT = 1000;
+
+/**
+ * @param signals their abort ends the work
+ * @throws RingloadError when the store cannot be listed
+ */
+export async function isStillCurrent(
+  { schedule, job, spec }: CheckedRun,
+  options: RunCheckOptions,
+  signals: TaskSignals,
+): Promise<boolean> {
+  const { checkpoint, id: jobId, run, term } = job;
+  const { caches, state, listings } = options;
+  if (job.state !== 'SUCCEEDED' || checkpoint?.epoch !== state().epoch) return false;
+  if (spec.reload || spec.verify || !sameSpec(job.spec, spec)) return false;
+  // A load by hand may have published other files since.
+  const set = state().snapshots.get(spec.path);
+  if (spec.snapshot && (!set || currentOf(set).jobId !== jobId)) return false;
+  const pass = { jobId, run, term, pass: checkpoint.pass };
+  const parts = { ...options, spec, signals, attempts: new Attempts(options) };
+  const lister = new JobLister(parts);
+  const known = listings?.of(schedule.id, jobId);
+  // A file that changed under the job has another version in the certificate than in its listing.
+  const last = known && isCertified(known, spec, checkpoint) ? known : undefined;
+  const listed = last?.forComparison() ?? new ListedRanges(spec);
+  await listInto(listed, lister);
+  last?.markDifferences(listed);
+  const isSame = isCertified(listed, spec, checkpoint);
+  const isCurrent = isSame && !listed.total.isDoubted;
+  if (!last && isSame) listings?.set(schedule.id, job, listed);
+  if (!last && !isCurrent) return false;
+  const { lastFree } = state();
+  // After the listing, which may take long: the counts are of the time of the success.
+  if (!(await holdTheSame(pass, spec, checkpoint, options))) return false;
+  if (!isCurrent) {
+    if (last) listings?.set(schedule.id, job, last, { job, revision: schedule.revision, lastFree });
+    return false;
+  }
+  if (caches && !spec.keepDeleted) {
+    const roots = await lister.roots();
+    const removal = { ...parts, caches, roots, holder: leaseOf(pass), onRemoved: () => undefined };
+    await new DeletedFiles(removal).run((after, limit) => lister.next(after, limit));
+  }
+  return checkpoint.epoch === state().epoch;
+}
+
+/** Whether the files of the listing are those whose records the certificate counts. */
+function isCertified({ total }: ListedRanges, spec: JobSpec, { expected }: JobCheckpoint): boolean {
+  // With selected peers the number of homes differs from file to file, so one copy is compared.
+  const whole = spec.on && wholeCopyAmong(Object.values(expected));
+  const replicaCount = whole ? 1 : spec.replicaCount;
+  const certified = new InventorySum();
+  for (const sum of whole ? [whole] : Object.values(expected))
+    certified.addAll(new InventorySum(sum));
+  const { recordCount, recordDigest } = certified.toJSON();
+  // Each file has a record at each of its homes.
+  const copies = new DigestSum();
+  for (let copy = 0; copy < replicaCount; copy++) copies.addAll(total.digest);
+  return total.fileCount * replicaCount === recordCount && copies.toString() === recordDigest;
+}
+
+async function listInto(listed: ListedRanges, lister: JobLister): Promise<void> {
+  for (let after: string | undefined, isDone = false; !isDone;) {
+    const page = await lister.next(after, PAGE_MAX_COUNT);
+    listed.add(page);
+    after = page.cursor ?? after;
+    isDone = page.done;
+  }
+}
+
+async function holdTheSame(
+  pass: PassRef,
+  spec: JobSpec,
+  { expected }: JobCheckpoint,
+  { owners, state }: RunCheckOptions,
+): Promise<boolean> {
+  const afterFree = state().lastFree;
+  const round = new InventoryRound(expected, { retryMs: 0, afterFree });
+  const request = { ...pass, ...(hasOneRoot(spec) && { path: spec.path }), afterFree };
+  const compare = async (peer: PeerId): Promise<void> => {
+    round.mismatch(peer, await owners.inventory(peer, { ...request, hasEnded: true }));
+  };
+  await Promise.allSettled(round.open().map(compare));
+  return round.isDone;
+}

@@ -1,0 +1,115 @@
+/**
+ * Connects this peer to its cluster in production: opens the REST port and the links, and the files
+ * for the Raft log and the identity.
+ */
+import { sortedSet } from '../../../base/model/copies.ts';
+import type { AccessWatch } from '../../../http/auth/io/access-watch.ts';
+import { CLUSTER_FORMAT } from '../../../cluster/state/cluster-format.ts';
+import type { Announcement } from '../../../cluster/state/records/member.ts';
+import { advertisedHost, tlsOf } from '../../../admin/config/trust.ts';
+import type { ClusterParts } from '../../../cluster/membership/cluster-parts.ts';
+import { createPeerNetwork, type WsPeerNetwork } from '../../../cluster/links/ws-peer-network.ts';
+import { openFileLogStorage } from '../../../raft/io/file-log-storage.ts';
+import type { Closer } from '../../closer.ts';
+import { formCluster, type LinkRules } from './form-cluster.ts';
+import { raftFolder, writeIdentity } from '../../../cluster/membership/io/identity.ts';
+import type { LocalParts, OpenedLocalParts } from '../local-parts.ts';
+import type { NodeOptions } from '../../node-options.ts';
+import { SecondCluster } from '../../../cluster/membership/entering/home-calls.ts';
+import { ReplicatedState } from '../../../cluster/membership/consensus/replicated-state.ts';
+import { httpPortOf, type HttpPort } from '../../ports/http-port.ts';
+
+type Context = NodeOptions & {
+  readonly local: OpenedLocalParts;
+  readonly closer: Closer;
+};
+
+type OpenedCluster = ClusterParts & { readonly rest: HttpPort; readonly second: SecondCluster };
+
+/** What every part gets that is opened after the cluster. */
+export interface Wiring extends Context {
+  readonly cluster: OpenedCluster;
+  readonly access: AccessWatch;
+}
+
+/** @throws address_in_use, peer_refused, data_corrupt */
+export async function openClusterParts(context: Context): Promise<OpenedCluster> {
+  const { config } = context.loaded;
+  const { dataDir, join: joinAddresses } = config.peer;
+  const { closer } = context;
+  const rest = httpPortOf('rest', context);
+  const ground = {
+    openLinks: async (rules: LinkRules) => {
+      const network = openLinks(context, rules);
+      network.attach(rest.server);
+      await rest.listen(config.peer.host, config.peer.restPort);
+      closer.add('serving threads', () => rest.closeThreads());
+      closer.addPort('REST port', () => rest.close());
+      return { network, announcement: announcementOf(context, rest.port) };
+    },
+    openLog: () => openFileLogStorage(raftFolder(dataDir), context.logger),
+    remember: (identity: LocalParts['identity']) => writeIdentity(dataDir, identity),
+  };
+  const state = new ReplicatedState();
+  const { expect } = config.cluster;
+  const onWait = (text: string): void => {
+    rest.explainWait(text);
+  };
+  const parts = await formCluster({
+    onWait,
+    ...context,
+    config,
+    joinAddresses,
+    expect,
+    ground,
+    state,
+  });
+  const second = new SecondCluster({
+    own: parts.membership.clusterId,
+    state: () => state.current,
+    jobRetentionMs: config.load.jobRetentionMs,
+    clock: context.local.clock,
+  });
+  parts.homes.onHome = (home) => {
+    second.called(home);
+  };
+  return { ...parts, rest, second };
+}
+
+function openLinks(context: Context, rules: LinkRules): WsPeerNetwork {
+  const { local, loaded, logger, closer } = context;
+  const { secrets, config } = loaded;
+  const network = createPeerNetwork({
+    ...rules,
+    identity: { id: local.identity.peerId, generation: local.identity.generation },
+    secrets: secrets.clusterSecrets,
+    isSecretOptional: config.cluster.secretOptional,
+    tls: tlsOf(config),
+    clock: local.clock,
+    random: local.random(),
+    logger,
+    limits: {
+      pingIntervalMs: config.liveness.pingIntervalMs,
+      deadAfterMs: config.liveness.linkTimeoutMs,
+      idleAfterMs: config.liveness.linkIdleMs,
+    },
+  });
+  closer.add('peer links', () => network.close());
+  return network;
+}
+
+function announcementOf({ local, loaded }: Context, restPort: number): Announcement {
+  const { peer } = loaded.config;
+  const host = advertisedHost(peer);
+  return {
+    id: local.identity.peerId,
+    address: `${host}:${String(restPort)}`,
+    dataEndpoint: `http://${host}:${String(local.dataServer.port)}`,
+    weight: peer.weight,
+    zone: peer.zone,
+    ...(peer.labels.length > 0 && { labels: sortedSet(peer.labels) }),
+    capacityBytes: local.store.configuredBytes,
+    generation: local.identity.generation,
+    reads: { format: CLUSTER_FORMAT, generation: local.identity.generation },
+  };
+}

@@ -1,0 +1,88 @@
+/** Founds or joins a cluster, and stores the membership before this peer answers as a member. */
+import { randomUUID } from 'node:crypto';
+import { clusterId, type ClusterId, type RaftId } from '../../../base/ids.ts';
+import type { Logger } from '../../../base/logger.ts';
+import type { Announcement } from '../../../cluster/state/records/member.ts';
+import { Entrance } from '../../../cluster/membership/entering/entrance.ts';
+import type { HomeListener } from '../../../cluster/membership/entering/home-calls.ts';
+import {
+  FOUNDER_RAFT_ID,
+  type Identity,
+  type Membership,
+} from '../../../cluster/membership/membership.ts';
+import type { PeerCalls } from '../../../cluster/membership/peer-calls.ts';
+import type { PeerAddress } from '../../../cluster/peer-network.ts';
+import type { LocalParts } from '../local-parts.ts';
+
+export interface EnterOptions {
+  /** `host:port` of peers to form a cluster with. When empty, this peer founds one alone. */
+  readonly joinAddresses: readonly string[];
+  /** Empty peers that found a cluster together; 0: peers with `joinAddresses` only join one. */
+  readonly expect: number;
+  readonly local: Pick<LocalParts, 'clock' | 'random' | 'identity'>;
+  readonly ground: {
+    /** Resolves when the identity is durable. */
+    remember(identity: Identity): Promise<void>;
+  };
+  readonly logger: Logger;
+  readonly giveUp: AbortSignal;
+  /** Told what a peer without a cluster waits for. */
+  readonly onWait?: (text: string) => void;
+}
+
+export interface Entered {
+  readonly membership: Membership;
+  /** The other members, as the cluster named them. */
+  readonly members: readonly PeerAddress[];
+}
+
+export async function enterCluster(
+  options: EnterOptions,
+  calls: PeerCalls,
+  announcement: Announcement,
+  homes: HomeListener,
+): Promise<Entered> {
+  const { joinAddresses: addresses, expect, local, ground, logger, giveUp, onWait } = options;
+  const { agreed, ...identity } = local.identity;
+  const remember = async (id: ClusterId, raftId: RaftId): Promise<Membership> => {
+    const membership = { clusterId: id, raftId, isEntering: true } as const;
+    await ground.remember({ ...identity, membership });
+    return membership;
+  };
+  if (addresses.length === 0) {
+    answerAsMember(calls);
+    return { membership: await remember(newClusterId(), FOUNDER_RAFT_ID), members: [] };
+  }
+  const entrance = new Entrance({
+    clock: local.clock,
+    random: local.random(),
+    calls,
+    announcement,
+    addresses,
+    expect,
+    agreed,
+    newClusterId,
+    logger,
+    rememberAgreement: (founding) => ground.remember({ ...identity, agreed: founding }),
+    rememberEntry: async (entry) => {
+      await remember(entry.clusterId, entry.raftId);
+    },
+    ...(onWait && { onWait }),
+    signal: giveUp,
+  });
+  homes.onHome = ({ addresses: members }) => {
+    entrance.lookAt(members);
+  };
+  calls.meet.handle((proposal) => entrance.answer(proposal));
+  const { clusterId: id, raftId, members } = await entrance.enter();
+  return { membership: { clusterId: id, raftId, isEntering: true }, members };
+}
+
+/** Tells peers without a cluster that this one has a cluster. */
+export function answerAsMember(calls: PeerCalls): void {
+  calls.meet.handle(() => ({ isMember: true }));
+}
+
+function newClusterId(): ClusterId {
+  return clusterId(randomUUID());
+}

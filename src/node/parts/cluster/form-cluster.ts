@@ -1,0 +1,255 @@
+/**
+ * Connects a peer to its cluster: membership, consensus and ring. Works over any transport and log
+ * storage.
+ */
+import type { ClusterId, PeerId } from '../../../base/ids.ts';
+import { ChangesInForce } from '../../../cluster/state/changes-in-force.ts';
+import { readsFormat } from '../../../cluster/state/cluster-format.ts';
+import { isPresent, type Announcement, presentIds } from '../../../cluster/state/records/member.ts';
+import type { RingloadConfig } from '../../../admin/config/schema/schema.ts';
+import { admitJoiners } from '../../../cluster/membership/entering/entrance.ts';
+import { Replacement } from '../../../cluster/membership/entering/replacement.ts';
+import { MemberSearch, AddressBook } from '../../../cluster/membership/member-search.ts';
+import type { PeerNetwork } from '../../../cluster/peer-network.ts';
+import { createConsensus } from '../../../raft/create-consensus.ts';
+import type { LogStorage } from '../../../raft/log/log-storage.ts';
+import type { ConsensusStart } from '../../../raft/options.ts';
+import type { Closer } from '../../closer.ts';
+import { FreesInForce } from '../../../cluster/membership/frees-in-force.ts';
+import {
+  type Identity,
+  type Membership,
+  checkSameCluster,
+  FOUNDER_RAFT_ID,
+} from '../../../cluster/membership/membership.ts';
+import { answerAsMember, enterCluster, type EnterOptions } from './enter-cluster.ts';
+import type { LocalParts } from '../local-parts.ts';
+import { OPEN_CALLS, peerCalls, RELAY_FORMAT } from '../../../cluster/membership/peer-calls.ts';
+import { HomeListener, HomeCalls } from '../../../cluster/membership/entering/home-calls.ts';
+import { LinkKeeper } from '../../../cluster/membership/link-keeper.ts';
+import { Proposer } from '../../../cluster/membership/consensus/proposer.ts';
+import { hasLeft } from '../../../cluster/membership/leaving.ts';
+import { Recovery } from '../../../cluster/membership/consensus/recovery.ts';
+import { RaftLink } from '../../../cluster/membership/consensus/raft-link.ts';
+import type { ReplicatedState } from '../../../cluster/membership/consensus/replicated-state.ts';
+import { RingView, linkView } from '../../../cluster/membership/ring-view.ts';
+import {
+  answerAlive,
+  refuseDuplicateId,
+  DuplicateIdWatch,
+} from '../../../cluster/membership/duplicate-id-watch.ts';
+import type { ClusterParts } from '../../../cluster/membership/cluster-parts.ts';
+import type { AccessWatch } from '../../../http/auth/io/access-watch.ts';
+
+/** Rules that decide which peers may connect. */
+export interface LinkRules {
+  readonly clusterId: () => ClusterId | undefined;
+  readonly isMember: (id: PeerId) => boolean;
+  readonly joinRequestTypes: readonly string[];
+}
+
+/** The transport and storage of the cluster: sockets and files in production. */
+export interface ClusterBackend {
+  openLinks(
+    rules: LinkRules,
+  ): Promise<{ readonly network: PeerNetwork; readonly announcement: Announcement }>;
+  openLog(): Promise<LogStorage>;
+  /** Resolves when the identity is durable. */
+  remember(identity: Identity): Promise<void>;
+}
+
+export interface FormOptions extends EnterOptions {
+  readonly config: Pick<RingloadConfig, 'raft' | 'liveness' | 'tls'>;
+  readonly local: Pick<LocalParts, 'clock' | 'random' | 'identity' | 'cluster' | 'stalls'>;
+  readonly ground: ClusterBackend;
+  /** Must be new. */
+  readonly state: ReplicatedState;
+  readonly closer: Closer;
+  /** Absent: no principal has limits. */
+  readonly access?: Pick<AccessWatch, 'list'>;
+  /** Characters of the cluster state in one message of a snapshot. Default 512 Ki. */
+  readonly snapshotPieceMaxChars?: number;
+}
+
+/** @throws peer_refused, data_dir_foreign, data_corrupt */
+export async function formCluster(options: FormOptions): Promise<ClusterParts> {
+  const { config, joinAddresses, local, ground, state, closer, logger, giveUp } = options;
+  const { snapshotPieceMaxChars: pieceMaxChars } = options;
+  const { clock, random } = local;
+  const self = local.identity.peerId;
+  const book = new AddressBook(self);
+  const { network, announcement } = await ground.openLinks(linkRules(local, state, book));
+  const calls = peerCalls(self, network, {
+    clock,
+    isReachable: (peer) => ring.readPlacement().isReachable(peer),
+    canRelay: (peer) => {
+      const member = state.current.members.get(peer);
+      return member !== undefined && readsFormat(member, RELAY_FORMAT);
+    },
+  });
+  const homes = new HomeListener(calls);
+  const { linkTimeoutMs } = config.liveness;
+  answerAlive({ network, calls, linkTimeoutMs, clock }, (id, raftId) =>
+    hasLeft(state.current, id, raftId),
+  );
+  const known = local.identity.membership;
+  let membership = known;
+  if (membership) {
+    answerAsMember(calls);
+    await checkSameCluster(calls, joinAddresses, membership.clusterId);
+  } else {
+    const entered = await enterCluster(options, calls, announcement, homes);
+    book.tell(entered.members);
+    membership = entered.membership;
+  }
+  local.cluster.id = membership.clusterId;
+
+  const raftLink = new RaftLink({
+    self: membership.raftId,
+    calls,
+    state: () => state.current,
+    clock,
+    logger,
+    ownDelayMs: () => local.stalls?.expectedDelayMs() ?? 0,
+    onDelayExpected: (peer, delayMs) => network.expectDelay?.(peer, delayMs),
+    ...(pieceMaxChars !== undefined && { pieceMaxChars }),
+  });
+  closer.add('raft link', () => raftLink.close());
+  const others = () => book.peers([...state.current.members.values()].filter(isPresent));
+  const consensus = await createConsensus({
+    ...config.raft,
+    id: membership.raftId,
+    start: startOf(membership),
+    storage: await ground.openLog(),
+    stateMachine: state,
+    transport: raftLink,
+    clock,
+    random: random(),
+    logger,
+  });
+  closer.add('consensus', () => consensus.stop());
+  if (membership.isEntering) await ground.remember(settled(local.identity, membership));
+  raftLink.attach(consensus);
+  const { raftId } = membership;
+  const leader = (): PeerId | undefined => {
+    const { leaderId } = consensus.status();
+    if (leaderId === undefined) return undefined;
+    return leaderId === membership.raftId ? self : raftLink.peerOf(leaderId);
+  };
+  // While TLS is optional, only a link shows whether the data port of a peer takes it.
+  const isTlsOptional = config.tls.certFile !== '' && !config.tls.required;
+  const keeper = new LinkKeeper({
+    self,
+    network,
+    state,
+    consensus,
+    book,
+    leader,
+    lastRaftMessageMs: () => raftLink.lastReceivedMs,
+    limits: isTlsOptional ? { ...config.liveness, meshMaxPeers: Infinity } : config.liveness,
+    clock,
+  });
+  closer.own('kept links', keeper);
+  const kept = () => keeper.kept();
+  const duplicateIdOptions = { self, raftId, network, calls, others: kept, linkTimeoutMs, clock };
+  await refuseDuplicateId(duplicateIdOptions, giveUp);
+  keeper.start();
+  const duplicateId = closer.own(
+    'watch for a duplicate id',
+    new DuplicateIdWatch(duplicateIdOptions),
+  );
+
+  const shared = {
+    network,
+    calls,
+    state: () => state.current,
+    leader,
+    others,
+    book,
+    clock,
+    logger,
+  };
+  const proposer = new Proposer({
+    ...shared,
+    consensus,
+    self,
+    limitsOf: (name) => options.access?.list?.limitsOf(name),
+  });
+  admitJoiners({ ...shared, proposer });
+  // These bring members back together: after a move to other addresses, and after a lost disk.
+  const search = new MemberSearch({
+    ...shared,
+    self: announcement,
+    addresses: joinAddresses,
+    isMember: (id) => presentIds(state.current.members).includes(id),
+    onRefused: (at) => duplicateId.askAt(at),
+    hasLeader: () => leader() !== undefined,
+    onFound: () => {
+      keeper.refresh();
+    },
+  });
+  closer.own('search for members', search);
+  const ring = new RingView(self, () => state.current, linkView(network, config.liveness, clock));
+  const { clusterId } = membership;
+  const { address } = announcement;
+  closer.own('calls to lost peers', new HomeCalls({ ...shared, others: kept, clusterId, address }));
+  closer.own('replacement', new Replacement({ ...shared, self: announcement, members: book.told }));
+  return {
+    self,
+    membership,
+    announcement,
+    network,
+    calls,
+    state,
+    consensus,
+    proposer,
+    recovery: new Recovery({ ...shared, consensus, self }),
+    frees: new FreesInForce(self, state),
+    changes: new ChangesInForce(state),
+    ring,
+    leader,
+    endpointOf: (peer) => {
+      const endpoint = state.current.members.get(peer)?.dataEndpoint;
+      // A peer has no link to itself, but reads from its own data endpoint to hash a file.
+      const usesTls =
+        peer === self ? config.tls.certFile !== '' : network.linkTo(peer)?.usesTls === true;
+      return usesTls ? endpoint?.replace(/^http:/, 'https:') : endpoint;
+    },
+    duplicateId,
+    homes,
+  };
+}
+
+/**
+ * Tells consensus how to start. If this peer is already a member, its log must exist: without it,
+ * the peer might vote twice.
+ */
+function startOf({ raftId, isEntering }: Membership): ConsensusStart {
+  if (!isEntering) return { kind: 'restart' };
+  return raftId === FOUNDER_RAFT_ID ? { kind: 'bootstrap', voters: [raftId] } : { kind: 'join' };
+}
+
+function settled({ peerId, generation }: Identity, { clusterId, raftId }: Membership): Identity {
+  return { peerId, generation, membership: { clusterId, raftId } };
+}
+
+function linkRules(
+  local: FormOptions['local'],
+  state: ReplicatedState,
+  book: AddressBook,
+): LinkRules {
+  return {
+    clusterId: () => local.cluster.id,
+    isMember: (id) => {
+      const member = state.current.members.get(id);
+      if (member) return isPresent(member);
+      // The list of the join counts only until the state has this peer: it may name pruned members.
+      if (state.current.members.has(local.identity.peerId)) return false;
+      // Why every peer of the cluster is accepted: a peer that stopped before it knew any member
+      // has no list to check.
+      const isBlank = state.current.members.size === 0 && local.identity.membership !== undefined;
+      return isBlank || book.knows(id);
+    },
+    joinRequestTypes: OPEN_CALLS,
+  };
+}

@@ -1,0 +1,104 @@
+/**
+ * Connects the mounts of this peer with the cluster: they follow what the members have agreed on, and
+ * the endpoints of the peers are compared.
+ */
+import { sharedSettings } from '../../../admin/config/load.ts';
+import { allowsAnonymousS3, isWildcard } from '../../../admin/config/trust.ts';
+import type { MountFacts, PeerFacts } from '../../../cluster/membership/peer-calls.ts';
+import type { UnderStores } from '../../../stores/under-store.ts';
+import { agreedStores } from '../../../admin/mounts/agreed-stores.ts';
+import { EndpointWatch } from '../../../admin/mounts/endpoint-watch.ts';
+import { followClusterMounts } from '../../../admin/mounts/io/cluster-mounts.ts';
+import { directoryHealth, directoryTrouble } from '../../../admin/doctor/io/disk-checks.ts';
+import type { Wiring } from '../cluster/cluster-parts.ts';
+
+/** Longest wait for stores that were not used lately. */
+const STORES_WAIT_MS = 3000;
+/** How old the news of a store may be for `mount list`. */
+const NEWS_MAX_AGE_MS = 2000;
+
+interface Context extends Wiring {
+  /** Besides those of disks and stores. */
+  readonly troubles: () => readonly string[];
+  /** `http://host:port` that the S3 port listens on; undefined while it is closed. */
+  readonly s3Endpoint: () => string | undefined;
+}
+
+/** Returns the under stores for everything that asks which version an object has. */
+export function openMountParts(context: Context): UnderStores {
+  const { loaded, local, cluster, logger, env } = context;
+  const { self, network, calls, state } = cluster;
+  const { mounted, clock, identity } = local;
+  const { dataDir } = loaded.config.peer;
+  const { generation } = identity;
+  followClusterMounts(mounted, { dataDir, state, self, generation, logger });
+  local.hosts.connect(cluster);
+  const addressOf = (peer: string): string =>
+    [...state.current.members.values()].find(({ id }) => id === peer)?.address ?? peer;
+  const endpoints = new EndpointWatch({ network, calls, mounted, env: env([]), addressOf, logger });
+  calls.facts.handle(ownFacts(context, endpoints));
+  const othersOf = (path: string) => endpoints.othersOf(path);
+  return agreedStores({ stores: local.stores, calls, othersOf, addressOf, self, clock });
+}
+
+function ownFacts(
+  context: Context,
+  endpoints: EndpointWatch,
+): (request: { asksStores: boolean }) => Promise<PeerFacts> {
+  const { version, loaded, local, access, troubles } = context;
+  const { mounted, health, clock, store } = local;
+  const { dataDir } = loaded.config.peer;
+  const startedAtMs = clock.wallMs();
+  const settings = sharedSettings(loaded.describeOrigins());
+  return async ({ asksStores }) => {
+    if (asksStores) await health.refresh(NEWS_MAX_AGE_MS, STORES_WAIT_MS);
+    const mounts = mounted.inForce.map(({ source, ...mount }, at): MountFacts => {
+      const { path: _path, ...place } = mounted.named[at] ?? { path: '' };
+      const endpoint = endpoints.endpointOf(mount.path);
+      const { isReachable, reason } = health.stateOf(mount.path) ?? {};
+      return {
+        mount,
+        source,
+        ...place,
+        ...(endpoint !== undefined && { endpoint }),
+        ...(isReachable !== undefined && { reachable: isReachable }),
+        ...(reason !== undefined && { reason }),
+      };
+    });
+    const directories = await directoryHealth(dataDir, () => store.usage());
+    // Cache directories that are too full travel with the report of repairs.
+    const ofDisks = directories.flatMap((directory) =>
+      directory.isFailed || directory.path === dataDir ? (directoryTrouble(directory) ?? []) : [],
+    );
+    const { capacityBytes, usedBytes } = store.usage();
+    const principals = { 'access.file': access.summary };
+    return {
+      version,
+      startedAtMs,
+      settings: { ...settings, ...principals },
+      mounts,
+      cache: { capacityBytes, usedBytes },
+      endpoints: clientEndpoints(context),
+      troubles: [...ofDisks, ...troubles()],
+    };
+  };
+}
+
+/** With the host that this peer announces in place of a wildcard, and `https` where TLS is required. */
+function clientEndpoints({
+  loaded: { config, secrets },
+  cluster,
+  s3Endpoint,
+}: Context): NonNullable<PeerFacts['endpoints']> {
+  const scheme = config.tls.required ? 'https' : 'http';
+  const restEndpoint = `${scheme}://${cluster.announcement.address}`;
+  const listening = s3Endpoint();
+  if (listening === undefined) return { restEndpoint };
+  const s3 = new URL(listening);
+  if (isWildcard(config.s3.host)) s3.hostname = new URL(restEndpoint).hostname;
+  return {
+    restEndpoint,
+    s3Endpoint: `${scheme}://${s3.host}`,
+    s3Anonymous: allowsAnonymousS3(config, secrets),
+  };
+}

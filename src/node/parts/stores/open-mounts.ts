@@ -1,0 +1,120 @@
+/**
+ * Opens the stores of the mounts that this peer had when it ended, and those of its configuration. The
+ * store thread gets the same mounts, and reports to the same metrics, health and back-off.
+ */
+import { fromWireError } from '../../../base/errors.ts';
+import { areFailpointsArmed, failpoint } from '../../../base/failpoint.ts';
+import type { Bandwidth } from '../../../load/fill/limits/bandwidth.ts';
+import type { DemandCount } from '../../../load/fill/limits/demand-count.ts';
+import { StoreThread } from '../../../load/fill/io/store-thread/store-thread.ts';
+import { handleAdmissions } from '../../../load/fill/io/store-thread/thread-ranges.ts';
+import type { DescriptorShares } from '../../ports/descriptor-shares.ts';
+import * as calls from './store-calls.ts';
+import { rememberedMounts } from '../../../admin/mounts/io/cluster-mounts.ts';
+import { LiveMounts } from '../../../admin/mounts/live-mounts.ts';
+import type { MountHealth } from '../../../admin/mounts/mount-health.ts';
+import type { Closer } from '../../closer.ts';
+import type { NodeOptions } from '../../node-options.ts';
+import { systemClock, systemRandom } from '../../system.ts';
+import type { UnderStoreDependencies } from '../../../stores/dependencies.ts';
+import { openUnderStore, tellNetwork } from '../../../stores/kit/open-stores.ts';
+import { meterStore } from '../../../admin/mounts/metered-stores.ts';
+import { kindOf } from '../../../stores/table.ts';
+
+interface MountParts extends Required<Pick<UnderStoreDependencies, 'hosts' | 'isCached'>> {
+  /** Called when the store of a mount asks the store thread to slow down. */
+  readonly onThrottled: (mount: string) => void;
+  readonly descriptors: DescriptorShares;
+  readonly bandwidth: Bandwidth;
+  readonly demands: DemandCount;
+  readonly peers: Omit<calls.StoreThreadData['peers'], 'socketMaxCount'>;
+}
+
+/** @throws config_invalid */
+export async function openMounts(
+  { loaded, logger, env, metrics }: NodeOptions,
+  closer: Closer,
+  health: MountHealth,
+  options: MountParts,
+): Promise<{ readonly mounted: LiveMounts; readonly storeThread: StoreThread }> {
+  const { ufs, peer, lanes } = loaded.config;
+  const { descriptors } = options;
+  const socketMaxCount = Math.ceil(descriptors.underStore / 2);
+  const ofCluster = () => mounted.inForce.filter(({ source }) => source === 'cluster');
+  const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
+  const thread = new StoreThread({
+    file: new URL(`./store-worker.${extension}`, import.meta.url),
+    workerData: (): calls.StoreThreadData => ({
+      ufs,
+      mounts: ofCluster(),
+      socketMaxCount,
+      peers: { ...options.peers, socketMaxCount: Math.ceil(descriptors.readers / 4) },
+      directIo: lanes.directIo,
+      segmentSizeBytes: loaded.config.load.segmentSizeBytes,
+      openFileMaxCount: Math.ceil(descriptors.regionFiles / 4),
+      bandwidth: options.bandwidth.memory,
+      limitsUfs: options.bandwidth.limitsUfs,
+      demands: options.demands.memory,
+      hasFailpoints: areFailpointsArmed(),
+    }),
+    logger,
+  });
+  thread.handle(calls.ENV, (mount) => env([mount]));
+  thread.handle(calls.IS_CACHED, options.isCached);
+  handleAdmissions(thread, options.bandwidth);
+  thread.on(calls.PAST_CACHES, (bytes) => {
+    metrics.count('ufs_bytes_total', {}, bytes);
+  });
+  thread.on(calls.THROTTLED, options.onThrottled);
+  thread.on(calls.FAILPOINT, failpoint);
+  calls.handleLogs(thread, logger);
+  thread.on(calls.REQUEST, (request) => {
+    metrics.ufsRequest(request);
+  });
+  thread.on(calls.HEALTH, ({ mount, error }) => {
+    health.note(mount, error && fromWireError(error));
+  });
+  let isNetworkTold = false;
+  const mounted: LiveMounts = new LiveMounts({
+    ufs,
+    socketMaxCount,
+    env: env([]),
+    open: async (mount) => {
+      const note = health.restart(mount.path);
+      const dependencies: UnderStoreDependencies = {
+        clock: systemClock,
+        hosts: options.hosts,
+        isCached: options.isCached,
+        random: systemRandom(),
+        logger,
+        env: env([mount]),
+        onMainThread: (name, work) => {
+          thread.handle(calls.storeCall(mount.path, name), (input, { signal }) =>
+            work(input as never, signal),
+          );
+          return work;
+        },
+      };
+      if (!isNetworkTold && !kindOf(mount.path)?.isDirectory) {
+        isNetworkTold = true;
+        tellNetwork(dependencies);
+      }
+      return meterStore(await openUnderStore(mount, dependencies), {
+        metrics,
+        clock: systemClock,
+        note,
+      });
+    },
+    clock: systemClock,
+    logger,
+  });
+  closer.add('under stores', () => mounted.close());
+  closer.add('store thread', () => thread.close());
+  mounted.onChange(() => {
+    thread.notify(calls.MOUNTS, ofCluster());
+  });
+  await mounted.use(await rememberedMounts(peer.dataDir, logger));
+  health.watch(mounted);
+  closer.own('watch of under stores', health);
+  return { mounted, storeThread: thread };
+}

@@ -1,0 +1,73 @@
+/** What the store thread is started with, and the calls that connect its stores with the peer. */
+import type { WireError } from '../../../base/errors.ts';
+import type { Step } from '../../../base/failpoint.ts';
+import type { LogFields, Logger } from '../../../base/logger.ts';
+import type { MountRecord } from '../../../cluster/state/records/mount-record.ts';
+import type { UfsConfig } from '../../../admin/config/schema/schema.ts';
+import type { Environment } from '../../../admin/config/sources/text-sources.ts';
+import type { DirectIo } from '../../../load/fill/io/lanes/target-files.ts';
+import type { FillParts } from '../../../load/fill/io/store-thread/thread-fills.ts';
+import type { CallName, ThreadCalls } from '../../../load/fill/io/store-thread/thread-calls.ts';
+import type { UfsRequest } from '../../../admin/obs/metrics.ts';
+import type { MountConfig } from '../../../stores/mounts.ts';
+import type { BrowseRequest } from '../../../stores/under-store.ts';
+
+export interface StoreThreadData {
+  readonly ufs: UfsConfig;
+  /** The mounts of the cluster. */
+  readonly mounts: readonly MountRecord[];
+  /** Most sockets of all mounts together. */
+  readonly socketMaxCount: number;
+  readonly peers: FillParts['peers'];
+  readonly directIo: DirectIo;
+  readonly segmentSizeBytes: number;
+  readonly openFileMaxCount: number;
+  readonly bandwidth: SharedArrayBuffer;
+  readonly limitsUfs: boolean;
+  readonly demands: SharedArrayBuffer;
+  readonly hasFailpoints: boolean;
+}
+
+export const MOUNTS: CallName<readonly MountRecord[]> = 'mounts';
+/** Ends when the thread has opened its stores. */
+export const OPEN: CallName<undefined> = 'open';
+/** A page of names as JSON. */
+export const BROWSE: CallName<{ mount: string; request: BrowseRequest }, string> = 'browse';
+export const ENV: CallName<MountConfig, Environment> = 'env';
+export const IS_CACHED: CallName<string, boolean> = 'is-cached';
+export const THROTTLED: CallName<string> = 'throttled';
+/** Bytes that a store has sent for a read past the caches. */
+export const PAST_CACHES: CallName<number> = 'past-caches';
+export const FAILPOINT: CallName<Step> = 'failpoint';
+const LOG: CallName<{
+  readonly level: 'debug' | 'info' | 'warn' | 'error';
+  readonly message: string;
+  readonly fields: LogFields;
+}> = 'log';
+/** A request to a store has ended. */
+export const REQUEST: CallName<UfsRequest> = 'request';
+export const HEALTH: CallName<{ readonly mount: string; readonly error: WireError | undefined }> =
+  'health';
+
+/** The call of a function that the store of a mount keeps on the main thread. */
+export function storeCall<Input, Result>(mount: string, name: string): CallName<Input, Result> {
+  return `${name} ${mount}`;
+}
+
+/** A logger for another thread, whose lines the main thread writes. */
+export function loggerOver(main: ThreadCalls, common: LogFields = {}): Logger {
+  const at =
+    (level: 'debug' | 'info' | 'warn' | 'error') =>
+    (message: string, fields?: LogFields): void => {
+      main.notify(LOG, { level, message, fields: { ...common, ...fields } });
+    };
+  const child = (more: LogFields): Logger => loggerOver(main, { ...common, ...more });
+  return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error'), child };
+}
+
+/** The end of {@link loggerOver} in the main thread. */
+export function handleLogs(thread: ThreadCalls, logger: Logger): void {
+  thread.on(LOG, ({ level, message, fields }) => {
+    logger[level](message, fields);
+  });
+}

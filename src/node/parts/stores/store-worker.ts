@@ -1,0 +1,123 @@
+/** The store thread: it opens the mounts once more and handles calls. See `store-thread.ts`. */
+import { parentPort, workerData, type MessagePort } from 'node:worker_threads';
+import { toWireError } from '../../../base/errors.ts';
+import { setFailpointHook, type Step } from '../../../base/failpoint.ts';
+import { silentLogger } from '../../../base/logger.ts';
+import { BandwidthBuckets, type BucketShare } from '../../../load/fill/limits/bandwidth-buckets.ts';
+import type { Admission } from '../../../load/fill/limits/bandwidth.ts';
+import { DemandCount } from '../../../load/fill/limits/demand-count.ts';
+import { TargetFiles } from '../../../load/fill/io/lanes/target-files.ts';
+import { CLOSE } from '../../../load/fill/io/store-thread/store-thread.ts';
+import { PortCalls } from '../../../load/fill/io/store-thread/thread-calls.ts';
+import { handleFills } from '../../../load/fill/io/store-thread/thread-fills.ts';
+import { handleHashes } from '../../../load/fill/io/store-thread/thread-hashes.ts';
+import {
+  admitOnMainThread,
+  handleRanges,
+} from '../../../load/fill/io/store-thread/thread-ranges.ts';
+import { lowerPriority, NICENESS } from '../../../load/fill/io/thread-priority.ts';
+import { limitStores } from '../../../load/fill/limits/limited-stores.ts';
+import { AHEAD_WRITE_MAX_COUNT, WriteTurns } from '../../../load/fill/limits/write-turns.ts';
+import { newRunningSum } from '../../../http/s3/io/running-sums.ts';
+import { keeperOver } from '../../../http/s3/io/thread-keeper.ts';
+import { withSnapshotReads } from '../../../http/s3/io/thread-snapshots.ts';
+import { handleWrites } from '../../../http/s3/io/thread-writes.ts';
+import { ObjectWrites } from '../../../http/s3/writes/object-writes.ts';
+import { openUnderStore } from '../../../stores/kit/open-stores.ts';
+import { browseStore } from '../../../stores/browse.ts';
+import type { MountConfig } from '../../../stores/mounts.ts';
+import type { UnderStore, UnderStores } from '../../../stores/under-store.ts';
+import { LiveMounts } from '../../../admin/mounts/live-mounts.ts';
+import { systemClock as clock, systemRandom } from '../../system.ts';
+import { meterStore } from '../../../admin/mounts/metered-stores.ts';
+import * as calls from './store-calls.ts';
+
+const data = workerData as calls.StoreThreadData;
+const main = new PortCalls(parentPort as MessagePort);
+const buckets = new BandwidthBuckets(data.bandwidth);
+const demands = new DemandCount(data.demands);
+// The main thread logs the mounts that cannot be opened.
+const mounted = new LiveMounts({ ...data, open, clock, logger: silentLogger });
+const admit = admitOnMainThread(main, admissionOf);
+const limited = limitStores(mounted, { limitsUfs: data.limitsUfs, admit });
+let { mounts } = data;
+let opened: Promise<void> | undefined;
+
+lowerPriority(NICENESS.readers);
+if (data.hasFailpoints) {
+  setFailpointHook((name): undefined => {
+    main.notify(calls.FAILPOINT, name as Step);
+  });
+}
+main.on(calls.MOUNTS, (changed) => {
+  mounts = changed;
+  // Stores that are open follow at once, so that the requests of a removed mount end.
+  if (opened) opened = mounted.use(mounts);
+});
+main.on(CLOSE, () => void mounted.close());
+handleFills(main, {
+  stores: () => whenOpen(mounted),
+  peers: data.peers,
+  files: new TargetFiles(data.directIo, data.openFileMaxCount),
+  turns: new WriteTurns(() => demands.value > 0, AHEAD_WRITE_MAX_COUNT),
+  admissionOf,
+});
+handleHashes(main, data.peers, () => demands.value > 0);
+main.handle(calls.OPEN, async () => {
+  await whenOpen(mounted);
+});
+main.handle(calls.BROWSE, async ({ mount, request }) =>
+  JSON.stringify(await browseStore((await whenOpen(mounted)).storeOf(mount), request)),
+);
+handleRanges(
+  main,
+  () => whenOpen(limited),
+  (bytes) => {
+    main.notify(calls.PAST_CACHES, bytes);
+  },
+);
+handleWrites(main, async (notices) => {
+  const stores = withSnapshotReads(main, await whenOpen(limited));
+  const keeper = keeperOver(main, data.segmentSizeBytes);
+  return new ObjectWrites({ stores, notices, keeper, newSum: newRunningSum, clock });
+});
+
+async function whenOpen(stores: UnderStores): Promise<UnderStores> {
+  await (opened ??= mounted.use(mounts));
+  return stores;
+}
+
+async function open(mount: MountConfig): Promise<UnderStore> {
+  const store = await openUnderStore(mount, {
+    clock,
+    random: systemRandom(),
+    logger: calls.loggerOver(main),
+    env: await main.call(calls.ENV, mount).result,
+    isCached: (path) => main.call(calls.IS_CACHED, path).result,
+    onThrottled: () => {
+      main.notify(calls.THROTTLED, mount.path);
+    },
+    onMainThread: (name) => (input, signal) =>
+      main.call(calls.storeCall<unknown, never>(mount.path, name), input, { signal }).result,
+  });
+  return meterStore(store, {
+    clock,
+    metrics: {
+      ufsRequest: (request) => {
+        main.notify(calls.REQUEST, request);
+      },
+    },
+    note: (error) => {
+      main.notify(calls.HEALTH, { mount: mount.path, error: error && toWireError(error) });
+    },
+  });
+}
+
+/** The main thread has admitted the bytes, and ends the admission. */
+function admissionOf(share: BucketShare): Admission {
+  return {
+    buckets: share,
+    pass: (bytes, signal) => buckets.pass(share, bytes, clock, signal),
+    done: () => undefined,
+  };
+}

@@ -1,0 +1,96 @@
+/** Sends a request to a store by Node's client, which reads every kind of response and tells causes. */
+import { request as requestPlain, type ClientRequest, type IncomingMessage } from 'node:http';
+import { request as requestSecure } from 'node:https';
+import { pipeline } from 'node:stream/promises';
+import { proxyHeaders } from '../../../base/net/endpoint.ts';
+import type { ResponseHead } from '../../../base/net/http-head.ts';
+import type { StoreRequest } from '../protocol.ts';
+import type { StoreSockets } from './sockets.ts';
+
+/** So long a body waits for `100 Continue`, which not every server sends. */
+const CONTINUE_TIMEOUT_MS = 1_000;
+
+interface Way {
+  /** Of the request's origin. */
+  readonly url: URL;
+  readonly sockets: StoreSockets;
+  readonly connectTimeoutMs: number;
+}
+
+export function sendByNode(
+  { method = 'GET', origin, target, headers, body }: StoreRequest,
+  { url, sockets, connectTimeoutMs }: Way,
+  signal: AbortSignal,
+): Promise<IncomingMessage> {
+  const isPlain = url.protocol === 'http:';
+  const proxy = sockets.network.proxies.of(url);
+  const forwarder = isPlain ? proxy : undefined;
+  return new Promise((resolve, reject) => {
+    const outgoing = (isPlain ? requestPlain : requestSecure)(url, {
+      method,
+      agent: isPlain ? sockets.http : sockets.https,
+      headers: { ...headers, ...(forwarder && proxyHeaders(forwarder)) },
+      // For a forwarding proxy the target has the absolute form (RFC 9112, section 3.2.2).
+      path: forwarder ? `${origin}${target}` : target,
+      signal,
+    });
+    outgoing.on('response', resolve).on('error', (error) => {
+      reject(proxy ? Object.assign(error, { proxy: proxy.name }) : error);
+    });
+    limitConnecting(outgoing, connectTimeoutMs);
+    whenExpected(outgoing, () => {
+      if (body === undefined || body instanceof Uint8Array) outgoing.end(body);
+      else pipeline(orReject(body, reject), outgoing).catch(reject);
+    });
+  });
+}
+
+function limitConnecting(outgoing: ClientRequest, timeoutMs: number): void {
+  outgoing.once('socket', (socket) => {
+    if (!socket.connecting) return;
+    const timer = setTimeout(() => {
+      outgoing.destroy(Object.assign(new Error('no connection'), { name: 'TimeoutError' }));
+    }, timeoutMs);
+    for (const event of ['connect', 'close']) {
+      socket.once(event, () => {
+        clearTimeout(timer);
+      });
+    }
+  });
+}
+
+/** A request with `Expect` sends no body if the server refuses its head. */
+function whenExpected(outgoing: ClientRequest, sendBody: () => void): void {
+  if (!outgoing.hasHeader('expect')) {
+    sendBody();
+    return;
+  }
+  const stop = (): void => {
+    clearTimeout(timer);
+    outgoing.off('continue', go);
+  };
+  const go = (): void => {
+    stop();
+    sendBody();
+  };
+  const timer = setTimeout(go, CONTINUE_TIMEOUT_MS);
+  outgoing.on('continue', go).once('response', stop).once('close', stop);
+}
+
+export function headOf({ statusCode = 0, headers }: IncomingMessage): ResponseHead {
+  const fields = Object.entries(headers).map(([name, value]) => [name, String(value)] as const);
+  return { status: statusCode, headers: Object.fromEntries(fields) };
+}
+
+/** The error of the body is the cause, and comes before that of the connection which it ends. */
+async function* orReject(
+  body: AsyncIterable<Uint8Array>,
+  reject: (thrown: unknown) => void,
+): AsyncGenerator<Uint8Array> {
+  try {
+    yield* body;
+  } catch (thrown) {
+    reject(thrown);
+    throw thrown;
+  }
+}

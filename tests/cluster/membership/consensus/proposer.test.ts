@@ -1,0 +1,227 @@
+import test from 'ava';
+import { sleep } from '../../../../src/base/clock.ts';
+import { RingloadError } from '../../../../src/base/errors.ts';
+import type { PeerId } from '../../../../src/base/ids.ts';
+import type { Command, CommandOf } from '../../../../src/cluster/state/commands.ts';
+import { apply } from '../../../../src/cluster/state/apply/apply.ts';
+import type { Member } from '../../../../src/cluster/state/records/member.ts';
+import { JOINING_MAX_COUNT } from '../../../../src/cluster/membership/entering/join-pace.ts';
+import { Proposer } from '../../../../src/cluster/membership/consensus/proposer.ts';
+import { logFull } from '../../../../src/raft/calls/pending-call.ts';
+import { MemoryWorld, mesh } from '../../links/support/world.ts';
+import {
+  announcementOf,
+  errorOf,
+  FakeConsensus,
+  idOf,
+  memberOf,
+  stateOf,
+} from '../../../node/support/fakes.ts';
+
+const COMMAND: Command = { kind: 'member.drain', id: idOf('x'), atMs: 1 };
+
+async function pair(members: readonly Member[] = []) {
+  const world = new MemoryWorld();
+  const peers = [await world.start({ name: 'a' }), await world.start({ name: 'b' })];
+  const leader: { id: PeerId | undefined } = { id: idOf('b') };
+  const shared = { state: stateOf(members) };
+  const [a, b] = peers.map(({ id, calls }) => {
+    const consensus = new FakeConsensus();
+    const { clock } = world;
+    const proposer = new Proposer({
+      ...{ consensus, calls, clock, self: id },
+      leader: () => leader.id,
+      state: () => shared.state,
+    });
+    return { consensus, proposer };
+  });
+  if (!a || !b) throw new Error('two peers');
+  mesh(peers);
+  await world.until('the link', () =>
+    peers.every(({ network }) => network.links().some(({ connected }) => connected)),
+  );
+  return { world, a, b, leader, shared };
+}
+
+test('commit: on the leader it is proposed here, elsewhere at the leader', async (t) => {
+  const { world, a, b, leader } = await pair();
+  b.consensus.onPropose = () => Promise.resolve({ ok: true, value: 'from b' });
+  t.is(await world.settle(a.proposer.commit(COMMAND, 5000)), 'from b');
+  t.deepEqual(
+    b.consensus.proposed.map((text) => JSON.parse(text) as unknown),
+    [COMMAND],
+  );
+  t.deepEqual(a.consensus.proposed, []);
+  leader.id = idOf('a');
+  a.consensus.onPropose = () => Promise.resolve({ ok: true, value: 'from a' });
+  t.is(await world.settle(a.proposer.commit(COMMAND, 5000)), 'from a');
+  await world.close();
+});
+
+test('commit: a leader appends a command once, however slowly it is committed', async (t) => {
+  const { world, b } = await pair();
+  b.consensus.onPropose = async (_command, deadlineMs) => {
+    await sleep(world.clock, Math.min(deadlineMs, 8000));
+    if (deadlineMs < 8000) throw new RingloadError('deadline_exceeded', 'not committed');
+    return { ok: true, value: 'done' };
+  };
+  t.is(await world.settle(b.proposer.commit(COMMAND, 15_000)), 'done');
+  t.is(b.consensus.proposed.length, 1);
+  await world.close();
+});
+
+test('commit: what applying refused is told once, and not tried again', async (t) => {
+  const { world, a, b } = await pair();
+  const error = { code: 'conflict', message: 'it runs', details: { job: 'j' } } as const;
+  b.consensus.onPropose = () => Promise.resolve({ ok: false, error });
+  t.like(await errorOf(world.settle(a.proposer.commit(COMMAND, 5000))), error);
+  t.is(b.consensus.proposed.length, 1);
+  await world.close();
+});
+
+for (const code of ['not_leader', 'no_leader', 'deadline_exceeded', 'peer_unreachable'] as const) {
+  test(`commit: is tried again after ${code}`, async (t) => {
+    const { world, a, b } = await pair();
+    let failures = 3;
+    b.consensus.onPropose = () =>
+      failures-- > 0
+        ? Promise.reject(new RingloadError(code, 'not now'))
+        : Promise.resolve({ ok: true, value: 'done' });
+    t.is(await world.settle(a.proposer.commit(COMMAND, 5000)), 'done');
+    t.is(b.consensus.proposed.length, 4);
+    await world.close();
+  });
+}
+
+for (const code of ['overloaded', 'internal', 'payload_too_large'] as const) {
+  test(`commit: ${code} is the caller’s to deal with`, async (t) => {
+    const { world, a, b } = await pair();
+    b.consensus.onPropose = () => Promise.reject(new RingloadError(code, 'no'));
+    t.is((await errorOf(world.settle(a.proposer.commit(COMMAND, 5000)))).code, code);
+    t.is(b.consensus.proposed.length, 1);
+    await world.close();
+  });
+}
+
+test('commit: a leader whose log is full is not asked again at once', async (t) => {
+  const { world, a, b } = await pair();
+  b.consensus.onPropose = () => Promise.reject(logFull(7));
+  const error = await errorOf(world.settle(a.proposer.commit(COMMAND, 5000)));
+  t.like(error, { code: 'no_leader', httpStatus: 503, retryable: true });
+  t.is(b.consensus.proposed.length, 1);
+  await world.close();
+});
+
+test('commit: goes to the next leader while the first does not answer', async (t) => {
+  const { world, a, b, leader } = await pair();
+  b.consensus.onPropose = () => new Promise(() => undefined);
+  a.consensus.onPropose = () => Promise.resolve({ ok: true, value: 'from a' });
+  const done = a.proposer.commit(COMMAND, 10_000);
+  await world.until('the first attempt', () => b.consensus.proposed.length === 1);
+  leader.id = idOf('a');
+  t.is(await world.settle(done), 'from a');
+  t.true(world.clock.nowMs() < 5000);
+  await world.close();
+});
+
+test('commit: waits for a leader, and gives up at the deadline with no_leader', async (t) => {
+  const { world, a, leader } = await pair();
+  leader.id = undefined;
+  const startMs = world.clock.nowMs();
+  const error = await errorOf(world.settle(a.proposer.commit(COMMAND, 2000)));
+  t.is(error.code, 'no_leader');
+  const tookMs = world.clock.nowMs() - startMs;
+  t.true(tookMs <= 2000 && tookMs > 1700, `${tookMs} ms`);
+  await world.close();
+});
+
+test('commit: a timer that fires late leaves the error as it is', async (t) => {
+  const { world, a, leader } = await pair();
+  leader.id = undefined;
+  const failed = errorOf(a.proposer.commit(COMMAND, 250));
+  world.clock.advance(0);
+  await new Promise(setImmediate);
+  leader.id = idOf('b');
+  world.hub.partition(['a:1'], ['b:2']);
+  // The process was stopped: the next attempt begins after its deadline.
+  world.clock.advance(60_000);
+  t.is((await world.settle(failed)).code, 'no_leader');
+  await world.close();
+});
+
+test('commit as leader: never leaves this peer', async (t) => {
+  const { world, a, b } = await pair();
+  a.consensus.onPropose = () => Promise.reject(new RingloadError('not_leader', 'deposed'));
+  t.is((await errorOf(world.settle(a.proposer.commitAsLeader(COMMAND)))).code, 'not_leader');
+  t.deepEqual([a.consensus.proposed.length, b.consensus.proposed.length], [1, 0]);
+  await world.close();
+});
+
+/** A command that needs cluster format 2. */
+const NEWER: CommandOf<'cluster.useFormat'> = {
+  kind: 'cluster.useFormat',
+  format: 2,
+  starts: [],
+  advice: '',
+};
+const reading = (name: string, format: number, given: Partial<Member> = {}): Member =>
+  memberOf(name, { reads: { format, generation: 1 }, ...given });
+
+test('commit: a command of a newer format waits for the last member of an older version', async (t) => {
+  const old = memberOf('c', { state: 'down' });
+  const { world, a, b, shared } = await pair([reading('a', 2), reading('b', 2), old]);
+  const error = await errorOf(world.settle(a.proposer.commit(NEWER, 5000)));
+  t.is(error.code, 'conflict');
+  t.regex(error.message, /newer version of Ringload on c:1$/);
+  t.deepEqual(b.consensus.proposed, []);
+
+  shared.state = stateOf([reading('a', 2), reading('b', 2), reading('c', 2, { state: 'down' })]);
+  b.consensus.onPropose = (text) => {
+    const { state, result } = apply(shared.state, JSON.parse(text) as Command);
+    shared.state = state;
+    return Promise.resolve(result);
+  };
+  await world.settle(a.proposer.commit(NEWER, 5000));
+  t.is(shared.state.format, 2);
+  t.is(b.consensus.proposed.length, 2, 'the cluster uses the format, then the command follows');
+  await world.settle(a.proposer.commit(NEWER, 5000));
+  t.is(b.consensus.proposed.length, 3, 'the command alone');
+  await world.close();
+});
+
+test('commit: a member that starts again meanwhile is looked at again', async (t) => {
+  const { world, b, shared } = await pair([reading('a', 2), reading('b', 2)]);
+  b.consensus.onPropose = (text) => {
+    // The restart of a, with an older version, came first into the log.
+    shared.state = stateOf([reading('a', 2, { generation: 2 }), reading('b', 2)]);
+    return Promise.resolve(apply(shared.state, JSON.parse(text) as Command).result);
+  };
+  const error = await errorOf(world.settle(b.proposer.commit(NEWER, 5000)));
+  t.regex(error.message, /newer version of Ringload on a:1$/);
+  t.is(shared.state.format, 1);
+  t.is(b.consensus.proposed.length, 1);
+  await world.close();
+});
+
+test('commit: the leader lets a bounded number of peers join at a time', async (t) => {
+  const { world, a, b, shared } = await pair();
+  b.consensus.become({ role: 'leader' });
+  const admit = async (...names: readonly string[]): Promise<string[]> => {
+    const commits = names.map((name) =>
+      a.proposer.commit({ kind: 'member.admit', member: announcementOf(name), atMs: 0 }, 5000).then(
+        () => 'admitted',
+        (error: unknown) => (error as RingloadError).code,
+      ),
+    );
+    return world.settle(Promise.all(commits));
+  };
+  const storm = await admit(...Array.from({ length: 40 }, (_, at) => `p${at}`));
+  t.is(storm.lastIndexOf('admitted'), JOINING_MAX_COUNT - 1);
+  t.is(b.consensus.proposed.length, JOINING_MAX_COUNT);
+  t.deepEqual(await admit('p0', 'p20'), ['admitted', 'overloaded'], 'a retry keeps its turn');
+  shared.state = stateOf([memberOf('p0'), memberOf('p1', { state: 'joining' })]);
+  t.deepEqual(await admit('p20', 'p21'), ['admitted', 'overloaded']);
+  await world.until('turns to end', () => world.clock.nowMs() > 16_000);
+  t.deepEqual(await admit('p21'), ['admitted'], 'dead joiners block nobody for long');
+  await world.close();
+});

@@ -1,0 +1,83 @@
+import test from 'ava';
+import { peerId, raftId } from '../../../../src/base/ids.ts';
+import { parseState, serializeState } from '../../../../src/cluster/state/cluster-state.ts';
+import type { Member } from '../../../../src/cluster/state/records/member.ts';
+import { holdsNothing } from '../../../../src/cluster/membership/entering/home-calls.ts';
+import { hasLeft } from '../../../../src/cluster/membership/leaving.ts';
+import {
+  LEFT_MAX_COUNT,
+  MemberPruning,
+} from '../../../../src/cluster/membership/leader/member-pruning.ts';
+import { announcement, World } from '../../state/support.ts';
+import { FakeConsensus, idOf, memberOf, stateOf } from '../../../node/support/fakes.ts';
+
+const LIMITS = { removeAfterMs: 1000, pruneAfterMs: 5000 };
+const STATUS = new FakeConsensus().current;
+const NEW = memberOf('a', { reads: { format: 5, generation: 1 } });
+const leftOf = (count: number): Member[] =>
+  Array.from({ length: count }, (_, at) =>
+    memberOf(`p${at}`, { state: 'left', raftId: raftId(at + 2) }),
+  );
+
+test('member pruning: a member goes after its time, once Raft is done with it', (t) => {
+  const pruning = new MemberPruning(LIMITS);
+  const state = stateOf([NEW, ...leftOf(2)], { format: 5 });
+  t.deepEqual(pruning.toPrune(state, STATUS, 100), []);
+  t.deepEqual(pruning.toPrune(state, STATUS, 5099), []);
+  t.deepEqual(pruning.toPrune(state, { ...STATUS, learners: [raftId(2)] }, 5100), [idOf('p1')]);
+  pruning.restart();
+  t.deepEqual(pruning.toPrune(state, STATUS, 9000), []);
+});
+
+test('member pruning: only many members that have left change the cluster format', (t) => {
+  const due = (leader: Member, count: number, afterMs: number): string[] => {
+    const pruning = new MemberPruning(LIMITS);
+    const state = stateOf([leader, ...leftOf(count)], { format: 4 });
+    pruning.toPrune(state, STATUS, 0);
+    return pruning.toPrune(state, STATUS, afterMs);
+  };
+  t.deepEqual(due(NEW, LEFT_MAX_COUNT, 1e9), []);
+  t.deepEqual(due(NEW, LEFT_MAX_COUNT + 2, 1), [idOf('p0'), idOf('p1')]);
+  t.deepEqual(due(memberOf('a'), LEFT_MAX_COUNT + 2, 1e9), [], 'a member is too old');
+});
+
+test('member pruning: a member that was back meanwhile has its whole time again', (t) => {
+  const pruning = new MemberPruning(LIMITS);
+  const due = (stateSinceMs: number, nowMs: number, silenceMs = Infinity): string[] => {
+    const state = stateOf([NEW, memberOf('b', { state: 'down', stateSinceMs })]);
+    return pruning.toRemove(state, nowMs, () => silenceMs);
+  };
+  t.deepEqual([due(1, 0), due(2, 900), due(2, 1899)], [[], [], []]);
+  t.deepEqual(due(2, 1900, 999), [], 'the leader itself stood still');
+  t.deepEqual(due(2, 1900), [idOf('b')]);
+});
+
+test('member pruning: a pruned member has left, keeps its Raft id, and holds up no free', (t) => {
+  const world = new World().found('a', 'b', 'c');
+  const [b, c] = [peerId('b'), peerId('c')];
+  t.false(hasLeft(world.state, peerId('unknown')));
+  world.state = { ...world.state, format: 5 };
+  world.value(world.free('s3://b/d'));
+  world.value({ kind: 'member.remove', id: c, atMs: 1 });
+  const { epoch } = world.state;
+  world.value({ kind: 'member.prune', ids: [b, c] });
+  world.state = parseState(serializeState(world.state));
+  t.deepEqual([...world.state.members.keys()], ['a', 'b']);
+  t.is(world.state.epoch, epoch);
+  t.deepEqual(world.state.frees[0]?.waitsFor, ['a', 'b']);
+  t.true(hasLeft(world.state, c, raftId(3)));
+  t.true(hasLeft(world.state, c), 'a released build, which does not tell its Raft id');
+  t.false(hasLeft(world.state, peerId('d'), raftId(4)), 'a new member that is not applied yet');
+  t.like(world.announce('c'), { error: { code: 'peer_refused' } });
+  const member = announcement('d', { reads: { format: 5, generation: 1 } });
+  const admitted = world.value({ kind: 'member.admit', member, atMs: 2 });
+  t.deepEqual(admitted, { raftId: 4 });
+});
+
+test('member pruning: the last member of a cluster does not take it for a new one', (t) => {
+  t.true(holdsNothing(new World().found('a').state));
+  const world = new World().found('a', 'b');
+  world.value({ kind: 'member.remove', id: peerId('b'), atMs: 1 });
+  world.value({ kind: 'member.prune', ids: [peerId('b')] });
+  t.false(holdsNothing(world.state));
+});

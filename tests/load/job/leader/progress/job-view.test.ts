@@ -1,0 +1,109 @@
+import test from 'ava';
+import type { PeerId } from '../../../../../src/base/ids.ts';
+import { epoch, term } from '../../../../../src/base/ids.ts';
+import { jobReportLines } from '../../../../../src/cli/text/job-report.ts';
+import type {
+  ExpectedInventory,
+  JobRecord,
+  PeerTally,
+} from '../../../../../src/cluster/state/records/job-record.ts';
+import { viewJob, type ViewContext } from '../../../../../src/load/job/leader/progress/job-view.ts';
+import type { RunView } from '../../../../../src/load/job/leader/run/run-contract.ts';
+import { ZERO_COUNTERS, type FailedFile } from '../../../../../src/load/job/report/job-status.ts';
+import { JOB_DEFAULTS } from '../../../../../src/load/job/spec/spec.ts';
+import { idOf, jobOf, memberOf, stateOf } from '../../../../node/support/fakes.ts';
+
+const NOTHING = { segmentCount: 0, storedBytes: 0, ufsBytes: 0, copiedBytes: 0 };
+const INVENTORY: ExpectedInventory = { segmentCount: 1, bytes: 80, digest: '00000000000000aa' };
+
+function tally(ufsBytes: number, previousBytes = 0): PeerTally {
+  return {
+    generation: 1,
+    previous: { ...NOTHING, ufsBytes: previousBytes },
+    current: { ...NOTHING, ufsBytes },
+  };
+}
+
+/** A job of which 100 bytes were loaded. */
+function viewOf(
+  tallies: Readonly<Record<PeerId, PeerTally>>,
+  holders: readonly string[],
+  given: Partial<JobRecord> = { state: 'SUCCEEDED', digest: INVENTORY.digest },
+  run?: RunView,
+  context: Partial<ViewContext> = {},
+) {
+  const expected = Object.fromEntries(holders.map((name) => [idOf(name), INVENTORY]));
+  const checkpoint = {
+    ...{ pass: 1, epoch: 1, listingDone: true, counters: { loadedBytes: 100 } },
+    ...{ tallies, expected, failures: [] },
+  };
+  const state = stateOf([memberOf('a'), memberOf('b')]);
+  const record = jobOf('j', { ...given, checkpoint });
+  return viewJob(record, run, {
+    ...{ state, term: term(1), leaderId: undefined, elapsedMs: 1, stale: false },
+    failuresSavedTo: undefined,
+    ...context,
+  });
+}
+
+test('job view: a load that ends with every file filtered has a warning', (t) => {
+  const spec = { path: 's3://b/d', replicaCount: 1, include: ['*.a,*.b'] };
+  const counters = { ...ZERO_COUNTERS, listedFiles: 4, filteredFiles: 4 };
+  const run = { counters } as RunView;
+  t.regex(viewOf({}, [], { state: 'SUCCEEDED', spec }, run).warning ?? '', /^no file matches/);
+  t.is(viewOf({}, [], { state: 'RUNNING', spec }, run).warning, undefined);
+});
+
+test('job view: amplification is what all peers read over what was loaded', (t) => {
+  const view = viewOf({ [idOf('a')]: tally(60), [idOf('b')]: tally(40) }, ['a', 'b']);
+  t.like(view, { amplification: 1, trafficIncomplete: false, epoch: epoch(1) });
+});
+
+test('job view: of a peer that is gone at the end, what it told last is the least it did', (t) => {
+  const view = viewOf({ [idOf('a')]: tally(50), [idOf('b')]: tally(40) }, ['a']);
+  t.like(view, { amplification: 0.9, trafficIncomplete: true });
+});
+
+test('job view: of a peer that started again, too', (t) => {
+  const tallies = { [idOf('a')]: tally(50), [idOf('b')]: tally(30, 10) };
+  t.true(viewOf(tallies, ['a', 'b']).trafficIncomplete);
+});
+
+test('job view: a job that runs has told all that is known, whoever holds nothing yet', (t) => {
+  const view = viewOf({ [idOf('a')]: tally(50) }, [], { state: 'RUNNING' });
+  t.false(view.trafficIncomplete);
+});
+
+test('job view: says when nearly all paths of a load do not exist', (t) => {
+  const warningAt = (listedFiles: number, missing: number, code: FailedFile['code']) => {
+    const failures = Array.from({ length: missing }, (_, n) => ({
+      path: `${n}`,
+      code,
+      message: '',
+    }));
+    const run = { counters: { ...ZERO_COUNTERS, listedFiles, failedFiles: missing }, failures };
+    return viewOf({}, [], { state: 'RUNNING' }, run as unknown as RunView).warning;
+  };
+  t.is(warningAt(105, 100, 'ufs_not_found'), 'nearly all paths do not exist: 100 of 105');
+  t.is(warningAt(99, 99, 'ufs_not_found'), undefined, 'a short list is no matter');
+  t.is(warningAt(200, 100, 'ufs_not_found'), undefined);
+  t.is(warningAt(105, 100, 'ufs_forbidden'), undefined);
+});
+
+test('job view: a job that has run and has no place is waiting, with its counts', (t) => {
+  const view = viewOf({}, [], { state: 'VERIFYING' }, undefined, { queuePlace: 2 });
+  t.like(view, { state: 'WAITING', queuePlace: 2, counters: { loadedBytes: 100 } });
+});
+
+test('job view: the status and its report say what limits a running job and each peer', (t) => {
+  const run = { state: 'RUNNING', outCountOf: () => 1 } as unknown as RunView;
+  const bottlenecks = { ofJob: 'setting', ofOwner: () => 'disk' as const } as const;
+  const spec = { ...JOB_DEFAULTS, path: 's3://b/d', bandwidthBps: 1000 };
+  const view = (state: JobRecord['state'], storeWaitMs = 0) =>
+    viewOf({ [idOf('a')]: tally(60) }, [], { state, spec }, run, { bottlenecks, storeWaitMs });
+  const report = jobReportLines(view('RUNNING')).join('\n');
+  t.regex(report, /^limited by +a setting: the job's --bandwidth, or else ufs\.bandwidthBps/m);
+  t.regex(report, /LIMITED BY\n.* disk$/m);
+  t.is(view('RUNNING', 500).bottleneck, 'store');
+  t.notRegex(jobReportLines(view('STOPPED')).join('\n'), /limited by/i);
+});
