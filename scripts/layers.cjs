@@ -42,7 +42,7 @@ const IMPORTS = {
     'http/contract',
   ],
   fuse: ['cache', 'stores', 'cluster/state', 'http/contract', 'client'],
-  csi: [...JOB_FORMS, 'client', 'fuse'],
+  csi: [...JOB_FORMS, 'client'],
   cli: [
     ...['cache', 'stores', ...JOB_FORMS, 'read/rights', 'types:upkeep/reports'],
     ...['http/auth', 'http/contract', 'admin/config', 'admin/obs', 'node', 'client', 'fuse', 'csi'],

@@ -24,8 +24,6 @@ import {
 } from '../base/errors.ts';
 import type { Logger } from '../base/logger.ts';
 import { snapshotPlaceOf } from '../base/model/snapshot-path.ts';
-import { statusOfMounts } from '../fuse/control.ts';
-import { abortDevice, listMounts, system, unmountDevice } from '../fuse/kernel/system.ts';
 import {
   type MounterCalls,
   type MounterResponse,
@@ -37,7 +35,19 @@ import {
 /** After an unmount, a daemon may still have to submit the load of written files. */
 const END_WAIT_MS = 10_000;
 
+/** The FUSE mounts of this node, as the kernel lists them. */
+export interface NodeMounts {
+  has(target: string): boolean;
+  /** Of the topmost mount at the target. */
+  statusOf(target: string): Promise<{ path: string; readOnly: boolean; state: string } | undefined>;
+  /** Fails all its requests. It stays mounted. */
+  abort(target: string): void;
+  /** Unmounts the topmost one, also while it is in use. */
+  detach(target: string): void;
+}
+
 export interface MounterOptions {
+  readonly mounts: NodeMounts;
   readonly places: Places;
   /** For the tokens of the volumes. It belongs into memory. */
   readonly tokenDir: string;
@@ -51,7 +61,6 @@ export interface MounterOptions {
 /** Serves until `stopped`. It unmounts nothing then: a pod must not find an empty folder. */
 export async function runMounter(options: MounterOptions, stopped: AbortSignal): Promise<void> {
   const { places, tokenDir, logger } = options;
-  system();
   const mounter = new Mounter(options);
   const server = createServer((incoming, outgoing) => {
     void mounter
@@ -76,12 +85,14 @@ export async function runMounter(options: MounterOptions, stopped: AbortSignal):
 
 class Mounter {
   readonly #options: MounterOptions;
+  readonly #mounts: NodeMounts;
   readonly #queue = new TargetQueue();
   /** By target, while they run. */
   readonly #keepers = new Map<string, ChildProcess>();
 
   constructor(options: MounterOptions) {
     this.#options = options;
+    this.#mounts = options.mounts;
   }
 
   async serve(incoming: IncomingMessage): Promise<MounterResponse> {
@@ -94,7 +105,7 @@ class Mounter {
       else if (incoming.url !== '/mount') {
         throw new RingloadError('method_not_allowed', 'the mounter of this node is too old');
       } else if (!(await this.#refresh(order))) await this.#mount(order);
-      return { isMounted: isMounted(target), knowsSnapshots: true, knowsModes: true };
+      return { isMounted: this.#mounts.has(target), knowsSnapshots: true, knowsModes: true };
     });
   }
 
@@ -105,7 +116,7 @@ class Mounter {
   release(): void {
     for (const [target, keeper] of this.#keepers) {
       keeper.kill('SIGKILL');
-      if (isMounted(target)) abortDevice(target);
+      if (this.#mounts.has(target)) this.#mounts.abort(target);
     }
   }
 
@@ -128,7 +139,7 @@ class Mounter {
         'this node has no writable volumes: the mounter needs the process ids of the host. Set csi.write=true in the chart, and restart the pod of the mounter';
       throw new RingloadError('config_invalid', message);
     }
-    const [mount] = await statusOfMounts(target);
+    const mount = await this.#mounts.statusOf(target);
     if (!mount) return false;
     const place = order.snapshot === undefined ? undefined : snapshotPlaceOf(mount.path);
     const isSame = path === (order.snapshot === undefined ? mount.path : place?.livePath);
@@ -138,7 +149,7 @@ class Mounter {
     }
     if (mount.state === 'dead' || (mount.state === 'unresponsive' && !this.#keepers.has(target))) {
       // A thread of its dead daemon may wait for a request, and so keep the connection open.
-      abortDevice(target);
+      this.#mounts.abort(target);
       logger.warn('a mount has died: another one covers it', { target });
       // The dead one stays: only a mount on top of it propagates into running containers.
       // The pod stays on its snapshot, whichever is current by now.
@@ -208,8 +219,8 @@ class Mounter {
   }
 
   async #unmount(target: string): Promise<void> {
-    if (isMounted(target) && !this.#keepers.has(target)) abortDevice(target);
-    while (isMounted(target)) unmountDevice(target, true);
+    if (this.#mounts.has(target) && !this.#keepers.has(target)) this.#mounts.abort(target);
+    while (this.#mounts.has(target)) this.#mounts.detach(target);
     try {
       // This also detaches the copies of the mount that other mount namespaces have.
       await rmdir(target);
@@ -242,10 +253,6 @@ class Mounter {
   #tokenFile(target: string): string {
     return join(this.#options.tokenDir, createHash('sha256').update(target).digest('hex'));
   }
-}
-
-function isMounted(target: string): boolean {
-  return listMounts().some(({ mountpoint }) => mountpoint === target);
 }
 
 /** The error of a command with `--json`. */

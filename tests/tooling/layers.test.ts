@@ -45,6 +45,7 @@ const PLANTED: readonly Planted[] = [
   ['client', 'value cli', 'layer-client'],
   ['fuse', 'value cli', 'layer-fuse'],
   ['csi', 'value cli', 'layer-csi'],
+  ['csi', 'value fuse', 'layer-csi'],
   ['node', 'value cli/sample', 'layer-node'],
   ['.', 'value raft', 'known-folder'],
 

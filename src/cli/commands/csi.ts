@@ -3,6 +3,7 @@ import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { invalidArgument } from '../../base/errors.ts';
 import { createLogger } from '../../admin/obs/logger.ts';
+import type { NodeMounts } from '../../csi/mounter.ts';
 import { authoritiesIn, type CliContext } from '../context.ts';
 import type { CommandInput } from '../input.ts';
 import { packageVersion } from './version.ts';
@@ -43,7 +44,24 @@ export async function runMounter(context: CliContext, input: CommandInput): Prom
     writeFlags: flag('spool-size', input.bytes('spoolSize')),
   };
   const mounter = await import('../../csi/mounter.ts');
-  return logged((logger) => mounter.runMounter({ ...options, logger }, context.interrupt()));
+  const mounts = await nodeMounts();
+  return logged((logger) =>
+    mounter.runMounter({ ...options, mounts, logger }, context.interrupt()),
+  );
+}
+
+/** @throws config_invalid if this host cannot mount */
+async function nodeMounts(): Promise<NodeMounts> {
+  const { statusOfMounts } = await import('../../fuse/control.ts');
+  const { abortDevice, deviceAt, system, unmountDevice } =
+    await import('../../fuse/kernel/system.ts');
+  system();
+  return {
+    has: (target) => deviceAt(target) !== undefined,
+    statusOf: async (target) => (await statusOfMounts(target))[0],
+    abort: abortDevice,
+    detach: (target) => unmountDevice(target, true),
+  };
 }
 
 /** A token in the environment is left unused. */
