@@ -127,9 +127,9 @@ async function restart(
   await peer.start();
   const whenOk = async (target: string): Promise<number> => {
     while (since() < DEADLINE_MS) {
-      const answer = await fetch(`${peer.restUrl}${target}`).catch(() => undefined);
-      await answer?.arrayBuffer();
-      if (answer?.ok) return since();
+      const response = await fetch(`${peer.restUrl}${target}`).catch(() => undefined);
+      await response?.arrayBuffer();
+      if (response?.ok) return since();
       await delay(POLL_MS);
     }
     throw new Error(`${target} does not answer 200\n${peer.logs()}`);

@@ -1,6 +1,6 @@
-/** The public exports of the package: the client of a cluster, and the types of its answers. */
+/** The public exports of the package: the client of a cluster, and the types of its responses. */
 export { type ErrorCode, ERROR_TABLE, RingloadError } from './base/errors.ts';
-export type { SubmitAnswer } from './client/answers.ts';
+export type { SubmitAnswer } from './client/responses.ts';
 export { RingloadClient, type SubmitRequest } from './client/client.ts';
 export type { ClientOptions } from './client/peer-caller.ts';
 export type { FileRecord } from './cache/file-catalog.ts';

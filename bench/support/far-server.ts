@@ -9,7 +9,7 @@ import { type IncomingMessage, STATUS_CODES } from 'node:http';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { KIB, MIB } from '../../src/base/units.ts';
 import { ObjectSet } from '../../src/cli/sample/object-set.ts';
-import { answer, type Bucket, type SampleReply } from '../../src/cli/sample/s3-answer.ts';
+import { respond, type Bucket, type SampleReply } from '../../src/cli/sample/s3-response.ts';
 import { readRequest } from '../../src/cli/sample/s3-request.ts';
 
 export interface FarStoreOptions {
@@ -108,7 +108,7 @@ export class FarServer implements AsyncDisposable {
       if (incoming.url === TOTALS_PATH) socket.end(this.#takeTotals());
       else if (!request) socket.destroy();
       else if (request.key === '') {
-        sender.send(answer(request, bucket), request.operation === 'list' ? listMs : 0);
+        sender.send(respond(request, bucket), request.operation === 'list' ? listMs : 0);
       } else {
         ended();
         isRunning = true;
@@ -117,7 +117,7 @@ export class FarServer implements AsyncDisposable {
           isMet = true;
           this.#totals.badCount++;
         }
-        sender.send(answer(request, bucket), responseMs, { count, ended });
+        sender.send(respond(request, bucket), responseMs, { count, ended });
       }
     });
   }

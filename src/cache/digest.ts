@@ -7,7 +7,7 @@
  */
 import { hash } from 'node:crypto';
 import type { FileRecord } from './file-catalog.ts';
-import type { SegmentKey } from './segment-store.ts';
+import type { SegmentKey } from './segment-cache.ts';
 
 /** Hex digits of a digest. */
 const DIGEST_LENGTH = 16;

@@ -36,7 +36,7 @@ export interface FileRecord extends Copies {
   readonly afterChange?: number;
   /** There is such a change: the record counts only while the store confirms its version. */
   readonly isDoubted?: true;
-  /** Attributes of the object, from the answer that brought its first byte. */
+  /** Attributes of the object, from the response that brought its first byte. */
   readonly attributes?: ObjectAttributes;
   /**
    * What a load has found when it compared this version with the checksum or hash of its store:

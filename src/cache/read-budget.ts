@@ -2,7 +2,7 @@
 import { BoundedMap } from '../base/collections/bounded-map.ts';
 import { ByteRoom } from '../base/limits/byte-room.ts';
 import type { SegmentBody } from './regions/sidecar-format.ts';
-import { CHECKSUM_BLOCK_BYTES } from './segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES } from './segment-cache.ts';
 
 /** Largest chunk. */
 export const READ_CHUNK_BYTES = 1024 * 1024;

@@ -21,7 +21,7 @@ export interface ByteRange {
 }
 
 /** Most attempts in a row without a single new byte. */
-const FRUITLESS_RESUME_MAX_COUNT = 5;
+const STALLED_RESUME_MAX_COUNT = 5;
 
 interface Position {
   readonly offset: number;
@@ -52,13 +52,13 @@ async function* readThrough(
 ): AsyncIterable<Uint8Array> {
   let reply = firstReply;
   let offset = start;
-  let fruitlessCount = 0;
+  let stalledCount = 0;
   for (;;) {
     try {
       for await (const chunk of reply.body as AsyncIterable<Uint8Array>) {
         if (chunk.length === 0) continue;
         offset += chunk.length;
-        fruitlessCount = 0;
+        stalledCount = 0;
         if (offset > end) throw overrun(path, end - start);
         yield chunk;
       }
@@ -69,8 +69,8 @@ async function* readThrough(
       );
     } catch (thrown) {
       const error = client.brokenBody(reply.origin, thrown);
-      fruitlessCount++;
-      if (!error.retryable || etag === undefined || fruitlessCount > FRUITLESS_RESUME_MAX_COUNT) {
+      stalledCount++;
+      if (!error.retryable || etag === undefined || stalledCount > STALLED_RESUME_MAX_COUNT) {
         throw error;
       }
     } finally {

@@ -15,7 +15,7 @@ import type { Terminal } from './terminal.ts';
 
 /** Most calls take milliseconds; the default allows for an election and a busy leader. */
 const CALL_TIMEOUT_DEFAULT_MS = 15_000;
-/** How long `--wait` tolerates a cluster that does not answer. */
+/** How long `--wait` tolerates a cluster that does not respond. */
 const OUTAGE_MAX_DEFAULT_MS = 300_000;
 const TIMER_MAX_MS = 2_147_483_647;
 const TOKEN_MAX_LENGTH = 4096;

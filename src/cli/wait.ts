@@ -2,7 +2,7 @@
  * Waits for a job to end, even when peers fail meanwhile.
  *
  * A change of leader or the death of the asked peer does not end the wait, because any peer can
- * answer the next poll. The wait fails only when the whole cluster is silent for too long. The job
+ * respond to the next poll. The wait fails only when the whole cluster is silent for too long. The job
  * itself does not depend on the wait.
  */
 import { RingloadError, toRingloadError } from '../base/errors.ts';
@@ -33,7 +33,7 @@ export interface WaitOptions {
 /**
  * Resolves with the status of a job that is not active any more.
  * @throws deadline_exceeded after `waitMaxMs`; the last error of the cluster after `outageMaxMs`
- *   without an answer; cancelled when the signal is aborted.
+ *   without a response; cancelled when the signal is aborted.
  */
 export async function waitForJob(
   client: RingloadClient,
@@ -67,7 +67,7 @@ export async function waitForJob(
     if (leftMs <= 0) {
       throw new RingloadError('deadline_exceeded', 'the job has not ended within --max-wait');
     }
-    // The peer answers as soon as the job has ended. A peer that answered early does not wait.
+    // The peer responds as soon as the job has ended. A peer that responded early does not wait.
     const isEarly = waitMs > 0 && nowMs - askedMs < waitMs / 2;
     waitMs = status && !isEarly ? Math.min(pollMs, leftMs) : 0;
     if (waitMs === 0) await pause(Math.min(pollMs, leftMs), signal);
@@ -78,11 +78,11 @@ export async function waitForJob(
 interface PollState {
   readonly outage: Outage;
   readonly options: WaitOptions;
-  /** How long the peer may wait for the end of the job before it answers. */
+  /** How long the peer may wait for the end of the job before it responds. */
   readonly waitMs: number;
 }
 
-/** Asks for the status once; undefined when there is no useful answer. */
+/** Asks for the status once; undefined when there is no useful response. */
 async function poll(
   client: RingloadClient,
   jobId: string,
@@ -104,7 +104,7 @@ async function poll(
   }
 }
 
-/** Measures how long the cluster has not answered, and ends the wait when it is too long. */
+/** Measures how long the cluster has not responded, and ends the wait when it is too long. */
 class Outage {
   readonly #maxMs: number;
   #sinceMs: number | undefined;

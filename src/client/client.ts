@@ -1,6 +1,6 @@
 /**
- * The client of a cluster: typed calls of the REST API, sent to any peer that answers
- * (`peer-caller.ts`). Every call may be sent twice. When a repeated call gets a different answer
+ * The client of a cluster: typed calls of the REST API, sent to any peer that responds
+ * (`peer-caller.ts`). Every call may be sent twice. When a repeated call gets a different response
  * (such as "already stopped"), the client finds out the result of the first one.
  */
 import { RingloadError, toRingloadError } from '../base/errors.ts';
@@ -31,7 +31,7 @@ import { isActive, type JobStatus } from '../load/job/report/job-status.ts';
 import type { LoadPlan } from '../load/job/report/load-plan.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import type { VerifyProgress, VerifyReport } from '../upkeep/reports/verify-report.ts';
-import type { RuleAnswer, RuleRequest, SubmitAnswer } from './answers.ts';
+import type { RuleAnswer, RuleRequest, SubmitAnswer } from './responses.ts';
 import type { PeerReply } from './exchange.ts';
 import { type ClientOptions, type CallOptions, PeerCaller, wasRepeated } from './peer-caller.ts';
 import { call, readReport, send, type Call, type Routes } from './route-calls.ts';
@@ -49,7 +49,7 @@ export type LoadSource =
 /** Body of `POST /v1/jobs`. It has exactly one of `path`, `paths` and `index`. */
 export type SubmitRequest = ValueOf<typeof jobs.jobRequest>;
 
-type FreeAnswer = ValueOf<typeof files.freeOutcome>;
+type FreeResponse = ValueOf<typeof files.freeOutcome>;
 
 /** `path`, and settings by name; null gives a default back. */
 export type MountRequest = Readonly<Record<string, unknown>> & { readonly path: string };
@@ -125,7 +125,7 @@ export class RingloadClient implements AsyncDisposable {
 
   /**
    * What a submit of this load would do.
-   * @param withinMs the peer answers after this time with what it has found so far: 100 ms to 5 min
+   * @param withinMs the peer responds after this time with what it has found so far: 100 ms to 5 min
    */
   async plan(request: SubmitRequest, withinMs: number, signal: AbortSignal): Promise<LoadPlan> {
     const plan = call('POST /v1/plan', jobs.loadPlan, { within: `${withinMs}ms` }, request);
@@ -133,8 +133,8 @@ export class RingloadClient implements AsyncDisposable {
   }
 
   /**
-   * @param options.waitMs how long the peer may wait for the end of the job before it answers. Default
-   *   0. Peers that do not know the parameter answer at once.
+   * @param options.waitMs how long the peer may wait for the end of the job before it responds. Default
+   *   0. Peers that do not know the parameter respond at once.
    */
   async job(id: string, options?: CallOptions & { readonly waitMs?: number }): Promise<JobStatus> {
     const ask = (wait?: string): Promise<JobStatus> =>
@@ -218,7 +218,7 @@ export class RingloadClient implements AsyncDisposable {
     return this.#value(call('GET /v1/support', cluster.peerReport, { peer }));
   }
 
-  /** An answer as it is, to be kept and not read. */
+  /** A response as it is, to be kept and not read. */
   async document(target: string): Promise<unknown> {
     return (await this.#caller.call({ method: 'GET', target }, {})).value;
   }
@@ -250,13 +250,13 @@ export class RingloadClient implements AsyncDisposable {
     return readReport(this.#caller, call('POST /v1/cache/free', files.freeEvent, {}, body));
   }
 
-  async submitFree(path: string): Promise<FreeAnswer> {
+  async submitFree(path: string): Promise<FreeResponse> {
     return this.#value(
       call('POST /api/v1/master/submit_job/free', files.freeOutcome, {}, { path }),
     );
   }
 
-  async stopFree(path: string): Promise<FreeAnswer> {
+  async stopFree(path: string): Promise<FreeResponse> {
     return this.#value(call('POST /api/v1/master/stop_job/free', files.freeOutcome, {}, { path }));
   }
 

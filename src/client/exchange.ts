@@ -15,8 +15,8 @@ import { urlToHttpOptions } from 'node:url';
 import { type ErrorCode, type ErrorDetails, isErrorCode, RingloadError } from '../base/errors.ts';
 import { addressOf } from './peer-list.ts';
 
-/** Far larger than any answer about a job (1,000 failed files); protects against a faulty peer. */
-const ANSWER_MAX_BYTES = 64 * 1024 * 1024;
+/** Far larger than any response about a job (1,000 failed files); protects against a faulty peer. */
+const RESPONSE_MAX_BYTES = 64 * 1024 * 1024;
 const PROBLEM_MAX_BYTES = 64 * 1024;
 const CONNECT_TIMEOUT_MS = 3_000;
 const HEADERS_MAX_BYTES = 64 * 1024;
@@ -68,7 +68,7 @@ export class Exchanger {
   }
 
   /**
-   * Sends a request and resolves with a successful answer (2xx).
+   * Sends a request and resolves with a successful response (2xx).
    * @throws peer_unreachable, deadline_exceeded, cancelled, or the error that the peer reported.
    */
   async send(origin: string, request: PeerRequest, limits: ExchangeLimits): Promise<PeerReply> {
@@ -85,7 +85,7 @@ export class Exchanger {
     limits: ExchangeLimits,
   ): Promise<unknown> {
     const reply = await this.send(origin, request, limits);
-    const text = await readText(origin, reply.body, ANSWER_MAX_BYTES);
+    const text = await readText(origin, reply.body, RESPONSE_MAX_BYTES);
     try {
       return JSON.parse(text) as unknown;
     } catch (error) {
@@ -122,7 +122,7 @@ export class Exchanger {
     try {
       const outgoing = (https?.request ?? requestHttp)(options);
       outgoing.end(request.body === undefined ? request.bytes : JSON.stringify(request.body));
-      const body = await answerTo(outgoing, limits);
+      const body = await responseTo(outgoing, limits);
       return { origin, status: body.statusCode ?? 0, headers: body.headers, body };
     } catch (error) {
       throw transportError(origin, error, limits.signal);
@@ -131,7 +131,7 @@ export class Exchanger {
 }
 
 /** Resolves when all headers have arrived. The body then has its own timeout. */
-function answerTo(outgoing: ClientRequest, limits: ExchangeLimits): Promise<IncomingMessage> {
+function responseTo(outgoing: ClientRequest, limits: ExchangeLimits): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     const failAfter = (delayMs: number, code: TimeoutCode): NodeJS.Timeout =>
       setTimeout(() => outgoing.destroy(timeoutError(code)), delayMs);
@@ -184,8 +184,8 @@ export async function* linesOf(body: Readable): AsyncGenerator<string> {
       yield rest.slice(0, end);
       rest = rest.slice(end + 1);
     }
-    if (rest.length > ANSWER_MAX_BYTES) {
-      throw new RingloadError('payload_too_large', `a line exceeds ${ANSWER_MAX_BYTES} bytes`);
+    if (rest.length > RESPONSE_MAX_BYTES) {
+      throw new RingloadError('payload_too_large', `a line exceeds ${RESPONSE_MAX_BYTES} bytes`);
     }
   }
 }
@@ -250,15 +250,16 @@ function messageOf(thrown: unknown): string {
   return thrown instanceof Error && thrown.message !== '' ? thrown.message : 'connection failed';
 }
 
-/** Converts an error answer of a peer (RFC 9457) to the error that it describes. */
+/** Converts an error response of a peer (RFC 9457) to the error that it describes. */
 export function problemOf(reply: Omit<PeerReply, 'body'>, text: string): RingloadError {
   const problem = parseProblem(text);
   const field = (name: string): string | undefined => {
     const value = problem.get(name);
     return typeof value === 'string' && value !== '' ? value : undefined;
   };
-  const told = field('code');
-  const code = told !== undefined && isErrorCode(told) ? told : codeOfStatus(reply.status);
+  const reported = field('code');
+  const code =
+    reported !== undefined && isErrorCode(reported) ? reported : codeOfStatus(reply.status);
   const requestId = field('requestId');
   const retryAfterSeconds = Number(reply.headers['retry-after'] ?? Number.NaN);
   const message =

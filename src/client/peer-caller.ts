@@ -1,15 +1,15 @@
 /**
- * Sends a call to the cluster: to any peer that answers.
+ * Sends a call to the cluster: to any peer that responds.
  *
  * When a peer is dead or has no leader, the call goes to the next peer, round after round, until a
- * peer answers or the time is over. So every call must be safe to send twice.
+ * peer responds or the time is over. So every call must be safe to send twice.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import { cluster } from '../http/contract/schemas/cluster.ts';
 import type { Schema } from '../http/contract/schemas/json-schema.ts';
 import type { ClusterView } from '../http/contract/services.ts';
-import { checked, MalformedAnswer } from './answers.ts';
+import { checked, MalformedResponse } from './responses.ts';
 import {
   Exchanger,
   type PeerReply,
@@ -46,7 +46,7 @@ export interface ClientOptions {
   /** Longest time for one call, over all peers and rounds. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
-  /** Called with a message when a peer does not answer. */
+  /** Called with a message when a peer does not respond. */
   readonly onNotice?: (text: string) => void;
 }
 
@@ -55,9 +55,9 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
 }
 
-export interface Answered<T> {
+export interface PeerResponse<T> {
   readonly value: T;
-  /** True when an earlier attempt may have been carried out although its answer did not arrive. */
+  /** True when an earlier attempt may have been carried out although its response did not arrive. */
   readonly repeated: boolean;
 }
 
@@ -73,7 +73,7 @@ export class PeerCaller {
     this.#exchanger = new Exchanger(options);
   }
 
-  /** Returns the answer of the best peer; its body is not read yet. */
+  /** Returns the response of the best peer; its body is not read yet. */
   async openBody(request: PeerRequest): Promise<PeerReply> {
     const { timeoutMs, signal } = this.#options;
     const { value } = await this.#failOver(timeoutMs, signal, (origin, headersTimeoutMs) => {
@@ -83,21 +83,21 @@ export class PeerCaller {
     return value;
   }
 
-  /** Returns the checked JSON answer. */
+  /** Returns the checked JSON response. */
   async call<T>(
     request: PeerRequest,
     schema: Schema<T>,
     options?: CallOptions,
-  ): Promise<Answered<T>> {
+  ): Promise<PeerResponse<T>> {
     const { timeoutMs = this.#options.timeoutMs, signal = this.#options.signal } = options ?? {};
     return this.#failOver(timeoutMs, signal, async (origin, attemptMs) => {
-      const answer = await this.#withDeadline(attemptMs, signal, (limited) =>
+      const response = await this.#withDeadline(attemptMs, signal, (limited) =>
         this.#json(origin, request, attemptMs, limited),
       );
       try {
-        return checked(schema, answer);
+        return checked(schema, response);
       } catch (error) {
-        if (!(error instanceof MalformedAnswer)) throw error;
+        if (!(error instanceof MalformedResponse)) throw error;
         throw new RingloadError(
           'peer_refused',
           `${addressOf(origin)} answered ${request.method} ${request.target} in an unknown form (${error.message}): is it a Ringload peer of this version?`,
@@ -111,7 +111,7 @@ export class PeerCaller {
     timeoutMs: number,
     signal: AbortSignal | undefined,
     attempt: (origin: string, timeoutMs: number) => Promise<T>,
-  ): Promise<Answered<T>> {
+  ): Promise<PeerResponse<T>> {
     const deadlineMs = performance.now() + timeoutMs;
     const failures = new Map<string, RingloadError>();
     let repeated = false;
@@ -139,14 +139,14 @@ export class PeerCaller {
       if (round >= roundsMax(failures) || performance.now() + waitMs >= deadlineMs) {
         throw summaryOf(failures, timeoutMs);
       }
-      const isAnswered = mostUsefulFailure(failures)?.details['httpStatus'] !== undefined;
-      if (round === 1 && isAnswered) await this.#learnFromAny();
+      const hasResponse = mostUsefulFailure(failures)?.details['httpStatus'] !== undefined;
+      if (round === 1 && hasResponse) await this.#learnFromAny();
       await pause(waitMs, signal);
     }
   }
 
   /**
-   * Limits one attempt, so that a paused peer, which neither answers nor refuses, does not use up
+   * Limits one attempt, so that a paused peer, which neither responds nor refuses, does not use up
    * all the time.
    */
   #attemptMs(remainingMs: number): number {
@@ -169,7 +169,7 @@ export class PeerCaller {
 
   /**
    * Asks the peer at that address whether it lives, and no other one.
-   * @returns milliseconds until the answer
+   * @returns milliseconds until the response
    * @throws peer_unreachable, deadline_exceeded
    */
   async reach(address: string): Promise<number> {

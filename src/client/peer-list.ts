@@ -1,6 +1,6 @@
 /**
  * The peers that a client may ask, in order: the peers that the user named, then members learned
- * from the cluster. The peer that answered last comes first. The list is limited, so that asking
+ * from the cluster. The peer that responded last comes first. The list is limited, so that asking
  * every peer of a large, unavailable cluster does not take too long.
  */
 import { invalidArgument, RingloadError } from '../base/errors.ts';
@@ -26,7 +26,7 @@ export class PeerList {
     return this.#order;
   }
 
-  /** Moves a peer that answered to the front. */
+  /** Moves a peer that responded to the front. */
   prefer(origin: string): void {
     if (this.#order[0] === origin) return;
     this.#order = [origin, ...this.#order.filter((other) => other !== origin)];
@@ -87,7 +87,7 @@ function badPeer(text: string): RingloadError {
   );
 }
 
-// Decides what to do after all peers were asked once (a round) and none gave an answer: how long to
+// Decides what to do after all peers were asked once (a round) and none gave a response: how long to
 // wait, how many rounds to make, and which failure to report. Pure, except for the random jitter.
 
 const BACKOFF_MIN_MS = 200;
@@ -110,10 +110,10 @@ export function pauseMs(round: number, failures: Failures): number {
 }
 
 function retryAfterMs(failures: Failures): number {
-  const told = [...failures.values()].flatMap(({ details }) =>
+  const reported = [...failures.values()].flatMap(({ details }) =>
     typeof details['retryAfterMs'] === 'number' ? [details['retryAfterMs']] : [],
   );
-  return Math.min(RETRY_AFTER_MAX_MS, ...told, told.length === 0 ? 0 : RETRY_AFTER_MAX_MS);
+  return Math.min(RETRY_AFTER_MAX_MS, ...reported, reported.length === 0 ? 0 : RETRY_AFTER_MAX_MS);
 }
 
 /**
@@ -152,7 +152,7 @@ export function roundsMax(failures: Failures): number {
     : FAULT_MAX_ROUNDS;
 }
 
-/** The most useful failure: an answer from a peer, or else a peer that could not be reached. */
+/** The most useful failure: a response from a peer, or else a peer that could not be reached. */
 export function mostUsefulFailure(failures: Failures): RingloadError | undefined {
   const errors = [...failures.values()];
   return errors.find((error) => error.details['httpStatus'] !== undefined) ?? errors[0];

@@ -4,9 +4,9 @@ import type { MASTER_ROUTES } from '../http/alluxio/enterprise.ts';
 import type { API_ROUTES } from '../http/rest/api/openapi.ts';
 import * as files from '../http/contract/schemas/files.ts';
 import type { Schema } from '../http/contract/schemas/json-schema.ts';
-import { checked } from './answers.ts';
+import { checked } from './responses.ts';
 import { discard, linesOf, type PeerRequest } from './exchange.ts';
-import type { Answered, CallOptions, PeerCaller } from './peer-caller.ts';
+import type { PeerResponse, CallOptions, PeerCaller } from './peer-caller.ts';
 import { addressOf } from './peer-list.ts';
 
 /** The types of each route of the table, by its name. */
@@ -58,7 +58,7 @@ export function send<Name extends keyof Routes>(
   caller: PeerCaller,
   request: Call<Name>,
   options?: CallOptions,
-): Promise<Answered<Routes[Name]['response']>> {
+): Promise<PeerResponse<Routes[Name]['response']>> {
   return caller.call(request, request.schema as Schema<Routes[Name]['response']>, options);
 }
 

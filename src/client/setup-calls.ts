@@ -5,7 +5,7 @@ import { placementChange } from '../http/contract/schemas/cluster.ts';
 import type { ScheduleStatus, SetupChange, SetupEntry } from '../http/contract/setup-services.ts';
 import type { ValueOf } from '../http/contract/schemas/json-schema.ts';
 import * as schemas from '../http/contract/schemas/setup.ts';
-import { ifNotFound } from './answers.ts';
+import { ifNotFound } from './responses.ts';
 import { wasRepeated, type PeerCaller } from './peer-caller.ts';
 import { call, send, type Routes } from './route-calls.ts';
 

@@ -2,7 +2,7 @@
 import type { ValueOf } from '../http/contract/schemas/json-schema.ts';
 import * as schemas from '../http/contract/schemas/snapshots.ts';
 import type { SnapshotStatus } from '../http/contract/snapshot-services.ts';
-import { ifNotFound } from './answers.ts';
+import { ifNotFound } from './responses.ts';
 import type { PeerCaller } from './peer-caller.ts';
 import { call, send, type Routes } from './route-calls.ts';
 

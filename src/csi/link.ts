@@ -35,7 +35,7 @@ export function placesOf(kubeletDir: string, name: string): Places {
   return { name, pods: join(kubeletDir, 'pods'), ...sockets };
 }
 
-export interface MountOrder {
+export interface VolumeOrder {
   readonly target: string;
   readonly path: string;
   /** Empty: none. */
@@ -51,8 +51,8 @@ export interface MountOrder {
 
 export interface MounterCalls {
   /** Checks the order, and brings a mount that is at the target up to date. It makes no first mount. */
-  refresh: MountOrder & { readonly keepsToken?: boolean };
-  mount: MountOrder;
+  refresh: VolumeOrder & { readonly keepsToken?: boolean };
+  mount: VolumeOrder;
   unmount: { readonly target: string };
 }
 
@@ -90,7 +90,7 @@ export async function askMounter<Name extends keyof MounterCalls>(
     throw new RingloadError('peer_unreachable', message, { cause });
   }
   if (response.error) throw fromWireError(response.error);
-  const order: Partial<MountOrder> = body;
+  const order: Partial<VolumeOrder> = body;
   const { knowsSnapshots: snapshot, knowsModes } = response;
   const isKnown = { snapshot, fileMode: knowsModes, dirMode: knowsModes };
   for (const attribute of ['snapshot', 'fileMode', 'dirMode'] as const) {

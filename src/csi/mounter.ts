@@ -27,7 +27,7 @@ import { snapshotPlaceOf } from '../base/model/snapshot-path.ts';
 import {
   type MounterCalls,
   type MounterResponse,
-  type MountOrder,
+  type VolumeOrder,
   type Places,
   TargetQueue,
 } from './link.ts';
@@ -52,7 +52,7 @@ export interface MounterOptions {
   /** For the tokens of the volumes. It belongs into memory. */
   readonly tokenDir: string;
   readonly allowsWrite: boolean;
-  /** Of every `fuse mount`, and of those that write. */
+  /** Flags for every mount, and extra flags for writable ones. */
   readonly flags: readonly string[];
   readonly writeFlags: readonly string[];
   readonly logger: Logger;
@@ -96,7 +96,7 @@ class Mounter {
   }
 
   async serve(incoming: IncomingMessage): Promise<MounterResponse> {
-    const given = JSON.parse(await text(incoming)) as MountOrder;
+    const given = JSON.parse(await text(incoming)) as VolumeOrder;
     const target = await this.#resolved(given.target);
     const order = { ...given, target };
     return this.#queue.run(target, async () => {
@@ -161,7 +161,7 @@ class Mounter {
     return true;
   }
 
-  async #mount(order: MountOrder): Promise<void> {
+  async #mount(order: VolumeOrder): Promise<void> {
     try {
       await mkdir(order.target, { mode: 0o750 }).catch((cause: unknown) => {
         const { code, message } = cause as NodeJS.ErrnoException;
@@ -176,7 +176,7 @@ class Mounter {
   }
 
   /** Resolves when the mount serves requests. */
-  async #start(order: MountOrder): Promise<void> {
+  async #start(order: VolumeOrder): Promise<void> {
     const { target, path, write, keepWritten, snapshot, fileMode, dirMode } = order;
     const { flags, writeFlags } = this.#options;
     await this.#endKeeper(target);
@@ -244,7 +244,7 @@ class Mounter {
     }
   }
 
-  async #storeToken({ target, token }: MountOrder): Promise<void> {
+  async #storeToken({ target, token }: VolumeOrder): Promise<void> {
     const file = this.#tokenFile(target);
     await writeFile(`${file}.new`, token, { mode: 0o600 });
     await rename(`${file}.new`, file);

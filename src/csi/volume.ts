@@ -4,7 +4,7 @@ import type { SubmitRequest } from '../client/client.ts';
 import { invalidArgument } from '../base/errors.ts';
 import { canonicalRoot, quoted } from '../load/job/spec/canonical-path.ts';
 import type { PublishRequest, UnpublishRequest } from './grpc.ts';
-import type { MountOrder } from './link.ts';
+import type { VolumeOrder } from './link.ts';
 
 const ATTRIBUTES = [
   'path',
@@ -30,7 +30,7 @@ export interface Pod {
 
 export interface Volume {
   readonly id: string;
-  readonly order: MountOrder;
+  readonly order: VolumeOrder;
   readonly load: (Pick<SubmitRequest, 'replicas' | 'on'> & { readonly path: string }) | undefined;
   /** Undefined: the caller has named none. */
   readonly pod: Pod | undefined;

@@ -2,18 +2,18 @@
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { MountSettings } from './settings.ts';
+import type { FuseSettings } from './settings.ts';
 
 const TOKEN_CHECK_MS = 500;
 
 /** The files are read anew by each call. */
-export function accessOf(settings: MountSettings): Record<'token' | 'ca', string | undefined> {
+export function accessOf(settings: FuseSettings): Record<'token' | 'ca', string | undefined> {
   const token = textOf(settings.tokenFile)?.trim() ?? settings.token;
   return { token: token === '' ? undefined : token, ca: textOf(settings.caFile) };
 }
 
 /** As {@link accessOf}, with the token that `--token-file` has now. One that is being rewritten has none. */
-export function followAccess(settings: MountSettings, onNewToken: () => void) {
+export function followAccess(settings: FuseSettings, onNewToken: () => void) {
   const { tokenFile } = settings;
   const access = accessOf(settings);
   void (async () => {

@@ -9,13 +9,13 @@ import {
   toWireError,
   type WireError,
 } from '../base/errors.ts';
-import { keep, openMount, startRole } from './keeper.ts';
+import { keep, openFuseMount, startRole } from './keeper.ts';
 import { openLogFile } from './log.ts';
 import {
   type DaemonStatus,
   DEVICE_FD,
   LOCKS_FD,
-  type MountSettings,
+  type FuseSettings,
   STATUS_NAME,
   TABLE_FD,
 } from './settings.ts';
@@ -23,8 +23,8 @@ import {
   abortDevice,
   detachOwn,
   deviceAt,
-  listMounts,
-  type MountEntry,
+  listFuseMounts,
+  type FuseMountEntry,
   system,
   unmountDevice,
 } from './kernel/system.ts';
@@ -38,14 +38,16 @@ export { runWatchdog } from './watchdog.ts';
  */
 type Trouble = 'unresponsive' | 'dead' | 'forbidden';
 
-export type MountStatus = Omit<MountEntry, 'root'> & (DaemonStatus | { readonly state: Trouble });
+export type FuseMountStatus = Omit<FuseMountEntry, 'root'> &
+  (DaemonStatus | { readonly state: Trouble });
 
 const STATUS_TIMEOUT_MS = 5000;
 
 /** As the kernel lists it. A mount that is dead or hangs is not touched for this. */
 export function mountpointOf(typed: string): string {
   const absolute = resolve(typed);
-  const isMounted = (path: string) => listMounts().some(({ mountpoint }) => mountpoint === path);
+  const isMounted = (path: string) =>
+    listFuseMounts().some(({ mountpoint }) => mountpoint === path);
   try {
     const inParent = join(realpathSync(dirname(absolute)), basename(absolute));
     return isMounted(inParent) ? inParent : realpathSync(absolute);
@@ -57,7 +59,7 @@ export function mountpointOf(typed: string): string {
 /** Takes a dead mount away. @throws if a mount cannot be made there */
 export async function prepareMountpoint(mountpoint: string): Promise<void> {
   system();
-  const [there] = await statusOfMounts(mountpoint);
+  const [there] = await statusOfFuseMounts(mountpoint);
   if (there?.state === 'dead') unmountDevice(mountpoint, true);
   else if (there) {
     const hint = there.state === 'unresponsive' ? ', and hangs: use fuse unmount --force' : '';
@@ -75,9 +77,9 @@ export async function prepareMountpoint(mountpoint: string): Promise<void> {
  * Mounts, and starts a keeper that outlives this process. Resolves with its id when requests are served.
  * The keeper cannot mount: it leaves the process group, and an automount makes all other groups wait.
  */
-export async function mountInBackground(settings: MountSettings, logFile: string): Promise<number> {
+export async function mountInBackground(settings: FuseSettings, logFile: string): Promise<number> {
   const logFd = openLogFile(logFile);
-  const fds = openMount(settings);
+  const fds = openFuseMount(settings);
   const device = deviceAt(settings.mountpoint);
   const keeper = startRole('keeper', logFd, ...fds);
   for (const fd of [logFd, ...fds]) closeSync(fd);
@@ -103,7 +105,7 @@ export async function mountInBackground(settings: MountSettings, logFile: string
 }
 
 /** The other side of {@link mountInBackground}. */
-export async function runKeeper(settings: MountSettings): Promise<void> {
+export async function runKeeper(settings: FuseSettings): Promise<void> {
   const report = (message: object): void => {
     if (process.connected) process.send?.(message, () => undefined);
   };
@@ -116,8 +118,8 @@ export async function runKeeper(settings: MountSettings): Promise<void> {
 }
 
 /** @param mountpoint undefined: all mounts that this process sees */
-export function statusOfMounts(mountpoint?: string): Promise<MountStatus[]> {
-  const entries = listMounts().filter(
+export function statusOfFuseMounts(mountpoint?: string): Promise<FuseMountStatus[]> {
+  const entries = listFuseMounts().filter(
     (entry) => entry.root === '/' && entry.mountpoint === (mountpoint ?? entry.mountpoint),
   );
   // Of mounts at one folder, only the last can be reached.
@@ -151,7 +153,8 @@ function daemonStatus(mountpoint: string): Promise<DaemonStatus | { state: Troub
 
 /** The processes of the mount end by themselves. @throws not_found, conflict */
 export function unmount(mountpoint: string, how: { isLazy: boolean; isForced: boolean }): void {
-  if (!listMounts().some((entry) => entry.mountpoint === mountpoint)) throw notMounted(mountpoint);
+  if (!listFuseMounts().some((entry) => entry.mountpoint === mountpoint))
+    throw notMounted(mountpoint);
   const device = deviceAt(mountpoint);
   if (!how.isForced) {
     unmountDevice(mountpoint, how.isLazy);

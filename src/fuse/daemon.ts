@@ -15,7 +15,7 @@ import { Reader } from './reading/reader.ts';
 import { Counters, type DaemonOrder, type DaemonStatus } from './settings.ts';
 import { DEVICE_FD, LOCKS_FD, STOP_MAX_MS, TABLE_FD } from './settings.ts';
 import { Spool } from './writing/spool.ts';
-import { cloneDevice, listMounts } from './kernel/system.ts';
+import { cloneDevice, listFuseMounts } from './kernel/system.ts';
 import { Tree } from './nodes/tree.ts';
 import type { Writing } from './writing/operations.ts';
 
@@ -93,7 +93,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
       import('./writing/operations.ts'),
     ]);
     const { device } =
-      listMounts().findLast((each) => each.mountpoint === settings.mountpoint) ?? {};
+      listFuseMounts().findLast((each) => each.mountpoint === settings.mountpoint) ?? {};
     const spool = new Spool(settings.write.spoolDir, settings.write.spoolBytes);
     const uploads = new Uploads({ ...parts, ...access });
     const locksFd = order.hasLocks && LOCKS_FD;

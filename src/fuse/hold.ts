@@ -9,7 +9,7 @@ import type { Logger } from '../base/logger.ts';
 import { snapshotPlaceOf } from '../base/model/snapshot-path.ts';
 import { RingloadClient } from '../client/client.ts';
 import { accessOf } from './access.ts';
-import type { Hold, MountSettings } from './settings.ts';
+import type { Hold, FuseSettings } from './settings.ts';
 
 const LEASE = '5m';
 const RENEW_MS = 60_000;
@@ -19,9 +19,9 @@ const FOLDER_MAX_LENGTH = 120;
 /** @returns the settings of a mount that shows the snapshot @throws not_found */
 export async function takeHold(
   client: RingloadClient,
-  settings: MountSettings,
+  settings: FuseSettings,
   id: string,
-): Promise<MountSettings> {
+): Promise<FuseSettings> {
   const { path, mountpoint } = settings;
   const place = snapshotPlaceOf(path);
   if (place)
@@ -37,7 +37,7 @@ export async function takeHold(
 }
 
 /** Never rejects: a hold that is not released ends with its lease. */
-export async function releaseHold(settings: MountSettings): Promise<void> {
+export async function releaseHold(settings: FuseSettings): Promise<void> {
   const { hold, peers } = settings;
   if (!hold) return;
   const options = { peers, timeoutMs: RELEASE_TIMEOUT_MS, ...accessOf(settings) };

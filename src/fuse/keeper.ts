@@ -23,7 +23,7 @@ import {
   responseHead,
   TRANSFER_MAX_BYTES,
 } from './kernel/protocol.ts';
-import { type DaemonOrder, type KernelFacts, type MountSettings, poolSizeOf } from './settings.ts';
+import { type DaemonOrder, type KernelFacts, type FuseSettings, poolSizeOf } from './settings.ts';
 import { STOP_MAX_MS } from './settings.ts';
 import {
   detachOwn,
@@ -32,7 +32,7 @@ import {
   mountDevice,
   stopBlocking,
   system,
-  tellKernel,
+  writeToKernel,
 } from './kernel/system.ts';
 import { startWatchdog } from './watchdog.ts';
 
@@ -62,13 +62,13 @@ export function startRole(role: 'keeper' | 'daemon', stderr: number, ...fds: num
   });
 }
 
-type MountFds = readonly [deviceFd: number, tableFd: number, locksFd: number];
+type FuseFds = readonly [deviceFd: number, tableFd: number, locksFd: number];
 
 /**
  * Mounts. The files are made first, since the mount may cover their folder.
  * @throws config_invalid if this host does not allow the mount
  */
-export function openMount(settings: MountSettings): MountFds {
+export function openFuseMount(settings: FuseSettings): FuseFds {
   const [tableFd, locksFd] = [openNameless(settings.stateDir), openNameless(settings.stateDir)];
   return [mountDevice(settings), tableFd, locksFd];
 }
@@ -80,9 +80,9 @@ export function openMount(settings: MountSettings): MountFds {
  * @throws config_invalid if this host does not allow the mount
  */
 export async function keep(
-  settings: MountSettings,
+  settings: FuseSettings,
   onReady: () => void,
-  fds = openMount(settings),
+  fds = openFuseMount(settings),
 ): Promise<void> {
   const [deviceFd, tableFd] = fds;
   const device = deviceAt(settings.mountpoint);
@@ -125,7 +125,7 @@ function openNameless(folder: string): number {
 }
 
 /** Responds to INIT, which the kernel has queued with the mount. */
-function handshake(fd: number, device: string | undefined, settings: MountSettings): KernelFacts {
+function handshake(fd: number, device: string | undefined, settings: FuseSettings): KernelFacts {
   const request = Buffer.alloc(REQUEST_MAX_BYTES);
   system().read(fd, request, request.length);
   const { response, kernel } = negotiate(request.subarray(IN_HEAD_BYTES), settings);
@@ -144,9 +144,9 @@ function handshake(fd: number, device: string | undefined, settings: MountSettin
 }
 
 interface KeeperParts {
-  readonly settings: MountSettings;
+  readonly settings: FuseSettings;
   readonly kernel: KernelFacts;
-  readonly fds: MountFds;
+  readonly fds: FuseFds;
   /** To the watchdog. */
   readonly lineFds: readonly number[];
   readonly logger: Logger;
@@ -269,7 +269,7 @@ class Keeper {
   #failRequests(): boolean {
     const { fds, kernel, logger } = this.#parts;
     const [deviceFd, , locksFd] = fds;
-    if (kernel.resends) tellKernel(deviceFd, notifications.resend());
+    if (kernel.resends) writeToKernel(deviceFd, notifications.resend());
     const count = failRequests(deviceFd, constants.errno.EIO);
     if (count === 'ended') return false;
     if (count === 0) return true;

@@ -3,7 +3,7 @@ import { mkdirSync, openSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { RingloadError } from '../base/errors.ts';
 import type { LogFields, Logger } from '../base/logger.ts';
-import type { MountSettings } from './settings.ts';
+import type { FuseSettings } from './settings.ts';
 
 const QUIET_MS = 1000;
 const STDERR = 2;
@@ -20,7 +20,7 @@ export function openLogFile(file: string): number {
 }
 
 /** Writes lines of JSON, as a peer does. The keeper has to stay small, so it does without `pino`. */
-export function mountLogger({ mountpoint, logFile }: MountSettings): Logger {
+export function mountLogger({ mountpoint, logFile }: FuseSettings): Logger {
   const fd = logFile === undefined ? STDERR : openLogFile(logFile);
   const last = new Map<string, { atMs: number; leftOut: number }>();
   const loggerWith = (own: LogFields): Logger => {

@@ -22,11 +22,11 @@ import {
   statfsResponse,
 } from './kernel/protocol.ts';
 import type { Reader } from './reading/reader.ts';
-import { type Counters, type DaemonStatus, type MountSettings, STATUS_NAME } from './settings.ts';
+import { type Counters, type DaemonStatus, type FuseSettings, STATUS_NAME } from './settings.ts';
 import { compareKeys, type Entry, type Tree } from './nodes/tree.ts';
 
 export interface ReadingParts {
-  readonly settings: MountSettings;
+  readonly settings: FuseSettings;
   readonly table: NodeTable;
   readonly tree: Tree;
   readonly reader: Reader;

@@ -1,7 +1,7 @@
 /** What a mount is told and what it reports. Plain values: they pass between its processes. */
 import type { PeerStatus } from '../client/peers.ts';
 
-export interface MountSettings {
+export interface FuseSettings {
   /** The directory of the cluster, without a trailing slash. */
   readonly path: string;
   /** Absolute, without symbolic links. */
@@ -64,7 +64,7 @@ export interface KernelFacts {
  * so fields may only be added, as optional ones.
  */
 export interface DaemonOrder {
-  readonly settings: MountSettings;
+  readonly settings: FuseSettings;
   readonly kernel: KernelFacts;
   readonly keeperPid: number;
   readonly mountedAtMs: number;
@@ -126,7 +126,7 @@ export interface DaemonStatus {
   readonly restarts: number;
   readonly mountedAtMs: number;
   readonly kernel: KernelFacts;
-  readonly settings: Omit<MountSettings, 'token'>;
+  readonly settings: Omit<FuseSettings, 'token'>;
   readonly peers: readonly PeerStatus[];
   readonly nodes: number;
   readonly tableBytes: number;

@@ -3,7 +3,7 @@
  * services. The app does not listen on a port; `src/node` does.
  *
  * Order of the middleware: the error handler, the checks of the client and of the request, the routes
- * with the roles that they want, and the answer 404 or 405 (with Allow) for requests that match no route.
+ * with the roles that they want, and the response 404 or 405 (with Allow) for requests that match no route.
  */
 import Router from '@koa/router';
 import { METHODS } from 'node:http';
@@ -20,7 +20,7 @@ import { API_ROUTES } from './rest/api/openapi.ts';
 import type { HttpDeps, HttpExchange, HttpState, PortRole } from './rest/context.ts';
 import {
   refuseForeignPages,
-  answerErrors,
+  respondToErrors,
   checkRequest,
   refuseUnrouted,
 } from './rest/middleware.ts';
@@ -33,7 +33,7 @@ import type { HttpServices } from './contract/services.ts';
 export interface HttpAppOptions {
   readonly logger: Logger;
   readonly clock: Clock;
-  /** Default `rest`. `worker` answers every `/v1/load` in the worker dialect. */
+  /** Default `rest`. `worker` serves every `/v1/load` in the worker dialect. */
   readonly port?: PortRole;
   /** Services for the other routes of the `worker` port. */
   readonly worker?: WorkerServices;
@@ -77,7 +77,7 @@ export function createHttpApp(services: HttpServices, options: HttpAppOptions): 
     const level = isGone ? 'debug' : 'error';
     deps.logger[level]('HTTP error outside the routes', { error: error.message });
   });
-  app.use(answerErrors(deps, port));
+  app.use(respondToErrors(deps, port));
   app.use(refuseForeignPages(options.hosts ?? []));
   app.use(findCaller(callers, limited, options.clock));
   app.use(checkRequest(deps, port));

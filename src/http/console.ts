@@ -53,7 +53,7 @@ export class ConsoleFiles {
   }
 
   /** @returns false if there is no such file; the request is left alone then */
-  async answer(request: IncomingMessage, response: ServerResponse): Promise<boolean> {
+  async respond(request: IncomingMessage, response: ServerResponse): Promise<boolean> {
     const name = nameOf(request);
     if (name === undefined) return false;
     const file = (await (this.#files ??= readFiles(this.#folder))).get(name);

@@ -1,11 +1,11 @@
 /**
- * Settings for the `node:http` server, and answers that are sent without the app: while the peer starts,
+ * Settings for the `node:http` server, and responses that are sent without the app: while the peer starts,
  * with too many connections, and to invalid HTTP. `src/node` opens the server.
  */
 import type { IncomingMessage, ServerOptions, ServerResponse } from 'node:http';
 import { randomUUID } from 'node:crypto';
 import type { Duplex } from 'node:stream';
-import { sendLastAnswer, type UnreadClient } from '../base/http/closing.ts';
+import { sendLastResponse, type UnreadClient } from '../base/http/closing.ts';
 import type { PortRules } from '../read/read-plan.ts';
 import type { PortRole } from './rest/context.ts';
 import {
@@ -27,9 +27,9 @@ export const SERVER_OPTIONS = {
 
 /**
  * Handles requests while the peer starts: the port is already open while the peer waits to join a
- * cluster. Without this handler these requests would get no answer.
+ * cluster. Without this handler these requests would get no response.
  */
-export function answerWhileStarting(
+export function respondWhileStarting(
   request: IncomingMessage,
   response: ServerResponse,
   detail = 'this peer is starting: it is not a member of a cluster yet',
@@ -38,21 +38,21 @@ export function answerWhileStarting(
     pathOf(request) === '/readyz'
       ? { type: JSON_TYPE, body: { status: 'not ready', check: 'loads', reasons: [detail] } }
       : { type: PROBLEM_TYPE, body: problemWith(new RefusedRequest(503, 'no_leader', detail)) };
-  answerUnavailable(request, response, reply);
+  respondUnavailable(request, response, reply);
 }
 
-/** Refuses requests on connections above the limit. Only the liveness routes still answer `ok`. */
-export function answerTooMany(
+/** Refuses requests on connections above the limit. Only the liveness routes still respond with `ok`. */
+export function respondTooMany(
   request: IncomingMessage,
   response: ServerResponse,
   detail: string,
 ): void {
   response.shouldKeepAlive = false;
-  answerUnavailable(request, response, { type: PROBLEM_TYPE, body: tooManyProblem(detail) });
+  respondUnavailable(request, response, { type: PROBLEM_TYPE, body: tooManyProblem(detail) });
 }
 
-/** Answers 503 with `reply`, but 200 to requests that ask whether the process is alive. */
-function answerUnavailable(
+/** Sends 503 with `reply`, but 200 to requests that ask whether the process is alive. */
+function respondUnavailable(
   request: IncomingMessage,
   response: ServerResponse,
   reply: { readonly type: string; readonly body: object },
@@ -126,12 +126,12 @@ export function portRules(role: PortRole): PortRules {
 }
 
 /** Handler for `clientError`: sends an error document instead of Node's empty 400. */
-export function answerClientError(error: Error & { code?: string }, socket: Duplex): void {
+export function respondToClientError(error: Error & { code?: string }, socket: Duplex): void {
   if (error.code === 'ECONNRESET') {
     socket.destroy();
     return;
   }
-  sendLastAnswer(socket as Duplex & UnreadClient, textOf(problemWith(refusalOf(error.code))));
+  sendLastResponse(socket as Duplex & UnreadClient, textOf(problemWith(refusalOf(error.code))));
 }
 
 function refusalOf(code: string | undefined): RefusedRequest {

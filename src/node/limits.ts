@@ -60,7 +60,7 @@ export function runLimits(load: LoadJobConfig): RunLimits {
   return {
     ...load,
     silentAfterMs: 30_000,
-    answerTimeoutMs: 120_000,
+    responseTimeoutMs: 120_000,
     windowFiles: 4000,
     windowUnits: 16_384,
     followMinBytes: FOLLOW_MIN_BYTES,

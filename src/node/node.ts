@@ -142,7 +142,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     },
     failuresOf: (jobId) => new FailureFile(config.peer.dataDir, jobId, logger),
   });
-  // REST answers before the other ports are open; until then it must not report the peer as ready.
+  // REST responds before the other ports are open; until then it must not report the peer as ready.
   const obstacle: { text: string | undefined } = {
     text: 'this peer has not opened all its ports yet',
   };
@@ -200,8 +200,8 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     clock: local.clock,
   });
   closer.add('bandwidth leases', () => leases.close());
-  void local.store.readRest().then(() => {
-    releaseEndedJobLeases(local.store, state.current);
+  void local.cache.readRest().then(() => {
+    releaseEndedJobLeases(local.cache, state.current);
   });
   const announcer = new Announcer({ ...cluster, clock: local.clock, logger });
   announcer.start();
@@ -233,10 +233,10 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
 
 function removalOf(self: PeerId, state: ReplicatedState): Promise<void> {
   return new Promise((resolve) => {
-    const look = (): void => {
+    const check = (): void => {
       if (state.current.members.get(self)?.state === 'left') resolve();
     };
-    state.onChange(look);
-    look();
+    state.onChange(check);
+    check();
   });
 }

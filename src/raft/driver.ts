@@ -225,7 +225,7 @@ export class RaftDriver implements Consensus {
       this.#fail(error);
     }
     this.#ticker.sleep(this.#quietTicks());
-    // There must be no `await` between the last look at the inbox and this line: an input that
+    // There must be no `await` between the last check at the inbox and this line: an input that
     // comes later then starts a new loop.
     this.#loop = undefined;
   }

@@ -115,7 +115,7 @@ const DELAY_MAX_TICKS = 100;
  * until it knows the outcome of its snapshot. So exactly one outcome is reported for each snapshot:
  * that of the transport, or a failure when the transport makes no progress.
  *
- * A failure is reported late, and later with each one in a row. The library answers a failure with
+ * A failure is reported late, and later with each one in a row. The library responds to a failure with
  * the next snapshot, which costs the whole state again.
  */
 export class SnapshotSends {

@@ -69,13 +69,13 @@ export function fromSnapshot(snapshot: Snapshot): SnapshotRecord {
   };
 }
 
-function toSnapshot(record: SnapshotRecord): Snapshot {
+function toSnapshot(snapshot: SnapshotRecord): Snapshot {
   return new Snapshot({
-    data: record.data,
+    data: snapshot.data,
     metadata: new SnapshotMetadata({
-      index: record.index,
-      term: record.term,
-      confState: toConfState(record.configuration),
+      index: snapshot.index,
+      term: snapshot.term,
+      confState: toConfState(snapshot.configuration),
     }),
   });
 }
@@ -135,7 +135,7 @@ export class TailStorage implements Storage {
   Entries(from: number, until: number, maxSize: number): ReturnType<Storage['Entries']> {
     if (from < this.#tail.firstIndex) return [[], new ErrCompacted()];
     if (until > this.#tail.lastIndex + 1) return [[], new ErrUnavailable()];
-    // The library asks for eight times its own limit and must not shorten the answer, so an eighth
+    // The library asks for eight times its own limit and must not shorten the response, so an eighth
     // is returned.
     return [this.#tail.slice(from, until, maxSize / 8), null];
   }

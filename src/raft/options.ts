@@ -63,7 +63,7 @@ export interface ConsensusTuning {
   readonly snapshotTimeoutTicks: number;
   /** Number of entries that a learner may lack when it gets a vote. Default 1,000. */
   readonly promoteLagEntries: number;
-  /** Time in ms that `stop` waits for a disk that does not answer. Default 5 s. */
+  /** Time in ms that `stop` waits for a disk that does not respond. Default 5 s. */
   readonly stopTimeoutMs: number;
 }
 

@@ -43,7 +43,7 @@ export class PublishedStatus {
       before.leaderId === status.leaderId &&
       before.voters === status.voters &&
       before.learners === status.learners;
-    if (!isSame) this.#tell(status);
+    if (!isSame) this.#notify(status);
   }
 
   /**
@@ -59,7 +59,7 @@ export class PublishedStatus {
     };
   }
 
-  #tell(status: RaftStatus): void {
+  #notify(status: RaftStatus): void {
     for (const listener of this.#listeners) {
       try {
         listener(status);

@@ -13,7 +13,7 @@ import {
   CHECKSUM_BLOCK_BYTES,
   type HeldSegment,
   type PlacedSegment,
-} from '../cache/segment-store.ts';
+} from '../cache/segment-cache.ts';
 import type { HeldReads, PieceFlow } from '../load/fill/pieces.ts';
 import type { SegmentRequest } from '../load/fill/peers/segment-request.ts';
 

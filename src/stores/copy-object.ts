@@ -2,7 +2,7 @@
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import { MIB } from '../base/units.ts';
 import { forEachAtOnce } from '../base/limits/work-limit.ts';
-import type { StoreWriter, UploadWriter, WriteAnswer } from './store-writer.ts';
+import type { StoreWriter, UploadWriter, WriteResponse } from './store-writer.ts';
 import type { UfsObject, UnderStore } from './under-store.ts';
 
 type Store = UnderStore & { readonly writer: StoreWriter };
@@ -42,7 +42,7 @@ export async function copyObject(
       METADATA.test(name),
     );
 
-  const inParts = async (uploads: UploadWriter): Promise<WriteAnswer> => {
+  const inParts = async (uploads: UploadWriter): Promise<WriteResponse> => {
     const partBytes = Math.max(leastPartBytes, Math.ceil(sizeBytes / PART_MAX_COUNT));
     const upload = { path, uploadId: await uploads.create(path, await attributes(), signal) };
     const count = Math.ceil(sizeBytes / partBytes);
@@ -119,7 +119,7 @@ export function unlessUnable(thrown: unknown): undefined {
   throw thrown;
 }
 
-function etagOf({ fields }: WriteAnswer): string {
+function etagOf({ fields }: WriteResponse): string {
   const etag = fields.find(([name]) => name === 'etag')?.[1];
   if (etag !== undefined) return etag;
   throw new RingloadError('ufs_bad_response', 'the store has named no ETag for a copy');

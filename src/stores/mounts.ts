@@ -48,7 +48,7 @@ export interface UfsLimits {
   /** Deadline for a TCP connect. */
   readonly connectTimeoutMs: number;
   /**
-   * From sending a request to the last header byte of the answer. Includes the TLS handshake and the
+   * From sending a request to the last header byte of the response. Includes the TLS handshake and the
    * wait for a free socket.
    */
   readonly requestTimeoutMs: number;

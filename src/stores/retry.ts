@@ -2,7 +2,7 @@
  * Decides whether and when a failed call to an under store is tried again.
  *
  * Two limits apply. Each call has a maximum number of retries. All calls to one store also share a
- * budget of retries, which successful calls refill, so that while a store answers many requests with
+ * budget of retries, which successful calls refill, so that while a store responds to many requests with
  * 503 the retries add at most a tenth to the requests. No call is retried forever.
  */
 import { backoff, sleep, type Clock } from '../base/clock.ts';

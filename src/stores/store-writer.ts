@@ -17,8 +17,8 @@ export interface PutRequest {
   readonly fields: readonly WriteField[];
 }
 
-/** Header fields of the store's answer: the new `etag` (with its quotes) and others. */
-export interface WriteAnswer {
+/** Header fields of the store's response: the new `etag` (with its quotes) and others. */
+export interface WriteResponse {
   readonly fields: readonly WriteField[];
   /** The time of the new object or part, if the store has named it. */
   readonly mtimeMs?: number;
@@ -56,7 +56,7 @@ export interface CompleteRequest extends UploadTarget {
   /** The conditions of the write, and the size and checksum that the object must have. */
   readonly fields: readonly WriteField[];
   /** Called when the store has sent its headers, which may be long before it has joined the parts. */
-  readonly onHead?: (head: WriteAnswer) => void;
+  readonly onHead?: (head: WriteResponse) => void;
 }
 
 export interface PartPage {
@@ -75,10 +75,10 @@ export interface PartPage {
 /** Multipart uploads: the parts may come in any order, and several at the same time. */
 export interface UploadWriter {
   create(path: string, fields: readonly WriteField[], signal: AbortSignal): Promise<string>;
-  putPart(request: PartRequest, signal: AbortSignal): Promise<WriteAnswer>;
+  putPart(request: PartRequest, signal: AbortSignal): Promise<WriteResponse>;
   /** Absent if the store cannot copy by itself. */
-  copyPart?(request: PartCopyRequest, signal: AbortSignal): Promise<WriteAnswer>;
-  complete(request: CompleteRequest, signal: AbortSignal): Promise<WriteAnswer>;
+  copyPart?(request: PartCopyRequest, signal: AbortSignal): Promise<WriteResponse>;
+  complete(request: CompleteRequest, signal: AbortSignal): Promise<WriteResponse>;
   abort(target: UploadTarget, signal: AbortSignal): Promise<void>;
   parts(
     request: UploadTarget & { readonly after: number; readonly limit: number },
@@ -95,14 +95,14 @@ export interface StoreWriter {
    * Writes one object. Afterwards the path has either all the new bytes or its old content, never a
    * part of the new bytes. @throws ufs_*; ufs_changed if a condition is not met
    */
-  put(request: PutRequest, signal: AbortSignal): Promise<WriteAnswer>;
+  put(request: PutRequest, signal: AbortSignal): Promise<WriteResponse>;
   /** As `put`, with the bytes of another object. Absent if the store cannot copy by itself. */
-  copy?(request: CopyRequest, signal: AbortSignal): Promise<WriteAnswer>;
+  copy?(request: CopyRequest, signal: AbortSignal): Promise<WriteResponse>;
   /**
    * Succeeds also if the object does not exist.
    * @param version a store that knows the condition refuses any other one with ufs_changed
    */
-  delete(path: string, signal: AbortSignal, version?: string): Promise<WriteAnswer>;
+  delete(path: string, signal: AbortSignal, version?: string): Promise<WriteResponse>;
   /**
    * Gives a directory the name of a missing or empty one, in one step. Absent, or false: its files have
    * to be copied. @throws ufs_not_found if the source does not exist

@@ -39,7 +39,7 @@ export interface UfsObject {
   readonly isUnversioned?: boolean;
   /** Why the object must not be loaded. Only in listings. */
   readonly refusal?: WireError;
-  /** True if the caches told it, because the store did not answer: it may be another one by now. */
+  /** True if the caches told it, because the store did not respond: it may be another one by now. */
   readonly isRemembered?: boolean;
 }
 
@@ -167,14 +167,14 @@ export interface BrowsePage {
 export interface RangeRequest {
   readonly path: string;
   readonly version: string;
-  /** Size of the whole object as listed. An answer with another size is refused. */
+  /** Size of the whole object as listed. A response with another size is refused. */
   readonly sizeBytes: number;
   readonly offset: number;
   /** 1 or more; `offset + length` never exceeds `sizeBytes`. */
   readonly length: number;
-  /** Called if the range is the whole object and its bytes match the checksum in the answer. */
+  /** Called if the range is the whole object and its bytes match the checksum in the response. */
   readonly onChecked?: () => void;
-  /** Called with the attributes in the answer, if they are small enough to be stored. */
+  /** Called with the attributes in the response, if they are small enough to be stored. */
   readonly onAttributes?: (attributes: ObjectAttributes) => void;
   /**
    * Called by `readRange` with the bytes that the store has sent besides those of the range. Negative
@@ -204,8 +204,8 @@ export interface UnderStore {
   readonly listsByKey?: boolean;
   /** True if objects have attributes, such as a content type. Absent: files are only bytes. */
   readonly hasAttributes?: boolean;
-  /** True if `list` and `stat` may answer from memory, so that their success shows no health. */
-  readonly answersFromMemory?: boolean;
+  /** True if `list` and `stat` may respond from memory, so that their success shows no health. */
+  readonly respondsFromMemory?: boolean;
   /** Absent if the mount refuses writes. */
   readonly writer?: StoreWriter;
   /** Returns one empty page with `done` if the root does not exist. @throws ufs_* */
@@ -282,7 +282,7 @@ export interface DirectHop {
 
 /** The steps of {@link UnderStore.moveRange} one by one, for requests that are sent at once. */
 export interface DirectReads extends DirectHop {
-  readonly watch: AnswerWatch;
+  readonly watch: ResponseWatch;
   /** See {@link DirectRequest.sum}. */
   sumFor?(range: RangeRequest): SumAlgorithm | undefined;
   /**
@@ -304,7 +304,7 @@ export interface DirectRequest {
   readonly endpoint: DirectEndpoint;
   /** Request line and headers, including the empty line at the end; one byte per character. */
   readonly head: string;
-  /** The answer header that gives the number of extra bytes that follow the range in the body. */
+  /** The response header that gives the number of extra bytes that follow the range in the body. */
   readonly tailHeader?: string;
   /** What to compute of a whole object besides CRC32C. */
   readonly sum?: SumAlgorithm;
@@ -322,10 +322,10 @@ export interface DirectEndpoint extends Endpoint {
   readonly sumHeaders?: Readonly<Record<string, SumAlgorithm>>;
 }
 
-/** Deadlines for one answer, in milliseconds. */
-export interface AnswerWatch {
+/** Deadlines for one response, in milliseconds. */
+export interface ResponseWatch {
   readonly connectTimeoutMs: number;
-  /** From sending the request to the end of the answer's headers. */
+  /** From sending the request to the end of the response's headers. */
   readonly headTimeoutMs: number;
   /** A body is given up if fewer than `minBytesPerWindow` bytes arrive in one window. */
   readonly windowMs: number;
@@ -343,7 +343,7 @@ export const SLOW_CONNECTION = 'ESLOW';
 /** The result of one request for a range. */
 export type MoveOutcome =
   /**
-   * The body was stored. `sum` is its checksum, of the algorithm that the answer's headers use; absent
+   * The body was stored. `sum` is its checksum, of the algorithm that the response's headers use; absent
    * if they have none. `tail` has the extra bytes that followed the range.
    */
   | {
@@ -352,8 +352,8 @@ export type MoveOutcome =
       readonly sum?: ObjectSum;
       readonly tail?: string;
     }
-  /** The answer does not contain the range: it is an error, or its length is wrong. */
-  | { readonly kind: 'answered'; readonly head: ResponseHead; readonly body: string }
+  /** The response does not contain the range: it is an error, or its length is wrong. */
+  | { readonly kind: 'response'; readonly head: ResponseHead; readonly body: string }
   /**
    * The connection failed, or was given up. The first `keptBytes` of the whole range were received and
    * are kept. `head` is present if a body had begun.
@@ -364,7 +364,7 @@ export type MoveOutcome =
       readonly keptBytes: number;
       readonly head?: ResponseHead;
     }
-  /** The data plane cannot read the answer: it is chunked, compressed or not HTTP/1.1. */
+  /** The data plane cannot read the response: it is chunked, compressed or not HTTP/1.1. */
   | { readonly kind: 'unfit'; readonly why: string };
 
 /** Receives the bytes of a range, so that they do not pass through the under store or the core. */
@@ -376,7 +376,7 @@ export interface RangeMover {
   move(
     request: DirectRequest,
     start: number,
-    watch: AnswerWatch,
+    watch: ResponseWatch,
     signal: StopSignal,
   ): Promise<MoveOutcome>;
   /** CRC32C of the whole range. Call it only after all of the range was moved. */

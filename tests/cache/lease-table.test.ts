@@ -3,7 +3,7 @@ import test from 'ava';
 import { jobId, type JobId } from '../../src/base/ids.ts';
 import { SeededRandom, randomInt } from '../../src/base/random.ts';
 import { NO_LEASE_SET, LeaseTable } from '../../src/cache/index/lease-table.ts';
-import { endedLease } from '../../src/cache/segment-store.ts';
+import { endedLease } from '../../src/cache/segment-cache.ts';
 import { seedOf } from '../support/seed.ts';
 
 const jobs = ['a', 'b', 'c', 'd'].map(jobId);

@@ -13,7 +13,7 @@ function insert(index: SegmentIndex, number: number, hash = hashOf(number)): Ent
   return index.insert(hash, {
     slot: number % 50,
     offset: number * 64,
-    recordOffset: number * 8,
+    indexOffset: number * 8,
     lengthBytes: number,
     crc32c: (number * 3) >>> 0,
     digestLow: number,
@@ -31,7 +31,7 @@ test('index: what was inserted is found with all its words', (t) => {
   t.is(index.find(hashOf(1)), NO_ENTRY);
   t.is(index.slotOf(id), 6);
   t.is(index.offsetOf(id), 123_456 * 64);
-  t.is(index.recordOffsetOf(id), 123_456 * 8);
+  t.is(index.indexOffsetOf(id), 123_456 * 8);
   t.is(index.lengthOf(id), 123_456);
   t.is(index.crc32cOf(id), 370_368);
   t.is(index.digestLowOf(id), 123_456);

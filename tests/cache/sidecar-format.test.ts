@@ -34,20 +34,20 @@ const segment = {
 test('sidecar: records come back as they were', (t) => {
   const bytes = encodeSegmentRecord(segment, seal);
   t.is(claimedLength(bytes, 0), bytes.length);
-  const record = decodeRecord(bytes, seal);
-  if (record?.kind !== 'segment') return t.fail('a segment record');
-  const { bytes: _, ...fields } = record;
+  const indexRecord = decodeRecord(bytes, seal);
+  if (indexRecord?.kind !== 'segment') return t.fail('a segment record');
+  const { bytes: _, ...fields } = indexRecord;
   const { key, blockCrc32c, ...expected } = segment;
   t.deepEqual(fields, { kind: 'segment', isLoaded: true, ...expected });
-  t.deepEqual(decodeBody(record), { key, blockCrc32c });
+  t.deepEqual(decodeBody(indexRecord), { key, blockCrc32c });
   t.deepEqual(decodeRecord(encodeDropRecord(4_000_000_000, seal), seal), {
     kind: 'drop',
-    recordOffset: 4_000_000_000,
+    indexOffset: 4_000_000_000,
   });
   t.deepEqual(decodeRecord(encodeLeaseRecord(jobId('j'), [64, 2 ** 31], seal), seal), {
     kind: 'lease',
     job: 'j',
-    recordOffsets: Uint32Array.of(64, 2 ** 31),
+    indexOffsets: Uint32Array.of(64, 2 ** 31),
   });
 });
 
@@ -86,7 +86,7 @@ async function scan(content: Uint8Array) {
     },
   };
   for await (const window of scanSidecar(source, seal)) {
-    for (const { recordOffset } of window.records) offsets.push(recordOffset);
+    for (const { indexOffset } of window.records) offsets.push(indexOffset);
     ({ validEnd, damagedCount } = window);
   }
   return { offsets, validEnd, damagedCount };

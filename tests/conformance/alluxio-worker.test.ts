@@ -58,8 +58,8 @@ class WorkerPort implements AsyncDisposable {
     const stores = { mounts, storeOf: () => this.under };
     const browse = storeBrowser({ stores, clock: systemClock });
     Object.assign(this.services.files, { browse });
-    const answer = createHttpApp(this.services, options).callback();
-    server.on('request', (request, response) => void answer(request, response));
+    const respond = createHttpApp(this.services, options).callback();
+    server.on('request', (request, response) => void respond(request, response));
   }
 
   static async start(
@@ -140,8 +140,8 @@ test('worker port: node, info, files and health', async (t) => {
     'alluxiofs://s3://b/d',
     's3://b',
   ]) {
-    const answer = await port.ask('GET', `/v1/info?path=${encodeURIComponent(path)}`);
-    const [status] = JSON.parse(answer.body.toString()) as Record<string, unknown>[];
+    const response = await port.ask('GET', `/v1/info?path=${encodeURIComponent(path)}`);
+    const [status] = JSON.parse(response.body.toString()) as Record<string, unknown>[];
     t.like(status, { mType: 'directory', mLength: 0 }, path);
   }
   const files = await port.ask('GET', '/v1/files?path=s3://b/d');
@@ -159,9 +159,9 @@ test('worker port: node, info, files and health', async (t) => {
 test('worker port: a missing file is 404, or 500 where the operator says so, with a message', async (t) => {
   for (const status of [404, 500] as const) {
     await using port = await WorkerPort.start(status);
-    const answer = await port.ask('GET', '/v1/info?path=s3://b/none');
-    t.is(answer.status, status);
-    t.like(JSON.parse(answer.body.toString()), { message: 's3://b/none does not exist' });
+    const response = await port.ask('GET', '/v1/info?path=s3://b/none');
+    t.is(response.status, status);
+    t.like(JSON.parse(response.body.toString()), { message: 's3://b/none does not exist' });
     const list = await port.ask('GET', '/v1/files?path=s3://b/none');
     t.is(list.status, 404);
   }
@@ -207,9 +207,9 @@ test('worker port: whole files, pages, heads and tails', async (t) => {
     [`/v1/head/${idOf('s3://b/empty')}?ufsFullPath=s3://b/empty`, Buffer.alloc(0)],
   ];
   for (const [target, expected] of table) {
-    const answer = await port.ask('GET', target);
-    t.is(answer.status, 200, target);
-    t.true(answer.body.equals(expected), target);
+    const response = await port.ask('GET', target);
+    t.is(response.status, 200, target);
+    t.true(response.body.equals(expected), target);
   }
   const behind = await port.ask('GET', `/v1/file/${id}/page/3?ufsFullPath=${path}`);
   t.is(behind.status, 404);
@@ -231,8 +231,8 @@ test('worker port: a range that goes beyond a page is refused, the page size can
     [target(1, 'offset=2000&'), bytes.subarray(4048, 4096)],
   ];
   for (const [sent, expected] of good) {
-    const answer = await port.ask('GET', sent);
-    t.true(answer.body.equals(expected), sent);
+    const response = await port.ask('GET', sent);
+    t.true(response.body.equals(expected), sent);
   }
   // So does a client whose pages are larger.
   for (const range of [
@@ -240,9 +240,9 @@ test('worker port: a range that goes beyond a page is refused, the page size can
     'offset=49&length=2000&',
     'offset=2048&length=1&',
   ]) {
-    const answer = await port.ask('GET', target(0, range));
-    t.is(answer.status, 400, range);
-    const { message } = JSON.parse(answer.body.toString()) as { message: string };
+    const response = await port.ask('GET', target(0, range));
+    t.is(response.status, 400, range);
+    const { message } = JSON.parse(response.body.toString()) as { message: string };
     t.regex(message, /^Read exceeds page boundary: offset=\d+ length=\d+ size=2048; /);
   }
 });
@@ -270,8 +270,8 @@ test('worker port: of the readings of a raw path the one with the id is meant', 
     // As libraries send it: blanks and what is not ASCII encoded, the rest as it is.
     const raw = path.replaceAll(' ', '%20').replaceAll('ü', encodeURIComponent('ü'));
     const target = `/v1/chunk/${idOf(path)}?ufsFullPath=${raw}&chunkSize=1048576`;
-    const answer = await port.ask('GET', target);
-    t.is(answer.body.toString(), path, target);
+    const response = await port.ask('GET', target);
+    t.is(response.body.toString(), path, target);
     const prefixed = `alluxiofs://${path}`;
     const other = `/v1/chunk/${idOf(prefixed)}?ufsFullPath=alluxiofs://${raw}&chunkSize=1`;
     t.is((await port.ask('GET', other)).body.toString(), path, other);
@@ -299,9 +299,9 @@ test('worker port: writes are refused with a message, eviction is not', async (t
     `/v1/file/${id}/page/0${query}`,
     `/v1/rm/${id}${query}&recursive=False&remove_alluxio_only=False&delete_mount_point=False`,
   ]) {
-    const answer = await port.ask('POST', target);
-    t.is(answer.status, 403, target);
-    const { message, code } = JSON.parse(answer.body.toString()) as Record<string, string>;
+    const response = await port.ask('POST', target);
+    t.is(response.status, 403, target);
+    const { message, code } = JSON.parse(response.body.toString()) as Record<string, string>;
     t.regex(message ?? '', /which this API does not do: write to the under store directly$/);
     t.is(code, 'forbidden');
   }

@@ -91,7 +91,9 @@ declare('console: a late refusal of a request without a token does not ask again
   await page.reload();
   await giveToken(page);
   await page.getByRole('heading', { name: 'All is well' }).waitFor();
-  const next = page.waitForResponse((answer) => answer.url().endsWith('/v1/events') && answer.ok());
+  const next = page.waitForResponse(
+    (response) => response.url().endsWith('/v1/events') && response.ok(),
+  );
   await held[0]!.continue();
   await next;
   t.is(await page.getByLabel('Token').count(), 0);

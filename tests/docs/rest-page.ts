@@ -77,7 +77,7 @@ function roleOf({ security }: Operation): string {
 function operationSection(title: string, operation: Operation): string[] {
   const parameters = operation.parameters ?? [];
   const takes = Object.values(operation.requestBody?.content ?? {}).map(({ schema }) => schema);
-  const answers = Object.entries(operation.responses).filter(([status]) => status !== 'default');
+  const responses = Object.entries(operation.responses).filter(([status]) => status !== 'default');
   return [
     `### ${title}`,
     `${operation.summary}.`,
@@ -96,7 +96,7 @@ function operationSection(title: string, operation: Operation): string[] {
     ...takes.map((schema) => `Body: ${typeOf(schema ?? {})}.`),
     table(
       ['status', 'answer'],
-      answers.map(([status, { description, content = {} }]) => [
+      responses.map(([status, { description, content = {} }]) => [
         status,
         [
           description,

@@ -66,17 +66,17 @@ test.serial(
       const length = Math.floor(((reader + 1) * GIB) / count) - offset;
       const peer = peers[reader % peers.length] as Peer;
       const headers = { range: `bytes=${offset}-${offset + length - 1}` };
-      const answer = await fetch(contentUrl(peer, key), { headers });
+      const response = await fetch(contentUrl(peer, key), { headers });
       const hash = createHash('sha256');
       try {
-        for await (const chunk of answer.body as AsyncIterable<Uint8Array>) hash.update(chunk);
+        for await (const chunk of response.body as AsyncIterable<Uint8Array>) hash.update(chunk);
       } catch (thrown) {
-        throw new Error(`reader ${reader}, status ${answer.status}\n${stage.cluster.logs()}`, {
+        throw new Error(`reader ${reader}, status ${response.status}\n${stage.cluster.logs()}`, {
           cause: thrown,
         });
       }
       const expected = sha256(stage.origin.expectedBytes(key, offset, length));
-      return answer.status === 206 && hash.digest('hex') === expected;
+      return response.status === 206 && hash.digest('hex') === expected;
     };
     const reads = Array.from({ length: count }, (_, reader) => read(reader));
     const areRight = await Promise.all(reads).finally(() => {
@@ -126,9 +126,9 @@ for (const [how, strike] of [
     const expected = stage.origin.expectedSha256(key);
     let readCount = 0;
     const read = async (paceMs: number): Promise<void> => {
-      const answer = await fetch(contentUrl(reader, key));
+      const response = await fetch(contentUrl(reader, key));
       const hash = createHash('sha256');
-      for await (const chunk of answer.body as AsyncIterable<Uint8Array>) {
+      for await (const chunk of response.body as AsyncIterable<Uint8Array>) {
         hash.update(chunk);
         if (paceMs > 0) await delay(paceMs);
       }

@@ -15,7 +15,7 @@ import type { ExecutionContext } from 'ava';
 import { silentLogger } from '../../src/base/logger.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { LevelFileCatalog } from '../../src/cache/io/catalogue/level-file-catalog.ts';
-import { openFileSegmentStore } from '../../src/cache/io/open-file-segment-store.ts';
+import { openFileSegmentCache } from '../../src/cache/io/open-file-segment-cache.ts';
 import { openFileLogStorage } from '../../src/raft/io/file-log-storage.ts';
 import { expectBytes, expectExactAccounting, metricOf } from '../fault/expect.ts';
 import type { Load } from '../fault/load.ts';
@@ -97,14 +97,14 @@ async function examine(
   }
   // Sidecars and the last blocks of files come on top.
   t.true(usedBytes <= CAPACITY_BYTES * 1.1, `${usedBytes} bytes of cache files`);
-  const store = await openFileSegmentStore({
+  const segmentCache = await openFileSegmentCache({
     directories: [{ path: cache, capacityBytes: CAPACITY_BYTES }],
     regionSizeBytes: REGION_BYTES,
     clock: wallClock,
     logger: silentLogger,
   });
-  for await (const { key, lengthBytes } of store.segments()) {
-    const reader = await store.open(key);
+  for await (const { key, lengthBytes } of segmentCache.segments()) {
+    const reader = await segmentCache.open(key);
     const chunks: Uint8Array[] = [];
     for await (const chunk of reader?.read(0, lengthBytes) ?? []) chunks.push(chunk);
     reader?.close();
@@ -118,7 +118,7 @@ async function examine(
     found.paths.set(key.path, indexes.add(key.index));
     found.tally.segmentCount++;
   }
-  await store.close();
+  await segmentCache.close();
   return image?.hardState.term ?? 0;
 }
 
@@ -210,8 +210,8 @@ requires(mountMissing())('power cuts: what was acknowledged is there', async (t)
       for (const peer of cluster.peers) await peer.waitReady(60_000);
       for (const { id } of loads) {
         const after = await cluster.waitFor(async () => {
-          const answer = await cluster.status(id);
-          return answer?.stale === false ? answer : undefined;
+          const response = await cluster.status(id);
+          return response?.stale === false ? response : undefined;
         }, `job ${id} to be known after the cut`);
         if (succeeded.some((each) => each.id === id)) t.is(after.state, 'SUCCEEDED');
       }

@@ -125,8 +125,8 @@ requires(hasTransformers ? undefined : `transformers: ${INSTALL}`)(
     t.like(first, { layers: 6, tensors: 104, task: 'sentence-similarity' });
     const { files, commit } = first;
     for (const [name, hash] of Object.entries(files)) {
-      const answer = await fetch(`${relay.url}/${MODEL}/resolve/${commit}/${name}`);
-      const content = Buffer.from(await answer.arrayBuffer());
+      const response = await fetch(`${relay.url}/${MODEL}/resolve/${commit}/${name}`);
+      const content = Buffer.from(await response.arrayBuffer());
       t.is(createHash('sha256').update(content).digest('hex'), hash, name);
     }
     const count = relay.count;

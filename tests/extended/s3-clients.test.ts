@@ -206,16 +206,16 @@ for (const { name, command, needs, isWholeOnly, refuses = [] } of LIBRARIES) {
   requires(clientMissing(name, needs))(title, async (t) => {
     t.timeout(300_000);
     const keys = [...PLAIN, HUGE, ...WILD];
-    const answer = await ask(command, { keys, prefix: 'odd/', parallel: LARGE });
-    t.deepEqual(answer.listed, [...ODD].sort());
-    t.deepEqual(answer.parallel, [stage.sha256(LARGE)]);
+    const response = await ask(command, { keys, prefix: 'odd/', parallel: LARGE });
+    t.deepEqual(response.listed, [...ODD].sort());
+    t.deepEqual(response.parallel, [stage.sha256(LARGE)]);
     const expectedOf = (key: string): unknown => ({
       size: stage.sizeOf(key),
       ...(key !== HUGE && { whole: stage.sha256(key) }),
       ...(stage.sizeOf(key) > 2 * TAIL_BYTES && !isWholeOnly && { range: tailSum(key) }),
     });
-    const wrong = keys.filter((key) => !isDeepStrictEqual(answer.objects[key], expectedOf(key)));
-    for (const key of wrong) t.log(`${key}: ${JSON.stringify(answer.objects[key])}`);
+    const wrong = keys.filter((key) => !isDeepStrictEqual(response.objects[key], expectedOf(key)));
+    for (const key of wrong) t.log(`${key}: ${JSON.stringify(response.objects[key])}`);
     t.deepEqual(wrong, refuses);
   });
   if (isWholeOnly || name === 's3fs' || !readsHuge(name)) continue;

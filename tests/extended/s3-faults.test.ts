@@ -20,26 +20,26 @@ const urlOf = (peer: Peer, key: string): string => `${peer.s3Url}/${FaultyOrigin
 /** The head of an answer, its body not read on yet. */
 function begin(peer: Peer, key: string, headers = {}): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
-    get(urlOf(peer, key), { agent: false, headers }, (answer) => {
-      answer.pause();
-      resolve(answer);
+    get(urlOf(peer, key), { agent: false, headers }, (response) => {
+      response.pause();
+      resolve(response);
     }).once('error', reject);
   });
 }
 
 /** `right`, `cut`, `refused: CODE`, or what else came. */
-async function outcomeOf(stage: Stage, key: string, answer: IncomingMessage): Promise<string> {
-  const body = await buffer(answer).catch(() => undefined);
+async function outcomeOf(stage: Stage, key: string, response: IncomingMessage): Promise<string> {
+  const body = await buffer(response).catch(() => undefined);
   if (!body) return 'cut';
-  if (answer.statusCode === 200)
+  if (response.statusCode === 200)
     return sha256(body) === stage.origin.expectedSha256(key) ? 'right' : 'other bytes';
   const code = /<Code>(\w+)<\/Code>/.exec(body.toString())?.[1];
-  return answer.statusCode === 503 ? `refused: ${code}` : `${answer.statusCode}: ${code}`;
+  return response.statusCode === 503 ? `refused: ${code}` : `${response.statusCode}: ${code}`;
 }
 
 const readOnce = async (stage: Stage, peer: Peer, key: string): Promise<string> => {
-  const answer = await begin(peer, key).catch(() => undefined);
-  return answer ? outcomeOf(stage, key, answer) : 'no connection';
+  const response = await begin(peer, key).catch(() => undefined);
+  return response ? outcomeOf(stage, key, response) : 'no connection';
 };
 
 /** A client of S3 goes on where it was, at another peer, and only with the same version. */
@@ -55,10 +55,10 @@ async function download(
   for (const peer of peers) {
     const headers = { range: `bytes=${received}-`, ...(etag && { 'if-match': etag }) };
     try {
-      const answer = await begin(peer, key, headers);
-      if (answer.statusCode !== 206) return { sum: `status ${answer.statusCode}`, cutCount };
-      etag ??= answer.headers.etag;
-      for await (const chunk of answer as AsyncIterable<Buffer>) {
+      const response = await begin(peer, key, headers);
+      if (response.statusCode !== 206) return { sum: `status ${response.statusCode}`, cutCount };
+      etag ??= response.headers.etag;
+      for await (const chunk of response as AsyncIterable<Buffer>) {
         hash.update(chunk);
         received += chunk.length;
         onBegun();
@@ -99,9 +99,11 @@ test('s3 faults: kill in mid-download, garbage and silence beside readers, and a
   await second.waitReady();
   t.is(await readOnce(stage, second, large), 'right', 'the peer that is back');
 
-  const answers = await Promise.all(Array.from({ length: 20 }, () => begin(third, large)));
+  const responses = await Promise.all(Array.from({ length: 20 }, () => begin(third, large)));
   const exit = third.stop(60_000);
-  const outcomes = await Promise.all(answers.map((answer) => outcomeOf(stage, large, answer)));
+  const outcomes = await Promise.all(
+    responses.map((response) => outcomeOf(stage, large, response)),
+  );
   t.deepEqual(await exit, { code: 0, signal: null }, third.logs());
   t.log(`drained: ${outcomes.filter((each) => each === 'right').length} of 20 whole`);
   t.true(outcomes.includes('right'), 'nobody was waited for');

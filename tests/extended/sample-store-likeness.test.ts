@@ -79,10 +79,10 @@ function ask(endpoint: string, method: string, path: string, headers: Headers): 
     const sent = httpRequest({ hostname, port, method, path, headers, agent: false });
     sent.setTimeout(20_000, () => sent.destroy(new Error(`${method} ${path}: no answer`)));
     sent.on('error', reject);
-    sent.on('response', (answer) => {
-      const { statusCode: status = 0 } = answer;
-      const flat = answer.headers as Record<string, string | undefined>;
-      buffer(answer).then((body) => resolve({ status, headers: flat, body }), reject);
+    sent.on('response', (response) => {
+      const { statusCode: status = 0 } = response;
+      const flat = response.headers as Record<string, string | undefined>;
+      buffer(response).then((body) => resolve({ status, headers: flat, body }), reject);
     });
     sent.end();
   });
@@ -271,9 +271,9 @@ declare('sample store: pages of a listing follow each other as in ceph rgw', asy
           const next =
             token === undefined ? '' : `&continuation-token=${encodeURIComponent(token)}`;
           const path = `/${BUCKET}?list-type=2&encoding-type=url&max-keys=${limit}${query}${next}`;
-          const answer = await ask(endpoint, 'GET', path, {});
-          pages.push(listing(answer));
-          const found = /<NextContinuationToken>([^<]+)</.exec(answer.body.toString())?.[1];
+          const response = await ask(endpoint, 'GET', path, {});
+          pages.push(listing(response));
+          const found = /<NextContinuationToken>([^<]+)</.exec(response.body.toString())?.[1];
           token = found === undefined ? undefined : unescaped(found);
         } while (token !== undefined && pages.length < 500);
         return pages;

@@ -46,8 +46,8 @@ const put = (Key: string, Body: string | Uint8Array): Promise<{ ETag?: string | 
   s3.send(new PutObjectCommand({ Bucket: store.bucket, Key, Body }));
 
 async function get(Key: string, more: { Range?: string; IfMatch?: string } = {}) {
-  const answer = await s3.send(new GetObjectCommand({ Bucket: store.bucket, Key, ...more }));
-  return { ...answer, bytes: Buffer.from((await answer.Body?.transformToByteArray()) ?? []) };
+  const response = await s3.send(new GetObjectCommand({ Bucket: store.bucket, Key, ...more }));
+  return { ...response, bytes: Buffer.from((await response.Body?.transformToByteArray()) ?? []) };
 }
 
 async function listed(Prefix: string, pageSize: number): Promise<string[]> {

@@ -35,8 +35,8 @@ requires(missing)('unit: it refuses no system call of a peer that loads and serv
     const [peer] = cluster.peers;
     const env = cleanEnvironment({ RINGLOAD_PEER: `127.0.0.1:${peer!.restPort}` });
     await run(process.execPath, [DEFAULT_PROGRAM, 'load', 's3://demo'], { env });
-    const answer = await fetch(`${peer!.s3Url}/demo/big`);
-    t.is((await answer.arrayBuffer()).byteLength, 32 * MIB);
+    const response = await fetch(`${peer!.s3Url}/demo/big`);
+    t.is((await response.arrayBuffer()).byteLength, 32 * MIB);
   }
   const calls = await waitFor(async () => callsOf(await readFile(file, 'utf8')), {
     what: 'the counts of strace',

@@ -69,9 +69,9 @@ function as(name: string, peer: Peer | undefined): PeerApi {
 }
 
 /** The status of a refusal; 200 if there was none. */
-async function statusOf(answer: Promise<unknown>): Promise<number> {
+async function statusOf(response: Promise<unknown>): Promise<number> {
   try {
-    await answer;
+    await response;
     return 200;
   } catch (error) {
     if (error instanceof PeerAnswerError) return error.status;
@@ -168,9 +168,9 @@ async function readOverS3(peer: Peer, key: string): Promise<{ status: number; su
   const target = `/origin/${key}`;
   const { host } = new URL(peer.s3Url);
   const headers = signed({ method: 'GET', target, host, ...S3_KEY });
-  const answer = await fetch(peer.s3Url + target, { headers });
-  const body = Buffer.from(await answer.arrayBuffer());
-  return { status: answer.status, sum: sha256(body) };
+  const response = await fetch(peer.s3Url + target, { headers });
+  const body = Buffer.from(await response.arrayBuffer());
+  return { status: response.status, sum: sha256(body) };
 }
 
 test.serial(
@@ -282,11 +282,11 @@ test.serial(
     // Pages that answer name further paths.
     for (const path of paths) {
       for (const method of ['GET', 'POST']) {
-        const answer = await fetch(restUrl + path, { method, redirect: 'manual' });
-        const text = await answer.text();
-        if (answer.status >= 400) continue;
+        const response = await fetch(restUrl + path, { method, redirect: 'manual' });
+        const text = await response.text();
+        if (response.status >= 400) continue;
         open.push(path);
-        if (!/html/.test(answer.headers.get('content-type') ?? '')) continue;
+        if (!/html/.test(response.headers.get('content-type') ?? '')) continue;
         for (const [, named = ''] of text.matchAll(/(?:src|href)="([^"]*)"/g)) {
           paths.add(new URL(named, restUrl + path).pathname);
         }

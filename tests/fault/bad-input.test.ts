@@ -260,9 +260,9 @@ test.serial('bad input: 250 drawn requests leave real peers up and without a fau
   });
   for (const [position, request] of requests.entries()) {
     const peer = stage.cluster.peers[position % 2];
-    const answer = await send(peer?.restUrl ?? '', request, agent);
+    const response = await send(peer?.restUrl ?? '', request, agent);
     const where = `request ${position}: ${JSON.stringify(request).slice(0, 500)}`;
-    t.is(faultOf(request, answer), undefined, `${where}: ${answer.body.slice(0, 300)}`);
+    t.is(faultOf(request, response), undefined, `${where}: ${response.body.slice(0, 300)}`);
   }
   await expectUp(t);
 });
@@ -317,10 +317,13 @@ const RAW_REQUESTS: readonly (readonly [
 for (const [title, text, statuses] of RAW_REQUESTS) {
   test.serial(`bad input: ${title} is answered with ${statuses.join(', ')}`, async (t) => {
     for (const { restPort } of stage.cluster.peers) {
-      const answer = await exchange(restPort, text);
-      const seen = [...answer.matchAll(/HTTP\/1\.1 (\d{3}) /g)].map(([, status]) => Number(status));
-      t.deepEqual(seen, statuses, answer.slice(0, 500));
-      if (statuses.every((status) => status >= 400)) t.regex(answer, /application\/problem\+json/);
+      const response = await exchange(restPort, text);
+      const seen = [...response.matchAll(/HTTP\/1\.1 (\d{3}) /g)].map(([, status]) =>
+        Number(status),
+      );
+      t.deepEqual(seen, statuses, response.slice(0, 500));
+      if (statuses.every((status) => status >= 400))
+        t.regex(response, /application\/problem\+json/);
     }
     await expectUp(t);
   });

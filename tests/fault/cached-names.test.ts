@@ -25,14 +25,14 @@ async function list(
   peer: Peer,
   query: string,
 ): Promise<{ status: number; names: string[]; isCached: boolean }> {
-  const answer = await fetch(`${peer.s3Url}/origin?list-type=2&${query}`);
-  const text = await answer.text();
+  const response = await fetch(`${peer.s3Url}/origin?list-type=2&${query}`);
+  const text = await response.text();
   return {
-    status: answer.status,
+    status: response.status,
     names: [...text.matchAll(/<(?:Key|Prefix)>([^<]+)<\/(?:Key|Prefix)>/g)]
       .map(([, name]) => name ?? '')
       .slice(1),
-    isCached: answer.headers.get('x-ringload-listing') === 'cached',
+    isCached: response.headers.get('x-ringload-listing') === 'cached',
   };
 }
 

@@ -102,8 +102,8 @@ test.serial(
     const { host } = new URL(second.s3Url);
     const pair = { keyId: SECRETS.principalId, secret: SECRETS.principal };
     const headers = signed({ method: 'GET', target, host, ...pair });
-    const answer = await fetch(second.s3Url + target, { headers });
-    t.is((await answer.arrayBuffer()).byteLength, length);
+    const response = await fetch(second.s3Url + target, { headers });
+    t.is((await response.arrayBuffer()).byteLength, length);
     const uncached = stage.addFiles({ count: 1, below: 'by-variables/' });
     await first.api.json('POST', '/v1/cache/rules', { path: uncached.path, freshness: 'skip' });
     t.is((await first.api.readFile(`s3://origin/${uncached.keys[0] ?? ''}`)).length, length);

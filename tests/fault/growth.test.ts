@@ -62,8 +62,8 @@ test.serial(
     const jobsAt = (each: Peer): Promise<{ jobs: readonly { id: string }[] }> =>
       each.api.json('GET', '/v1/jobs');
     const { jobs } = await stage.cluster.waitFor(async () => {
-      const answer = await jobsAt(peer);
-      return answer.jobs.length < 610 && answer;
+      const response = await jobsAt(peer);
+      return response.jobs.length < 610 && response;
     }, 'the oldest jobs to be dropped');
     t.true(jobs.length * 65_000 < ENDED_JOBS_MAX_BYTES && jobs.length > 200, `${jobs.length} jobs`);
     t.is(jobs[0]?.id, 'ended-609', 'the newest job is kept');

@@ -82,12 +82,12 @@ test('a large cache is right while its index is read, and after each kill', asyn
   await peer.waitReady();
   const freed = Array.from({ length: FREED.count }, (_, at) => cachedPath(root, FREED.from + at));
   for (const path of freed) {
-    const answer = await fetch(`${peer.restUrl}/v1/cache/free`, {
+    const response = await fetch(`${peer.restUrl}/v1/cache/free`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
       body: JSON.stringify({ path }),
     });
-    t.true(answer.ok, await answer.text());
+    t.true(response.ok, await response.text());
   }
   await peer.restart();
   await readable();

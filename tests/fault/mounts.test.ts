@@ -67,8 +67,8 @@ async function expectServed(t: ExecutionContext, key: string, origin = east): Pr
   const expected = origin.expectedSha256(key);
   for (const peer of cluster.runningPeers) {
     t.is(sha256(await peer.api.readFile(`s3://origin/${key}`)), expected, 'REST');
-    const answer = await fetch(`${peer.s3Url}/origin/${key}`);
-    t.is(sha256(Buffer.from(await answer.arrayBuffer())), expected, `S3 ${answer.status}`);
+    const response = await fetch(`${peer.s3Url}/origin/${key}`);
+    t.is(sha256(Buffer.from(await response.arrayBuffer())), expected, `S3 ${response.status}`);
   }
 }
 

@@ -11,11 +11,11 @@ import { expectBytesFromCache, pathOf } from './expect.ts';
 import { memberIdOf, waitForRoles, waitUntilInOrder } from './members.ts';
 import { type FileSet, Stage } from './stage.ts';
 
-async function recoverWithAnswer(peer: Peer, answer: string) {
+async function recoverWithAnswer(peer: Peer, response: string) {
   const child = spawn(process.execPath, [MAIN, 'cluster', 'recover', '--peer', peer.restUrl], {
     env: cleanEnvironment(),
   });
-  child.stdin.end(answer);
+  child.stdin.end(response);
   const closed = once(child, 'close');
   const [stdout, stderr] = await Promise.all([text(child.stdout), text(child.stderr), closed]);
   return { stdout, stderr, exitCode: child.exitCode };

@@ -3,7 +3,7 @@ import { mkdir } from 'node:fs/promises';
 import { get, type IncomingMessage } from 'node:http';
 import test from 'ava';
 import { MIB } from '../../src/base/units.ts';
-import type { CacheUsage } from '../../src/cache/segment-store.ts';
+import type { CacheUsage } from '../../src/cache/segment-cache.ts';
 import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import type { LoadPlan } from '../../src/load/job/report/load-plan.ts';
 import { runInside } from '../cli/support/run-inside.ts';

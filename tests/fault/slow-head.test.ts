@@ -50,15 +50,15 @@ test.after.always(async () => {
 /** What comes until the peer closes the connection; `open` when it does not. */
 async function exchange(port: number, { text, more }: SlowRequest): Promise<string> {
   const socket = connect(port, '127.0.0.1').on('error', () => undefined);
-  let answer = '';
-  socket.on('data', (chunk: Buffer) => (answer += chunk.toString('latin1')));
+  let response = '';
+  socket.on('data', (chunk: Buffer) => (response += chunk.toString('latin1')));
   socket.write(text);
   const timer = setInterval(() => more !== undefined && socket.write(more), 150);
   const closed = new Promise<void>((resolve) => socket.once('close', resolve));
   const isOpen = await Promise.race([closed, delay(PATIENCE_MS, true)]);
   clearInterval(timer);
   socket.destroy();
-  return isOpen === true ? 'open' : answer;
+  return isOpen === true ? 'open' : response;
 }
 
 test('slow head: who never finishes a request is told 408 and let go, others are not touched', async (t) => {
@@ -71,11 +71,11 @@ test('slow head: who never finishes a request is told 408 and let go, others are
   const before = await openCount(peer);
   const slowReader = StormClient.reading(peer, key);
 
-  const answers = await Promise.all(SLOW.map((slow) => exchange(peer.restPort, slow)));
+  const responses = await Promise.all(SLOW.map((slow) => exchange(peer.restPort, slow)));
   for (const [position, { title }] of SLOW.entries()) {
-    const answer = answers[position] ?? '';
-    t.regex(answer, /^HTTP\/1\.1 408 /, `${title}: ${answer}`);
-    t.regex(answer, /application\/problem\+json/, title);
+    const response = responses[position] ?? '';
+    t.regex(response, /^HTTP\/1\.1 408 /, `${title}: ${response}`);
+    t.regex(response, /application\/problem\+json/, title);
   }
   // Whoever takes its time over an answer has sent its request, and links are no requests.
   await delay(REQUEST_TIMEOUT_MS);

@@ -15,8 +15,8 @@ function principalOf(name: string, role: string, paths?: readonly string[]): obj
   return { name, role, paths, tokens: [`sha256:${hashOf(name)}`], keys: [`${keyId}:${secret}`] };
 }
 
-const statusOf = (answer: Promise<unknown>): Promise<number> =>
-  answer.then(
+const statusOf = (response: Promise<unknown>): Promise<number> =>
+  response.then(
     () => 200,
     (error: unknown) =>
       error instanceof PeerAnswerError ? error.status : Promise.reject(error as Error),

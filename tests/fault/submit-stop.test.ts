@@ -25,12 +25,12 @@ test.serial('submit: the same path on all peers at once makes one job', async (t
   stage.slowReads(100);
   const request = { path: data.path, replicas: 2 };
   const twice = [...stage.cluster.peers, ...stage.cluster.peers];
-  const answers = await Promise.all(twice.map(({ api }) => api.submit(request)));
-  t.is(new Set(answers.map(({ jobId }) => jobId)).size, 1);
-  t.is(answers.filter(({ outcome }) => outcome === 'created').length, 1);
-  t.is(answers.filter(({ outcome }) => outcome === 'already-running').length, twice.length - 1);
+  const responses = await Promise.all(twice.map(({ api }) => api.submit(request)));
+  t.is(new Set(responses.map(({ jobId }) => jobId)).size, 1);
+  t.is(responses.filter(({ outcome }) => outcome === 'created').length, 1);
+  t.is(responses.filter(({ outcome }) => outcome === 'already-running').length, twice.length - 1);
   const load = await stage.load(data, { replicas: 2 });
-  t.true(answers.every(({ jobId }) => jobId === load.id));
+  t.true(responses.every(({ jobId }) => jobId === load.id));
   await load.succeeds();
   for (const { api } of stage.cluster.peers) t.is((await api.jobsOf(data.path)).length, 1);
   await expectLoaded(t, load);

@@ -12,7 +12,7 @@ import { hashOf } from '../../src/http/auth/access-list.ts';
 import { askMounter } from '../../src/csi/link.ts';
 import type { DaemonStatus } from '../../src/fuse/settings.ts';
 import { ObjectSet } from '../../src/cli/sample/object-set.ts';
-import { errorReply } from '../../src/cli/sample/s3-answer.ts';
+import { errorReply } from '../../src/cli/sample/s3-response.ts';
 import { type SampleStore, startSampleStore } from '../../src/cli/sample/sample-store.ts';
 import { CertificateAuthority } from '../support/certificates.ts';
 import type { Child } from '../support/child.ts';

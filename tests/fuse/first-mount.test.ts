@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { MountStatus } from '../../src/fuse/control.ts';
+import type { FuseMountStatus } from '../../src/fuse/control.ts';
 import { Cluster, STEADY } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { startS3 } from '../support/stores/s3.ts';
@@ -38,7 +38,7 @@ requires(NO_FUSE)('a mount reads, shows a load, outlives its daemon, and ends', 
 
   const { stdout, code } = await ringload(['fuse', 'status', folder.path, '--json']);
   t.is(code, 0);
-  t.like((JSON.parse(stdout) as { mounts: MountStatus[] }).mounts[0], {
+  t.like((JSON.parse(stdout) as { mounts: FuseMountStatus[] }).mounts[0], {
     path: store.root,
     mountpoint: folder.path,
     readOnly: true,

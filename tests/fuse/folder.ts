@@ -9,7 +9,7 @@ import { accessSync, constants, readFileSync } from 'node:fs';
 import { chmod, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { DaemonStatus } from '../../src/fuse/settings.ts';
-import { listMounts, system, unmountDevice } from '../../src/fuse/kernel/system.ts';
+import { listFuseMounts, system, unmountDevice } from '../../src/fuse/kernel/system.ts';
 import { cleanEnvironment } from '../support/child.ts';
 import { type Cluster, DEFAULT_PROGRAM } from '../support/cluster.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
@@ -158,7 +158,7 @@ export class Folder implements AsyncDisposable {
   }
 
   get isMounted(): boolean {
-    return listMounts().some(({ mountpoint }) => mountpoint === this.path);
+    return listFuseMounts().some(({ mountpoint }) => mountpoint === this.path);
   }
 
   end(): void {

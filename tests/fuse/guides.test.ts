@@ -6,7 +6,7 @@
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import ava from 'ava';
-import { listMounts, unmountDevice } from '../../src/fuse/kernel/system.ts';
+import { listFuseMounts, unmountDevice } from '../../src/fuse/kernel/system.ts';
 import { demoObjects } from '../../src/cli/sample/object-set.ts';
 import { readableBytes } from '../../src/cli/sample/readable.ts';
 import { startSampleStore } from '../../src/cli/sample/sample-store.ts';
@@ -99,7 +99,7 @@ async function follow(guide: string): Promise<string> {
   try {
     return await folder.sh(PRELUDE + block.replaceAll('http://127.0.0.1:19999', peer), { env });
   } finally {
-    for (const { mountpoint } of listMounts()) {
+    for (const { mountpoint } of listFuseMounts()) {
       if (mountpoint.startsWith(`${folder.scratch}/`)) unmountDevice(mountpoint, true);
     }
   }

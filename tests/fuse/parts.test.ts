@@ -11,7 +11,7 @@ import { BatchBody } from '../../src/client/batch-body.ts';
 import { directoryFacts, type NodeFacts, NodeTable } from '../../src/fuse/nodes/node-table.ts';
 import { ON_SELECTED, Peers } from '../../src/client/peers.ts';
 import { readU64, statfsResponse } from '../../src/fuse/kernel/protocol.ts';
-import { Counters, type MountSettings } from '../../src/fuse/settings.ts';
+import { Counters, type FuseSettings } from '../../src/fuse/settings.ts';
 import { FRAMES } from '../../src/http/contract/batch-formats.ts';
 import { segmentKey } from '../../src/ring/hash-points.ts';
 import { Ring } from '../../src/ring/ring.ts';
@@ -75,7 +75,7 @@ test.serial(
         return { id: String(index) as PeerId, address, weight: 1, zone: '', isSuspect: false };
       }),
     );
-    const settings = { peers: [`http://${members[2]!.address}`] } as unknown as MountSettings;
+    const settings = { peers: [`http://${members[2]!.address}`] } as unknown as FuseSettings;
     const access = { token: () => undefined, ca: undefined };
     const peers = new Peers({
       settings,

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { SEGMENT_PATH } from '../../src/load/fill/peers/segment-request.ts';
-import { listMounts, unmountDevice } from '../../src/fuse/kernel/system.ts';
+import { listFuseMounts, unmountDevice } from '../../src/fuse/kernel/system.ts';
 import { Child, cleanEnvironment } from '../support/child.ts';
 import { DEFAULT_PROGRAM, STEADY } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
@@ -54,7 +54,8 @@ async function openSite() {
       }
     }
   };
-  const mounts = () => listMounts().filter(({ mountpoint }) => mountpoint.startsWith(temp.path));
+  const mounts = () =>
+    listFuseMounts().filter(({ mountpoint }) => mountpoint.startsWith(temp.path));
   return {
     store,
     processes,

@@ -17,7 +17,7 @@ test('console: serves its files and nothing else, under a strict policy', async 
   const files = new ConsoleFiles(pathToFileURL(`${folder.path}/`));
   const server = createServer((request, response) => {
     void (async () => {
-      if (isForConsole(request) && (await files.answer(request, response))) return;
+      if (isForConsole(request) && (await files.respond(request, response))) return;
       response.writeHead(404).end();
     })();
   });
@@ -53,7 +53,7 @@ test('console: serves its files and nothing else, under a strict policy', async 
 test('console: without its files there is none', async (t) => {
   const files = new ConsoleFiles(new URL('file:///nowhere/'));
   const server = createServer((request, response) => {
-    void files.answer(request, response).then((isDone) => {
+    void files.respond(request, response).then((isDone) => {
       if (!isDone) response.writeHead(404).end();
     });
   });

@@ -81,9 +81,9 @@ async function listedKeys(
     const query = { prefix, delimiter, 'max-keys': String(limit), 'encoding-type': 'url', ...from };
     const type = version === 2 ? 'list-type=2&' : '';
     const url = `${node.node.s3Endpoint}/${mounted.bucket}?${type}${new URLSearchParams(query).toString()}`;
-    const answer = await fetch(url);
-    const text = await answer.text();
-    if (answer.status !== 200) return undefined;
+    const response = await fetch(url);
+    const text = await response.text();
+    if (response.status !== 200) return undefined;
     const all = (pattern: RegExp): string[] =>
       [...text.matchAll(pattern)].map(([, found = '']) => decodeURIComponent(found));
     keys.push(...all(/<Key>([^<]*)</g).map((key) => key.slice(mounted.prefix.length)));

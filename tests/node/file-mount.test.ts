@@ -27,9 +27,9 @@ async function list(
   { node }: TestNode,
   query: string,
 ): Promise<{ status: number; keys: string[] }> {
-  const answer = await fetch(`${node.s3Endpoint}/data?list-type=2&${query}`);
-  const keys = [...(await answer.text()).matchAll(/<Key>([^<]*)/g)].map(([, key = '']) => key);
-  return { status: answer.status, keys };
+  const response = await fetch(`${node.s3Endpoint}/data?list-type=2&${query}`);
+  const keys = [...(await response.text()).matchAll(/<Key>([^<]*)/g)].map(([, key = '']) => key);
+  return { status: response.status, keys };
 }
 
 test('file mount: odd names and links are loaded and listed, or named', async (t) => {

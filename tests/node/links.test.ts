@@ -5,8 +5,8 @@ import { RingloadError } from '../../src/base/errors.ts';
 import { jobId, term } from '../../src/base/ids.ts';
 import { nativeCrc32c } from '../../src/cache/io/checksums/native-crc32c.ts';
 import { MemoryFileCatalog } from '../support/memory/memory-file-catalog.ts';
-import { MemorySegmentStore } from '../support/memory/memory-segment-store.ts';
-import type { SegmentKey } from '../../src/cache/segment-store.ts';
+import { MemorySegmentCache } from '../support/memory/memory-segment-cache.ts';
+import type { SegmentKey } from '../../src/cache/segment-cache.ts';
 import type { SegmentClient } from '../../src/load/fill/io/segment-client.ts';
 import type { Coordinator } from '../../src/load/job/leader/coordinator.ts';
 import type { Executor } from '../../src/load/job/owner/executor.ts';
@@ -122,25 +122,25 @@ function readLink(
   body: () => Uint8Array[] = () => [Uint8Array.of(1)],
 ) {
   const catalog = new MemoryFileCatalog();
-  const store = new MemorySegmentStore({ capacityBytes: 1_000_000, crc32c: nativeCrc32c });
+  const cache = new MemorySegmentCache({ capacityBytes: 1_000_000, crc32c: nativeCrc32c });
   const client: Pick<SegmentClient, 'open'> = {
     open: (endpoint) => {
       opened.push(endpoint);
       return Promise.resolve().then(() => ({ body: Readable.from(body()) }) as never);
     },
   };
-  const mutes = newMutes();
+  const silentPeers = newMutes();
   const link = new ReadLink({
     calls: peer.calls,
     network: peer.network,
     catalog,
-    store,
+    cache,
     loader: { isLoading: ({ index }) => index === 7 },
     client: client as SegmentClient,
-    mutes,
+    silentPeers,
     endpointOf: (other) => ({ [peer.id]: 'http://self', [idOf('m')]: 'http://mute' })[other],
   });
-  return { catalog, store, link, mutes };
+  return { catalog, cache, link, silentPeers };
 }
 
 const keyOf = (index: number): SegmentKey => ({
@@ -150,9 +150,9 @@ const keyOf = (index: number): SegmentKey => ({
   index,
 });
 
-async function hold(store: MemorySegmentStore, index: number): Promise<void> {
+async function hold(cache: MemorySegmentCache, index: number): Promise<void> {
   const bytes = new Uint8Array(100);
-  const reservation = await store.reserve(keyOf(index), 100);
+  const reservation = await cache.reserve(keyOf(index), 100);
   const crc32c = nativeCrc32c(bytes);
   await reservation.commit({ crc32c, blockCrc32c: Uint32Array.of(crc32c) });
 }
@@ -185,7 +185,7 @@ test('read link: a listing is bounded by who answers it', async (t) => {
 test('read link: what is held is told in the order asked, in parts and for oneself', async (t) => {
   const { world, a, b } = await twoPeers();
   const [near, far] = [readLink(a), readLink(b)];
-  for (const index of [1, 999, 1000, 2400]) await hold(far.store, index);
+  for (const index of [1, 999, 1000, 2400]) await hold(far.cache, index);
   const keys = Array.from({ length: 2500 }, (_unused, index) => keyOf(index));
   const held = await world.settle(near.link.holds(b.id, keys));
   t.deepEqual(
@@ -213,7 +213,7 @@ test('read link: who was waited for in vain is asked again, and an answer is a s
   const { world, a } = await twoPeers();
   const opened: string[] = [];
   let isSilent = true;
-  const { link, mutes } = readLink(a, opened, () => {
+  const { link, silentPeers } = readLink(a, opened, () => {
     if (isSilent) throw new RingloadError('deadline_exceeded', 'no answer');
     return [Uint8Array.of(1)];
   });
@@ -221,23 +221,23 @@ test('read link: who was waited for in vain is asked again, and an answer is a s
   const { signal } = new AbortController();
   const read = () => link.openSegment(idOf('m'), request, signal);
   t.is((await errorOf(read())).code, 'deadline_exceeded');
-  mutes.timedOut('http://mute');
-  t.false(mutes.mayAsk('http://mute'));
+  silentPeers.timedOut('http://mute');
+  t.false(silentPeers.mayAsk('http://mute'));
   isSilent = false;
   await t.notThrowsAsync(read());
   t.is(opened.length, 2);
-  t.true(mutes.mayAsk('http://mute'));
+  t.true(silentPeers.mayAsk('http://mute'));
   await world.close();
 });
 
 test('read link: a peer that links anew is mute no more', async (t) => {
   const { world, a } = await twoPeers();
-  const { mutes } = readLink(a, [], () => []);
-  mutes.timedOut('http://mute');
+  const { silentPeers } = readLink(a, [], () => []);
+  silentPeers.timedOut('http://mute');
   const back = await world.start({ name: 'm' });
   mesh([a, back]);
   await world.until('the peer is linked', () => allLinked([a, back]));
-  t.true(mutes.mayAsk('http://mute'));
+  t.true(silentPeers.mayAsk('http://mute'));
   await world.close();
 });
 

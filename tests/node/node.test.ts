@@ -55,9 +55,9 @@ test('nodes: one that drains serves on, and is not ready', async (t) => {
   await using a = await startNode({ dataDir: join(folder.path, 'a'), mount, env });
   await ready(a);
   const drained = a.node.drain();
-  const answer = await fetch(`http://${a.node.restAddress}/readyz`);
-  t.is(answer.status, 503);
-  t.like(await answer.json(), { reasons: ['this peer is stopping'] });
+  const response = await fetch(`http://${a.node.restAddress}/readyz`);
+  t.is(response.status, 503);
+  t.like(await response.json(), { reasons: ['this peer is stopping'] });
   t.is((await a.api.readFile(`file://${mount}/set/f0`)).length, bytesOf(0).length);
   await drained;
 });

@@ -1,7 +1,7 @@
 /** What peers say to each other, and to a folder on their host. */
 import assert from 'node:assert/strict';
 import { randomInt } from '../../src/base/random.ts';
-import { CHECKSUM_BLOCK_BYTES } from '../../src/cache/segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES } from '../../src/cache/segment-cache.ts';
 import {
   BATCH_MAX_COUNT,
   formatBatchRequest,

@@ -87,7 +87,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     name: 'owner: what is acknowledged is not leased',
     breaks: 'S3',
     file: 'load/job/owner/task-performer.ts',
-    find: 'if (this.#options.store.lease(key, holder)) {',
+    find: 'if (this.#options.cache.lease(key, holder)) {',
     replace: 'if (holder) {',
     tests: ['load/job/owner/executor.test.js'],
   },
@@ -159,8 +159,8 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     name: 'leader: a job that was stopped is driven on',
     breaks: 'S6',
     file: 'load/job/leader/coordinator.ts',
-    find: 'if (record && isActiveState(record.state) && record.run === driver.run) {',
-    replace: 'if (record) {',
+    find: 'if (job && isActiveState(job.state) && job.run === driver.run) {',
+    replace: 'if (job) {',
     tests: ['load/job/leader/coordinator.test.js', 'sim/job/job-sim.test.js'],
   },
   {
@@ -169,7 +169,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     file: 'cache/regions/region-reclaimer.ts',
     find: 'table.index.isLive(id) && table.isKept(id, ranks)',
     replace: 'table.index.isLive(id) && table.isLeased(id) && false',
-    tests: ['cache/io/file-segment-store.test.js', 'cache/io/segment-store-model.test.js'],
+    tests: ['cache/io/file-segment-cache.test.js', 'cache/io/segment-cache-model.test.js'],
     match: '*random concurrent use*',
   },
   {
@@ -178,7 +178,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     file: 'cache/io/file-segment-reader.ts',
     find: 'if (crc32c(bytes.subarray(at, at + CHECKSUM_BLOCK_BYTES)) !== expected) return undefined;',
     replace: 'if (expected === undefined) return undefined;',
-    tests: ['cache/io/file-segment-store.test.js'],
+    tests: ['cache/io/file-segment-cache.test.js'],
     match: '*a damaged block is never served*',
   },
   {
@@ -349,7 +349,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: 'cache: a segment is found whatever its version',
     breaks: 'S1',
-    file: 'cache/segment-store.ts',
+    file: 'cache/segment-cache.ts',
     find: '\\0${version}\\0${path}`',
     replace: '\\0${path}`',
     tests: ['read/engine/mutations.test.js'],
@@ -376,7 +376,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     file: 'cache/index/segment-table.ts',
     find: 'return this.isLeased(id) || !hasRank(ranks, this.rankOf(id));',
     replace: 'return this.isLeased(id);',
-    tests: ['cache/io/file-segment-store.test.js'],
+    tests: ['cache/io/file-segment-cache.test.js'],
     match: '*low goes before medium*',
   },
   {
@@ -385,7 +385,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     file: 'cache/io/applied-retention.ts',
     find: 'ttlMs === undefined || ageMs < ttlMs',
     replace: 'ttlMs === undefined || ageMs < Infinity',
-    tests: ['cache/io/file-segment-store.test.js'],
+    tests: ['cache/io/file-segment-cache.test.js'],
     match: '*older than its rule allows*',
   },
   {
@@ -394,7 +394,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     file: 'cache/index/quota-room.ts',
     find: 'for (const sums of [cache.table.spaceByGroup(), this.#reserved])',
     replace: 'for (const sums of [cache.table.spaceByGroup()])',
-    tests: ['cache/io/file-segment-store.test.js'],
+    tests: ['cache/io/file-segment-cache.test.js'],
     match: '*a quota counts what is being filled*',
   },
   {

@@ -138,12 +138,12 @@ test('driver: nothing is shown or answered before it is stored', async (t) => {
   const { consensus, machine } = await starting;
   storage.shut();
   const before = consensus.status();
-  const answer = consensus.propose('a', 1_000);
+  const response = consensus.propose('a', 1_000);
   await settled();
   t.deepEqual(machine.commands, []);
   t.is(consensus.status().commitIndex, before.commitIndex);
   storage.open();
-  t.is(await answer, 1);
+  t.is(await response, 1);
   await cluster.stop();
 });
 

@@ -39,12 +39,12 @@ export async function observeDialects(): Promise<Facts> {
     const [method, target, body] = request.split(' ') as [string, string, string?];
     const reads = new Set<string>();
     using _ = watchQuery(reads);
-    const answer = await fetch(`${server.url}${target}`, { method, body: body ?? null });
+    const response = await fetch(`${server.url}${target}`, { method, body: body ?? null });
     facts[request] = {
       parameters: [...reads].sort(),
-      status: String(answer.status),
-      type: answer.headers.get('content-type') ?? 'none',
-      members: membersOf(parsed(await answer.text()), ''),
+      status: String(response.status),
+      type: response.headers.get('content-type') ?? 'none',
+      members: membersOf(parsed(await response.text()), ''),
     };
   }
   return facts;

@@ -20,13 +20,13 @@ await mkdir(dirname(files.archive), { recursive: true });
 await using folder = await tempFolder('stored');
 const written = await onStoredData('write', program, folder.path);
 execFileSync('tar', ['-czf', files.archive, '-C', folder.path, '.']);
-const answers = await onStoredData('read', program, folder.path);
-for (const [path, digests] of Object.entries(answers.files)) {
+const responses = await onStoredData('read', program, folder.path);
+for (const [path, digests] of Object.entries(responses.files)) {
   if (digests.some((digest) => digest !== written[path]))
     throw new Error(`${path} is not as stored`);
 }
 await writeFile(
   files.answers,
-  await format(JSON.stringify(answers), { parser: 'json', printWidth: 100 }),
+  await format(JSON.stringify(responses), { parser: 'json', printWidth: 100 }),
 );
 console.log(`wrote ${files.archive} and ${files.answers}`);

@@ -290,8 +290,8 @@ async function ends(peer: Peer, jobId: string, state: string): Promise<void> {
 async function free(peer: Peer, path: string): Promise<void> {
   const body = JSON.stringify({ path });
   const headers = { ...HEADERS, 'content-type': 'application/json' };
-  const answer = await fetch(`${peer.restUrl}/v1/cache/free`, { method: 'POST', headers, body });
-  const text = await answer.text();
+  const response = await fetch(`${peer.restUrl}/v1/cache/free`, { method: 'POST', headers, body });
+  const text = await response.text();
   if (!text.includes('"report"')) throw new Error(`free ${path} answered ${text}`);
 }
 
@@ -302,11 +302,11 @@ async function read(): Promise<Answers> {
   try {
     for (const peer of peers) await peer.start();
     for (const peer of peers) await peer.waitReady(DEADLINE_MS);
-    const answers = await settledAnswers(peers);
+    const responses = await settledAnswers(peers);
     const left = await summaryTimes();
     const summaries = [...found.keys()].filter((name) => left.get(name) === found.get(name));
     return {
-      ...answers,
+      ...responses,
       summaries,
       ...(notes && { access: await accessOf(peers[0]!, notes) }),
       ...(existsSync(SETUP_FILE) && { setup: await setupOf(peers[0]!) }),

@@ -28,18 +28,18 @@ const failAtStart = process.env['RINGLOAD_FAKE_FAIL'] === 'true';
 
 const server = createServer((request, response) => {
   const url = new URL(request.url ?? '/', 'http://peer');
-  const answer = (status: number, body: unknown): void => {
+  const respond = (status: number, body: unknown): void => {
     response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body));
   };
-  if (url.pathname === '/readyz') answer(200, {});
+  if (url.pathname === '/readyz') respond(200, {});
   else if (url.pathname === '/v1/cluster') {
-    answer(200, { leaderId: 'first', members: [{ id: 'first', address: leader }] });
+    respond(200, { leaderId: 'first', members: [{ id: 'first', address: leader }] });
   } else if (url.pathname === '/fetch') {
     const signal = AbortSignal.timeout(Number(url.searchParams.get('deadline')));
     fetch(url.searchParams.get('url') ?? '', { signal })
-      .then(async (fetched) => answer(200, { status: fetched.status, body: await fetched.json() }))
-      .catch((error: unknown) => answer(502, { error: String(error) }));
-  } else answer(404, {});
+      .then(async (fetched) => respond(200, { status: fetched.status, body: await fetched.json() }))
+      .catch((error: unknown) => respond(502, { error: String(error) }));
+  } else respond(404, {});
 });
 
 if (failAtStart) {

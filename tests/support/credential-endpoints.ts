@@ -26,7 +26,7 @@ export class CredentialEndpoint implements AsyncDisposable {
     server.on('request', (request, response) => {
       request.resume();
       if (endpoint.mood === 'mute') return;
-      const answer = endpoint.#answer(request.method ?? '', request.url ?? '');
+      const answer = endpoint.#respond(request.method ?? '', request.url ?? '');
       const isKnown = answer !== undefined && endpoint.mood !== 'dead';
       response.writeHead(isKnown ? 200 : 500).end(isKnown ? answer : '');
     });
@@ -66,7 +66,7 @@ export class CredentialEndpoint implements AsyncDisposable {
     await once(this.#server, 'close');
   }
 
-  #answer(method: string, url: string): string | undefined {
+  #respond(method: string, url: string): string | undefined {
     if (method === 'PUT' && url === '/latest/api/token') return METADATA_TOKEN;
     const folder = '/latest/meta-data/iam/security-credentials/';
     if (url === folder) return ROLE;

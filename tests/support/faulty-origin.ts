@@ -16,7 +16,7 @@ import {
   errorReply,
   type ObjectChecksums,
   type SampleReply,
-} from '../../src/cli/sample/s3-answer.ts';
+} from '../../src/cli/sample/s3-response.ts';
 import type { SampleOperation, SampleRequest } from '../../src/cli/sample/s3-request.ts';
 import {
   ConnectionCut,
@@ -222,9 +222,9 @@ export class FaultyOrigin implements AsyncDisposable {
     return { algorithm, type, value: bytes.toString('base64') + suffix };
   }
 
-  readonly #intercept: Interceptor = async (incoming, answer, gone) => {
+  readonly #intercept: Interceptor = async (incoming, respond, gone) => {
     const request = this.#asServed(incoming);
-    const proceed = (altered = request): SampleReply => answer(altered);
+    const proceed = (altered = request): SampleReply => respond(altered);
     this.requests.push({ ...request, atMs: performance.now() });
     const action = this.#actionFor(request);
     const reply = action

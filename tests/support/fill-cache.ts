@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { silentLogger } from '../../src/base/logger.ts';
 import { LevelFileCatalog } from '../../src/cache/io/catalogue/level-file-catalog.ts';
 import { nativeCrc32c } from '../../src/cache/io/checksums/native-crc32c.ts';
-import { openFileSegmentStore } from '../../src/cache/io/open-file-segment-store.ts';
-import { CHECKSUM_BLOCK_BYTES } from '../../src/cache/segment-store.ts';
+import { openFileSegmentCache } from '../../src/cache/io/open-file-segment-cache.ts';
+import { CHECKSUM_BLOCK_BYTES } from '../../src/cache/segment-cache.ts';
 import { systemClock } from '../../src/node/system.ts';
 
 const RECORDS_AT_ONCE = 4_000;
@@ -29,7 +29,7 @@ export async function fillCache(objects: CachedObjects): Promise<void> {
   if (sizeBytes > CHECKSUM_BLOCK_BYTES) throw new Error(`${sizeBytes} bytes are too many`);
   const logger = silentLogger;
   const catalog = await LevelFileCatalog.open(join(dataDir, 'catalog'), logger);
-  const store = await openFileSegmentStore({
+  const segmentCache = await openFileSegmentCache({
     directories: [cache],
     ...(regionSizeBytes !== undefined && { regionSizeBytes }),
     clock: systemClock,
@@ -40,7 +40,7 @@ export async function fillCache(objects: CachedObjects): Promise<void> {
   const fill = async (number: number): Promise<void> => {
     const path = cachedPath(root, number);
     const key = { path, version, segmentSizeBytes: SEGMENT_BYTES, index: 0 };
-    const reservation = await store.reserve(key, sizeBytes);
+    const reservation = await segmentCache.reserve(key, sizeBytes);
     await reservation.commit({ crc32c, blockCrc32c: Uint32Array.of(crc32c) });
   };
   for (let first = 0; first < count; first += RECORDS_AT_ONCE) {
@@ -55,7 +55,7 @@ export async function fillCache(objects: CachedObjects): Promise<void> {
       })),
     );
   }
-  await store.close();
+  await segmentCache.close();
   await catalog.close();
 }
 

@@ -7,19 +7,19 @@ interface Frame {
 }
 
 /** @throws if the answer does not end with a frame of zeros */
-export function framesOf(answer: Buffer): readonly Frame[] {
+export function framesOf(response: Buffer): readonly Frame[] {
   const frames: Frame[] = [];
   for (let at = 0; ;) {
-    const headBytes = answer.readUInt32BE(at);
-    const bodyBytes = Number(answer.readBigUInt64BE(at + 4));
+    const headBytes = response.readUInt32BE(at);
+    const bodyBytes = Number(response.readBigUInt64BE(at + 4));
     at += 12;
     if (headBytes === 0) {
-      if (at !== answer.length) throw new Error('bytes follow the last frame');
+      if (at !== response.length) throw new Error('bytes follow the last frame');
       return frames;
     }
-    const head = JSON.parse(answer.toString('utf8', at, at + headBytes)) as Omit<Frame, 'text'>;
+    const head = JSON.parse(response.toString('utf8', at, at + headBytes)) as Omit<Frame, 'text'>;
     at += headBytes;
-    frames.push({ ...head, text: answer.toString('latin1', at, at + bodyBytes) });
+    frames.push({ ...head, text: response.toString('latin1', at, at + bodyBytes) });
     at += bodyBytes;
   }
 }

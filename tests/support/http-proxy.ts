@@ -33,9 +33,9 @@ export async function startHttpProxy(): Promise<HttpProxyServer> {
       return;
     }
     const options = { host: '127.0.0.1', port, method, path: pathname + search, headers: others };
-    const forwarded = httpRequest(options, (answer) => {
-      outgoing.writeHead(answer.statusCode ?? 502, answer.headers);
-      answer.pipe(outgoing);
+    const forwarded = httpRequest(options, (response) => {
+      outgoing.writeHead(response.statusCode ?? 502, response.headers);
+      response.pipe(outgoing);
     });
     forwarded.on('error', () => outgoing.destroy());
     incoming.pipe(forwarded);

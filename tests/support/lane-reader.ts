@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { crc32c } from '@node-rs/crc32';
 import { RingloadError } from '../../src/base/errors.ts';
 import { silentLogger } from '../../src/base/logger.ts';
-import { CHECKSUM_BLOCK_BYTES } from '../../src/cache/segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES } from '../../src/cache/segment-cache.ts';
 import { BandwidthBuckets } from '../../src/load/fill/limits/bandwidth-buckets.ts';
 import { DemandCount } from '../../src/load/fill/limits/demand-count.ts';
 import { ExtentMover } from '../../src/load/fill/io/lanes/extent-mover.ts';

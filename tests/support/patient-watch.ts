@@ -1,7 +1,7 @@
-import type { AnswerWatch } from '../../src/stores/under-store.ts';
+import type { ResponseWatch } from '../../src/stores/under-store.ts';
 
 /** Waits so long for everything, and then for a byte of a body. */
-export function patientWatch(deadlineMs: number): AnswerWatch {
+export function patientWatch(deadlineMs: number): ResponseWatch {
   return {
     connectTimeoutMs: deadlineMs,
     headTimeoutMs: deadlineMs,

@@ -75,8 +75,8 @@ export class PeerApi {
 
   /** Why the peer is not ready for loads or reads; undefined if it is. */
   async obstacle(check: 'loads' | 'reads'): Promise<string | undefined> {
-    const answer = await this.#ask(`/readyz?check=${check}`, { deadlineMs: READY_DEADLINE_MS });
-    return answer.isOk ? undefined : String(answer.body);
+    const response = await this.#ask(`/readyz?check=${check}`, { deadlineMs: READY_DEADLINE_MS });
+    return response.isOk ? undefined : String(response.body);
   }
 
   cluster(): Promise<ClusterView> {
@@ -135,10 +135,10 @@ export class PeerApi {
       ? { range: `bytes=${range.offset}-${range.offset + range.length - 1}` }
       : {};
     const target = `/v1/files/content?path=${encodeURIComponent(path)}`;
-    const answer = await this.#ask(target, { headers, deadlineMs: 60_000 });
-    const { body } = answer;
-    if (!answer.isOk) throw new PeerAnswerError(target, answer.status, String(body));
-    const announced = Number(answer.headers['content-length']);
+    const response = await this.#ask(target, { headers, deadlineMs: 60_000 });
+    const { body } = response;
+    if (!response.isOk) throw new PeerAnswerError(target, response.status, String(body));
+    const announced = Number(response.headers['content-length']);
     if (announced !== body.length) {
       throw new Error(`read ${path}: ${announced} bytes were announced, ${body.length} came`);
     }
@@ -150,14 +150,14 @@ export class PeerApi {
   }
 
   async json<T>(method: string, target: string, body?: unknown): Promise<T> {
-    const answer = await this.#ask(target, {
+    const response = await this.#ask(target, {
       method,
       ...(body === undefined
         ? {}
         : { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }),
     });
-    const text = String(answer.body);
-    if (!answer.isOk) throw new PeerAnswerError(`${method} ${target}`, answer.status, text);
+    const text = String(response.body);
+    if (!response.isOk) throw new PeerAnswerError(`${method} ${target}`, response.status, text);
     return (text === '' ? undefined : JSON.parse(text)) as T;
   }
 

@@ -72,9 +72,9 @@ export async function measureTransfers(options: TransferOptions): Promise<Transf
     return response;
   };
   const text = async (...asked: Parameters<typeof send>): Promise<string> => {
-    const answer = Buffer.concat((await (await send(...asked)).toArray()) as Buffer[]).toString();
-    assert.doesNotMatch(answer, /<Error>/);
-    return answer;
+    const response = Buffer.concat((await (await send(...asked)).toArray()) as Buffer[]).toString();
+    assert.doesNotMatch(response, /<Error>/);
+    return response;
   };
   const get = async (target: string): Promise<void> => {
     assert.equal(await sumOf(await send('GET', target)), sum, target);

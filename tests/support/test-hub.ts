@@ -79,7 +79,7 @@ export class TestHub implements AsyncDisposable {
     this.#ports = ports;
     this.#servers = [
       createServer((request, response) => {
-        this.#answer(request, response);
+        this.#respond(request, response);
       }),
       createServer((request, response) => {
         this.#answerAtFileStore(request, response);
@@ -150,7 +150,7 @@ export class TestHub implements AsyncDisposable {
     return blob;
   }
 
-  #answer(request: IncomingMessage, response: ServerResponse): void {
+  #respond(request: IncomingMessage, response: ServerResponse): void {
     this.requests.push(seen(request));
     this.onRequest?.();
     const url = new URL(request.url ?? '/', this.url);

@@ -1,7 +1,7 @@
 /** One file: is it here, and why or why not. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { RuleAnswer } from '../../src/client/answers.ts';
+import type { RuleAnswer } from '../../src/client/responses.ts';
 import { explainFile, type CachedExtent } from '../../src/cli/text/explain.ts';
 import { formatCopies, formatSize, plural } from '../../src/cli/text/format.ts';
 import type { ClusterView, FilePlacement } from '../../src/http/contract/services.ts';

@@ -2,7 +2,7 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { formatSize } from '../../src/cli/text/format.ts';
-import type { RuleAnswer } from '../../src/client/answers.ts';
+import type { RuleAnswer } from '../../src/client/responses.ts';
 import type { FreeEvent, FreeReport } from '../../src/upkeep/reports/cache-report.ts';
 import { ask, askLines, query } from '../state/api.ts';
 import { to } from '../state/route.ts';

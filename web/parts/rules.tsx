@@ -1,7 +1,7 @@
 /** The cache rules that hold for a path, and a form that changes the rule of the path itself. */
 import type { JSX } from 'preact';
 import { formatSize } from '../../src/cli/text/format.ts';
-import type { RuleAnswer } from '../../src/client/answers.ts';
+import type { RuleAnswer } from '../../src/client/responses.ts';
 import { ask, query } from '../state/api.ts';
 import { useAnswer, useDeed } from '../state/use-answer.ts';
 import { lasting } from '../words/time.ts';

@@ -5,11 +5,11 @@ import { createInterface } from 'node:readline';
 
 export class CommandedChild {
   readonly #process: ChildProcessWithoutNullStreams;
-  readonly #answers: AsyncIterator<string>;
+  readonly #responses: AsyncIterator<string>;
 
   private constructor(process: ChildProcessWithoutNullStreams) {
     this.#process = process;
-    this.#answers = createInterface({ input: process.stdout })[Symbol.asyncIterator]();
+    this.#responses = createInterface({ input: process.stdout })[Symbol.asyncIterator]();
     process.stderr.resume();
   }
 
@@ -39,7 +39,7 @@ export class CommandedChild {
 
   async #done(what: string): Promise<void> {
     for (;;) {
-      const { value, done } = await this.#answers.next();
+      const { value, done } = await this.#responses.next();
       if (done === true) throw new Error(`${what}: the process has ended`);
       if (value === 'done') return;
       if (value.startsWith('failed')) throw new Error(`${what}: ${value}`);

@@ -64,13 +64,13 @@ export const ringloadWith = (residentCount: number): SystemKind => ({
         if (job.state !== 'SUCCEEDED') throw new Error(`the load ${job.state}`);
       },
       empty: async () => {
-        const answer = await fetch(`${peer.restUrl}/v1/cache/free`, {
+        const response = await fetch(`${peer.restUrl}/v1/cache/free`, {
           method: 'POST',
           headers: { 'content-type': 'application/json' },
           body: JSON.stringify({ path }),
         });
-        const text = await answer.text();
-        if (!answer.ok) throw new Error(`the free answered ${answer.status}: ${text}`);
+        const text = await response.text();
+        if (!response.ok) throw new Error(`the free answered ${response.status}: ${text}`);
       },
       [Symbol.asyncDispose]: () => peer.stop().then(() => undefined),
     };

@@ -125,7 +125,7 @@ async function readAccessKeys(s3: ParsedConfig['s3']): Promise<ReadonlyMap<strin
   }
   const content = await readPrivateFile(path, key);
   const keys = parseAccessKeys(textOf(content), key);
-  // Why an error: without key pairs the endpoint would answer everybody.
+  // Why an error: without key pairs the endpoint would serve everybody.
   if (keys.size === 0) throw configInvalid(`${key}: ${path} has no key pair`, { key });
   return keys;
 }

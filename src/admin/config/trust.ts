@@ -107,7 +107,7 @@ export function mayOpenS3({ s3, cluster }: S3Exposure, secrets: ConfigSecrets): 
   return s3.enabled && (isLoopback(s3.host) || hasS3Clients(secrets) || cluster.insecure);
 }
 
-/** Whether the cluster knows its S3 clients. Then nobody else is answered, unless that is configured. */
+/** Whether the cluster knows its S3 clients. Then nobody else is served, unless that is configured. */
 function hasS3Clients({ s3AccessKeys, access }: ConfigSecrets): boolean {
   return s3AccessKeys.size > 0 || access !== undefined;
 }

@@ -27,7 +27,7 @@ export function leastOffset(seenMs: number, travelMs: number): number {
   return seenMs >= 0 ? seenMs : Math.min(0, seenMs + travelMs);
 }
 
-/** @param offsets by the address of each peer that answered */
+/** @param offsets by the address of each peer that responded */
 export function checkCluster(view: ClusterView, offsets: ClockOffsets): readonly CheckResult[] {
   return [
     ...checkLeader(view),

@@ -90,10 +90,10 @@ async function checkMember(
     const result = wrong(NETWORK, text, remedy ?? 'if this lasts, see the logs of both peers');
     return [link?.refusal ? result : timed(result)];
   }
-  const mute = dataEndpoint === '' ? undefined : await troubleAt(new URL(dataEndpoint).host);
-  if (mute === undefined) return [];
-  if (isStalled(mute, network.linkTo(id))) return [stalledPeer('data', address)];
-  const text = `cannot reach the data port of peer ${address} at ${dataEndpoint}: ${TROUBLES[mute]?.[0] ?? mute}`;
+  const trouble = dataEndpoint === '' ? undefined : await troubleAt(new URL(dataEndpoint).host);
+  if (trouble === undefined) return [];
+  if (isStalled(trouble, network.linkTo(id))) return [stalledPeer('data', address)];
+  const text = `cannot reach the data port of peer ${address} at ${dataEndpoint}: ${TROUBLES[trouble]?.[0] ?? trouble}`;
   return [wrong(NETWORK, text, 'open it in the firewall; peer.dataPort gives it a fixed number')];
 }
 

@@ -1,9 +1,9 @@
-/** Answers with the log, metrics, settings and state of any peer, without secrets. */
+/** Responds with the log, metrics, settings and state of any peer, without secrets. */
 import { cpus, loadavg, release, totalmem } from 'node:os';
 import { readFile } from 'node:fs/promises';
 import type { AccessList } from '../../http/auth/access-list.ts';
 import { RingloadError } from '../../base/errors.ts';
-import type { CacheUsage } from '../../cache/segment-store.ts';
+import type { CacheUsage } from '../../cache/segment-cache.ts';
 import type { LoadedConfig } from '../config/load.ts';
 import type { Environment } from '../config/sources/text-sources.ts';
 import type { PeerReport, SupportService } from '../../http/contract/services.ts';

@@ -27,7 +27,7 @@ const ATTEMPT_COUNT = 3;
 const PAGE_MAX_COUNT = 1000;
 
 /** `version` is absent if the store has no such object. */
-interface Told {
+interface Reported {
   readonly version?: string;
 }
 
@@ -48,8 +48,8 @@ interface Difference {
 
 export function agreedStores(options: AskingOptions): UnderStores {
   const { stores, othersOf } = options;
-  answerObjects(options);
-  answerPages(options);
+  serveObjects(options);
+  servePages(options);
   const agreed = wrapStores(stores, (store) =>
     overriding(store, () => ({
       stat: (path, signal) => statAgreed(store, path, signal, options),
@@ -67,10 +67,10 @@ export function agreedStores(options: AskingOptions): UnderStores {
   };
 }
 
-function answerObjects({ calls, stores }: AskingOptions): void {
+function serveObjects({ calls, stores }: AskingOptions): void {
   calls.objectVersion.handle(({ path }) => {
     const signal = AbortSignal.timeout(calls.objectVersion.deadlineMs);
-    return toldBy(() => stores.storeOf(path).stat(path, signal));
+    return reportedBy(() => stores.storeOf(path).stat(path, signal));
   });
 }
 
@@ -83,7 +83,7 @@ async function statAgreed(
 ): Promise<UfsObject> {
   for (let attempt = 1; ; attempt += 1) {
     let object: UfsObject | undefined;
-    const here = await toldBy(async () => (object = await store.stat(path, signal)));
+    const here = await reportedBy(async () => (object = await store.stat(path, signal)));
     const difference = await differenceFrom(here, path, options);
     if (!difference) {
       if (object) return object;
@@ -96,11 +96,11 @@ async function statAgreed(
 }
 
 async function differenceFrom(
-  here: Told,
+  here: Reported,
   path: string,
   { othersOf, calls, addressOf, self }: AskingOptions,
 ): Promise<RingloadError | undefined> {
-  // A peer that does not answer, or cannot reach its store, says nothing about versions.
+  // A peer that does not respond, or cannot reach its store, says nothing about versions.
   const { responses } = await calls.objectVersion.askAll(othersOf(path), { path });
   for (const [peer, there] of responses) {
     if ((there.version ?? undefined) === here.version) continue;
@@ -109,17 +109,19 @@ async function differenceFrom(
   return undefined;
 }
 
-type ToldTo = readonly [address: string, told: Told];
+type ReportedTo = readonly [address: string, told: Reported];
 
 /** The error of an object that two peers are told in different versions. */
-function differs(path: string, ...peers: readonly [ToldTo, ToldTo]): RingloadError {
-  const told = peers.map(([address, { version }]) => `${address} ${version ?? 'none'}`).join(', ');
-  const message = `${path}: two peers are told different versions of this object: ${told}; their endpoints of the mount lead to different data`;
+function differs(path: string, ...peers: readonly [ReportedTo, ReportedTo]): RingloadError {
+  const reported = peers
+    .map(([address, { version }]) => `${address} ${version ?? 'none'}`)
+    .join(', ');
+  const message = `${path}: two peers are told different versions of this object: ${reported}; their endpoints of the mount lead to different data`;
   return new RingloadError('ufs_differs', message);
 }
 
 /** @throws every error but that the object does not exist */
-async function toldBy(stat: () => Promise<UfsObject>): Promise<Told> {
+async function reportedBy(stat: () => Promise<UfsObject>): Promise<Reported> {
   try {
     return { version: (await stat()).version };
   } catch (thrown) {
@@ -128,7 +130,7 @@ async function toldBy(stat: () => Promise<UfsObject>): Promise<Told> {
   }
 }
 
-function answerPages({ calls, stores }: AskingOptions): void {
+function servePages({ calls, stores }: AskingOptions): void {
   calls.pageVersions.handle(async ({ root, after, last, digest }) => {
     const signal = AbortSignal.timeout(calls.pageVersions.deadlineMs);
     const objects = await objectsUpTo(stores.storeOf(root), { root, after, last }, signal);
@@ -196,8 +198,8 @@ function withRefusals(
     const { path, version } = object;
     const there = versions.get(path);
     if (there === version) return object;
-    const told = there === undefined ? {} : { version: there };
-    const error = differs(path, [addressOf(self), { version }], [addressOf(peer), told]);
+    const reported = there === undefined ? {} : { version: there };
+    const error = differs(path, [addressOf(self), { version }], [addressOf(peer), reported]);
     return { ...object, refusal: toWireError(error) };
   });
   return { ...page, objects };

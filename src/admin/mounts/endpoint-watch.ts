@@ -112,8 +112,9 @@ export class EndpointWatch {
   #compare(): void {
     const { network, calls, logger, addressOf } = this.#options;
     // An idle link closes without an event, and no change arrives from that peer afterwards.
-    for (const told of [this.#linked, this.#named]) {
-      for (const peer of told.keys()) if (!network.linkTo(peer)?.connected) told.delete(peer);
+    for (const reported of [this.#linked, this.#named]) {
+      for (const peer of reported.keys())
+        if (!network.linkTo(peer)?.connected) reported.delete(peer);
     }
     const named = [...this.#named.values()].flatMap(
       (peers) => Object.entries(peers) as [PeerId, Endpoints][],

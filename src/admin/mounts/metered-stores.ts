@@ -57,14 +57,14 @@ export function meterStore(store: UnderStore, { metrics, clock, note }: StoreMet
       resume: (range, mover, signal) => time('read', () => reads.resume(range, mover, signal)),
     };
   };
-  const { answersFromMemory } = store;
+  const { respondsFromMemory } = store;
   return overriding(store, (inner) => ({
     writer: store.writer && meterWriter(store.writer, time),
-    list: (request, signal) => time('list', () => inner.list(request, signal), answersFromMemory),
+    list: (request, signal) => time('list', () => inner.list(request, signal), respondsFromMemory),
     browse: (request, signal) => time('list', () => inner.browse(request, signal)),
     part: (request, signal) => time('stat', () => inner.part(request, signal)),
     probe: (signal) => time('stat', () => inner.probe(signal)),
-    stat: (path, signal) => time('stat', () => inner.stat(path, signal), answersFromMemory),
+    stat: (path, signal) => time('stat', () => inner.stat(path, signal), respondsFromMemory),
     async *readRange(request, signal) {
       const end = begin('read');
       let failure: RingloadError | undefined = GIVEN_UP;

@@ -20,7 +20,7 @@ interface Heard extends StoreState {
   readonly isRefused?: true;
 }
 
-const LOOK_INTERVAL_MS = 60_000;
+const PROBE_INTERVAL_MS = 60_000;
 const PROBE_TIMEOUT_MS = 10_000;
 /** Stores that are asked at the same time: each question needs a connection. */
 const PROBE_MAX_COUNT = 16;
@@ -49,7 +49,7 @@ export class MountHealth {
   /** Begins to look after the stores that are not used. */
   watch(stores: UnderStores): void {
     this.#stores = stores;
-    this.#timer = repeat(this.#clock, LOOK_INTERVAL_MS, () => this.#probeIdle());
+    this.#timer = repeat(this.#clock, PROBE_INTERVAL_MS, () => this.#probeIdle());
   }
 
   /**
@@ -78,12 +78,12 @@ export class MountHealth {
     );
   }
 
-  /** Undefined before the first answer of the store. */
+  /** Undefined before the first response of the store. */
   stateOf(mount: string): StoreState | undefined {
     return this.#heard.get(mount);
   }
 
-  /** Of all mounts whose stores have answered or failed. */
+  /** Of all mounts whose stores have responded or failed. */
   states(): readonly { readonly path: string; readonly isReachable: boolean }[] {
     return (this.#stores?.mounts ?? []).flatMap((path) => {
       const state = this.#heard.get(path);
@@ -95,10 +95,10 @@ export class MountHealth {
   async refresh(maxAgeMs: number, waitMs: number): Promise<void> {
     const mounts = (this.#stores?.mounts ?? []).filter((mount) => this.#isOlder(mount, maxAgeMs));
     if (mounts.length === 0) return;
-    const answered = new AbortController();
-    const late = sleep(this.#clock, waitMs, answered.signal).catch(() => undefined);
+    const responded = new AbortController();
+    const late = sleep(this.#clock, waitMs, responded.signal).catch(() => undefined);
     await Promise.race([this.#probeAll(mounts), late]);
-    answered.abort();
+    responded.abort();
   }
 
   close(): void {
@@ -111,7 +111,7 @@ export class MountHealth {
     for (const mount of this.#heard.keys()) if (!mounts.includes(mount)) this.#heard.delete(mount);
     // One key of a directory may cost a look at all of it.
     const idle = mounts.filter(
-      (mount) => !kindOf(mount)?.isDirectory && this.#isOlder(mount, LOOK_INTERVAL_MS),
+      (mount) => !kindOf(mount)?.isDirectory && this.#isOlder(mount, PROBE_INTERVAL_MS),
     );
     void this.#probeAll(idle);
   }

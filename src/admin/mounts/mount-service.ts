@@ -45,9 +45,9 @@ export class NodeMountService implements MountService {
       views.set(mount.path, { ...mount, source: 'cluster', peers: [] });
     }
     for (const [id, { mounts }] of responses) {
-      for (const { mount, ...told } of mounts) {
+      for (const { mount, ...reported } of mounts) {
         const view = views.get(mount.path) ?? { ...mount, source: 'configuration', peers: [] };
-        views.set(mount.path, { ...view, peers: [...view.peers, { id, ...told }] });
+        views.set(mount.path, { ...view, peers: [...view.peers, { id, ...reported }] });
       }
     }
     return {
@@ -73,8 +73,12 @@ export class NodeMountService implements MountService {
     const { proposer, calls, clock } = this.#options;
     const path = pathOf(text);
     const request = { asksStores: false };
-    const told = await calls.facts.askAll(this.#members(), request, calls.mountInForce.deadlineMs);
-    const configured = [...told.responses.values()].flatMap(({ mounts }) =>
+    const reported = await calls.facts.askAll(
+      this.#members(),
+      request,
+      calls.mountInForce.deadlineMs,
+    );
+    const configured = [...reported.responses.values()].flatMap(({ mounts }) =>
       mounts.filter(({ source }) => source === 'configuration').map(({ mount }) => mount.path),
     );
     const kept = [...new Set(configured)].filter((other) => isAtOrBelow(path, other)).sort();

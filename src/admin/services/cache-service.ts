@@ -7,7 +7,7 @@ import { invalidArgument } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
 import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
 import type { FileCatalog } from '../../cache/file-catalog.ts';
-import type { SegmentKey, SegmentStore } from '../../cache/segment-store.ts';
+import type { SegmentKey, SegmentCache } from '../../cache/segment-cache.ts';
 import type { Logger } from '../../base/logger.ts';
 import { type CheckOptions, checkPath, listed } from '../../upkeep/retention/check-path.ts';
 import {
@@ -41,7 +41,7 @@ export interface CachedPathOptions extends Pick<
   readonly rules: RulesInForce;
   readonly readLink: ReadLink;
   readonly catalog: FileCatalog;
-  readonly store: SegmentStore & { leasesOf(key: SegmentKey): JobId[] };
+  readonly cache: SegmentCache & { leasesOf(key: SegmentKey): JobId[] };
   /** Lists the own paths of snapshots. */
   readonly files: Pick<FileService, 'list'>;
   readonly stores: UnderStores;
@@ -59,19 +59,19 @@ export class NodeCacheService implements CacheService {
   readonly #duty: FreeExecutor;
 
   constructor(options: CachedPathOptions) {
-    const { calls, clock, state, store, catalog } = options;
+    const { calls, clock, state, cache, catalog } = options;
     this.#options = options;
     this.#frees = new SubmittedFrees(clock);
     this.#duty = new FreeExecutor({
       ...options,
       state: () => state.current,
-      parts: { store, catalog, isInSnapshot: (key) => store.leasesOf(key).some(isSpace) },
-      tell: (number) => this.#tell(number),
+      parts: { cache, catalog, isInSnapshot: (key) => cache.leasesOf(key).some(isSpace) },
+      notify: (number) => this.#notify(number),
     });
     state.onChange(() => {
-      this.#duty.look();
+      this.#duty.check();
     });
-    this.#duty.look();
+    this.#duty.check();
     calls.freed.handle(({ number }) => this.#duty.freed(number, new AbortController().signal));
     calls.freeStatus.handle(({ path }) => this.#frees.statusOf(path));
   }
@@ -197,11 +197,11 @@ export class NodeCacheService implements CacheService {
 
   async #agree(path: string, evenPinned: boolean): Promise<number> {
     const command = { kind: 'cache.free', path, evenPinned } as const;
-    const answer = await this.#options.proposer.commit(command);
-    return (answer as { number: number }).number;
+    const response = await this.#options.proposer.commit(command);
+    return (response as { number: number }).number;
   }
 
-  async #tell(number: number): Promise<void> {
+  async #notify(number: number): Promise<void> {
     const { proposer, self } = this.#options;
     await proposer.commit({ kind: 'cache.freed', peer: self, number });
   }

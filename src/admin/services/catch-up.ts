@@ -1,4 +1,4 @@
-/** Lets any peer answer from its own copy of the state as if it were the leader. */
+/** Lets any peer respond from its own copy of the state as if it were the leader. */
 import { pollUntil, sleep, type Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';

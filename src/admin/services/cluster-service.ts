@@ -6,7 +6,7 @@ import { type Clock, pollUntil } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { clusterId, type PeerId } from '../../base/ids.ts';
 import type { FileCatalog } from '../../cache/file-catalog.ts';
-import type { CacheUsage, SegmentStore } from '../../cache/segment-store.ts';
+import type { CacheUsage, SegmentCache } from '../../cache/segment-cache.ts';
 import type { PlacementKind } from '../../base/model/placement.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { isPresent, type Member } from '../../cluster/state/records/member.ts';
@@ -23,7 +23,7 @@ import { forceOut, checkLeave } from '../../cluster/membership/leaving.ts';
 import { COMMIT_DEADLINE_MS } from '../../cluster/membership/consensus/proposer.ts';
 import { changePlacement, expectedMoves } from './placement-change.ts';
 
-/** Short, because reports are only displayed: an unreachable member must not delay the answer. */
+/** Short, because reports are only displayed: an unreachable member must not delay the response. */
 const REPORT_DEADLINE_MS = 500;
 
 export interface ClusterServiceOptions extends Pick<
@@ -31,7 +31,7 @@ export interface ClusterServiceOptions extends Pick<
   'self' | 'network' | 'calls' | 'consensus' | 'proposer' | 'recovery' | 'ring' | 'leader'
 > {
   readonly state: () => ClusterState;
-  readonly store: SegmentStore;
+  readonly cache: SegmentCache;
   readonly catalog: FileCatalog;
   readonly clock: Clock;
 }
@@ -81,7 +81,7 @@ export class NodeClusterService implements ClusterService {
       appliedIndex: status.appliedIndex,
       members: present.map((member) => ({
         ...this.#viewOf(member, shares.get(member.id) ?? 0),
-        ...toldBy(facts.get(member.id)),
+        ...reportedBy(facts.get(member.id)),
       })),
       repair: reports.map(([id, report]) => viewOfRepair(id, report)),
       fullDisks: reports.flatMap(([id, { fullDisks = [] }]) =>
@@ -89,7 +89,9 @@ export class NodeClusterService implements ClusterService {
       ),
       openRest: reports.flatMap(([id, report]) => (report.isRestOpen === true ? [id] : [])),
       differences: differencesOf(facts),
-      troubles: [...facts].flatMap(([id, told]) => troublesOf(told).map((text) => ({ id, text }))),
+      troubles: [...facts].flatMap(([id, reported]) =>
+        troublesOf(reported).map((text) => ({ id, text })),
+      ),
       stale,
     };
   }
@@ -100,13 +102,13 @@ export class NodeClusterService implements ClusterService {
     readonly usage: CacheUsage;
     readonly catalogCount: number;
   } {
-    const { self, state, store, catalog } = this.#options;
+    const { self, state, cache, catalog } = this.#options;
     void catalog.count().then(
       (count) => (this.#catalogCount = count),
       () => undefined,
     );
     const address = state().members.get(self)?.address ?? '';
-    return { id: self, address, usage: store.usage(), catalogCount: this.#catalogCount };
+    return { id: self, address, usage: cache.usage(), catalogCount: this.#catalogCount };
   }
 
   async transferLeadership(to: PeerId): Promise<void> {
@@ -181,7 +183,7 @@ export class NodeClusterService implements ClusterService {
   }
 }
 
-function toldBy(facts: PeerFacts | undefined): Partial<MemberView> {
+function reportedBy(facts: PeerFacts | undefined): Partial<MemberView> {
   if (!facts) return {};
   const { version, startedAtMs, cache, endpoints } = facts;
   return { version, startedAtMs, ...cache, ...endpoints };
@@ -220,12 +222,12 @@ const NOT_MOUNTED = 'not mounted';
 
 /** Each setting that has several values, with the peers that use each value. */
 export function differencesOf(facts: ReadonlyMap<PeerId, PeerFacts>): readonly DifferenceView[] {
-  const told = [...facts].map(([id, peer]) => ({ id, values: valuesOf(peer) }));
-  const names = new Set(told.flatMap(({ values }) => [...values.keys()]));
+  const reported = [...facts].map(([id, peer]) => ({ id, values: valuesOf(peer) }));
+  const names = new Set(reported.flatMap(({ values }) => [...values.keys()]));
   const differences: DifferenceView[] = [];
   for (const setting of [...names].sort()) {
     const peersOf = new Map<string, PeerId[]>();
-    for (const { id, values } of told) {
+    for (const { id, values } of reported) {
       // A peer of another version may not have the option, but every peer can have every mount.
       const value = values.get(setting) ?? (setting.startsWith('mount ') ? NOT_MOUNTED : undefined);
       if (value !== undefined) peersOf.set(value, [...(peersOf.get(value) ?? []), id]);

@@ -1,7 +1,7 @@
 /** Reports whether this peer can do its work, with the reasons if it cannot. */
 import { shortageText } from '../../base/model/disk-shortage.ts';
 import type { PeerId, RaftId } from '../../base/ids.ts';
-import type { SegmentStore } from '../../cache/segment-store.ts';
+import type { SegmentCache } from '../../cache/segment-cache.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { isPresent, type Member } from '../../cluster/state/records/member.ts';
 import type { HealthService } from '../../http/contract/services.ts';
@@ -10,7 +10,7 @@ export interface HealthOptions {
   readonly self: PeerId;
   readonly state: () => ClusterState;
   readonly leader: () => PeerId | undefined;
-  readonly store: SegmentStore;
+  readonly cache: SegmentCache;
   /** Why clients should not send requests here yet, or any more. Undefined if they may. */
   readonly obstacle?: () => string | undefined;
   /** Other troubles with which the peer still works. */
@@ -27,11 +27,11 @@ export class NodeHealthService implements HealthService {
   }
 
   notReadyReasons(purpose: 'loads' | 'reads'): readonly string[] {
-    const { self, state, leader, store, obstacle, secondCluster } = this.#options;
+    const { self, state, leader, cache, obstacle, secondCluster } = this.#options;
     const reasons: string[] = [];
     const found = obstacle?.();
     if (found !== undefined) reasons.push(found);
-    if (!store.usage().directories.some((directory) => directory.state === 'ok')) {
+    if (!cache.usage().directories.some((directory) => directory.state === 'ok')) {
       reasons.push('no cache directory is in service');
     }
     if (purpose === 'reads') return reasons;
@@ -45,9 +45,9 @@ export class NodeHealthService implements HealthService {
   }
 
   warnings(): readonly string[] {
-    const { self, state, store, troubles } = this.#options;
+    const { self, state, cache, troubles } = this.#options;
     const address = state().members.get(self)?.address ?? self;
-    const ofDisks = store
+    const ofDisks = cache
       .usage()
       .directories.map(({ path, shortage }) => shortage && shortageText(path, shortage));
     return [...ofDisks, ...(troubles?.() ?? [])].flatMap((text) =>
@@ -60,7 +60,7 @@ export class NodeHealthService implements HealthService {
  * What this peer sees of the others by its own links. No peer judges which members are alive while there is no
  * quorum: the states of the members are then those of the last moment with one.
  */
-export interface Sight {
+export interface LocalView {
   readonly self: PeerId;
   readonly members: readonly Member[];
   readonly voters: readonly RaftId[];
@@ -68,7 +68,7 @@ export interface Sight {
 }
 
 /** The members with a vote, and how many of them this peer reaches, itself included. */
-export function votersSeen({ self, members, voters, isLinked }: Sight): {
+export function votersSeen({ self, members, voters, isLinked }: LocalView): {
   readonly count: number;
   readonly reachableCount: number;
 } {
@@ -78,9 +78,9 @@ export function votersSeen({ self, members, voters, isLinked }: Sight): {
 }
 
 /** The members with their states. Without a quorum those that this peer does not reach are down. */
-export function membersSeen(sight: Sight): readonly Pick<Member, 'id' | 'state'>[] {
-  const { self, members, isLinked } = sight;
-  const { count, reachableCount } = votersSeen(sight);
+export function membersSeen(localView: LocalView): readonly Pick<Member, 'id' | 'state'>[] {
+  const { self, members, isLinked } = localView;
+  const { count, reachableCount } = votersSeen(localView);
   if (2 * reachableCount > count) return members;
   return members.map(({ id, state }) => {
     const isLost = state !== 'left' && id !== self && !isLinked(id);

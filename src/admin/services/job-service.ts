@@ -1,6 +1,6 @@
 /**
  * Load jobs, offered by every peer. Changes go through Raft and questions go to the leader. Without
- * a leader, this peer answers from the replicated checkpoint and marks the answer as `stale`.
+ * a leader, this peer responds from the replicated checkpoint and marks the response as `stale`.
  */
 import { sleep, type Clock } from '../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
@@ -95,9 +95,9 @@ export class NodeJobService implements JobService {
 
   status(ref: JobRef): Promise<JobStatus | undefined> {
     return this.#askLeader(this.#options.calls.jobStatus, ref).catch(() => {
-      const record = jobOf(this.#options.state(), ref);
-      if (!record) throw unknownJobError();
-      return this.#view(record, { stale: true, places: this.#places() });
+      const job = jobOf(this.#options.state(), ref);
+      if (!job) throw unknownJobError();
+      return this.#view(job, { stale: true, places: this.#places() });
     });
   }
 
@@ -132,7 +132,7 @@ export class NodeJobService implements JobService {
     options: { readonly repair: boolean },
     signal: AbortSignal,
   ): Promise<AsyncIterable<VerifyEvent>> {
-    // Why a stale answer is enough: a certificate never changes after its commit.
+    // Why a stale response is enough: a certificate never changes after its commit.
     const status = await this.status(ref);
     if (!status) throw new RingloadError('not_found', `no job found for ${refText(ref)}`);
     return this.#options.verifier.verify(status, options, signal);
@@ -170,16 +170,16 @@ export class NodeJobService implements JobService {
 
   async #statusAsLeader(ref: JobRef): Promise<JobStatus | undefined> {
     const stale = !(await this.#isCurrent());
-    const record = jobOf(this.#options.state(), ref);
+    const job = jobOf(this.#options.state(), ref);
     // Why an error: a peer that cannot confirm its leadership may have missed the submit.
-    if (!record && stale) throw unknownJobError();
-    return record && this.#view(record, { stale, places: this.#places() });
+    if (!job && stale) throw unknownJobError();
+    return job && this.#view(job, { stale, places: this.#places() });
   }
 
   #listed(filter: { readonly states?: readonly JobState[] }, stale: boolean): JobStatus[] {
     const places = this.#places();
-    const jobs = [...this.#options.state().jobs.values()].map((record) =>
-      this.#view(record, { stale, places, brief: true }),
+    const jobs = [...this.#options.state().jobs.values()].map((job) =>
+      this.#view(job, { stale, places, brief: true }),
     );
     return jobs.filter(({ state }) => filter.states?.includes(state) ?? true).reverse();
   }
@@ -200,23 +200,23 @@ export class NodeJobService implements JobService {
   }
 
   /**
-   * @param brief leaves out the lists of failures and peers, because the answer for all jobs must
+   * @param brief leaves out the lists of failures and peers, because the response for all jobs must
    *   fit into one frame.
    */
-  #view(record: JobRecord, { stale, places, brief = false }: ViewOptions): JobStatus {
+  #view(job: JobRecord, { stale, places, brief = false }: ViewOptions): JobStatus {
     const { coordinator, consensus, state, leader, times } = this.#options;
-    const driver = coordinator.driverOf(record.id);
-    return viewJob(record, driver?.run === record.run ? driver.view : undefined, {
+    const driver = coordinator.driverOf(job.id);
+    return viewJob(job, driver?.run === job.run ? driver.view : undefined, {
       state: state(),
       term: consensus.status().term,
       leaderId: leader(),
-      elapsedMs: times.elapsedOf(record),
+      elapsedMs: times.elapsedOf(job),
       stale,
       brief,
       storeWaitMs: driver?.storeWaitMs,
       bottlenecks: driver?.bottlenecks,
-      queuePlace: places.get(record.id),
-      failuresSavedTo: this.#options.failureListOf(record.id),
+      queuePlace: places.get(job.id),
+      failuresSavedTo: this.#options.failureListOf(job.id),
     });
   }
 }
@@ -272,7 +272,7 @@ export class JobWaits implements JobWaitService {
     });
   }
 
-  /** Ends all waits, so that their requests are answered before the REST port closes. */
+  /** Ends all waits, so that their requests are served before the REST port closes. */
   close(): void {
     this.#isClosed = true;
     this.#unsubscribe();

@@ -39,7 +39,7 @@ export class NodePlanService implements PlanService {
     this.#options = options;
     this.#preflight = new JobPreflight(options);
     const { calls, tasks } = options;
-    calls.planTasks.handle(({ id, batch }, from) => tasks.answer(`${from} ${id}`, batch));
+    calls.planTasks.handle(({ id, batch }, from) => tasks.respond(`${from} ${id}`, batch));
     calls.planEnd.handle(({ id }, from) => tasks.end(`${from} ${id}`));
     calls.planDrop.handle(({ id }, from) => tasks.drop(`${from} ${id}`));
   }

@@ -88,8 +88,8 @@ export class NodeScheduleService implements ScheduleService {
     return checked;
   }
 
-  #statusOf(record: ScheduleRecord): ScheduleStatus {
-    const { id, spec, everyMs, sinceMs, jobId, isRunning, lastRun, lastSuccess } = record;
+  #statusOf(schedule: ScheduleRecord): ScheduleStatus {
+    const { id, spec, everyMs, sinceMs, jobId, isRunning, lastRun, lastSuccess } = schedule;
     const [warning] = hiddenWarnings(spec as JobSpec, this.#options.state());
     return {
       id,
@@ -97,8 +97,8 @@ export class NodeScheduleService implements ScheduleService {
       everyMs,
       sinceMs,
       running: isRunning === true,
-      behind: isBehind(record, this.#options.clock.wallMs()),
-      ...(record.isPaused && { paused: true }),
+      behind: isBehind(schedule, this.#options.clock.wallMs()),
+      ...(schedule.isPaused && { paused: true }),
       ...(warning !== undefined && { warning }),
       ...(jobId !== undefined && { jobId }),
       ...(lastRun && { lastRunAtMs: lastRun.endedAtMs }),

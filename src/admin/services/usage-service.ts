@@ -37,9 +37,9 @@ export class NodeUsageService implements UsageService {
     const { members } = state.current;
     const { responses, failed } = await calls.usage.askAll(presentIds(members), null);
     const isShown = (name: string): boolean => viewer.role === 'admin' || name === viewer.name;
-    const answers = [...responses.values()];
-    const cached = answers.flatMap((answer) => answer.cached);
-    const reads = answers.flatMap((each) => each.reads).filter((r) => isShown(r.principal));
+    const results = [...responses.values()];
+    const cached = results.flatMap((response) => response.cached);
+    const reads = results.flatMap((each) => each.reads).filter((r) => isShown(r.principal));
     const paths = this.#paths({ cached, reads }, isShown)
       .filter(({ path }) => mayUse(viewer, path))
       .filter(

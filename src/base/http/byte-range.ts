@@ -1,6 +1,6 @@
 /**
  * The Range header with one range of bytes (RFC 9110 §14.1.2). As RFC 9110 requires, malformed headers
- * are ignored. Requests for several ranges get the whole file, which is a valid answer.
+ * are ignored. Requests for several ranges get the whole file, which is a valid response.
  */
 
 export type RangeSpec =
@@ -12,7 +12,7 @@ export interface ByteRange {
   readonly length: number;
 }
 
-/** Undefined: answer with the whole file. */
+/** Undefined: respond with the whole file. */
 export function parseRange(header: string): RangeSpec | undefined {
   const match = /^bytes=[ \t]*(\d*)-(\d*)[ \t]*$/i.exec(header);
   const [, first = '', last = ''] = match ?? [];

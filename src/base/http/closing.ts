@@ -85,13 +85,13 @@ export class SilentClients<C extends Client> {
   }
 }
 
-// The last answer on a connection whose request cannot be read. The client may still be sending. If the
-// connection were closed at once, the system would reset it, and the client might lose the answer. So
+// The last response on a connection whose request cannot be read. The client may still be sending. If the
+// connection were closed at once, the system would reset it, and the client might lose the response. So
 // what still arrives is read and dropped until the client closes its side.
 
 /** The part of a connection that this module uses. */
 export interface UnreadClient {
-  /** The answer that `node:http` is sending. */
+  /** The response that `node:http` is sending. */
   readonly _httpMessage?: { readonly headersSent: boolean } | null;
   readonly bytesRead: number;
   readonly writable: boolean;
@@ -100,24 +100,24 @@ export interface UnreadClient {
   setTimeout(ms: number, onTimeout: () => void): unknown;
 }
 
-/** A client that is silent for this long after its last answer is disconnected. */
+/** A client that is silent for this long after its last response is disconnected. */
 const LINGER_MAX_MS = 1000;
-/** A client that sends more than this after its last answer is disconnected. */
+/** A client that sends more than this after its last response is disconnected. */
 const DROPPED_MAX_BYTES = 64 * 1024 * 1024;
 
-/** By client, the number of bytes that had arrived when its last answer was sent. */
-const answered = new WeakMap<object, number>();
+/** By client, the number of bytes that had arrived when its last response was sent. */
+const responded = new WeakMap<object, number>();
 
 /** Sends `text` once. Call it for each error of the connection, also for those after the first one. */
-export function sendLastAnswer(client: UnreadClient, text: string): void {
-  // If another answer has begun, the client would read the text as part of its body.
+export function sendLastResponse(client: UnreadClient, text: string): void {
+  // If another response has begun, the client would read the text as part of its body.
   if (client._httpMessage?.headersSent === true) {
     client.destroy();
     return;
   }
-  const bytesBefore = answered.get(client);
+  const bytesBefore = responded.get(client);
   if (bytesBefore === undefined && client.writable) {
-    answered.set(client, client.bytesRead);
+    responded.set(client, client.bytesRead);
     client.setTimeout(LINGER_MAX_MS, () => client.destroy());
     client.end(text);
     return;

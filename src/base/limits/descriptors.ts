@@ -48,8 +48,8 @@ export interface GateBounds {
   /** Connections whose descriptor has this number or a higher one are refused. */
   readonly refuseFrom: number;
   /**
-   * Connections whose descriptor has this number or a higher one are closed at once, without an
-   * answer.
+   * Connections whose descriptor has this number or a higher one are closed at once, without a
+   * response.
    */
   readonly dropFrom: number;
   /** Largest number of connections in use; further ones are refused. Default: no limit. */
@@ -62,7 +62,7 @@ export interface Connection {
 }
 
 /**
- * Decides which connections are answered.
+ * Decides which connections are served.
  *
  * The system gives each new descriptor the lowest free number. So descriptor n shows that at least
  * n other descriptors are open, no matter which part of the process opened them. It does not show
@@ -81,8 +81,8 @@ export class DescriptorGate {
   }
 
   /**
-   * Call it as soon as a connection is accepted. `use`: answer its requests. `refuse`: answer its
-   * requests with an error. `drop`: close it without an answer, because too few descriptors are
+   * Call it as soon as a connection is accepted. `use`: respond to its requests. `refuse`: respond to its
+   * requests with an error. `drop`: close it without a response, because too few descriptors are
    * left to wait for its request.
    */
   enter(socket: Connection): 'use' | 'refuse' | 'drop' {
@@ -104,7 +104,7 @@ export class DescriptorGate {
   }
 
   /**
-   * Whether requests of this connection are answered normally. False once {@link enter} has refused
+   * Whether requests of this connection are served normally. False once {@link enter} has refused
    * it.
    */
   admits(socket: object): boolean {

@@ -1,7 +1,7 @@
 /**
  * Bounds the work that clients cause at the same time. Some requests are worked on, some wait for their
  * turn, and all others are refused at once. So a crowd costs a bounded amount of memory, and requests
- * that need little work are answered meanwhile.
+ * that need little work are served meanwhile.
  */
 import type { Clock, Timer } from '../clock.ts';
 import { RingloadError } from '../errors.ts';

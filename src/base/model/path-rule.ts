@@ -12,7 +12,7 @@ export type Priority = (typeof PRIORITIES)[number];
 
 /**
  * How long a reader may use what the cache knows of a file. `immutable`: for ever.
- * `revalidateAfterMs`: the reader asks the under store for the version again when the last answer
+ * `revalidateAfterMs`: the reader asks the under store for the version again when the last response
  * is older than this; 0: for each read. `skip`: the file is never cached.
  */
 export type Freshness = 'immutable' | 'skip' | { readonly revalidateAfterMs: number };

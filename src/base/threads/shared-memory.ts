@@ -79,15 +79,15 @@ export class SequenceLock {
   }
 
   /**
-   * The result of `look`, which read a state that was there at one moment. `look` may meet half a
+   * The result of `reader`, which read a state that was there at one moment. `reader` may meet half a
    * change: it must end and not throw whatever it reads. Undefined when changes are under way all
    * the time.
    */
-  read<T>(look: () => T): { readonly value: T } | undefined {
+  read<T>(reader: () => T): { readonly value: T } | undefined {
     for (let attempt = 0; attempt < ATTEMPT_MAX_COUNT; attempt++) {
       const before = Atomics.load(this.#words, this.#at);
       if (before % 2 !== 0) continue;
-      const value = look();
+      const value = reader();
       if (Atomics.add(this.#words, this.#at, 0) === before) return { value };
     }
     return undefined;

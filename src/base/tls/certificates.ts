@@ -106,13 +106,13 @@ function unfit(files: TlsFiles, setting: Setting, what: string, cause?: unknown)
 // the files when it needs them, and goes on with what it has while they cannot be used.
 
 /** How often the files are looked at. */
-const LOOK_MS = 1000;
+const CHECK_INTERVAL_MS = 1000;
 
 interface Kept {
   certificates: Certificates;
   /** Of the files that the certificates were read from. */
   mark: string;
-  lookedMs: number;
+  checkedMs: number;
   /** Why the files on the disk are not taken. */
   trouble?: string | undefined;
 }
@@ -121,26 +121,26 @@ const kept = new Map<string, Kept>();
 
 /** @throws config_invalid when the files cannot be used at the first call of this thread. */
 export function certificatesOf(files: TlsFiles): Certificates {
-  return look(files).certificates;
+  return refresh(files).certificates;
 }
 
 /** Why files that were replaced are not taken; undefined: what is on the disk is in use. */
 export function troubleOf(files: TlsFiles): string | undefined {
-  return look(files).trouble;
+  return refresh(files).trouble;
 }
 
-function look(files: TlsFiles): Kept {
+function refresh(files: TlsFiles): Kept {
   const name = JSON.stringify(files);
   const nowMs = performance.now();
   const known = kept.get(name);
   if (!known) {
     const mark = markOf(files);
-    const first: Kept = { certificates: readCertificates(files), mark, lookedMs: nowMs };
+    const first: Kept = { certificates: readCertificates(files), mark, checkedMs: nowMs };
     kept.set(name, first);
     return first;
   }
-  if (nowMs - known.lookedMs < LOOK_MS) return known;
-  known.lookedMs = nowMs;
+  if (nowMs - known.checkedMs < CHECK_INTERVAL_MS) return known;
+  known.checkedMs = nowMs;
   const mark = markOf(files);
   known.trouble = undefined;
   if (mark === known.mark) return known;

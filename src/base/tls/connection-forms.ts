@@ -6,7 +6,7 @@ import type { Socket } from 'node:net';
 import { createServer, type Server } from 'node:tls';
 import { BoundedMap } from '../collections/bounded-map.ts';
 import type { ErrorCode } from '../errors.ts';
-import { sendLastAnswer } from '../http/closing.ts';
+import { sendLastResponse } from '../http/closing.ts';
 import type { TlsPort } from '../tls-files.ts';
 import { type Certificates, certificatesOf, PEER_PROTOCOL } from './certificates.ts';
 
@@ -89,14 +89,14 @@ export class ConnectionForms {
           this.#serverOf(port, isRefused).emit('connection', socket);
           return;
         }
-        if (port.isRequired) sendLastAnswer(socket, TLS_ONLY);
+        if (port.isRequired) sendLastResponse(socket, TLS_ONLY);
         else this.#use(socket, isRefused);
         socket.resume();
       },
       end: (): void => void socket.destroy(),
       timeout: (): void => {
         letGo();
-        sendLastAnswer(socket, TIMED_OUT);
+        sendLastResponse(socket, TIMED_OUT);
         socket.resume();
       },
     };

@@ -7,7 +7,7 @@ import { hash } from 'node:crypto';
 
 import { readUint32Le } from '../../base/text/binary-text.ts';
 import { RingloadError } from '../../base/errors.ts';
-import type { SegmentKey } from '../segment-store.ts';
+import type { SegmentKey } from '../segment-cache.ts';
 
 /** Four 32-bit words. */
 export type KeyHash = Uint32Array;

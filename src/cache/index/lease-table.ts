@@ -10,7 +10,7 @@
  */
 import type { JobId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
-import { endedLease } from '../segment-store.ts';
+import { endedLease } from '../segment-cache.ts';
 
 export const NO_LEASE_SET = 0;
 const ENDED_MAX_COUNT = 8;

@@ -6,7 +6,7 @@
  */
 import { hashOfText } from '../../base/collections/change-marks.ts';
 import type { ByteRange } from '../../base/http/byte-range.ts';
-import type { SegmentKey } from '../segment-store.ts';
+import type { SegmentKey } from '../segment-cache.ts';
 
 const COUNTER_COUNT = 2 ** 14;
 

@@ -29,12 +29,12 @@ import {
 export { NO_ENTRY, type EntryId } from './segment-memory.ts';
 
 export interface SegmentLocation {
-  /** Number of the region among all regions of the store. */
+  /** Number of the region among all regions of the cache. */
   readonly slot: number;
   /** Byte offset in the region, a multiple of 64. */
   readonly offset: number;
   /** Byte offset of the segment's record in the region's sidecar. */
-  readonly recordOffset: number;
+  readonly indexOffset: number;
 }
 
 const DIGEST_LOW = 4;
@@ -97,7 +97,7 @@ export class SegmentIndex {
       readonly digestLow: number;
       readonly digestHigh: number;
       readonly leaseSet: number;
-      /** Seconds by the clock of the store. */
+      /** Seconds by the clock of the cache. */
       readonly stamp: number;
       /** Flags of `STANDING`. */
       readonly standing: number;
@@ -141,7 +141,7 @@ export class SegmentIndex {
     const flags = (chunk[base + SLOT_FLAGS] ?? 0) & ~SLOT_MASK;
     chunk[base + SLOT_FLAGS] = (flags | location.slot) >>> 0;
     chunk[base + OFFSET] = location.offset;
-    chunk[base + RECORD_OFFSET] = location.recordOffset;
+    chunk[base + RECORD_OFFSET] = location.indexOffset;
     chunk[base + REGION_NEXT] = this.#regionHeads[location.slot] ?? NO_ENTRY;
     this.#regionHeads[location.slot] = id;
   }
@@ -218,7 +218,7 @@ export class SegmentIndex {
   crc32cOf(id: EntryId): number {
     return this.#word(id, CRC);
   }
-  recordOffsetOf(id: EntryId): number {
+  indexOffsetOf(id: EntryId): number {
     return this.#word(id, RECORD_OFFSET);
   }
   digestLowOf(id: EntryId): number {

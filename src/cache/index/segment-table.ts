@@ -17,7 +17,7 @@ import {
   type EntryId,
   type SegmentLocation,
 } from './segment-index.ts';
-import type { Inventory } from '../segment-store.ts';
+import type { Inventory } from '../segment-cache.ts';
 import {
   DEFAULT_POLICY,
   hasRank,
@@ -47,7 +47,7 @@ export interface NewSegment extends SegmentLocation {
   readonly loadedBy: JobId | undefined;
   /** The group of its path (see `retention.ts`). */
   readonly group?: string;
-  /** Time of the commit, in seconds by the clock of the store. */
+  /** Time of the commit, in seconds by the clock of the cache. */
   readonly stamp?: number;
   /** A load has brought or used it, on this peer or another one. False: it was read through. */
   readonly isLoaded: boolean;
@@ -138,7 +138,7 @@ export class SegmentTable {
     const id = this.index.insert(segment.hash, {
       slot: segment.slot,
       offset: segment.offset,
-      recordOffset: segment.recordOffset,
+      indexOffset: segment.indexOffset,
       lengthBytes: segment.lengthBytes,
       crc32c: segment.crc32c,
       digestLow: Number(segment.digest & 0xffff_ffffn),
@@ -205,11 +205,11 @@ export class SegmentTable {
   }
 
   /** The entry of the segment if it is resident at that place; otherwise NO_ENTRY. */
-  findAt(hash: KeyHash, slot: number, recordOffset: number): EntryId {
+  findAt(hash: KeyHash, slot: number, indexOffset: number): EntryId {
     const id = this.index.find(hash);
     return id !== NO_ENTRY &&
       this.index.slotOf(id) === slot &&
-      this.index.recordOffsetOf(id) === recordOffset
+      this.index.indexOffsetOf(id) === indexOffset
       ? id
       : NO_ENTRY;
   }
@@ -364,7 +364,7 @@ export class SegmentTable {
     return {
       slot: this.index.slotOf(id),
       offset: this.index.offsetOf(id),
-      recordOffset: this.index.recordOffsetOf(id),
+      indexOffset: this.index.indexOffsetOf(id),
     };
   }
 

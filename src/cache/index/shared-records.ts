@@ -1,13 +1,13 @@
 /**
- * Records of files in memory that threads share: a thread that serves clients answers for each file
+ * Records of files in memory that threads share: a thread that serves clients responds for each file
  * in it without asking the main thread.
  *
- * The main thread writes. It puts a record here only while every read of the file is to be answered
- * with it, and forgets it before anything changes that. So a thread that looks a record up after a
+ * The main thread writes. It puts a record here only while every read of the file is to be served
+ * by it, and forgets it before anything changes that. So a thread that looks a record up after a
  * change was acknowledged never finds the old one.
  *
  * Which records count depends on the ring, the rules and the frees. The *view* is a text that is the
- * same on all peers that know the same of them. A peer that is asked for a record answers only in
+ * same on all peers that know the same of them. A peer that is asked for a record responds only in
  * the view of the peer that asks.
  *
  * A record of a mount that takes writes is found only until the lease of this peer ends. Each thread
@@ -16,7 +16,7 @@
  *
  * Records lie in pieces of 1 MiB, one after another, and are found through chains by the hash of
  * their path. When the memory is full, the piece that was filled first is emptied, and the main
- * thread answers for its files until it puts their records here again. A record of an object with a
+ * thread responds for its files until it puts their records here again. A record of an object with a
  * path of 60 characters takes about 260 bytes.
  */
 import { createHash } from 'node:crypto';
@@ -55,7 +55,7 @@ const BUCKET_COUNT = 2 ** 18;
 /** Behind the buckets: the counter of the lock, and two words that are derived from the view. */
 const LOCK = BUCKET_COUNT;
 const VIEW = BUCKET_COUNT + 1;
-/** Behind them: counts of the paths that only the main thread may answer for, by their hash. */
+/** Behind them: counts of the paths that only the main thread may respond for, by their hash. */
 const OWN = BUCKET_COUNT + 3;
 const OWN_COUNT = 2 ** 14;
 
@@ -173,7 +173,7 @@ export class SharedRecords {
   }
 
   /**
-   * From now on only the main thread answers for files that this peer has no record of. Only for the
+   * From now on only the main thread responds for files that this peer has no record of. Only for the
    * main thread, which has to call `release` later.
    */
   reserve(path: string): void {

@@ -11,7 +11,7 @@ import {
   type HeldSegment,
   isSameKey,
   type SegmentKey,
-} from '../segment-store.ts';
+} from '../segment-cache.ts';
 import { RecordCache } from '../read-budget.ts';
 import { dataPathOf, sidecarPathOf } from '../regions/layout.ts';
 import { RegionBoard } from '../regions/region-board.ts';
@@ -62,7 +62,7 @@ interface Found {
   readonly offset: number;
   readonly lengthBytes: number;
   readonly crc32c: number;
-  readonly recordOffset: number;
+  readonly indexOffset: number;
   readonly isStable: boolean;
 }
 
@@ -137,7 +137,7 @@ export class SharedSegments {
         offset: chunk[base + OFFSET] ?? 0,
         lengthBytes: chunk[base + LENGTH] ?? 0,
         crc32c: chunk[base + CRC] ?? 0,
-        recordOffset: chunk[base + RECORD_OFFSET] ?? 0,
+        indexOffset: chunk[base + RECORD_OFFSET] ?? 0,
         isStable: ((chunk[base + SLOT_FLAGS] ?? 0) & STANDING) === 0,
       };
     })?.value;
@@ -165,8 +165,8 @@ export class SharedSegments {
 
   /** Undefined when the record is damaged or cannot be read: the main thread deals with it. */
   #checksumsOf(key: SegmentKey, hash: KeyHash, found: Found): Uint32Array | undefined {
-    const { slot, recordOffset } = found;
-    const name = `${slot}:${this.#board.generationOf(slot)}:${recordOffset}`;
+    const { slot, indexOffset } = found;
+    const name = `${slot}:${this.#board.generationOf(slot)}:${indexOffset}`;
     const known = this.#records.use(name);
     if (known) return known.blockCrc32c;
     try {
@@ -180,20 +180,20 @@ export class SharedSegments {
   }
 
   /** @throws what the system says */
-  #readBody(hash: KeyHash, { slot, offset, recordOffset }: Found): SegmentBody | undefined {
+  #readBody(hash: KeyHash, { slot, offset, indexOffset }: Found): SegmentBody | undefined {
     const { sidecar } = this.#pathsOf(slot);
-    const readBytes = this.#options.read(sidecar, this.#record, recordOffset);
+    const readBytes = this.#options.read(sidecar, this.#record, indexOffset);
     const length = claimedLength(this.#record.subarray(0, readBytes), 0);
     if (length === undefined) return undefined;
     let bytes = this.#record.subarray(0, length);
     if (length > readBytes) {
       bytes = Buffer.allocUnsafe(length);
-      if (this.#options.read(sidecar, bytes, recordOffset) !== length) return undefined;
+      if (this.#options.read(sidecar, bytes, indexOffset) !== length) return undefined;
     }
     const seal = { salt: this.#board.saltOf(slot), crc32c: this.#options.crc32c };
-    const record = decodeRecord(bytes, seal);
-    if (record?.kind !== 'segment' || record.offset !== offset) return undefined;
-    return isSameHash(record.hash, hash) ? decodeBody(record) : undefined;
+    const indexRecord = decodeRecord(bytes, seal);
+    if (indexRecord?.kind !== 'segment' || indexRecord.offset !== offset) return undefined;
+    return isSameHash(indexRecord.hash, hash) ? decodeBody(indexRecord) : undefined;
   }
 
   #pathsOf(slot: number): { readonly data: string; readonly sidecar: string } {

@@ -1,5 +1,5 @@
 /**
- * Applies the retention rules to a file store. Every resident segment has to be in the group that
+ * Applies the retention rules to a cache on disk. Every resident segment has to be in the group that
  * the rules give its path. Until that is so, nothing is evicted.
  */
 import { setImmediate as pause } from 'node:timers/promises';
@@ -15,7 +15,7 @@ import {
   type Retention,
 } from '../index/retention.ts';
 import type { EntryId } from '../index/segment-index.ts';
-import { copyOf, type StoreParts, recordDrop } from './store-parts.ts';
+import { copyOf, type CacheParts, recordDrop } from './cache-parts.ts';
 import { decodeBody } from '../regions/sidecar-format.ts';
 import { listEntries } from './list-segments.ts';
 
@@ -71,18 +71,18 @@ export class AppliedRetention {
    * Sets the rules. Resolves when they apply to all resident segments.
    * @throws cache_io
    */
-  async set(store: StoreParts, rules: Retention): Promise<void> {
+  async set(cache: CacheParts, rules: Retention): Promise<void> {
     const isRegrouping = rules.groupsKey !== this.rules.groupsKey;
     this.#quotas.rules = rules;
     this.#isAwaited = false;
-    store.table.setPolicy((group) => rules.policyOf(group));
+    cache.table.setPolicy((group) => rules.policyOf(group));
     if (!isRegrouping) return;
     const generation = ++this.#generation;
     this.#pending += 1;
     try {
-      for await (const { id, record } of listEntries(store)) {
+      for await (const { id, indexRecord } of listEntries(cache)) {
         if (generation !== this.#generation) return;
-        store.table.regroup(id, rules.groupOf(decodeBody(record).key.path));
+        cache.table.regroup(id, rules.groupOf(decodeBody(indexRecord).key.path));
       }
     } finally {
       this.#pending -= 1;
@@ -93,8 +93,8 @@ export class AppliedRetention {
    * Evicts segments that have been in the cache for longer than their rule allows. Returns their
    * number.
    */
-  async expire(store: StoreParts, nowStamp: number): Promise<number> {
-    const { table } = store;
+  async expire(cache: CacheParts, nowStamp: number): Promise<number> {
+    const { table } = cache;
     let count = 0;
     for (let id: EntryId = 1; id <= table.index.highestId; id += 1) {
       if (id % SLICE_ENTRIES === 0) await pause();
@@ -102,18 +102,18 @@ export class AppliedRetention {
       const { ttlMs, rank } = table.policyOf(id);
       const ageMs = 1000 * (nowStamp - table.index.stampOf(id));
       if (ttlMs === undefined || ageMs < ttlMs || rank === RANK_PINNED) continue;
-      evictSegment(store, id);
+      evictSegment(cache, id);
       count += 1;
     }
     return count;
   }
 
   /** As {@link QuotaRoom.reserve}. */
-  reserve(store: StoreParts, path: string, space: number, ranks: Ranks): Quota | undefined {
+  reserve(cache: CacheParts, path: string, space: number, ranks: Ranks): Quota | undefined {
     const evict = (id: EntryId): void => {
-      evictSegment(store, id);
+      evictSegment(cache, id);
     };
-    return this.#quotas.reserve({ table: store.table, evict }, path, space, ranks);
+    return this.#quotas.reserve({ table: cache.table, evict }, path, space, ranks);
   }
 
   /** As {@link QuotaRoom.giveBack}. */
@@ -122,9 +122,9 @@ export class AppliedRetention {
   }
 }
 
-function evictSegment(store: StoreParts, id: EntryId): void {
-  const copy = copyOf(store, id);
-  store.table.kill(id);
-  store.counters.evicted += 1;
-  recordDrop(store, copy, copy.location.recordOffset).catch(() => undefined);
+function evictSegment(cache: CacheParts, id: EntryId): void {
+  const copy = copyOf(cache, id);
+  cache.table.kill(id);
+  cache.counters.evicted += 1;
+  recordDrop(cache, copy, copy.location.indexOffset).catch(() => undefined);
 }

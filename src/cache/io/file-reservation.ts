@@ -16,10 +16,10 @@ import {
   type Reservation,
   type SegmentChecksums,
   type SegmentKey,
-} from '../segment-store.ts';
+} from '../segment-cache.ts';
 import { encodeSegmentRecord } from '../regions/sidecar-format.ts';
 import type { CacheDirectory } from './regions/cache-directory.ts';
-import { recordReplaced, type StoreParts } from './store-parts.ts';
+import { recordReplaced, type CacheParts } from './cache-parts.ts';
 import type { AwaitedNow } from './regions/group-commit.ts';
 
 /** The place of a reserved extent in a file. */
@@ -45,9 +45,9 @@ export interface ReservedSegment {
   readonly quotaGroup: string;
 }
 
-/** What all reservations of a store share. */
+/** What all reservations of a cache share. */
 export interface Reserver {
-  readonly store: StoreParts;
+  readonly cache: CacheParts;
   readonly stamp: () => number;
   readonly onEnd: (extent: Extent, segment: ReservedSegment) => void;
 }
@@ -129,7 +129,7 @@ export class FileReservation implements Reservation {
     );
     this.#state = 'committing';
     const { region, offset } = this.#place;
-    const { store, stamp } = this.#reserver;
+    const { cache, stamp } = this.#reserver;
     const { key, hash, loadedBy, isLoaded, stableIn } = this.#segment;
     const { crc32c, blockCrc32c } = checksums;
     this.digest = segmentDigestText(key, lengthBytes, crc32c);
@@ -148,19 +148,19 @@ export class FileReservation implements Reservation {
       isOnTrial: !isLoaded && !stableIn,
       group: '',
       stamp: 0,
-      recordOffset: 0,
+      indexOffset: 0,
     };
     return this.#directory.commits.commit({
       region,
       isAboutNewData: true,
       urgency,
-      encode: () => encodeSegmentRecord(segment, { salt: region.salt, crc32c: store.crc32c }),
-      apply: (recordOffset) => {
-        segment.group = store.retention.groupOf(key.path);
+      encode: () => encodeSegmentRecord(segment, { salt: region.salt, crc32c: cache.crc32c }),
+      apply: (indexOffset) => {
+        segment.group = cache.retention.groupOf(key.path);
         segment.stamp = stamp();
-        segment.recordOffset = recordOffset;
-        const { replaced } = store.table.put(segment);
-        if (replaced) recordReplaced(store, hash, replaced);
+        segment.indexOffset = indexOffset;
+        const { replaced } = cache.table.put(segment);
+        if (replaced) recordReplaced(cache, hash, replaced);
       },
       ended: () => {
         this.#state = 'ended';

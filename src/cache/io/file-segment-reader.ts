@@ -16,7 +16,7 @@ import {
   type SegmentPlace,
   type SegmentReader,
   isSameKey,
-} from '../segment-store.ts';
+} from '../segment-cache.ts';
 import {
   dropDamaged,
   dropUnreadable,
@@ -25,30 +25,30 @@ import {
   recordOf,
   residentOf,
   type SegmentCopy,
-  type StoreParts,
-} from './store-parts.ts';
+  type CacheParts,
+} from './cache-parts.ts';
 
 /**
  * Opens the segment of an entry, or says why that is not possible.
  * @throws cache_io
  */
 export async function openSegment(
-  store: StoreParts,
+  cache: CacheParts,
   id: EntryId,
   key: SegmentKey,
   isCheck = false,
 ): Promise<FileSegmentReader | 'damaged' | 'missing'> {
-  const toldKey = isCheck ? undefined : key;
-  const copy = copyOf(store, id);
+  const reportedKey = isCheck ? undefined : key;
+  const copy = copyOf(cache, id);
   // The entry may be another segment's after the wait for the record.
-  const resident = residentOf(store, id, key);
+  const resident = residentOf(cache, id, key);
   copy.directory.pin(copy.region);
   let body: SegmentBody | undefined;
   try {
-    body = await loadBody(store, copy);
-    if (!body) dropDamaged(store, copy, toldKey);
+    body = await loadBody(cache, copy);
+    if (!body) dropDamaged(cache, copy, reportedKey);
   } catch (error) {
-    dropUnreadable(store, copy, error, toldKey);
+    dropUnreadable(cache, copy, error, reportedKey);
     throw error;
   } finally {
     if (!body) copy.directory.unpin(copy.region);
@@ -59,21 +59,21 @@ export async function openSegment(
     copy.directory.unpin(copy.region);
     return 'missing';
   }
-  return new FileSegmentReader(store, copy, { ...resident, ...body }, toldKey);
+  return new FileSegmentReader(cache, copy, { ...resident, ...body }, reportedKey);
 }
 
 /** Undefined when the record is damaged. @throws cache_io */
 async function loadBody(
-  { records }: StoreParts,
+  { records }: CacheParts,
   copy: SegmentCopy,
 ): Promise<SegmentBody | undefined> {
   const { region, location } = copy;
-  const name = recordName(region, location.recordOffset);
+  const name = recordName(region, location.indexOffset);
   const known = records.use(name);
   if (known) return known;
-  const record = await recordOf(copy);
-  if (!record) return undefined;
-  const body = decodeBody(record);
+  const indexRecord = await recordOf(copy);
+  if (!indexRecord) return undefined;
+  const body = decodeBody(indexRecord);
   records.set(name, body);
   return body;
 }
@@ -84,28 +84,28 @@ export class FileSegmentReader implements SegmentReader, PlacedSegment {
   readonly crc32c: number;
   readonly loadedBy?: JobId;
   readonly copy: SegmentCopy;
-  readonly #store: StoreParts;
+  readonly #cache: CacheParts;
   readonly #blockCrc32c: Uint32Array;
   /** Undefined for a check: its result reports damage, so the `onDamaged` listener is not called. */
-  readonly #toldKey: SegmentKey | undefined;
+  readonly #reportedKey: SegmentKey | undefined;
   #isClosed = false;
   #activeReadCount = 0;
 
   /** Takes over the caller's pin of the region. */
   constructor(
-    store: StoreParts,
+    cache: CacheParts,
     copy: SegmentCopy,
     segment: ResidentSegment & SegmentBody,
-    toldKey: SegmentKey | undefined,
+    reportedKey: SegmentKey | undefined,
   ) {
     this.key = segment.key;
     this.lengthBytes = segment.lengthBytes;
     this.crc32c = segment.crc32c;
     if (segment.loadedBy !== undefined) this.loadedBy = segment.loadedBy;
     this.copy = copy;
-    this.#store = store;
+    this.#cache = cache;
     this.#blockCrc32c = segment.blockCrc32c;
-    this.#toldKey = toldKey;
+    this.#reportedKey = reportedKey;
   }
 
   async *read(offset: number, length: number): AsyncGenerator<Uint8Array> {
@@ -122,7 +122,7 @@ export class FileSegmentReader implements SegmentReader, PlacedSegment {
         `cannot read ${length} bytes at ${offset}: the segment has ${this.lengthBytes}`,
       );
     }
-    const { readBudget } = this.#store;
+    const { readBudget } = this.#cache;
     let position = offset;
     while (position < end) {
       const start = position - (position % CHECKSUM_BLOCK_BYTES);
@@ -148,7 +148,7 @@ export class FileSegmentReader implements SegmentReader, PlacedSegment {
     const { lengthBytes, crc32c } = this;
     try {
       let crc = 0;
-      for await (const chunk of this.read(0, lengthBytes)) crc = this.#store.crc32c(chunk, crc);
+      for await (const chunk of this.read(0, lengthBytes)) crc = this.#cache.crc32c(chunk, crc);
       if (crc === crc32c) return { state: 'sound', lengthBytes, crc32c };
     } finally {
       this.close();
@@ -200,13 +200,13 @@ export class FileSegmentReader implements SegmentReader, PlacedSegment {
     const { directory, region } = this.copy;
     const cause = Object.assign(new Error(message), { code: systemCode });
     const error = directory.countFailure(`read region ${region.id}`, cause);
-    dropUnreadable(this.#store, this.copy, error, this.#toldKey);
+    dropUnreadable(this.#cache, this.copy, error, this.#reportedKey);
     return error;
   }
 
   /** Drops and counts the segment. */
   dropDamaged(): void {
-    dropDamaged(this.#store, this.copy, this.#toldKey);
+    dropDamaged(this.#cache, this.copy, this.#reportedKey);
   }
 
   /** Marks the step before bytes leave the cache, through this thread or another one. */
@@ -224,10 +224,10 @@ export class FileSegmentReader implements SegmentReader, PlacedSegment {
         lengthBytes: this.lengthBytes,
         blockCrc32c: this.#blockCrc32c,
       };
-      const blocks = await readBlocks(segment, start, end, this.#store);
+      const blocks = await readBlocks(segment, start, end, this.#cache);
       if (blocks) return blocks;
     } catch (error) {
-      dropUnreadable(this.#store, this.copy, error, this.#toldKey);
+      dropUnreadable(this.#cache, this.copy, error, this.#reportedKey);
       throw error;
     } finally {
       this.#activeReadCount--;
@@ -258,7 +258,7 @@ export async function readBlocks(
   segment: StoredSegment,
   start: number,
   end: number,
-  { crc32c, chunks }: StoreParts,
+  { crc32c, chunks }: CacheParts,
 ): Promise<Uint8Array | undefined> {
   const blocksEnd = Math.ceil(end / CHECKSUM_BLOCK_BYTES) * CHECKSUM_BLOCK_BYTES;
   const length = Math.min(blocksEnd, segment.lengthBytes) - start;

@@ -11,7 +11,7 @@ import type { JobId } from '../../base/ids.ts';
 import { type KeyHash, shortHash } from '../index/key-hash.ts';
 import { NO_ENTRY, type SegmentLocation } from '../index/segment-index.ts';
 import type { NewSegment } from '../index/segment-table.ts';
-import { recordReplaced, type IndexReading, type StoreParts } from './store-parts.ts';
+import { recordReplaced, type IndexReading, type CacheParts } from './cache-parts.ts';
 import type { CacheDirectory } from './regions/cache-directory.ts';
 import {
   type RegionContent,
@@ -32,7 +32,7 @@ export class LateReading implements IndexReading {
   #isStopped = false;
   /** Of each directory the newest one first. */
   readonly #unread: UnreadRegion[] = [];
-  #store: StoreParts | undefined;
+  #cache: CacheParts | undefined;
   /** Short hashes. If two segments have the same one, the other one may be loaded again. */
   readonly #dropped = new Set<number>();
   readonly #released = new Set<JobId>();
@@ -55,19 +55,19 @@ export class LateReading implements IndexReading {
   /**
    * Resolves when the cache can be used. The rest is read after {@link begin}. A directory that cannot be used is reported as failed.
    */
-  async start(store: StoreParts): Promise<void> {
-    this.#store = store;
-    store.table.watcher = {
+  async start(cache: CacheParts): Promise<void> {
+    this.#cache = cache;
+    cache.table.watcher = {
       dropped: (hash) => this.#dropped.add(shortHash(hash)),
       released: (job) => this.#released.add(job),
     };
-    const found = await Promise.all(store.directories.map((each) => this.#open(store, each)));
+    const found = await Promise.all(cache.directories.map((each) => this.#open(cache, each)));
     for (const each of found) this.#unread.push(...(each?.unread ?? []));
-    const rest = store.directories.map((directory, index) =>
+    const rest = cache.directories.map((directory, index) =>
       this.#readRest(directory, found[index]),
     );
     void Promise.all(rest).then(() => {
-      store.table.watcher = undefined;
+      cache.table.watcher = undefined;
       this.#isDone = true;
       for (const region of this.#unread) region.end();
       this.#unread.length = 0;
@@ -101,16 +101,16 @@ export class LateReading implements IndexReading {
   }
 
   #isResident(hash: KeyHash): boolean {
-    return this.#store?.table.index.find(hash) !== NO_ENTRY;
+    return this.#cache?.table.index.find(hash) !== NO_ENTRY;
   }
 
   async #open(
-    store: StoreParts,
+    cache: CacheParts,
     directory: CacheDirectory,
   ): Promise<RecoveredDirectory | undefined> {
     try {
       const found = await recoverDirectory(directory);
-      for (const region of directory.set.regions) store.board.tell(region);
+      for (const region of directory.set.regions) cache.board.tell(region);
       for (const content of found.read) await this.#add(directory, content);
       return found;
     } catch (error) {
@@ -143,11 +143,11 @@ export class LateReading implements IndexReading {
 
   async #add(directory: CacheDirectory, { segments, leases }: RegionContent): Promise<void> {
     let count = 0;
-    for (const [recordOffset, segment] of segments) {
+    for (const [indexOffset, segment] of segments) {
       if (++count % SLICE_COUNT === 0) await soon();
       // Why here: the directory may have failed during a pause.
       if (directory.state !== 'ok') return;
-      this.#addSegment(segment, leases.get(recordOffset));
+      this.#addSegment(segment, leases.get(indexOffset));
     }
   }
 
@@ -158,16 +158,16 @@ export class LateReading implements IndexReading {
    * @param leases besides that of the job that loaded the segment
    */
   #addSegment(segment: NewSegment, leases: Iterable<JobId> = []): void {
-    const store = this.#store;
-    if (!store) return;
-    const { table } = store;
+    const cache = this.#cache;
+    if (!cache) return;
+    const { table } = cache;
     const { hash, loadedBy } = segment;
     const resident = table.index.find(hash);
     const jobs = new Set(leases);
     const isLoaded = segment.isLoaded || jobs.size > 0;
     if (loadedBy !== undefined) jobs.add(loadedBy);
     for (const job of this.#released) jobs.delete(job);
-    const order = resident === NO_ENTRY ? 1 : compare(store, segment, table.locationOf(resident));
+    const order = resident === NO_ENTRY ? 1 : compare(cache, segment, table.locationOf(resident));
     let outdated: SegmentLocation | undefined;
     if (resident === NO_ENTRY && this.#dropped.has(shortHash(hash))) outdated = segment;
     else if (order > 0) outdated = table.put({ ...segment, isLoaded }, jobs).replaced;
@@ -176,7 +176,7 @@ export class LateReading implements IndexReading {
       if (order < 0) outdated = segment;
     }
     // Also on the disk, or the copy could come back after the next restart.
-    if (outdated) recordReplaced(store, hash, outdated);
+    if (outdated) recordReplaced(cache, hash, outdated);
   }
 }
 
@@ -184,8 +184,8 @@ export class LateReading implements IndexReading {
  * Positive when the first copy is the newer one. 0 when both are the same, and for copies in different
  * directories: which one is newer is not known, and the resident one stays.
  */
-function compare({ regions }: StoreParts, left: SegmentLocation, right: SegmentLocation): number {
+function compare({ regions }: CacheParts, left: SegmentLocation, right: SegmentLocation): number {
   const [one, other] = [regions[left.slot], regions[right.slot]];
   if (one?.directoryIndex !== other?.directoryIndex) return 0;
-  return (one?.sequence ?? 0) - (other?.sequence ?? 0) || left.recordOffset - right.recordOffset;
+  return (one?.sequence ?? 0) - (other?.sequence ?? 0) || left.indexOffset - right.indexOffset;
 }

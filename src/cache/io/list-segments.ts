@@ -6,15 +6,15 @@
  */
 import { NO_ENTRY, type EntryId } from '../index/segment-index.ts';
 import type { Region } from '../regions/region.ts';
-import type { ResidentSegment } from '../segment-store.ts';
+import type { ResidentSegment } from '../segment-cache.ts';
 import { decodeBody, type SegmentRecord } from '../regions/sidecar-format.ts';
 import type { CacheDirectory } from './regions/cache-directory.ts';
 import { scanSidecar, type ScannedWindow } from './regions/sidecar-scan.ts';
-import type { StoreParts } from './store-parts.ts';
+import type { CacheParts } from './cache-parts.ts';
 
 /** @throws cache_io */
-export async function* listSegments(store: StoreParts): AsyncGenerator<ResidentSegment> {
-  for await (const { record } of listEntries(store)) yield describe(record);
+export async function* listSegments(cache: CacheParts): AsyncGenerator<ResidentSegment> {
+  for await (const { indexRecord } of listEntries(cache)) yield describe(indexRecord);
 }
 
 /**
@@ -22,22 +22,22 @@ export async function* listSegments(store: StoreParts): AsyncGenerator<ResidentS
  * requested.
  * @throws cache_io
  */
-export async function* listEntries(store: StoreParts): AsyncGenerator<ListedEntry> {
-  await store.reading.done;
-  for (const directory of store.directories) {
+export async function* listEntries(cache: CacheParts): AsyncGenerator<ListedEntry> {
+  await cache.reading.done;
+  for (const directory of cache.directories) {
     let sequence = 0;
     for (;;) {
       const region = nextRegion(directory, sequence);
       if (!region || directory.state !== 'ok') break;
       sequence = region.sequence;
-      yield* listRegion(store, directory, region);
+      yield* listRegion(cache, directory, region);
     }
   }
 }
 
 interface ListedEntry {
   readonly id: EntryId;
-  readonly record: SegmentRecord;
+  readonly indexRecord: SegmentRecord;
 }
 
 function nextRegion(directory: CacheDirectory, afterSequence: number): Region | undefined {
@@ -50,25 +50,25 @@ function nextRegion(directory: CacheDirectory, afterSequence: number): Region | 
 }
 
 function isFilled(region: Region): boolean {
-  return region.recordTail > 0 && region.state !== 'free' && region.state !== 'draining';
+  return region.indexTail > 0 && region.state !== 'free' && region.state !== 'draining';
 }
 
 /** The same for one region. @throws cache_io */
 export async function* listRegion(
-  store: StoreParts,
+  cache: CacheParts,
   directory: CacheDirectory,
   region: Region,
 ): AsyncGenerator<ListedEntry> {
   const { sequence } = region;
-  const seal = { salt: region.salt, crc32c: store.crc32c };
+  const seal = { salt: region.salt, crc32c: cache.crc32c };
   const scan = scanSidecar(directory.files.sidecarSource(region), seal);
   for (;;) {
     const window = await nextWindow(directory, region, scan);
     if (!window || region.sequence !== sequence) return;
-    for (const { record, recordOffset } of window.records) {
-      if (record.kind !== 'segment') continue;
-      const id = store.table.findAt(record.hash, region.slot, recordOffset);
-      if (id !== NO_ENTRY) yield { id, record };
+    for (const { indexRecord, indexOffset } of window.records) {
+      if (indexRecord.kind !== 'segment') continue;
+      const id = cache.table.findAt(indexRecord.hash, region.slot, indexOffset);
+      if (id !== NO_ENTRY) yield { id, indexRecord };
     }
   }
 }
@@ -88,8 +88,8 @@ async function nextWindow(
   }
 }
 
-function describe(record: SegmentRecord): ResidentSegment {
-  const { lengthBytes, crc32c, loadedBy } = record;
-  const { key } = decodeBody(record);
+function describe(indexRecord: SegmentRecord): ResidentSegment {
+  const { lengthBytes, crc32c, loadedBy } = indexRecord;
+  const { key } = decodeBody(indexRecord);
   return { key, lengthBytes, crc32c, ...(loadedBy === undefined ? {} : { loadedBy }) };
 }

@@ -17,7 +17,7 @@ import { spaceOf } from '../regions/layout.ts';
 import type { ReclaimedDirectory, ReclaimedTable } from '../regions/reclaimed-parts.ts';
 import type { RegionSet } from '../regions/region-set.ts';
 import type { Region } from '../regions/region.ts';
-import type { SegmentKey } from '../segment-store.ts';
+import type { SegmentKey } from '../segment-cache.ts';
 import { PlannedTable } from './planned-table.ts';
 
 /** `full`: neither free space nor evictions would make room for the segment. */
@@ -33,7 +33,7 @@ export interface EvictedSegments {
   readonly bytes: number;
 }
 
-/** What a cache answers to a plan, which stores and evicts nothing. */
+/** The response of a cache to a plan, which stores and evicts nothing. */
 export interface SegmentPlan {
   /**
    * What the cache would do with the next segment of the load.
@@ -54,7 +54,7 @@ export interface SegmentPlan {
 }
 
 /** How often a place is looked for, when the regions emptied so far did not give one. */
-const LOOK_MAX_COUNT = 16;
+const SCAN_MAX_COUNT = 16;
 
 export class CachePlan {
   protected readonly table: PlannedTable;
@@ -94,7 +94,7 @@ export class CachePlan {
       },
       changes: new ChangeSignal(),
       clock: countingClock(),
-      placeWaitMs: LOOK_MAX_COUNT,
+      placeWaitMs: SCAN_MAX_COUNT,
       checkOpen: () => undefined,
     });
   }

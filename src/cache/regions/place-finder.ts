@@ -18,7 +18,7 @@ export interface PlaceFinderOptions<Directory extends ReclaimedDirectory> {
   readonly changes: ChangeSignal;
   readonly clock: Clock;
   readonly placeWaitMs: number;
-  /** @throws cache_io once the store is closed. */
+  /** @throws cache_io once the cache is closed. */
   readonly checkOpen: () => void;
 }
 
@@ -171,7 +171,7 @@ export function capacityOf({
 }
 
 /**
- * Wakes callers that wait for a change. A change between their last look and the start of the wait
+ * Wakes callers that wait for a change. A change between their last check and the start of the wait
  * also wakes them.
  */
 export class ChangeSignal {

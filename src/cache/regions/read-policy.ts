@@ -201,7 +201,7 @@ export class ReadPolicy {
     let cold: Cold | undefined;
     let coldAge = -1;
     let entryCount = 0;
-    const lookAt = (region: Region | undefined): void => {
+    const consider = (region: Region | undefined): void => {
       if (!region || !this.#isOfStablePart(region)) return;
       const ids = this.#displaceable(region);
       entryCount += ids.length;
@@ -210,11 +210,11 @@ export class ReadPolicy {
       const age = this.#ageOf(found);
       if (age > coldAge) [cold, coldAge] = [found, age];
     };
-    lookAt(known?.cold?.region);
+    consider(known?.cold?.region);
     entryCount = 0;
     let nextId = known?.nextId ?? 0;
     for (let count = 0; count < regions.length && entryCount < SEARCH_ENTRIES; count++) {
-      lookAt(regions[nextId]);
+      consider(regions[nextId]);
       nextId = (nextId + 1) % regions.length;
     }
     this.#searches.set(set, { cold, sequence, nextId });

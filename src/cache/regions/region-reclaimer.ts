@@ -38,7 +38,7 @@ type Steps = () => Iterable<EvictionStep>;
 
 export class RegionReclaimer<Directory extends ReclaimedDirectory> {
   readonly #directory: Directory;
-  readonly #store: Omit<ReclaimedParts<Directory>, 'directories'>;
+  readonly #parts: Omit<ReclaimedParts<Directory>, 'directories'>;
   readonly #moveSegment: MoveSegment<Directory>;
   #queue: Promise<unknown> = Promise.resolve();
   #queueLength = 0;
@@ -50,11 +50,11 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
 
   constructor(
     directory: Directory,
-    store: Omit<ReclaimedParts<Directory>, 'directories'>,
+    parts: Omit<ReclaimedParts<Directory>, 'directories'>,
     moveSegment: MoveSegment<Directory>,
   ) {
     this.#directory = directory;
-    this.#store = store;
+    this.#parts = parts;
     this.#moveSegment = moveSegment;
     this.#isInterrupted = directory.set.freeCount === 0 && directory.set.usableCount > 1;
   }
@@ -134,7 +134,7 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
 
   /** Tries once more to free a region. False while the rules or the index are not known. */
   async #resume(steps: Steps): Promise<boolean> {
-    if (!this.#store.retention.isKnown || !this.#store.reading.isDone) return false;
+    if (!this.#parts.retention.isKnown || !this.#parts.reading.isDone) return false;
     this.#isInterrupted = false;
     if (this.#directory.set.freeCount === 0) await this.#advance(0, steps);
     return !(this.#isInterrupted as boolean);
@@ -182,7 +182,7 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     let obstacle: NoPlace = 'full';
     // While segments are being assigned to groups, any of them may turn out to be pinned. While the
     // index is being filled, it is not known what a region holds.
-    if (!this.#store.retention.isKnown || !this.#store.reading.isDone) return 'busy';
+    if (!this.#parts.retention.isKnown || !this.#parts.reading.isDone) return 'busy';
     const emptiest = this.#findEmptiest(request);
     if (emptiest) return { region: emptiest, ranks: NO_RANKS };
     for (const step of steps()) {
@@ -242,7 +242,7 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
       }
     } finally {
       if (isEmptied || this.#directory.state === 'failed') {
-        this.#store.counters.evicted += table.purge(remaining);
+        this.#parts.counters.evicted += table.purge(remaining);
       } else {
         table.putBack(remaining);
       }
@@ -259,7 +259,7 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
   async #moveKept(remaining: Set<EntryId>, ranks: Ranks): Promise<boolean> {
     const { table } = this.#directory;
     for (;;) {
-      this.#isInterrupted = !this.#store.retention.isKnown;
+      this.#isInterrupted = !this.#parts.retention.isKnown;
       if (this.#isInterrupted) return false;
       const kept = [...remaining].filter((id) => table.index.isLive(id) && table.isKept(id, ranks));
       if (kept.length === 0) return true;

@@ -5,7 +5,7 @@
  * The file, little-endian: a header, then for each segment the offset of its record and the first
  * word of its hash. It only saves time: a region without a valid summary is read as a whole.
  */
-import type { Crc32c } from '../segment-store.ts';
+import type { Crc32c } from '../segment-cache.ts';
 import type { KeyHash } from '../index/key-hash.ts';
 
 const MAGIC = 0x534c_5231;
@@ -31,17 +31,17 @@ export interface SummarizedRegion {
 
 export interface SummaryEntry {
   readonly hash: KeyHash;
-  readonly recordOffset: number;
+  readonly indexOffset: number;
 }
 
 export class RegionSummary {
   /** The summary covers the records before this offset. */
-  readonly recordTail: number;
+  readonly indexTail: number;
   readonly #words: Uint32Array;
 
-  constructor(words: Uint32Array, recordTail: number) {
+  constructor(words: Uint32Array, indexTail: number) {
     this.#words = words;
-    this.recordTail = recordTail;
+    this.indexTail = indexTail;
   }
 
   /** Offsets of the records whose segments have a hash that begins like this one. */
@@ -62,7 +62,7 @@ export class RegionSummary {
 }
 
 export function encodeSummary(
-  region: SummarizedRegion & { readonly recordTail: number },
+  region: SummarizedRegion & { readonly indexTail: number },
   entries: readonly SummaryEntry[],
   crc32c: Crc32c,
 ): Uint8Array {
@@ -70,8 +70,8 @@ export function encodeSummary(
   // each comparison.
   const sorted = new BigUint64Array(entries.length);
   const words = new Uint32Array(sorted.buffer);
-  entries.forEach(({ hash, recordOffset }, position) => {
-    words[2 * position] = recordOffset;
+  entries.forEach(({ hash, indexOffset }, position) => {
+    words[2 * position] = indexOffset;
     words[2 * position + 1] = hash[0] ?? 0;
   });
   sorted.sort();
@@ -82,7 +82,7 @@ export function encodeSummary(
   header.set([MAGIC, FORMAT_VERSION, region.id, region.salt]);
   header[SEQUENCE] = region.sequence;
   header[SEQUENCE + 1] = Math.floor(region.sequence / 2 ** 32);
-  header[RECORD_TAIL] = region.recordTail;
+  header[RECORD_TAIL] = region.indexTail;
   header[CONTENT_CRC] = crc32c(content);
   header[HEADER_CRC] = crc32c(bytes.subarray(0, 4 * HEADER_CRC));
   return bytes;

@@ -33,7 +33,7 @@ interface Hole {
 }
 
 export class Region {
-  /** Number among all regions of the store. */
+  /** Number among all regions of the cache. */
   readonly slot: number;
   readonly directoryIndex: number;
   /** Number of the region in its directory, which is also in the names of its files. */
@@ -45,7 +45,7 @@ export class Region {
   /** Random start value of the checksums of its records. Every reset chooses a new one. */
   salt = 0;
   /** Length of the valid part of the sidecar, in bytes. */
-  recordTail = 0;
+  indexTail = 0;
   /** Whether its data file has its full size on the disk. */
   isAllocated = false;
   /** The file system cannot reserve blocks, so a write may still find the disk full. */
@@ -121,7 +121,7 @@ export class Region {
     invariant(this.pinCount === 0, `region ${this.id} has no users when it is cleared`);
     this.#tail = 0;
     this.#holes = [];
-    this.recordTail = 0;
+    this.indexTail = 0;
     this.isSummarized = false;
     this.leaseRecordBytes = 0;
     this.keptSpace.length = 0;

@@ -8,7 +8,7 @@
  * put into a file name.
  */
 import { jobId, type JobId } from '../../base/ids.ts';
-import { type Crc32c, CHECKSUM_BLOCK_BYTES, type SegmentKey } from '../segment-store.ts';
+import { type Crc32c, CHECKSUM_BLOCK_BYTES, type SegmentKey } from '../segment-cache.ts';
 import type { KeyHash } from '../index/key-hash.ts';
 
 export const SIDECAR_FORMAT_VERSION = 1;
@@ -71,17 +71,17 @@ export interface SegmentRecord {
   readonly bytes: Uint8Array;
 }
 
-/** The segment whose record is at `recordOffset` was dropped. */
+/** The segment whose record is at `indexOffset` was dropped. */
 export interface DropRecord {
   readonly kind: 'drop';
-  readonly recordOffset: number;
+  readonly indexOffset: number;
 }
 
 /** `job` leased the segments whose records are at these offsets. */
 export interface LeaseRecord {
   readonly kind: 'lease';
   readonly job: JobId;
-  readonly recordOffsets: Uint32Array;
+  readonly indexOffsets: Uint32Array;
 }
 
 export type SidecarRecord = SegmentRecord | DropRecord | LeaseRecord;
@@ -167,25 +167,25 @@ export function encodeSegmentRecord(
   return sealRecord(bytes, seal);
 }
 
-export function encodeDropRecord(recordOffset: number, seal: Seal): Uint8Array {
+export function encodeDropRecord(indexOffset: number, seal: Seal): Uint8Array {
   const bytes = newRecord(KIND_DROP, RECORD_HEAD_BYTES + 4, 0);
-  viewOf(bytes).setUint32(RECORD_HEAD_BYTES, recordOffset, true);
+  viewOf(bytes).setUint32(RECORD_HEAD_BYTES, indexOffset, true);
   return sealRecord(bytes, seal);
 }
 
-/** @param recordOffsets at most {@link LEASE_RECORD_MAX_COUNT}. */
+/** @param indexOffsets at most {@link LEASE_RECORD_MAX_COUNT}. */
 export function encodeLeaseRecord(
   job: JobId,
-  recordOffsets: readonly number[],
+  indexOffsets: readonly number[],
   seal: Seal,
 ): Uint8Array {
   const jobBytes = Buffer.from(job);
   const offsetsAt = RECORD_HEAD_BYTES + 4;
-  const end = offsetsAt + recordOffsets.length * 4;
+  const end = offsetsAt + indexOffsets.length * 4;
   const bytes = newRecord(KIND_LEASE, end + jobBytes.length, jobBytes.length);
   const view = viewOf(bytes);
-  view.setUint32(RECORD_HEAD_BYTES, recordOffsets.length, true);
-  recordOffsets.forEach((offset, position) => {
+  view.setUint32(RECORD_HEAD_BYTES, indexOffsets.length, true);
+  indexOffsets.forEach((offset, position) => {
     view.setUint32(offsetsAt + position * 4, offset, true);
   });
   bytes.set(jobBytes, end);
@@ -215,7 +215,7 @@ export function decodeRecord(bytes: Uint8Array, seal: Seal): SidecarRecord | und
     case KIND_SEGMENT:
       return decodeSegment(bytes, view, jobLength);
     case KIND_DROP:
-      return { kind: 'drop', recordOffset: view.getUint32(RECORD_HEAD_BYTES, true) };
+      return { kind: 'drop', indexOffset: view.getUint32(RECORD_HEAD_BYTES, true) };
     case KIND_LEASE:
       return decodeLease(bytes, view, jobLength);
     default:
@@ -250,20 +250,20 @@ function decodeSegment(
 function decodeLease(bytes: Uint8Array, view: DataView, jobLength: number): LeaseRecord {
   const count = Math.min(view.getUint32(RECORD_HEAD_BYTES, true), LEASE_RECORD_MAX_COUNT);
   const offsetsAt = RECORD_HEAD_BYTES + 4;
-  const recordOffsets = new Uint32Array(count);
+  const indexOffsets = new Uint32Array(count);
   for (let position = 0; position < count; position++) {
-    recordOffsets[position] = view.getUint32(offsetsAt + position * 4, true);
+    indexOffsets[position] = view.getUint32(offsetsAt + position * 4, true);
   }
   return {
     kind: 'lease',
     job: jobId(textOf(bytes, offsetsAt + count * 4, jobLength)),
-    recordOffsets,
+    indexOffsets,
   };
 }
 
 /** The rest of a segment record that {@link decodeRecord} accepted. */
-export function decodeBody(record: SegmentRecord): SegmentBody {
-  const { bytes } = record;
+export function decodeBody(indexRecord: SegmentRecord): SegmentBody {
+  const { bytes } = indexRecord;
   const view = viewOf(bytes);
   const pathAt = SEGMENT_FIXED_BYTES + view.getUint16(14, true);
   const pathLength = view.getUint32(72, true);

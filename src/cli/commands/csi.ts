@@ -52,13 +52,13 @@ export async function runMounter(context: CliContext, input: CommandInput): Prom
 
 /** @throws config_invalid if this host cannot mount */
 async function nodeMounts(): Promise<NodeMounts> {
-  const { statusOfMounts } = await import('../../fuse/control.ts');
+  const { statusOfFuseMounts } = await import('../../fuse/control.ts');
   const { abortDevice, deviceAt, system, unmountDevice } =
     await import('../../fuse/kernel/system.ts');
   system();
   return {
     has: (target) => deviceAt(target) !== undefined,
-    statusOf: async (target) => (await statusOfMounts(target))[0],
+    statusOf: async (target) => (await statusOfFuseMounts(target))[0],
     abort: abortDevice,
     detach: (target) => unmountDevice(target, true),
   };

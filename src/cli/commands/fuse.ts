@@ -4,8 +4,8 @@ import { accessSync, constants, statfsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
-import type { MountStatus } from '../../fuse/control.ts';
-import type { DaemonOrder, MountSettings, WriteSettings } from '../../fuse/settings.ts';
+import type { FuseMountStatus } from '../../fuse/control.ts';
+import type { DaemonOrder, FuseSettings, WriteSettings } from '../../fuse/settings.ts';
 import { canonicalRoot } from '../../load/job/spec/canonical-path.ts';
 import { type CliContext, parseTimeoutMs } from '../context.ts';
 import { formatCount, formatSize, plural, printable, tableLines } from '../text/format.ts';
@@ -43,7 +43,7 @@ export async function runMount(context: CliContext, input: CommandInput): Promis
 async function startMount(
   context: CliContext,
   input: CommandInput,
-  settings: MountSettings,
+  settings: FuseSettings,
 ): Promise<number> {
   const { mountInBackground, keep } = await control();
   const { path, mountpoint } = settings;
@@ -66,7 +66,7 @@ async function settingsOf(
   context: CliContext,
   input: CommandInput,
   mountpoint: string,
-): Promise<MountSettings> {
+): Promise<FuseSettings> {
   const absolute = (file: string | undefined) => (file === undefined ? undefined : resolve(file));
   const { peers, token, caFile, timeoutMs = TIMEOUT_DEFAULT_MS } = await context.access();
   return {
@@ -154,15 +154,15 @@ async function checkWritable(context: CliContext, path: string): Promise<void> {
 }
 
 export async function runStatus(context: CliContext, input: CommandInput): Promise<number> {
-  const { mountpointOf, notMounted, statusOfMounts } = await control();
+  const { mountpointOf, notMounted, statusOfFuseMounts } = await control();
   const [mountpoint] = input.args.map(mountpointOf);
-  const mounts = await statusOfMounts(mountpoint);
+  const mounts = await statusOfFuseMounts(mountpoint);
   if (mountpoint !== undefined && mounts.length === 0) throw notMounted(mountpoint);
   await context.print({ mounts }, () => (mounts.length > 0 ? linesOf(mounts) : ['no mounts']));
   return mounts.every(({ state }) => state === 'connected' || state === 'forbidden') ? 0 : 1;
 }
 
-function linesOf(mounts: readonly MountStatus[]): string[] {
+function linesOf(mounts: readonly FuseMountStatus[]): string[] {
   const columns = ['FOLDER', 'PATH', 'STATE', '>PEERS', '>READ', '>ERRORS', '>RESTARTS', '>PID'];
   const rows = mounts.map((mount) => {
     const head = [printable(mount.mountpoint), printable(mount.path), mount.state];
@@ -190,7 +190,7 @@ function linesOf(mounts: readonly MountStatus[]): string[] {
   ];
 }
 
-function unstoredOf(mounts: readonly MountStatus[]): string[] {
+function unstoredOf(mounts: readonly FuseMountStatus[]): string[] {
   return mounts.flatMap((mount) => {
     const [path, ...more] = ('counters' in mount && mount.unstored) || [];
     const others = more.length > 0 ? ` and of ${plural(more.length, 'other file')}` : '';
@@ -199,10 +199,11 @@ function unstoredOf(mounts: readonly MountStatus[]): string[] {
 }
 
 export async function runUnmount(context: CliContext, input: CommandInput): Promise<number> {
-  const { mountpointOf, statusOfMounts, unmount } = await control();
+  const { mountpointOf, statusOfFuseMounts, unmount } = await control();
   const mountpoint = mountpointOf(input.argument(0));
   const how = { isLazy: input.flag('lazy'), isForced: input.flag('force') };
-  const [unstored] = how.isLazy || how.isForced ? [] : unstoredOf(await statusOfMounts(mountpoint));
+  const [unstored] =
+    how.isLazy || how.isForced ? [] : unstoredOf(await statusOfFuseMounts(mountpoint));
   if (unstored !== undefined) {
     throw new RingloadError('conflict', `${unstored}: wait for the store, or use --lazy`);
   }
@@ -216,7 +217,7 @@ export async function runRole(role: string | undefined): Promise<void> {
   if (role === 'watchdog') return (await control()).runWatchdog();
   if (!process.send) throw new RingloadError('invalid_argument', 'use ringload fuse mount');
   const [order] = (await once(process, 'message')) as [unknown];
-  if (role === 'keeper') await (await control()).runKeeper(order as MountSettings);
+  if (role === 'keeper') await (await control()).runKeeper(order as FuseSettings);
   else {
     const { runDaemon } = await import('../../fuse/daemon.ts');
     await runDaemon(order as DaemonOrder, await packageVersion());

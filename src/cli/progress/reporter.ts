@@ -48,7 +48,7 @@ export class ProgressReporter {
     this.#show(status, nowMs, status.stale ? 'no leader' : note);
   }
 
-  /** Shows that no peer answers at the moment, with the last known figures. */
+  /** Shows that no peer responds at the moment, with the last known figures. */
   outage(text: string, nowMs: number): void {
     if (this.#lastStatus) this.#show(this.#lastStatus, nowMs, text);
   }

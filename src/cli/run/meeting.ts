@@ -75,7 +75,7 @@ export class Meeting {
   /** On the other hosts. */
   static find(plan: Plan, signal: AbortSignal): Promise<Meeting> {
     let what = `the first host of the job: do all hosts see ${plan.sharedDir}? (--shared-dir)`;
-    const look = async (): Promise<Meeting | undefined> => {
+    const check = async (): Promise<Meeting | undefined> => {
       for (const folder of await foldersOf(plan)) {
         const [founder, secrets] = [
           await textIn(folder, 'peer-0'),
@@ -90,7 +90,7 @@ export class Meeting {
       }
       return undefined;
     };
-    return poll(look, signal, { maxMs: plan.startMaxMs, what: () => what });
+    return poll(check, signal, { maxMs: plan.startMaxMs, what: () => what });
   }
 
   /** Those of host 0. */

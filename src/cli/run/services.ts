@@ -134,8 +134,8 @@ export class Services {
       }
       if (child.signalCode === null) continue;
       // The daemon of a keeper that was killed goes on until the folder is unmounted.
-      const { mountpointOf, statusOfMounts, unmount } = await import('../../fuse/control.ts');
-      for (const there of await statusOfMounts(mountpointOf(mountpoint))) {
+      const { mountpointOf, statusOfFuseMounts, unmount } = await import('../../fuse/control.ts');
+      for (const there of await statusOfFuseMounts(mountpointOf(mountpoint))) {
         unmount(there.mountpoint, { isLazy: true, isForced: false });
       }
     }

@@ -88,9 +88,9 @@ export function noteTraces(folder: string, traces: Traces): void {
 /** The processes of the job have ended. */
 export async function removeWorkspace(folder: string, { mounts, seat }: Traces): Promise<void> {
   for (const { mountpoint, made } of mounts.toReversed()) {
-    const { mountpointOf, statusOfMounts, unmount } = await import('../../fuse/control.ts');
+    const { mountpointOf, statusOfFuseMounts, unmount } = await import('../../fuse/control.ts');
     // A mount that works is that of another job.
-    for (const there of await statusOfMounts(mountpointOf(mountpoint))) {
+    for (const there of await statusOfFuseMounts(mountpointOf(mountpoint))) {
       if (there.state === 'dead') unmount(there.mountpoint, { isLazy: true, isForced: false });
     }
     for (let path = mountpoint; made !== undefined && isInside(made, path); path = dirname(path)) {

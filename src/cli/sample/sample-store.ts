@@ -3,7 +3,7 @@
  * disk or a download.
  *
  * It does not check credentials or signatures, because its objects are not secret, and it listens only on
- * loopback by default. An interceptor can delay and change each answer: tests use it to cause faults.
+ * loopback by default. An interceptor can delay and change each response: tests use it to cause faults.
  */
 import { once, setMaxListeners } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
@@ -12,7 +12,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import { RingloadError } from '../../base/errors.ts';
 import type { ObjectSource } from './object-set.ts';
-import { answer, errorReply, type SampleReply, type Bucket } from './s3-answer.ts';
+import { respond, errorReply, type SampleReply, type Bucket } from './s3-response.ts';
 import { readRequest, type SampleRequest } from './s3-request.ts';
 
 export interface SampleStoreOptions {
@@ -22,7 +22,7 @@ export interface SampleStoreOptions {
   readonly host?: string;
   /** Default 0: any free port. */
   readonly port?: number;
-  /** Limit for all answers together. Absent: no limit. */
+  /** Limit for all responses together. Absent: no limit. */
   readonly bytesPerSecond?: number;
   readonly intercept?: Interceptor;
   /** The stored checksums of the objects. Default: none. */
@@ -32,9 +32,9 @@ export interface SampleStoreOptions {
 }
 
 /**
- * Decides on the answer to a request. `proceed` computes the regular answer, also to a changed request.
+ * Decides on the response to a request. `proceed` computes the regular response, also to a changed request.
  * `gone` aborts when the client disconnects or the store closes.
- * @throws ConnectionCut to cut the connection without an answer. The returned body can throw it too: then
+ * @throws ConnectionCut to cut the connection without a response. The returned body can throw it too: then
  * the connection is cut within the body.
  */
 export type Interceptor = (
@@ -91,7 +91,7 @@ class SampleServer implements SampleStore {
   #openConnectionCount = 0;
 
   constructor(options: SampleStoreOptions) {
-    // Each running answer adds a listener. Node would warn about a leak.
+    // Each running response adds a listener. Node would warn about a leak.
     setMaxListeners(0, this.#closing.signal);
     this.bucket = options.bucket;
     this.#options = options;
@@ -170,7 +170,7 @@ class SampleServer implements SampleStore {
     }
     const { objects, checksums, contentOf } = this.#options;
     const bucket = { name: this.bucket, objects, checksums, contentOf };
-    const proceed = (altered = request): SampleReply => answer(altered, bucket);
+    const proceed = (altered = request): SampleReply => respond(altered, bucket);
     return this.#options.intercept
       ? this.#options.intercept(request, proceed, gone)
       : proceed(request);

@@ -8,7 +8,7 @@ import { isInPart } from '../../base/model/part.ts';
 import { isCorrupt } from '../../cache/file-catalog.ts';
 import type { ClusterView, FilePlacement, SegmentPlacement } from '../../http/contract/services.ts';
 import { isActive, type JobStatus } from '../../load/job/report/job-status.ts';
-import type { RuleAnswer } from '../../client/answers.ts';
+import type { RuleAnswer } from '../../client/responses.ts';
 import {
   formatCopies,
   formatCount,
@@ -20,7 +20,7 @@ import {
 
 /**
  * `fully`: every segment is on all its owners; `readable`: every segment is on some peer;
- * `unknown`: no peer that answered has the file, but some did not answer.
+ * `unknown`: no peer that responded has the file, but some did not respond.
  */
 export type CachedExtent = 'fully' | 'readable' | 'partly' | 'not' | 'unknown';
 

@@ -95,14 +95,14 @@ async function usualReadCommand(
 /** The name of a path at the S3 port; undefined when no bucket there has it. */
 async function s3PathOf(path: string, client: RingloadClient): Promise<string | undefined> {
   const { mounts } = await client.mounts.list();
-  const told = mounts.flatMap(({ path: mount, peers: [{ bucket, base } = {}] }) =>
+  const reported = mounts.flatMap(({ path: mount, peers: [{ bucket, base } = {}] }) =>
     bucket === undefined || base === undefined ? [] : [{ path: mount, bucket, base }],
   );
   // Older peers do not tell their names.
-  const isTold = mounts.some(({ peers }) => peers[0]?.base !== undefined);
+  const isReported = mounts.some(({ peers }) => peers[0]?.base !== undefined);
   const buckets = bucketsOf({
     mounts: mounts.map((each) => each.path),
-    named: isTold ? told : undefined,
+    named: isReported ? reported : undefined,
   });
   for (const { name, mounts: within } of buckets.values()) {
     const mount = within.find((each) => `${path}/`.startsWith(each.base + each.keyPrefix));

@@ -3,7 +3,7 @@ import type { ClusterView, MemberView } from '../../http/contract/services.ts';
 import { HUB } from '../../stores/hub/kind.ts';
 import { kindOf } from '../../stores/table.ts';
 
-/** Members that take requests at the moment; the one that answered is first. */
+/** Members that take requests at the moment; the one that responded is first. */
 export function servingMembers({ members }: Pick<ClusterView, 'members'>): MemberView[] {
   return members
     .filter(({ state, reachable }) => state === 'up' && reachable !== false)

@@ -29,7 +29,7 @@ export interface PeerLimits {
    */
   readonly inboundRequestsMax: number;
   /**
-   * Most requests of one link that may wait for their answer; further ones fail with `overloaded`.
+   * Most requests of one link that may wait for their response; further ones fail with `overloaded`.
    */
   readonly outboundRequestsMax: number;
   /** Most links for single requests that are accepted at a time. */

@@ -170,11 +170,11 @@ export class Announcer {
         announcedFormat(member) === undefined &&
         !this.#silentStarts.has(startOf(member)),
     );
-    const answers = await Promise.all(unknown.map((member) => this.#ask(member)));
-    return answers.includes('late') ? RETRY_DELAY_MS : undefined;
+    const responses = await Promise.all(unknown.map((member) => this.#ask(member)));
+    return responses.includes('late') ? RETRY_DELAY_MS : undefined;
   }
 
-  /** `late`: the member has a link to this peer and did not answer. */
+  /** `late`: the member has a link to this peer and did not respond. */
   async #ask(member: Member): Promise<'late' | undefined> {
     try {
       await this.#options.calls.announceAgain.ask(member.id, null);

@@ -9,10 +9,10 @@
  * - A peer that runs asks the members that have no link to it. While it was cut off, a twin may have
  *   started or the cluster may have removed it, and only members get links, so no other way tells it.
  *
- * An answer may name this very process, because the two ends of a link do not open and close at the same
- * moment. An answer may also name a process that has died: after a power cut the link stays until its
+ * A response may name this very process, because the two ends of a link do not open and close at the same
+ * moment. A response may also name a process that has died: after a power cut the link stays until its
  * timeout. So only a process that one member names for longer than that counts as a twin. The time is
- * counted in answers, so that a stall of this peer or of the member adds nothing to it.
+ * counted in responses, so that a stall of this peer or of the member adds nothing to it.
  */
 import { sleep, type Clock, type Timer, repeat } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
@@ -26,8 +26,8 @@ const WATCH_MS = 2000;
 /** Each question needs a connection of its own, so few members are asked at a time. */
 const ASKED_MAX_COUNT = 12;
 
-/** Answers callers with the process to which this peer has a link under the caller's id. */
-export function answerAlive(
+/** Tells callers the process to which this peer has a link under the caller's id. */
+export function respondAlive(
   { network, calls, linkTimeoutMs, clock }: Omit<DuplicateIdOptions, 'self' | 'raftId' | 'others'>,
   hasLeft: (id: PeerId, raftId: RaftId | undefined) => boolean,
 ): void {
@@ -89,7 +89,7 @@ export class DuplicateIdWatch {
 
   constructor(options: DuplicateIdOptions) {
     this.#options = options;
-    this.#timer = repeat(options.clock, WATCH_MS, () => this.#look());
+    this.#timer = repeat(options.clock, WATCH_MS, () => this.#probe());
   }
 
   close(): void {
@@ -103,7 +103,7 @@ export class DuplicateIdWatch {
     if (reply?.left === true) this.#leave();
   }
 
-  async #look(): Promise<void> {
+  async #probe(): Promise<void> {
     const options = this.#options;
     const replies = await askUnlinked(options);
     if ([...replies.values()].some(({ left }) => left)) this.#leave();
@@ -112,7 +112,7 @@ export class DuplicateIdWatch {
   }
 }
 
-/** For each member that names another process: in how many answers in a row it has done so. */
+/** For each member that names another process: in how many responses in a row it has done so. */
 type Sightings = ReadonlyMap<PeerId, number>;
 
 function countSightings(
@@ -137,7 +137,7 @@ function showsTwin(
   );
 }
 
-/** The answers of the members that have no link to this process; without those that cannot be reached. */
+/** The responses of the members that have no link to this process; without those that cannot be reached. */
 async function askUnlinked(options: DuplicateIdOptions): Promise<ReadonlyMap<PeerId, AliveReply>> {
   const { network, calls, others, raftId } = options;
   const unlinked = others().filter(({ id }) => network.linkTo(id)?.connected !== true);

@@ -101,7 +101,7 @@ export class ForcedRemovals {
   /**
    * Removes the members that were asked for.
    * @param remove calls `proposed` when only the commit is left to wait for. A member that asks for its
-   * own removal is answered then, because the commit ends its link.
+   * own removal gets its response then, because the commit ends its link.
    */
   async perform(remove: (id: PeerId, proposed: () => void) => Promise<void>): Promise<void> {
     for (const { id, from, resolve, reject } of this.#waiting.splice(0)) {

@@ -189,9 +189,12 @@ export class LinkKeeper {
     const { meshMaxPeers } = this.#options.limits;
     const members = [...state.current.members.values()].filter(isPresent);
     if (members.length === 0) {
-      const told = book.peers([]);
-      const count = told.length < meshMaxPeers ? Infinity : JOINER_LINK_COUNT;
-      return told.map((peer, at) => ({ ...peer, isOnDemand: at >= count && peer.id !== leader }));
+      const reported = book.peers([]);
+      const count = reported.length < meshMaxPeers ? Infinity : JOINER_LINK_COUNT;
+      return reported.map((peer, at) => ({
+        ...peer,
+        isOnDemand: at >= count && peer.id !== leader,
+      }));
     }
     const { voters } = consensus.status();
     const situation = { self, members, voters, leader, areVerdictsOutdated, meshMaxPeers };

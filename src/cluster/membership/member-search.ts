@@ -3,7 +3,7 @@
  * do after a restart. The cluster state then has the old addresses, and without a leader it cannot change.
  *
  * A member without a leader asks the peers at the addresses of its configuration. It tells them where it
- * is itself, and they answer with their own address and those of all members that have asked. So one
+ * is itself, and they respond with their own address and those of all members that have asked. So one
  * address that leads to a member is enough for all.
  */
 import { repeat, type Clock, type Timer } from '../../base/clock.ts';

@@ -16,7 +16,7 @@ import {
 } from '../../base/calls/peer-call.ts';
 import type { TreeOptions } from '../../base/calls/relay-tree.ts';
 import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
-import type { CacheUsage, SegmentCheck, SegmentKey } from '../../cache/segment-store.ts';
+import type { CacheUsage, SegmentCheck, SegmentKey } from '../../cache/segment-cache.ts';
 import type { VersionName } from '../../cache/index/open-reads.ts';
 import type { ReplacedReport } from '../../upkeep/retention/versions/dead-versions.ts';
 import type { PeerUsage } from '../../upkeep/retention/usage/cached-bytes.ts';
@@ -34,7 +34,7 @@ import { type Lease, LEASE_DEADLINE_MS, type LeaseRequest } from './limits/lease
 import type { LargestParts, PartDemand } from '../../cache/plan/part-room.ts';
 import type { RoomLimit } from '../../load/job/room/rooms.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
-import type { PlannedAnswers, PlannedOutcome } from '../../load/job/plan/planned-owners.ts';
+import type { PlannedResponses, PlannedOutcome } from '../../load/job/plan/planned-owners.ts';
 import type * as heir from '../../load/job/owner/inheritance.ts';
 import type * as task from '../../load/job/protocol.ts';
 import type { JobState, JobStatus } from '../../load/job/report/job-status.ts';
@@ -105,7 +105,7 @@ export const PEER_CALLS = {
   attributes: call<SegmentKey, ObjectAttributes | undefined>('object.told', 10_000),
   deletedCandidates: call<ScanRequest, Records>('deleted.candidates', WHOLE_CACHE_MS),
   deletedRemove: call<Records>('deleted.remove', WHOLE_CACHE_MS),
-  planTasks: call<{ id: string; batch: task.TaskBatch }, PlannedAnswers>('plan.tasks', 30_000),
+  planTasks: call<{ id: string; batch: task.TaskBatch }, PlannedResponses>('plan.tasks', 30_000),
   /** The peer reads the names of what would be evicted from its disk. */
   planEnd: call<{ id: string }, PlannedOutcome>('plan.end', 60_000),
   roomLimit: call<{ paths: readonly string[] }, RoomLimit>('room.limit', 2000),

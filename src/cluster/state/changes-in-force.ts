@@ -22,14 +22,14 @@ export interface LaterChanges {
   readonly marks: readonly ChangeMark[];
 }
 
-export interface ChangeNews extends LaterChanges {
+export interface ChangeNotice extends LaterChanges {
   /** Paths of new intents. */
   readonly begun: readonly string[];
 }
 
 export class ChangesInForce {
   readonly #source: Source;
-  readonly #listeners = new Set<(news: ChangeNews) => void>();
+  readonly #listeners = new Set<(news: ChangeNotice) => void>();
   #log = NO_CHANGES;
   #open: ReadonlySet<string> = new Set();
   /** The newest number, by path. */
@@ -94,7 +94,7 @@ export class ChangesInForce {
   }
 
   /** Calls the listener for each new revision, before anybody can look at that. */
-  onChange(listener: (news: ChangeNews) => void): () => void {
+  onChange(listener: (news: ChangeNotice) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }

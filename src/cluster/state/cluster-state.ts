@@ -199,7 +199,7 @@ export function parseState(serialized: string): ClusterState {
   };
 }
 
-/** The result of applying a command: the next state, and the answer to the proposer. */
+/** The result of applying a command: the next state, and the response to the proposer. */
 export interface Applied {
   readonly state: ClusterState;
   readonly result: CommandResult;

@@ -235,7 +235,7 @@ export interface ScheduleResult {
   readonly job?: SubmitResult;
 }
 
-/** What `apply` answers to the proposer. A refusal is the same on every peer, too. */
+/** What `apply` returns to the proposer. A refusal is the same on every peer, too. */
 export type CommandResult =
   | { readonly ok: true; readonly value: unknown }
   | { readonly ok: false; readonly error: WireError };

@@ -1,5 +1,5 @@
 /**
- * Many roots, such as the paths of a load, each with everything below it. Answers whether a path is
+ * Many roots, such as the paths of a load, each with everything below it. Tells whether a path is
  * covered in a time that does not depend on the number of roots.
  */
 
@@ -9,7 +9,7 @@ export class RootSet {
   readonly #roots: readonly string[];
   /** All roots begin with this text. It tells most loads of different directories apart. */
   readonly #prefix: string;
-  /** Made by the first question that the prefix does not answer. */
+  /** Made by the first question that the prefix does not respond. */
   #set: ReadonlySet<string> | undefined;
 
   private constructor(roots: readonly string[]) {

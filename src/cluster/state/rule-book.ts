@@ -28,7 +28,7 @@ export class RuleBook {
 
   /**
    * Path of the innermost rule at or above `path`; empty when there is none. The same rules apply to all
-   * paths with the same answer.
+   * paths with the same response.
    */
   groupOf(path: string): string {
     if (this.#byPath.size === 0) return '';

@@ -17,7 +17,7 @@ import {
   readU64,
   REQUEST_MAX_BYTES,
   responseHead,
-  UNANSWERED,
+  WITHOUT_RESPONSE,
 } from './protocol.ts';
 import type { Counters } from '../settings.ts';
 import { stopBlocking, system } from './system.ts';
@@ -202,7 +202,7 @@ export class Channel {
       if (this.#pending.has(request)) onFailure(request, thrown);
       request.fail((thrown instanceof RingloadError && ERRNO_OF[thrown.code]) || ERRNO.EIO);
     };
-    if (!UNANSWERED.has(opcode)) this.#pending.add(request);
+    if (!WITHOUT_RESPONSE.has(opcode)) this.#pending.add(request);
     const operation = operations[opcode];
     try {
       if (operation) operation(request, buffer.subarray(IN_HEAD_BYTES, length))?.catch(failed);

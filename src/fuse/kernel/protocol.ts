@@ -1,5 +1,5 @@
 /** The messages of the kernel's FUSE protocol (`linux/fuse.h`), for little-endian hosts. No I/O. */
-import type { KernelFacts, MountSettings } from '../settings.ts';
+import type { KernelFacts, FuseSettings } from '../settings.ts';
 
 export const OP = {
   LOOKUP: 1,
@@ -32,7 +32,11 @@ export const OP = {
 } as const;
 
 /** Requests that get no response. */
-export const UNANSWERED: ReadonlySet<number> = new Set([OP.FORGET, OP.BATCH_FORGET, OP.INTERRUPT]);
+export const WITHOUT_RESPONSE: ReadonlySet<number> = new Set([
+  OP.FORGET,
+  OP.BATCH_FORGET,
+  OP.INTERRUPT,
+]);
 
 export const OPEN_FLAG = { KEEP_CACHE: 1 << 1, NOFLUSH: 1 << 5 } as const;
 
@@ -80,7 +84,7 @@ export interface Attributes {
   readonly mtimeMs: number;
 }
 
-export type Owner = Pick<MountSettings, 'uid' | 'gid' | 'fileMode' | 'dirMode'>;
+export type Owner = Pick<FuseSettings, 'uid' | 'gid' | 'fileMode' | 'dirMode'>;
 
 /** Exact below 2^53. */
 export function readU64(bytes: Buffer, at: number): number {
@@ -109,7 +113,7 @@ export function responseHead(unique: bigint, errno: number, bodyBytes: number): 
 /** The response to INIT, and what that request says about the kernel. */
 export function negotiate(
   body: Buffer,
-  { write }: Pick<MountSettings, 'write'>,
+  { write }: Pick<FuseSettings, 'write'>,
 ): { response: Buffer; kernel: KernelFacts } {
   // The mount has `default_permissions`, without which the kernel maps no ids.
   const checksModes = write?.isForAll !== true;

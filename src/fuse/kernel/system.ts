@@ -10,9 +10,9 @@ import {
   REQUEST_MAX_BYTES,
   responseHead,
   TRANSFER_MAX_BYTES,
-  UNANSWERED,
+  WITHOUT_RESPONSE,
 } from './protocol.ts';
-import type { MountSettings } from '../settings.ts';
+import type { FuseSettings } from '../settings.ts';
 
 interface Koffi {
   load(path: null): { func(prototype: string): (...args: unknown[]) => number };
@@ -80,7 +80,7 @@ function declare(koffi: Koffi) {
  * Mounts by the system call where that is allowed, else through `fusermount3`.
  * @returns the descriptor of the connection. Reads of it block until {@link stopBlocking}.
  */
-export function mountDevice(settings: MountSettings): number {
+export function mountDevice(settings: FuseSettings): number {
   const { path, mountpoint, allowOther, write } = settings;
   const { mount } = system();
   const options = [
@@ -216,13 +216,13 @@ export function failRequests(fd: number, errno: number): number | 'ended' {
   for (let count = 0; ;) {
     const length = system().read(fd, request, request.length);
     if (length <= 0) return length === -ENODEV ? 'ended' : count;
-    if (UNANSWERED.has(request.readUInt32LE(4))) continue;
-    tellKernel(fd, responseHead(request.readBigUInt64LE(8), errno, 0));
+    if (WITHOUT_RESPONSE.has(request.readUInt32LE(4))) continue;
+    writeToKernel(fd, responseHead(request.readBigUInt64LE(8), errno, 0));
     count++;
   }
 }
 
-export function tellKernel(fd: number, message: Buffer): void {
+export function writeToKernel(fd: number, message: Buffer): void {
   try {
     writevSync(fd, [message]);
   } catch {
@@ -245,7 +245,7 @@ export function cloneDevice(fd: number): number | undefined {
   return undefined;
 }
 
-export interface MountEntry {
+export interface FuseMountEntry {
   readonly mountpoint: string;
   readonly path: string;
   /** `major:minor`, which is the same for all bind mounts of one mount. */
@@ -256,7 +256,7 @@ export interface MountEntry {
 }
 
 /** The mounts of Ringload that this process sees, in the order in which they were made. */
-export function listMounts(): MountEntry[] {
+export function listFuseMounts(): FuseMountEntry[] {
   if (process.platform !== 'linux') return [];
   const plain = (text = ''): string =>
     text.replace(/\\([0-7]{3})/g, (_all, octal: string) => String.fromCharCode(parseInt(octal, 8)));
@@ -276,7 +276,7 @@ export function listMounts(): MountEntry[] {
 
 /** Of the topmost mount at a folder. */
 export function deviceAt(mountpoint: string): string | undefined {
-  return listMounts().findLast((entry) => entry.mountpoint === mountpoint)?.device;
+  return listFuseMounts().findLast((entry) => entry.mountpoint === mountpoint)?.device;
 }
 
 function busy(mountpoint: string): RingloadError {

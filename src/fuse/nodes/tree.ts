@@ -32,10 +32,10 @@ import { isAlias } from './names.ts';
 import { directoryFacts, nameOf, type Node, type NodeTable } from './node-table.ts';
 import { retried } from '../../client/retried.ts';
 import { MINOR } from '../kernel/protocol.ts';
-import type { Counters, KernelFacts, MountSettings } from '../settings.ts';
+import type { Counters, KernelFacts, FuseSettings } from '../settings.ts';
 
 export interface TreeOptions {
-  readonly settings: Pick<MountSettings, 'refreshMs' | 'timeoutMs'>;
+  readonly settings: Pick<FuseSettings, 'refreshMs' | 'timeoutMs'>;
   readonly kernel: Pick<KernelFacts, 'minor'>;
   readonly table: NodeTable;
   readonly client: Pick<RingloadClient, 'stat' | 'children' | 'listFiles'>;
@@ -221,7 +221,7 @@ export class Tree {
     if (newCount > 0 && this.#changes.slice(-newCount).some(touches)) return 0;
     const { freshness } = this.rules.effective(path);
     const isBounded = freshness !== undefined && freshness !== 'immutable';
-    // The peer's answer may be as old as the rule allows, so nothing is left for the kernel. The name of
+    // The peer's response may be as old as the rule allows, so nothing is left for the kernel. The name of
     // a directory has no version, and its lookup would cost each open two requests to the store.
     if (isBounded && isLoaded !== 'directory') return 0;
     if (!isBounded && isLoaded !== false && this.areChangesReported) return Infinity;

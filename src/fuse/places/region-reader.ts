@@ -5,7 +5,7 @@
  */
 import { readv } from 'node:fs';
 import { nativeCrc32c } from '../../cache/io/checksums/native-crc32c.ts';
-import { CHECKSUM_BLOCK_BYTES } from '../../cache/segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES } from '../../cache/segment-cache.ts';
 import { crc32cOf } from '../../cache/io/checksums/folding-memory.ts';
 import type { Extent } from '../../base/net/places.ts';
 

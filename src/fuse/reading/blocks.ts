@@ -9,11 +9,11 @@ import type { Channel } from '../kernel/channel.ts';
 import type { Node } from '../nodes/node-table.ts';
 import type { Peers } from '../../client/peers.ts';
 import { TRANSFER_MAX_BYTES } from '../kernel/protocol.ts';
-import type { MountSettings } from '../settings.ts';
+import type { FuseSettings } from '../settings.ts';
 import { newSlabMemory } from './slab-memory.ts';
 
 export interface BlocksOptions {
-  readonly settings: Pick<MountSettings, 'readAheadBytes' | 'timeoutMs'>;
+  readonly settings: Pick<FuseSettings, 'readAheadBytes' | 'timeoutMs'>;
   readonly peers: Pick<Peers, 'read' | 'readFiles'>;
   readonly channel: Pick<Channel, 'store'>;
 }

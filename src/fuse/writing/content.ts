@@ -19,7 +19,7 @@ import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { entityTagOf } from '../../http/contract/conditions.ts';
 import type { Node } from '../nodes/node-table.ts';
 import type { Peers } from '../../client/peers.ts';
-import type { MountSettings } from '../settings.ts';
+import type { FuseSettings } from '../settings.ts';
 import type { PartUpload } from './part-upload.ts';
 import { PART_BYTES, type Spool, type SpoolFile } from './spool.ts';
 import type { Expected, Source, Uploads } from './uploads.ts';
@@ -28,7 +28,7 @@ export interface ContentParts {
   readonly spool: Spool;
   readonly uploads: Pick<Uploads, 'put' | 'load' | 'beginAhead' | 'sendAhead' | 'drop'>;
   readonly peers: Pick<Peers, 'read'>;
-  readonly settings: MountSettings;
+  readonly settings: FuseSettings;
 }
 
 /** The version of the file that the store has now. */

@@ -41,8 +41,8 @@ export class PartUpload {
 
   /** Sends a whole part in the background, once. After a failure, the rest is left to {@link finish}. */
   offer(index: number, send: SendPart): void {
-    const isInVain = this.#wastedCount > WASTED_FREE_COUNT + this.#offered.size / 2;
-    if (!this.#takesOffers || isInVain || this.#offered.has(index)) return;
+    const isWasteful = this.#wastedCount > WASTED_FREE_COUNT + this.#offered.size / 2;
+    if (!this.#takesOffers || isWasteful || this.#offered.has(index)) return;
     this.#offered.add(index);
     this.#waiting.push(() => this.#send(index, send));
     this.#startWaiting();

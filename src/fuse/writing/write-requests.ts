@@ -12,10 +12,10 @@ import { Exchanger, type PeerRequest } from '../../client/exchange.ts';
 import type { WriteOutcome } from '../../http/contract/services.ts';
 import type { Peers } from '../../client/peers.ts';
 import { retried } from '../../client/retried.ts';
-import type { MountSettings } from '../settings.ts';
+import type { FuseSettings } from '../settings.ts';
 
 export interface WriteRequestsOptions {
-  readonly settings: MountSettings;
+  readonly settings: FuseSettings;
   readonly token: () => string | undefined;
   readonly ca: string | undefined;
   readonly peers: Pick<Peers, 'status'>;

@@ -29,7 +29,7 @@ import {
   verboseOf,
   type LoadRef,
 } from './load-request.ts';
-import { replyNoJob, stopAnswer, submitMessage } from './load.ts';
+import { replyNoJob, stopResponse, submitMessage } from './load.ts';
 
 /** Alluxio never published the bodies of these responses, so they are defined here. */
 export const MASTER_ROUTES = [
@@ -65,7 +65,7 @@ export const MASTER_ROUTES = [
 
   foreignRoute('POST /api/v1/master/stop_job/load', 'load', async (ctx, deps) => {
     const ref = jobRefOf(ctx, await readOptionalJsonObject(ctx, deps));
-    return stopAnswer(nameOf(ref), await ctx.state.services.jobs.stop(ref));
+    return stopResponse(nameOf(ref), await ctx.state.services.jobs.stop(ref));
   }),
 
   foreignRoute('GET /api/v1/master/list_job', 'read', async (ctx) => {
@@ -136,7 +136,7 @@ async function pathOf(ctx: HttpContext, deps: HttpDeps): Promise<string> {
   return canonicalLoadPath(rawPathOf(ctx.state, await readOptionalJsonObject(ctx, deps)));
 }
 
-/** With `options.sync` the answer comes when the load has ended, or after this time. */
+/** With `options.sync` the response comes when the load has ended, or after this time. */
 const SYNC_MAX_MS = 7 * 24 * 3_600_000;
 
 /**

@@ -80,7 +80,7 @@ export function pathsRefOf(state: State, given: readonly unknown[]): LoadRef {
   return paths.length === 1 ? { path } : { paths };
 }
 
-/** The name of the load in answers: its path, its paths, or the path of its index file. */
+/** The name of the load in responses: its path, its paths, or the path of its index file. */
 export function loadName(ref: LoadRef): string {
   if ('index' in ref) return ref.index;
   return 'path' in ref ? ref.path : ref.paths.join(',');

@@ -38,8 +38,8 @@ import {
   type ReportFormat,
 } from './load-request.ts';
 
-/** With these errors the cluster did not decide, so the answer is an error status and not a refusal. */
-const NO_ANSWER: ReadonlySet<ErrorCode> = new Set([
+/** With these errors the cluster did not decide, so the response is an error status and not a refusal. */
+const NO_RESPONSE: ReadonlySet<ErrorCode> = new Set([
   'no_leader',
   'not_leader',
   'peer_unreachable',
@@ -128,12 +128,12 @@ async function workerResponse(
     case 'submit':
       return submit(ctx, deps, path, specInputOf(ctx.state, body));
     case 'stop':
-      return stopAnswer(path, await ctx.state.services.jobs.stop(ref));
+      return stopResponse(path, await ctx.state.services.jobs.stop(ref));
     case 'progress': {
       const format = formatOf(query, body) ?? 'TEXT';
       const verbose = verboseOf(query, body, false);
       const status = await ctx.state.services.jobs.status(ref);
-      return progressAnswer(path, status, { format, verbose });
+      return progressResponse(path, status, { format, verbose });
     }
   }
 }
@@ -150,7 +150,7 @@ async function submit(
     return { success: true, jobId, path, message: submitMessage(path, jobId, outcome) };
   } catch (thrown) {
     const error = toRingloadError(thrown);
-    if (NO_ANSWER.has(error.code)) throw thrown;
+    if (NO_RESPONSE.has(error.code)) throw thrown;
     const reason = problemOf(thrown, ctx.state).detail;
     const message = `Failed to submit load job ${path}: ${reason}`;
     return { success: false, jobId: 'NONE', path, message };
@@ -164,14 +164,14 @@ export function submitMessage(path: string, jobId: string, outcome: SubmitOutcom
     : `Load already running for path '${path}' \n`;
 }
 
-export function stopAnswer(path: string, stopped: boolean): object {
+export function stopResponse(path: string, stopped: boolean): object {
   const message = stopped
     ? `Load '${path}' is successfully stopped.\n`
     : `Cannot find load job for path ${path}, it might have already been stopped or finished\n`;
   return { success: stopped, path, message };
 }
 
-function progressAnswer(
+function progressResponse(
   path: string,
   status: JobStatus | undefined,
   options: { readonly format: ReportFormat; readonly verbose: boolean },

@@ -25,7 +25,7 @@ export interface EntryFormat {
   readonly head: (entry: BatchEntry) => Uint8Array;
   /** Bytes of zeros behind the entry's own. */
   readonly padding: (length: number) => number;
-  /** Ends the answer. */
+  /** Ends the response. */
   readonly end: Uint8Array;
 }
 
@@ -105,7 +105,7 @@ export const FRAME_LENGTHS_BYTES = 12;
 
 /**
  * Entries as frames: the length of a head in 4 bytes, the length of the file's bytes in 8 bytes (both
- * big-endian), the head as JSON, the bytes. A frame of zeros ends the answer.
+ * big-endian), the head as JSON, the bytes. A frame of zeros ends the response.
  */
 export const FRAMES: EntryFormat = {
   type: 'application/vnd.ringload.frames',
@@ -114,8 +114,8 @@ export const FRAMES: EntryFormat = {
   end: Buffer.alloc(FRAME_LENGTHS_BYTES),
 };
 
-function frameHead({ length, ...told }: BatchEntry): Uint8Array {
-  const text = JSON.stringify(told);
+function frameHead({ length, ...reported }: BatchEntry): Uint8Array {
+  const text = JSON.stringify(reported);
   const textBytes = Buffer.byteLength(text);
   const frame = Buffer.allocUnsafe(FRAME_LENGTHS_BYTES + textBytes);
   frame.writeUInt32BE(textBytes, 0);

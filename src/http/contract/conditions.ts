@@ -70,7 +70,7 @@ const TWO_DIGITS = Array.from({ length: 60 }, (_, number) => String(number).padS
 let last = { day: Number.NaN, text: '' };
 
 /**
- * The same as `Date.toUTCString`, which takes longer than all else that is done for a short answer.
+ * The same as `Date.toUTCString`, which takes longer than all else that is done for a short response.
  * @param ms since 1970, a valid time
  */
 export function httpDate(ms: number): string {

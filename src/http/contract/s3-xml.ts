@@ -1,4 +1,4 @@
-/** The XML documents of S3 answers: errors, buckets and listings. Only this file escapes text. */
+/** The XML documents of S3 responses: errors, buckets and listings. Only this file escapes text. */
 import type { Field } from '../../base/http/header-map.ts';
 
 export interface ListedObject {
@@ -28,7 +28,7 @@ export interface ListingDocument {
   readonly encodedBlank?: string;
   readonly contents: readonly ListedObject[];
   readonly commonPrefixes: readonly string[];
-  /** Parameters of the request that the answer repeats, such as StartAfter. */
+  /** Parameters of the request that the response repeats, such as StartAfter. */
   readonly echoed: readonly Field[];
   /** Continuation token or marker of the next page. */
   readonly next?: string | undefined;
@@ -53,7 +53,7 @@ export function errorXml(code: string, message: string, fields: readonly Field[]
   return XML_HEAD + parent('Error', element('Code', code), element('Message', message), ...rest);
 }
 
-/** S3 answers with an empty element for us-east-1. */
+/** S3 responds with an empty element for us-east-1. */
 export function locationXml(region: string): string {
   return document('LocationConstraint', [region === 'us-east-1' ? '' : escapeXml(region)]);
 }

@@ -3,7 +3,7 @@ import type { AuditEntry } from '../../base/model/audit.ts';
 import type { Principal } from '../../read/rights/principal.ts';
 import type { ResolveLinks } from '../../read/rights/link-rights.ts';
 import type { JobId, LogIndex, PeerId } from '../../base/ids.ts';
-import type { CacheUsage } from '../../cache/segment-store.ts';
+import type { CacheUsage } from '../../cache/segment-cache.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { ClusterEvent } from '../../cluster/state/cluster-events.ts';
 import type { SubmitResult } from '../../cluster/state/commands.ts';
@@ -67,7 +67,7 @@ export interface JobService {
 export interface PlanService {
   /**
    * Tells what a submit of this load would do, and does nothing of it.
-   * @param withinMs after this time the answer covers the part of the listing that came so far
+   * @param withinMs after this time the response covers the part of the listing that came so far
    * @param mayLoad as for {@link JobService.submit}
    * @throws as a submit, and the reason of the signal once it is aborted
    */
@@ -215,13 +215,13 @@ export type MountAtPeer = ValueOf<typeof schemas.mountAtPeer>;
 export interface MountView extends MountRecord {
   /** `configuration`: the mount is only in the configuration of peers. */
   readonly source: 'cluster' | 'configuration';
-  /** Contains only the peers that answered and have the mount. */
+  /** Contains only the peers that responded and have the mount. */
   readonly peers: readonly MountAtPeer[];
 }
 
 export interface MountList {
   readonly mounts: readonly MountView[];
-  /** Members that did not answer. */
+  /** Members that did not respond. */
   readonly unanswered: readonly PeerId[];
 }
 
@@ -242,7 +242,7 @@ export type SentSettings = Readonly<Record<string, unknown>>;
 export interface MountService {
   list(): Promise<MountList>;
   /**
-   * Resolves when the mount is in force on all peers that answer. Adding the same mount again changes
+   * Resolves when the mount is in force on all peers that respond. Adding the same mount again changes
    * nothing.
    * @throws invalid_argument; conflict if the cluster has the mount with other settings, or a member is
    *   too old; no_leader

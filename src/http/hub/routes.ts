@@ -115,8 +115,10 @@ async function open(
 
 async function describe({ ctx, repositories, repository }: Asked): Promise<object> {
   const { id, commit, files, hub } = repository;
-  const told = hub?.info ? undefined : await repositories.ask(repository, `/revision/${commit}`);
-  const info = hub?.info ?? (told && essentialsOf(told.value as HubInfo));
+  const reported = hub?.info
+    ? undefined
+    : await repositories.ask(repository, `/revision/${commit}`);
+  const info = hub?.info ?? (reported && essentialsOf(reported.value as HubInfo));
   const hasSizes = isTrue(ctx.state.query.get('blobs'));
   const siblings = files.map(({ path: rfilename, size, oid: blobId, sha256 }) => {
     const lfs = sha256 === undefined ? undefined : { sha256, size, pointerSize: POINTER_BYTES };
@@ -184,29 +186,29 @@ async function describePaths({ ctx, deps, repository: { files } }: Asked): Promi
 async function listCommits({ ctx, repositories, repository }: Asked): Promise<object> {
   const { commit, hub } = repository;
   const query = new URLSearchParams(ctx.querystring).toString();
-  const told = await repositories.ask(repository, `/commits/${commit}?${query}`);
-  if (!told) {
+  const reported = await repositories.ask(repository, `/commits/${commit}?${query}`);
+  if (!reported) {
     const date = hub?.info?.['lastModified'] ?? new Date(0).toISOString();
     return [{ id: commit, title: '', message: '', authors: [], date }];
   }
-  const next = /\?.*/.exec(nextLinkIn(told.headers) ?? '')?.[0];
+  const next = /\?.*/.exec(nextLinkIn(reported.headers) ?? '')?.[0];
   if (next !== undefined) linkNext(ctx, next);
-  return told.value as object;
+  return reported.value as object;
 }
 
 /** The hub's branches and tags, each at the commit that this cluster serves for it. */
 async function listRefs({ ctx, reader, repositories, repository }: Asked): Promise<object> {
   const query = ctx.state.query.get('include_prs') === undefined ? '' : '?include_prs=1';
-  const [told, cached] = await Promise.all([
+  const [reported, cached] = await Promise.all([
     repositories.ask(repository, `/refs${query}`),
     repositories.cachedRefs(reader, repository),
   ]);
   const served = new Map([[DEFAULT_REVISION, repository.commit]]);
   for (const [name, { version, loadedBy }] of cached) {
-    if (isCommit(version) && (loadedBy !== undefined || !told)) served.set(name, version);
+    if (isCommit(version) && (loadedBy !== undefined || !reported)) served.set(name, version);
   }
   type Ref = Readonly<Record<'name' | 'ref' | 'targetCommit', string>>;
-  const ofHub = (told?.value ?? {}) as Partial<Record<string, readonly Ref[]>>;
+  const ofHub = (reported?.value ?? {}) as Partial<Record<string, readonly Ref[]>>;
   const lists = REF_LISTS.map((list) =>
     (ofHub[list] ?? []).map((ref) => {
       const name = served.has(ref.ref) ? ref.ref : ref.name;

@@ -11,7 +11,7 @@ import { parseJsonObject, type JsonObject } from '../contract/strict-json.ts';
 
 /** Enough for a body of 1 MiB over a slow network. */
 export const BODY_TIMEOUT_MS = 10_000;
-/** How much of a too large body is read and dropped before the answer, in multiples of the limit. */
+/** How much of a too large body is read and dropped before the response, in multiples of the limit. */
 const DISCARD_FACTOR = 8;
 
 /**

@@ -36,7 +36,7 @@ export interface HttpDeps {
   readonly clock: Clock;
   /** Ringload's version, which `/version` returns. */
   readonly version: string;
-  /** Called after each answer, for metrics. */
+  /** Called after each response, for metrics. */
   readonly onExchange: (exchange: HttpExchange) => void;
 }
 

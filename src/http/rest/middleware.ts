@@ -11,8 +11,8 @@ import { replyProblem } from './reply.ts';
 
 type HttpMiddleware = Middleware<HttpState>;
 
-/** Shorter answers are not counted: the system takes them at once. */
-const LARGE_ANSWER_LENGTH = 16 * 1024;
+/** Shorter responses are not counted: the system takes them at once. */
+const LARGE_RESPONSE_LENGTH = 16 * 1024;
 const REQUEST_ID = /^[A-Za-z0-9._:+/=-]{1,64}$/;
 
 export const NOSNIFF = ['X-Content-Type-Options', 'nosniff'] as const;
@@ -23,10 +23,10 @@ export function requestIdOf(given: string): string {
 }
 
 /**
- * The outermost middleware. It gives each request an id, logs and counts each answer, and converts
- * errors to answers.
+ * The outermost middleware. It gives each request an id, logs and counts each response, and converts
+ * errors to responses.
  */
-export function answerErrors(deps: HttpDeps, port: PortRole): HttpMiddleware {
+export function respondToErrors(deps: HttpDeps, port: PortRole): HttpMiddleware {
   const { pathOfBucket = () => undefined } = deps.services;
   return async (ctx, next) => {
     ctx.state.requestId = requestIdOf(ctx.get('X-Request-Id'));
@@ -55,9 +55,9 @@ export function answerErrors(deps: HttpDeps, port: PortRole): HttpMiddleware {
     });
     try {
       await next();
-      if (typeof ctx.body === 'string' && ctx.body.length >= LARGE_ANSWER_LENGTH) {
+      if (typeof ctx.body === 'string' && ctx.body.length >= LARGE_RESPONSE_LENGTH) {
         deps.requestLimits.held.of(ctx.res)(ctx.body.length);
-        // A client that accepts nothing must not keep its answer in memory for ever.
+        // A client that accepts nothing must not keep its response in memory for ever.
         ctx.res.setTimeout(WRITE_STALL_MAX_MS);
       }
     } catch (thrown) {

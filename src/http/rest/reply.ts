@@ -11,7 +11,7 @@ const REPEAT_MS = 5000;
 
 /** Sends a text without changing it. */
 export function replyText(ctx: HttpContext, type: string, body: string): void {
-  // ctx.type would add a charset, which Alluxio's answers do not have.
+  // ctx.type would add a charset, which Alluxio's responses do not have.
   ctx.set('Content-Type', type);
   ctx.body = body;
 }
@@ -22,7 +22,7 @@ export function replyJson(ctx: HttpContext, value: unknown, status = 200): void 
 }
 
 /**
- * Answers with the error document for `thrown`.
+ * Responds with the error document for `thrown`.
  * @returns the document, for the log
  */
 export function replyProblem(ctx: HttpContext, thrown: unknown): Problem {

@@ -1,7 +1,7 @@
 /**
- * Limits for requests whose work or answer is large: lists of files and jobs, and streams over a whole
+ * Limits for requests whose work or response is large: lists of files and jobs, and streams over a whole
  * path. What exceeds a limit is refused with 503 and Retry-After. All other requests, such as health
- * checks, have no limit, so they are answered while a crowd of clients lists files.
+ * checks, have no limit, so they are served while a crowd of clients lists files.
  */
 import { ByteRoom } from '../../base/limits/byte-room.ts';
 import type { ServerResponse } from 'node:http';
@@ -10,8 +10,8 @@ import { OVERLOADED, WorkLimit } from '../../base/limits/work-limit.ts';
 import { RefusedRequest } from './problem.ts';
 import type { FileService, HttpServices, JobService } from '../contract/services.ts';
 
-/** An answer costs about 1 MB of memory while it is built. */
-const ANSWER_MAX_COUNT = 8;
+/** A response costs about 1 MB of memory while it is built. */
+const RESPONSE_MAX_COUNT = 8;
 /** A stream reads catalogues and the under store for as long as its path has files. */
 const STREAM_MAX_COUNT = 16;
 /** Each reads ahead of its client: see `src/read/engine/gatherer.ts`. */
@@ -30,7 +30,7 @@ export class RequestLimits {
   readonly streams: WorkLimit;
   /** For clients that follow events. */
   readonly watches: WorkLimit;
-  /** For answers with many files. */
+  /** For responses with many files. */
   readonly batches: WorkLimit;
   /** For plans of loads. */
   readonly plans: WorkLimit;
@@ -45,9 +45,9 @@ export class RequestLimits {
     this.streams = new WorkLimit(clock, { runningMaxCount: STREAM_MAX_COUNT, refusal });
     this.batches = new WorkLimit(clock, { runningMaxCount: BATCH_MAX_COUNT, refusal });
     this.plans = new WorkLimit(clock, { runningMaxCount: PLAN_MAX_COUNT, refusal });
-    this.directories = new WorkLimit(clock, { runningMaxCount: ANSWER_MAX_COUNT, refusal });
-    this.#files = new WorkLimit(clock, { runningMaxCount: ANSWER_MAX_COUNT, refusal });
-    this.#jobs = new WorkLimit(clock, { runningMaxCount: ANSWER_MAX_COUNT, refusal });
+    this.directories = new WorkLimit(clock, { runningMaxCount: RESPONSE_MAX_COUNT, refusal });
+    this.#files = new WorkLimit(clock, { runningMaxCount: RESPONSE_MAX_COUNT, refusal });
+    this.#jobs = new WorkLimit(clock, { runningMaxCount: RESPONSE_MAX_COUNT, refusal });
   }
 
   /** The same services. Their calls with large results wait for their turn, and may be refused. */
@@ -79,7 +79,7 @@ export class RequestLimits {
   }
 }
 
-/** Counts what requests keep in memory: their bodies, and answers that clients have not read yet. */
+/** Counts what requests keep in memory: their bodies, and responses that clients have not read yet. */
 export class HeldBytes extends ByteRoom {
   get isFull(): boolean {
     return !this.fits(1);
@@ -100,7 +100,7 @@ export class HeldBytes extends ByteRoom {
   }
 }
 
-/** The answer 503 with Retry-After. */
+/** The response 503 with Retry-After. */
 export function refusal(): RefusedRequest {
   return new RefusedRequest(503, 'overloaded', OVERLOADED);
 }

@@ -69,7 +69,7 @@ export class Authenticator {
     this.#verifier = new SignatureVerifier({ ...clients, wallMs });
   }
 
-  /** From now on, only these clients are answered. */
+  /** From now on, only these clients are served. */
   replace(clients: S3Clients): void {
     this.#clients = clients;
     this.#ownHost = undefined;

@@ -14,7 +14,7 @@ import { groupOf } from '../../stores/browse.ts';
 import { comparePaths } from '../../stores/path.ts';
 import type { BrowsedObject } from '../../stores/under-store.ts';
 import type { Bucket, BucketMount } from '../contract/buckets.ts';
-import { xmlAnswer, type S3Answer } from './message.ts';
+import { xmlResponse, type S3Response } from './message.ts';
 import { S3Error } from './s3-error.ts';
 import { queryValue, type Target } from './target.ts';
 import { listingXml, type ListedObject, type Owner } from '../contract/s3-xml.ts';
@@ -47,7 +47,11 @@ export const OWNER: Owner = { id: 'ringload', displayName: 'ringload' };
 const FROM_CACHE: Field = ['x-ringload-listing', 'cached'];
 
 /** @param bucket as the caller sees it. @throws S3Error, ufs_* */
-export async function listObjects(names: Names, bucket: Bucket, target: Target): Promise<S3Answer> {
+export async function listObjects(
+  names: Names,
+  bucket: Bucket,
+  target: Target,
+): Promise<S3Response> {
   const apiVersion = versionOf(target);
   const prefix = queryValue(target, 'prefix') ?? '';
   const delimiter = queryValue(target, 'delimiter') ?? '';
@@ -79,8 +83,8 @@ export async function listObjects(names: Names, bucket: Bucket, target: Target):
     isTruncated,
     ...(isTruncated && last !== undefined && { next: apiVersion === 2 ? tokenOf(last) : last }),
   });
-  const answer = xmlAnswer(200, xml);
-  return page.isCached ? { ...answer, headers: [...answer.headers, FROM_CACHE] } : answer;
+  const response = xmlResponse(200, xml);
+  return page.isCached ? { ...response, headers: [...response.headers, FROM_CACHE] } : response;
 }
 
 /** Adds the keys of one mount to the page. If the page is full, only checks whether more follow. */

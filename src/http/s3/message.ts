@@ -1,6 +1,6 @@
 /**
- * Requests to the S3 endpoint and their answers as values. They contain no sockets, so that another
- * thread can receive the request and send the answer, and tests can create both.
+ * Requests to the S3 endpoint and their responses as values. They contain no sockets, so that another
+ * thread can receive the request and send the response, and tests can create both.
  */
 import { randomBytes } from 'node:crypto';
 import { textFor, type Principal } from '../../read/rights/principal.ts';
@@ -19,7 +19,7 @@ export interface S3Request {
   readonly body?: AsyncIterable<Uint8Array>;
 }
 
-export interface S3Answer {
+export interface S3Response {
   readonly status: number;
   /** Includes `content-length` if the length is known, also for HEAD. */
   readonly headers: readonly Field[];
@@ -29,15 +29,15 @@ export interface S3Answer {
 }
 
 /** An XML document that may take longer than a client waits in silence. */
-export interface LongAnswer {
+export interface LongResponse {
   /** Rejects with an S3Error. */
-  readonly pending: Promise<S3Answer>;
+  readonly pending: Promise<S3Response>;
   /** The headers that are known so far. */
   earlyHeaders(): readonly Field[];
 }
 
-/** An answer with an XML document as its body. */
-export function xmlAnswer(status: number, xml: string): S3Answer {
+/** A response with an XML document as its body. */
+export function xmlResponse(status: number, xml: string): S3Response {
   const body = Buffer.from(xml);
   const headers: Field[] = [
     ['content-type', 'application/xml'],
@@ -46,7 +46,7 @@ export function xmlAnswer(status: number, xml: string): S3Answer {
   return { status, headers, body };
 }
 
-/** The headers that every answer has. */
+/** The headers that every response has. */
 export function commonHeaders(requestId: string): Field[] {
   return [
     ['x-amz-request-id', requestId],
@@ -72,11 +72,11 @@ export function newRequestId(): string {
 }
 
 /** The response to a request that has failed, with what the principal may see. Faults are logged. */
-export function refusalAnswer(
+export function refusalResponse(
   thrown: unknown,
   request: Pick<S3Request, 'method' | 'target'>,
   { requestId, principal, logger }: { requestId: string; principal: Principal; logger: Logger },
-): S3Answer {
+): S3Response {
   const error = toS3Error(thrown);
   const { code, message, stack } = toRingloadError(thrown);
   // S3 has no code for some faults of a store, such as a damaged file.
@@ -89,11 +89,11 @@ export function refusalAnswer(
   error.message = textFor(principal, error.message);
   const resource = request.target.split('?', 1)[0] ?? '/';
   const fields: Field[] = [...error.fields, ['Resource', resource], ['RequestId', requestId]];
-  const answer = xmlAnswer(error.status, errorXml(error.code, error.message, fields));
-  const headers = [...commonHeaders(requestId), ...error.headers, ...answer.headers];
+  const response = xmlResponse(error.status, errorXml(error.code, error.message, fields));
+  const headers = [...commonHeaders(requestId), ...error.headers, ...response.headers];
   if (error.status === 503) {
     const waitMs = announcedWaitMs(toRingloadError(error.cause)) ?? 1000;
     headers.push(['retry-after', String(Math.ceil(waitMs / 1000))]);
   }
-  return request.method === 'HEAD' ? { status: error.status, headers } : { ...answer, headers };
+  return request.method === 'HEAD' ? { status: error.status, headers } : { ...response, headers };
 }

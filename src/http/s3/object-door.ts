@@ -17,7 +17,7 @@ import { mayUse, NOBODY, type Principal } from '../../read/rights/principal.ts';
 import { bucketFor, pathOf, type Bucket } from '../contract/buckets.ts';
 import { principalOf, type Authenticator } from './authenticator.ts';
 import { listObjects } from './listing.ts';
-import { commonHeaders, newRequestId, refusalAnswer } from './message.ts';
+import { commonHeaders, newRequestId, refusalResponse } from './message.ts';
 import { headOfFound, headOfKnown, type ObjectCall } from './objects.ts';
 import { refuseSubResources, versionIdOf, partNumberOf, overridesOf } from './parameters.ts';
 import { noSuchBucket, S3Error } from './s3-error.ts';
@@ -143,6 +143,6 @@ function withCommonHeaders({ status, headers, fixed, range, bytes }: FileRespons
 
 function refusalOf({ head, principal, logger }: Asker, thrown: unknown): FileResponse {
   const who = { requestId: newRequestId(), principal, logger };
-  const { status, headers, body } = refusalAnswer(thrown, head, who);
+  const { status, headers, body } = refusalResponse(thrown, head, who);
   return { status, headers, bytes: body };
 }

@@ -115,7 +115,7 @@ export function verdictOf(
   });
 }
 
-/** The answer 304 if a condition asks for it. @throws S3Error (412) if a condition is not met */
+/** The response 304 if a condition asks for it. @throws S3Error (412) if a condition is not met */
 function refusalOf(record: FileRecord, headers: HeaderMap): FileResponse | undefined {
   if (!headers.hasConditions) return undefined;
   const verdict = verdictOf(record, headers);
@@ -226,7 +226,7 @@ function tellsChecksums(
   attributes: ObjectAttributes,
 ): boolean {
   const { source, sizeBytes, segmentSizeBytes } = found;
-  // An object of several segments is fetched in ranges, and answers to ranges give no checksums.
+  // An object of several segments is fetched in ranges, and responses to ranges give no checksums.
   if (source === 'ufs' || sizeBytes <= segmentSizeBytes) return true;
   return attributes.some(isChecksum);
 }

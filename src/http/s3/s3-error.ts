@@ -164,8 +164,8 @@ export function toWriteError(thrown: unknown): S3Error {
   if (thrown instanceof S3Error) return thrown;
   const error = toRingloadError(thrown);
   if (error.cause instanceof S3Error) return error.cause;
-  const told = error.details['s3Code'] as S3ErrorCode;
-  if (PASSED_ON.has(told)) return new S3Error(told, error.message, { cause: error });
+  const reported = error.details['s3Code'] as S3ErrorCode;
+  if (PASSED_ON.has(reported)) return new S3Error(reported, error.message, { cause: error });
   if (error.code === 'invalid_argument') {
     return new S3Error('InvalidArgument', error.message, { cause: error });
   }

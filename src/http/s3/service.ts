@@ -17,8 +17,8 @@ import type { UnderStores } from '../../stores/under-store.ts';
 import { principalOf, type Authenticator, type Call } from './authenticator.ts';
 import { bucketFor, bucketsOf, type Bucket } from '../contract/buckets.ts';
 import { listObjects, OWNER } from './listing.ts';
-import { commonHeaders, refusalAnswer, xmlAnswer } from './message.ts';
-import type { LongAnswer, S3Answer, S3Request } from './message.ts';
+import { commonHeaders, refusalResponse, xmlResponse } from './message.ts';
+import type { LongResponse, S3Response, S3Request } from './message.ts';
 import { refuseSubResources, bucketLimitOf } from './parameters.ts';
 import { noSuchBucket, S3Error, toS3Error } from './s3-error.ts';
 import { bucketOfHost, parseTarget, queryValue } from './target.ts';
@@ -39,7 +39,7 @@ export interface S3ServiceOptions {
   readonly logger: Logger;
 }
 
-/** A long answer is begun after this time. Until then an error still gets its own status. */
+/** A long response is begun after this time. Until then an error still gets its own status. */
 const SILENCE_MAX_MS = 3_000;
 
 export class S3Service {
@@ -53,12 +53,12 @@ export class S3Service {
     return bucketsOf(this.#options.stores);
   }
 
-  /** Never rejects: every error becomes an answer. */
-  async answer(request: S3Request): Promise<S3Answer> {
+  /** Never rejects: every error becomes a response. */
+  async respond(request: S3Request): Promise<S3Response> {
     const requestId = this.#options.newRequestId();
     let principal = NOBODY;
-    const refuse = (thrown: unknown): S3Answer =>
-      refusalAnswer(thrown, request, { requestId, principal, logger: this.#options.logger });
+    const refuse = (thrown: unknown): S3Response =>
+      refusalResponse(thrown, request, { requestId, principal, logger: this.#options.logger });
     try {
       const headers = new HeaderMap(request.headers);
       const named = bucketOfHost(headers.get('host'), this.#options.domain ?? '');
@@ -67,18 +67,18 @@ export class S3Service {
       const caller = this.#options.authenticator.authenticate({ method, target, headers });
       principal = principalOf(caller);
       const routed = await this.#route({ method, target, headers, caller, body });
-      const answer = 'pending' in routed ? await this.#inTime(routed, refuse) : routed;
-      return { ...answer, headers: [...commonHeaders(requestId), ...answer.headers] };
+      const response = 'pending' in routed ? await this.#inTime(routed, refuse) : routed;
+      return { ...response, headers: [...commonHeaders(requestId), ...response.headers] };
     } catch (thrown) {
       return refuse(thrown);
     }
   }
 
   /**
-   * The whole answer if it is ready soon. Otherwise, as in S3, the status 200 and the XML declaration;
+   * The whole response if it is ready soon. Otherwise, as in S3, the status 200 and the XML declaration;
    * the document follows, and it is an error document if the request fails.
    */
-  async #inTime(long: LongAnswer, refuse: (thrown: unknown) => S3Answer): Promise<S3Answer> {
+  async #inTime(long: LongResponse, refuse: (thrown: unknown) => S3Response): Promise<S3Response> {
     const whole = await within(this.#options.clock, SILENCE_MAX_MS, long.pending);
     if (whole) return whole;
     return {
@@ -96,7 +96,7 @@ export class S3Service {
     };
   }
 
-  async #route(call: Call): Promise<S3Answer | LongAnswer> {
+  async #route(call: Call): Promise<S3Response | LongResponse> {
     const { method, target } = call;
     const isWrite = method === 'PUT' || method === 'POST' || method === 'DELETE';
     if (method !== 'GET' && method !== 'HEAD' && !isWrite) throw notAllowed();
@@ -104,13 +104,13 @@ export class S3Service {
     const bucket = this.#buckets.get(target.bucket);
     if (!bucket) throw noSuchBucket(target.bucket);
     // The one GET of a key that comes here is for the parts of an upload.
-    if (isWrite || target.key !== '') return this.#options.writes.answer(call, bucket);
+    if (isWrite || target.key !== '') return this.#options.writes.respond(call, bucket);
     const seen = bucketFor(principalOf(call.caller), bucket);
     if (seen.mounts.length === 0) throw new S3Error('AccessDenied');
     return this.#bucket(call, seen);
   }
 
-  #listBuckets({ method, target, caller }: Call): S3Answer {
+  #listBuckets({ method, target, caller }: Call): S3Response {
     if (method !== 'GET') throw notAllowed();
     refuseSubResources(target);
     const prefix = queryValue(target, 'prefix');
@@ -124,7 +124,7 @@ export class S3Service {
       .filter((name) => name > token && name.startsWith(prefix ?? ''));
     const buckets = names.slice(0, maxCount).map((name) => ({ name, createdMs: 0 }));
     const next = names.length > buckets.length ? buckets.at(-1)?.name : undefined;
-    return xmlAnswer(200, bucketsXml({ owner: OWNER, buckets, prefix, next }));
+    return xmlResponse(200, bucketsXml({ owner: OWNER, buckets, prefix, next }));
   }
 
   #namesFor({ caller }: Call): PermittedNames {
@@ -132,14 +132,14 @@ export class S3Service {
     return new PermittedNames(files, principalOf(caller), linkResolver(stores, clock));
   }
 
-  async #bucket(call: Call, bucket: Bucket): Promise<S3Answer> {
+  async #bucket(call: Call, bucket: Bucket): Promise<S3Response> {
     const { method, target } = call;
     const { region } = this.#options;
     if (method === 'HEAD') {
       await this.#requireBucket(call, bucket);
       return { status: 200, headers: [['x-amz-bucket-region', region]] };
     }
-    if (queryValue(target, 'location') !== undefined) return xmlAnswer(200, locationXml(region));
+    if (queryValue(target, 'location') !== undefined) return xmlResponse(200, locationXml(region));
     refuseSubResources(target);
     return listObjects(this.#namesFor(call), bucket, target);
   }

@@ -17,8 +17,8 @@ import {
   isSameKey,
   type Reservation,
   type SegmentKey,
-  type SegmentStore,
-} from '../../cache/segment-store.ts';
+  type SegmentCache,
+} from '../../cache/segment-cache.ts';
 import type { Filled } from './data-plane.ts';
 import type { Attempt, FillRuns, Received } from './fill-runs.ts';
 import { admissionOf, isSmallObject, storeSourceOf } from './load-request.ts';
@@ -27,9 +27,9 @@ import type { SilentPeers } from './peers/silent-peers.ts';
 import { Urgency } from './urgency.ts';
 
 export interface FillGroupsOptions {
-  readonly store: SegmentStore;
+  readonly cache: SegmentCache;
   readonly runs: FillRuns;
-  readonly mutes: SilentPeers;
+  readonly silentPeers: SilentPeers;
   readonly isLoadedAlone: (key: SegmentKey) => boolean;
 }
 
@@ -116,7 +116,7 @@ export class FillGroups {
     }
     try {
       const { key, lengthBytes, job } = request;
-      const reservation = this.#options.store.reserveNew(
+      const reservation = this.#options.cache.reserveNew(
         key,
         lengthBytes,
         job,
@@ -135,17 +135,17 @@ export class FillGroups {
     urgency: Urgency,
     loading: Loading<Request>,
   ): Promise<void> {
-    const { store } = this.#options;
+    const { cache } = this.#options;
     const { key, lengthBytes, job } = request;
     try {
-      const segment = await store.lookup(key);
+      const segment = await cache.lookup(key);
       if (segment?.lengthBytes === lengthBytes) {
         loading.ended.push(this.#end(request, { segment, filled: false, own: false }));
         return;
       }
       // The cache may have to wait for the regions that these fills have reserved.
       this.#fill(loading);
-      const reservation = await store.reserve(key, lengthBytes, job, admissionOf(request));
+      const reservation = await cache.reserve(key, lengthBytes, job, admissionOf(request));
       loading.fills.push(attemptOf(request, urgency, reservation));
     } catch (thrown) {
       this.#refused(request, loading, thrown);
@@ -167,7 +167,7 @@ export class FillGroups {
     if (!isUsual(request) || this.#claims.has(key.path) || this.#options.isLoadedAlone(key))
       return undefined;
     const endpoint = request.peerEndpoints[0];
-    if (endpoint !== undefined && this.#options.mutes.isSilent(endpoint)) return undefined;
+    if (endpoint !== undefined && this.#options.silentPeers.isSilent(endpoint)) return undefined;
     const urgency = new Urgency(false, request.share);
     this.#claims.set(key.path, { key, urgency, waiters: undefined });
     return urgency;

@@ -6,7 +6,7 @@
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { failpoint, pausePoint } from '../../base/failpoint.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
-import type { Reservation } from '../../cache/segment-store.ts';
+import type { Reservation } from '../../cache/segment-cache.ts';
 import type { Bandwidth } from './limits/bandwidth.ts';
 import { fillEach, type DataPlane, type FillCommand, type FillResult } from './data-plane.ts';
 import type { Filled, OnFilled } from './data-plane.ts';

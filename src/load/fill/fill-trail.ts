@@ -6,7 +6,7 @@
  * without that checksum is thrown away.
  */
 import { RingloadError } from '../../base/errors.ts';
-import { CHECKSUM_BLOCK_BYTES, type SegmentChecksums } from '../../cache/segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES, type SegmentChecksums } from '../../cache/segment-cache.ts';
 import { TrailMemory } from './trail-memory.ts';
 
 export interface TrailPlace {
@@ -120,7 +120,7 @@ export class FillTrail {
     if (isFirst) this.#onBegun();
   }
 
-  /** No thread receives the body at the moment: an answer has ended, or broke off. */
+  /** No thread receives the body at the moment: a response has ended, or broke off. */
   rest(): void {
     this.#attach = undefined;
   }

@@ -15,8 +15,8 @@ import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { type Clock, type Timer, within } from '../../base/clock.ts';
 import type { ByteRange } from '../../base/http/byte-range.ts';
 import type { PeerId } from '../../base/ids.ts';
-import type { SegmentChecksums, SegmentKey, SegmentStore } from '../../cache/segment-store.ts';
-import { HELD_PATH } from '../../cache/segment-store.ts';
+import type { SegmentChecksums, SegmentKey, SegmentCache } from '../../cache/segment-cache.ts';
+import { HELD_PATH } from '../../cache/segment-cache.ts';
 import type { ExtentWriter } from './data-plane.ts';
 import type { Twin, Twins } from './load-request.ts';
 
@@ -60,10 +60,10 @@ export interface KeptWritesOptions {
   readonly self: PeerId;
   /** Different for each start of a peer, because held segments outlive it in the cache. */
   readonly idPrefix: string;
-  readonly store: Pick<SegmentStore, 'reserve' | 'drop'> & ExtentWriter;
+  readonly cache: Pick<SegmentCache, 'reserve' | 'drop'> & ExtentWriter;
   readonly segmentSizeBytes: number;
   /** Has all peers in reach {@link KeptWrites.learn} the notes, also this one. */
-  readonly tell: (notes: readonly KeptNote[]) => Promise<unknown>;
+  readonly notify: (notes: readonly KeptNote[]) => Promise<unknown>;
   /** Undefined while the peer is out of reach. */
   readonly endpointOf: (peer: PeerId) => string | undefined;
   readonly clock: Clock;
@@ -76,7 +76,7 @@ const SWEEP_MS = 60_000;
 /** A write waits no longer for a busy or full cache. */
 const HOLD_MAX_MS = 5000;
 const SEGMENT_MAX_COUNT = 100_000;
-const TOLD_MAX_COUNT = 256;
+const REPORTED_MAX_COUNT = 256;
 
 export class KeptWrites implements Twins {
   readonly #options: KeptWritesOptions;
@@ -114,7 +114,7 @@ export class KeptWrites implements Twins {
       else if (ids.some((id) => id !== null)) notes.push(note);
     }
     while (notes.length > 0) {
-      await this.#options.tell(notes.splice(0, TOLD_MAX_COUNT)).catch(() => undefined);
+      await this.#options.notify(notes.splice(0, REPORTED_MAX_COUNT)).catch(() => undefined);
     }
   }
 
@@ -151,12 +151,12 @@ export class KeptWrites implements Twins {
   }
 
   async #hold(bytes: Uint8Array, checksums: SegmentChecksums): Promise<string> {
-    const { store, idPrefix, segmentSizeBytes } = this.#options;
+    const { cache, idPrefix, segmentSizeBytes } = this.#options;
     const id = `${idPrefix}.${++this.#heldCount}`;
     const key = heldKey(id, segmentSizeBytes);
-    const reservation = await store.reserve(key, bytes.length, undefined, 'trial');
+    const reservation = await cache.reserve(key, bytes.length, undefined, 'trial');
     try {
-      await store.write(reservation.extent, 0, bytes);
+      await cache.write(reservation.extent, 0, bytes);
       await reservation.commit(checksums);
     } catch (thrown) {
       reservation.abort();
@@ -209,9 +209,9 @@ export class KeptWrites implements Twins {
   }
 
   #drop(id: string): void {
-    const { store, segmentSizeBytes } = this.#options;
+    const { cache, segmentSizeBytes } = this.#options;
     this.#held.delete(id);
-    store.drop(heldKey(id, segmentSizeBytes)).catch(() => undefined);
+    cache.drop(heldKey(id, segmentSizeBytes)).catch(() => undefined);
   }
 }
 

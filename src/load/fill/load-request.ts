@@ -4,7 +4,7 @@ import type { CombinableSum } from '../../base/checksums/crc-combine.ts';
 import type { RingloadError } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
 import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
-import type { Admission, ResidentSegment, SegmentKey } from '../../cache/segment-store.ts';
+import type { Admission, ResidentSegment, SegmentKey } from '../../cache/segment-cache.ts';
 import { BATCHED_MAX_BYTES } from './peers/batch-request.ts';
 import type { FillSource } from './data-plane.ts';
 

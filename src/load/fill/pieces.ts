@@ -6,7 +6,7 @@
  * the byte that was reached.
  */
 import { RingloadError } from '../../base/errors.ts';
-import type { PlacedSegment } from '../../cache/segment-store.ts';
+import type { PlacedSegment } from '../../cache/segment-cache.ts';
 import type { RangeRequest, UnderStores } from '../../stores/under-store.ts';
 import type { BodyWatch } from './peers/peer-segments.ts';
 import type { SegmentRequest } from './peers/segment-request.ts';
@@ -50,7 +50,7 @@ export interface PieceFlow {
 
 /** Reads from other peers for one client. The bytes stay in the thread that serves the client. */
 export interface HeldReads {
-  /** Resolves when the peer has begun to answer. @throws peer_unreachable, or what it answered. */
+  /** Resolves when the peer has begun to respond. @throws peer_unreachable, or its error. */
   open(
     endpoint: string,
     request: SegmentRequest,

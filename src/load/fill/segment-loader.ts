@@ -15,8 +15,8 @@ import {
   segmentName,
   type ResidentSegment,
   type SegmentKey,
-  type SegmentStore,
-} from '../../cache/segment-store.ts';
+  type SegmentCache,
+} from '../../cache/segment-cache.ts';
 import { SingleFlight } from '../../cache/single-flight.ts';
 import type { Bandwidth } from './limits/bandwidth.ts';
 import { CopyRoute, isOwnFault, isUnreached, type Receive } from './peers/copy-route.ts';
@@ -50,7 +50,7 @@ interface Fill {
 }
 
 /** Followers ask within moments, so few entries are enough. */
-const TOLD_MAX_COUNT = 1024;
+const REPORTED_MAX_COUNT = 1024;
 
 export class SegmentLoader {
   /** A path has twins in at most one of them. */
@@ -59,9 +59,9 @@ export class SegmentLoader {
   drainingEndpoints: () => readonly string[] = () => [];
   /** Called with the bytes that a copy has received, also if it has failed. */
   onCopied: (endpoint: string, bytes: number) => void = () => undefined;
-  readonly #store: SegmentStore;
+  readonly #cache: SegmentCache;
   readonly #runs: FillRuns;
-  readonly #mutes: SilentPeers;
+  readonly #silentPeers: SilentPeers;
   readonly #logger: Logger;
   readonly #demands: DemandCount | undefined;
   readonly #flights = new SingleFlight<LoadOutcome>();
@@ -73,21 +73,21 @@ export class SegmentLoader {
   /** Copies in a chain, by segment name. */
   readonly #routes = new Map<string, CopyRoute>();
   /** Attributes of objects whose fills were followed a moment ago, by segment name. */
-  readonly #told = new BoundedMap<string, ObjectAttributes>(TOLD_MAX_COUNT);
+  readonly #reported = new BoundedMap<string, ObjectAttributes>(REPORTED_MAX_COUNT);
 
   constructor(options: {
-    store: SegmentStore;
+    cache: SegmentCache;
     plane: DataPlane;
     /** Absent: no limit of bandwidth applies. */
     bandwidth?: Bandwidth;
-    mutes: SilentPeers;
+    silentPeers: SilentPeers;
     logger: Logger;
     observe?: FillObserver;
     /** Counts the fills that readers wait for. */
     demands?: DemandCount;
   }) {
-    this.#store = options.store;
-    this.#mutes = options.mutes;
+    this.#cache = options.cache;
+    this.#silentPeers = options.silentPeers;
     this.#logger = options.logger;
     this.#demands = options.demands;
     this.#runs = new FillRuns({
@@ -143,7 +143,7 @@ export class SegmentLoader {
     const request = peerEndpoints ? { ...given, peerEndpoints } : given;
     for (let mayRepeat = true; ;) {
       const { commitCount } = this.#runs;
-      const resident = await this.#store.lookup(request.key);
+      const resident = await this.#cache.lookup(request.key);
       if (resident && (await this.#isUsable(resident, request)))
         return { segment: resident, filled: false, own: false };
       signal.throwIfAborted();
@@ -174,8 +174,8 @@ export class SegmentLoader {
   }
 
   /** Attributes of an object whose first segment was followed a moment ago. */
-  told(key: SegmentKey): ObjectAttributes | undefined {
-    return this.#told.get(segmentName(key));
+  reported(key: SegmentKey): ObjectAttributes | undefined {
+    return this.#reported.get(segmentName(key));
   }
 
   /**
@@ -210,7 +210,7 @@ export class SegmentLoader {
     if (resident.lengthBytes !== request.lengthBytes) return false;
     const ours = request.job !== undefined && resident.loadedBy === request.job;
     if (request.reload && !ours) return false;
-    return !request.deepVerify || (await this.#store.check(request.key)).state === 'sound';
+    return !request.deepVerify || (await this.#cache.check(request.key)).state === 'sound';
   }
 
   /**
@@ -232,7 +232,7 @@ export class SegmentLoader {
   async #fill(fill: Fill, commitCount: number): Promise<LoadOutcome> {
     const { name, request, urgency } = fill;
     let demandEnds = urgency.isUrgent ? this.#demands?.begin() : undefined;
-    const calm = urgency.onRaised(() => {
+    const unsubscribe = urgency.onRaised(() => {
       demandEnds = this.#demands?.begin();
     });
     try {
@@ -242,7 +242,7 @@ export class SegmentLoader {
         return { ...shared, own: false };
       // A fill that has ended since then may have stored this segment.
       const resident =
-        commitCount !== this.#runs.commitCount && (await this.#store.lookup(request.key));
+        commitCount !== this.#runs.commitCount && (await this.#cache.lookup(request.key));
       if (resident && (await this.#isUsable(resident, request)))
         return { segment: resident, filled: false, own: true };
       const copied = request.peerEndpoints.length > 0 && (await this.#copy(fill));
@@ -263,7 +263,7 @@ export class SegmentLoader {
       }
       return await this.#fillFrom(storeSourceOf(request), fill);
     } finally {
-      calm();
+      unsubscribe();
       demandEnds?.();
       if (this.#urgencies.get(name) === urgency) this.#urgencies.delete(name);
     }
@@ -272,7 +272,7 @@ export class SegmentLoader {
   /** @returns undefined when the under store is to be read */
   async #copy(fill: Fill): Promise<LoadOutcome | undefined> {
     const { name, request, signal } = fill;
-    const route = new CopyRoute(request, this.#mutes, this.#logger);
+    const route = new CopyRoute(request, this.#silentPeers, this.#logger);
     if (request.isChained === true) this.#routes.set(name, route);
     try {
       return await this.#fillBy('peer', fill, (receive) => route.run(receive, signal));
@@ -295,7 +295,7 @@ export class SegmentLoader {
     run: (receive: Receive) => Promise<FillResult>,
   ): Promise<LoadOutcome> {
     const { key, lengthBytes, job, sum, onBegun } = request;
-    const reservation = await this.#store.reserve(key, lengthBytes, job, admissionOf(request));
+    const reservation = await this.#cache.reserve(key, lengthBytes, job, admissionOf(request));
     const isFollowed = onBegun && (from === 'ufs' || request.isChained === true);
     const trail = isFollowed ? new FillTrail(lengthBytes, onBegun) : undefined;
     if (trail) this.#trails.set(name, trail);
@@ -327,10 +327,10 @@ export class SegmentLoader {
       const { attributes } = await run(receive);
       invariant(received !== undefined, 'a fill ends with an attempt that has succeeded');
       // Followers ask for the attributes as soon as the commit has judged the fill.
-      if (trail && attributes) this.#told.set(name, attributes);
+      if (trail && attributes) this.#reported.set(name, attributes);
       const [outcome] = await this.#runs.commit([received]);
       if (!outcome || outcome instanceof RingloadError) throw toRingloadError(outcome);
-      if (trail) await trail.keep(() => this.#store.open(key));
+      if (trail) await trail.keep(() => this.#cache.open(key));
       return outcome;
     } catch (thrown) {
       trail?.fail();

@@ -8,7 +8,7 @@
  * compares each block with its CRC32C, so it notices a block that was overwritten while it was
  * copied.
  */
-import { CHECKSUM_BLOCK_BYTES } from '../../cache/segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES } from '../../cache/segment-cache.ts';
 
 /**
  * Two buffers of a lane (32 blocks), and 8 blocks more so that a follower can still read while the

@@ -1,6 +1,6 @@
 /**
  * The messages between leader and owners about a job. A task is one segment, or the metadata of one
- * file, for one owner in one attempt. Tasks travel in batches, answers in result frames.
+ * file, for one owner in one attempt. Tasks travel in batches, responses in result frames.
  *
  * Every order carries (job, run, term, epoch). An owner refuses an order that is older than what it
  * knows.
@@ -13,7 +13,7 @@ import type { WireError } from '../../base/errors.ts';
 import type { Epoch, JobId, PeerId, Term } from '../../base/ids.ts';
 import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { FileRecord, RecordInventory } from '../../cache/file-catalog.ts';
-import type { Inventory } from '../../cache/segment-store.ts';
+import type { Inventory } from '../../cache/segment-cache.ts';
 import type { TallyCounts } from '../../cluster/state/records/job-record.ts';
 
 /** Index that stands for "no segment": the task only stores the file's metadata. */
@@ -147,7 +147,7 @@ export interface TaskResult {
 export const PROGRESS_INTERVAL_MS = 400;
 
 /** What an owner reports about tasks that still run. */
-export interface RunningNews {
+export interface RunningUpdate {
   /** Tasks whose bytes arrive now, so that other owners can follow. */
   readonly begun?: readonly number[];
   readonly progress?: readonly (readonly [taskId: number, receivedBytes: number])[];
@@ -157,7 +157,7 @@ export interface RunningNews {
   readonly bottleneck?: Bottleneck;
 }
 
-export interface ResultFrame extends PassRef, RunningNews {
+export interface ResultFrame extends PassRef, RunningUpdate {
   /** Empty: the owner reports that it is still working on its tasks. */
   readonly results: readonly TaskResult[];
   /** The owner's work for the job since the owner's process started. */
@@ -178,7 +178,7 @@ export interface InventoryRequest extends PassRef {
 
 export interface InventoryReply {
   readonly inventory: Inventory;
-  /** Absent in answers of peers that do not count records. */
+  /** Absent in responses of peers that do not count records. */
   readonly records?: RecordInventory;
   readonly generation: number;
 }
@@ -240,7 +240,7 @@ export interface OwnerTransport {
   /** @throws as `sendBatch`, and the error of a segment that cannot be read. */
   hash(to: PeerId, request: HashRequest): Promise<HashReply>;
   record(to: PeerId, compared: ComparedRecord): Promise<void>;
-  /** Best effort: drop these tasks and answer them as cancelled. */
+  /** Best effort: drop these tasks and report them as cancelled. */
   recall(to: PeerId, recall: TaskRecall): void;
   /** Best effort: drop all waiting tasks of this run of the job. */
   cancel(to: PeerId, pass: PassRef): void;

@@ -32,7 +32,7 @@ export function openDoctor({
   troubles,
   services,
 }: Context): DoctorService {
-  const { clock, store, stores, health, mounted } = local;
+  const { clock, cache, stores, health, mounted } = local;
   const { dataDir } = loaded.config.peer;
   const checkReadiness = (): readonly CheckResult[] => [
     ...services.health
@@ -51,7 +51,7 @@ export function openDoctor({
     clock,
     groups: [
       ['ready', () => Promise.resolve(checkReadiness())],
-      ['disk', () => checkDisks({ dataDir, usage: () => store.usage(), clock })],
+      ['disk', () => checkDisks({ dataDir, usage: () => cache.usage(), clock })],
       ['limits', () => Promise.resolve(checkLimits())],
       ['sending', () => Promise.resolve([checkSending(whyCopying(local.hot))])],
       [

@@ -2,7 +2,7 @@
  * Runs load jobs on this peer: the executor for its tasks as an owner, and the coordinator for when
  * it is the leader.
  */
-import { segmentLengthOf } from '../../cache/segment-store.ts';
+import { segmentLengthOf } from '../../cache/segment-cache.ts';
 import type { JobId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
@@ -17,7 +17,7 @@ import type { CachedObjects } from '../../load/job/leader/job-lister.ts';
 import { MissedRemovals } from '../../load/job/leader/missed-removals.ts';
 import type { RunLimits } from '../../load/job/leader/run/run-contract.ts';
 import { RunListings } from '../../load/job/leader/schedules/run-listings.ts';
-import { answerInheritance } from '../../load/job/owner/inheritance.ts';
+import { serveInheritance } from '../../load/job/owner/inheritance.ts';
 import type { Rooms } from '../../load/job/room/rooms.ts';
 import { RunTimes } from '../../load/job/leader/progress/run-times.ts';
 import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
@@ -41,7 +41,7 @@ interface Context {
     | 'clock'
     | 'random'
     | 'identity'
-    | 'store'
+    | 'cache'
     | 'catalog'
     | 'loader'
     | 'hashSegment'
@@ -113,7 +113,7 @@ export function openJobParts(context: Context): {
   const executor = openExecutor(context, link, deadVersions);
   calls.attributes.handle((key) => executor.chained.attributesOf(key));
   const caches = openRemoval(context);
-  answerInheritance(calls, local);
+  serveInheritance(calls, local);
   const listings = new RunListings(calls);
   const coordinator = new Coordinator({
     listings,
@@ -242,8 +242,8 @@ function openExecutor(
       return hashed;
     },
     runOf: (jobId) => {
-      const record = state.current.jobs.get(jobId);
-      return record && { run: record.run, active: isActiveState(record.state) };
+      const job = state.current.jobs.get(jobId);
+      return job && { run: job.run, active: isActiveState(job.state) };
     },
     onRefused: () => {
       metrics.count('load_batches_refused_total', {});
@@ -262,10 +262,10 @@ function openExecutor(
 }
 
 /** Releases leases that were restored at a restart but belong to jobs that have ended. */
-export function releaseEndedJobLeases(store: LocalParts['store'], { jobs }: ClusterState): void {
-  for (const holder of store.leaseHolders()) {
+export function releaseEndedJobLeases(cache: LocalParts['cache'], { jobs }: ClusterState): void {
+  for (const holder of cache.leaseHolders()) {
     if (isSpace(holder)) continue;
     const job = jobs.get(holder.split('/')[0] as JobId);
-    if (!job || !isActiveState(job.state)) store.releaseLease(holder);
+    if (!job || !isActiveState(job.state)) cache.releaseLease(holder);
   }
 }

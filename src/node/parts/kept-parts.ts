@@ -12,9 +12,9 @@ export function openKeptWrites({ local, cluster, closer, loaded }: Wiring): Kept
   const kept = new KeptWrites({
     self,
     idPrefix: randomBytes(9).toString('base64url'),
-    store: local.store,
+    cache: local.cache,
     segmentSizeBytes: loaded.config.load.segmentSizeBytes,
-    tell: (notes) => {
+    notify: (notes) => {
       const peers = new Set([self, ...ring.readPlacement().members.filter(isInReach)]);
       return calls.writesKept.askAll([...peers], notes);
     },

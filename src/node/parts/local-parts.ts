@@ -12,9 +12,9 @@ import type { Random } from '../../base/random.ts';
 import { LevelFileCatalog } from '../../cache/io/catalogue/level-file-catalog.ts';
 import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
 import { SharedRecords } from '../../cache/index/shared-records.ts';
-import type { FileSegmentStore } from '../../cache/io/file-segment-store.ts';
+import type { FileSegmentCache } from '../../cache/io/file-segment-cache.ts';
 import { lockLevel } from '../../cache/io/catalogue/open-level.ts';
-import { openFileSegmentStore } from '../../cache/io/open-file-segment-store.ts';
+import { openFileSegmentCache } from '../../cache/io/open-file-segment-cache.ts';
 import { keptFreeBytes } from '../../admin/config/disk-shares.ts';
 import { openFileLimit } from '../../admin/config/system-limits.ts';
 import { Bandwidth } from '../../load/fill/limits/bandwidth.ts';
@@ -59,14 +59,14 @@ export interface LocalParts {
   readonly stalls?: StallWatch;
   readonly identity: Identity;
   readonly catalog: FileCatalog;
-  readonly store: FileSegmentStore;
+  readonly cache: FileSegmentCache;
   readonly stores: UnderStores;
   /** Absent: the main thread reads the ranges that go past the caches. */
   readonly openStoreRange?: OpenStoreRange;
   /** A `HashSegment`. @param isOwn whether the order's endpoint is that of this peer */
   readonly hashSegment: (order: HashOrder, isOwn: boolean) => Promise<HashedBytes>;
   readonly client: PeerSegments;
-  readonly mutes: SilentPeers;
+  readonly silentPeers: SilentPeers;
   readonly loader: SegmentLoader;
   /** Counts the fills that readers of this peer wait for. */
   readonly demands: DemandCount;
@@ -99,9 +99,9 @@ export interface OpenedLocalParts extends LocalParts {
    * is replaced when there are other members.
    */
   readonly batches: { areKnownAt: (endpoint: string) => boolean };
-  /** Records for which serving threads answer by themselves. */
+  /** Records for which serving threads respond by themselves. */
   readonly shared: SharedRecords;
-  /** `tell` is called for records that were stored. It is replaced when readers can be answered. */
+  /** `tell` is called for records that were stored. It is replaced when readers can be served. */
   readonly stored: { tell: (records: readonly FileRecord[]) => void };
   readonly hot: HotMemories;
   readonly localSocket: LocalSocket | undefined;
@@ -135,7 +135,7 @@ export async function openLocalParts(
   const paths = directories.map(({ path }) => path);
   await lockCacheDirectories(paths, closer, logger);
   const demands = new DemandCount();
-  const store = await openFileSegmentStore({
+  const cache = await openFileSegmentCache({
     directories: await Promise.all(
       directories.map(async (each) => ({
         ...each,
@@ -152,7 +152,7 @@ export async function openLocalParts(
     clock: systemClock,
     logger,
   });
-  closer.add('segment cache', () => store.close());
+  closer.add('segment cache', () => cache.close());
   const control = closer.own('control of requests', openControl(loaded));
   const health = new MountHealth(systemClock);
   const hosts = new InodeLink();
@@ -181,7 +181,7 @@ export async function openLocalParts(
   });
   const limits = { descriptors, bandwidth, control };
   const { plane, expectLoad, isDirect } = openDataPlane(options, {
-    store,
+    cache,
     stores,
     storeThread,
     client,
@@ -193,12 +193,12 @@ export async function openLocalParts(
   closer.add('data plane', () => plane.close());
   closer.own('client of peers', client);
   // With a pause of two timeouts, fills spend at most a third of their time waiting.
-  const mutes = new SilentPeers(systemClock, 2 * peers.headTimeoutMs);
+  const silentPeers = new SilentPeers(systemClock, 2 * peers.headTimeoutMs);
   const loader = new SegmentLoader({
-    store,
+    cache,
     plane,
     bandwidth,
-    mutes,
+    silentPeers,
     logger,
     demands,
     observe: ({ from, receivedBytes }) => {
@@ -213,16 +213,16 @@ export async function openLocalParts(
     usesSendfile: () => whyCopying(hot) === undefined,
   });
   const dataServer = await startSegmentServer({
-    thread: cacheThread('data', { store, shared }),
+    thread: cacheThread('data', { cache, shared }),
     onReads: (entries) => {
-      store.noteReads(entries);
+      cache.noteReads(entries);
     },
     host: config.peer.host,
     port: config.peer.dataPort,
     token,
     isTokenOptional: config.cluster.secretOptional,
     tls,
-    open: (request, signal) => openSegment(store, loader, request, signal),
+    open: (request, signal) => openSegment(cache, loader, request, signal),
     follow: (key) => loader.follow(key),
     onFollowed: ({ ringBytes, diskBytes }) => {
       metrics.count('fills_followed_bytes_total', { from: 'memory' }, ringBytes);
@@ -244,18 +244,18 @@ export async function openLocalParts(
     stalls: closer.own('stall watch', new StallWatch(systemClock, processorTimes)),
     identity,
     catalog,
-    store,
+    cache,
     stores: limitStores(stores, bandwidth),
     openStoreRange: (range, signal) => openThreadRange(storeThread, range, signal),
     hashSegment: (order, isOwn) =>
-      hashInThread({ thread: storeThread, store, token, isDirect }, order, isOwn),
+      hashInThread({ thread: storeThread, cache, token, isDirect }, order, isOwn),
     mounted: stores,
     storeThread,
     health,
     hosts,
     caches,
     client,
-    mutes,
+    silentPeers,
     loader,
     demands,
     dataServer,

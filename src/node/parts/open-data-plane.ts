@@ -15,7 +15,7 @@ import type { PeerSegments } from '../../load/fill/peers/peer-segments.ts';
 import { RequestControl } from '../../load/fill/control/request-control.ts';
 import { StreamGate } from '../../load/fill/control/stream-gate.ts';
 import { mountOf } from '../../stores/path.ts';
-import type { FileSegmentStore } from '../../cache/io/file-segment-store.ts';
+import type { FileSegmentCache } from '../../cache/io/file-segment-cache.ts';
 import { isOwnFile } from '../../stores/table.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
 import type { Closer } from '../closer.ts';
@@ -25,7 +25,7 @@ import { boundsOf } from '../limits.ts';
 import { busyShareMeter, systemClock } from '../system.ts';
 
 export interface DataPlaneParts {
-  readonly store: FileSegmentStore;
+  readonly cache: FileSegmentCache;
   readonly stores: UnderStores;
   readonly storeThread: StoreThread;
   readonly peers: PeerAccess;
@@ -49,7 +49,9 @@ export interface OpenedDataPlane {
 const READERS_SOCKET_SHARE = 1 / 4;
 
 const REQUEST_START_COUNT = 16;
-/** Unless settings say less: requests to one endpoint, lane threads of a crew, and all their connections. */
+/**
+ * Unless settings say less: requests to one endpoint, lane threads of a pool, and all their connections.
+ */
 const REQUEST_MAX_COUNT = 1024;
 const THREAD_MAX_COUNT = 16;
 const SOCKET_MAX_COUNT = 2048;
@@ -65,10 +67,10 @@ export function openControl(loaded: LoadedConfig): RequestControl {
 
 /** Creates lanes with streams as their fallback, or streams alone. */
 export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): OpenedDataPlane {
-  const { store, stores, storeThread, peers, descriptors, bandwidth, control, closer } = parts;
+  const { cache, stores, storeThread, peers, descriptors, bandwidth, control, closer } = parts;
   const direct = measureDirectories(options, closer);
-  const inThread = new ThreadDataPlane({ thread: storeThread, placer: store, peers, direct });
-  const here = new StreamDataPlane({ stores, peers: parts.client, writer: store });
+  const inThread = new ThreadDataPlane({ thread: storeThread, placer: cache, peers, direct });
+  const here = new StreamDataPlane({ stores, peers: parts.client, writer: cache });
   const gate = new StreamGate({
     control,
     clock: systemClock,
@@ -127,7 +129,7 @@ export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): Open
     threads,
     streams,
     stores,
-    placer: store,
+    placer: cache,
     peers,
     direct,
     onFallback: (source) => {
@@ -139,7 +141,7 @@ export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): Open
     plane,
     expectLoad: () => {
       threads.expectLoad();
-      store.expectSegments();
+      cache.expectSegments();
       if (stores.mounts.some((mount) => !stores.storeOf(mount).moveRange)) storeThread.prepare();
     },
   };

@@ -1,5 +1,5 @@
-/** Answers requests at the data endpoint of this peer. */
-import type { SegmentKey } from '../../cache/segment-store.ts';
+/** Serves requests at the data endpoint of this peer. */
+import type { SegmentKey } from '../../cache/segment-cache.ts';
 import type { SegmentLoader } from '../../load/fill/segment-loader.ts';
 import type { SegmentRequest } from '../../load/fill/peers/segment-request.ts';
 
@@ -8,13 +8,13 @@ import type { SegmentRequest } from '../../load/fill/peers/segment-request.ts';
  * it from the under store first.
  */
 export async function openSegment<Opened>(
-  store: { open(key: SegmentKey): Promise<Opened | undefined> },
+  cache: { open(key: SegmentKey): Promise<Opened | undefined> },
   loader: SegmentLoader,
   { key, fill }: SegmentRequest,
   signal: AbortSignal,
 ): Promise<Opened | undefined> {
-  const resident = await store.open(key);
+  const resident = await cache.open(key);
   if (resident || !fill) return resident;
   await loader.load({ key, ...fill, peerEndpoints: [], allowUfs: true }, signal);
-  return store.open(key);
+  return cache.open(key);
 }

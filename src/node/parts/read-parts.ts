@@ -57,7 +57,7 @@ function openHotCopies(
     return ownersOfCopies(ring.readPlacement(), { path, index, segmented }, record);
   };
   const hot = new HotCopies({
-    store: local.store,
+    cache: local.cache,
     copy: async (slice) => {
       const request = {
         ...fillOf(slice),
@@ -87,7 +87,7 @@ function watchView(
 ): void {
   let seen: string | undefined;
   let known: Pick<ClusterState, 'epoch' | 'rules' | 'lastFree' | 'snapshots'> | undefined;
-  const look = ({ epoch, rules, lastFree, snapshots }: ClusterState): void => {
+  const update = ({ epoch, rules, lastFree, snapshots }: ClusterState): void => {
     const isSame = known?.epoch === epoch && known.rules === rules && known.lastFree === lastFree;
     if (isSame && known?.snapshots === snapshots) return;
     known = { epoch, rules, lastFree, snapshots };
@@ -102,11 +102,11 @@ function watchView(
     seen = view;
     changed(view);
   };
-  look(state.current);
-  state.onChange(look);
+  update(state.current);
+  state.onChange(update);
   mounted.onChange(() => {
     known = undefined;
-    look(state.current);
+    update(state.current);
   });
 }
 
@@ -132,7 +132,7 @@ function browseInThread(thread: ThreadCalls): NonNullable<BrowserOptions['inThre
 
 export function openReadParts(context: Context, rules: RulesInForce): ReadParts {
   const { local, cluster, readLink, names, written, loaded, metrics, closer, logger } = context;
-  const { store, stores, openStoreRange } = local;
+  const { cache, stores, openStoreRange } = local;
   const { ring, frees, changes } = cluster;
   const { lease, currency, catalog, tell } = context.order;
   const placement = () => ring.readPlacement();
@@ -239,11 +239,11 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
   closer.add('served records', () => served.close());
   const noteReads = (entries: Uint32Array, bytes: number): void => {
     if (entries.length === 0) return;
-    store.noteReads(entries);
+    cache.noteReads(entries);
     metrics.count('cache_requests_total', { result: 'hit' }, entries.length);
     metrics.count('read_bytes_total', { result: 'hit' }, bytes);
     let read: ReadonlySet<number> | undefined;
-    hot.servedHere((key) => (read ??= new Set(entries)).has(store.entryOf(key)));
+    hot.servedHere((key) => (read ??= new Set(entries)).has(cache.entryOf(key)));
   };
   return { files, served, noteReads, readBook };
 }

@@ -32,7 +32,7 @@ import { openDoctor } from './doctor-parts.ts';
 import {
   NodeHealthService,
   membersSeen,
-  type Sight,
+  type LocalView,
   votersSeen,
 } from '../../admin/services/health-service.ts';
 import { NodeJobService, JobWaits } from '../../admin/services/job-service.ts';
@@ -91,14 +91,17 @@ export interface Services extends ReadParts {
 export function openServices(context: Context): Services {
   const { local, cluster, metrics, repair, closer, logger } = context;
   const { state, consensus, network, calls, ring, self } = cluster;
-  const { clock, store } = local;
+  const { clock, cache: segmentCache } = local;
   const { http, load, cache, peer } = context.loaded.config;
   const { dataDir } = peer;
   const readState = () => state.current;
   const share = () => ring.ring().shares().get(self) ?? 0;
   const rules = new RulesInForce(readState, () => local.mounted.inForce);
   const book = () => rules.book;
-  closer.own('retention', new RetentionKeeper({ store, state, book, share, clock, logger }));
+  closer.own(
+    'retention',
+    new RetentionKeeper({ cache: segmentCache, state, book, share, clock, logger }),
+  );
   openPinMeter(context, () => context.coordinator.isLeading);
   const reads = openReadParts(context, rules);
   const { files } = reads;
@@ -213,7 +216,7 @@ export function openServices(context: Context): Services {
     history,
     usage: openUsage(context, reads.readBook, rules),
     doctor: openDoctor({ ...context, services: { cluster: clusterService, health, schedules } }),
-    support: new NodeSupportService({ ...parts, state, usage: () => store.usage() }),
+    support: new NodeSupportService({ ...parts, state, usage: () => segmentCache.usage() }),
     mounts,
     setup: new NodeSetupService({
       ...parts,
@@ -246,21 +249,21 @@ export function openServices(context: Context): Services {
       metrics.httpRequest(exchange);
     },
   });
-  const answer = app.callback();
-  cluster.rest.answerWith((request, response) => void answer(request, response));
-  const sight = (): Sight => ({
+  const respond = app.callback();
+  cluster.rest.respondWith((request, response) => void respond(request, response));
+  const localView = (): LocalView => ({
     self,
     members: [...state.current.members.values()],
     voters: consensus.status().voters,
     isLinked: (peer) => network.linkTo(peer)?.reachable === true,
   });
   metrics.watch({
-    cache: () => local.store.usage(),
-    directories: () => directoryHealth(dataDir, () => local.store.usage()),
+    cache: () => local.cache.usage(),
+    directories: () => directoryHealth(dataDir, () => local.cache.usage()),
     mounts: () => local.health.states(),
     raft: () => consensus.status(),
-    voters: () => votersSeen(sight()),
-    members: () => membersSeen(sight()),
+    voters: () => votersSeen(localView()),
+    members: () => membersSeen(localView()),
     links: () => network.links(),
     jobs: () => {
       const { places } = context.coordinator.queueOf(state.current);

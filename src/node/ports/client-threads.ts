@@ -16,7 +16,7 @@ import { openOrdered } from '../../read/engine/door.ts';
 import type { FileReader } from '../../read/engine/file-reader.ts';
 import type { ServedRecords } from '../../read/engine/records/served-records.ts';
 import { Authenticator } from '../../http/s3/authenticator.ts';
-import { newRequestId, refusalAnswer } from '../../http/s3/message.ts';
+import { newRequestId, refusalResponse } from '../../http/s3/message.ts';
 import { S3Error } from '../../http/s3/s3-error.ts';
 import { handleSnapshotReads } from '../../http/s3/io/thread-snapshots.ts';
 import { ThreadWrites } from '../../http/s3/io/thread-writes.ts';
@@ -84,7 +84,7 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
     what: 'S3 endpoint',
     grace: closer.newGrace(),
     logger,
-    respond: (request) => service.answer(request),
+    respond: (request) => service.respond(request),
     openRange: (order, via) => openOrdered(context.files, order, via),
     tooMany: fixedResponse(
       new RingloadError('overloaded', 'this peer has as many connections as it may'),
@@ -131,7 +131,7 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
       for (const read of distant) context.files.noteRead(read);
     },
   });
-  tellThreads(context, server, authenticator);
+  notifyThreads(context, server, authenticator);
   closer.addPort('S3 port', () => server.drain());
   await cluster.rest.handTo(server);
   const shown = host.includes(':') ? `[${host}]` : host;
@@ -176,7 +176,7 @@ function s3ThreadCount(
 }
 
 /** Tells the threads about mounts, about the owners of files, whom they ask by themselves, and clients. */
-function tellThreads(
+function notifyThreads(
   { local, cluster, loaded, access, served, readBook }: Context,
   server: ClientServer,
   authenticator: Authenticator,
@@ -188,10 +188,10 @@ function tellThreads(
     ...s3Clients(loaded, access.list),
   });
   let clients = clientsOf(0);
-  let told: { readonly view: string; readonly members: unknown } | undefined;
+  let reported: { readonly view: string; readonly members: unknown } | undefined;
   const send = (warmUpPaths?: readonly string[]): void => {
     const { view } = local.shared;
-    told = { view, members: state.current.members };
+    reported = { view, members: state.current.members };
     const owners = ring.firstOwners(endpointOf);
     const { mounts, named } = local.stores;
     const news: OthersNews = {
@@ -203,9 +203,9 @@ function tellThreads(
       clients,
       usagePaths: readBook.list,
     };
-    server.tell({ ...news, warmUpPaths });
+    server.notify({ ...news, warmUpPaths });
   };
-  const tell = (): void => {
+  const notify = (): void => {
     send();
   };
   let warmUpPaths: readonly string[] | undefined;
@@ -223,20 +223,20 @@ function tellThreads(
     warmUpIfIdle();
   });
   state.onChange(({ members }) => {
-    if (told?.members !== members || told.view !== local.shared.view) tell();
+    if (reported?.members !== members || reported.view !== local.shared.view) notify();
     warmUpIfIdle();
   });
   network.onLinkChange(({ wasExpected }) => {
-    if (wasExpected !== true) tell();
+    if (wasExpected !== true) notify();
   });
   access.onChange(() => {
     clients = clientsOf(clients.number + 1);
     authenticator.replace(clients);
-    tell();
+    notify();
   });
-  local.mounted.onChange(tell);
-  readBook.onPaths(tell);
-  tell();
+  local.mounted.onChange(notify);
+  readBook.onPaths(notify);
+  notify();
 }
 
 function threadData({ local, loaded, access }: Context): Omit<EngineThreadData, keyof SharedCache> {
@@ -262,7 +262,7 @@ function threadData({ local, loaded, access }: Context): Omit<EngineThreadData, 
 function fixedResponse(error: Error): ThreadResponse {
   const request = { method: 'GET', target: '/' };
   const who = { requestId: newRequestId(), principal: ANYONE, logger: silentLogger };
-  return refusalAnswer(error, request, who);
+  return refusalResponse(error, request, who);
 }
 
 function createService(context: Context, authenticator: Authenticator, writes: Writes): S3Service {

@@ -44,7 +44,7 @@ export function descriptorShares(limit: number): DescriptorShares {
   const readers = part(1 / 8);
   const regionFiles = Math.min(256, part(1 / 16));
   const peers = part(1 / 16);
-  // A refused connection uses a descriptor until its answer is sent.
+  // A refused connection uses a descriptor until its response is sent.
   const refused = part(1 / 8);
   const kept = OWN_COUNT + SERVING_COUNT + lanes + readers + 2 * regionFiles + peers + refused;
   return {

@@ -15,9 +15,9 @@ import { tlsOf } from '../../admin/config/trust.ts';
 import { ConsoleFiles, isForConsole } from '../../http/console.ts';
 import type { PortRole } from '../../http/rest/context.ts';
 import {
-  answerClientError,
-  answerTooMany,
-  answerWhileStarting,
+  respondToClientError,
+  respondTooMany,
+  respondWhileStarting,
   portRules,
   tooManyText,
   SERVER_OPTIONS,
@@ -37,10 +37,10 @@ type PortContext = NodeOptions & {
   readonly closer: Closer;
 };
 
-type Answer = (request: IncomingMessage, response: ServerResponse) => void;
+type RequestHandler = (request: IncomingMessage, response: ServerResponse) => void;
 
 /** Longest time between two checks for requests that exceed their time limit. */
-const LOOK_MAX_MS = 1000;
+const CHECK_MAX_MS = 1000;
 
 export interface HttpPortOptions {
   readonly role: PortRole;
@@ -79,7 +79,7 @@ export class HttpPort {
   readonly #close: () => Promise<void>;
   /** The build puts them there. */
   readonly #console = new ConsoleFiles(new URL('../web/', import.meta.url));
-  #answer: Answer = answerWhileStarting;
+  #handler: RequestHandler = respondWhileStarting;
   #threads: ClientServer | undefined;
   #host = '';
   #port = 0;
@@ -94,7 +94,7 @@ export class HttpPort {
       headersTimeout: http.headersTimeoutMs,
       requestTimeout: http.requestTimeoutMs,
       // Why: by default Node checks only every 30 s, so shorter time limits would have no effect.
-      connectionsCheckingInterval: Math.min(LOOK_MAX_MS, Math.ceil(http.headersTimeoutMs / 4)),
+      connectionsCheckingInterval: Math.min(CHECK_MAX_MS, Math.ceil(http.headersTimeoutMs / 4)),
     }));
     this.#close = createServerCloser(server, grace);
     const gate = (this.#gate = new DescriptorGate(bounds, () => this.#threads?.guestCount ?? 0));
@@ -110,11 +110,11 @@ export class HttpPort {
     }));
     const turnAway = (socket: Socket): void => {
       // Why the socket is destroyed immediately: its descriptor is needed, and the client still
-      // receives the answer written first.
+      // receives the response written first.
       socket.write(tooManyText(gate.reason));
       socket.destroy();
     };
-    // Why silent clients get an answer too: a connection that seems silent may have sent a request
+    // Why silent clients get a response too: a connection that seems silent may have sent a request
     // that was not read yet.
     const silent = new SilentClients(
       bounds.maxCount ?? Infinity,
@@ -149,7 +149,7 @@ export class HttpPort {
       if (gate.admits(socket) || socket.bytesRead > 0) socket.destroy();
       else turnAway(socket);
     });
-    server.on('clientError', answerClientError);
+    server.on('clientError', respondToClientError);
     server.on('request', (request, response) => void this.#respond(request, response));
   }
 
@@ -170,16 +170,16 @@ export class HttpPort {
     return this.#close();
   }
 
-  /** Says in every answer why this peer is not a member of a cluster yet. */
+  /** Says in every response why this peer is not a member of a cluster yet. */
   explainWait(reason: string): void {
     const detail = `this peer is not a member of a cluster yet: ${reason}`;
-    this.#answer = (request, response) => {
-      answerWhileStarting(request, response, detail);
+    this.#handler = (request, response) => {
+      respondWhileStarting(request, response, detail);
     };
   }
 
-  answerWith(answer: Answer): void {
-    this.#answer = answer;
+  respondWith(handler: RequestHandler): void {
+    this.#handler = handler;
   }
 
   /** From now on these threads get the connections that ask for files. */
@@ -209,14 +209,14 @@ export class HttpPort {
 
   async #respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
     if (!this.#gate.admits(request.socket)) {
-      answerTooMany(request, response, this.#gate.reason);
+      respondTooMany(request, response, this.#gate.reason);
       return;
     }
     // This connection could not move later. A serving thread accepts the client's next one.
     if (!descriptorCopier()) response.shouldKeepAlive = false;
     const isPage = this.#options.role === 'rest' && isForConsole(request);
-    if (!isPage || !(await this.#console.answer(request, response)))
-      this.#answer(request, response);
+    if (!isPage || !(await this.#console.respond(request, response)))
+      this.#handler(request, response);
   }
 }
 

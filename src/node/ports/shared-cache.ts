@@ -1,7 +1,7 @@
 /** The cache as a serving thread sees it, over memory that it shares with the main thread. */
 import { SharedRecords, type SharedRecordMemory } from '../../cache/index/shared-records.ts';
 import { SharedSegments, type SharedSegmentCache } from '../../cache/index/shared-segments.ts';
-import type { FileSegmentStore } from '../../cache/io/file-segment-store.ts';
+import type { FileSegmentCache } from '../../cache/io/file-segment-cache.ts';
 import { nativeCrc32c } from '../../cache/io/checksums/native-crc32c.ts';
 import type { PortOptions } from '../../read/server/io/serving-thread.ts';
 import { SourceFiles } from '../../read/server/io/threads/sending/source-files.ts';
@@ -42,16 +42,19 @@ const PROGRAMS = {
 /** A thread that reads this cache by itself. @param more gives further plain values for its `workerData` */
 export function cacheThread(
   name: keyof typeof PROGRAMS,
-  { store, shared }: { readonly store: FileSegmentStore; readonly shared: SharedRecords },
+  {
+    cache: segmentCache,
+    shared,
+  }: { readonly cache: FileSegmentCache; readonly shared: SharedRecords },
   more = (): object => ({}),
 ): PortOptions['thread'] {
   return {
     file: PROGRAMS[name],
     share: () => {
-      const segments = store.shareWithThread();
+      const segments = segmentCache.shareWithThread();
       const cache: SharedCache = { records: shared.shared, segments };
       const onLost = (): void => {
-        store.threadGone(segments);
+        segmentCache.threadGone(segments);
         shared.reads.forgetAll();
       };
       return { data: { ...more(), ...cache }, onLost };

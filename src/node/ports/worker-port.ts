@@ -45,8 +45,8 @@ export async function openWorkerPort(context: Context): Promise<string | undefin
       metrics.httpRequest(exchange);
     },
   });
-  const answer = app.callback();
-  port.answerWith((request, response) => void answer(request, response));
+  const respond = app.callback();
+  port.respondWith((request, response) => void respond(request, response));
   await port.listen(peer.host, worker.port);
   closer.addPort('worker port', () => port.close());
   await port.handTo(context.threads);
@@ -62,8 +62,8 @@ async function ufsInfoOf(
   const sorted = [...mounted.inForce].sort((left, right) => right.path.length - left.path.length);
   const entries = sorted.map(async (mount): Promise<[string, UfsInfo]> => {
     // The clients of Alluxio sign requests to S3 with them, and know no other store's secrets.
-    const isTold = tellsCredentials && kindOf(mount.path) === S3;
-    const access = isTold ? await credentialsOf(mount) : undefined;
+    const isReported = tellsCredentials && kindOf(mount.path) === S3;
+    const access = isReported ? await credentialsOf(mount) : undefined;
     return [
       mount.path,
       {

@@ -160,9 +160,9 @@ type Call = PendingCall<undefined>;
  * now. They use Raft's read-index.
  *
  * The leader asks the members one question at a time, for all calls that came before the question.
- * Later calls wait for the next question, because the answer to an earlier one may miss what they
- * have seen. A question without an answer is repeated with a new context. An answer to any context
- * of the question counts; an answer with an unknown context is ignored.
+ * Later calls wait for the next question, because the response to an earlier one may miss what they
+ * have seen. A question without a response is repeated with a new context. A response to any context
+ * of the question counts; a response with an unknown context is ignored.
  */
 export class ReadBarriers {
   readonly #maxPending: number;
@@ -194,7 +194,7 @@ export class ReadBarriers {
 
   /**
    * The context of the question to ask now; undefined when there is none to ask.
-   * @param retryTicks number of ticks without an answer after which the question is repeated.
+   * @param retryTicks number of ticks without a response after which the question is repeated.
    */
   nextContext(retryTicks: number): string | undefined {
     if (this.#asked && this.#asked.ageTicks < retryTicks) return undefined;
@@ -207,7 +207,7 @@ export class ReadBarriers {
   }
 
   /**
-   * Takes the answer to a question: this member was still leader, and `index` was its commit index.
+   * Takes the response to a question: this member was still leader, and `index` was its commit index.
    */
   confirm(context: string, index: LogIndex): void {
     if (!this.#asked?.contexts.has(context)) return;

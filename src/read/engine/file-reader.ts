@@ -11,7 +11,7 @@ import type { ByteRange } from '../../base/http/byte-range.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { FileCatalog, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
-import { segmentKeyOf, segmentLengthOf } from '../../cache/segment-store.ts';
+import { segmentKeyOf, segmentLengthOf } from '../../cache/segment-cache.ts';
 import {
   storePiece,
   type HeldReads,

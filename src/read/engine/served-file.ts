@@ -3,7 +3,7 @@ import type { ByteRange } from '../../base/http/byte-range.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import { hashSegmentKey, type KeyHash } from '../../cache/index/key-hash.ts';
 import type { OpenReads } from '../../cache/index/open-reads.ts';
-import { segmentKeyOf, type SegmentKey } from '../../cache/segment-store.ts';
+import { segmentKeyOf, type SegmentKey } from '../../cache/segment-cache.ts';
 import type { FixedFields, LocalPart, PlannedBody, RangeOrder, RemotePart } from '../read-plan.ts';
 import type { KeptFields } from './door.ts';
 

@@ -23,7 +23,7 @@ import type { KeyHash } from '../../cache/index/key-hash.ts';
 import type { FoundRecord } from '../../cache/index/shared-records.ts';
 import type { OpenReads } from '../../cache/index/open-reads.ts';
 import type { DescribedFile, FileRecord } from '../../cache/file-catalog.ts';
-import type { HeldSegment, SegmentKey } from '../../cache/segment-store.ts';
+import type { HeldSegment, SegmentKey } from '../../cache/segment-cache.ts';
 import { formatFileRequest, RECORD_HEADER } from '../../load/fill/peers/file-request.ts';
 import { formatSegmentRequest } from '../../load/fill/peers/segment-request.ts';
 import {

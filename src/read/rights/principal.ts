@@ -88,9 +88,9 @@ export function textFor({ paths }: Principal, text: string): string {
 /** A copy of a failure or an incident with {@link textFor} of its message. */
 export function messageFor<T extends { readonly message: string }>(
   principal: Principal,
-  told: T,
+  reported: T,
 ): T {
-  return { ...told, message: textFor(principal, told.message) };
+  return { ...reported, message: textFor(principal, reported.message) };
 }
 
 /** The error as the principal may see it. Refusals of a request only repeat what it has sent. */

@@ -19,8 +19,8 @@ import {
   segmentKeyOf,
   segmentKeysOf,
   type SegmentKey,
-  type SegmentStore,
-} from '../../cache/segment-store.ts';
+  type SegmentCache,
+} from '../../cache/segment-cache.ts';
 import {
   currentOf,
   isDeadSpace,
@@ -33,7 +33,7 @@ import { isSpace, passSpaceOf, recordsBelow, spacesIn } from './spaces.ts';
 export interface SnapshotKeeperOptions {
   readonly state: { readonly current: SnapshotState; onChange(listener: () => void): () => void };
   readonly catalog: FileCatalog;
-  readonly store: Pick<SegmentStore, 'lookup' | 'lease' | 'releaseLease'> & {
+  readonly cache: Pick<SegmentCache, 'lookup' | 'lease' | 'releaseLease'> & {
     leaseHolders(): ReadonlySet<JobId>;
     leasesOf(key: SegmentKey): JobId[];
     awaitLeases(leasing: Promise<unknown>): void;
@@ -54,7 +54,7 @@ export class SnapshotKeeper {
 
   constructor(options: SnapshotKeeperOptions) {
     this.#options = options;
-    options.store.awaitLeases(this.#queue(() => this.#leaseAll()));
+    options.cache.awaitLeases(this.#queue(() => this.#leaseAll()));
     this.#unsubscribe = options.state.onChange(() => {
       this.#follow();
     });
@@ -101,9 +101,9 @@ export class SnapshotKeeper {
   }
 
   #release(): void {
-    const { store, state } = this.#options;
-    for (const holder of store.leaseHolders()) {
-      if (isSpace(holder) && isDeadSpace(state.current, holder)) store.releaseLease(holder);
+    const { cache, state } = this.#options;
+    for (const holder of cache.leaseHolders()) {
+      if (isSpace(holder) && isDeadSpace(state.current, holder)) cache.releaseLease(holder);
     }
   }
 
@@ -122,13 +122,13 @@ export class SnapshotKeeper {
   }
 
   async #lease(record: FileRecord, indexes?: readonly number[]): Promise<number[]> {
-    const { store } = this.#options;
+    const { cache } = this.#options;
     const holder = passSpaceOf(record.space ?? '') as JobId;
     const leased: number[] = [];
     for (const key of indexes?.map((index) => segmentKeyOf(record, index)) ??
       segmentKeysOf(record)) {
       // After a start a look-up brings the segment into the index.
-      if (store.lease(key, holder) || ((await store.lookup(key)) && store.lease(key, holder)))
+      if (cache.lease(key, holder) || ((await cache.lookup(key)) && cache.lease(key, holder)))
         leased.push(key.index);
     }
     return leased;
@@ -151,11 +151,11 @@ export class SnapshotKeeper {
 
   /** What a load has brought since the current snapshot stays cached, for its next attempt. */
   #isGivenUp(record: FileRecord): boolean {
-    const { state, store } = this.#options;
+    const { state, cache } = this.#options;
     const set = snapshotSetAt(state.current, record.path);
     const number = Number.parseInt(record.space?.slice(1) ?? '', 10);
     if (set && number > currentOf(set).number) return false;
-    return ![...segmentKeysOf(record)].some((key) => store.leasesOf(key).some(isSpace));
+    return ![...segmentKeysOf(record)].some((key) => cache.leasesOf(key).some(isSpace));
   }
 
   async *#pagesOf(space: string): AsyncGenerator<readonly FileRecord[]> {

@@ -15,7 +15,7 @@ import {
   type FileRecord,
   type ScanRequest,
 } from '../../cache/file-catalog.ts';
-import { segmentKeysOf, type SegmentKey } from '../../cache/segment-store.ts';
+import { segmentKeysOf, type SegmentKey } from '../../cache/segment-cache.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import {
   startsDigestOf,

@@ -11,7 +11,7 @@ import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { CompleteRequest, CopiedRange, CopyRequest } from '../store-writer.ts';
 import type { PartCopyRequest, PartPage, PartRequest, PutRequest } from '../store-writer.ts';
 import type { StoreWriter, UploadTarget, UploadWriter } from '../store-writer.ts';
-import type { WriteAnswer, WriteField } from '../store-writer.ts';
+import type { WriteResponse, WriteField } from '../store-writer.ts';
 import { MalformedDocument } from '../kit/failures.ts';
 import type { HttpStore, StoreDocument, Upload } from '../kit/http-store.ts';
 import { isText, jsonOf, listOf, membersOf } from '../kit/json.ts';
@@ -51,7 +51,7 @@ export class BlobWriter implements StoreWriter, UploadWriter {
     this.#protocol = protocol;
   }
 
-  async put(request: PutRequest, signal: AbortSignal): Promise<WriteAnswer> {
+  async put(request: PutRequest, signal: AbortSignal): Promise<WriteResponse> {
     const { path, fields } = request;
     const isMarker = path.endsWith('/') && request.sizeBytes === 0;
     // An identity may have the right to write, and not to list.
@@ -61,7 +61,7 @@ export class BlobWriter implements StoreWriter, UploadWriter {
     return written(path, await this.#store.upload(`write ${path}`, sent, signal));
   }
 
-  async copy({ path, source, fields }: CopyRequest, signal: AbortSignal): Promise<WriteAnswer> {
+  async copy({ path, source, fields }: CopyRequest, signal: AbortSignal): Promise<WriteResponse> {
     const isKept = keepsAttributes(fields);
     const kept = isKept ? (await this.#store.stat(source.path, signal)).attributes : undefined;
     const own = { ...BLOCK_BLOB, ...headersOf([...(kept ?? []), ...fields]) };
@@ -69,7 +69,7 @@ export class BlobWriter implements StoreWriter, UploadWriter {
     return written(path, await this.#copy(source, writable(path), headers, '', signal));
   }
 
-  async delete(path: string, signal: AbortSignal, version?: string): Promise<WriteAnswer> {
+  async delete(path: string, signal: AbortSignal, version?: string): Promise<WriteResponse> {
     try {
       await this.#delete(writable(path), signal, version && etagOf(version));
     } catch (thrown) {
@@ -102,7 +102,7 @@ export class BlobWriter implements StoreWriter, UploadWriter {
     return uploadId;
   }
 
-  async putPart(request: PartRequest, signal: AbortSignal): Promise<WriteAnswer> {
+  async putPart(request: PartRequest, signal: AbortSignal): Promise<WriteResponse> {
     const { path, partNumber, sizeBytes, fields } = request;
     const { query, response } = await this.#newBlock(request, signal);
     if (sizeBytes === 0) return { fields: [['etag', EMPTY_PART]] };
@@ -111,7 +111,7 @@ export class BlobWriter implements StoreWriter, UploadWriter {
     return response;
   }
 
-  async copyPart(request: PartCopyRequest, signal: AbortSignal): Promise<WriteAnswer> {
+  async copyPart(request: PartCopyRequest, signal: AbortSignal): Promise<WriteResponse> {
     const { path, source } = request;
     const { query, response } = await this.#newBlock(request, signal);
     const { offset = 0, length } = source.range ?? {};
@@ -120,7 +120,7 @@ export class BlobWriter implements StoreWriter, UploadWriter {
     return response;
   }
 
-  async complete(request: CompleteRequest, signal: AbortSignal): Promise<WriteAnswer> {
+  async complete(request: CompleteRequest, signal: AbortSignal): Promise<WriteResponse> {
     const { path, uploadId, fields } = request;
     const attributes = await this.#attributesOf(request, signal);
     const blocks = await this.#blocks(request, signal);
@@ -185,7 +185,7 @@ export class BlobWriter implements StoreWriter, UploadWriter {
   async #newBlock(
     part: UploadTarget & { readonly partNumber: number },
     signal: AbortSignal,
-  ): Promise<{ readonly query: string; readonly response: WriteAnswer }> {
+  ): Promise<{ readonly query: string; readonly response: WriteResponse }> {
     await this.#attributesOf(part, signal);
     this.#partMs = Math.max(this.#partMs + 1, Math.floor(this.#store.clock.wallMs()));
     const tag = this.#partMs.toString(16).padStart(12, '0') + randomBytes(4).toString('hex');
@@ -279,7 +279,7 @@ function fieldsIn(note: StoreDocument): readonly WriteField[] {
   throw new MalformedDocument('it has no list of fields');
 }
 
-function written(path: string, { headers }: StoreDocument): WriteAnswer {
+function written(path: string, { headers }: StoreDocument): WriteResponse {
   return writtenAs({ version: versionOf(headers['etag'], path), mtimeMs: mtimeMsIn(headers) });
 }
 

@@ -72,7 +72,7 @@ export class FileUnderStore implements UnderStore {
     this.#folder = new MountedFolder(checked.path);
     this.#versions = new FileVersions(checked, dependencies, (path) =>
       this.#request(`stat ${path}`, this.#closing.signal, async (scope) => {
-        const { object, place } = await this.#look(path, scope);
+        const { object, place } = await this.#inspect(path, scope);
         const { type } = await scope.race(statfs(bytesOf(place.location)));
         return { object, isShared: type === NFS };
       }),
@@ -117,7 +117,7 @@ export class FileUnderStore implements UnderStore {
 
   stat(path: string, signal: AbortSignal): Promise<UfsObject> {
     return this.#request(`stat ${path}`, signal, async (scope) => {
-      const { object } = await this.#look(path, scope);
+      const { object } = await this.#inspect(path, scope);
       const [agreed = object] = await scope.race(this.#versions.agreed([object]));
       return agreed;
     });
@@ -203,7 +203,7 @@ export class FileUnderStore implements UnderStore {
     return this.#request(action, signal, work, this.#limits.listTimeoutMs);
   }
 
-  async #look(path: string, scope: Scope): Promise<{ object: UfsObject; place: Place }> {
+  async #inspect(path: string, scope: Scope): Promise<{ object: UfsObject; place: Place }> {
     const { file, stats, place } = await this.#open(path, scope);
     release(file);
     return { object: describe(path, stats, this.#folder.pathOf(place)), place };

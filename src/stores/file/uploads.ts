@@ -26,7 +26,7 @@ import type {
   PutRequest,
   UploadTarget,
   UploadWriter,
-  WriteAnswer,
+  WriteResponse,
   WriteField,
 } from '../store-writer.ts';
 import {
@@ -56,7 +56,7 @@ export interface WholeFiles extends Pick<UnderStoreDependencies, 'clock' | 'logg
     request: PutRequest,
     scope: Scope,
     onBegin: (location: string) => Promise<void>,
-  ): Promise<WriteAnswer>;
+  ): Promise<WriteResponse>;
 }
 
 interface Upload {
@@ -104,7 +104,7 @@ export class FileUploads implements UploadWriter {
     );
   }
 
-  putPart(request: PartRequest, signal: AbortSignal): Promise<WriteAnswer> {
+  putPart(request: PartRequest, signal: AbortSignal): Promise<WriteResponse> {
     const { partNumber, body } = request;
     return this.#within(
       request,
@@ -141,7 +141,7 @@ export class FileUploads implements UploadWriter {
     );
   }
 
-  complete(request: CompleteRequest, signal: AbortSignal): Promise<WriteAnswer> {
+  complete(request: CompleteRequest, signal: AbortSignal): Promise<WriteResponse> {
     const { path, parts, fields } = request;
     return this.#within(request, 'complete the upload', signal, async (upload, scope) => {
       const { mount, directory } = upload;
@@ -164,10 +164,10 @@ export class FileUploads implements UploadWriter {
           ),
         );
       const body = this.#joined(upload, parts, scope);
-      const answer = await this.#files.put({ path, sizeBytes, body, fields }, scope, note);
+      const response = await this.#files.put({ path, sizeBytes, body, fields }, scope, note);
       // The object exists. Parts that cannot be removed now are left to the sweep.
       await this.#inTime(scope, () => remove(upload)).catch(() => undefined);
-      return answer;
+      return response;
     });
   }
 

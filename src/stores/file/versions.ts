@@ -19,7 +19,7 @@ import { onMainThread, type UnderStoreDependencies } from '../dependencies.ts';
 import type { FileMount } from './kind.ts';
 
 /** Looks at a file now. `isShared`: the file system is known to give all hosts the same inodes. */
-type Look = (path: string) => Promise<{ readonly object: UfsObject; readonly isShared: boolean }>;
+type Stat = (path: string) => Promise<{ readonly object: UfsObject; readonly isShared: boolean }>;
 
 type Wanted = Pick<RangeRequest, 'version' | 'sizeBytes'>;
 
@@ -32,7 +32,7 @@ export class FileVersions {
   readonly #checkOther: (input: Wanted & { readonly opened: UfsObject }) => Promise<void>;
   readonly #mount: string;
   readonly #dependencies: Pick<UnderStoreDependencies, 'hosts' | 'logger'>;
-  readonly #look: Look;
+  readonly #stat: Stat;
   readonly #isAutomatic: boolean;
   #ignoresInodes: boolean;
   #comparedWith: ReadonlySet<string> = new Set();
@@ -41,11 +41,11 @@ export class FileVersions {
   constructor(
     { path, inodes = 'auto' }: Pick<FileMount, 'path' | 'inodes'>,
     dependencies: Pick<UnderStoreDependencies, 'hosts' | 'logger' | 'onMainThread'>,
-    look: Look,
+    stat: Stat,
   ) {
     this.#mount = path;
     this.#dependencies = dependencies;
-    this.#look = look;
+    this.#stat = stat;
     this.#isAutomatic = inodes === 'auto';
     this.#ignoresInodes = inodes === 'ignore';
     this.agreed = onMainThread(dependencies, 'versions', (objects) => this.#agreed(objects));
@@ -54,7 +54,7 @@ export class FileVersions {
     );
     dependencies.hosts?.respond(path, async (question) => {
       if (question.differs) this.#ignoreInodes(question.path);
-      return this.#versionOf((await look(question.path)).object);
+      return this.#versionOf((await stat(question.path)).object);
     });
   }
 
@@ -116,7 +116,7 @@ export class FileVersions {
     if (others.length === 0) return;
     if (others.every((other) => WITH_INODE.test(other))) {
       // The file may have been replaced meanwhile, or a host may still cache its former inode.
-      const again = await this.#look(path).catch(() => undefined);
+      const again = await this.#stat(path).catch(() => undefined);
       if (again?.object.version !== version || again.isShared) return;
     }
     if (this.#ignoreInodes(path)) await hosts?.ask({ ...question, differs: true });

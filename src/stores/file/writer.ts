@@ -16,7 +16,7 @@ import type { Logger } from '../../base/logger.ts';
 import { randomInt, type Random } from '../../base/random.ts';
 import { throwIfCancelled, type Scope } from '../cancel.ts';
 import type { UfsLimits } from '../mounts.ts';
-import type { PutRequest, StoreWriter, WriteAnswer } from '../store-writer.ts';
+import type { PutRequest, StoreWriter, WriteResponse } from '../store-writer.ts';
 import { putInPlace, removeVersion, type Target } from './conditions.ts';
 import { classed, describe, type FileVersions } from './versions.ts';
 import {
@@ -66,11 +66,11 @@ export class FileWriter implements StoreWriter {
     });
   }
 
-  put(request: PutRequest, signal: AbortSignal): Promise<WriteAnswer> {
+  put(request: PutRequest, signal: AbortSignal): Promise<WriteResponse> {
     return this.#run(`write ${request.path}`, signal, (scope) => this.#put(request, scope));
   }
 
-  delete(path: string, signal: AbortSignal, version?: string): Promise<WriteAnswer> {
+  delete(path: string, signal: AbortSignal, version?: string): Promise<WriteResponse> {
     return this.#run(`delete ${path}`, signal, async (scope) => {
       const isDirectory = path.endsWith('/');
       const place = await this.#find(isDirectory ? path.slice(0, -1) : path, scope, isDirectory);
@@ -122,7 +122,7 @@ export class FileWriter implements StoreWriter {
     request: PutRequest,
     scope: Scope,
     onBegin?: (location: string) => Promise<void>,
-  ): Promise<WriteAnswer> {
+  ): Promise<WriteResponse> {
     const { path, sizeBytes } = request;
     const isDirectory = path.endsWith('/') && sizeBytes === 0;
     const place = await this.#placeFor(isDirectory ? `${path}any` : path, scope);

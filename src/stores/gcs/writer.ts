@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { RingloadError } from '../../base/errors.ts';
 import type { CompleteRequest, CopyRequest, PutRequest } from '../store-writer.ts';
-import type { StoreWriter, WriteAnswer, WriteField } from '../store-writer.ts';
+import type { StoreWriter, WriteResponse, WriteField } from '../store-writer.ts';
 import { inDoubt } from '../write-outcome.ts';
 import { badResponse, unlessMissing } from '../kit/failures.ts';
 import type { HttpStore, StoreDocument } from '../kit/http-store.ts';
@@ -30,7 +30,7 @@ interface Store extends HttpStore {
 
 export class GcsWriter extends XmlUploads<Store> implements StoreWriter {
   /** The body of the request has two parts: the attributes, and the bytes. */
-  async put(request: PutRequest, signal: AbortSignal): Promise<WriteAnswer> {
+  async put(request: PutRequest, signal: AbortSignal): Promise<WriteResponse> {
     const { path, sizeBytes, body, fields } = request;
     const { bucket, key: name } = namesOf(path);
     const condition = conditionOf(path, fields);
@@ -64,7 +64,7 @@ export class GcsWriter extends XmlUploads<Store> implements StoreWriter {
   }
 
   /** A large copy between locations or storage classes takes several requests. */
-  async copy({ path, source, fields }: CopyRequest, signal: AbortSignal): Promise<WriteAnswer> {
+  async copy({ path, source, fields }: CopyRequest, signal: AbortSignal): Promise<WriteResponse> {
     const { store } = this;
     const kept = keepsAttributes(fields) ? await store.describe(source.path, signal) : undefined;
     const ifSourceGenerationMatch = generationOf(source.version);
@@ -84,14 +84,14 @@ export class GcsWriter extends XmlUploads<Store> implements StoreWriter {
     }
   }
 
-  async delete(path: string, signal: AbortSignal, version?: string): Promise<WriteAnswer> {
+  async delete(path: string, signal: AbortSignal, version?: string): Promise<WriteResponse> {
     const condition = conditionOf(path, version === undefined ? [] : [['if-match', version]]);
     const request = { ...this.store.protocol.json(resourceAt(path), condition), method: 'DELETE' };
     await this.store.document(`delete ${path}`, request, signal).catch(unlessMissing);
     return { fields: [] };
   }
 
-  override async complete(upload: CompleteRequest, signal: AbortSignal): Promise<WriteAnswer> {
+  override async complete(upload: CompleteRequest, signal: AbortSignal): Promise<WriteResponse> {
     const { path, uploadId, parts, fields } = upload;
     if (Object.keys(conditionOf(path, fields)).length > 0) {
       const message = `cannot complete the upload of ${path}: Google Cloud Storage has no conditions for uploads in parts`;

@@ -223,9 +223,9 @@ export class WebStore extends TreeStore {
       try {
         const response = await this.#file(path, asked, scope);
         const sizeBytes = sizeIn(response);
-        const isTold =
+        const isReported =
           asked === head ? Boolean(sizeBytes) : response.status === 200 || sizeBytes !== undefined;
-        if (isTold && OF_FILE.has(response.status)) return response;
+        if (isReported && OF_FILE.has(response.status)) return response;
         response.body.resume();
       } catch (thrown) {
         const status = statusOf(thrown);

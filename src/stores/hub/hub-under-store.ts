@@ -36,7 +36,7 @@ type View = HubPlace & Head & { readonly snapshot: Snapshot };
 type IndexRange = FileVersion & Pick<RangeRequest, 'offset' | 'length'>;
 
 export class HubUnderStore extends HttpStore {
-  readonly answersFromMemory = true;
+  readonly respondsFromMemory = true;
   readonly #mount: MountConfig;
   readonly #clock: Clock;
   readonly #protocol: HubProtocol;

@@ -81,10 +81,10 @@ export class Snapshots {
     return this.#heads.get(root, isPinned ? Infinity : maxAgeMs, async () => {
       const action = `look up ${root}`;
       const request = this.#protocol.api(name, `/revision/${encodeURIComponent(revision)}`);
-      const told = await this.#store.document(action, request, this.#store.closing, revisionIn);
+      const reported = await this.#store.document(action, request, this.#store.closing, revisionIn);
       // The token may have got access since.
-      this.#kept.dropIf(`${name} ${told.sha}`, ({ isMasked }) => isMasked);
-      return { commit: told.sha, info: essentialsOf(told) };
+      this.#kept.dropIf(`${name} ${reported.sha}`, ({ isMasked }) => isMasked);
+      return { commit: reported.sha, info: essentialsOf(reported) };
     });
   }
 

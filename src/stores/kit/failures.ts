@@ -24,9 +24,9 @@ export interface Verdict {
   readonly isFinal?: true;
 }
 
-/** What the answers of one kind of store mean. */
+/** What the responses of one kind of store mean. */
 export interface StoreDialect {
-  /** By the error code of the store. Answers without one are judged by their status. */
+  /** By the error code of the store. Responses without one are judged by their status. */
   readonly byCode: Readonly<Record<string, Verdict>>;
   readonly byStatus: Readonly<Record<number, Verdict>>;
   /** Follows the message about a redirect to a host that the mount may not contact. */
@@ -165,8 +165,10 @@ function serviceFailure(
 /** `Retry-After` has seconds, or a date of the store's clock (RFC 9110, section 10.2.3). */
 function announcedWaitMs({ waitMs, $response }: ServiceError): number | undefined {
   const { 'retry-after': after = '', date = '' } = $response?.headers ?? {};
-  const told = /^\d+$/.test(after) ? Number(after) * 1000 : Date.parse(after) - Date.parse(date);
-  const ms = waitMs ?? told;
+  const reported = /^\d+$/.test(after)
+    ? Number(after) * 1000
+    : Date.parse(after) - Date.parse(date);
+  const ms = waitMs ?? reported;
   return ms > 0 ? Math.min(ms, WAIT_MAX_MS) : undefined;
 }
 
@@ -231,7 +233,7 @@ function lookupHint({ syscall, hostname }: ForeignError): { readonly hint?: stri
   return name === undefined ? {} : { hint: `the name ${name} cannot be resolved` };
 }
 
-/** Whether to retry after our own checks refused an answer: the fault may be in this connection. */
+/** Whether to retry after our own checks refused a response: the fault may be in this connection. */
 function againOf(error: RingloadError): Again {
   // `retried`: the error is that of a nested call, which has used up its own retries.
   if (error.details['final'] === true || error.details['retried'] === true) return 'never';

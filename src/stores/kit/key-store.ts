@@ -19,7 +19,7 @@ import type {
 import type { UnderStoreDependencies } from '../dependencies.ts';
 import { HttpStore } from './http-store.ts';
 import { badListing, firstFilled, ListingOrder } from './listing-order.ts';
-import type { Answer, PageStart, StorePage } from './listing-order.ts';
+import type { ListResponse, PageStart, StorePage } from './listing-order.ts';
 import type { StoreProtocol } from './protocol.ts';
 
 export interface KeyQuery extends PageStart {
@@ -95,7 +95,7 @@ export abstract class KeyStore extends HttpStore {
       return { objects: [], done: true, cursor: after };
 
     const hadOwnOrder = this.#order.hasOwnOrder;
-    const below = (count: number): Promise<Answer<UfsObject>> =>
+    const below = (count: number): Promise<ListResponse<UfsObject>> =>
       this.#order.next({
         name: `${root}/`,
         after: isStart ? undefined : after,

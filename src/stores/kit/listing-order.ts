@@ -42,7 +42,7 @@ export interface Listing<T extends Entry> {
   readonly name: string;
   /** The cursor: the last entry of the page before. Undefined: from the start. */
   readonly after: string | undefined;
-  /** Most entries in the answer, 1 or more. */
+  /** Most entries in the response, 1 or more. */
   readonly limit: number;
   /** See `ListRequest.isGuess`. */
   readonly isGuess?: boolean | undefined;
@@ -50,7 +50,7 @@ export interface Listing<T extends Entry> {
   readonly fetch: (from: PageStart) => Promise<StorePage<T>>;
 }
 
-export interface Answer<T extends Entry> {
+export interface ListResponse<T extends Entry> {
   readonly entries: readonly T[];
   readonly done: boolean;
   /** The entries are in the order of the store, not in that of their bytes. */
@@ -91,10 +91,10 @@ export class ListingOrder {
   }
 
   /** @throws ufs_bad_response, and the errors of `fetch` */
-  async next<T extends Entry>(listing: Listing<T>): Promise<Answer<T>> {
+  async next<T extends Entry>(listing: Listing<T>): Promise<ListResponse<T>> {
     if (!this.#hasOwnOrder) {
-      const answer = await nextByKey(listing);
-      if (answer && (await this.#isAfterCursor(listing, answer))) return answer;
+      const response = await nextByKey(listing);
+      if (response && (await this.#isAfterCursor(listing, response))) return response;
       this.#leaveKeyOrder();
     }
     if (listing.isGuess === true) return { entries: [], done: false, hasOwnOrder: true };
@@ -109,12 +109,15 @@ export class ListingOrder {
   }
 
   /**
-   * False if the store ignores StartAfter, so that the answer is the beginning of the listing. It may
-   * look right, if its keys happen to be greater than the cursor. One good answer proves the store.
+   * False if the store ignores StartAfter, so that the response is the beginning of the listing. It may
+   * look right, if its keys happen to be greater than the cursor. One good response proves the store.
    */
-  async #isAfterCursor<T extends Entry>(listing: Listing<T>, answer: Answer<T>): Promise<boolean> {
+  async #isAfterCursor<T extends Entry>(
+    listing: Listing<T>,
+    response: ListResponse<T>,
+  ): Promise<boolean> {
     const { name, after } = listing;
-    const [entry] = answer.entries;
+    const [entry] = response.entries;
     if (after === undefined) {
       if (entry) this.#begin = { name, path: entry.path };
       return true;
@@ -130,7 +133,7 @@ export class ListingOrder {
     return true;
   }
 
-  async #nextByToken<T extends Entry>(listing: Listing<T>): Promise<Answer<T>> {
+  async #nextByToken<T extends Entry>(listing: Listing<T>): Promise<ListResponse<T>> {
     const { limit } = listing;
     const place = await this.#placeAfter(listing);
     // Places are kept by the name of the listing, so their entries are of the type of the listing.
@@ -203,7 +206,9 @@ const START: Place = { entries: [], rest: new TokenChain() };
 const END: Place = { entries: [], rest: undefined };
 
 /** The next page of a store with the order of S3. Undefined if the store has another order. */
-async function nextByKey<T extends Entry>(listing: Listing<T>): Promise<Answer<T> | undefined> {
+async function nextByKey<T extends Entry>(
+  listing: Listing<T>,
+): Promise<ListResponse<T> | undefined> {
   const { name, after, limit, fetch } = listing;
   let chain = new TokenChain();
   for (;;) {

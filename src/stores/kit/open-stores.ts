@@ -15,7 +15,7 @@ export async function openUnderStores(
   mounts: readonly MountConfig[],
   dependencies: UnderStoreDependencies,
 ): Promise<MountTable> {
-  if (mounts.some(({ path }) => kindOf(path)?.isDirectory !== true)) tellNetwork(dependencies);
+  if (mounts.some(({ path }) => kindOf(path)?.isDirectory !== true)) logNetwork(dependencies);
   const opened = mounts.map(async (mount) => ({
     path: mount.path,
     store: await openUnderStore(mount, dependencies),
@@ -35,7 +35,7 @@ export async function openUnderStore(
 }
 
 /** Logs at the start how the environment changes the way to the stores. */
-export function tellNetwork({ env, logger }: Pick<UnderStoreDependencies, 'env' | 'logger'>): void {
+export function logNetwork({ env, logger }: Pick<UnderStoreDependencies, 'env' | 'logger'>): void {
   const { names, exceptions, unusable } = new Proxies(env);
   if (Object.keys(names).length > 0) {
     logger.info('S3 endpoints are reached through a proxy', { ...names, except: exceptions });

@@ -49,7 +49,7 @@ export class CurrentClient {
   #clockOffsetMs = 0;
   /** The Date header that was seen last. */
   #date = '';
-  /** True if the store has responded to a request without a complaint about its region. */
+  /** True if the store has responded to a request without an error about its region. */
   #isRegionKnown = false;
   #probe: { readonly atMs: number; readonly found: Promise<ResponseHead | undefined> } | undefined;
   #renewedAtMs = -Infinity;

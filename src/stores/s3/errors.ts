@@ -60,7 +60,7 @@ const REGION = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 
 export const S3_DIALECT: StoreDialect = {
   byCode: BY_S3_CODE,
-  // Answers to HEAD have no body, so their status decides.
+  // Responses to HEAD have no body, so their status decides.
   byStatus: { 301: WRONG_REGION },
 };
 

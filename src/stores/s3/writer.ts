@@ -1,6 +1,6 @@
 /** Writes into S3: whole objects, copies and deletes. The fields of a write are passed on as they are. */
 import type { CopiedRange, CopyRequest, PartCopyRequest } from '../store-writer.ts';
-import type { PutRequest, StoreWriter, WriteAnswer, WriteField } from '../store-writer.ts';
+import type { PutRequest, StoreWriter, WriteResponse, WriteField } from '../store-writer.ts';
 import { conditionHeader } from '../kit/etags.ts';
 import { badResponse } from '../kit/failures.ts';
 import type { HttpStore } from '../kit/http-store.ts';
@@ -12,24 +12,24 @@ import { textIn, xmlOf } from '../kit/xml.ts';
 import { requestFor } from './protocol.ts';
 
 export class S3Writer extends XmlUploads<HttpStore> implements StoreWriter {
-  async put(put: PutRequest, signal: AbortSignal): Promise<WriteAnswer> {
+  async put(put: PutRequest, signal: AbortSignal): Promise<WriteResponse> {
     const fields = [['content-type', 'application/octet-stream'] as const, ...put.fields];
     const request = withContent({ ...this.to(put.path, '', fields), method: 'PUT' }, put);
     return this.store.upload(`write ${put.path}`, request, signal, passedOn);
   }
 
-  async copy({ path, source, fields }: CopyRequest, signal: AbortSignal): Promise<WriteAnswer> {
+  async copy({ path, source, fields }: CopyRequest, signal: AbortSignal): Promise<WriteResponse> {
     const request = { ...this.to(path, '', [...fields, ...fieldsFor(source)]), method: 'PUT' };
     return this.#copy(`copy ${source.path} to ${path}`, request, signal);
   }
 
-  async copyPart(part: PartCopyRequest, signal: AbortSignal): Promise<WriteAnswer> {
+  async copyPart(part: PartCopyRequest, signal: AbortSignal): Promise<WriteResponse> {
     const { path, partNumber, source } = part;
     const request = this.at(part, 'PUT', { partNumber }, fieldsFor(source));
     return this.#copy(`copy ${source.path} to part ${partNumber} of ${path}`, request, signal);
   }
 
-  async delete(path: string, signal: AbortSignal, version?: string): Promise<WriteAnswer> {
+  async delete(path: string, signal: AbortSignal, version?: string): Promise<WriteResponse> {
     const condition = version === undefined ? [] : Object.entries(conditionHeader(version));
     const request = { ...this.to(path, '', condition), method: 'DELETE' };
     return this.store.document(`delete ${path}`, request, signal, passedOn);
@@ -39,7 +39,7 @@ export class S3Writer extends XmlUploads<HttpStore> implements StoreWriter {
     return requestFor(path, Object.fromEntries(fields), query);
   }
 
-  #copy(action: string, request: StoreRequest, signal: AbortSignal): Promise<WriteAnswer> {
+  #copy(action: string, request: StoreRequest, signal: AbortSignal): Promise<WriteResponse> {
     const copy = { ...withContent(request, contentOf('')), ...SLOW };
     return this.store.upload(action, copy, signal, (document) => {
       const result = xmlOf(document);

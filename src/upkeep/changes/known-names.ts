@@ -29,7 +29,7 @@ export interface KnownNamesOptions {
   readonly isOutdated: (load: JobRecord, path: string) => boolean;
   /** Learns of the writes that this peer has missed. */
   readonly askForWrites: () => Promise<void>;
-  /** Whether a cached answer may be given for a path although the store cannot be asked. */
+  /** Whether a cached response may be given for a path although the store cannot be asked. */
   readonly mayTell: (path: string) => boolean;
   readonly clock: Clock;
   /** A page was made from the caches. */
@@ -78,7 +78,7 @@ export class KnownNames {
   }
 
   /**
-   * The answer of the store, or what `known` says if the store fails or is slow and all names at
+   * The response of the store, or what `known` says if the store fails or is slow and all names at
    * `path` are known. @throws what the store throws; at once if it has just failed for others
    */
   async orKnown<T>(

@@ -2,7 +2,7 @@
 import type { JobId, PeerId } from '../../base/ids.ts';
 import { gather, ifUnknown, type Call } from '../../base/calls/peer-call.ts';
 import type { FileCatalog, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
-import { segmentKeyOf, type SegmentStore } from '../../cache/segment-store.ts';
+import { segmentKeyOf, type SegmentCache } from '../../cache/segment-cache.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { adminPinsOf, type RuleBook } from '../../cluster/state/rule-book.ts';
 import type { CachedFile, Caches } from '../../load/job/leader/deleted-files.ts';
@@ -27,7 +27,7 @@ export interface RemovalLinkOptions {
   readonly writes?: { removed(paths: readonly string[]): Promise<void> } | undefined;
   /** Keeps repair from bringing a record back while the removal is not ordered. */
   readonly removed: { add(record: FileRecord): void };
-  readonly store: Pick<SegmentStore, 'free'>;
+  readonly cache: Pick<SegmentCache, 'free'>;
   readonly readers: Pick<FileReader, 'forget' | 'readThroughBelow'>;
 }
 
@@ -92,7 +92,7 @@ export class RemovalLink implements Caches {
 
   /** The records go first, so that no repair restores the segments. Another version stays. */
   async #removeHere(records: readonly FileRecord[]): Promise<void> {
-    const { catalog, removed, store, readers } = this.#options;
+    const { catalog, removed, cache, readers } = this.#options;
     for (const record of records) removed.add(record);
     const known = await catalog.getAll(records.map(({ path }) => path));
     const same = known.flatMap((record, at) =>
@@ -104,7 +104,7 @@ export class RemovalLink implements Caches {
     for (const record of records) {
       readers.forget(record.path);
       for (let index = 0; index * record.segmentSizeBytes < record.sizeBytes; index += 1) {
-        drops.push(store.free(segmentKeyOf(record, index)));
+        drops.push(cache.free(segmentKeyOf(record, index)));
         if (drops.length === DROP_MAX_COUNT) await Promise.all(drops.splice(0));
       }
     }

@@ -11,7 +11,7 @@ import type { Logger } from '../../base/logger.ts';
 import { isInPart } from '../../base/model/part.ts';
 import { crossesZones } from '../../base/model/placement.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
-import { segmentKeyOf, segmentLengthOf } from '../../cache/segment-store.ts';
+import { segmentKeyOf, segmentLengthOf } from '../../cache/segment-cache.ts';
 import type { SegmentLoader } from '../../load/fill/segment-loader.ts';
 import type { CopyOrder, CopyResult, RepairNetwork, RepairPlacement } from './repair-network.ts';
 
@@ -34,9 +34,9 @@ interface Step {
 export interface CopyPlan {
   /** In the order of their waves. */
   readonly orders: readonly (CopyOrder & Step)[];
-  /** Number of segments that no answering peer holds. */
+  /** Number of segments that no responding peer holds. */
   readonly missingCount: number;
-  /** True when a peer that may matter did not answer: the file has to be checked again. */
+  /** True when a peer that may matter did not respond: the file has to be checked again. */
   readonly isWaiting: boolean;
 }
 
@@ -47,8 +47,8 @@ interface WantedSegment {
   readonly candidates: readonly PeerId[];
 }
 
-/** What each peer holds of the segments it was asked about. No entry: it did not answer. */
-type Answers = Map<PeerId, ReadonlySet<number>>;
+/** What each peer holds of the segments it was asked about. No entry: it did not respond. */
+type HeldByPeer = Map<PeerId, ReadonlySet<number>>;
 
 export function segmentCountOf(record: FileRecord): number {
   return Math.ceil(record.sizeBytes / record.segmentSizeBytes);
@@ -92,24 +92,24 @@ export async function planCopies(
   network: RepairNetwork,
 ): Promise<CopyPlan> {
   const segments = indexes.map((index) => wantedSegment(record, index, placement));
-  const answers = await askAll(record, segments, placement, network);
-  await askOthers(record, segments, answers, placement, network);
+  const responses = await askAll(record, segments, placement, network);
+  await askOthers(record, segments, responses, placement, network);
   const grouped = new Map<string, Step & { indexes: number[] }>();
   let missingCount = 0;
   let isWaiting = false;
   for (const { index, owners, candidates } of segments) {
-    const holders = [...new Set([...candidates, ...answers.keys()])].filter((peer) =>
-      answers.get(peer)?.has(index),
+    const holders = [...new Set([...candidates, ...responses.keys()])].filter((peer) =>
+      responses.get(peer)?.has(index),
     );
     // An earlier load may have left segments outside the part. They are kept, but not missed.
     if (holders.length === 0 && !isInPart(record, index)) continue;
     const asked = holders.length === 0 ? candidates : owners;
-    isWaiting ||= asked.some((peer) => !answers.has(peer));
+    isWaiting ||= asked.some((peer) => !responses.has(peer));
     if (holders.length === 0) {
       missingCount += 1;
       continue;
     }
-    const lacking = owners.filter((to) => !holders.includes(to) && answers.has(to));
+    const lacking = owners.filter((to) => !holders.includes(to) && responses.has(to));
     const first = owners.find((owner) => holders.includes(owner)) ?? lacking[0];
     const steps: Step[] = record.on
       ? doublingSteps(holders, lacking, placement)
@@ -201,13 +201,13 @@ function wantedSegment(
 async function askOthers(
   record: FileRecord,
   segments: readonly WantedSegment[],
-  answers: Answers,
+  responses: HeldByPeer,
   placement: RepairPlacement,
   network: RepairNetwork,
 ): Promise<void> {
   const lost = segments.filter(
     ({ index, candidates }) =>
-      isInPart(record, index) && !candidates.some((peer) => answers.get(peer)?.has(index)),
+      isInPart(record, index) && !candidates.some((peer) => responses.get(peer)?.has(index)),
   );
   if (lost.length === 0) return;
   const wider = lost.map(({ candidates, ...segment }) => ({
@@ -215,7 +215,7 @@ async function askOthers(
     candidates: placement.members.filter((peer) => !candidates.includes(peer)),
   }));
   for (const [peer, held] of await askAll(record, wider, placement, network)) {
-    answers.set(peer, new Set([...(answers.get(peer) ?? []), ...held]));
+    responses.set(peer, new Set([...(responses.get(peer) ?? []), ...held]));
   }
 }
 
@@ -225,20 +225,20 @@ async function askAll(
   segments: readonly WantedSegment[],
   placement: RepairPlacement,
   network: RepairNetwork,
-): Promise<Answers> {
+): Promise<HeldByPeer> {
   const asked = groupBy(segments, ({ candidates }) => candidates);
-  const answers = new Map<PeerId, ReadonlySet<number>>();
+  const responses = new Map<PeerId, ReadonlySet<number>>();
   await Promise.all(
     [...asked].map(async ([peer, wanted]) => {
       if (!placement.isReachable(peer)) return;
       const indexes = wanted.map(({ index }) => index);
       const keys = indexes.map((index) => segmentKeyOf(record, index));
-      // A peer that fails to answer must not stop the others.
+      // A peer that fails to respond must not stop the others.
       const held = await network.holds(peer, keys).catch(() => undefined);
-      if (held) answers.set(peer, new Set(indexes.filter((_index, position) => held[position])));
+      if (held) responses.set(peer, new Set(indexes.filter((_index, position) => held[position])));
     }),
   );
-  return answers;
+  return responses;
 }
 
 function chunks<T>(items: readonly T[], size: number): T[][] {

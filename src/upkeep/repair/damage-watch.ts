@@ -10,13 +10,13 @@ import { sleep, type Clock, backoff } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
-import { segmentName, type SegmentKey } from '../../cache/segment-store.ts';
+import { segmentName, type SegmentKey } from '../../cache/segment-cache.ts';
 import type { RepairPlacement } from './repair-network.ts';
 
 export interface DamageWatchOptions {
   readonly placement: () => RepairPlacement;
   /** Asks a peer to check files that it is the first home of. */
-  readonly lookAt: (home: PeerId, paths: readonly string[]) => Promise<void>;
+  readonly checkPaths: (home: PeerId, paths: readonly string[]) => Promise<void>;
   readonly isHere: (key: SegmentKey) => Promise<boolean>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -94,7 +94,7 @@ export class DamageWatch {
       byHome.set(home, (byHome.get(home) ?? new Set()).add(path));
     }
     for (const [home, paths] of byHome) {
-      await this.#options.lookAt(home, [...paths]).catch((thrown: unknown) => {
+      await this.#options.checkPaths(home, [...paths]).catch((thrown: unknown) => {
         const { code } = toRingloadError(thrown);
         this.#options.logger.debug('first home of a damaged file not reached', { home, code });
       });

@@ -49,9 +49,9 @@ export function mergeRecords(
       .at(-1);
     const part = Math.max(known.part ?? WHOLE_PART, offered.part ?? WHOLE_PART);
     const both = withPart(withCopiesOf(wider, other), part);
-    const told = withLinkTarget(withAttributesOf(both, other), linkTarget);
+    const reported = withLinkTarget(withAttributesOf(both, other), linkTarget);
     const afterFree = Math.max(known.afterFree ?? 0, offered.afterFree ?? 0);
-    return (told.afterFree ?? 0) < afterFree ? { ...told, afterFree } : told;
+    return (reported.afterFree ?? 0) < afterFree ? { ...reported, afterFree } : reported;
   }
   return compareAge(known, offered, orderOf) < 0 ? offered : known;
 }

@@ -3,7 +3,7 @@ import type { Copies } from '../../base/model/copies.ts';
 import type { Epoch, PeerId } from '../../base/ids.ts';
 import type { FileSegment, Owners } from '../../base/model/placement.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
-import type { SegmentKey } from '../../cache/segment-store.ts';
+import type { SegmentKey } from '../../cache/segment-cache.ts';
 
 /** Asks an owner to copy segments of one file from peers that hold them. */
 export interface CopyOrder {

@@ -3,7 +3,7 @@
  * files, then their segments.
  *
  * A home of a file offers its record to the first reachable home, and the first home offers it to
- * all other homes. A home with an outdated record learns this from the answer. Only the first home
+ * all other homes. A home with an outdated record learns this from the response. Only the first home
  * checks where the segments are. A peer that is not a home any more offers the record to all homes,
  * and deletes it when all of them have it.
  */
@@ -41,7 +41,7 @@ export type SegmentCare = 'restore' | 'count' | 'none';
 export interface PageOutcome {
   /** Paths that must be checked again. */
   readonly unfinished: ReadonlySet<string>;
-  /** Number of segments that no answering peer holds. */
+  /** Number of segments that no responding peer holds. */
   readonly missingCount: number;
   /** Further copies that owners have no room for. */
   readonly leftOutCount: number;
@@ -75,7 +75,7 @@ export class PageRepair {
   readonly #unfinished = new Set<string>();
   /** Files with a newer record elsewhere: the record here says nothing about their segments. */
   readonly #outdated = new Set<string>();
-  /** Segments that no answering peer holds. */
+  /** Segments that no responding peer holds. */
   readonly #missingCounts = new Map<FileRecord, number>();
   #leftOutCount = 0;
   #handedOverCount = 0;

@@ -9,7 +9,7 @@
 import { homesOf, ownersOfCopies } from '../../base/model/copies.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
-import { segmentLengthOf } from '../../cache/segment-store.ts';
+import { segmentLengthOf } from '../../cache/segment-cache.ts';
 import { isInPart } from '../../base/model/part.ts';
 import { segmentCountOf } from './copy-orders.ts';
 import type { RepairPlacement } from './repair-network.ts';

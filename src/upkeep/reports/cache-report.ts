@@ -36,7 +36,7 @@ export function plus(a: Amount, b: Amount = NO_SEGMENTS): Amount {
 
 export interface FreedAtPeer extends FreedAmounts {
   readonly id: PeerId;
-  /** Set when the peer did not answer or finish. It deletes its files when it is back. */
+  /** Set when the peer did not respond or finish. It deletes its files when it is back. */
   readonly error?: string;
 }
 

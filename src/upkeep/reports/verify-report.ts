@@ -7,7 +7,7 @@ export const DIFFERENCE_KINDS = ['missing', 'damaged', 'other-version', 'unreach
 /**
  * `missing`: the owner does not have the copy. `damaged`: the owner had it, but its bytes do not
  * match their checksum. `other-version`: the owner has something else. `unreachable`: the owner
- * does not answer, so nothing is known.
+ * does not respond, so nothing is known.
  */
 export type DifferenceKind = (typeof DIFFERENCE_KINDS)[number];
 

@@ -1,6 +1,6 @@
 /**
  * Reports how much of a path is cached: by file, by number of copies, by peer. The files come from
- * the listing of the under store. If the under store is not asked or does not answer, they come
+ * the listing of the under store. If the under store is not asked or does not respond, they come
  * from the catalogues. The own path of a snapshot has exactly the files of that snapshot.
  *
  * Memory is bounded: one page of the listing, one page of each catalogue, and the segments of one
@@ -12,7 +12,7 @@ import { errorText } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
-import { segmentKeyOf, segmentLengthOf, type SegmentKey } from '../../cache/segment-store.ts';
+import { segmentKeyOf, segmentLengthOf, type SegmentKey } from '../../cache/segment-cache.ts';
 import type { FileService } from '../../read/engine/door.ts';
 import { pagesOf, sortedObjects } from '../../stores/browse.ts';
 import type { LinkLimit, UfsObject, UnderStore } from '../../stores/under-store.ts';
@@ -176,7 +176,7 @@ interface FileSum extends Omit<CheckedFile, 'peerBytes'> {
   readonly selected: readonly SelectedPeer[] | undefined;
 }
 
-/** Collects segments for one request to all peers, and adds up the answers by file. */
+/** Collects segments for one request to all peers, and adds up the responses by file. */
 class CopyQuery {
   readonly unanswered = new Set<PeerId>();
   readonly #options: CheckOptions;
@@ -271,7 +271,7 @@ function addByPeer(sums: Map<PeerId, number>, more: Readonly<Record<PeerId, numb
 }
 
 /** The sums of a large directory are told each time when so many files were added. */
-const TOLD_EVERY_COUNT = 10_000;
+const REPORT_EVERY_COUNT = 10_000;
 
 /** What a check tells before its report: every file, the children of the path, or nothing. */
 export async function* listed(
@@ -295,7 +295,7 @@ export async function* listed(
     directory ??= { path: child, total: new CheckTotals(child), count: 0 };
     directory.total.add(file);
     directory.count += 1;
-    if (directory.count % TOLD_EVERY_COUNT === 0) yield { directory: directory.total.sums() };
+    if (directory.count % REPORT_EVERY_COUNT === 0) yield { directory: directory.total.sums() };
   }
 }
 

@@ -12,7 +12,7 @@ import { errorFields } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { FileCatalog } from '../../cache/file-catalog.ts';
-import type { SegmentKey, SegmentStore } from '../../cache/segment-store.ts';
+import type { SegmentKey, SegmentCache } from '../../cache/segment-cache.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { type FreeRecord, coversRecord, keepReason } from '../../cluster/state/records/frees.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
@@ -28,7 +28,7 @@ export interface FreeExecutorOptions {
    * Commits to the replicated state that this peer has deleted everything up to this free. @throws
    * no_leader, …
    */
-  readonly tell: (number: number) => Promise<void>;
+  readonly notify: (number: number) => Promise<void>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -51,8 +51,8 @@ export class FreeExecutor {
   }
 
   /** Must be called after every change of the replicated state. */
-  look(): void {
-    for (const answer of [...this.#waiting]) answer();
+  check(): void {
+    for (const respond of [...this.#waiting]) respond();
     if (this.#running || this.#stop.signal.aborted || this.#due().length === 0) return;
     this.#running = true;
     void this.#run();
@@ -62,16 +62,16 @@ export class FreeExecutor {
   freed(number: number, signal: AbortSignal): Promise<FreedAmounts> {
     return new Promise((resolve, reject) => {
       const ends = AbortSignal.any([signal, this.#stop.signal]);
-      const answer = (): void => {
+      const respond = (): void => {
         if (!ends.aborted && !this.#isDone(number)) return;
-        this.#waiting.delete(answer);
-        ends.removeEventListener('abort', answer);
+        this.#waiting.delete(respond);
+        ends.removeEventListener('abort', respond);
         if (ends.aborted) reject(ends.reason as Error);
         else resolve(this.#amounts.get(number) ?? NOTHING_FREED);
       };
-      this.#waiting.add(answer);
-      ends.addEventListener('abort', answer);
-      answer();
+      this.#waiting.add(respond);
+      ends.addEventListener('abort', respond);
+      respond();
     });
   }
 
@@ -113,12 +113,12 @@ export class FreeExecutor {
   }
 
   async #letGo(due: readonly FreeRecord[]): Promise<boolean> {
-    const { parts, tell, clock } = this.#options;
+    const { parts, notify, clock } = this.#options;
     const amounts = await freeLocally(parts, due, this.#stop.signal);
     for (const [position, { number }] of due.entries())
       this.#remember(number, amounts[position] ?? NOTHING_FREED);
     const last = due.at(-1)?.number ?? 0;
-    await tell(last);
+    await notify(last);
     await withTimeout(clock, HEAR_MAX_MS, (signal) => this.freed(last, signal));
     return true;
   }
@@ -141,7 +141,7 @@ export class FreeExecutor {
 }
 
 export interface FreeingParts {
-  readonly store: Pick<SegmentStore, 'segments' | 'free'>;
+  readonly cache: Pick<SegmentCache, 'segments' | 'free'>;
   readonly catalog: Pick<FileCatalog, 'scan' | 'deleteAll'>;
   /** Whether a snapshot has the segment. Default: none has. */
   readonly isInSnapshot?: (key: SegmentKey) => boolean;
@@ -204,7 +204,7 @@ async function freeSegments(
   signal: AbortSignal,
 ): Promise<void> {
   let batch: Promise<void>[] = [];
-  for await (const { key, lengthBytes } of parts.store.segments()) {
+  for await (const { key, lengthBytes } of parts.cache.segments()) {
     const meant = sums.filter(({ free }) => isAtOrBelow(free.path, key.path));
     if (meant.length === 0) continue;
     signal.throwIfAborted();
@@ -217,12 +217,12 @@ async function freeSegments(
 }
 
 async function freeOne(
-  { store, isInSnapshot }: FreeingParts,
+  { cache, isInSnapshot }: FreeingParts,
   { key, lengthBytes }: { readonly key: SegmentKey; readonly lengthBytes: number },
   meant: readonly FreeSum[],
 ): Promise<void> {
   for (const sum of meant) {
-    const outcome = keepReason(sum.free, key.path) ?? (await store.free(key));
+    const outcome = keepReason(sum.free, key.path) ?? (await cache.free(key));
     // A segment that moves during the walk may be seen twice. It is still deleted and counted only
     // once.
     if (outcome === 'missing') continue;

@@ -15,12 +15,12 @@ import {
   type GroupPolicy,
   type Retention,
 } from '../../cache/index/retention.ts';
-import type { SegmentStore } from '../../cache/segment-store.ts';
+import type { SegmentCache } from '../../cache/segment-cache.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { RuleBook } from '../../cluster/state/rule-book.ts';
 
 export interface RetentionOptions {
-  readonly store: Pick<SegmentStore, 'setRetention' | 'expire'>;
+  readonly cache: Pick<SegmentCache, 'setRetention' | 'expire'>;
   readonly state: { readonly current: ClusterState; onChange(listener: () => void): () => void };
   /** Must return the same object until a rule changes. */
   readonly book: () => RuleBook;
@@ -59,13 +59,13 @@ export class RetentionKeeper {
   }
 
   #follow(): void {
-    const { state, store, book: currentBook, share: currentShare, logger } = this.#options;
+    const { state, cache, book: currentBook, share: currentShare, logger } = this.#options;
     // Why: without a cluster id this peer has not read its log yet, and unknown rules may apply.
     if (state.current.clusterId === undefined || this.#isClosed) return;
     const [book, share] = [currentBook(), currentShare()];
     if (this.#seen?.book === book && this.#seen.share === share) return;
     this.#seen = { book, share };
-    store.setRetention(retentionOf(book, share)).catch((thrown: unknown) => {
+    cache.setRetention(retentionOf(book, share)).catch((thrown: unknown) => {
       logger.warn(
         'the rules of paths could not be applied to all cached segments',
         errorFields(thrown),
@@ -75,13 +75,13 @@ export class RetentionKeeper {
   }
 
   #scheduleSweep(): void {
-    const { clock, store, logger } = this.#options;
+    const { clock, cache, logger } = this.#options;
     this.#timer?.cancel();
     const times = (this.#seen?.book.rules ?? []).flatMap(({ ttlMs }) => ttlMs ?? []);
     if (times.length === 0 || this.#isClosed) return;
     const delayMs = Math.min(SWEEP_MAX_MS, Math.max(SWEEP_MIN_MS, Math.min(...times) / 10));
     this.#timer = clock.setTimer(delayMs, () => {
-      store
+      cache
         .expire()
         .then((count) => {
           if (count > 0) logger.info('segments have expired', { count });

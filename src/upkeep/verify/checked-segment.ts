@@ -11,7 +11,7 @@ import {
   segmentLengthOf,
   type SegmentCheck,
   type SegmentKey,
-} from '../../cache/segment-store.ts';
+} from '../../cache/segment-cache.ts';
 import type { Findings } from './findings.ts';
 import type { Difference } from '../reports/verify-report.ts';
 import type { SegmentList, VerifyNetwork, VerifyPlacement } from './verify-network.ts';
@@ -125,7 +125,7 @@ export class CheckedSegment {
   }
 }
 
-/** Limits of one request. It is answered after all its segments were read, so it must be short. */
+/** Limits of one request. Its response comes after all its segments were read, so it must be short. */
 const REQUEST_MAX_COUNT = 64;
 const REQUEST_MAX_BYTES = 64 * 1024 * 1024;
 
@@ -157,7 +157,7 @@ async function checkPart(
       if (check) segment.checks.set(owner, check);
     });
   } catch {
-    // Nothing to do: a copy without an answer counts as unreachable.
+    // Nothing to do: a copy without a response counts as unreachable.
   }
 }
 

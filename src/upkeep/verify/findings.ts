@@ -1,7 +1,7 @@
 /** The results of a verification so far: exact counts, sums, and the first differences. */
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import { addDigests, formatDigest, recordDigest, segmentDigest } from '../../cache/digest.ts';
-import type { SegmentKey } from '../../cache/segment-store.ts';
+import type { SegmentKey } from '../../cache/segment-cache.ts';
 import {
   DIFFERENCE_KINDS,
   type CopySums,

@@ -1,5 +1,5 @@
 /**
- * Answers verifications by other peers: checks segments on the disks of this peer and restores
+ * Serves verifications by other peers: checks segments on the disks of this peer and restores
  * missing ones.
  */
 import { type Clock, withTimeout } from '../../base/clock.ts';
@@ -10,8 +10,8 @@ import {
   segmentKeyOf,
   segmentLengthOf,
   type SegmentCheck,
-  type SegmentStore,
-} from '../../cache/segment-store.ts';
+  type SegmentCache,
+} from '../../cache/segment-cache.ts';
 import type { SegmentLoader } from '../../load/fill/segment-loader.ts';
 import type { Restored, RestoreOrder, SegmentList } from './verify-network.ts';
 
@@ -24,7 +24,7 @@ const LANES = 4;
 const RESTORE_TIMEOUT_MS = 120_000;
 
 export interface LocalVerifierOptions {
-  readonly store: SegmentStore;
+  readonly cache: SegmentCache;
   readonly loader: SegmentLoader;
   readonly endpointOf: (peer: PeerId) => string | undefined;
   readonly clock: Clock;
@@ -43,13 +43,13 @@ export class LocalVerifier {
     );
     const checks: SegmentCheck[] = [];
     await forEachAtOnce(keys, LANES, async (key, at) => {
-      checks[at] = await this.#options.store.check(key);
+      checks[at] = await this.#options.cache.check(key);
     });
     return checks;
   }
 
   /**
-   * Restores segments one after the other. A failure becomes part of the answer and is not thrown.
+   * Restores segments one after the other. A failure becomes part of the response and is not thrown.
    */
   async restore(order: RestoreOrder): Promise<Restored[]> {
     const restored: Restored[] = [];
@@ -64,7 +64,7 @@ export class LocalVerifier {
   }
 
   async #restoreOne(order: RestoreOrder, index: number): Promise<Restored> {
-    const { store, loader, endpointOf, clock } = this.#options;
+    const { cache, loader, endpointOf, clock } = this.#options;
     const { record, sources } = order;
     const key = segmentKeyOf(record, index);
     let ufsBytes = 0;
@@ -86,7 +86,7 @@ export class LocalVerifier {
     );
     // Why a second check: a segment is reported as restored only after it was read from the disk
     // once.
-    const check = await store.check(key);
+    const check = await cache.check(key);
     if (check.state !== 'sound') return { error: `it is ${check.state} again` };
     const { lengthBytes, crc32c } = check;
     return { from: ufsBytes > 0 ? 'ufs' : 'peer', lengthBytes, crc32c };

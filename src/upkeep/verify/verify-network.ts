@@ -2,7 +2,7 @@
 import type { Epoch, PeerId } from '../../base/ids.ts';
 import type { Owners } from '../../base/model/placement.ts';
 import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
-import type { SegmentCheck } from '../../cache/segment-store.ts';
+import type { SegmentCheck } from '../../cache/segment-cache.ts';
 
 /** Segments of one file on one peer. */
 export interface SegmentList {
@@ -22,9 +22,9 @@ export type Restored =
 export interface VerifyNetwork {
   /** Records at `root` and below it that come after `after`. @throws peer_unreachable, … */
   scan(peer: PeerId, request: ScanRequest): Promise<readonly FileRecord[]>;
-  /** Reads and checks the segments. Answers are in the order of the request. @throws as above */
+  /** Reads and checks the segments. Responses are in the order of the request. @throws as above */
   check(peer: PeerId, lists: readonly SegmentList[]): Promise<readonly SegmentCheck[]>;
-  /** Answers are in the order of the request. @throws as above */
+  /** Responses are in the order of the request. @throws as above */
   restore(peer: PeerId, order: RestoreOrder): Promise<readonly Restored[]>;
   /** Stores the record on `peer`. False when the peer has a newer one. @throws as above */
   restoreRecord(peer: PeerId, record: FileRecord): Promise<boolean>;

@@ -77,7 +77,7 @@ test('meter: an answer from memory is counted, and shows no health', async (t) =
   const { store, clock, signal } = world();
   const notes: (string | undefined)[] = [];
   let count = 0;
-  const metered = meterStore(Object.assign(store, { answersFromMemory: true }), {
+  const metered = meterStore(Object.assign(store, { respondsFromMemory: true }), {
     metrics: { ufsRequest: () => count++ },
     clock,
     note: (error) => notes.push(error?.code),

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import type { MetricsService } from '../../../src/http/contract/services.ts';
-import type { CacheUsage } from '../../../src/cache/segment-store.ts';
+import type { CacheUsage } from '../../../src/cache/segment-cache.ts';
 import { JOB_STATES } from '../../../src/load/job/report/job-status.ts';
 import type { LinkStatus } from '../../../src/cluster/peer-network.ts';
 import type { RaftStatus } from '../../../src/raft/consensus.ts';

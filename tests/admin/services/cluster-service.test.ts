@@ -4,7 +4,7 @@ import { epoch, logIndex, type PeerId } from '../../../src/base/ids.ts';
 import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
 import type { RepairReport } from '../../../src/cluster/membership/peer-calls.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
-import { MemorySegmentStore } from '../../support/memory/memory-segment-store.ts';
+import { MemorySegmentCache } from '../../support/memory/memory-segment-cache.ts';
 import type { Command } from '../../../src/cluster/state/commands.ts';
 import { NodeClusterService } from '../../../src/admin/services/cluster-service.ts';
 import { ForcedRemovals } from '../../../src/cluster/membership/leaving.ts';
@@ -67,7 +67,7 @@ async function world() {
       }),
       state: () => shared.state,
       leader: () => leaders.get(id),
-      store: new MemorySegmentStore({ capacityBytes: 1000, crc32c: nativeCrc32c }),
+      cache: new MemorySegmentCache({ capacityBytes: 1000, crc32c: nativeCrc32c }),
       catalog: new MemoryFileCatalog(),
       clock: net.clock,
     });
@@ -241,7 +241,7 @@ test('health: a disk that is too full is a warning that names peer, directory an
     self: idOf('a'),
     state: () => stateOf([memberOf('a')]),
     leader: () => idOf('a'),
-    store: { usage: () => usage } as unknown as MemorySegmentStore,
+    cache: { usage: () => usage } as unknown as MemorySegmentCache,
   });
   t.deepEqual(health.notReadyReasons('loads'), []);
   t.deepEqual(health.warnings(), [
@@ -260,7 +260,7 @@ function reasons(
 ): readonly string[] {
   const { state = 'up', leader = true, isDiskOk = true, obstacle } = given;
   const usage = {
-    ...new MemorySegmentStore({ capacityBytes: 1, crc32c: nativeCrc32c }).usage(),
+    ...new MemorySegmentCache({ capacityBytes: 1, crc32c: nativeCrc32c }).usage(),
     directories: [
       { path: '/1', state: 'failed' as const },
       { path: '/2', state: isDiskOk ? ('ok' as const) : ('failed' as const) },
@@ -271,7 +271,7 @@ function reasons(
     self: idOf('a'),
     state: () => stateOf(members),
     leader: () => (leader ? idOf('a') : undefined),
-    store: { usage: () => usage } as unknown as MemorySegmentStore,
+    cache: { usage: () => usage } as unknown as MemorySegmentCache,
     obstacle: () => obstacle,
   });
   return health.notReadyReasons(purpose);

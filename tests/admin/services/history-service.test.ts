@@ -12,16 +12,16 @@ import type { CallTransport } from '../../../src/base/calls/peer-call.ts';
 import { peerCalls } from '../../../src/cluster/membership/peer-calls.ts';
 
 /** Peer `a`, 2 s after the end of a step, beside members that answer as given. */
-async function ask(answers: Readonly<Record<string, Pick<HistoryView<string>, 'ageMs'>>>) {
+async function ask(responses: Readonly<Record<string, Pick<HistoryView<string>, 'ageMs'>>>) {
   const clock = new ManualClock(1_700_000_000_000);
   const amounts = [1, 2, 3, 4];
   const series = Object.fromEntries(HISTORY_SERIES.map((name) => [name, amounts]));
   const network = {
     onRequest: () => undefined,
     request: (peer: PeerId) => {
-      const name = Object.keys(answers).find((each) => idOf(each) === peer);
+      const name = Object.keys(responses).find((each) => idOf(each) === peer);
       if (name === undefined) return Promise.reject(new Error('no such request'));
-      return Promise.resolve({ ...answers[name], series });
+      return Promise.resolve({ ...responses[name], series });
     },
   };
   const service = new NodeHistoryService({

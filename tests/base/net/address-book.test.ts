@@ -150,8 +150,8 @@ onLinux('addresses: open and new sockets follow a change, and outlast silent DNS
   await scene.serve([A, B, C]);
   scene.answer = [A, B];
   const socket = await scene.dial();
-  const renew = async (answer: Scene['answer']): Promise<boolean> => {
-    scene.answer = answer;
+  const renew = async (response: Scene['answer']): Promise<boolean> => {
+    scene.answer = response;
     scene.nowMs += 20_000;
     const count = scene.lookupCount;
     scene.book.isOutdated(socket);

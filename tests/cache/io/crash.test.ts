@@ -4,7 +4,7 @@ import { jobId } from '../../../src/base/ids.ts';
 import { SeededRandom, randomInt } from '../../../src/base/random.ts';
 import type { Disk } from '../../../src/cache/io/regions/disk.ts';
 import { CrashDisk } from '../support/crash-disk.ts';
-import { bytesOf, checksumsOf, keyOf, loadBytes, openSmallStore } from '../support/fixtures.ts';
+import { bytesOf, checksumsOf, keyOf, loadBytes, openSmallCache } from '../support/fixtures.ts';
 import { sameBytes } from '../../support/same-bytes.ts';
 import { sampleOf } from '../../support/depth.ts';
 import { seeds } from '../../support/seed.ts';
@@ -27,22 +27,22 @@ async function liveThroughCrashes(
   let cutCount = 0;
   for (let life = 0; life <= LIVES; life++) {
     const options = { disk, regionCount: 4, placeWaitMs: 50, isReadLate: life % 2 === 1 };
-    const store = await openSmallStore('/cache', options);
-    void store.readRest();
+    const cache = await openSmallCache('/cache', options);
+    void cache.readRest();
     for (const index of acknowledged) {
-      const bytes = await loadBytes(store, keyOf(index));
+      const bytes = await loadBytes(cache, keyOf(index));
       if (!bytes) throw new Error(`life ${life}: leased segment ${index} is gone`);
       if (!Buffer.from(bytes).equals(contentOf(index))) throw new Error(`life ${life}: ${index}`);
     }
-    for await (const { key } of store.segments()) {
+    for await (const { key } of cache.segments()) {
       // What was never acknowledged may be there, but then right or refused.
-      const bytes = await loadBytes(store, key).catch(() => undefined);
+      const bytes = await loadBytes(cache, key).catch(() => undefined);
       if (bytes && !Buffer.from(bytes).equals(contentOf(key.index))) {
         throw new Error(`life ${life}: segment ${key.index} reads wrong`);
       }
     }
     if (life === LIVES) {
-      await store.close();
+      await cache.close();
       break;
     }
     const steps = randomInt(random, 40);
@@ -53,12 +53,12 @@ async function liveThroughCrashes(
       const isLeased = index < 8;
       const work = (async () => {
         const bytes = contentOf(index);
-        const reservation = await store.reserve(
+        const reservation = await cache.reserve(
           keyOf(index),
           bytes.length,
           isLeased ? job : undefined,
         );
-        await store.write(reservation.extent, 0, bytes);
+        await cache.write(reservation.extent, 0, bytes);
         if (randomInt(random, 5) === 0) {
           reservation.abort();
           return;
@@ -77,7 +77,7 @@ async function liveThroughCrashes(
     cutCount++;
     const next = disk.crash(random);
     await Promise.all(running);
-    await store.close();
+    await cache.close();
     disk = next;
   }
   return { leasedCount: acknowledged.size, cutCount };
@@ -104,18 +104,18 @@ test('power cuts: what was acknowledged and leased survives, nothing reads wrong
 test('file store: what was found after a kill outlives the power cut that follows', async (t) => {
   const disk = new CrashDisk();
   const hanging = new Promise<never>(() => undefined);
-  const killed = await openSmallStore('/cache', { disk: withoutSidecarSyncs(disk, hanging) });
+  const killed = await openSmallCache('/cache', { disk: withoutSidecarSyncs(disk, hanging) });
   const bytes = contentOf(1);
   const reservation = await killed.reserve(keyOf(1), bytes.length, job);
   await killed.write(reservation.extent, 0, bytes);
   void reservation.commit(checksumsOf(bytes));
   for (let turn = 0; turn < 50; turn++) await new Promise((resolve) => setImmediate(resolve));
 
-  const restarted = await openSmallStore('/cache', { disk });
+  const restarted = await openSmallCache('/cache', { disk });
   t.truthy(await restarted.lookup(keyOf(1)), 'the record was written, though not synced');
   // Nothing survives that was not synced.
   const afterPowerCut = disk.crash({ next: () => 0.25 });
-  const last = await openSmallStore('/cache', { disk: afterPowerCut });
+  const last = await openSmallCache('/cache', { disk: afterPowerCut });
   t.true(sameBytes(await loadBytes(last, keyOf(1)), bytes));
   await last.close();
 });

@@ -11,7 +11,7 @@ import {
   eventually,
   keyOf,
   loadBytes,
-  openSmallStore,
+  openSmallCache,
   storeBytes,
   temporaryFolder,
 } from '../support/fixtures.ts';
@@ -38,39 +38,39 @@ test('disk room: a disk with too little room is told with both numbers, until it
   await using folder = await temporaryFolder();
   const clock = new ManualClock();
   const disk = diskFor(3);
-  const store = await openSmallStore(folder.path, { disk, clock, regionCount: 9 });
-  const shortage = () => store.usage().directories[0]?.shortage;
+  const cache = await openSmallCache(folder.path, { disk, clock, regionCount: 9 });
+  const shortage = () => cache.usage().directories[0]?.shortage;
   t.like(shortage(), { freeBytes: 3.5 * REGION_BYTES, neededBytes: 9.125 * REGION_BYTES });
-  t.is(store.usage().capacityBytes, 2 * REGION_BYTES);
-  t.is(store.configuredBytes, 8 * REGION_BYTES);
+  t.is(cache.usage().capacityBytes, 2 * REGION_BYTES);
+  t.is(cache.configuredBytes, 8 * REGION_BYTES);
   for (let index = 0; index < 8; index++) {
-    await storeBytes(store, keyOf(index), bytesOf(index, SEGMENT_BYTES), JOB);
+    await storeBytes(cache, keyOf(index), bytesOf(index, SEGMENT_BYTES), JOB);
   }
-  const error = await t.throwsAsync(store.reserve(keyOf(8), SEGMENT_BYTES, JOB));
+  const error = await t.throwsAsync(cache.reserve(keyOf(8), SEGMENT_BYTES, JOB));
   t.like(error, { code: 'cache_full', details: { directory: folder.path, ...shortage() } });
   t.regex(error.message, /the disk of .* is too full: .* free, .* needed/);
   disk.regionCount = 20;
   clock.advance(1000);
   await eventually(() => shortage() === undefined);
-  t.is(store.usage().capacityBytes, 8 * REGION_BYTES);
+  t.is(cache.usage().capacityBytes, 8 * REGION_BYTES);
   for (let index = 8; index < 32; index++) {
-    await storeBytes(store, keyOf(index), bytesOf(index, SEGMENT_BYTES), JOB);
+    await storeBytes(cache, keyOf(index), bytesOf(index, SEGMENT_BYTES), JOB);
   }
   for (let index = 0; index < 32; index++) {
-    t.true(sameBytes(await loadBytes(store, keyOf(index)), bytesOf(index, SEGMENT_BYTES)));
+    t.true(sameBytes(await loadBytes(cache, keyOf(index)), bytesOf(index, SEGMENT_BYTES)));
   }
-  await store.close();
+  await cache.close();
 });
 
 test('disk room: with room for a single region, that one is used again and again', async (t) => {
   await using folder = await temporaryFolder();
-  const store = await openSmallStore(folder.path, { disk: diskFor(1), clock: new ManualClock() });
-  t.is(store.usage().capacityBytes, REGION_BYTES);
+  const cache = await openSmallCache(folder.path, { disk: diskFor(1), clock: new ManualClock() });
+  t.is(cache.usage().capacityBytes, REGION_BYTES);
   for (let index = 0; index < 10; index++) {
-    await storeBytes(store, keyOf(index), bytesOf(index, SEGMENT_BYTES));
-    t.true(sameBytes(await loadBytes(store, keyOf(index)), bytesOf(index, SEGMENT_BYTES)));
+    await storeBytes(cache, keyOf(index), bytesOf(index, SEGMENT_BYTES));
+    t.true(sameBytes(await loadBytes(cache, keyOf(index)), bytesOf(index, SEGMENT_BYTES)));
   }
-  await store.close();
+  await cache.close();
 });
 
 test('disk room: where blocks cannot be reserved, one refused write is enough to stop', async (t) => {
@@ -81,8 +81,8 @@ test('disk room: where blocks cannot be reserved, one refused write is enough to
     await preallocate(path, lengthBytes);
     return 'not supported';
   };
-  const store = await openSmallStore(folder.path, { disk, clock: new ManualClock() });
-  await storeBytes(store, keyOf(0), bytesOf(0, SEGMENT_BYTES), JOB);
+  const cache = await openSmallCache(folder.path, { disk, clock: new ManualClock() });
+  await storeBytes(cache, keyOf(0), bytesOf(0, SEGMENT_BYTES), JOB);
   // Another program takes all that is left.
   disk.regionCount = -0.5;
   let writeCount = 0;
@@ -91,39 +91,39 @@ test('disk room: where blocks cannot be reserved, one refused write is enough to
     writeCount++;
     return 'ENOSPC';
   };
-  const reservation = await store.reserve(keyOf(1), SEGMENT_BYTES, JOB);
-  await t.throwsAsync(store.write(reservation.extent, 0, bytesOf(1, SEGMENT_BYTES)), {
+  const reservation = await cache.reserve(keyOf(1), SEGMENT_BYTES, JOB);
+  await t.throwsAsync(cache.write(reservation.extent, 0, bytesOf(1, SEGMENT_BYTES)), {
     code: 'cache_io',
   });
   reservation.abort();
   for (const index of [1, 2, 3]) {
-    const error = await t.throwsAsync(store.reserve(keyOf(index), SEGMENT_BYTES, JOB));
+    const error = await t.throwsAsync(cache.reserve(keyOf(index), SEGMENT_BYTES, JOB));
     t.like(error, { code: 'cache_full', details: { freeBytes: 0 } });
   }
   t.is(writeCount, 1, 'no byte is read for a disk that has no room');
-  await store.close();
+  await cache.close();
 });
 
 test('disk room: a disk that refuses writes although it has room is left alone for a while', async (t) => {
   await using folder = await temporaryFolder();
   const clock = new ManualClock();
   const disk = newFaultyDisk(unsyncedDisk);
-  const store = await openSmallStore(folder.path, { disk, clock });
+  const cache = await openSmallCache(folder.path, { disk, clock });
   // So does a quota that is used up.
   disk.fault = (operation, path) =>
     operation === 'write' && path.endsWith('.idx') ? 'EDQUOT' : undefined;
-  await storeBytes(store, keyOf(0), bytesOf(0, 100)).catch(() => undefined);
+  await storeBytes(cache, keyOf(0), bytesOf(0, 100)).catch(() => undefined);
   const codes: unknown[] = [];
   for (let count = 0; count < 40; count++) {
-    const error = await t.throwsAsync(storeBytes(store, keyOf(1), bytesOf(1, 100)));
+    const error = await t.throwsAsync(storeBytes(cache, keyOf(1), bytesOf(1, 100)));
     codes.push((error as { code?: unknown } | undefined)?.code);
   }
   t.is(codes.at(-1), 'cache_full', 'nothing is read for it any more');
   disk.fault = undefined;
   clock.advance(1000);
-  await eventually(() => store.usage().directories[0]?.shortage === undefined);
-  await storeBytes(store, keyOf(1), bytesOf(1, 100));
-  await store.close();
+  await eventually(() => cache.usage().directories[0]?.shortage === undefined);
+  await storeBytes(cache, keyOf(1), bytesOf(1, 100));
+  await cache.close();
 });
 
 test('disk room: what a region file without records keeps of the disk is given back', async (t) => {
@@ -131,32 +131,32 @@ test('disk room: what a region file without records keeps of the disk is given b
   // So ends a version that could not allocate the whole file.
   const path = join(folder.path, 'region-00003.dat');
   await writeFile(path, Buffer.alloc(REGION_BYTES / 2));
-  const store = await openSmallStore(folder.path);
+  const cache = await openSmallCache(folder.path);
   t.deepEqual(await readdir(folder.path), []);
-  await store.close();
+  await cache.close();
 });
 
 test('disk room: nothing is stored while there is no room for records', async (t) => {
   await using folder = await temporaryFolder();
   const clock = new ManualClock();
   const disk = diskFor(10);
-  const store = await openSmallStore(folder.path, { disk, clock });
-  await storeBytes(store, keyOf(0), bytesOf(0, SEGMENT_BYTES));
+  const cache = await openSmallCache(folder.path, { disk, clock });
+  await storeBytes(cache, keyOf(0), bytesOf(0, SEGMENT_BYTES));
   disk.regionCount = -0.5;
   disk.fault = (operation, path) =>
     operation === 'write' && path.endsWith('.idx') ? 'ENOSPC' : undefined;
-  await t.throwsAsync(storeBytes(store, keyOf(1), bytesOf(1, SEGMENT_BYTES)), {
+  await t.throwsAsync(storeBytes(cache, keyOf(1), bytesOf(1, SEGMENT_BYTES)), {
     code: 'cache_io',
   });
-  const error = await t.throwsAsync(store.reserve(keyOf(1), SEGMENT_BYTES));
+  const error = await t.throwsAsync(cache.reserve(keyOf(1), SEGMENT_BYTES));
   t.like(error, { code: 'cache_full', details: { freeBytes: 0 } });
-  t.true(sameBytes(await loadBytes(store, keyOf(0)), bytesOf(0, SEGMENT_BYTES)));
+  t.true(sameBytes(await loadBytes(cache, keyOf(0)), bytesOf(0, SEGMENT_BYTES)));
   disk.regionCount = 10;
   disk.fault = undefined;
   clock.advance(1000);
-  await eventually(() => store.usage().directories[0]?.shortage === undefined);
-  await storeBytes(store, keyOf(1), bytesOf(1, SEGMENT_BYTES));
-  await store.close();
+  await eventually(() => cache.usage().directories[0]?.shortage === undefined);
+  await storeBytes(cache, keyOf(1), bytesOf(1, SEGMENT_BYTES));
+  await cache.close();
 });
 
 test('disk room: regions leave the room that is kept for the data directory', async (t) => {
@@ -164,12 +164,12 @@ test('disk room: regions leave the room that is kept for the data directory', as
   const directories = [
     { path: folder.path, capacityBytes: 9 * REGION_BYTES, keptFreeBytes: 2 * REGION_BYTES },
   ];
-  const store = await openSmallStore(folder.path, {
+  const cache = await openSmallCache(folder.path, {
     disk: diskFor(5),
     clock: new ManualClock(),
     directories,
   });
-  t.is(store.usage().capacityBytes, 2 * REGION_BYTES);
-  t.like(store.usage().directories[0]?.shortage, { neededBytes: 11 * REGION_BYTES });
-  await store.close();
+  t.is(cache.usage().capacityBytes, 2 * REGION_BYTES);
+  t.like(cache.usage().directories[0]?.shortage, { neededBytes: 11 * REGION_BYTES });
+  await cache.close();
 });

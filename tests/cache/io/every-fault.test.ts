@@ -7,8 +7,8 @@ import test from 'ava';
 
 import { jobId } from '../../../src/base/ids.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
-import type { FileSegmentStore } from '../../../src/cache/io/file-segment-store.ts';
-import { openFileSegmentStore } from '../../../src/cache/io/open-file-segment-store.ts';
+import type { FileSegmentCache } from '../../../src/cache/io/file-segment-cache.ts';
+import { openFileSegmentCache } from '../../../src/cache/io/open-file-segment-cache.ts';
 import { CrashDisk } from '../support/crash-disk.ts';
 import { newFaultyDisk, type DiskOperation } from '../support/faulty-disk.ts';
 import { bytesOf, keyOf, loadBytes, storeBytes } from '../support/fixtures.ts';
@@ -22,8 +22,8 @@ const TOLD = new Set(['cache_io', 'cache_full', 'segment_corrupt']);
 
 type Disk = ReturnType<typeof newFaultyDisk>;
 
-function open(disk: Disk, placeWaitMs = 10): Promise<FileSegmentStore> {
-  return openFileSegmentStore({
+function open(disk: Disk, placeWaitMs = 10): Promise<FileSegmentCache> {
+  return openFileSegmentCache({
     directories: ['/a', '/b'].map((path) => ({ path, capacityBytes: 4 * REGION_BYTES })),
     regionSizeBytes: REGION_BYTES,
     clock: wallClock,
@@ -56,10 +56,10 @@ class Findings {
     }
   }
 
-  async read(store: FileSegmentStore, index: number): Promise<boolean> {
+  async read(cache: FileSegmentCache, index: number): Promise<boolean> {
     let isRight = false;
     await this.attempt(`read ${index}`, async () => {
-      const bytes = await loadBytes(store, keyOf(index));
+      const bytes = await loadBytes(cache, keyOf(index));
       if (bytes === undefined) return;
       isRight = Buffer.from(bytes).equals(contentOf(index));
       if (!isRight) this.wrong.push(`wrong bytes of segment ${index}`);
@@ -71,43 +71,43 @@ class Findings {
 /** Stores, reads, leases, drops, verifies, fills the cache and evicts; then once more after a restart. */
 async function live(disk: Disk, findings: Findings): Promise<void> {
   for (const life of [0, 1]) {
-    const store = await open(disk);
+    const cache = await open(disk);
     for (let step = 0; step < (life === 0 ? 20 : 10); step++) {
       const index = life * 100 + step;
       const loader = step < 3 ? job : undefined;
       await findings.attempt(`store ${index}`, async () => {
-        await storeBytes(store, keyOf(index), contentOf(index), loader);
-        const isServing = store.usage().directories.every(({ state }) => state === 'ok');
-        if (isServing && !(await store.lookup(keyOf(index)))) {
+        await storeBytes(cache, keyOf(index), contentOf(index), loader);
+        const isServing = cache.usage().directories.every(({ state }) => state === 'ok');
+        if (isServing && !(await cache.lookup(keyOf(index)))) {
           findings.wrong.push(`segment ${index} is gone as soon as it was acknowledged`);
         }
       });
-      if (step % 5 === 0) await findings.read(store, index);
-      if (step % 7 === 3) await findings.attempt('drop', () => store.drop(keyOf(index)));
-      if (step % 7 === 4) await findings.attempt('check', () => store.check(keyOf(index - 2)));
-      if (step === 8) store.lease(keyOf(index - 1), job);
+      if (step % 5 === 0) await findings.read(cache, index);
+      if (step % 7 === 3) await findings.attempt('drop', () => cache.drop(keyOf(index)));
+      if (step % 7 === 4) await findings.attempt('check', () => cache.check(keyOf(index - 2)));
+      if (step === 8) cache.lease(keyOf(index - 1), job);
     }
-    for (let index = 0; index < 3; index++) await findings.read(store, index);
-    store.releaseLease(job);
-    await findings.attempt('close', () => store.close());
+    for (let index = 0; index < 3; index++) await findings.read(cache, index);
+    cache.releaseLease(job);
+    await findings.attempt('close', () => cache.close());
   }
 }
 
 /** After the fault is over: a start, what it holds, and that it can be used. */
 async function checkAfter(disk: Disk, findings: Findings): Promise<void> {
   disk.fault = undefined;
-  const store = await open(disk, 10_000);
-  for (const { state, path } of store.usage().directories) {
+  const cache = await open(disk, 10_000);
+  for (const { state, path } of cache.usage().directories) {
     if (state !== 'ok') findings.wrong.push(`${path} is ${state} after a sound start`);
   }
-  for await (const { key } of store.segments()) await findings.read(store, key.index);
+  for await (const { key } of cache.segments()) await findings.read(cache, key.index);
   for (let index = 500; index < 516; index++) {
-    await storeBytes(store, keyOf(index), contentOf(index)).catch((error: unknown) => {
+    await storeBytes(cache, keyOf(index), contentOf(index)).catch((error: unknown) => {
       findings.wrong.push(`store ${index} after a sound start: ${String(error)}`);
     });
-    if (!(await findings.read(store, index))) findings.wrong.push(`segment ${index} is not there`);
+    if (!(await findings.read(cache, index))) findings.wrong.push(`segment ${index} is not there`);
   }
-  await store.close();
+  await cache.close();
 }
 
 /** One whole life with the `nth` operation in `/a` failing, and those after it if `isLasting`. */
@@ -137,7 +137,7 @@ for (const isLasting of [false, true]) {
   test(`faults: a cache directory that fails ${when} is told, served around, and sound later`, async (t) => {
     t.timeout(240_000);
     let triedCount = 0;
-    let toldCount = 0;
+    let reportedCount = 0;
     const wrong: string[] = [];
     const kinds = new Map<string, number>();
     for (const code of ['EIO', 'ENOSPC']) {
@@ -147,7 +147,7 @@ for (const isLasting of [false, true]) {
         const { findings, operation } = await liveWithFault({ nth, code, isLasting });
         if (operation === undefined) break;
         triedCount++;
-        toldCount += findings.toldCount;
+        reportedCount += findings.toldCount;
         const kind = operation.split(' ')[0] ?? '';
         kinds.set(kind, (kinds.get(kind) ?? 0) + 1);
         for (const each of findings.wrong) wrong.push(`${code} at ${nth}, ${operation}: ${each}`);
@@ -155,9 +155,9 @@ for (const isLasting of [false, true]) {
     }
     t.log(
       `${triedCount} faults injected (${[...kinds].map(([kind, count]) => `${count} ${kind}`).join(', ')}), ` +
-        `${toldCount} errors told, ${wrong.length} wrong`,
+        `${reportedCount} errors told, ${wrong.length} wrong`,
     );
     t.deepEqual(wrong.slice(0, 20), []);
-    t.true(triedCount > 20 && toldCount > 0);
+    t.true(triedCount > 20 && reportedCount > 0);
   });
 }

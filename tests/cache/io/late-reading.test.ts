@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import test from 'ava';
 
 import { jobId } from '../../../src/base/ids.ts';
-import type { FileSegmentStore } from '../../../src/cache/io/file-segment-store.ts';
+import type { FileSegmentCache } from '../../../src/cache/io/file-segment-cache.ts';
 import { nodeDisk, type Disk } from '../../../src/cache/io/regions/disk.ts';
 import {
   RECORD_READ_BYTES,
@@ -17,7 +17,7 @@ import {
   eventually,
   keyOf,
   loadBytes,
-  openSmallStore,
+  openSmallCache,
   storeBytes,
   temporaryFolder,
 } from '../support/fixtures.ts';
@@ -67,12 +67,12 @@ function heldDisk(newest: string): HeldDisk {
 
 /** A cache with segments 0 to 21 in six regions; jobs A and B lease the even ones. */
 async function fill(path: string): Promise<void> {
-  const store = await openSmallStore(path, { regionCount: REGION_COUNT });
+  const cache = await openSmallCache(path, { regionCount: REGION_COUNT });
   for (let index = 0; index < SEGMENT_COUNT; index++) {
-    await storeBytes(store, keyOf(index), bytesOf(index, BLOCK), index % 2 ? undefined : jobA);
-    if (index % 2 === 0) store.lease(keyOf(index), jobB);
+    await storeBytes(cache, keyOf(index), bytesOf(index, BLOCK), index % 2 ? undefined : jobA);
+    if (index % 2 === 0) cache.lease(keyOf(index), jobB);
   }
-  await store.close();
+  await cache.close();
 }
 
 async function isPending(work: Promise<unknown>): Promise<boolean> {
@@ -80,46 +80,46 @@ async function isPending(work: Promise<unknown>): Promise<boolean> {
   return Promise.race([work.then(() => false), Promise.resolve(true)]);
 }
 
-const open = (path: string, disk?: Disk): Promise<FileSegmentStore> =>
-  openSmallStore(path, { regionCount: REGION_COUNT, isReadLate: true, ...(disk && { disk }) });
+const open = (path: string, disk?: Disk): Promise<FileSegmentCache> =>
+  openSmallCache(path, { regionCount: REGION_COUNT, isReadLate: true, ...(disk && { disk }) });
 
 test('late reading: segments are found on the disk, and every change of them stays', async (t) => {
   await using folder = await temporaryFolder();
   await fill(folder.path);
   const disk = heldDisk('region-00005.idx');
-  const store = await open(folder.path, disk);
+  const cache = await open(folder.path, disk);
 
   const last = SEGMENT_COUNT - 1;
   for (const index of [last, 3, 0, 12]) {
-    t.true(sameBytes(await loadBytes(store, keyOf(index)), bytesOf(index, BLOCK)), `${index}`);
+    t.true(sameBytes(await loadBytes(cache, keyOf(index)), bytesOf(index, BLOCK)), `${index}`);
   }
-  t.is(await store.lookup(keyOf(99)), undefined);
-  t.true(await store.drop(keyOf(5)));
-  t.is(await store.lookup(keyOf(5)), undefined);
-  await storeBytes(store, keyOf(7), bytesOf(70, BLOCK));
-  t.true(sameBytes(await loadBytes(store, keyOf(7)), bytesOf(70, BLOCK)), 'loaded again');
-  await storeBytes(store, keyOf(9), bytesOf(9, BLOCK));
-  t.true(await store.drop(keyOf(9)), 'loaded again and dropped');
-  t.is((await store.check(keyOf(1))).state, 'sound');
-  store.releaseLease(jobA);
-  const free = store.free(keyOf(6));
-  const inventory = store.inventory(jobB);
-  for (const work of [free, inventory, store.readRest()]) t.true(await isPending(work));
+  t.is(await cache.lookup(keyOf(99)), undefined);
+  t.true(await cache.drop(keyOf(5)));
+  t.is(await cache.lookup(keyOf(5)), undefined);
+  await storeBytes(cache, keyOf(7), bytesOf(70, BLOCK));
+  t.true(sameBytes(await loadBytes(cache, keyOf(7)), bytesOf(70, BLOCK)), 'loaded again');
+  await storeBytes(cache, keyOf(9), bytesOf(9, BLOCK));
+  t.true(await cache.drop(keyOf(9)), 'loaded again and dropped');
+  t.is((await cache.check(keyOf(1))).state, 'sound');
+  cache.releaseLease(jobA);
+  const free = cache.free(keyOf(6));
+  const inventory = cache.inventory(jobB);
+  for (const work of [free, inventory, cache.readRest()]) t.true(await isPending(work));
 
   disk.release();
   t.is(await free, 'leased', 'job B holds it');
   t.is((await inventory).segmentCount, SEGMENT_COUNT / 2);
-  await store.readRest();
-  t.is((await store.inventory(jobA)).segmentCount, 0, 'what was released stays so');
-  await checkRest(store, 'in this life');
-  await store.close();
+  await cache.readRest();
+  t.is((await cache.inventory(jobA)).segmentCount, 0, 'what was released stays so');
+  await checkRest(cache, 'in this life');
+  await cache.close();
 
-  const again = await openSmallStore(folder.path, { regionCount: REGION_COUNT });
+  const again = await openSmallCache(folder.path, { regionCount: REGION_COUNT });
   await checkRest(again, 'after a restart');
   t.is((await again.inventory(jobB)).segmentCount, SEGMENT_COUNT / 2);
   await again.close();
 
-  async function checkRest(opened: FileSegmentStore, when: string): Promise<void> {
+  async function checkRest(opened: FileSegmentCache, when: string): Promise<void> {
     t.is(opened.usage().segmentCount, SEGMENT_COUNT - 2, when);
     for (const index of [5, 9]) t.is(await opened.lookup(keyOf(index)), undefined, when);
     t.true(sameBytes(await loadBytes(opened, keyOf(7)), bytesOf(70, BLOCK)), when);
@@ -130,10 +130,10 @@ test('late reading: segments are found on the disk, and every change of them sta
 test('late reading: what was written after a summary counts', async (t) => {
   await using folder = await temporaryFolder();
   await fill(folder.path);
-  const store = await open(folder.path);
-  await store.readRest();
-  await store.drop(keyOf(2));
-  await store.close();
+  const cache = await open(folder.path);
+  await cache.readRest();
+  await cache.drop(keyOf(2));
+  await cache.close();
   const disk = heldDisk('region-00005.idx');
   const again = await open(folder.path, disk);
   t.is(await again.lookup(keyOf(2)), undefined);
@@ -154,15 +154,15 @@ for (const spoil of ['missing', 'damaged', 'of another content']) {
     else if (spoil === 'damaged') await flipByte(own, 70);
     else await copyFile(other, own);
     const disk = heldDisk('region-00005.idx');
-    const store = await open(folder.path, disk);
-    t.true(sameBytes(await loadBytes(store, keyOf(9)), bytesOf(9, BLOCK)), 'has a summary');
-    const [found, missing] = [loadBytes(store, keyOf(1)), store.lookup(keyOf(99))];
+    const cache = await open(folder.path, disk);
+    t.true(sameBytes(await loadBytes(cache, keyOf(9)), bytesOf(9, BLOCK)), 'has a summary');
+    const [found, missing] = [loadBytes(cache, keyOf(1)), cache.lookup(keyOf(99))];
     for (const work of [found, missing]) t.true(await isPending(work));
     disk.release();
     t.true(sameBytes(await found, bytesOf(1, BLOCK)));
     t.is(await missing, undefined);
-    await store.readRest();
-    await store.close();
+    await cache.readRest();
+    await cache.close();
     const again = heldDisk('region-00005.idx');
     const repaired = await open(folder.path, again);
     t.true(sameBytes(await loadBytes(repaired, keyOf(1)), bytesOf(1, BLOCK)), 'written again');
@@ -175,23 +175,23 @@ test('late reading: a load that needs space waits, and evicts only afterwards', 
   await using folder = await temporaryFolder();
   await fill(folder.path);
   const disk = heldDisk('region-00005.idx');
-  const store = await open(folder.path, disk);
-  store.releaseLease(jobA);
-  store.releaseLease(jobB);
+  const cache = await open(folder.path, disk);
+  cache.releaseLease(jobA);
+  cache.releaseLease(jobB);
   const loads = Array.from({ length: 12 }, (_, position) =>
-    storeBytes(store, keyOf(100 + position), bytesOf(position, BLOCK)),
+    storeBytes(cache, keyOf(100 + position), bytesOf(position, BLOCK)),
   );
   const all = Promise.all(loads);
-  void store.readRest();
+  void cache.readRest();
   t.true(await isPending(all));
-  t.is(store.usage().evictedSegmentCount, 0);
+  t.is(cache.usage().evictedSegmentCount, 0);
   disk.release();
   await all;
-  t.true(store.usage().evictedSegmentCount > 0);
+  t.true(cache.usage().evictedSegmentCount > 0);
   for (let position = 0; position < 12; position++) {
-    t.true(sameBytes(await loadBytes(store, keyOf(100 + position)), bytesOf(position, BLOCK)));
+    t.true(sameBytes(await loadBytes(cache, keyOf(100 + position)), bytesOf(position, BLOCK)));
   }
-  await store.close();
+  await cache.close();
 });
 
 test('late reading: a cache that is closed meanwhile calls nothing missing', async (t) => {
@@ -199,10 +199,10 @@ test('late reading: a cache that is closed meanwhile calls nothing missing', asy
   await fill(folder.path);
   await rm(join(folder.path, 'region-00000.sum'));
   const disk = heldDisk('region-00005.idx');
-  const store = await open(folder.path, disk);
-  const read = t.throwsAsync(store.lookup(keyOf(3)), { message: /closed/ });
+  const cache = await open(folder.path, disk);
+  const read = t.throwsAsync(cache.lookup(keyOf(3)), { message: /closed/ });
   t.true(await isPending(read));
-  const closed = store.close();
+  const closed = cache.close();
   disk.release();
   await Promise.all([read, closed]);
   const again = await open(folder.path);
@@ -230,12 +230,12 @@ test('late reading: an unreadable region costs its own segments only', async (t)
       };
     },
   };
-  const store = await open(folder.path, broken);
+  const cache = await open(folder.path, broken);
   disk.release();
-  await store.readRest();
-  const { segmentCount } = store.usage();
+  await cache.readRest();
+  const { segmentCount } = cache.usage();
   t.true(segmentCount >= SEGMENT_COUNT - 4 && segmentCount < SEGMENT_COUNT, `${segmentCount}`);
-  t.true(sameBytes(await loadBytes(store, keyOf(1)), bytesOf(1, BLOCK)));
-  await eventually(() => store.usage().directories.every(({ state }) => state === 'ok'));
-  await store.close();
+  t.true(sameBytes(await loadBytes(cache, keyOf(1)), bytesOf(1, BLOCK)));
+  await eventually(() => cache.usage().directories.every(({ state }) => state === 'ok'));
+  await cache.close();
 });

@@ -6,7 +6,7 @@ import {
   bytesOf,
   keyOf,
   loadBytes,
-  openSmallStore,
+  openSmallCache,
   storeBytes,
   temporaryFolder,
 } from '../support/fixtures.ts';
@@ -18,7 +18,7 @@ const SEGMENT_BYTES = 64 * 1024;
 async function stageOf(failures: { count: number }, regionCount = 4) {
   const folder = await temporaryFolder();
   const preallocated: string[] = [];
-  const store = await openSmallStore(folder.path, {
+  const cache = await openSmallCache(folder.path, {
     regionCount,
     disk: {
       ...nodeDisk,
@@ -30,10 +30,10 @@ async function stageOf(failures: { count: number }, regionCount = 4) {
     },
   });
   return {
-    ...{ store, preallocated },
-    put: (index: number) => storeBytes(store, keyOf(index), bytesOf(index, SEGMENT_BYTES)),
+    ...{ cache, preallocated },
+    put: (index: number) => storeBytes(cache, keyOf(index), bytesOf(index, SEGMENT_BYTES)),
     [Symbol.asyncDispose]: async () => {
-      await store.close();
+      await cache.close();
       await folder[Symbol.asyncDispose]();
     },
   };
@@ -54,11 +54,11 @@ test('next region: its files are made when half of the one before it is used', a
 
 test('next region: what failed ahead is tried again when it is opened', async (t) => {
   await using stage = await stageOf({ count: 1 });
-  const { put, store, preallocated } = stage;
+  const { put, cache, preallocated } = stage;
   for (let index = 0; index < 6; index++) await put(index);
   t.deepEqual(preallocated.slice(0, 3), ['00000.dat', '00001.dat', '00001.dat']);
   for (let index = 0; index < 6; index++) {
-    t.true(sameBytes(await loadBytes(store, keyOf(index)), bytesOf(index, SEGMENT_BYTES)));
+    t.true(sameBytes(await loadBytes(cache, keyOf(index)), bytesOf(index, SEGMENT_BYTES)));
   }
 });
 

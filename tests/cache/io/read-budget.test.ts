@@ -1,6 +1,6 @@
 /** Thousands of readers that take their time hold little, and many that do not lose nothing. */
 import test from 'ava';
-import { keyOf, openSmallStore, storeBytes, temporaryFolder } from '../support/fixtures.ts';
+import { keyOf, openSmallCache, storeBytes, temporaryFolder } from '../support/fixtures.ts';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -9,18 +9,18 @@ const READER_COUNT = 200;
 
 test('read room: what slow readers hold is bounded, and the next one reads in large chunks', async (t) => {
   await using folder = await temporaryFolder();
-  const store = await openSmallStore(folder.path, {
+  const cache = await openSmallCache(folder.path, {
     directories: [{ path: folder.path, capacityBytes: 8 * MIB }],
     regionSizeBytes: 4 * MIB,
   });
-  t.teardown(() => store.close());
+  t.teardown(() => cache.close());
   const bytes = Buffer.alloc(
     SEGMENT_BYTES,
     'more than a block, and no block is like the one before; ',
   );
-  await storeBytes(store, keyOf(0), bytes);
+  await storeBytes(cache, keyOf(0), bytes);
   const open = async (): Promise<AsyncIterator<Uint8Array>> => {
-    const reader = await store.open(keyOf(0));
+    const reader = await cache.open(keyOf(0));
     if (!reader) throw new Error('the segment is not resident');
     t.teardown(() => {
       reader.close();

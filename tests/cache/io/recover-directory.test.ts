@@ -5,15 +5,15 @@ import test from 'ava';
 
 import { jobId } from '../../../src/base/ids.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
-import { openFileSegmentStore } from '../../../src/cache/io/open-file-segment-store.ts';
-import type { FileSegmentStore } from '../../../src/cache/io/file-segment-store.ts';
+import { openFileSegmentCache } from '../../../src/cache/io/open-file-segment-cache.ts';
+import type { FileSegmentCache } from '../../../src/cache/io/file-segment-cache.ts';
 import {
   REGION_BYTES,
   bytesOf,
   checksumsOf,
   keyOf,
   loadBytes,
-  openSmallStore,
+  openSmallCache,
   storeBytes,
   temporaryFolder,
 } from '../support/fixtures.ts';
@@ -27,64 +27,64 @@ const jobB = jobId('00000000-0000-4000-8000-00000000000b');
 /** Opens, lets `work` use the store, closes. */
 async function during<T>(
   path: string,
-  work: (store: FileSegmentStore) => Promise<T>,
+  work: (cache: FileSegmentCache) => Promise<T>,
   regionCount = 4,
 ): Promise<T> {
-  const store = await openSmallStore(path, { regionCount });
+  const cache = await openSmallCache(path, { regionCount });
   try {
-    return await work(store);
+    return await work(cache);
   } finally {
-    await store.close();
+    await cache.close();
   }
 }
 
 test('recovery: segments, leases and usage are the same after a restart', async (t) => {
   await using folder = await temporaryFolder();
-  const before = await during(folder.path, async (store) => {
+  const before = await during(folder.path, async (cache) => {
     for (let index = 0; index < 8; index++) {
       const size = index % 2 === 0 ? BLOCK : 700;
-      await storeBytes(store, keyOf(index), bytesOf(index, size), index < 5 ? jobA : undefined);
+      await storeBytes(cache, keyOf(index), bytesOf(index, size), index < 5 ? jobA : undefined);
     }
-    store.lease(keyOf(6), jobB);
-    store.lease(keyOf(0), jobB);
-    return { usage: store.usage(), a: await store.inventory(jobA), b: await store.inventory(jobB) };
+    cache.lease(keyOf(6), jobB);
+    cache.lease(keyOf(0), jobB);
+    return { usage: cache.usage(), a: await cache.inventory(jobA), b: await cache.inventory(jobB) };
   });
-  await during(folder.path, async (store) => {
-    t.deepEqual(store.usage(), before.usage);
-    t.deepEqual(await store.inventory(jobA), before.a);
-    t.deepEqual(await store.inventory(jobB), before.b);
-    t.deepEqual([...store.leaseHolders()].sort(), [jobA, jobB]);
+  await during(folder.path, async (cache) => {
+    t.deepEqual(cache.usage(), before.usage);
+    t.deepEqual(await cache.inventory(jobA), before.a);
+    t.deepEqual(await cache.inventory(jobB), before.b);
+    t.deepEqual([...cache.leaseHolders()].sort(), [jobA, jobB]);
     for (let index = 0; index < 8; index++) {
       const size = index % 2 === 0 ? BLOCK : 700;
-      t.true(sameBytes(await loadBytes(store, keyOf(index)), bytesOf(index, size)));
-      t.is((await store.lookup(keyOf(index)))?.loadedBy, index < 5 ? jobA : undefined);
+      t.true(sameBytes(await loadBytes(cache, keyOf(index)), bytesOf(index, size)));
+      t.is((await cache.lookup(keyOf(index)))?.loadedBy, index < 5 ? jobA : undefined);
     }
   });
 });
 
 test('recovery: what was dropped or replaced stays so', async (t) => {
   await using folder = await temporaryFolder();
-  await during(folder.path, async (store) => {
-    for (let index = 0; index < 4; index++) await storeBytes(store, keyOf(index), bytesOf(1, 100));
-    await store.drop(keyOf(1));
-    await storeBytes(store, keyOf(2), bytesOf(2, 100));
+  await during(folder.path, async (cache) => {
+    for (let index = 0; index < 4; index++) await storeBytes(cache, keyOf(index), bytesOf(1, 100));
+    await cache.drop(keyOf(1));
+    await storeBytes(cache, keyOf(2), bytesOf(2, 100));
   });
-  await during(folder.path, async (store) => {
-    t.is(await store.lookup(keyOf(1)), undefined);
-    t.true(sameBytes(await loadBytes(store, keyOf(2)), bytesOf(2, 100)));
-    t.is(store.usage().segmentCount, 3);
+  await during(folder.path, async (cache) => {
+    t.is(await cache.lookup(keyOf(1)), undefined);
+    t.true(sameBytes(await loadBytes(cache, keyOf(2)), bytesOf(2, 100)));
+    t.is(cache.usage().segmentCount, 3);
   });
 });
 
 test('recovery: the region being filled is filled further, not over', async (t) => {
   await using folder = await temporaryFolder();
   for (let index = 0; index < 11; index++) {
-    await during(folder.path, (store) => storeBytes(store, keyOf(index), bytesOf(index, BLOCK)));
+    await during(folder.path, (cache) => storeBytes(cache, keyOf(index), bytesOf(index, BLOCK)));
   }
-  await during(folder.path, async (store) => {
-    t.is(store.usage().segmentCount, 11, 'eleven restarts wasted no region');
+  await during(folder.path, async (cache) => {
+    t.is(cache.usage().segmentCount, 11, 'eleven restarts wasted no region');
     for (let index = 0; index < 11; index++) {
-      t.true(sameBytes(await loadBytes(store, keyOf(index)), bytesOf(index, BLOCK)));
+      t.true(sameBytes(await loadBytes(cache, keyOf(index)), bytesOf(index, BLOCK)));
     }
   });
 });
@@ -92,42 +92,42 @@ test('recovery: the region being filled is filled further, not over', async (t) 
 test('recovery: eviction and leases go on after a restart', async (t) => {
   await using folder = await temporaryFolder();
   for (let round = 0; round < 6; round++) {
-    await during(folder.path, async (store) => {
-      if (round === 0) await storeBytes(store, keyOf(0), bytesOf(0, BLOCK), jobA);
+    await during(folder.path, async (cache) => {
+      if (round === 0) await storeBytes(cache, keyOf(0), bytesOf(0, BLOCK), jobA);
       for (let index = 1; index < 9; index++) {
         const number = round * 10 + index;
-        await storeBytes(store, keyOf(number), bytesOf(number, BLOCK));
-        t.true(store.usage().usedBytes <= store.usage().capacityBytes);
+        await storeBytes(cache, keyOf(number), bytesOf(number, BLOCK));
+        t.true(cache.usage().usedBytes <= cache.usage().capacityBytes);
       }
-      t.true(sameBytes(await loadBytes(store, keyOf(0)), bytesOf(0, BLOCK)), `round ${round}`);
+      t.true(sameBytes(await loadBytes(cache, keyOf(0)), bytesOf(0, BLOCK)), `round ${round}`);
     });
   }
 });
 
 test('recovery: a copy that was committed late into an older region counts', async (t) => {
   await using folder = await temporaryFolder();
-  await during(folder.path, async (store) => {
+  await during(folder.path, async (cache) => {
     const bytes = bytesOf(0, BLOCK);
-    const late = await store.reserve(keyOf(0), BLOCK, jobA);
-    await store.write(late.extent, 0, bytes);
+    const late = await cache.reserve(keyOf(0), BLOCK, jobA);
+    await cache.write(late.extent, 0, bytes);
     for (let index = 1; index < 4; index++) {
-      await storeBytes(store, keyOf(index), bytesOf(index, BLOCK));
+      await storeBytes(cache, keyOf(index), bytesOf(index, BLOCK));
     }
-    await storeBytes(store, keyOf(0), bytes, jobB);
+    await storeBytes(cache, keyOf(0), bytes, jobB);
     await late.commit(checksumsOf(bytes));
   });
-  await during(folder.path, async (store) => {
-    t.true(sameBytes(await loadBytes(store, keyOf(0)), bytesOf(0, BLOCK)));
-    t.is((await store.inventory(jobA)).segmentCount, 1);
-    t.is((await store.inventory(jobB)).segmentCount, 1);
-    t.is(store.usage().segmentCount, 4);
+  await during(folder.path, async (cache) => {
+    t.true(sameBytes(await loadBytes(cache, keyOf(0)), bytesOf(0, BLOCK)));
+    t.is((await cache.inventory(jobA)).segmentCount, 1);
+    t.is((await cache.inventory(jobB)).segmentCount, 1);
+    t.is(cache.usage().segmentCount, 4);
   });
 });
 
 test('recovery: copies in two directories count once, and stay dropped', async (t) => {
   await using folder = await temporaryFolder();
   const open = () =>
-    openFileSegmentStore({
+    openFileSegmentCache({
       directories: ['a', 'b'].map((name) => ({
         path: join(folder.path, name),
         capacityBytes: 2 * REGION_BYTES,
@@ -154,19 +154,19 @@ test('recovery: copies in two directories count once, and stay dropped', async (
 
 test('recovery: a smaller capacity removes the regions beyond it', async (t) => {
   await using folder = await temporaryFolder();
-  await during(folder.path, async (store) => {
+  await during(folder.path, async (cache) => {
     for (let index = 0; index < 12; index++) {
-      await storeBytes(store, keyOf(index), bytesOf(index, BLOCK));
+      await storeBytes(cache, keyOf(index), bytesOf(index, BLOCK));
     }
   });
   await during(
     folder.path,
-    async (store) => {
-      t.is(store.usage().capacityBytes, REGION_BYTES);
-      await storeBytes(store, keyOf(50), bytesOf(50, BLOCK));
-      t.true(sameBytes(await loadBytes(store, keyOf(50)), bytesOf(50, BLOCK)));
-      for await (const { key } of store.segments()) {
-        t.true(sameBytes(await loadBytes(store, key), bytesOf(key.index, BLOCK)));
+    async (cache) => {
+      t.is(cache.usage().capacityBytes, REGION_BYTES);
+      await storeBytes(cache, keyOf(50), bytesOf(50, BLOCK));
+      t.true(sameBytes(await loadBytes(cache, keyOf(50)), bytesOf(50, BLOCK)));
+      for await (const { key } of cache.segments()) {
+        t.true(sameBytes(await loadBytes(cache, key), bytesOf(key.index, BLOCK)));
       }
     },
     2,
@@ -180,10 +180,10 @@ test('recovery: a smaller capacity removes the regions beyond it', async (t) => 
 
 test('recovery: another region size starts empty instead of failing', async (t) => {
   await using folder = await temporaryFolder();
-  await during(folder.path, (store) => storeBytes(store, keyOf(0), bytesOf(0, BLOCK)));
-  const store = await openSmallStore(folder.path, { regionSizeBytes: REGION_BYTES / 2 });
-  t.is(store.usage().segmentCount, 0);
-  await storeBytes(store, keyOf(1), bytesOf(1, BLOCK));
-  t.true(sameBytes(await loadBytes(store, keyOf(1)), bytesOf(1, BLOCK)));
-  await store.close();
+  await during(folder.path, (cache) => storeBytes(cache, keyOf(0), bytesOf(0, BLOCK)));
+  const cache = await openSmallCache(folder.path, { regionSizeBytes: REGION_BYTES / 2 });
+  t.is(cache.usage().segmentCount, 0);
+  await storeBytes(cache, keyOf(1), bytesOf(1, BLOCK));
+  t.true(sameBytes(await loadBytes(cache, keyOf(1)), bytesOf(1, BLOCK)));
+  await cache.close();
 });

@@ -5,11 +5,11 @@
 import test from 'ava';
 
 import { jobId } from '../../../src/base/ids.ts';
-import type { FileSegmentStore } from '../../../src/cache/io/file-segment-store.ts';
-import type { SegmentKey } from '../../../src/cache/segment-store.ts';
+import type { FileSegmentCache } from '../../../src/cache/io/file-segment-cache.ts';
+import type { SegmentKey } from '../../../src/cache/segment-cache.ts';
 import { DamageTally, everyDamage, type Outcome } from '../../support/damages.ts';
 import { CrashDisk } from '../support/crash-disk.ts';
-import { bytesOf, keyOf, loadBytes, openSmallStore, storeBytes } from '../support/fixtures.ts';
+import { bytesOf, keyOf, loadBytes, openSmallCache, storeBytes } from '../support/fixtures.ts';
 
 const BLOCK = 64 * 1024;
 const SMALL_REGION_BYTES = 128 * 1024;
@@ -28,17 +28,17 @@ type Contents = ReadonlyMap<string, Uint8Array>;
 /** In memory, so that a store is opened and closed in no time. */
 async function during<T>(
   disk: CrashDisk,
-  work: (store: FileSegmentStore) => Promise<T>,
+  work: (cache: FileSegmentCache) => Promise<T>,
 ): Promise<T> {
-  const store = await openSmallStore('/cache', {
+  const cache = await openSmallCache('/cache', {
     disk,
     regionSizeBytes: SMALL_REGION_BYTES,
     directories: [{ path: '/cache', capacityBytes: REGION_COUNT * SMALL_REGION_BYTES }],
   });
   try {
-    return await work(store);
+    return await work(cache);
   } finally {
-    await store.close();
+    await cache.close();
   }
 }
 
@@ -48,22 +48,22 @@ async function during<T>(
  */
 async function fill(): Promise<{ contents: Contents; former: Contents }> {
   const disk = new CrashDisk();
-  await during(disk, async (store) => {
+  await during(disk, async (cache) => {
     for (let index = 10; index < 22; index++) {
-      await storeBytes(store, keyOf(index, 'former'), bytesOf(index, 40_000), job);
-      if (index % 3 === 0) store.releaseLease(job);
+      await storeBytes(cache, keyOf(index, 'former'), bytesOf(index, 40_000), job);
+      if (index % 3 === 0) cache.releaseLease(job);
     }
   });
   const former = disk.contents();
-  await during(disk, async (store) => {
-    store.releaseLease(job);
+  await during(disk, async (cache) => {
+    cache.releaseLease(job);
     for (let index = 30; index < 36; index++) {
-      await storeBytes(store, keyOf(index, 'former'), bytesOf(index, 40_000));
+      await storeBytes(cache, keyOf(index, 'former'), bytesOf(index, 40_000));
     }
-    await storeBytes(store, keyOf(50, 'dropped'), bytesOf(50, 200));
-    await store.drop(keyOf(50, 'dropped'));
-    for (const [key, bytes] of SEGMENTS) await storeBytes(store, key, bytes, job);
-    store.lease(SEGMENTS[1]?.[0] ?? keyOf(0), otherJob);
+    await storeBytes(cache, keyOf(50, 'dropped'), bytesOf(50, 200));
+    await cache.drop(keyOf(50, 'dropped'));
+    for (const [key, bytes] of SEGMENTS) await storeBytes(cache, key, bytes, job);
+    cache.lease(SEGMENTS[1]?.[0] ?? keyOf(0), otherJob);
   });
   return { contents: disk.contents(), former };
 }
@@ -76,25 +76,25 @@ function expectedOf(key: SegmentKey): Uint8Array {
 
 /** Opens the damaged folder, reads all that it says it holds, and uses it. */
 async function outcomeOf(disk: CrashDisk, soundCount: number): Promise<Outcome> {
-  return during(disk, async (store) => {
+  return during(disk, async (cache) => {
     let rightCount = 0;
     const listed: SegmentKey[] = [];
-    for await (const { key } of store.segments()) listed.push(key);
+    for await (const { key } of cache.segments()) listed.push(key);
     for (const key of listed) {
       try {
-        const served = await loadBytes(store, key);
+        const served = await loadBytes(cache, key);
         if (served === undefined) continue;
         if (!Buffer.from(served).equals(expectedOf(key))) return 'wrong';
         rightCount++;
       } catch (error) {
         if ((error as { code?: unknown }).code !== 'segment_corrupt') throw error;
-        if ((await store.lookup(key)) !== undefined) return 'wrong';
+        if ((await cache.lookup(key)) !== undefined) return 'wrong';
       }
     }
     // Why not its capacity: a former sidecar may bring back the region that is kept empty.
-    if (store.usage().usedBytes > REGION_COUNT * SMALL_REGION_BYTES) return 'wrong';
-    await storeBytes(store, keyOf(99, 'new'), bytesOf(99, 500));
-    const fresh = await loadBytes(store, keyOf(99, 'new'));
+    if (cache.usage().usedBytes > REGION_COUNT * SMALL_REGION_BYTES) return 'wrong';
+    await storeBytes(cache, keyOf(99, 'new'), bytesOf(99, 500));
+    const fresh = await loadBytes(cache, keyOf(99, 'new'));
     if (!Buffer.from(fresh ?? []).equals(bytesOf(99, 500))) return 'wrong';
     return rightCount < soundCount ? 'detected' : 'harmless';
   });
@@ -105,8 +105,8 @@ for (const suffix of ['.idx', '.dat'] as const) {
   test(`damage: no corruption of a ${suffix} file makes a cache serve a wrong byte`, async (t) => {
     t.timeout(240_000);
     const { contents, former } = await fill();
-    const soundCount = await during(CrashDisk.of(contents), (store) =>
-      Promise.resolve(store.usage().segmentCount),
+    const soundCount = await during(CrashDisk.of(contents), (cache) =>
+      Promise.resolve(cache.usage().segmentCount),
     );
     const tally = new DamageTally();
     const names = [...contents.keys()].filter((name) => name.endsWith(suffix));

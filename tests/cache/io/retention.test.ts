@@ -11,10 +11,10 @@ import {
   bytesOf,
   checksumsOf,
   loadBytes,
-  openSmallStore,
+  openSmallCache,
   storeBytes,
   temporaryFolder,
-  type TestStore,
+  type TestCache,
 } from '../support/fixtures.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { sameBytes } from '../../support/same-bytes.ts';
@@ -25,47 +25,47 @@ const PINNED = retentionOf(new RuleBook([{ path: 's3://b/keep', pinned: true }])
 
 test('file store: what is pinned outlives a restart, and nothing goes before rules are known', async (t) => {
   await using folder = await temporaryFolder();
-  const before = await openSmallStore(folder.path);
+  const before = await openSmallCache(folder.path);
   await before.setRetention(PINNED);
   for (let n = 0; n < 8; n += 1)
     await storeBytes(before, keyAt(`s3://b/keep/${n}`), bytesOf(n, SIZE));
   for (let n = 0; n < 40; n += 1)
     await storeBytes(before, keyAt(`s3://b/x/${n}`), bytesOf(n, SIZE));
   await before.close();
-  const store = await openSmallStore(folder.path, { awaitsRetention: true, placeWaitMs: 0 });
+  const cache = await openSmallCache(folder.path, { awaitsRetention: true, placeWaitMs: 0 });
   const error = await t.throwsAsync(
     async () => {
       for (let n = 0; n < 60; n += 1)
-        await storeBytes(store, keyAt(`s3://b/y/${n}`), bytesOf(n, SIZE));
+        await storeBytes(cache, keyAt(`s3://b/y/${n}`), bytesOf(n, SIZE));
     },
     { instanceOf: RingloadError },
   );
   t.is(error.code, 'cache_full');
-  t.is(store.usage().evictedSegmentCount, 0);
-  await store.setRetention(PINNED);
+  t.is(cache.usage().evictedSegmentCount, 0);
+  await cache.setRetention(PINNED);
   for (let n = 0; n < 150; n += 1)
-    await storeBytes(store, keyAt(`s3://b/z/${n}`), bytesOf(n, SIZE));
+    await storeBytes(cache, keyAt(`s3://b/z/${n}`), bytesOf(n, SIZE));
   for (let n = 0; n < 8; n += 1)
-    t.true(sameBytes(await loadBytes(store, keyAt(`s3://b/keep/${n}`)), bytesOf(n, SIZE)));
-  t.is(store.usage().pinnedBytes, 8 * SIZE);
-  await store.close();
+    t.true(sameBytes(await loadBytes(cache, keyAt(`s3://b/keep/${n}`)), bytesOf(n, SIZE)));
+  t.is(cache.usage().pinnedBytes, 8 * SIZE);
+  await cache.close();
 });
 
 test('file store: which data was loaded outlives a restart, and idle data gives way', async (t) => {
   await using folder = await temporaryFolder();
   const clock = new ManualClock();
-  const open = () => openSmallStore(folder.path, { clock, idleMs: 60_000, placeWaitMs: 0 });
+  const open = () => openSmallCache(folder.path, { clock, idleMs: 60_000, placeWaitMs: 0 });
   const job = jobId('00000000-0000-4000-8000-00000000000a');
-  const readThrough = async (store: TestStore, root: string, count: number): Promise<void> => {
+  const readThrough = async (cache: TestCache, root: string, count: number): Promise<void> => {
     for (let n = 0; n < count; n += 1) {
-      const reservation = await store.reserve(keyAt(`${root}/${n}`), SIZE, undefined, 'trial');
-      await store.write(reservation.extent, 0, bytesOf(n, SIZE));
+      const reservation = await cache.reserve(keyAt(`${root}/${n}`), SIZE, undefined, 'trial');
+      await cache.write(reservation.extent, 0, bytesOf(n, SIZE));
       await reservation.commit(checksumsOf(bytesOf(n, SIZE)));
     }
   };
-  const leftOf = async (store: TestStore): Promise<string[]> => {
+  const leftOf = async (cache: TestCache): Promise<string[]> => {
     const names = new Set<string>();
-    for await (const { key } of store.segments()) names.add(key.path.split('/')[0] ?? '');
+    for await (const { key } of cache.segments()) names.add(key.path.split('/')[0] ?? '');
     return [...names].sort();
   };
   const before = await open();
@@ -74,72 +74,72 @@ test('file store: which data was loaded outlives a restart, and idle data gives 
   before.lease(keyAt('used/0'), job);
   await readThrough(before, 'read', 30);
   await before.close();
-  const store = await open();
-  store.releaseLease(job);
+  const cache = await open();
+  cache.releaseLease(job);
   const sparing = async (): Promise<void> => {
     for (let n = 0; n < 60; n += 1) {
-      const reservation = await store.reserve(keyAt(`part/${n}`), SIZE, undefined, 'sparing');
-      await store.write(reservation.extent, 0, bytesOf(n, SIZE));
+      const reservation = await cache.reserve(keyAt(`part/${n}`), SIZE, undefined, 'sparing');
+      await cache.write(reservation.extent, 0, bytesOf(n, SIZE));
       await reservation.commit(checksumsOf(bytesOf(n, SIZE)));
     }
   };
   t.like(await t.throwsAsync(sparing), { code: 'cache_full' });
-  t.deepEqual(await leftOf(store), ['copied', 'part', 'used']);
+  t.deepEqual(await leftOf(cache), ['copied', 'part', 'used']);
   clock.advance(59_000);
-  t.like(await t.throwsAsync(readThrough(store, 'new', 5)), { code: 'cache_full' });
-  await loadBytes(store, keyAt('used/0'));
+  t.like(await t.throwsAsync(readThrough(cache, 'new', 5)), { code: 'cache_full' });
+  await loadBytes(cache, keyAt('used/0'));
   clock.advance(5000);
-  await readThrough(store, 'new', 100);
-  t.deepEqual(await leftOf(store), ['new', 'used']);
-  await store.close();
+  await readThrough(cache, 'new', 100);
+  t.deepEqual(await leftOf(cache), ['new', 'used']);
+  await cache.close();
 });
 
 test('file store: a fill that needs room waits until all segments know their rules', async (t) => {
   await using folder = await temporaryFolder();
-  const store = await openSmallStore(folder.path);
+  const cache = await openSmallCache(folder.path);
   for (let n = 0; n < 8; n += 1)
-    await storeBytes(store, keyAt(`s3://b/keep/${n}`), bytesOf(n, SIZE));
-  for (let n = 0; n < 38; n += 1) await storeBytes(store, keyAt(`s3://b/x/${n}`), bytesOf(n, SIZE));
+    await storeBytes(cache, keyAt(`s3://b/keep/${n}`), bytesOf(n, SIZE));
+  for (let n = 0; n < 38; n += 1) await storeBytes(cache, keyAt(`s3://b/x/${n}`), bytesOf(n, SIZE));
   const fills = Array.from({ length: 60 }, (_, n) => n);
   // Neither waits for the other: the rule comes while room is being made.
-  const setting = store.setRetention(PINNED);
-  await Promise.all(fills.map((n) => storeBytes(store, keyAt(`s3://b/y/${n}`), bytesOf(n, SIZE))));
+  const setting = cache.setRetention(PINNED);
+  await Promise.all(fills.map((n) => storeBytes(cache, keyAt(`s3://b/y/${n}`), bytesOf(n, SIZE))));
   await setting;
-  for (let n = 0; n < 8; n += 1) t.truthy(await store.lookup(keyAt(`s3://b/keep/${n}`)), `${n}`);
-  await store.close();
+  for (let n = 0; n < 8; n += 1) t.truthy(await cache.lookup(keyAt(`s3://b/keep/${n}`)), `${n}`);
+  await cache.close();
 });
 
 test('file store: a rule that comes while a region is emptied costs no room', async (t) => {
   await using folder = await temporaryFolder();
   const disk = newFaultyDisk();
-  const store = await openSmallStore(folder.path, { disk, placeWaitMs: 60_000 });
+  const cache = await openSmallCache(folder.path, { disk, placeWaitMs: 60_000 });
   const fill = (n: number, isLeased: boolean): Promise<void> =>
-    storeBytes(store, keyAt(`s3://b/x/${n}`), bytesOf(n, SIZE), isLeased ? jobId('j') : undefined);
+    storeBytes(cache, keyAt(`s3://b/x/${n}`), bytesOf(n, SIZE), isLeased ? jobId('j') : undefined);
   // Three regions are full, and half of each is leased.
   for (let n = 0; n < 48; n += 1) await fill(n, n % 2 === 0);
-  t.is(store.usage().leasedBytes, 24 * SIZE);
+  t.is(cache.usage().leasedBytes, 24 * SIZE);
 
   // The next region is opened for the leased segments of the oldest one. Rules change meanwhile.
   const changes: Promise<void>[] = [];
   disk.fault = (operation) => {
     if (operation !== 'write' && operation !== 'datasync') return undefined;
     const rules = new RuleBook([{ path: `s3://b/keep-${changes.length}`, pinned: true }]);
-    if (changes.length < 4) changes.push(store.setRetention(retentionOf(rules, 1)));
+    if (changes.length < 4) changes.push(cache.setRetention(retentionOf(rules, 1)));
     return undefined;
   };
   for (let n = 48; n < 68; n += 1) await fill(n, true);
   await Promise.all(changes);
-  t.is(store.usage().leasedBytes, 44 * SIZE);
-  await store.close();
+  t.is(cache.usage().leasedBytes, 44 * SIZE);
+  await cache.close();
 });
 
 test('file store: a kill while a region is emptied costs no room', async (t) => {
   await using folder = await temporaryFolder();
   const disk = newFaultyDisk();
-  const fill = (store: TestStore, n: number, isLeased = true): Promise<void> =>
-    storeBytes(store, keyAt(`s3://b/x/${n}`), bytesOf(n, SIZE), isLeased ? jobId('j') : undefined);
+  const fill = (cache: TestCache, n: number, isLeased = true): Promise<void> =>
+    storeBytes(cache, keyAt(`s3://b/x/${n}`), bytesOf(n, SIZE), isLeased ? jobId('j') : undefined);
   const running = join(folder.path, 'running');
-  const killed = await openSmallStore(running, { disk });
+  const killed = await openSmallCache(running, { disk });
   // Three regions are full, and half of each is leased.
   for (let n = 0; n < 48; n += 1) await fill(killed, n, n % 2 === 0);
 
@@ -157,10 +157,10 @@ test('file store: a kill while a region is emptied costs no room', async (t) => 
 
   t.true(leftFolders.length > 1);
   for (const left of leftFolders) {
-    const store = await openSmallStore(left, { placeWaitMs: 60_000 });
-    for (let n = 48; n < 68; n += 1) await fill(store, n);
-    t.is(store.usage().leasedBytes, 44 * SIZE);
-    await store.close();
+    const cache = await openSmallCache(left, { placeWaitMs: 60_000 });
+    for (let n = 48; n < 68; n += 1) await fill(cache, n);
+    t.is(cache.usage().leasedBytes, 44 * SIZE);
+    await cache.close();
   }
 });
 
@@ -168,7 +168,7 @@ test('file store: slow misses that fill the window do not wear away the stable p
   await using folder = await temporaryFolder();
   const clock = new ManualClock();
   const options = { clock, regionCount: 17, idleMs: 3_600_000, placeWaitMs: 0 };
-  const store = await openSmallStore(folder.path, options);
+  const cache = await openSmallCache(folder.path, options);
   const bytes = bytesOf(0, 8 * SIZE);
   let missCount = 0;
   /** All have their places before the first one ends. A region takes two. */
@@ -176,17 +176,17 @@ test('file store: slow misses that fill the window do not wear away the stable p
     const reservations = [];
     while (reservations.length < count) {
       const key = { ...keyAt(`${missCount++}`), segmentSizeBytes: bytes.length };
-      reservations.push(await store.reserve(key, bytes.length, undefined, 'trial'));
+      reservations.push(await cache.reserve(key, bytes.length, undefined, 'trial'));
     }
     for (const reservation of reservations) {
-      await store.write(reservation.extent, 0, bytes);
+      await cache.write(reservation.extent, 0, bytes);
       await reservation.commit(checksumsOf(bytes));
     }
     clock.advance(100);
   };
   const countBelow = async (end: number): Promise<number> => {
     let count = 0;
-    for await (const { key } of store.segments()) if (Number(key.path) < end) count += 1;
+    for await (const { key } of cache.segments()) if (Number(key.path) < end) count += 1;
     return count;
   };
   while (missCount < 40) await miss(1);
@@ -202,5 +202,5 @@ test('file store: slow misses that fill the window do not wear away the stable p
   const end = missCount;
   for (let count = 0; count < 12; count += 1) await miss(1);
   t.is(await countBelow(end), 28, 'the stable part gets its room back');
-  await store.close();
+  await cache.close();
 });

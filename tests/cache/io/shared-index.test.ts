@@ -10,7 +10,7 @@ import { SharedSegments } from '../../../src/cache/index/shared-segments.ts';
 import {
   bytesOf,
   eventually,
-  openSmallStore,
+  openSmallCache,
   pathOf,
   sizeOf,
   storeBytes,
@@ -27,12 +27,12 @@ const CHANGE_COUNT = 200;
 test('shared index: threads see whole records and segments, of no version that was replaced', async (t) => {
   const random = new SeededRandom(seedOf(t));
   await using folder = await temporaryFolder();
-  const store = await openSmallStore(folder.path, { regionCount: 5 });
+  const cache = await openSmallCache(folder.path, { regionCount: 5 });
   const records = new SharedRecords(2 ** 20);
   const versions = new SharedArrayBuffer(4 * (1 + 2 * FILE_COUNT));
   const words = new Int32Array(versions);
   const threads = Array.from({ length: THREAD_COUNT }, () => {
-    const segments = store.shareWithThread();
+    const segments = cache.shareWithThread();
     const workerData: ReaderThreadData = {
       ...{ records: records.shared, segments, fileCount: FILE_COUNT, versions },
     };
@@ -47,13 +47,13 @@ test('shared index: threads see whole records and segments, of no version that w
     const version = before + 1;
     Atomics.store(words, 2 + 2 * file, version);
     const sizeBytes = sizeOf(file, version);
-    await storeBytes(store, versionedKey(file, version), bytesOf(version, sizeBytes));
+    await storeBytes(cache, versionedKey(file, version), bytesOf(version, sizeBytes));
     records.forget(path);
     const cut = { segmentSizeBytes: 64 * 1024, segmented: true, replicaCount: 1 };
     const record = { path, sizeBytes, version: String(version), mtimeMs: 5, ...cut };
     records.put({ ...record, attributes: [['x-amz-meta-a', 'b'.repeat(randomInt(random, 2000))]] });
     Atomics.store(words, 1 + 2 * file, version);
-    if (randomInt(random, 4) === 0) await store.drop(versionedKey(file, before));
+    if (randomInt(random, 4) === 0) await cache.drop(versionedKey(file, before));
   };
   await Promise.all(threads.map(({ worker }) => once(worker, 'online')));
   for (let n = 0; n < CHANGE_COUNT; n++) await change(randomInt(random, FILE_COUNT));
@@ -64,20 +64,20 @@ test('shared index: threads see whole records and segments, of no version that w
     t.log(`${recordCount} records, ${segmentCount} segments`);
     t.true(segmentCount > 0);
   }
-  t.true(store.usage().evictedSegmentCount > 0, 'nothing was evicted');
+  t.true(cache.usage().evictedSegmentCount > 0, 'nothing was evicted');
   for (const { worker } of threads) await worker.terminate();
-  await store.close();
+  await cache.close();
 });
 
 test('shared index: the bytes of an evicted segment stay until its thread closes it or ends', async (t) => {
   await using folder = await temporaryFolder();
-  const store = await openSmallStore(folder.path, { regionCount: 4 });
-  const shared = store.shareWithThread();
+  const segmentCache = await openSmallCache(folder.path, { regionCount: 4 });
+  const shared = segmentCache.shareWithThread();
   const cache = new SharedSegments({ cache: shared, crc32c: nativeCrc32c, read: () => 0 });
   let file = 0;
   const fill = async (count: number): Promise<void> => {
     for (const end = file + count; file < end; file++)
-      await storeBytes(store, versionedKey(file, 1), bytesOf(file, 60_000));
+      await storeBytes(segmentCache, versionedKey(file, 1), bytesOf(file, 60_000));
   };
   for (const letGo of ['close', 'end'] as const) {
     const kept = file;
@@ -93,11 +93,11 @@ test('shared index: the bytes of an evicted segment stay until its thread closes
     t.is(cache.open(versionedKey(kept, 1)), undefined, 'evicted');
     t.true(await isKept(), 'its region was used again');
     if (letGo === 'close') held.close();
-    else store.threadGone(shared);
+    else segmentCache.threadGone(shared);
     await eventually(async () => {
       await fill(4);
       return !(await isKept());
     });
   }
-  await store.close();
+  await segmentCache.close();
 });

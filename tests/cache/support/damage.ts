@@ -2,17 +2,17 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import type { SegmentKey, SegmentStore } from '../../../src/cache/segment-store.ts';
+import type { SegmentKey, SegmentCache } from '../../../src/cache/segment-cache.ts';
 import { loadBytes } from './fixtures.ts';
 
 /** Flips one bit of a byte of a resident segment in its region file. */
 export async function flipStoredByte(target: {
-  store: SegmentStore;
+  cache: SegmentCache;
   folder: string;
   key: SegmentKey;
   position: number;
 }): Promise<void> {
-  const bytes = await loadBytes(target.store, target.key);
+  const bytes = await loadBytes(target.cache, target.key);
   if (!bytes) throw new Error('the segment to damage is resident');
   for (const name of await readdir(target.folder)) {
     if (!name.endsWith('.dat')) continue;

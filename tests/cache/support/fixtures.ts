@@ -9,19 +9,19 @@ import { silentLogger } from '../../../src/base/logger.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
 import {
-  openFileSegmentStore,
-  type FileSegmentStoreOptions,
-} from '../../../src/cache/io/open-file-segment-store.ts';
-import type { FileSegmentStore } from '../../../src/cache/io/file-segment-store.ts';
+  openFileSegmentCache,
+  type FileSegmentCacheOptions,
+} from '../../../src/cache/io/open-file-segment-cache.ts';
+import type { FileSegmentCache } from '../../../src/cache/io/file-segment-cache.ts';
 import {
   CHECKSUM_BLOCK_BYTES,
   type SegmentChecksums,
   type SegmentKey,
-  type SegmentStore,
-} from '../../../src/cache/segment-store.ts';
+  type SegmentCache,
+} from '../../../src/cache/segment-cache.ts';
 import type { ExtentWriter } from '../../../src/load/fill/data-plane.ts';
 
-export type TestStore = SegmentStore & ExtentWriter;
+export type TestCache = SegmentCache & ExtentWriter;
 
 export const REGION_BYTES = 256 * 1024;
 
@@ -34,12 +34,12 @@ export async function temporaryFolder(): Promise<TemporaryFolder> {
   return { path, [Symbol.asyncDispose]: () => rm(path, { recursive: true, force: true }) };
 }
 
-export function openSmallStore(
+export function openSmallCache(
   path: string,
-  options: Partial<FileSegmentStoreOptions> & { regionCount?: number } = {},
-): Promise<FileSegmentStore> {
+  options: Partial<FileSegmentCacheOptions> & { regionCount?: number } = {},
+): Promise<FileSegmentCache> {
   const { regionCount = 4, ...rest } = options;
-  return openFileSegmentStore({
+  return openFileSegmentCache({
     directories: [{ path, capacityBytes: regionCount * REGION_BYTES }],
     regionSizeBytes: REGION_BYTES,
     clock: wallClock,
@@ -74,22 +74,22 @@ export function checksumsOf(bytes: Uint8Array): SegmentChecksums {
 }
 
 export async function storeBytes(
-  store: TestStore,
+  cache: TestCache,
   key: SegmentKey,
   bytes: Uint8Array,
   loadedBy?: JobId,
 ): Promise<void> {
-  const reservation = await store.reserve(key, bytes.length, loadedBy);
-  await store.write(reservation.extent, 0, bytes);
+  const reservation = await cache.reserve(key, bytes.length, loadedBy);
+  await cache.write(reservation.extent, 0, bytes);
   await reservation.commit(checksumsOf(bytes));
 }
 
 /** The whole segment, or undefined when it is not resident. */
 export async function loadBytes(
-  store: SegmentStore,
+  cache: SegmentCache,
   key: SegmentKey,
 ): Promise<Uint8Array | undefined> {
-  const reader = await store.open(key);
+  const reader = await cache.open(key);
   if (!reader) return undefined;
   try {
     const chunks: Uint8Array[] = [];

@@ -10,7 +10,7 @@ import {
   SharedSegments,
   type SharedSegmentCache,
 } from '../../../src/cache/index/shared-segments.ts';
-import { CHECKSUM_BLOCK_BYTES, type HeldSegment } from '../../../src/cache/segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES, type HeldSegment } from '../../../src/cache/segment-cache.ts';
 import { pathOf, sizeOf, versionedKey } from './fixtures.ts';
 
 export interface ReaderThreadData {

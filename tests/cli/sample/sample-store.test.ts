@@ -115,10 +115,10 @@ test('sample store: ranges are answered as S3 does', async (t) => {
     ['bytes=-5000', 0, 1_000],
   ] as const;
   for (const [range, offset, length] of cases) {
-    const answer = await get(served, 'k', { Range: range });
-    t.is(answer.status, 206);
-    t.is(answer.range, `bytes ${offset}-${offset + length - 1}/1000`);
-    t.true(answer.bytes.equals(whole.subarray(offset, offset + length)), range);
+    const response = await get(served, 'k', { Range: range });
+    t.is(response.status, 206);
+    t.is(response.range, `bytes ${offset}-${offset + length - 1}/1000`);
+    t.true(response.bytes.equals(whole.subarray(offset, offset + length)), range);
   }
   for (const range of ['bytes=0-1,5-6', 'lines=1-2', 'bytes=5-2']) {
     t.is((await get(served, 'k', { Range: range })).status, 200, range);
@@ -187,8 +187,8 @@ test('sample store: the raw path is the key', async (t) => {
     ['%C3%BC', 'ü'],
   ] as const) {
     const object = objects.find(key);
-    const answer = await raw(served.server, `GET /${BUCKET}/${target} HTTP/1.1`);
-    t.true(object && answer.includes(etagOf(object)), target);
+    const response = await raw(served.server, `GET /${BUCKET}/${target} HTTP/1.1`);
+    t.true(object && response.includes(etagOf(object)), target);
   }
 });
 

@@ -140,28 +140,28 @@ export class World {
   /** The interfaces that one peer's routes call. */
   services(): HttpServices {
     const files: FileService = {
-      find: async (path) => answer(() => ({ ...this.#record(path), source: 'catalog' as const })),
+      find: async (path) => respond(() => ({ ...this.#record(path), source: 'catalog' as const })),
       placement: async (path) =>
-        answer(() => {
+        respond(() => {
           const { segments = [], unanswered = [] } = this.#file(path);
           return { record: this.#record(path), segments, unanswered };
         }),
-      list: async (request) => answer(() => this.#list(request)),
-      browse: async () => answer(() => ({ objects: [], groups: [], done: true })),
-      open: async (found, range) => answer(() => this.#open(found, range)),
+      list: async (request) => respond(() => this.#list(request)),
+      browse: async () => respond(() => ({ objects: [], groups: [], done: true })),
+      open: async (found, range) => respond(() => this.#open(found, range)),
     };
     return {
       schedules: fakeSchedules(),
       snapshots: NO_SNAPSHOTS,
       setup: FAKE_SETUP,
       jobs: {
-        submit: async (spec) => answer(() => this.#submit(spec)),
-        status: async (ref) => answer(() => this.#find(ref)),
+        submit: async (spec) => respond(() => this.#submit(spec)),
+        status: async (ref) => respond(() => this.#find(ref)),
         list: async ({ states }) =>
-          answer(() => this.jobs.filter((job) => states?.includes(job.state) ?? true)),
-        stop: async (ref) => answer(() => this.#stop(ref)),
-        retry: async (ref) => answer(() => this.#retry(ref)),
-        verify: async (ref, { repair }) => answer(() => this.#verify(ref, repair)),
+          respond(() => this.jobs.filter((job) => states?.includes(job.state) ?? true)),
+        stop: async (ref) => respond(() => this.#stop(ref)),
+        retry: async (ref) => respond(() => this.#retry(ref)),
+        verify: async (ref, { repair }) => respond(() => this.#verify(ref, repair)),
       },
       plans: this.plans,
       resolveLinks: (path) => Promise.resolve(path),
@@ -172,14 +172,14 @@ export class World {
       },
       waits: new FakeWaits(() => this.jobs),
       cluster: {
-        view: async () => answer(() => this.#view()),
+        view: async () => respond(() => this.#view()),
         self: () => ({ id: PEER_A, address: '127.0.0.1:1', usage: NO_USAGE, catalogCount: 0 }),
         transferLeadership: async (to) =>
-          answer(() => {
+          respond(() => {
             this.transferred.push(to);
           }),
         remove: async (id, { force }) =>
-          answer(() => {
+          respond(() => {
             this.removed.push(`${id} ${force ? 'forced' : 'drained'}`);
           }),
         place: () => Promise.reject(new Error('tests/fault/zones.test.ts has this command')),
@@ -196,7 +196,7 @@ export class World {
       support: fakeSupport(PEER_A),
       audit: {
         note: () => undefined,
-        view: async () => answer(() => ({ entries: this.changes, unanswered: [] })),
+        view: async () => respond(() => ({ entries: this.changes, unanswered: [] })),
       },
       health: { notReadyReasons: () => [], warnings: () => [] },
       metrics: { contentType: 'text/plain', render: () => Promise.resolve('') },
@@ -331,7 +331,7 @@ async function* chunks(bytes: Buffer, offset: number, length: number): AsyncIter
   }
 }
 
-async function answer<T>(work: () => T): Promise<T> {
+async function respond<T>(work: () => T): Promise<T> {
   await Promise.resolve();
   return work();
 }

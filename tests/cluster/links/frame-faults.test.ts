@@ -124,8 +124,8 @@ story(
     const { caller, called, proxy } = scene;
     proxy.inBytes = true;
     const payloads = Array.from({ length: 30 }, (_unused, number) => 'x'.repeat(number * 37));
-    const answers = await Promise.all(payloads.map((payload) => ask(caller, called, payload)));
-    t.deepEqual(answers, payloads);
+    const responses = await Promise.all(payloads.map((payload) => ask(caller, called, payload)));
+    t.deepEqual(responses, payloads);
     t.is(called.network.counters.badFrames, 0);
     t.is(called.network.counters.linksOpened, 2, 'one each');
   },

@@ -12,10 +12,18 @@ import { helloOf } from './support/raw-peer.ts';
 import { CLUSTER, idOf } from './support/world.ts';
 
 const ASKS: readonly UpgradeRequest[] = [
-  { hello: helloOf('a'), nonce: 'n', answer: undefined },
-  { hello: helloOf('a', { targetId: idOf('b') }), nonce: 'n', answer: undefined },
-  { hello: helloOf('a', { clusterId: undefined, purpose: 'call' }), nonce: 'n', answer: undefined },
-  { hello: helloOf('a'), nonce: 'n', answer: { challenge: 'c.1.t', proofs: ['p', 'q'] } },
+  { hello: helloOf('a'), nonce: 'n', challengeResponse: undefined },
+  { hello: helloOf('a', { targetId: idOf('b') }), nonce: 'n', challengeResponse: undefined },
+  {
+    hello: helloOf('a', { clusterId: undefined, purpose: 'call' }),
+    nonce: 'n',
+    challengeResponse: undefined,
+  },
+  {
+    hello: helloOf('a'),
+    nonce: 'n',
+    challengeResponse: { challenge: 'c.1.t', proofs: ['p', 'q'] },
+  },
 ];
 
 test('handshake: what is asked is what is read', (t) => {
@@ -35,7 +43,7 @@ test('handshake: challenge and welcome are read as they were written', (t) => {
 const full = upgradeRequestHeaders({
   hello: helloOf('a', { targetId: idOf('b') }),
   nonce: 'n',
-  answer: { challenge: 'c', proofs: ['p'] },
+  challengeResponse: { challenge: 'c', proofs: ['p'] },
 });
 const OPTIONAL = ['x-ringload-cluster', 'x-ringload-target'];
 

@@ -141,9 +141,9 @@ async function runSimultaneousDials(seed: number): Promise<string[]> {
       for (const { peerId, connected } of peer.network.links()) {
         if (!connected) continue;
         open++;
-        const note = (answer: unknown): void => {
+        const note = (response: unknown): void => {
           open--;
-          if (answer !== peerId) problems.push(String(answer));
+          if (response !== peerId) problems.push(String(response));
         };
         peer.network.request(peerId, 'id', null, 60_000).then(note, note);
       }
@@ -223,9 +223,9 @@ async function runChaos(seed: number): Promise<ChaosOutcome> {
   );
   for (const peer of running.values()) {
     for (const { id } of addresses.filter((other) => other.id !== peer.id)) {
-      const answer = await world.settle(peer.network.request(id, 'id', 1, 5_000));
-      if (answer !== id)
-        outcome.problems.push(`${peer.id} asked ${id}, ${String(answer)} answered`);
+      const response = await world.settle(peer.network.request(id, 'id', 1, 5_000));
+      if (response !== id)
+        outcome.problems.push(`${peer.id} asked ${id}, ${String(response)} answered`);
     }
   }
   const found = { ...outcome, problems: [...outcome.problems], trace: [...outcome.trace] };
@@ -238,9 +238,9 @@ function ask(peer: TestPeer | undefined, to: LinkStatus['peerId'], outcome: Chao
   const counts = outcome as { asked: number; ended: number };
   counts.asked++;
   peer.network.request(to, 'id', null, 1_000).then(
-    (answer) => {
+    (response) => {
       counts.ended++;
-      if (answer !== to) outcome.problems.push(`asked ${to}, ${String(answer)} answered`);
+      if (response !== to) outcome.problems.push(`asked ${to}, ${String(response)} answered`);
     },
     (error: unknown) => {
       counts.ended++;

@@ -183,10 +183,10 @@ story(
 story('ten thousand requests at once are all answered', async (t, world) => {
   const [a, b] = await linkedPair(world);
   b.network.onRequest('twice', (_from, payload) => Promise.resolve((payload as number) * 2));
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     Array.from({ length: 10_000 }, (_, n) => a.network.request(b.id, 'twice', n, 30_000)),
   );
-  t.true(answers.every((answer, n) => answer === n * 2));
+  t.true(responses.every((response, n) => response === n * 2));
   t.is(b.network.counters.requestsShed, 0);
 });
 
@@ -233,8 +233,8 @@ story(
         peer.network.onLinkChange(({ peerId, connected }) => {
           if (!connected) failures.push(`link to ${peerId} closed`);
           for (let i = 0; i < 50; i++) {
-            const note = (answer: unknown): void => {
-              if (answer !== peerId) failures.push(String(answer));
+            const note = (response: unknown): void => {
+              if (response !== peerId) failures.push(String(response));
             };
             asked.push(peer.network.request(peerId, 'id', i, 10_000).then(note, note));
           }

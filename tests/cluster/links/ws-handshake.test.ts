@@ -102,7 +102,7 @@ story(
     const hello = helloOf('b', { targetId: a.id });
     const first = await askUpgrade(
       a.address,
-      upgradeRequestHeaders({ hello, nonce: 'n', answer: undefined }),
+      upgradeRequestHeaders({ hello, nonce: 'n', challengeResponse: undefined }),
     );
     t.is(first.status, 401);
     const challenged = readChallenge(first.headers);
@@ -110,13 +110,17 @@ story(
     const [secret] = importSecrets([SECRET]);
     if (!secret) throw new Error('no secret');
     const proofs = [diallerProof(secret, { hello, nonce: 'n', ...challenged })];
-    const answer = { challenge: challenged.challenge, proofs };
-    const headers = upgradeRequestHeaders({ hello, nonce: 'n', answer });
+    const challengeResponse = { challenge: challenged.challenge, proofs };
+    const headers = upgradeRequestHeaders({ hello, nonce: 'n', challengeResponse });
     // Another nonce, another purpose, another generation: the proof is for none of them.
     for (const stolen of [
-      upgradeRequestHeaders({ hello, nonce: 'm', answer }),
-      upgradeRequestHeaders({ hello: { ...hello, purpose: 'call' }, nonce: 'n', answer }),
-      upgradeRequestHeaders({ hello: { ...hello, generation: 9 }, nonce: 'n', answer }),
+      upgradeRequestHeaders({ hello, nonce: 'm', challengeResponse }),
+      upgradeRequestHeaders({
+        hello: { ...hello, purpose: 'call' },
+        nonce: 'n',
+        challengeResponse,
+      }),
+      upgradeRequestHeaders({ hello: { ...hello, generation: 9 }, nonce: 'n', challengeResponse }),
     ]) {
       const refused = await askUpgrade(a.address, stolen);
       t.is(refused.headers['x-ringload-refused'], 'wrong_secret');
@@ -184,7 +188,11 @@ story(
 
 story('browsers, other majors and malformed callers are refused', async (t, world) => {
   const a = await world.start({ name: 'a' });
-  const headers = upgradeRequestHeaders({ hello: helloOf('b'), nonce: 'n', answer: undefined });
+  const headers = upgradeRequestHeaders({
+    hello: helloOf('b'),
+    nonce: 'n',
+    challengeResponse: undefined,
+  });
   const cases: [Readonly<Record<string, string>>, number, RefusalReason][] = [
     [{ ...headers, origin: 'http://127.0.0.1' }, 403, 'browser_origin'],
     [{ ...headers, origin: 'null' }, 403, 'browser_origin'],
@@ -194,9 +202,9 @@ story('browsers, other majors and malformed callers are refused', async (t, worl
     [{}, 400, 'malformed_handshake'],
   ];
   for (const [asked, status, reason] of cases) {
-    const answer = await askUpgrade(a.address, asked);
-    t.is(answer.status, status);
-    t.is(answer.headers['x-ringload-refused'], reason);
+    const response = await askUpgrade(a.address, asked);
+    t.is(response.status, status);
+    t.is(response.headers['x-ringload-refused'], reason);
   }
   t.is((await askUpgrade(a.address, headers)).status, 101);
   t.is((await askUpgrade(a.address, headers, '/v1/peer?x=1')).status, 101);
@@ -241,12 +249,16 @@ story(
   'two thousand strangers cost no socket and no memory of them',
   async (t, world) => {
     const [a, b] = await linkedPair(world);
-    const headers = upgradeRequestHeaders({ hello: helloOf('x'), nonce: 'n', answer: undefined });
+    const headers = upgradeRequestHeaders({
+      hello: helloOf('x'),
+      nonce: 'n',
+      challengeResponse: undefined,
+    });
     for (let round = 0; round < 20; round++) {
-      const answers = await Promise.all(
+      const responses = await Promise.all(
         Array.from({ length: 100 }, () => askUpgrade(a.address, headers)),
       );
-      t.true(answers.every((answer) => answer.status === 401));
+      t.true(responses.every((response) => response.status === 401));
     }
     t.true(isLinked(a, b));
     t.is(a.network.links().length, 1);

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import {
-  answerAlive,
+  respondAlive,
   refuseDuplicateId,
   DuplicateIdWatch,
 } from '../../../src/cluster/membership/duplicate-id-watch.ts';
@@ -77,7 +77,7 @@ test('twins: a start beside another process of this id is refused', async (t) =>
 test('twins: who is asked tells the process that its link is with', async (t) => {
   const network = new FakeNetwork();
   const clock = new ManualClock();
-  answerAlive(
+  respondAlive(
     { network, calls: peerCalls(idOf('b'), network), clock, linkTimeoutMs: LINK_TIMEOUT_MS },
     (id) => id === idOf('gone'),
   );

@@ -108,7 +108,7 @@ export async function startCephRgw(
     const gateway = await start('radosgw', '-f', '-n', 'client.rgw.a', frontend);
 
     const endpoint = `http://127.0.0.1:${port}`;
-    await waitFor(() => answers(endpoint, gateway), {
+    await waitFor(() => responses(endpoint, gateway), {
       what: `Ceph RGW to serve ${endpoint}`,
       deadlineMs: STEP_DEADLINE_MS,
       context: () => children.map((child) => child.logs()).join('\n'),
@@ -145,7 +145,7 @@ async function isUp(config: string, env: NodeJS.ProcessEnv, daemon: Child): Prom
   return (JSON.parse(stdout) as { num_up_osds: number }).num_up_osds === 1;
 }
 
-async function answers(endpoint: string, gateway: Child): Promise<boolean> {
+async function responses(endpoint: string, gateway: Child): Promise<boolean> {
   if (gateway.exit !== undefined) throw new Error(`radosgw ended with ${gateway.exit.code}`);
   return (await fetch(endpoint, { signal: AbortSignal.timeout(2_000) })).ok;
 }

@@ -70,11 +70,11 @@ export class CountingProxy implements AsyncDisposable {
     const { method, url = '/', headers } = incoming;
     const { hostname, port } = this.#target;
     const upstream = request({ agent: this.#agent, hostname, port, method, path: url, headers });
-    upstream.on('response', (answer) => {
-      const status = answer.statusCode ?? 502;
-      if (method === 'GET' && status < 300) this.#count(url, headers.range ?? '', answer);
-      outgoing.writeHead(status, answer.rawHeaders);
-      pipeline(answer, outgoing, () => undefined);
+    upstream.on('response', (response) => {
+      const status = response.statusCode ?? 502;
+      if (method === 'GET' && status < 300) this.#count(url, headers.range ?? '', response);
+      outgoing.writeHead(status, response.rawHeaders);
+      pipeline(response, outgoing, () => undefined);
     });
     upstream.on('error', () => outgoing.destroy());
     outgoing.on('close', () => {
@@ -83,11 +83,11 @@ export class CountingProxy implements AsyncDisposable {
     incoming.pipe(upstream);
   }
 
-  #count(url: string, range: string, answer: IncomingMessage): void {
+  #count(url: string, range: string, response: IncomingMessage): void {
     const key = url.split('?')[0]?.slice(this.#bucket.length + 2) ?? '';
     if (!url.startsWith(`/${this.#bucket}/`) || key === '') return;
     const ranges = this.#reads.get(key) ?? [];
     this.#reads.set(key, [...ranges, range]);
-    answer.on('data', (chunk: Buffer) => (this.#objectBytes += chunk.length));
+    response.on('data', (chunk: Buffer) => (this.#objectBytes += chunk.length));
   }
 }

@@ -18,9 +18,9 @@ export async function startHubRelay(): Promise<HubRelay> {
     count++;
     const { method, url, headers } = incoming;
     const options = { host: HUB, path: url, method, headers: { ...headers, host: HUB } };
-    const relayed = request(options, (answer) => {
-      outgoing.writeHead(answer.statusCode ?? 502, answer.headers);
-      answer.pipe(outgoing);
+    const relayed = request(options, (response) => {
+      outgoing.writeHead(response.statusCode ?? 502, response.headers);
+      response.pipe(outgoing);
     });
     relayed.on('error', () => outgoing.destroy());
     incoming.pipe(relayed);

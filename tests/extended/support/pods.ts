@@ -147,7 +147,7 @@ export async function probe(
 ): Promise<boolean> {
   const { path, port } = container[which]!.httpGet;
   const { containerPort } = container.ports!.find(({ name }) => name === port)!;
-  const answer = await fetch(`http://${hosts.addressOf(host)}:${containerPort}${path}`);
-  await answer.arrayBuffer();
-  return answer.ok;
+  const response = await fetch(`http://${hosts.addressOf(host)}:${containerPort}${path}`);
+  await response.arrayBuffer();
+  return response.ok;
 }

@@ -12,7 +12,7 @@ import { promisify } from 'node:util';
 import type { ExecutionContext } from 'ava';
 import { hashOf } from '../../../src/http/auth/access-list.ts';
 import { ObjectSet } from '../../../src/cli/sample/object-set.ts';
-import { errorReply } from '../../../src/cli/sample/s3-answer.ts';
+import { errorReply } from '../../../src/cli/sample/s3-response.ts';
 import { startSampleStore } from '../../../src/cli/sample/sample-store.ts';
 import { CertificateFiles } from '../../support/certificate-files.ts';
 import { cleanEnvironment } from '../../support/child.ts';

@@ -52,9 +52,9 @@ function passOn(incoming: IncomingMessage, outgoing: ServerResponse, to: URL): v
   const { method, url, rawHeaders } = incoming;
   const { hostname, port } = to;
   const passed = request({ hostname, port, method, path: url, headers: rawHeaders, agent: false });
-  passed.on('response', (answer) => {
-    outgoing.writeHead(answer.statusCode ?? 502, answer.rawHeaders);
-    answer.pipe(outgoing);
+  passed.on('response', (response) => {
+    outgoing.writeHead(response.statusCode ?? 502, response.rawHeaders);
+    response.pipe(outgoing);
   });
   passed.on('error', () => outgoing.destroy());
   incoming.pipe(passed);

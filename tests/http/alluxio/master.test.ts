@@ -10,14 +10,14 @@ async function call(
   target: string,
   body?: object,
 ): Promise<{ status: number; type: string; text: string }> {
-  const answer = await request(`${server.url}/api/v1/master/${target}`, {
+  const response = await request(`${server.url}/api/v1/master/${target}`, {
     method,
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),
   });
   return {
-    status: answer.statusCode,
-    type: String(answer.headers['content-type']),
-    text: await answer.body.text(),
+    status: response.statusCode,
+    type: String(response.headers['content-type']),
+    text: await response.body.text(),
   };
 }
 
@@ -87,9 +87,9 @@ test('master: what is wrong or unknown is told with a message', async (t) => {
     ['GET', 'other', undefined, 404],
   ] as const;
   for (const [method, target, body, status] of cases) {
-    const answer = await call(server, method, target, body);
-    t.is(answer.status, status, `${method} ${target} ${JSON.stringify(body)}`);
+    const response = await call(server, method, target, body);
+    t.is(response.status, status, `${method} ${target} ${JSON.stringify(body)}`);
     if (status >= 400)
-      t.is(typeof (JSON.parse(answer.text) as { message?: string }).message, 'string');
+      t.is(typeof (JSON.parse(response.text) as { message?: string }).message, 'string');
   }
 });

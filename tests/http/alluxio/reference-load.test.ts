@@ -70,10 +70,10 @@ test('reference: one connection carries several requests, pipelined too', async 
 test('reference: a path works raw and percent-encoded, with or without trailing slash', async (t) => {
   await using server = await TestServer.start();
   for (const path of ['s3://b/p', 's3%3A%2F%2Fb%2Fp', 's3://b/p/', 'alluxiofs://s3://b/p']) {
-    const answer = await fetch(`${server.url}/v1/load?path=${path}&opType=submit`, {
+    const response = await fetch(`${server.url}/v1/load?path=${path}&opType=submit`, {
       method: 'POST',
     });
-    t.is(await answer.text(), 'true');
+    t.is(await response.text(), 'true');
   }
   t.is(server.services.jobs.jobs.length, 1);
   t.is(server.services.jobs.jobs[0]?.spec.path, 's3://b/p');
@@ -84,11 +84,11 @@ test('reference: options come from the query, then from the body', async (t) => 
   const query =
     'path=s3://b/p&opType=submit&replicas=3&verify=True&bandwidth=1m&fileFilterRegx=.%2B' +
     '&loadMetadataOnly=false&batchSize=&unknown=1&unknown=2';
-  const answer = await fetch(`${server.url}/v1/load?${query}`, {
+  const response = await fetch(`${server.url}/v1/load?${query}`, {
     method: 'POST',
     body: '{"path":"s3://b/other","options":{"replicas":"5","skipIfExists":"true","batchSize":9}}',
   });
-  t.is(await answer.text(), 'true');
+  t.is(await response.text(), 'true');
   t.like(server.services.jobs.submitted[0], {
     path: 's3://b/p',
     replicaCount: 3,
@@ -105,8 +105,8 @@ test('reference: options come from the query, then from the body', async (t) => 
 test('reference: opType is spelled either way, in any case, and named when unknown', async (t) => {
   await using server = await TestServer.start();
   const post = async (query: string): Promise<[number, Record<string, unknown> | boolean]> => {
-    const answer = await fetch(`${server.url}/v1/load?${query}`, { method: 'POST' });
-    return [answer.status, (await answer.json()) as Record<string, unknown> | boolean];
+    const response = await fetch(`${server.url}/v1/load?${query}`, { method: 'POST' });
+    return [response.status, (await response.json()) as Record<string, unknown> | boolean];
   };
   t.deepEqual(await post('path=s3://b/p&optType=SUBMIT'), [200, true]);
   t.deepEqual(await post('path=s3://b/p&optType=Stop&opType=Stop'), [200, true]);
@@ -175,9 +175,11 @@ test('reference: submit repeats, resumes and starts anew as the conflicts say', 
 test('reference: progress of an unknown path, by GET and POST', async (t) => {
   await using server = await TestServer.start();
   for (const method of ['GET', 'POST']) {
-    const answer = await fetch(`${server.url}/v1/load?path=s3://b/x/&opType=progress`, { method });
-    t.is(answer.status, 404);
-    t.is(await answer.text(), `{"status":"No job found for path 's3://b/x'"}`);
+    const response = await fetch(`${server.url}/v1/load?path=s3://b/x/&opType=progress`, {
+      method,
+    });
+    t.is(response.status, 404);
+    t.is(await response.text(), `{"status":"No job found for path 's3://b/x'"}`);
   }
 });
 
@@ -186,8 +188,8 @@ test('reference: progress is verbose unless told otherwise, and keeps WAITING', 
   const url = `${server.url}/v1/load?path=s3://b/p`;
   await fetch(`${url}&opType=submit`, { method: 'POST' });
   const progress = async (extra: string, init: RequestInit = {}): Promise<unknown> => {
-    const answer = await fetch(`${url}&opType=progress${extra}`, init);
-    return JSON.parse((await answer.json()) as string) as unknown;
+    const response = await fetch(`${url}&opType=progress${extra}`, init);
+    return JSON.parse((await response.json()) as string) as unknown;
   };
   t.like(await progress(''), { mVerbose: true });
   t.like(await progress('&verbose=False'), { mVerbose: false });

@@ -11,12 +11,12 @@ async function call(
   query = '',
   body?: unknown,
 ): Promise<{ status: number; value: unknown }> {
-  const answer = await request(`${server.url}/api/v1/load${query}`, {
+  const response = await request(`${server.url}/api/v1/load${query}`, {
     method,
     headers: { 'Content-Type': 'application/json' },
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),
   });
-  return { status: answer.statusCode, value: await answer.body.json() };
+  return { status: response.statusCode, value: await response.body.json() };
 }
 
 test('resource: submit, conflict, progress, list, stop, resume', async (t) => {
@@ -53,14 +53,14 @@ test('resource: with options.sync the answer comes when the load has ended', asy
   await using server = await TestServer.start();
   const { jobs, waits } = server.services;
   const body = { paths: ['s3://b/p'], options: { sync: true } };
-  let isAnswered = false;
-  const answer = call(server, 'POST', '', body).finally(() => {
-    isAnswered = true;
+  let hasResponse = false;
+  const response = call(server, 'POST', '', body).finally(() => {
+    hasResponse = true;
   });
   await waitFor(() => waits.pendingCount === 1, { what: 'the wait to begin' });
-  t.false(isAnswered);
+  t.false(hasResponse);
   jobs.setState(ID, 'SUCCEEDED');
-  t.deepEqual(await answer, { status: 200, value: { id: ID, alias: ID } });
+  t.deepEqual(await response, { status: 200, value: { id: ID, alias: ID } });
 });
 
 test('resource: what cannot be honoured is refused', async (t) => {

@@ -24,9 +24,9 @@ test('body: its limit holds to the byte', async (t) => {
   t.is(atLimit.status, 400);
   t.regex(((await atLimit.json()) as { detail: string }).detail, /fileFilterRegex must be at most/);
   for (const body of [jsonOfLength(LIMIT + 1), 'x'.repeat(6 * LIMIT)]) {
-    const answer = await post(server, body);
-    t.is(answer.status, 413);
-    t.like(await answer.json(), { code: 'payload_too_large' });
+    const response = await post(server, body);
+    t.is(response.status, 413);
+    t.like(await response.json(), { code: 'payload_too_large' });
   }
 });
 
@@ -54,9 +54,9 @@ test('body: only JSON, plainly encoded', async (t) => {
     { 'Content-Type': '' },
     { 'Content-Encoding': 'gzip' },
   ]) {
-    const answer = await post(server, body, headers);
-    t.is(answer.status, 415, JSON.stringify(headers));
-    t.is(answer.headers.get('content-type'), 'application/problem+json');
+    const response = await post(server, body, headers);
+    t.is(response.status, 415, JSON.stringify(headers));
+    t.is(response.headers.get('content-type'), 'application/problem+json');
   }
 });
 
@@ -76,12 +76,12 @@ test('body: what is not one shallow object of UTF-8 is refused', async (t) => {
     ['{"path":"s3://b/\\ud800"}', /well-formed/],
     ['{"path":"s3://b/a\\u0000"}', /NUL/],
   ] as const) {
-    const answer = await post(server, body);
-    t.is(answer.status, 400, body.slice(0, 40));
-    t.regex(((await answer.json()) as { detail: string }).detail, detail);
+    const response = await post(server, body);
+    t.is(response.status, 400, body.slice(0, 40));
+    t.regex(((await response.json()) as { detail: string }).detail, detail);
   }
-  const answer = await post(server, Buffer.from([0x7b, 0xff, 0x7d]));
-  t.regex(((await answer.json()) as { detail: string }).detail, /not UTF-8/);
+  const response = await post(server, Buffer.from([0x7b, 0xff, 0x7d]));
+  t.regex(((await response.json()) as { detail: string }).detail, /not UTF-8/);
 });
 
 test('body: one that does not arrive in time is 408', async (t) => {
@@ -93,14 +93,14 @@ test('body: one that does not arrive in time is 408', async (t) => {
     timerCount++;
     return setTimer(delayMs, callback);
   };
-  const answer = server.raw(
+  const response = server.raw(
     'POST /v1/jobs HTTP/1.1\r\nHost: h\r\nContent-Type: application/json\r\n' +
       'Content-Length: 100\r\n\r\n{"path":',
   );
   await eventually('the body is awaited', () => timerCount === 1);
   clock.advance(BODY_TIMEOUT_MS - 1);
   clock.advance(1);
-  const raw = await answer;
+  const raw = await response;
   t.regex(raw, /^HTTP\/1\.1 408 /);
   t.regex(raw, /"code":"deadline_exceeded"/);
   t.regex(raw, /Connection: close/i);

@@ -14,7 +14,7 @@ import { silentLogger } from '../../../src/base/logger.ts';
 import { isMeant, isSameLoad } from '../../../src/cluster/state/records/job-record.ts';
 import { createHttpApp, type HttpAppOptions } from '../../../src/http/app.ts';
 import { fakeRepositories } from '../hub/fake-repositories.ts';
-import { answerClientError, SERVER_OPTIONS } from '../../../src/http/server.ts';
+import { respondToClientError, SERVER_OPTIONS } from '../../../src/http/server.ts';
 import type {
   FileService,
   FileStat,
@@ -81,7 +81,7 @@ export class FakeJobs implements JobService {
   fault: Error | undefined;
 
   submit(spec: JobSpec): Promise<{ jobId: JobId; outcome: SubmitOutcome }> {
-    return this.#answer(() => {
+    return this.#respond(() => {
       if (spec.path.startsWith('s3://other')) {
         throw new RingloadError('path_not_mounted', `path '${spec.path}' lies outside s3://b`);
       }
@@ -101,17 +101,17 @@ export class FakeJobs implements JobService {
   }
 
   status(ref: JobRef): Promise<JobStatus | undefined> {
-    return this.#answer(() => this.#find(ref));
+    return this.#respond(() => this.#find(ref));
   }
 
   list(filter: { states?: readonly JobState[] }): Promise<readonly JobStatus[]> {
-    return this.#answer(() =>
+    return this.#respond(() =>
       this.jobs.filter((job) => filter.states?.includes(job.state) ?? true),
     );
   }
 
   stop(ref: JobRef): Promise<boolean> {
-    return this.#answer(() => {
+    return this.#respond(() => {
       const job = this.#find(ref);
       if (!job || !isActive(job.state)) return false;
       this.setState(job.id, 'STOPPED');
@@ -120,7 +120,7 @@ export class FakeJobs implements JobService {
   }
 
   retry(ref: JobRef): Promise<{ jobId: JobId }> {
-    return this.#answer(() => {
+    return this.#respond(() => {
       const job = this.#find(ref);
       if (!job) throw new RingloadError('not_found', 'no such job');
       if (job.state !== 'FAILED') throw new RingloadError('conflict', 'nothing failed');
@@ -135,7 +135,7 @@ export class FakeJobs implements JobService {
   verifyFault: Error | undefined;
 
   verify(ref: JobRef, options: { repair: boolean }): Promise<AsyncIterable<VerifyEvent>> {
-    return this.#answer(() => {
+    return this.#respond(() => {
       const job = this.#find(ref);
       if (!job) throw new RingloadError('not_found', 'no such job');
       if (job.state !== 'SUCCEEDED') throw new RingloadError('conflict', 'no certificate');
@@ -164,7 +164,7 @@ export class FakeJobs implements JobService {
     return this.jobs.findLast((job) => ('id' in ref ? job.id === ref.id : isMeant(ref, job.spec)));
   }
 
-  async #answer<T>(work: () => T): Promise<T> {
+  async #respond<T>(work: () => T): Promise<T> {
     await Promise.resolve();
     if (this.fault) throw this.fault;
     return work();
@@ -423,7 +423,7 @@ export class TestServer implements AsyncDisposable {
     const server = createServer(SERVER_OPTIONS, (request, response) => {
       void callback(request, response);
     });
-    server.on('clientError', answerClientError);
+    server.on('clientError', respondToClientError);
     const endThread = leaveFilesToThread(server, options.port, writeStallMs, services);
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const started = new TestServer(services, server);

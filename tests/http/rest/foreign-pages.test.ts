@@ -10,10 +10,10 @@ async function ask(
   const target = '/api/v1/master/submit_job/load?path=s3://b/p';
   const outgoing = request({ port: server.port, host: '127.0.0.1', path: target, headers });
   outgoing.end();
-  const [answer] = (await once(outgoing, 'response')) as [IncomingMessage];
+  const [response] = (await once(outgoing, 'response')) as [IncomingMessage];
   let text = '';
-  for await (const piece of answer.setEncoding('utf8') as AsyncIterable<string>) text += piece;
-  return { status: answer.statusCode, text };
+  for await (const piece of response.setEncoding('utf8') as AsyncIterable<string>) text += piece;
+  return { status: response.statusCode, text };
 }
 
 test('pages: what a page of another site causes is refused before any route', async (t) => {

@@ -24,10 +24,10 @@ test(`fuzz: ${numRuns} requests over all of the API's routes get answers, seed $
   const statuses = new Map<number, number>();
   await fc.assert(
     fc.asyncProperty(requestsOf(document), async (request) => {
-      const answer = await send(server.url, request, agent);
-      statuses.set(answer.status, (statuses.get(answer.status) ?? 0) + 1);
-      const fault = faultOf(request, answer);
-      if (fault !== undefined) throw new Error(`${fault}: ${answer.body.slice(0, 300)}`);
+      const response = await send(server.url, request, agent);
+      statuses.set(response.status, (statuses.get(response.status) ?? 0) + 1);
+      const fault = faultOf(request, response);
+      if (fault !== undefined) throw new Error(`${fault}: ${response.body.slice(0, 300)}`);
     }),
     { seed: SEED, numRuns },
   );

@@ -210,8 +210,8 @@ export function send(url: string, fuzz: FuzzRequest, agent: Agent): Promise<Fuzz
 }
 
 /** What is wrong with an answer; undefined when nothing is. */
-export function faultOf({ method, target }: FuzzRequest, answer: FuzzAnswer): string | undefined {
-  const { status, type, body: text } = answer;
+export function faultOf({ method, target }: FuzzRequest, response: FuzzAnswer): string | undefined {
+  const { status, type, body: text } = response;
   // Not ready, or no leader at the moment, is an answer; a fault of ours is none.
   if (status < 200 || (status >= 500 && status !== 503)) return `status ${status}`;
   const leak =

@@ -62,9 +62,9 @@ interface Reply {
 
 function get(port: number, path: string, agent: Agent, method = 'GET'): Promise<Reply> {
   return new Promise((resolve, reject) => {
-    const asked = request({ host: '127.0.0.1', port, path, method, agent }, (answer) => {
-      const { statusCode: status, headers } = answer;
-      answer.resume().once('end', () => {
+    const asked = request({ host: '127.0.0.1', port, path, method, agent }, (response) => {
+      const { statusCode: status, headers } = response;
+      response.resume().once('end', () => {
         resolve({ status, retryAfter: headers['retry-after'] });
       });
     });
@@ -93,17 +93,17 @@ for (const [path, options] of [
     const worker = options?.port === 'worker' ? { worker: slow.worker } : {};
     await using server = await TestServer.start({ clock, ...options, ...worker }, services);
     const agent = new Agent();
-    let answeredCount = 0;
+    let responseCount = 0;
     const replies = Array.from({ length: CROWD }, async () => {
       const reply = await get(server.port, path, agent);
-      answeredCount += 1;
+      responseCount += 1;
       return reply;
     });
     await eventually('the first ones are worked on', () => slow.underWay >= 8);
     t.is((await get(server.port, '/livez', agent)).status, 200);
     await eventually('all others are refused', () => {
       clock.advance(5000);
-      return answeredCount === CROWD - slow.underWay;
+      return responseCount === CROWD - slow.underWay;
     });
     const { underWay } = slow;
     t.true(underWay <= 16, `${underWay} at once`);

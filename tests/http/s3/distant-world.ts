@@ -66,7 +66,7 @@ export class DistantWorld implements AsyncDisposable {
       ...{ host: '127.0.0.1', port: 0, token: () => TOKEN },
       open: ({ key }) => {
         parts.openedCount++;
-        return home.store.open(key).then((reader) => reader?.placed);
+        return home.cache.open(key).then((reader) => reader?.placed);
       },
       ...{ bounds: BOUNDS, openFileMaxCount: 4, logger: silentLogger },
       onRefused: () => undefined,

@@ -94,7 +94,7 @@ test('distant: what the home loads anew, drops or forgets is not answered as it 
   }
   const { path, version } = await home.load('a', versionBytes('a', 5, SIZE));
   await warm(t, world, 5);
-  await home.store.drop({ path, version, segmentSizeBytes: SEGMENT, index: 0 });
+  await home.cache.drop({ path, version, segmentSizeBytes: SEGMENT, index: 0 });
   const asked = reader.askedCount;
   await expectVersion(t, world, 5);
   t.is(reader.askedCount, asked + 1, 'a segment that was dropped came from its place');
@@ -151,7 +151,7 @@ test('distant: a long object is sent on by the thread; a missing segment by the 
   const asked = reader.askedCount;
   t.true((await ask(reader, '/b/long')).body.equals(bytes));
   t.is(reader.askedCount, asked);
-  await home.store.drop({ path, version, segmentSizeBytes: SEGMENT, index: 3 });
+  await home.cache.drop({ path, version, segmentSizeBytes: SEGMENT, index: 3 });
   t.true((await ask(reader, '/b/long')).body.equals(bytes));
   t.is(reader.askedCount, asked + 1);
 });
@@ -189,10 +189,10 @@ test('distant: a silent home is replaced for each reader, also after another one
   const reads = [expectVersion(t, world, 1), expectVersion(t, world, 1)];
   await waitFor(() => clients.size === 2, { what: 'both readers to wait for the home' });
   [...clients][0]?.destroy();
-  let answeredCount = 0;
-  for (const read of reads) void read.then(() => answeredCount++);
+  let responseCount = 0;
+  for (const read of reads) void read.then(() => responseCount++);
   // Sooner than the home closes a connection that is idle.
-  await waitFor(() => answeredCount === 2, { what: 'both answers', deadlineMs: 20_000 });
+  await waitFor(() => responseCount === 2, { what: 'both answers', deadlineMs: 20_000 });
 });
 
 test('distant: a client that leaves costs the answer, and nobody else anything', async (t) => {
@@ -229,5 +229,5 @@ test('distant: readers of files that are loaded anew and evicted see one version
   const checkedCount = await readWhileLoading({ seed, loads: home, reads: reader });
   t.log(`${checkedCount} ranges, ${reader.ownReadCount} segments read by the thread itself`);
   t.true(reader.ownReadCount > 0, 'the thread answered nothing by itself');
-  t.true(home.store.usage().evictedSegmentCount > 0, 'nothing was evicted');
+  t.true(home.cache.usage().evictedSegmentCount > 0, 'nothing was evicted');
 });

@@ -24,9 +24,9 @@ async function warmWorld(number: number) {
 /** Nothing of the segment is on the disk any more. */
 async function spoil(
   world: KnownObjectsWorld,
-  key: Parameters<KnownObjectsWorld['store']['open']>[0],
+  key: Parameters<KnownObjectsWorld['cache']['open']>[0],
 ) {
-  const reader = await world.store.open(key);
+  const reader = await world.cache.open(key);
   const { path = '', offset = 0 } = reader?.placed.place() ?? {};
   reader?.close();
   const file = await open(path, 'r+');
@@ -83,7 +83,7 @@ test('memory: what was dropped, or replaced, is not sent from it', async (t) => 
       t.true((await ask(world, '/b/a')).body.equals(bytes), `version ${number}`);
     }
   }
-  await world.store.drop({ ...key, version: (await world.reader.find(key.path)).version });
+  await world.cache.drop({ ...key, version: (await world.reader.find(key.path)).version });
   const asked = world.askedCount;
   t.is((await ask(world, '/b/a')).status, 200);
   t.is(world.askedCount, asked + 1, 'a segment that was dropped was sent from memory');

@@ -15,10 +15,10 @@ export async function ask(
   target: string,
   { method = 'GET', headers = {} }: { method?: string; headers?: Record<string, string> } = {},
 ): Promise<Seen> {
-  const answer = await fetch(`${world.endpoint}${target}`, { method, headers });
-  const body = Buffer.from(await answer.arrayBuffer());
-  const { date: _date, 'x-amz-request-id': _id, ...fields } = Object.fromEntries(answer.headers);
-  return { status: answer.status, headers: fields, body };
+  const response = await fetch(`${world.endpoint}${target}`, { method, headers });
+  const body = Buffer.from(await response.arrayBuffer());
+  const { date: _date, 'x-amz-request-id': _id, ...fields } = Object.fromEntries(response.headers);
+  return { status: response.status, headers: fields, body };
 }
 
 /** Loads that a run has at least, and those after which it does not wait for its readers. */
@@ -61,19 +61,19 @@ export async function readWhileLoading(worlds: {
       const oldest = loaded.get(name) ?? 0;
       const headers = { range: `bytes=${from}-${from + length - 1}` };
       // Cut: what is left of a version may be gone when its next one is there.
-      const answer = await ask(worlds.reads, `/b/${name}`, { headers }).catch(() => undefined);
-      if (!answer) continue;
+      const response = await ask(worlds.reads, `/b/${name}`, { headers }).catch(() => undefined);
+      if (!response) continue;
       const newest = begun.get(name) ?? 0;
       // An S3 client asks again.
-      if (isRefusal(answer) && newest - oldest >= REFUSED_CHANGE_COUNT) continue;
+      if (isRefusal(response) && newest - oldest >= REFUSED_CHANGE_COUNT) continue;
       const isOne = [...Array(newest - oldest + 1).keys()].some((step) =>
         versionBytes(name, oldest + step, SIZE)
           .subarray(from, from + length)
-          .equals(answer.body),
+          .equals(response.body),
       );
-      if (answer.status !== 206 || !isOne)
+      if (response.status !== 206 || !isOne)
         throw new Error(
-          `${answer.status}: ${name} ${headers.range} is none of ${oldest} to ${newest}${textOf(answer)}`,
+          `${response.status}: ${name} ${headers.range} is none of ${oldest} to ${newest}${textOf(response)}`,
         );
       checkedCount++;
     }

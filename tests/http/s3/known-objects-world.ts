@@ -12,9 +12,9 @@ import { silentLogger } from '../../../src/base/logger.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import type { FileRecord } from '../../../src/cache/file-catalog.ts';
 import { SharedRecords } from '../../../src/cache/index/shared-records.ts';
-import type { FileSegmentStore } from '../../../src/cache/io/file-segment-store.ts';
+import type { FileSegmentCache } from '../../../src/cache/io/file-segment-cache.ts';
 import { LevelFileCatalog } from '../../../src/cache/io/catalogue/level-file-catalog.ts';
-import { openFileSegmentStore } from '../../../src/cache/io/open-file-segment-store.ts';
+import { openFileSegmentCache } from '../../../src/cache/io/open-file-segment-cache.ts';
 import { Checksummer } from '../../../src/cache/io/checksums/checksummer.ts';
 import { type ClientServer, startClientServer } from '../../../src/read/server/io/client-server.ts';
 import { allHotFigures, hotMemory } from '../../../src/read/server/hot-memory.ts';
@@ -71,7 +71,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
     );
   }
   readonly catalog: LevelFileCatalog;
-  readonly store: FileSegmentStore;
+  readonly cache: FileSegmentCache;
   readonly reader: FileReader;
   readonly service: S3Service;
   readonly shared: SharedRecords;
@@ -86,29 +86,34 @@ export class KnownObjectsWorld implements AsyncDisposable {
   private constructor(opened: {
     folder: TempFolder;
     catalog: LevelFileCatalog;
-    store: FileSegmentStore;
+    cache: FileSegmentCache;
     shared: SharedRecords;
     others: Others;
     threadMaxCount: number;
   }) {
     this.#folder = opened.folder;
     this.#threadMaxCount = opened.threadMaxCount;
-    const { catalog, store, shared, others } = opened;
+    const { catalog, cache, shared, others } = opened;
     this.under = Object.assign(others.under, { hasAttributes: true });
     this.catalog = catalog;
-    this.store = store;
+    this.cache = cache;
     this.shared = shared;
     const clock = this.#clock;
     const stores = { storeOf: () => this.under, mounts: ['s3://b'] };
     const { network } = others;
     const loader = new SegmentLoader({
-      ...{ store, plane: memoryPlane(this.under, store), mutes: newMutes(), logger: silentLogger },
+      ...{
+        cache,
+        plane: memoryPlane(this.under, cache),
+        silentPeers: newMutes(),
+        logger: silentLogger,
+      },
     });
     const options = { stores, placement: () => others.placement, clock, network };
     const choice = new SourceChoice({ clock, random: new SeededRandom(1) });
     const sources = new SegmentSources({
       ...options,
-      ...{ store, loader, choice, logger: silentLogger },
+      ...{ cache, loader, choice, logger: silentLogger },
     });
     this.reader = new FileReader({
       ...options,
@@ -146,7 +151,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
     const shared = new SharedRecords();
     shared.forgetAll(VIEW);
     const path = join(folder.path, 'cache');
-    const store = await openFileSegmentStore({
+    const cache = await openFileSegmentCache({
       directories: [{ path, capacityBytes }],
       ...{ regionSizeBytes: REGION, clock: wallClock, logger: silentLogger },
     });
@@ -158,7 +163,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
       },
     });
     const world = new KnownObjectsWorld({
-      ...{ folder, catalog, store, shared, others, threadMaxCount },
+      ...{ folder, catalog, cache, shared, others, threadMaxCount },
     });
     later.world = world;
     await world.#listen(others.shortMaxMs);
@@ -166,7 +171,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
   }
 
   async #listen(shortMaxMs: number): Promise<void> {
-    const { service, reader, store, shared } = this;
+    const { service, reader, cache, shared } = this;
     const find = reader.find.bind(reader);
     reader.find = (path) => {
       this.askedCount++;
@@ -177,7 +182,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
       ...PATIENT_SERVER,
       respond: (request) => {
         this.forwardedCount++;
-        return service.answer(request);
+        return service.respond(request);
       },
       openRange: (order, via) => openOrdered(reader, order, via),
       peers: { ...PATIENT_SERVER.peers, token: () => TOKEN, socketMaxCount: 16, shortMaxMs },
@@ -185,7 +190,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
       thread: {
         file: new URL('../../../src/node/ports/engine-thread.js', import.meta.url),
         share: () => {
-          const segments = store.shareWithThread();
+          const segments = cache.shareWithThread();
           const who = {
             mounts: ['s3://b'],
             who: WHO,
@@ -198,7 +203,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
       handleCalls: fileHandlers(reader, (path) => Promise.resolve(path), this.#clock),
       onReport: (reads) => {
         this.reads.push(reads);
-        store.noteReads(reads.entries);
+        cache.noteReads(reads.entries);
         for (const read of reads.distant) reader.noteRead(read);
       },
     });
@@ -228,7 +233,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
     const owners = { table, far: new Set<string>(), endpoints: [endpoint] };
     const mounts = ['s3://b'];
     const news: OthersNews = { mounts, owners, token: TOKEN, view: this.shared.view };
-    this.#server?.tell(news);
+    this.#server?.notify(news);
   }
 
   get endpoint(): string {
@@ -245,8 +250,8 @@ export class KnownObjectsWorld implements AsyncDisposable {
     for (let at = 0, index = 0; at < bytes.length; at += segmentSizeBytes, index++) {
       const part = bytes.subarray(at, at + segmentSizeBytes);
       const key = { path, version: record.version, segmentSizeBytes, index };
-      const reservation = await this.store.reserve(key, part.length);
-      await this.store.write(reservation.extent, 0, part);
+      const reservation = await this.cache.reserve(key, part.length);
+      await this.cache.write(reservation.extent, 0, part);
       const sums = new Checksummer(part.length);
       sums.update(part);
       await reservation.commit(sums.result());
@@ -257,7 +262,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#server?.close();
-    await this.store.close();
+    await this.cache.close();
     await this.catalog.close();
     await this.#folder[Symbol.asyncDispose]();
   }

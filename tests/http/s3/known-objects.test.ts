@@ -73,7 +73,7 @@ test('known objects: the main thread continues an answer at the byte that was re
   const bytes = versionBytes('a', 1, SIZE);
   const { path, version } = await world.load('a', bytes);
   const second = { path, version, segmentSizeBytes: SEGMENT, index: 1 };
-  await world.store.drop(second);
+  await world.cache.drop(second);
   for (const range of ['bytes=0-', `bytes=${SEGMENT - 70_000}-${SEGMENT + 70_000}`]) {
     const { askedCount } = world;
     const { status, body, headers } = await ask(world, '/b/a', { headers: { range } });
@@ -81,7 +81,7 @@ test('known objects: the main thread continues an answer at the byte that was re
     t.is(status, 206);
     t.true(body.equals(bytes.subarray(begin, (end ?? 0) + 1)), range);
     t.is(world.askedCount, askedCount + 1);
-    await world.store.drop(second);
+    await world.cache.drop(second);
   }
   world.under.put(path, versionBytes('a', 2, SIZE));
   await t.throwsAsync(ask(world, '/b/a'), { any: true }, 'a part of another version was sent');
@@ -141,7 +141,7 @@ test('known objects: nothing that was replaced, dropped or forgotten is answered
   const record = await world.load('a', versionBytes('a', 6, SIZE));
   await expect(6);
   const key = { path: record.path, version: record.version, segmentSizeBytes: SEGMENT, index: 0 };
-  await world.store.drop(key);
+  await world.cache.drop(key);
   const asked = world.askedCount;
   await expect(6);
   t.is(world.askedCount, asked + 1, 'a segment that was dropped was served from its place');
@@ -167,7 +167,7 @@ test('known objects: readers of files that are loaded anew and evicted see one v
   const checkedCount = await readWhileLoading({ seed, loads: world, reads: world });
   t.true(checkedCount > 0);
   t.true(world.ownReadCount > 0, 'the thread answered nothing by itself');
-  t.true(world.store.usage().evictedSegmentCount > 0, 'nothing was evicted');
+  t.true(world.cache.usage().evictedSegmentCount > 0, 'nothing was evicted');
   t.true(world.areAllThreadsUsed, 'one thread answered everything');
 });
 
@@ -179,7 +179,7 @@ test('known objects: the thread makes listings and their errors, as the main thr
   for (const query of ['', 'list-type=2&delimiter=/', 'max-keys=1&marker=a', 'max-keys=x']) {
     const target = `/b?${query}`;
     const { status, body } = await ask(world, target);
-    const expected = await world.service.answer({ method: 'GET', target, headers: [] });
+    const expected = await world.service.respond({ method: 'GET', target, headers: [] });
     t.deepEqual([status, withoutId(body)], [expected.status, withoutId(expected.body)]);
   }
   t.is(world.forwardedCount, 0);

@@ -150,7 +150,7 @@ export class S3World implements AsyncDisposable {
     world.#server = await startClientServer({
       thread: clientThread({ s3: world.#door }),
       ...PATIENT_SERVER,
-      respond: (request) => service.answer(request),
+      respond: (request) => service.respond(request),
       openRange: (order, via) => openOrdered(reads.reader, order, via),
       handleCalls: fileHandlers(reads.reader, linkResolver(world.#stores, clock), clock),
       ...(options.bodyStallMs !== undefined && { requestTimeoutMs: options.bodyStallMs }),
@@ -164,7 +164,7 @@ export class S3World implements AsyncDisposable {
 
   replaceClients(clients: S3Clients): void {
     this.#authenticator.replace(clients);
-    this.#server?.tell(clients);
+    this.#server?.notify(clients);
   }
 
   put(key: string, text = key, bucket = 's3://b'): UfsObject {

@@ -47,9 +47,9 @@ test('without keys: presigned URLs and older signatures are answered', async (t)
   await using world = await S3World.open({ hasKeys: false });
   world.put('a');
   const query = `X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Signature=${CHUNK_SIGNATURE}`;
-  const answer = await world.get(`/b/a?${query}&response-content-type=text%2Fplain`);
-  t.is(answer.status, 200);
-  t.is(answer.headers['content-type'], 'text/plain');
+  const response = await world.get(`/b/a?${query}&response-content-type=text%2Fplain`);
+  t.is(response.status, 200);
+  t.is(response.headers['content-type'], 'text/plain');
   t.is((await world.get('/b/a', { authorization: 'AWS any:c2lnbmF0dXJl' })).status, 200);
 });
 

@@ -23,15 +23,15 @@ const fresh = (): AbortSignal => new AbortController().signal;
 const fault = (code: ErrorCode): RingloadError => new RingloadError(code, code);
 
 function parts() {
-  const store = newStore();
-  const plane = new TestPlane(store);
+  const cache = newStore();
+  const plane = new TestPlane(cache);
   const clock = new ManualClock();
   const loader = new SegmentLoader({
-    ...{ store, plane, mutes: newMutes(clock), logger: silentLogger },
+    ...{ cache, plane, silentPeers: newMutes(clock), logger: silentLogger },
   });
   const meters: string[] = [];
   const meter = (from: string, bytes: number): void => void meters.push(`${from} ${bytes}`);
-  return { clock, store, plane, loader, meters, meter };
+  return { clock, cache, plane, loader, meters, meter };
 }
 
 test('segment loader: all who want a segment at once share one fill', async (t) => {
@@ -52,10 +52,10 @@ test('segment loader: all who want a segment at once share one fill', async (t) 
 });
 
 test('segment loader: a fill that ends between look-up and start is not repeated', async (t) => {
-  const { loader, plane, store } = parts();
-  const lookup = store.lookup.bind(store);
+  const { loader, plane, cache } = parts();
+  const lookup = cache.lookup.bind(cache);
   let first = true;
-  store.lookup = async (key) => {
+  cache.lookup = async (key) => {
     const found = await lookup(key);
     if (first) {
       first = false;
@@ -132,14 +132,14 @@ test('segment loader: a shared failure reaches everyone as what it is', async (t
 });
 
 test('segment loader: bytes of failed fills are metered, also when the commit fails', async (t) => {
-  const { loader, plane, meter, meters, store } = parts();
+  const { loader, plane, meter, meters, cache } = parts();
   plane.before = () => {
     throw fault('ufs_unavailable');
   };
   await t.throwsAsync(loader.load(requestOf({ meter }), fresh()));
   plane.before = () => undefined;
-  const reserve = store.reserve.bind(store);
-  store.reserve = async (...args) => ({
+  const reserve = cache.reserve.bind(cache);
+  cache.reserve = async (...args) => ({
     ...(await reserve(...args)),
     commit: () => Promise.reject(fault('cache_io')),
   });
@@ -157,7 +157,7 @@ test('segment loader: trouble of our own disk asks no other source', async (t) =
 });
 
 test('segment loader: one who leaves does not take the others along', async (t) => {
-  const { loader, plane, store } = parts();
+  const { loader, plane, cache } = parts();
   const gate = new Gate();
   plane.before = () => gate.opened;
   const impatient = new AbortController();
@@ -168,11 +168,11 @@ test('segment loader: one who leaves does not take the others along', async (t) 
   await t.throwsAsync(left);
   gate.open();
   t.true((await stays).filled);
-  t.is(store.usage().segmentCount, 1);
+  t.is(cache.usage().segmentCount, 1);
 });
 
 test('segment loader: when all have left the fill ends and its space is free again', async (t) => {
-  const { loader, plane, store } = parts();
+  const { loader, plane, cache } = parts();
   let aborted = false;
   plane.before = (_source, signal) =>
     new Promise((_resolve, reject) => {
@@ -188,14 +188,14 @@ test('segment loader: when all have left the fill ends and its space is free aga
   await t.throwsAsync(left);
   await settle();
   t.true(aborted);
-  t.is(store.usage().usedBytes, 0);
+  t.is(cache.usage().usedBytes, 0);
 });
 
 test('segment loader: a fill that everyone left while it waited for room asks no source', async (t) => {
-  const { loader, plane, store } = parts();
+  const { loader, plane, cache } = parts();
   const gate = new Gate();
-  const reserve = store.reserve.bind(store);
-  store.reserve = async (...wanted) => {
+  const reserve = cache.reserve.bind(cache);
+  cache.reserve = async (...wanted) => {
     await gate.opened;
     return reserve(...wanted);
   };
@@ -208,7 +208,7 @@ test('segment loader: a fill that everyone left while it waited for room asks no
   gate.open();
   await settle();
   t.deepEqual(plane.asked, []);
-  t.is(store.usage().usedBytes, 0);
+  t.is(cache.usage().usedBytes, 0);
 });
 
 test('segment loader: a reload fetches what others loaded, not what this job did', async (t) => {
@@ -237,10 +237,10 @@ test('segment loader: a reload does not take what it joins, such as a copy for r
 });
 
 test('segment loader: a deep check drops a damaged copy and loads it again', async (t) => {
-  const { loader, plane, store } = parts();
+  const { loader, plane, cache } = parts();
   await loader.load(requestOf(), fresh());
   t.false((await loader.load(requestOf({ deepVerify: true }), fresh())).filled);
-  store.corrupt(keyOf(), 0);
+  cache.corrupt(keyOf(), 0);
   t.true((await loader.load(requestOf({ deepVerify: true }), fresh())).filled);
   t.is(plane.asked.length, 2);
 });
@@ -312,10 +312,10 @@ test('segment loader: only a wait in vain makes a peer mute', async (t) => {
 });
 
 test('segment loader: a reader that joins what a job has begun makes it urgent, until it ends', async (t) => {
-  const { store, plane } = parts();
+  const { cache, plane } = parts();
   const demands = new DemandCount();
   const loader = new SegmentLoader({
-    ...{ store, plane, mutes: newMutes(), logger: silentLogger, demands },
+    ...{ cache, plane, silentPeers: newMutes(), logger: silentLogger, demands },
   });
   const gate = new Gate();
   let urgency: Urgency | undefined;
@@ -352,8 +352,8 @@ test('segment loader: a reader that joins what a job has begun makes it urgent, 
 
 test('segment loader: small objects share a call of the plane, unless the stores have a limit', async (t) => {
   const admittedOf = async (ufsBps: number | undefined): Promise<unknown[]> => {
-    const store = newStore();
-    const alone = new TestPlane(store);
+    const cache = newStore();
+    const alone = new TestPlane(cache);
     const calls: unknown[] = [];
     const plane: DataPlane = {
       fill(command) {
@@ -368,10 +368,10 @@ test('segment loader: small objects share a call of the plane, unless the stores
     };
     const bandwidth = new Bandwidth(new ManualClock(), ufsBps);
     const loader = new SegmentLoader({
-      store,
+      cache,
       plane,
       bandwidth,
-      mutes: newMutes(),
+      silentPeers: newMutes(),
       logger: silentLogger,
     });
     const requests = ['a', 'b'].map((name) =>

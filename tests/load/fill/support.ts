@@ -4,8 +4,8 @@ import { RingloadError, toRingloadError } from '../../../src/base/errors.ts';
 import type { Clock } from '../../../src/base/clock.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
-import { MemorySegmentStore } from '../../support/memory/memory-segment-store.ts';
-import type { SegmentKey } from '../../../src/cache/segment-store.ts';
+import { MemorySegmentCache } from '../../support/memory/memory-segment-cache.ts';
+import type { SegmentKey } from '../../../src/cache/segment-cache.ts';
 import type {
   DataPlane,
   FillCommand,
@@ -19,8 +19,8 @@ import type { LoadRequest } from '../../../src/load/fill/segment-loader.ts';
 
 export const SEGMENT_BYTES = 8;
 
-export function newStore(capacityBytes = 1024 * 1024): MemorySegmentStore {
-  return new MemorySegmentStore({ capacityBytes, crc32c: nativeCrc32c });
+export function newStore(capacityBytes = 1024 * 1024): MemorySegmentCache {
+  return new MemorySegmentCache({ capacityBytes, crc32c: nativeCrc32c });
 }
 
 export function keyOf(path = 's3://b/a', index = 0, version = 'v1'): SegmentKey {
@@ -50,10 +50,10 @@ export class TestPlane implements DataPlane {
   readonly asked: string[] = [];
   /** Runs before a fill writes: waits or throws. */
   before: (source: FillSource, signal: AbortSignal) => Promise<void> | void = () => undefined;
-  readonly #store: MemorySegmentStore;
+  readonly #cache: MemorySegmentCache;
 
-  constructor(store: MemorySegmentStore) {
-    this.#store = store;
+  constructor(cache: MemorySegmentCache) {
+    this.#cache = cache;
   }
 
   async fill({ source, extent, sum }: FillCommand, signal: AbortSignal): Promise<FillResult> {
@@ -66,7 +66,7 @@ export class TestPlane implements DataPlane {
       const { code, message } = toRingloadError(thrown);
       throw new RingloadError(code, message, { details: { receivedBytes: 3 } });
     }
-    await this.#store.write(extent, 0, bytes);
+    await this.#cache.write(extent, 0, bytes);
     const sums = new Checksummer(bytes.length);
     sums.update(bytes);
     const { lengthBytes } = extent;

@@ -122,16 +122,16 @@ class Links {
     if (bytes === unit.length) {
       sources.delete(task);
       assigner.hear(owner, nowMs);
-      assigner.takeAnswered(owner, id, { stored: true, nowMs });
+      assigner.takeReported(owner, id, { stored: true, nowMs });
       assigner.addHolder(task);
     } else if (unit.length < LENGTH || bytes === 0) {
       // It is not followed, or has not begun.
     } else if (before === 0 && (passesOn || kind === 'fetch')) {
       assigner.hear(owner, nowMs);
-      assigner.takeNews(owner, { begun: [id] });
+      assigner.takeUpdate(owner, { begun: [id] });
     } else if (passesOn && nowMs % PROGRESS_INTERVAL_MS === 0) {
       assigner.hear(owner, nowMs);
-      assigner.takeNews(owner, { progress: [[id, bytes]] });
+      assigner.takeUpdate(owner, { progress: [[id, bytes]] });
     }
   }
 
@@ -141,7 +141,7 @@ class Links {
   }
 }
 
-const PATIENT = { windowBytes: 1e9, windowTasks: 100, silentAfterMs: 1e9, answerTimeoutMs: 1e9 };
+const PATIENT = { windowBytes: 1e9, windowTasks: 100, silentAfterMs: 1e9, responseTimeoutMs: 1e9 };
 
 test('chains: a segment reaches eight peers in the time of one copy, and no link carries it twice', (t) => {
   const links = new Links(8);

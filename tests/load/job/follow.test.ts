@@ -108,7 +108,7 @@ test('job run: a checksum that died with the fetch is computed by another one', 
   world.lead();
   await world.advance(FILL_MS * 2);
   t.is(world.verdict, undefined);
-  t.true(await world.finish(RUN_LIMITS.answerTimeoutMs * 3));
+  t.true(await world.finish(RUN_LIMITS.responseTimeoutMs * 3));
   t.is(world.verdict?.state, 'SUCCEEDED');
   t.is(counter(world, 'checkedFiles'), 1);
   t.is(world.fetchCountOf('a'), 1);

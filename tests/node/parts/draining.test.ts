@@ -3,7 +3,7 @@ import { RingloadError } from '../../../src/base/errors.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
-import { MemorySegmentStore } from '../../support/memory/memory-segment-store.ts';
+import { MemorySegmentCache } from '../../support/memory/memory-segment-cache.ts';
 import { SegmentLoader, type LoadRequest } from '../../../src/load/fill/segment-loader.ts';
 import { newMutes } from '../../load/fill/support.ts';
 import { drainAwareCatalog } from '../../../src/node/parts/read-parts.ts';
@@ -21,19 +21,19 @@ const REQUEST: LoadRequest = {
 
 /** @param holders endpoints that have the segment; the under store always has it. */
 function loaderWith(holders: readonly string[]) {
-  const store = new MemorySegmentStore({ capacityBytes: 1_000_000, crc32c: nativeCrc32c });
+  const cache = new MemorySegmentCache({ capacityBytes: 1_000_000, crc32c: nativeCrc32c });
   const tried: string[] = [];
   const crc32c = nativeCrc32c(BYTES);
   const loader = new SegmentLoader({
-    store,
-    mutes: newMutes(),
+    cache,
+    silentPeers: newMutes(),
     logger: silentLogger,
     plane: {
       fill: async ({ source, extent }) => {
         const name = source.kind === 'ufs' ? 'ufs' : source.endpoint;
         tried.push(name);
         if (name !== 'ufs' && !holders.includes(name)) throw new RingloadError('not_found', name);
-        await store.write(extent, 0, BYTES);
+        await cache.write(extent, 0, BYTES);
         const blockCrc32c = Uint32Array.of(crc32c);
         return { crc32c, blockCrc32c, lengthBytes: 1000, receivedBytes: 1000 };
       },

@@ -30,9 +30,9 @@ async function client(port: HttpPort): Promise<Socket> {
 }
 
 const expectTold = async (t: ExecutionContext, socket: Socket): Promise<void> => {
-  const answer = await text(socket);
-  t.regex(answer, /^HTTP\/1\.1 503 .*\r\nRetry-After: \d+\r\n/s);
-  t.true(answer.includes(`limit of ${LIMIT} open files`), answer);
+  const response = await text(socket);
+  t.regex(response, /^HTTP\/1\.1 503 .*\r\nRetry-After: \d+\r\n/s);
+  t.true(response.includes(`limit of ${LIMIT} open files`), response);
 };
 
 test('http-port: who is refused and says nothing is told so at the end', async (t) => {

@@ -64,9 +64,9 @@ test('tls: the worker port serves pages with TLS and without, until TLS is requi
     };
     await using started = await startNode({ dataDir: join(folder.path, required), mount, env });
     const url = `${started.node.workerAddress ?? ''}${target}`;
-    const answer = await fetch(url.replace('http:', 'https:'), { dispatcher: secure });
-    t.is(answer.status, 200);
-    t.true(Buffer.from(await answer.arrayBuffer()).equals(bytes));
+    const response = await fetch(url.replace('http:', 'https:'), { dispatcher: secure });
+    t.is(response.status, 200);
+    t.true(Buffer.from(await response.arrayBuffer()).equals(bytes));
     const plain = await fetch(url);
     t.is(plain.status, required === 'true' ? 400 : 200, await plain.text());
   }

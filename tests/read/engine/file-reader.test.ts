@@ -78,10 +78,10 @@ test('file reader: a damaged copy here is replaced by that of a peer at the byte
     await world.hold('me', record, index, bytes);
     await world.hold('p2', record, index, bytes);
   }
-  world.peer('me').store.corrupt(segmentKey(record, 1), 3);
+  world.peer('me').cache.corrupt(segmentKey(record, 1), 3);
   t.deepEqual(await collect((await readRange(world.reader, PATH)).body), bytes);
   t.is(world.under.readBytes, 0);
-  t.is(await world.peer('me').store.lookup(segmentKey(record, 1)), undefined);
+  t.is(await world.peer('me').cache.lookup(segmentKey(record, 1)), undefined);
 });
 
 test('file reader: a peer that breaks half way is continued by the next at that byte', async (t) => {

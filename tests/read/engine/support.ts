@@ -7,8 +7,8 @@ import { silentLogger } from '../../../src/base/logger.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import type { FileRecord } from '../../../src/cache/file-catalog.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
-import type { MemorySegmentStore } from '../../support/memory/memory-segment-store.ts';
-import type { SegmentKey } from '../../../src/cache/segment-store.ts';
+import type { MemorySegmentCache } from '../../support/memory/memory-segment-cache.ts';
+import type { SegmentKey } from '../../../src/cache/segment-cache.ts';
 import { Checksummer } from '../../../src/cache/io/checksums/checksummer.ts';
 import type { DataPlane } from '../../../src/load/fill/data-plane.ts';
 import { beginPiece, type HeldReads, type Piece } from '../../../src/load/fill/pieces.ts';
@@ -25,7 +25,7 @@ export const PATH = 's3://b/a';
 export const SEGMENT = 10;
 
 interface Peer {
-  readonly store: MemorySegmentStore;
+  readonly cache: MemorySegmentCache;
   readonly catalog: MemoryFileCatalog;
   readonly loader: SegmentLoader;
   away: boolean;
@@ -66,17 +66,17 @@ export class ReadWorld {
     options: Partial<FileReaderOptions> = {},
   ) {
     for (const name of names) {
-      const store = newStore();
+      const cache = newStore();
       const loader = new SegmentLoader({
         ...{
-          store,
-          plane: memoryPlane(this.under, store),
-          mutes: newMutes(),
+          cache,
+          plane: memoryPlane(this.under, cache),
+          silentPeers: newMutes(),
           logger: silentLogger,
         },
       });
       const catalog = new MemoryFileCatalog();
-      this.peers.set(peerId(name), { store, catalog, loader, away: false });
+      this.peers.set(peerId(name), { cache, catalog, loader, away: false });
       this.ring.push(peerId(name));
     }
     const me = this.peer('me');
@@ -90,7 +90,7 @@ export class ReadWorld {
     });
     const network = this.#network();
     this.sources = new SegmentSources({
-      store: me.store,
+      cache: me.cache,
       loader: this.loader,
       stores,
       network,
@@ -130,7 +130,7 @@ export class ReadWorld {
 
   /** Segment `index` of the record, with its bytes, in the cache of `name`. */
   hold(name: string, record: FileRecord, index: number, bytes: Uint8Array): Promise<void> {
-    return holdSegment(this.peer(name).store, record, index, bytes);
+    return holdSegment(this.peer(name).cache, record, index, bytes);
   }
 
   #network(): ReadNetwork {
@@ -147,16 +147,16 @@ export class ReadWorld {
       listAt: async (id, request) => at(id).catalog.scan(request),
       holds: async (id, keys) => {
         await this.#ask(`${id} holds`);
-        const found = await Promise.all(keys.map((key) => at(id).store.lookup(key)));
+        const found = await Promise.all(keys.map((key) => at(id).cache.lookup(key)));
         return found.map((segment) => segment !== undefined);
       },
       isLoading: async (id, key) => at(id).loader.isLoading(key),
       openSegment: async (id, request, signal, { via, onAsked } = {}) => {
-        const { store, loader } = at(id);
+        const { cache, loader } = at(id);
         onAsked?.();
         this.onSignal(signal);
         await this.#ask(`${id} ${request.fill ? 'fill' : 'segment'}`);
-        const reader = await openSegment(store, loader, request, signal);
+        const reader = await openSegment(cache, loader, request, signal);
         if (!reader) throw new RingloadError('not_found', 'not resident there');
         const { offset, length } = request;
         const chunks = reader.read(offset, length);
@@ -222,7 +222,7 @@ function noChunks(): never {
 /** Fills from a memory under store into a store of segments. */
 export function memoryPlane(
   under: MemoryUnderStore,
-  store: Pick<MemorySegmentStore, 'write'>,
+  cache: Pick<MemorySegmentCache, 'write'>,
 ): DataPlane {
   return {
     fill: async ({ source, extent }, signal) => {
@@ -230,7 +230,7 @@ export function memoryPlane(
       const sums = new Checksummer(extent.lengthBytes);
       let receivedBytes = 0;
       for await (const chunk of under.readRange(source.range, asAbortSignal(signal))) {
-        await store.write(extent, receivedBytes, chunk);
+        await cache.write(extent, receivedBytes, chunk);
         sums.update(chunk);
         receivedBytes += chunk.length;
       }
@@ -242,15 +242,15 @@ export function memoryPlane(
 
 /** Segment `index` of the record, with its bytes, in that cache. */
 export async function holdSegment(
-  store: MemorySegmentStore,
+  cache: MemorySegmentCache,
   record: FileRecord,
   index: number,
   bytes: Uint8Array,
 ): Promise<void> {
   const { segmentSizeBytes } = record;
   const part = bytes.subarray(index * segmentSizeBytes, (index + 1) * segmentSizeBytes);
-  const reservation = await store.reserve(segmentKey(record, index), part.length);
-  await store.write(reservation.extent, 0, part);
+  const reservation = await cache.reserve(segmentKey(record, index), part.length);
+  await cache.write(reservation.extent, 0, part);
   const sums = new Checksummer(part.length);
   sums.update(part);
   await reservation.commit(sums.result());

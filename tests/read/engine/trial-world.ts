@@ -11,8 +11,8 @@ import { silentLogger } from '../../../src/base/logger.ts';
 import { randomInt, type SeededRandom } from '../../../src/base/random.ts';
 import type { FileRecord } from '../../../src/cache/file-catalog.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
-import type { MemorySegmentStore } from '../../support/memory/memory-segment-store.ts';
-import type { SegmentReader } from '../../../src/cache/segment-store.ts';
+import type { MemorySegmentCache } from '../../support/memory/memory-segment-cache.ts';
+import type { SegmentReader } from '../../../src/cache/segment-cache.ts';
 import { beginPiece } from '../../../src/load/fill/pieces.ts';
 import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
 import { openSegment } from '../../../src/node/parts/open-segment.ts';
@@ -31,7 +31,7 @@ const CACHE_BYTES = 64 * 1024;
 
 export interface TrialPeer {
   readonly id: PeerId;
-  readonly store: MemorySegmentStore;
+  readonly cache: MemorySegmentCache;
   readonly catalog: MemoryFileCatalog;
   readonly loader: SegmentLoader;
   readonly reader: FileReader;
@@ -89,29 +89,29 @@ export class TrialWorld {
         record.replicaCount,
       );
       for (const id of owners) {
-        if (this.chance(share)) await holdSegment(this.#byId(id).store, loaded, index, bytes);
+        if (this.chance(share)) await holdSegment(this.#byId(id).cache, loaded, index, bytes);
       }
     }
   }
 
   /** One segment of one peer goes, or is spoilt. */
   async hurt(): Promise<void> {
-    const { store } = this.pick(this.peers);
-    for await (const { key, lengthBytes } of store.segments()) {
+    const { cache } = this.pick(this.peers);
+    for await (const { key, lengthBytes } of cache.segments()) {
       if (!this.chance(0.3)) continue;
-      if (this.chance(0.5)) await store.drop(key);
-      else store.corrupt(key, randomInt(this.random, lengthBytes));
+      if (this.chance(0.5)) await cache.drop(key);
+      else cache.corrupt(key, randomInt(this.random, lengthBytes));
       return;
     }
   }
 
   #peer(number: number, isAlwaysFresh: boolean): TrialPeer {
     const id = peerId(`p${number}`);
-    const store = newStore(CACHE_BYTES);
+    const cache = newStore(CACHE_BYTES);
     const catalog = new MemoryFileCatalog();
     const { clock, random } = this;
     const loader = new SegmentLoader({
-      ...{ store, plane: memoryPlane(this.under, store), mutes: newMutes(clock) },
+      ...{ cache, plane: memoryPlane(this.under, cache), silentPeers: newMutes(clock) },
       logger: silentLogger,
     });
     const stores = { storeOf: () => this.under, mounts: ['s3://b'] };
@@ -119,7 +119,7 @@ export class TrialWorld {
     const choice = new SourceChoice({ clock, random });
     const placement = (): ReadPlacement => this.#placement(this.#byId(id));
     const sources = new SegmentSources({
-      ...{ store, loader, stores, network, choice, placement, clock },
+      ...{ cache, loader, stores, network, choice, placement, clock },
       logger: silentLogger,
     });
     const reader = new FileReader({
@@ -128,7 +128,7 @@ export class TrialWorld {
       statTimeoutMs: 5000,
       freshnessOf: () => (isAlwaysFresh ? { revalidateAfterMs: 0 } : undefined),
     });
-    return { id, store, catalog, loader, reader, isAway: false };
+    return { id, cache, catalog, loader, reader, isAway: false };
   }
 
   #placement(self: TrialPeer): ReadPlacement {
@@ -167,15 +167,15 @@ export class TrialWorld {
       listAt: async (id, request) => (await to(id)).catalog.scan(request),
       isLoading: async (id, key) => (await to(id)).loader.isLoading(key),
       holds: async (id, keys) => {
-        const { store } = await to(id);
-        return Promise.all(keys.map(async (key) => (await store.lookup(key)) !== undefined));
+        const { cache } = await to(id);
+        return Promise.all(keys.map(async (key) => (await cache.lookup(key)) !== undefined));
       },
       openSegment: async (id, request, signal, watch = {}) => {
         watch.onAsked?.();
-        const { store, loader } = await to(id);
+        const { cache, loader } = await to(id);
         signal.throwIfAborted();
         await this.#standStill(signal);
-        const reader = await openSegment(store, loader, request, signal);
+        const reader = await openSegment(cache, loader, request, signal);
         if (!reader) throw new RingloadError('not_found', 'not resident there');
         const { offset, length } = request;
         const bytes = this.#line(id, reader.read(offset, length), { signal, reader, ...watch });

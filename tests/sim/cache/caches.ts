@@ -44,7 +44,7 @@ export async function ringload(trace: readonly number[]): Promise<Hits & { moved
       reading: { isDone: true },
     },
     moveSegment: ({ id, place: { region, offset }, remaining }) => {
-      table.move(id, { slot: region.slot, offset, recordOffset: 0 });
+      table.move(id, { slot: region.slot, offset, indexOffset: 0 });
       remaining.delete(id);
       hits.movedCount += 1;
       return Promise.resolve();
@@ -62,7 +62,7 @@ export async function ringload(trace: readonly number[]): Promise<Hits & { moved
     if (!hits.at(-1)) {
       const { region, offset } = (await places.find(SEGMENT_BYTES, policy.steps)).place;
       const isStable = policy.admit(directory.set, region, hash, SEGMENT_BYTES);
-      const place = { slot: region.slot, offset, recordOffset: 0, lengthBytes: SEGMENT_BYTES };
+      const place = { slot: region.slot, offset, indexOffset: 0, lengthBytes: SEGMENT_BYTES };
       const origin = { loadedBy: undefined, isLoaded: false, isOnTrial: !isStable };
       table.put({ hash, crc32c: 0, digest: 0n, ...place, ...origin });
       if (isStable) policy.ended(region, SEGMENT_BYTES);

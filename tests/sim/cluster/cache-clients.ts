@@ -38,33 +38,33 @@ export class CacheClients {
   async #setRule(step: Extract<CacheStep, { kind: 'rule' }>): Promise<void> {
     const path = this.#pathOf(step);
     const { peer, changes } = step;
-    const answer = await this.#clients.ask(peer, `rule ${path}`, ({ cache }) =>
+    const response = await this.#clients.ask(peer, `rule ${path}`, ({ cache }) =>
       cache.setRule(path, changes),
     );
-    if (answer) this.#cluster.world.count('rules.set');
+    if (response) this.#cluster.world.count('rules.set');
   }
 
   async #free(step: Extract<CacheStep, { kind: 'free' }>): Promise<void> {
     const { world } = this.#cluster;
     const { peer, evenPinned } = step;
     const path = this.#pathOf(step);
-    const answer = await this.#clients.ask(peer, `free ${path}`, async ({ cache }) => {
+    const response = await this.#clients.ask(peer, `free ${path}`, async ({ cache }) => {
       let report: FreeReport | undefined;
       for await (const event of cache.free({ path, evenPinned }, new AbortController().signal))
         if ('report' in event) ({ report } = event);
       return report;
     });
-    if (!answer?.value) return;
+    if (!response?.value) return;
     world.count('frees');
-    if (answer.value.peers.some(({ error }) => error !== undefined)) world.count('frees.late');
-    await world.rules.freed(path, answer.value);
+    if (response.value.peers.some(({ error }) => error !== undefined)) world.count('frees.late');
+    await world.rules.freed(path, response.value);
   }
 
   /** Files that are there, and no more of them than there is. */
   async #check({ peer, root }: Extract<CacheStep, { kind: 'check' }>): Promise<void> {
     const { world } = this.#cluster;
     const path = rootOf(root);
-    const answer = await this.#clients.ask(peer, `check ${path}`, async ({ cache }) => {
+    const response = await this.#clients.ask(peer, `check ${path}`, async ({ cache }) => {
       let report: CheckReport | undefined;
       const request = { path, asksStore: true, list: 'files' } as const;
       for await (const event of cache.check(request, new AbortController().signal)) {
@@ -79,7 +79,7 @@ export class CacheClients {
       }
       return report;
     });
-    if (answer?.value) world.count('checks');
+    if (response?.value) world.count('checks');
   }
 
   #submit(step: Extract<CacheStep, { kind: 'submitMany' }>): Promise<void> {

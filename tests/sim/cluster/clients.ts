@@ -148,9 +148,9 @@ export class Clients {
   }
 
   async submit(peer: number, spec: JobSpec): Promise<void> {
-    const answer = await this.ask(peer, 'submit', ({ jobs }) => jobs.submit(spec));
-    if (!answer) return;
-    const { jobId } = answer.value;
+    const response = await this.ask(peer, 'submit', ({ jobs }) => jobs.submit(spec));
+    if (!response) return;
+    const { jobId } = response.value;
     this.acceptedJobs.add(jobId);
     this.#world.count('submits.accepted');
     this.#world.check('S4', this.#world.history.state.jobs.has(jobId), () => {
@@ -159,8 +159,8 @@ export class Clients {
   }
 
   async #stop(peer: number, path: string): Promise<void> {
-    const answer = await this.ask(peer, 'stop', ({ jobs }) => jobs.stop({ path }));
-    if (answer?.value !== true) return;
+    const response = await this.ask(peer, 'stop', ({ jobs }) => jobs.stop({ path }));
+    if (response?.value !== true) return;
     const { state } = this.#world.history;
     const job = newestJobOf(state, { path });
     if (!job) return;
@@ -176,9 +176,9 @@ export class Clients {
 
   async #status(peer: number, path: string): Promise<void> {
     const before = newestJobOf(this.#world.history.state, { path });
-    const answer = await this.ask(peer, 'status', ({ jobs }) => jobs.status({ path }));
-    if (!answer || !before) return;
-    const status = answer.value;
+    const response = await this.ask(peer, 'status', ({ jobs }) => jobs.status({ path }));
+    if (!response || !before) return;
+    const status = response.value;
     this.#world.count('statuses');
     if (status?.stale === true) return;
     const isOlder =
@@ -206,14 +206,14 @@ export class Clients {
     let isWhole = true;
     do {
       const request = { root, limit: LIST_LIMIT, ...(after !== undefined && { after }) };
-      const answer = await this.ask(
+      const response = await this.ask(
         peer,
         `list ${root}`,
         ({ reader }) => reader.list(request),
         mustSucceed,
       );
-      if (!answer) return undefined;
-      for (const { path, version } of answer.value.files) {
+      if (!response) return undefined;
+      for (const { path, version } of response.value.files) {
         const last = listed.at(-1);
         const isNext = last === undefined || comparePaths(last, path) < 0;
         const isThere = isAtOrBelow(root, path) && this.#world.ufs.versionOf(path, version);
@@ -223,8 +223,8 @@ export class Clients {
         });
         listed.push(path);
       }
-      isWhole &&= answer.value.unanswered === undefined;
-      after = answer.value.next;
+      isWhole &&= response.value.unanswered === undefined;
+      after = response.value.next;
     } while (after !== undefined);
     this.#world.count('lists');
     return isWhole ? new Set(listed) : undefined;
@@ -249,7 +249,7 @@ export class Clients {
     const range = isPart ? this.#rangeOf(path) : undefined;
     const services = this.#cluster.peers[peer]?.services;
     const came = services && this.#world.rules.readBegins(services, path);
-    const answer = await this.ask(
+    const response = await this.ask(
       peer,
       `read ${path}`,
       async ({ reader }) => {
@@ -262,10 +262,10 @@ export class Clients {
     );
     reading.count -= 1;
     reading.untilMs = this.#world.time.nowMs;
-    if (!answer) return false;
+    if (!response) return false;
     this.#world.count('reads');
-    came?.(answer.value.record.version);
-    const { record, offset, length, bytes } = answer.value;
+    came?.(response.value.record.version);
+    const { record, offset, length, bytes } = response.value;
     this.#world.check(
       'S2',
       bytes.length === length,

@@ -50,7 +50,7 @@ export class Ending {
   async run(): Promise<void> {
     const steps = [
       () => this.#until(() => this.#isAgreed(), LEADER_MAX_MS, 'all follow one leader'),
-      () => this.#until(() => this.#isAnswered(), JOBS_MAX_MS, 'what was asked is answered'),
+      () => this.#until(() => this.#hasResponse(), JOBS_MAX_MS, 'what was asked is answered'),
       () => this.#until(() => this.#areJobsOver(), JOBS_MAX_MS, 'all jobs end'),
       () => this.#retryFailed(),
       () => this.#until(() => this.#isFreed(), REPAIR_MAX_MS, 'all have let go of what was freed'),
@@ -85,7 +85,7 @@ export class Ending {
   }
 
   /** A submit that waited for a leader until now begins a job of its own. */
-  #isAnswered(): boolean {
+  #hasResponse(): boolean {
     return this.#cluster.clients.openCount === 0;
   }
 
@@ -322,7 +322,7 @@ export class Ending {
     world.check('L4', open.length === 0, () => `still under way: ${open.join(', ')}`);
     for (const { address, running } of this.#members()) {
       if (!running) continue;
-      const holders = [...(running.store?.leaseHolders() ?? [])];
+      const holders = [...(running.cache?.leaseHolders() ?? [])];
       world.check('L4', holders.length === 0, () => `${address} leases to ${holders.join(', ')}`);
       const { timerCount } = running.life;
       world.check('L4', timerCount <= TIMER_MAX_COUNT, () => `${address} has ${timerCount} timers`);

@@ -3,7 +3,7 @@
  * that go from state to state as they may, verdicts that the disks bear out.
  */
 import type { JobId, PeerId, Term } from '../../../src/base/ids.ts';
-import type { FileSegmentStore } from '../../../src/cache/io/file-segment-store.ts';
+import type { FileSegmentCache } from '../../../src/cache/io/file-segment-cache.ts';
 import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
 import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/state/cluster-state.ts';
 import type { Command, CommandResult } from '../../../src/cluster/state/commands.ts';
@@ -124,12 +124,12 @@ export class History {
   }
 
   /** What a disk holds after a start, compared with what it held at the end before. */
-  reopened(peer: SimPeer, store: FileSegmentStore): void {
+  reopened(peer: SimPeer, cache: FileSegmentCache): void {
     const expected = peer.residentAtEnd;
-    const isFailed = store.usage().directories.some(({ state }) => state === 'failed');
+    const isFailed = cache.usage().directories.some(({ state }) => state === 'failed');
     // What a rule or a free was just letting go of may be gone or not.
     if (expected.size === 0 || isFailed || this.#world.rules.letsGo) return;
-    const found = this.residentIn(store);
+    const found = this.residentIn(cache);
     this.#soon(() => {
       const lost = [...expected].filter((name) => !found.has(name));
       this.#world.check('S7', lost.length === 0, () => {
@@ -139,11 +139,11 @@ export class History {
   }
 
   /** Filled before the next event. Names what the index says; wrong checksums are found here. */
-  residentIn(store: FileSegmentStore): ReadonlySet<string> {
+  residentIn(cache: FileSegmentCache): ReadonlySet<string> {
     const found = new Set<string>();
     for (const version of [...this.#world.ufs.versions.values()].flat()) {
       for (const key of keysOf(version)) {
-        void store.lookup(key).then((resident) => {
+        void cache.lookup(key).then((resident) => {
           if (!resident) return;
           found.add(segmentName(key));
           this.#world.check('S8', resident.crc32c === this.#crcOf(version, key.index), () => {
@@ -158,9 +158,9 @@ export class History {
   /** Now and then: what grows only by steps that nobody announces. */
   sample(): void {
     for (const peer of this.#peers()) {
-      const store = peer.running?.store;
-      if (!store) continue;
-      const usage = store.usage();
+      const cache = peer.running?.cache;
+      if (!cache) continue;
+      const usage = cache.usage();
       const failed = usage.directories.filter(({ state }) => state === 'failed').length;
       const dropped = usage.corruptSegmentCount + 1000 * failed;
       if (dropped !== (this.#dropCounts.get(peer) ?? 0)) {

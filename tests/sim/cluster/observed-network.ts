@@ -55,11 +55,11 @@ export class ObservedNetwork implements PeerNetwork {
 
   onRequest(type: string, handler: RequestHandler): void {
     this.#links.onRequest(type, async (from, payload) => {
-      const answer = await handler(from, payload);
+      const response = await handler(from, payload);
       if (type === 'task.batch') {
         this.#world.history.batchTaken(this.#peer, payload as TaskBatch);
       }
-      return answer;
+      return response;
     });
   }
 

@@ -9,7 +9,7 @@ import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
 import { Executor } from '../../../src/load/job/owner/executor.ts';
 import { FileWindow } from '../../../src/load/job/leader/pass/file-window.ts';
 import { InventoryRound } from '../../../src/load/job/leader/run/inventory-comparison.ts';
-import { FileSegmentStore } from '../../../src/cache/io/file-segment-store.ts';
+import { FileSegmentCache } from '../../../src/cache/io/file-segment-cache.ts';
 import { HeadCache } from '../../../src/read/engine/records/head-cache.ts';
 import { FreeExecutor } from '../../../src/upkeep/retention/free-executor.ts';
 import { Proposer } from '../../../src/cluster/membership/consensus/proposer.ts';
@@ -79,7 +79,7 @@ export const PLANTED_BUGS: readonly HuntedBug[] = [
     breaks: 'S7',
     plant: replaced(RegionFiles.prototype, 'keepRecords', () => {
       return async function (this: RegionFiles, region, bytes) {
-        region.recordTail += bytes.length;
+        region.indexTail += bytes.length;
         await Promise.resolve();
       };
     }),
@@ -164,7 +164,7 @@ export const PLANTED_BUGS: readonly HuntedBug[] = [
     name: 'nobody lets go of what is freed',
     mode: 'liveness',
     breaks: 'L5',
-    plant: replaced(FreeExecutor.prototype, 'look', () => () => undefined),
+    plant: replaced(FreeExecutor.prototype, 'check', () => () => undefined),
   },
   {
     name: 'a free leaves the records',
@@ -191,7 +191,7 @@ export const PLANTED_BUGS: readonly HuntedBug[] = [
     name: 'no rule is in force at the caches',
     mode: 'safety',
     breaks: 'rules',
-    plant: replaced(FileSegmentStore.prototype, 'setRetention', () => async () => {
+    plant: replaced(FileSegmentCache.prototype, 'setRetention', () => async () => {
       await Promise.resolve();
     }),
   },

@@ -125,12 +125,12 @@ export class RuleWatch {
 
   #look(peer: SimPeer): [SimPeer, Look][] {
     const { running } = peer;
-    if (!running?.services || !running.store) return [];
+    if (!running?.services || !running.cache) return [];
     const { cluster, rules } = running.services;
     const { frees, lastFree } = cluster.state.current;
     // What it has not let go of yet may go at any moment.
     const isWaitedFor = frees.some(({ waitsFor }) => waitsFor.includes(peer.id));
-    const { corruptSegmentCount, directories } = running.store.usage();
+    const { corruptSegmentCount, directories } = running.cache.usage();
     const failed = directories.filter(({ state }) => state === 'failed').length;
     const look = {
       life: running.life,

@@ -65,7 +65,7 @@ export function simConfig(
       ...(areFetchesFollowed && { followMinBytes: 1 }),
       // Longer than a job may take: what gets lost has to be noticed, not waited out.
       silentAfterMs: 600_000,
-      answerTimeoutMs: 600_000,
+      responseTimeoutMs: 600_000,
       windowFiles: 16,
       windowUnits: 24,
       passMaxCount: 30,

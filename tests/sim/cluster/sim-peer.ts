@@ -5,10 +5,10 @@
 import { toRingloadError } from '../../../src/base/errors.ts';
 import { jobId, peerId, type JobId, type PeerId } from '../../../src/base/ids.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
-import type { FileSegmentStore } from '../../../src/cache/io/file-segment-store.ts';
-import { openFileSegmentStore } from '../../../src/cache/io/open-file-segment-store.ts';
+import type { FileSegmentCache } from '../../../src/cache/io/file-segment-cache.ts';
+import { openFileSegmentCache } from '../../../src/cache/io/open-file-segment-cache.ts';
 import { StreamDataPlane } from '../../../src/load/fill/io/stream-data-plane.ts';
-import type { SegmentKey } from '../../../src/cache/segment-store.ts';
+import type { SegmentKey } from '../../../src/cache/segment-cache.ts';
 import { DemandCount } from '../../../src/load/fill/limits/demand-count.ts';
 import { SilentPeers } from '../../../src/load/fill/peers/silent-peers.ts';
 import { CLUSTER_FORMAT } from '../../../src/cluster/state/cluster-format.ts';
@@ -46,7 +46,7 @@ import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
 /** A started process, as far as it has got. */
 export interface Running {
   readonly life: Life;
-  store: FileSegmentStore | undefined;
+  cache: FileSegmentCache | undefined;
   endpoint: DataEndpoint | undefined;
   services: Services | undefined;
 }
@@ -133,7 +133,7 @@ export class SimPeer {
         this.crash(this.#chance.hit(0.5));
       },
     });
-    const running: Running = { life, store: undefined, endpoint: undefined, services: undefined };
+    const running: Running = { life, cache: undefined, endpoint: undefined, services: undefined };
     this.running = running;
     this.isWiped = false;
     this.identity = { ...this.identity, generation: this.identity.generation + 1 };
@@ -152,7 +152,7 @@ export class SimPeer {
     const { world, hub } = this.#options;
     world.say(`${this.address} ${isPowerCut ? 'loses power' : 'is killed'}`);
     world.count(isPowerCut ? 'proc.powerCut' : 'proc.kill');
-    if (running.store) this.residentAtEnd = this.#residentIn(running.store);
+    if (running.cache) this.residentAtEnd = this.#residentIn(running.cache);
     running.life.end();
     this.running = undefined;
     hub.powerCut(this.address);
@@ -179,12 +179,12 @@ export class SimPeer {
 
   /** Names of the segments that the model knows of and this peer holds, or held when it ended. */
   resident(): ReadonlySet<string> {
-    const store = this.running?.store;
-    return store ? this.#residentIn(store) : this.residentAtEnd;
+    const cache = this.running?.cache;
+    return cache ? this.#residentIn(cache) : this.residentAtEnd;
   }
 
-  #residentIn(store: FileSegmentStore): ReadonlySet<string> {
-    return this.#options.world.history.residentIn(store);
+  #residentIn(cache: FileSegmentCache): ReadonlySet<string> {
+    return this.#options.world.history.residentIn(cache);
   }
 
   async #open(running: Running): Promise<void> {
@@ -193,7 +193,7 @@ export class SimPeer {
     const { clock } = life;
     const logger = silentLogger;
     const closer = new Closer(logger);
-    const store = await openFileSegmentStore({
+    const cache = await openFileSegmentCache({
       directories: [
         { path: CACHE_DIRECTORY, capacityBytes: this.#options.regionCount * REGION_BYTES },
       ],
@@ -203,14 +203,14 @@ export class SimPeer {
       disk: this.cacheDisk.access(life, world.disks),
       placeWaitMs: 500,
     });
-    world.history.reopened(this, store);
-    running.store = store;
+    world.history.reopened(this, cache);
+    running.cache = cache;
     const catalog = new SimCatalog(this.catalog, life, world.disks);
     const stores = world.ufs.storesFor(this.id, life);
     const client = this.#dataClient(life);
-    const plane = tellingOfFills(new StreamDataPlane({ stores, peers: client, writer: store }));
-    const mutes = new SilentPeers(clock, 2 * config.config.liveness.downAfterMs);
-    const loader = new SegmentLoader({ store, plane, mutes, logger });
+    const plane = tellingOfFills(new StreamDataPlane({ stores, peers: client, writer: cache }));
+    const silentPeers = new SilentPeers(clock, 2 * config.config.liveness.downAfterMs);
+    const loader = new SegmentLoader({ cache, plane, silentPeers, logger });
     running.endpoint = {
       address: this.address,
       life,
@@ -220,7 +220,7 @@ export class SimPeer {
           world.count('fills.followed');
           await whenStored(following, () => loader.isLoading(request.key), { clock, signal });
         }
-        return openSegment(store, loader, request, signal);
+        return openSegment(cache, loader, request, signal);
       },
     };
     const opened: LocalParts = {
@@ -229,10 +229,10 @@ export class SimPeer {
       random: () => this.#chance.random,
       identity: this.identity,
       catalog,
-      store,
+      cache,
       stores,
       client,
-      mutes,
+      silentPeers,
       loader,
       demands: new DemandCount(),
       dataServer: { port: 1, close: () => Promise.resolve() },
@@ -264,7 +264,7 @@ export class SimPeer {
       failuresOf: () => ({ append: () => undefined }),
       metrics: { count: ignore },
     });
-    releaseEndedJobLeases(store, cluster.state.current);
+    releaseEndedJobLeases(cache, cluster.state.current);
     const { state, consensus } = cluster;
     const announcer = new Announcer({ ...cluster, clock, logger });
     announcer.start();
@@ -308,7 +308,7 @@ export class SimPeer {
         verifier: { verify: () => Promise.resolve(nothingToVerify()) },
         failureListOf: (job) => job,
       }),
-      admin: new NodeClusterService({ ...shared, store, catalog }),
+      admin: new NodeClusterService({ ...shared, cache, catalog }),
       ...openReading({
         local,
         cluster,
@@ -371,7 +371,7 @@ export class SimPeer {
           dataEndpoint: `http://${this.address}`,
           weight: 0.05,
           zone: this.#options.zone ?? '',
-          capacityBytes: local.store.usage().capacityBytes,
+          capacityBytes: local.cache.usage().capacityBytes,
           generation: this.identity.generation,
           reads: { format: CLUSTER_FORMAT, generation: this.identity.generation },
         },

@@ -48,13 +48,13 @@ export function openSimSnapshots(
 export function openReading(parts: ReadingParts): Reading {
   const { local, cluster, readLink, repair, config, closer } = parts;
   const { state, ring, self } = cluster;
-  const { store, clock } = local;
+  const { cache: segmentCache, clock } = local;
   const rules = new RulesInForce(
     () => state.current,
     () => config.ufs.mounts,
   );
   const keeper = new RetentionKeeper({
-    ...{ store, state, clock, logger: silentLogger },
+    ...{ cache: segmentCache, state, clock, logger: silentLogger },
     book: () => rules.book,
     share: () => ring.ring().shares().get(self) ?? 0,
   });
@@ -75,7 +75,7 @@ function openReader(
   rules: RulesInForce,
 ): FileReader {
   const { ring, frees } = cluster;
-  const { store, loader, stores, clock } = local;
+  const { cache, loader, stores, clock } = local;
   const placement = () => ring.readPlacement();
   const choice = new SourceChoice({ clock, random: local.random() });
   cluster.network.onLinkChange(({ peerId, connected }) => {
@@ -90,7 +90,7 @@ function openReader(
       }),
       stores,
       sources: new SegmentSources({
-        ...{ store, loader, stores, network, placement, choice, clock },
+        ...{ cache, loader, stores, network, placement, choice, clock },
         logger: silentLogger,
       }),
       ...{ network, placement, clock },

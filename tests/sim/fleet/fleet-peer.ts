@@ -6,7 +6,7 @@
 import { peerId, type PeerId } from '../../../src/base/ids.ts';
 import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
 import { silentLogger as logger } from '../../../src/base/logger.ts';
-import type { FileSegmentStore } from '../../../src/cache/io/file-segment-store.ts';
+import type { FileSegmentCache } from '../../../src/cache/io/file-segment-cache.ts';
 import { CLUSTER_FORMAT } from '../../../src/cluster/state/cluster-format.ts';
 import type { Announcement } from '../../../src/cluster/state/records/member.ts';
 import { loadConfig } from '../../../src/admin/config/load.ts';
@@ -31,7 +31,7 @@ import { NodeJobService } from '../../../src/admin/services/job-service.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
 import { MemoryLogStorage } from '../../support/memory/memory-log-storage.ts';
 import type { MemoryPeerHub } from '../../support/memory/memory-peer-network.ts';
-import { MemorySegmentStore } from '../../support/memory/memory-segment-store.ts';
+import { MemorySegmentCache } from '../../support/memory/memory-segment-cache.ts';
 import { SimDataClient, type DataEndpoint } from '../cluster/data-network.ts';
 import { Life } from '../cluster/life.ts';
 import { memoryChangeFiles, openSimChanges, type SimChanges } from '../cluster/sim-changes.ts';
@@ -76,7 +76,7 @@ export class FleetPeer {
   readonly address: string;
   readonly log = new SlowLog();
   readonly catalog = new MemoryFileCatalog();
-  readonly store = new MemorySegmentStore({ capacityBytes: CAPACITY_BYTES, crc32c: nativeCrc32c });
+  readonly cache = new MemorySegmentCache({ capacityBytes: CAPACITY_BYTES, crc32c: nativeCrc32c });
   readonly changeFiles = memoryChangeFiles();
   identity: Identity;
   life: Life | undefined;
@@ -191,7 +191,7 @@ export class FleetPeer {
 
   #openLocal(life: Life): LocalParts {
     const { world, peerAt } = this.#around;
-    const { address, store, catalog, identity } = this;
+    const { address, cache, catalog, identity } = this;
     const { clock } = life;
     const { downAfterMs } = CONFIG.liveness;
     const stores = world.ufs.storesFor(this.id, life);
@@ -203,13 +203,13 @@ export class FleetPeer {
       headTimeoutMs: 3000,
       stallTimeoutMs: 3000,
     });
-    const plane = new StreamDataPlane({ stores, peers: client, writer: store });
-    const mutes = new SilentPeers(clock, 2 * downAfterMs);
-    const loader = new SegmentLoader({ store, plane, mutes, logger });
+    const plane = new StreamDataPlane({ stores, peers: client, writer: cache });
+    const silentPeers = new SilentPeers(clock, 2 * downAfterMs);
+    const loader = new SegmentLoader({ cache, plane, silentPeers, logger });
     this.endpoint = {
       address,
       life,
-      open: (request, signal) => openSegment(store, loader, request, signal),
+      open: (request, signal) => openSegment(cache, loader, request, signal),
     };
     return {
       hashSegment: () => Promise.reject(new Error('no object here has a hash')),
@@ -217,10 +217,10 @@ export class FleetPeer {
       random: () => this.#chance.random,
       identity,
       catalog,
-      store: store as unknown as FileSegmentStore,
+      cache: cache as unknown as FileSegmentCache,
       stores,
       client,
-      mutes,
+      silentPeers,
       loader,
       demands: new DemandCount(),
       dataServer: { port: 1, close: () => Promise.resolve() },

@@ -72,7 +72,7 @@ const STEPS: Record<string, (fleet: Fleet, peerCount: number) => Promise<void>> 
   repair: async (fleet) => {
     await fleet.pass(100);
     await fleet.until('placement is in order', () => fleet.leader!.services!.isPlacementInOrder());
-    const held = fleet.peers.reduce((sum, { store }) => sum + store.usage().segmentCount, 0);
+    const held = fleet.peers.reduce((sum, { cache }) => sum + cache.usage().segmentCount, 0);
     assert(held >= 2 * fleet.world.ufs.versions.size, `${held} copies`);
   },
   free: async (fleet) => {
@@ -88,7 +88,7 @@ const STEPS: Record<string, (fleet: Fleet, peerCount: number) => Promise<void>> 
     assert.equal(status?.state, 'SUCCEEDED');
     const entryCount = cluster.consensus.status().appliedIndex - firstIndex;
     assert(entryCount <= 51, `a free has taken ${entryCount} log entries`);
-    assert(fleet.peers.every(({ store }) => store.usage().usedBytes === 0));
+    assert(fleet.peers.every(({ cache: segmentCache }) => segmentCache.usage().usedBytes === 0));
   },
   rest: (fleet) => fleet.pass(REST_MS),
   idle: (fleet) => fleet.pass(IDLE_MS),

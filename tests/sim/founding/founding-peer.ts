@@ -18,7 +18,7 @@ import {
   OPEN_CALLS,
   peerCalls,
 } from '../../../src/cluster/membership/peer-calls.ts';
-import { answerAsMember, enterCluster } from '../../../src/node/parts/cluster/enter-cluster.ts';
+import { respondAsMember, enterCluster } from '../../../src/node/parts/cluster/enter-cluster.ts';
 import type { MemoryPeerHub } from '../../support/memory/memory-peer-network.ts';
 import { Life } from '../cluster/life.ts';
 import type { Chance } from '../raft/chance.ts';
@@ -108,7 +108,7 @@ export class FoundingPeer {
       },
     });
     const calls = peerCalls(this.id, network);
-    if (membership) answerAsMember(calls);
+    if (membership) respondAsMember(calls);
     else {
       const entered = await enterCluster(
         {

@@ -117,7 +117,7 @@ async function checkVerdict(sim: Sim, record: JobRecord): Promise<void> {
 async function checkQuiet({ cluster }: Sim): Promise<void> {
   await cluster.advance(3000);
   for (const peer of cluster.peers.filter(({ alive }) => alive)) {
-    const leases = [...peer.store.leaseHolders()];
+    const leases = [...peer.cache.leaseHolders()];
     if (leases.length > 0) cluster.problems.push(`${peer.id} leases ${leases.join(' ')}`);
     const pending = peer.executor.pendingCount;
     if (pending > 0) cluster.problems.push(`${peer.id} has ${pending} tasks pending`);

@@ -13,7 +13,7 @@ import {
   type PeerId,
 } from '../../../src/base/ids.ts';
 import { randomInt, SeededRandom } from '../../../src/base/random.ts';
-import type { SegmentKey } from '../../../src/cache/segment-store.ts';
+import type { SegmentKey } from '../../../src/cache/segment-cache.ts';
 import { apply } from '../../../src/cluster/state/apply/apply.ts';
 import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/state/cluster-state.ts';
 import type { Command, CommandResult } from '../../../src/cluster/state/commands.ts';
@@ -142,7 +142,7 @@ export class SimCluster {
     return this.#apply({ kind: 'job.retry', jobId: JOB, atMs: this.clock.wallMs() });
   }
 
-  /** @param isTold false: the one who led before does not hear of it yet. */
+  /** @param isReported false: the one who led before does not hear of it yet. */
   elect(peer: SimPeer, isTold = true): void {
     const before = this.leader;
     this.term += 1;
@@ -209,9 +209,9 @@ export class SimCluster {
   async #holds(peer: SimPeer, key: SegmentKey, expected: Uint8Array): Promise<boolean> {
     const { wiped } = peer;
     const wipedLately =
-      wiped && this.clock.nowMs() - wiped.atMs < DOWN_MS ? wiped.store : undefined;
-    for (const store of [peer.store, wipedLately]) {
-      const reader = await store?.open(key);
+      wiped && this.clock.nowMs() - wiped.atMs < DOWN_MS ? wiped.cache : undefined;
+    for (const cache of [peer.cache, wipedLately]) {
+      const reader = await cache?.open(key);
       if (!reader) continue;
       const chunks: Uint8Array[] = [];
       for await (const chunk of reader.read(0, reader.lengthBytes)) chunks.push(chunk);
@@ -235,7 +235,7 @@ export class SimCluster {
       runLimits: {
         ...RUN_LIMITS,
         silentAfterMs: 15_000,
-        answerTimeoutMs: 15_000,
+        responseTimeoutMs: 15_000,
         windowFiles: 12,
         checkpointIntervalMs: 200,
         taskRetryMaxCount: 4,
@@ -406,11 +406,11 @@ export class SimCluster {
           reject(new RingloadError('peer_unreachable', 'nobody there'));
           return;
         }
-        const answer = new Promise<T>((answered) => {
+        const response = new Promise<T>((answered) => {
           answered(handle(to));
         });
         const isAnswerLost = this.#isLost();
-        answer.then(
+        response.then(
           (value) =>
             isAnswerLost ||
             this.#soon(() => {

@@ -7,8 +7,8 @@ import { silentLogger } from '../../../src/base/logger.ts';
 import type { Random } from '../../../src/base/random.ts';
 import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
-import { MemorySegmentStore } from '../../support/memory/memory-segment-store.ts';
-import type { SegmentKey } from '../../../src/cache/segment-store.ts';
+import { MemorySegmentCache } from '../../support/memory/memory-segment-cache.ts';
+import type { SegmentKey } from '../../../src/cache/segment-cache.ts';
 import type { ClusterState } from '../../../src/cluster/state/cluster-state.ts';
 import type { Command } from '../../../src/cluster/state/commands.ts';
 import { isActiveState } from '../../../src/cluster/state/records/job-record.ts';
@@ -54,10 +54,10 @@ export class SimPeer {
   readonly id: PeerId;
   generation = 0;
   alive = false;
-  store = newStore();
+  cache = newStore();
   catalog = new MemoryFileCatalog();
   /** What the last wipe took away, and when: nobody can know of it at once. */
-  wiped: { readonly store: MemorySegmentStore; readonly atMs: number } | undefined;
+  wiped: { readonly cache: MemorySegmentCache; readonly atMs: number } | undefined;
   /** The replicated state as far as this peer has applied it. */
   seen: ClusterState;
   /** Segments that this peer has read for hashes. */
@@ -80,13 +80,13 @@ export class SimPeer {
     this.seen = this.#options.state();
     const stores = { storeOf: () => under, mounts: ['s3://b'] };
     this.loader = new SegmentLoader({
-      store: this.store,
+      cache: this.cache,
       plane: this.#plane(),
-      mutes: newMutes(clock),
+      silentPeers: newMutes(clock),
       logger: silentLogger,
     });
     this.executor = new Executor({
-      store: this.store,
+      cache: this.cache,
       catalog: this.catalog,
       loader: this.loader,
       leader: network.leader(this.id),
@@ -121,11 +121,11 @@ export class SimPeer {
     this.executor.close();
     this.coordinator.resign();
     if (how === 'wiped') {
-      this.wiped = { store: this.store, atMs: this.#options.clock.nowMs() };
-      this.store = newStore();
+      this.wiped = { cache: this.cache, atMs: this.#options.clock.nowMs() };
+      this.cache = newStore();
       this.catalog = new MemoryFileCatalog();
     } else if (how === 'loses leases') {
-      for (const holder of this.store.leaseHolders()) this.store.releaseLease(holder);
+      for (const holder of this.cache.leaseHolders()) this.cache.releaseLease(holder);
     }
   }
 
@@ -136,7 +136,7 @@ export class SimPeer {
       hashes.add(order, async (take) => {
         const { endpoint, key } = order;
         await sleep(clock, 1);
-        const segment = await network.peerAt(this.id, endpoint)?.store.lookup(key);
+        const segment = await network.peerAt(this.id, endpoint)?.cache.lookup(key);
         if (!segment) throw new RingloadError('not_found', `${endpoint} sends no such segment`);
         this.hashedCount += 1;
         const source = { kind: 'peer', endpoint, key, lengthBytes: segment.lengthBytes } as const;
@@ -146,14 +146,14 @@ export class SimPeer {
   }
 
   #plane(): DataPlane {
-    const { store } = this;
+    const { cache } = this;
     const fill = (command: FillCommand, signal: AbortSignal): Promise<FillResult> =>
-      this.#fill(store, command, signal);
+      this.#fill(cache, command, signal);
     return { fill, close: () => Promise.resolve() };
   }
 
   async #fill(
-    store: MemorySegmentStore,
+    cache: MemorySegmentCache,
     command: FillCommand,
     signal: AbortSignal,
   ): Promise<FillResult> {
@@ -166,7 +166,7 @@ export class SimPeer {
         command.trail?.begin({ path: '', offset: 0 }, () => undefined);
         await sleep(clock, network.fillMs(), signal);
         sums.update(chunk);
-        await store.write(extent, receivedBytes, chunk);
+        await cache.write(extent, receivedBytes, chunk);
         receivedBytes += chunk.length;
       }
     } catch (thrown) {
@@ -200,7 +200,7 @@ export class SimPeer {
     const peer = network.peerAt(this.id, source.endpoint);
     if (!peer) throw new RingloadError('peer_unreachable', `${source.endpoint} does not answer`);
     if (source.follows === true) await this.#follow(peer, source.key, signal);
-    const reader = await peer.store.open(source.key);
+    const reader = await peer.cache.open(source.key);
     if (!reader) throw new RingloadError('not_found', 'the peer does not hold the segment');
     try {
       yield* reader.read(0, source.lengthBytes);
@@ -210,6 +210,6 @@ export class SimPeer {
   }
 }
 
-function newStore(): MemorySegmentStore {
-  return new MemorySegmentStore({ capacityBytes: 64 * 1024 * 1024, crc32c: nativeCrc32c });
+function newStore(): MemorySegmentCache {
+  return new MemorySegmentCache({ capacityBytes: 64 * 1024 * 1024, crc32c: nativeCrc32c });
 }

@@ -49,7 +49,7 @@ async function stateOf({ peers }: SimCluster) {
   const records = await Promise.all(peers.map(({ catalog }) => catalog.get(PATH)));
   return {
     markCount: records.filter(isCorrupt).length,
-    segmentCount: peers.reduce((sum, { store }) => sum + store.usage().segmentCount, 0),
+    segmentCount: peers.reduce((sum, { cache }) => sum + cache.usage().segmentCount, 0),
   };
 }
 
@@ -136,8 +136,8 @@ test('hashes: a recorded comparison does not hold for a segment that was fetched
   const { flip, version } = put(cluster);
   await load(cluster);
   const index = Math.floor((SIZE_BYTES >> 1) / SEGMENT_BYTES);
-  for (const { store } of cluster.peers) {
-    await store.drop({ path: PATH, version, segmentSizeBytes: SEGMENT_BYTES, index });
+  for (const { cache } of cluster.peers) {
+    await cache.drop({ path: PATH, version, segmentSizeBytes: SEGMENT_BYTES, index });
   }
   flip();
   t.is((await load(cluster, 'second')).checkpoint?.failures[0]?.code, 'ufs_corrupt');

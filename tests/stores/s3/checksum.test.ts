@@ -32,23 +32,23 @@ function accepts(verifier: ReturnType<typeof verifierOf>, bytes: Uint8Array): bo
 
 for (const algorithm of COMBINABLE_SUMS) {
   test(`s3 checksum: ${algorithm} of the right bytes and of wrong ones`, (t) => {
-    const answer = headerOf(algorithm);
-    t.true(accepts(verifierOf(answer), BYTES));
-    t.false(accepts(verifierOf(answer), BYTES.subarray(1)));
-    t.is(verifierOf({ ...answer, 'x-amz-checksum-type': 'COMPOSITE' }), undefined);
-    t.is(objectChecksumIn({ ...answer, 'x-amz-checksum-type': 'COMPOSITE' }), undefined);
-    t.is(objectChecksumIn(answer)?.algorithm, algorithm);
+    const response = headerOf(algorithm);
+    t.true(accepts(verifierOf(response), BYTES));
+    t.false(accepts(verifierOf(response), BYTES.subarray(1)));
+    t.is(verifierOf({ ...response, 'x-amz-checksum-type': 'COMPOSITE' }), undefined);
+    t.is(objectChecksumIn({ ...response, 'x-amz-checksum-type': 'COMPOSITE' }), undefined);
+    t.is(objectChecksumIn(response)?.algorithm, algorithm);
   });
 }
 
 test('s3 checksum: the ETag of a single part is an MD5, where that is asked for', (t) => {
-  const answer = { etag: `"${MD5}"` };
-  t.is(verifierOf(answer), undefined);
-  t.true(accepts(verifierOf(answer, { md5: true }), BYTES));
-  t.false(accepts(verifierOf(answer, { md5: true }), BYTES.subarray(1)));
+  const response = { etag: `"${MD5}"` };
+  t.is(verifierOf(response), undefined);
+  t.true(accepts(verifierOf(response, { md5: true }), BYTES));
+  t.false(accepts(verifierOf(response, { md5: true }), BYTES.subarray(1)));
   t.is(verifierOf({ etag: `"${MD5}-2"` }, { md5: true }), undefined, 'of several parts it is none');
   t.is(verifierOf({ etag: `W/"${MD5}"` }, { md5: true }), undefined);
-  t.is(verifierOf({ ...answer, ...headerOf('crc32c') }, { md5: true })?.algorithm, 'crc32c');
+  t.is(verifierOf({ ...response, ...headerOf('crc32c') }, { md5: true })?.algorithm, 'crc32c');
 });
 
 test('s3 checksum: what is no checksum of its kind is none', (t) => {

@@ -48,14 +48,14 @@ async function triedAt(t: ExecutionContext, endpoint: string): Promise<readonly 
 }
 
 /** A port with TLS. It gives `answer` to a client that does not begin a handshake, and hangs up. */
-async function secureAddress(t: ExecutionContext, answer: string): Promise<string> {
+async function secureAddress(t: ExecutionContext, response: string): Promise<string> {
   const identity = new CertificateAuthority().issue({ names: ['127.0.0.1'] });
   const secure = createSecureServer(identity).on('tlsClientError', () => undefined);
   const server = createServer((socket) => {
     socket
       .on('error', () => undefined)
       .once('data', (bytes) => {
-        if (bytes[0] !== HANDSHAKE) socket.end(answer);
+        if (bytes[0] !== HANDSHAKE) socket.end(response);
         else {
           socket.pause().unshift(bytes);
           secure.emit('connection', socket);
@@ -86,9 +86,9 @@ const PLAIN_ANSWERS: Readonly<Record<string, string>> = {
   'sends an alert': '\x15\x03\x01\x00\x02\x02\x46',
 };
 
-for (const [how, answer] of Object.entries(PLAIN_ANSWERS)) {
+for (const [how, response] of Object.entries(PLAIN_ANSWERS)) {
   test(`s3 endpoint: http:// for a port with TLS that ${how} is told at once`, async (t) => {
-    const address = await secureAddress(t, answer);
+    const address = await secureAddress(t, response);
     const url = `http://${address}`;
     for (const { code, message } of [...(await triedAt(t, url)), ...(await triedAtWeb(t, url))]) {
       t.is(code, 'ufs_unavailable');

@@ -5,7 +5,7 @@ import {
   segmentName,
   type SegmentChecksums,
   type SegmentKey,
-} from '../../../src/cache/segment-store.ts';
+} from '../../../src/cache/segment-cache.ts';
 
 export interface HeldSegment {
   readonly key: SegmentKey;

@@ -22,7 +22,7 @@ import {
   type Rank,
   type Retention,
 } from '../../../src/cache/index/retention.ts';
-import { segmentName } from '../../../src/cache/segment-store.ts';
+import { segmentName } from '../../../src/cache/segment-cache.ts';
 
 /** Largest number of reads that is counted for a segment. */
 export const HEAT_MAX = 3;

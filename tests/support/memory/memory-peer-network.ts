@@ -203,12 +203,12 @@ export class MemoryPeerHub {
       const called = this.#endpoints.get(request.address);
       const deliver = called?.deliver ?? atOnce;
       deliver(() => {
-        const answer = this.#answer(caller, called, request, { there, back });
+        const response = this.#respond(caller, called, request, { there, back });
         this.#carryOnce(back, called, () => {
           caller.deliver(() => {
-            if (answer instanceof RingloadError) fail(answer);
-            else if (settle()) listener.onOpen(answer.remote, answer.wire);
-            else answer.wire.close('closed');
+            if (response instanceof RingloadError) fail(response);
+            else if (settle()) listener.onOpen(response.remote, response.wire);
+            else response.wire.close('closed');
           });
         });
       });
@@ -217,7 +217,7 @@ export class MemoryPeerHub {
   }
 
   /** The decision of the called peer. If it is not an error, the caller is already accepted. */
-  #answer(
+  #respond(
     caller: Endpoint,
     called: Endpoint | undefined,
     { address, hello }: DialRequest,

@@ -9,7 +9,7 @@ import type {
   StoreWriter,
   UploadTarget,
   UploadWriter,
-  WriteAnswer,
+  WriteResponse,
   WriteField,
 } from '../../../src/stores/store-writer.ts';
 
@@ -41,7 +41,7 @@ export class MemoryWriter implements StoreWriter, UploadWriter {
     return this;
   }
 
-  async put(request: PutRequest, signal: AbortSignal): Promise<WriteAnswer> {
+  async put(request: PutRequest, signal: AbortSignal): Promise<WriteResponse> {
     const { path, fields } = request;
     const bytes = await collect(request, signal);
     await this.#target.called('write', path, signal);
@@ -49,7 +49,7 @@ export class MemoryWriter implements StoreWriter, UploadWriter {
     return { fields: [['etag', `"${this.#target.put(path, bytes)}"`]] };
   }
 
-  async delete(path: string, signal: AbortSignal): Promise<WriteAnswer> {
+  async delete(path: string, signal: AbortSignal): Promise<WriteResponse> {
     await this.#target.called('delete', path, signal);
     this.#target.delete(path);
     return { fields: [] };
@@ -62,7 +62,7 @@ export class MemoryWriter implements StoreWriter, UploadWriter {
     return id;
   }
 
-  async putPart(request: PartRequest, signal: AbortSignal): Promise<WriteAnswer> {
+  async putPart(request: PartRequest, signal: AbortSignal): Promise<WriteResponse> {
     const upload = this.#find(request);
     const bytes = await collect(request, signal);
     await this.#target.called('write', request.path, signal);
@@ -71,7 +71,7 @@ export class MemoryWriter implements StoreWriter, UploadWriter {
     return { fields: [['etag', etag]] };
   }
 
-  async complete(request: CompleteRequest, signal: AbortSignal): Promise<WriteAnswer> {
+  async complete(request: CompleteRequest, signal: AbortSignal): Promise<WriteResponse> {
     const { path, parts, fields, uploadId } = request;
     const upload = this.#find(request);
     await this.#target.called('write', path, signal);

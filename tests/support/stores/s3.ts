@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { crc32c } from '@node-rs/crc32';
 import { ObjectSet } from '../../../src/cli/sample/object-set.ts';
-import { errorReply } from '../../../src/cli/sample/s3-answer.ts';
+import { errorReply } from '../../../src/cli/sample/s3-response.ts';
 import { startSampleStore, type SampleStoreOptions } from '../../../src/cli/sample/sample-store.ts';
 import { freePort } from '../free-port.ts';
 import type { StoreServer } from './store-server.ts';

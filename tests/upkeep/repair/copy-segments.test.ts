@@ -3,22 +3,22 @@ import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
-import { MemorySegmentStore } from '../../support/memory/memory-segment-store.ts';
+import { MemorySegmentCache } from '../../support/memory/memory-segment-cache.ts';
 import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
 import { newMutes } from '../../load/fill/support.ts';
 import { copySegments } from '../../../src/upkeep/repair/copy-orders.ts';
-import { segmentKeyOf } from '../../../src/cache/segment-store.ts';
+import { segmentKeyOf } from '../../../src/cache/segment-cache.ts';
 import { recordOf } from './support/world.ts';
 import { idOf, RecordingLogger } from '../../node/support/fakes.ts';
 
 const SEGMENT_BYTES = 1000;
 
 function world(lacking: readonly number[] = []) {
-  const store = new MemorySegmentStore({ capacityBytes: 1_000_000, crc32c: nativeCrc32c });
+  const cache = new MemorySegmentCache({ capacityBytes: 1_000_000, crc32c: nativeCrc32c });
   const filled: string[] = [];
   const loader = new SegmentLoader({
-    store,
-    mutes: newMutes(),
+    cache,
+    silentPeers: newMutes(),
     logger: silentLogger,
     plane: {
       fill: async ({ source, extent }) => {
@@ -26,7 +26,7 @@ function world(lacking: readonly number[] = []) {
         filled.push(`${source.endpoint} ${source.key.index} ${source.lengthBytes}`);
         if (lacking.includes(source.key.index)) throw new RingloadError('not_found', 'gone');
         const bytes = new Uint8Array(source.lengthBytes);
-        await store.write(extent, 0, bytes);
+        await cache.write(extent, 0, bytes);
         const crc32c = nativeCrc32c(bytes);
         const blockCrc32c = Uint32Array.of(crc32c);
         const { lengthBytes } = source;
@@ -46,7 +46,7 @@ function world(lacking: readonly number[] = []) {
     ...{ loader, endpointOf, deadlineMs: 300_000, clock, logger, onCopied },
     mayStore: () => true,
   };
-  return { store, filled, logger, options, told };
+  return { cache, filled, logger, options, told };
 }
 
 const record = recordOf('/f', { sizeBytes: 7_500, segmentSizeBytes: SEGMENT_BYTES });
@@ -54,11 +54,11 @@ const sources = [idOf('a'), idOf('b')];
 
 for (let count = 1; count <= 8; count += 1) {
   test(`copy: an order of ${count} segments is done in full`, async (t) => {
-    const { store, filled, options } = world();
+    const { cache, filled, options } = world();
     const indexes = Array.from({ length: count }, (_unused, index) => index);
     t.is(await copySegments(options, { record, indexes, sources }), count);
     t.is(filled.length, count);
-    for (const index of indexes) t.truthy(await store.lookup(segmentKeyOf(record, index)));
+    for (const index of indexes) t.truthy(await cache.lookup(segmentKeyOf(record, index)));
   });
 }
 

@@ -2,7 +2,7 @@ import test from 'ava';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { epoch, type PeerId, peerId } from '../../../src/base/ids.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
-import type { SegmentKey } from '../../../src/cache/segment-store.ts';
+import type { SegmentKey } from '../../../src/cache/segment-cache.ts';
 import { DamageWatch } from '../../../src/upkeep/repair/damage-watch.ts';
 
 const [first, second] = [peerId('first'), peerId('second')];
@@ -22,7 +22,7 @@ function open(options: { reachable: readonly PeerId[]; fails?: boolean }) {
       formerOwnersOf: () => [],
       isReachable: (peer) => reachable.includes(peer),
     }),
-    lookAt: async (home, paths) => {
+    checkPaths: async (home, paths) => {
       asked.push(`${home}: ${paths.join(' ')}`);
       if (fails) throw new Error('gone');
     },

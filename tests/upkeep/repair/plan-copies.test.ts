@@ -1,7 +1,7 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { epoch, peerId, type PeerId } from '../../../src/base/ids.ts';
-import type { SegmentKey } from '../../../src/cache/segment-store.ts';
+import type { SegmentKey } from '../../../src/cache/segment-cache.ts';
 import {
   planCopies,
   segmentCountOf,

@@ -59,8 +59,8 @@ test('check: tells the share of each file by copies and by peer', async (t) => {
   const partly = await world.load('s3://b/a/2', 25, [P1, P2]);
   const { path, version, segmentSizeBytes } = partly;
   for (const index of [0, 2])
-    await world.at(P2).store.drop({ path, version, segmentSizeBytes, index });
-  await world.at(P1).store.drop({ path, version, segmentSizeBytes, index: 0 });
+    await world.at(P2).cache.drop({ path, version, segmentSizeBytes, index });
+  await world.at(P1).cache.drop({ path, version, segmentSizeBytes, index: 0 });
   world.under.put('s3://b/a/3', new Uint8Array(7));
   world.under.put('s3://b/ab', new Uint8Array(7));
   const { files, report } = await check(world);
@@ -194,7 +194,7 @@ test('check: the sums are those of the copies that lie there', async (t) => {
         for (let index = 0; index * SEGMENT < record.sizeBytes; index += 1) {
           const { version, segmentSizeBytes } = record;
           const key = { path, version, segmentSizeBytes, index };
-          if (pick(3) === 0) await world.at(peer).store.drop(key);
+          if (pick(3) === 0) await world.at(peer).cache.drop(key);
           else {
             const length = Math.min(SEGMENT, record.sizeBytes - index * SEGMENT);
             expected.set(peer, (expected.get(peer) ?? 0) + length);

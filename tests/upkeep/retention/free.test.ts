@@ -65,7 +65,7 @@ test('free: what a running job holds, or may count on, stays and is told', async
   await world.load('s3://b/a/2', 10, [P1]);
   await world.load('s3://b/a/busy/3', 10, [P1, P2]);
   const { path, version, segmentSizeBytes } = leased;
-  t.true(world.at(P1).store.lease({ path, version, segmentSizeBytes, index: 0 }, JOB));
+  t.true(world.at(P1).cache.lease({ path, version, segmentSizeBytes, index: 0 }, JOB));
   const end = world.runJob('s3://b/a/busy');
   t.like(await free(world, 's3://b/a', true), {
     freed: { segments: 1 },
@@ -74,7 +74,7 @@ test('free: what a running job holds, or may count on, stays and is told', async
   });
   t.truthy(await world.at(P2).catalog.get('s3://b/a/busy/3'));
   end();
-  world.at(P1).store.releaseLease(JOB);
+  world.at(P1).cache.releaseLease(JOB);
   t.like(await free(world, 's3://b/a'), { freed: { segments: 3 }, complete: true });
 });
 
@@ -120,9 +120,9 @@ test('free: who could not be asked is named, and the others are freed all the sa
 async function heldAt(world: CacheWorld, peer: PeerId): Promise<readonly string[]> {
   for (let round = 0; round < 50; round += 1) await new Promise((resolve) => setImmediate(resolve));
   const held: string[] = [];
-  const { store, catalog } = world.at(peer);
+  const { cache, catalog } = world.at(peer);
   for (const { path } of await catalog.scan({ root: '', limit: 100 })) held.push(`record ${path}`);
-  for await (const { key } of store.segments()) held.push(`${key.path} ${key.version}`);
+  for await (const { key } of cache.segments()) held.push(`${key.path} ${key.version}`);
   return held.sort();
 }
 
@@ -195,7 +195,7 @@ test('free: a peer that cannot tell that it has let go tells it later', async (t
   world.away.add(P2);
   await free(world, 's3://b/a');
   world.at(P2).state = world.state;
-  world.at(P2).duty.look();
+  world.at(P2).duty.check();
   t.deepEqual(await heldAt(world, P2), []);
   t.deepEqual(world.state.frees.at(-1)?.waitsFor, [P2]);
   world.away.delete(P2);
@@ -260,10 +260,10 @@ test('free: of any world exactly what is below the path and neither leased nor p
     const inUse = pick(2) === 0 ? [draw()] : [];
     for (const path of inUse) world.runJob(path);
     const leased = new Set<string>();
-    for (const [peer, { store }] of world.peers) {
-      for await (const { key } of store.segments()) {
+    for (const [peer, { cache }] of world.peers) {
+      for await (const { key } of cache.segments()) {
         if (pick(5) > 0) continue;
-        store.lease(key, JOB);
+        cache.lease(key, JOB);
         leased.add(`${peer} ${JSON.stringify(key)}`);
       }
     }
@@ -274,16 +274,16 @@ test('free: of any world exactly what is below the path and neither leased nor p
       inUse.some((each) => isAtOrBelow(each, path)) ||
       (!evenPinned && pinned.some((each) => isAtOrBelow(each, path)));
     const expected = new Set<string>();
-    for (const [peer, { store }] of world.peers) {
-      for await (const { key } of store.segments()) {
+    for (const [peer, { cache }] of world.peers) {
+      for await (const { key } of cache.segments()) {
         const name = `${peer} ${JSON.stringify(key)}`;
         if (stays(key.path) || leased.has(name)) expected.add(name);
       }
     }
     await free(world, root, evenPinned);
     const left = new Set<string>();
-    for (const [peer, { store, catalog }] of world.peers) {
-      for await (const { key } of store.segments()) left.add(`${peer} ${JSON.stringify(key)}`);
+    for (const [peer, { cache, catalog }] of world.peers) {
+      for await (const { key } of cache.segments()) left.add(`${peer} ${JSON.stringify(key)}`);
       for (const { path } of await catalog.scan({ root: 's3://b', limit: 100 }))
         t.true(stays(path), `SEED=${seed}`);
     }

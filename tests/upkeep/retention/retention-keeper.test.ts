@@ -25,7 +25,7 @@ class World {
       () => mounts,
     );
     this.keeper = new RetentionKeeper({
-      store: {
+      cache: {
         setRetention: (retention) => {
           this.given.push(retention);
           return Promise.resolve();

@@ -8,8 +8,8 @@ import { silentLogger } from '../../../src/base/logger.ts';
 import type { FileRecord } from '../../../src/cache/file-catalog.ts';
 import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
-import { MemorySegmentStore } from '../../support/memory/memory-segment-store.ts';
-import type { SegmentKey } from '../../../src/cache/segment-store.ts';
+import { MemorySegmentCache } from '../../support/memory/memory-segment-cache.ts';
+import type { SegmentKey } from '../../../src/cache/segment-cache.ts';
 import { apply } from '../../../src/cluster/state/apply/apply.ts';
 import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/state/cluster-state.ts';
 import type { Command } from '../../../src/cluster/state/commands.ts';
@@ -25,7 +25,7 @@ export const JOB = jobId('job/1.1');
 /** A peer across its lives. */
 export interface ModelPeer {
   readonly catalog: MemoryFileCatalog;
-  readonly store: MemorySegmentStore;
+  readonly cache: MemorySegmentCache;
   generation: number;
   duty: FreeExecutor;
   /** What it has heard of. */
@@ -52,10 +52,10 @@ export class CacheWorld {
       this.agree({ kind: 'member.announce', member, atMs });
     }
     for (const peer of PEERS) {
-      const store = new MemorySegmentStore({ capacityBytes: 1e8, crc32c: nativeCrc32c });
+      const cache = new MemorySegmentCache({ capacityBytes: 1e8, crc32c: nativeCrc32c });
       const catalog = new MemoryFileCatalog();
-      const duty = this.#dutyOf(peer, { store, catalog }, 1);
-      this.peers.set(peer, { catalog, store, duty, generation: 1, state: this.state });
+      const duty = this.#dutyOf(peer, { cache, catalog }, 1);
+      this.peers.set(peer, { catalog, cache, duty, generation: 1, state: this.state });
     }
   }
 
@@ -99,7 +99,7 @@ export class CacheWorld {
     model.generation += 1;
     model.state = state;
     model.duty = this.#dutyOf(peer, model, model.generation);
-    model.duty.look();
+    model.duty.check();
   }
 
   announce(peer: PeerId): void {
@@ -111,12 +111,12 @@ export class CacheWorld {
   #hears(peer: PeerId): void {
     const model = this.at(peer);
     model.state = this.state;
-    model.duty.look();
+    model.duty.check();
   }
 
   #dutyOf(
     self: PeerId,
-    parts: Pick<ModelPeer, 'catalog' | 'store'>,
+    parts: Pick<ModelPeer, 'catalog' | 'cache'>,
     generation: number,
   ): FreeExecutor {
     const tell = (number: number): Promise<void> => {
@@ -126,7 +126,15 @@ export class CacheWorld {
     };
     const state = (): ClusterState => this.at(self).state;
     const { clock } = this;
-    return new FreeExecutor({ self, generation, state, parts, tell, clock, logger: silentLogger });
+    return new FreeExecutor({
+      self,
+      generation,
+      state,
+      parts,
+      notify: tell,
+      clock,
+      logger: silentLogger,
+    });
   }
 
   /** The file in the under store, its record and its segments at `owners`. */
@@ -153,7 +161,7 @@ export class CacheWorld {
     const { path, version, segmentSizeBytes, sizeBytes } = record;
     const key = { path, version, segmentSizeBytes, index };
     const length = Math.min(segmentSizeBytes, sizeBytes - index * segmentSizeBytes);
-    const reservation = await this.at(peer).store.reserve(key, length);
+    const reservation = await this.at(peer).cache.reserve(key, length);
     const sums = new Checksummer(length);
     sums.update(new Uint8Array(length));
     await reservation.commit(sums.result());
@@ -170,8 +178,8 @@ export class CacheWorld {
       network: this.network,
       placement: this.placement,
       agree: ({ path, evenPinned }: FreeRequest) => {
-        const answer = this.agree({ kind: 'cache.free', path, evenPinned });
-        return Promise.resolve((answer as { number: number }).number);
+        const response = this.agree({ kind: 'cache.free', path, evenPinned });
+        return Promise.resolve((response as { number: number }).number);
       },
     };
   }
@@ -185,7 +193,7 @@ export class CacheWorld {
       scan: async (peer, request) => at(peer).catalog.scan(request),
       holds: async (peer, keys) => {
         this.largestQuestion = Math.max(this.largestQuestion, keys.length);
-        const found = await Promise.all(keys.map((key) => at(peer).store.lookup(key)));
+        const found = await Promise.all(keys.map((key) => at(peer).cache.lookup(key)));
         return found.map((segment) => segment !== undefined);
       },
       freed: async (peer, number) => at(peer).duty.freed(number, new AbortController().signal),
@@ -193,6 +201,6 @@ export class CacheWorld {
   }
 
   segmentCount(): number {
-    return [...this.peers.values()].reduce((sum, { store }) => sum + store.usage().segmentCount, 0);
+    return [...this.peers.values()].reduce((sum, { cache }) => sum + cache.usage().segmentCount, 0);
   }
 }

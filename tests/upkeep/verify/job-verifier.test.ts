@@ -24,8 +24,8 @@ test('verify: each kind of difference is named, counted and repaired', async (t)
   const world = await loadedWorld();
   const record = await world.at(P1).catalog.get(`${ROOT}/a`);
   if (!record) throw new Error('a was loaded');
-  world.at(P1).store.corrupt(keyOf(record, 0), 5);
-  await world.at(P2).store.drop(keyOf(record, 1));
+  world.at(P1).cache.corrupt(keyOf(record, 0), 5);
+  await world.at(P2).cache.drop(keyOf(record, 1));
   await world.at(P2).catalog.delete(`${ROOT}/b`);
   await world.at(P1).catalog.putAll([{ ...record, path: `${ROOT}/c`, sizeBytes: 90 }]);
   const path = `${ROOT}/a`;
@@ -52,7 +52,7 @@ test('verify: what no owner has comes from another peer, or once from the under 
   const record = await world.at(P1).catalog.get(`${ROOT}/a`);
   if (!record) throw new Error('a was loaded');
   for (const peer of [P1, P2]) {
-    for (const index of [0, 1, 2]) await world.at(peer).store.drop(keyOf(record, index));
+    for (const index of [0, 1, 2]) await world.at(peer).cache.drop(keyOf(record, index));
   }
   await world.put(
     P3,
@@ -71,7 +71,7 @@ test('verify: what cannot be brought back stays a difference, with the reason', 
   const world = await loadedWorld();
   const record = await world.at(P1).catalog.get(`${ROOT}/c`);
   if (!record) throw new Error('c was loaded');
-  for (const peer of [P1, P2]) await world.at(peer).store.drop(keyOf(record, 0));
+  for (const peer of [P1, P2]) await world.at(peer).cache.drop(keyOf(record, 0));
   world.under.put(`${ROOT}/c`, new Uint8Array(100));
   const report = await world.verify({ repair: true });
   t.false(report.equal);
@@ -200,7 +200,7 @@ test('verify: many files are looked at in bounded requests, and named up to a bo
   for (let n = 0; n < 600; n += 1) {
     const record = await world.at(P1).catalog.get(`${ROOT}/f${String(n).padStart(4, '0')}`);
     for (const index of [0, 1]) {
-      if (record) await world.at(P1).store.drop(keyOf(record, index));
+      if (record) await world.at(P1).cache.drop(keyOf(record, index));
     }
   }
   const report = await world.verify();

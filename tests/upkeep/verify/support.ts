@@ -5,8 +5,8 @@ import { epoch, jobId, peerId, type JobId, type PeerId } from '../../../src/base
 import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
 import type { FileRecord } from '../../../src/cache/file-catalog.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
-import { MemorySegmentStore } from '../../support/memory/memory-segment-store.ts';
-import type { SegmentKey } from '../../../src/cache/segment-store.ts';
+import { MemorySegmentCache } from '../../support/memory/memory-segment-cache.ts';
+import type { SegmentKey } from '../../../src/cache/segment-cache.ts';
 import { Checksummer } from '../../../src/cache/io/checksums/checksummer.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
 import { Findings } from '../../../src/upkeep/verify/findings.ts';
@@ -27,7 +27,7 @@ export { P1, P2, P3 };
 
 interface MemoryPeer {
   readonly catalog: MemoryFileCatalog;
-  readonly store: MemorySegmentStore;
+  readonly cache: MemorySegmentCache;
 }
 
 export class VerifyWorld {
@@ -50,7 +50,7 @@ export class VerifyWorld {
     for (const peer of PEERS) {
       this.peers.set(peer, {
         catalog: new MemoryFileCatalog(),
-        store: new MemorySegmentStore({ capacityBytes: 1e8, crc32c: nativeCrc32c }),
+        cache: new MemorySegmentCache({ capacityBytes: 1e8, crc32c: nativeCrc32c }),
       });
     }
   }
@@ -78,9 +78,9 @@ export class VerifyWorld {
   }
 
   async put(peer: PeerId, key: SegmentKey, bytes: Uint8Array): Promise<void> {
-    const { store } = this.at(peer);
-    const reservation = await store.reserve(key, bytes.length);
-    await store.write(reservation.extent, 0, bytes);
+    const { cache } = this.at(peer);
+    const reservation = await cache.reserve(key, bytes.length);
+    await cache.write(reservation.extent, 0, bytes);
     const sums = new Checksummer(bytes.length);
     sums.update(bytes);
     await reservation.commit(sums.result());
@@ -137,12 +137,12 @@ export class VerifyWorld {
     return {
       scan: async (peer, request) => reach(peer).catalog.scan(request),
       check: async (peer, lists) => {
-        const { store } = reach(peer);
+        const { cache } = reach(peer);
         const keys = lists.flatMap(({ record, indexes }) =>
           indexes.map((index) => keyOf(record, index)),
         );
         this.largestRequest = Math.max(this.largestRequest, keys.length);
-        return Promise.all(keys.map((key) => store.check(key)));
+        return Promise.all(keys.map((key) => cache.check(key)));
       },
       restore: async (peer, order) => {
         reach(peer);
@@ -160,7 +160,7 @@ export class VerifyWorld {
     const { record, sources } = order;
     const key = keyOf(record, index);
     for (const source of sources) {
-      const reader = await this.at(source).store.open(key);
+      const reader = await this.at(source).cache.open(key);
       if (!reader) continue;
       const chunks: Uint8Array[] = [];
       for await (const chunk of reader.read(0, reader.lengthBytes)) chunks.push(chunk);

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { Clock } from '../../../base/clock.ts';
 import { shortageText } from '../../../base/model/disk-shortage.ts';
 import { formatSize, MIB } from '../../../base/units.ts';
-import type { CacheUsage } from '../../../cache/segment-store.ts';
+import type { CacheUsage } from '../../../cache/segment-cache.ts';
 import { LARGE_BUFFER_BYTES, PageBuffers } from '../../../load/fill/io/lanes/page-buffers.ts';
 import type { CheckResult } from '../../../http/contract/services.ts';
 import { note, ok, timed, wrong } from '../check.ts';

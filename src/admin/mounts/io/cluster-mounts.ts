@@ -45,7 +45,7 @@ export function followClusterMounts(mounts: LiveMounts, options: FollowOptions):
   const { dataDir, state, self, generation, logger } = options;
   let seen: ClusterState['mounts'] | undefined;
   let written: Promise<void> = Promise.resolve();
-  const look = ({ mounts: ofCluster, members }: ClusterState): void => {
+  const update = ({ mounts: ofCluster, members }: ClusterState): void => {
     // Before this start of the peer is in the state, the log may lack the newest changes of mounts.
     if (ofCluster === seen || members.get(self)?.generation !== generation) return;
     const isFirst = seen === undefined;
@@ -64,8 +64,8 @@ export function followClusterMounts(mounts: LiveMounts, options: FollowOptions):
       logger.warn('the mounts of the cluster are not in the data directory', errorFields(thrown));
     });
   };
-  state.onChange(look);
-  look(state.current);
+  state.onChange(update);
+  update(state.current);
 }
 
 function remember(dataDir: string, mounts: readonly MountRecord[]): Promise<void> {

@@ -5,10 +5,10 @@ import { connect as connectTls, type SecureContext } from 'node:tls';
 import { type HttpProxy, proxyHeaders } from '../endpoint.ts';
 import type { AddressBook } from './address-book.ts';
 
-/** The code of an error if the proxy answered and did not connect. */
+/** The code of an error if the proxy responded and did not connect. */
 export const PROXY_REFUSAL = 'EPROXY';
 
-/** Its message says what the proxy answered. */
+/** Its message says what the proxy sent. */
 export class ProxyRefusal extends Error {
   readonly code = PROXY_REFUSAL;
   readonly status: number;

@@ -44,7 +44,7 @@ import { isCorruption, lockLevel, writeBatch, type Level, type Operation } from 
 
 /** Bytes of entries that one call of the database reads. Its default is room for 50 entries. */
 const READ_BYTES = 512 * 1024;
-const MEND_INTERVAL_MS = 1_000;
+const REPAIR_INTERVAL_MS = 1_000;
 
 interface PlannedChange {
   readonly operations: readonly Operation[];
@@ -80,11 +80,11 @@ export class LevelFileCatalog implements FileCatalog {
   #count: number;
   #lastChange: Promise<unknown> = Promise.resolve();
   /** Set while the database is being reopened. */
-  #mending: Promise<void> | undefined;
+  #repairing: Promise<void> | undefined;
   /** Set after a failed write: LevelDB then accepts no more writes until it is opened again. */
-  #mustMend = false;
+  #mustRepair = false;
   /** When the database was last reopened, and after which error. */
-  #mended = { atMs: Number.NEGATIVE_INFINITY, reason: '' };
+  #repaired = { atMs: Number.NEGATIVE_INFINITY, reason: '' };
   /** Grows before and after each change of the database, so it is odd during one. */
   #changeCount = 0;
   readonly #listeners: CatalogListeners | undefined;
@@ -217,7 +217,7 @@ export class LevelFileCatalog implements FileCatalog {
   async close(): Promise<void> {
     await this.#lastChange;
     this.#isClosed = true;
-    await this.#mending?.catch(() => undefined);
+    await this.#repairing?.catch(() => undefined);
     await this.#level.close();
     await this.#lock.close();
   }
@@ -330,7 +330,7 @@ export class LevelFileCatalog implements FileCatalog {
   /** Plans and writes one batch after all earlier ones have finished. */
   #change(plan: () => Promise<PlannedChange | undefined>): Promise<void> {
     const change = this.#lastChange.then(async () => {
-      if (this.#mustMend) await this.#mendAgain();
+      if (this.#mustRepair) await this.#repairAgain();
       await this.#attempt('write the file catalog', async () => {
         const planned = await plan();
         if (!planned) return;
@@ -344,9 +344,9 @@ export class LevelFileCatalog implements FileCatalog {
           const operations = [...planned.operations, countOperation];
           await writeBatch(this.#level, operations, { sync });
         } catch (error) {
-          this.#mustMend = true;
+          this.#mustRepair = true;
           this.#held.forgetAll();
-          this.#mended.reason = String(error);
+          this.#repaired.reason = String(error);
           throw error;
         } finally {
           this.#changeCount++;
@@ -373,16 +373,16 @@ export class LevelFileCatalog implements FileCatalog {
   /** Runs `work`. If it meets damage, repairs the database and runs `work` once more. */
   async #attempt<T>(action: string, work: () => Promise<T>): Promise<T> {
     try {
-      await this.#mending;
+      await this.#repairing;
       // Readers reopen the database too, so that they do not depend on a later write after a failed
       // attempt.
-      if (this.#level.status !== 'open' && !this.#isClosed) await this.#mendAgain();
+      if (this.#level.status !== 'open' && !this.#isClosed) await this.#repairAgain();
       try {
         return await work();
       } catch (error) {
         if (!isCorruption(error) || this.#isClosed) throw error;
-        this.#mended.reason = String(error);
-        await this.#mend();
+        this.#repaired.reason = String(error);
+        await this.#repair();
         return await work();
       }
     } catch (error) {
@@ -394,10 +394,10 @@ export class LevelFileCatalog implements FileCatalog {
    * Reopens the database, but at most once a second, because the disk may stay broken.
    * @throws cache_io
    */
-  async #mendAgain(): Promise<void> {
-    const { atMs, reason } = this.#mended;
-    const isDue = this.#mending !== undefined || performance.now() - atMs >= MEND_INTERVAL_MS;
-    if (isDue) await this.#mend();
+  async #repairAgain(): Promise<void> {
+    const { atMs, reason } = this.#repaired;
+    const isDue = this.#repairing !== undefined || performance.now() - atMs >= REPAIR_INTERVAL_MS;
+    if (isDue) await this.#repair();
     else
       throw new RingloadError(
         'cache_io',
@@ -406,11 +406,11 @@ export class LevelFileCatalog implements FileCatalog {
   }
 
   /** Closes the database and opens it again. Repairs it if it is damaged. */
-  #mend(): Promise<void> {
-    this.#mending ??= (async () => {
-      const { reason } = this.#mended;
+  #repair(): Promise<void> {
+    this.#repairing ??= (async () => {
+      const { reason } = this.#repaired;
       this.#logger.warn('reopening the file catalogue after an error', { reason });
-      this.#mended.atMs = performance.now();
+      this.#repaired.atMs = performance.now();
       this.#changeCount += 2;
       this.#held.forgetAll();
       this.#listeners?.shared.forgetAll();
@@ -418,7 +418,7 @@ export class LevelFileCatalog implements FileCatalog {
       const { level, count } = await openDatabase(this.#directoryPath, this.#logger);
       this.#level = level;
       this.#count = count;
-      this.#mustMend = false;
+      this.#mustRepair = false;
     })()
       .catch((error: unknown) => {
         // Use `cache_io` for every error here: this process holds the lock of the directory, so the
@@ -426,9 +426,9 @@ export class LevelFileCatalog implements FileCatalog {
         throw cacheIoError('reopen the file catalog', new Error(String(error)));
       })
       .finally(() => {
-        this.#mending = undefined;
+        this.#repairing = undefined;
       });
-    return this.#mending;
+    return this.#repairing;
   }
 }
 

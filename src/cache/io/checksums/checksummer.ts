@@ -3,7 +3,7 @@
  * once: the segment's checksum is joined from those of the blocks.
  */
 import { crc32c } from '@node-rs/crc32';
-import { CHECKSUM_BLOCK_BYTES, type SegmentChecksums } from '../../segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES, type SegmentChecksums } from '../../segment-cache.ts';
 import { combineCrc32c } from '../../../base/checksums/crc-combine.ts';
 
 export class Checksummer {

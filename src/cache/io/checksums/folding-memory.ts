@@ -10,7 +10,7 @@
  * Invariant: `crc32cOf` returns the same value as the native function.
  */
 import { crc32c } from '@node-rs/crc32';
-import { CHECKSUM_BLOCK_BYTES } from '../../segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES } from '../../segment-cache.ts';
 
 /** The part of WebAssembly that is used here. Node's type definitions lack it. */
 declare const WebAssembly: {

@@ -11,7 +11,7 @@ import { RingloadError } from '../../../base/errors.ts';
 import { failpoint } from '../../../base/failpoint.ts';
 import { invariant } from '../../../base/invariant.ts';
 import type { Logger } from '../../../base/logger.ts';
-import type { Crc32c } from '../../segment-store.ts';
+import type { Crc32c } from '../../segment-cache.ts';
 import { isSameHash, type KeyHash } from '../../index/key-hash.ts';
 import type { Region } from '../../regions/region.ts';
 import type { RegionBoard } from '../../regions/region-board.ts';
@@ -27,7 +27,7 @@ import type { SegmentRecord } from '../../regions/sidecar-format.ts';
 /** The directory fails when `errorMaxCount` errors occur within this time. */
 const ERROR_WINDOW_MS = 60_000;
 /** How often it is looked whether serving threads have finished with an emptied region. */
-const USERS_LOOK_MS = 20;
+const USERS_POLL_MS = 20;
 
 export interface CacheDirectoryParts {
   readonly index: number;
@@ -64,7 +64,7 @@ export class CacheDirectory implements CommitTarget {
   reservedBytes = 0;
   readonly #parts: CacheDirectoryParts;
   #errorTimesMs: number[] = [];
-  #isSparseTold = false;
+  #isSparseLogged = false;
   readonly #resets = new Set<Promise<void>>();
   /** Summaries that are being written. */
   readonly #summaries = new Set<Promise<void>>();
@@ -125,18 +125,18 @@ export class CacheDirectory implements CommitTarget {
   }
 
   /**
-   * The segment record at `recordOffset`; undefined when it is damaged or has another hash.
+   * The segment record at `indexOffset`; undefined when it is damaged or has another hash.
    * @throws cache_io
    */
   async readRecord(
     region: Region,
-    recordOffset: number,
+    indexOffset: number,
     hash: KeyHash,
   ): Promise<SegmentRecord | undefined> {
-    const record = await this.attempt(`read a record of region ${region.id}`, () =>
-      this.files.readRecord(region, recordOffset),
+    const indexRecord = await this.attempt(`read a record of region ${region.id}`, () =>
+      this.files.readRecord(region, indexOffset),
     );
-    return record && isSameHash(record.hash, hash) ? record : undefined;
+    return indexRecord && isSameHash(indexRecord.hash, hash) ? indexRecord : undefined;
   }
 
   /**
@@ -205,7 +205,7 @@ export class CacheDirectory implements CommitTarget {
     const entries: SummaryEntry[] = [];
     index.forEachInRegion(region.slot, (id) => {
       if (!index.isLive(id)) return;
-      entries.push({ hash: index.hashOf(id), recordOffset: index.recordOffsetOf(id) });
+      entries.push({ hash: index.hashOf(id), indexOffset: index.indexOffsetOf(id) });
     });
     const written = this.files
       .writeSummary(region, encodeSummary(region, entries, this.crc32c))
@@ -283,11 +283,11 @@ export class CacheDirectory implements CommitTarget {
     if (this.state !== 'ok' || region.pinCount > 0 || region.state !== 'draining') return;
     if (this.#parts.board.isUsed(region.slot)) {
       this.#waiting.get(region)?.cancel();
-      const look = (): void => {
+      const poll = (): void => {
         this.#waiting.delete(region);
         this.#resetWhenUnused(region);
       };
-      this.#waiting.set(region, this.#parts.clock.setTimer(USERS_LOOK_MS, look));
+      this.#waiting.set(region, this.#parts.clock.setTimer(USERS_POLL_MS, poll));
       return;
     }
     const reset = this.#reset(region).finally(() => this.#resets.delete(reset));
@@ -328,11 +328,11 @@ export class CacheDirectory implements CommitTarget {
   }
 
   async #createFiles(region: Region): Promise<void> {
-    const complaint = await this.files.create(region);
-    if (complaint === '' || this.#isSparseTold) return;
-    this.#isSparseTold = true;
+    const errorText = await this.files.create(region);
+    if (errorText === '' || this.#isSparseLogged) return;
+    this.#isSparseLogged = true;
     this.logger.warn('cannot reserve disk space for the cache: writes may find the disk full', {
-      reason: complaint,
+      reason: errorText,
     });
   }
 

@@ -13,7 +13,7 @@ import type { Region } from '../../regions/region.ts';
 import type { RegionSet } from '../../regions/region-set.ts';
 import type { RegionFiles } from './region-files.ts';
 
-const LOOK_INTERVAL_MS = 1000;
+const CHECK_INTERVAL_MS = 1000;
 /**
  * How long a full disk is left alone when it reports free space all the same. It may lack inodes, or
  * a quota may be used up.
@@ -23,7 +23,7 @@ const REFUSAL_PAUSE_MS = 30_000;
 const WRITE_ROOM_BYTES = 1024 * 1024;
 /**
  * A disk that reports free space but refuses this many writes in a row, with less than
- * `STREAK_GAP_MS` between them, counts as full until the next look. Each refused write costs a read
+ * `STREAK_GAP_MS` between them, counts as full until the next check. Each refused write costs a read
  * of the under store.
  */
 const STREAK_COUNT = 32;
@@ -78,7 +78,7 @@ export class DiskRoom {
 
   /** Adapts the number of regions to the free space of the disk. Never rejects. */
   async fit(): Promise<void> {
-    await this.#look();
+    await this.#check();
     const { set, clock } = this.#parts;
     if (clock.nowMs() >= this.#pauseUntilMs) {
       const unallocated = withoutFiles(set);
@@ -95,7 +95,7 @@ export class DiskRoom {
   async regionRefused(region: Region): Promise<void> {
     const { set, clock } = this.#parts;
     for (const each of new Set([region, ...withoutFiles(set)])) set.shelve(each);
-    await this.#look();
+    await this.#check();
     if (this.#freeBytes >= this.#roomFor(1)) this.#pauseUntilMs = clock.nowMs() + REFUSAL_PAUSE_MS;
     this.#settle();
   }
@@ -108,7 +108,7 @@ export class DiskRoom {
     this.#refusedAtMs = nowMs;
     this.#refusesWrites = true;
     this.#isAsking = true;
-    await this.#look();
+    await this.#check();
     if (this.#refusalCount >= STREAK_COUNT) this.#refusesWrites = true;
     this.#isAsking = false;
     this.#settle();
@@ -119,13 +119,13 @@ export class DiskRoom {
     this.#timer?.cancel();
   }
 
-  async #look(): Promise<void> {
-    // Without an answer there is no reason to keep regions back: the disk refuses what does not fit.
+  async #check(): Promise<void> {
+    // Without a response there is no reason to keep regions back: the disk refuses what does not fit.
     this.#freeBytes = await this.#parts.files.freeBytes().catch(() => Number.MAX_SAFE_INTEGER);
     if (this.#freeBytes >= WRITE_ROOM_BYTES) this.#refusesWrites = false;
   }
 
-  /** Tells about a change, and plans the next look. */
+  /** Tells about a change, and plans the next check. */
   #settle(): void {
     const { logger, clock, onChange } = this.#parts;
     const { shortage } = this;
@@ -139,7 +139,7 @@ export class DiskRoom {
     this.#isShort = shortage !== undefined;
     this.#timer?.cancel();
     if (shortage && !this.#isClosed) {
-      this.#timer = clock.setTimer(LOOK_INTERVAL_MS, () => void this.fit());
+      this.#timer = clock.setTimer(CHECK_INTERVAL_MS, () => void this.fit());
     }
     onChange();
   }

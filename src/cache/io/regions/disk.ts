@@ -20,7 +20,7 @@ import { retryForDescriptor, isOutOfDescriptors } from '../../../base/limits/des
 import { RingloadError } from '../../../base/errors.ts';
 
 /**
- * Reads a length and a path, one line each, and answers with one line. The script ends with the
+ * Reads a length and a path, one line each, and responds with one line. The script ends with the
  * peer, because its input is closed then. BusyBox knows only the short option.
  */
 const SCRIPT = `
@@ -33,7 +33,7 @@ const TIMEOUT_MS = 30_000;
 type Helper = ChildProcessByStdio<Writable, Readable, null>;
 
 /** Receives the error text of `fallocate`, which is empty on success. */
-type Answered = (complaint: string) => void;
+type OnResponse = (errorText: string) => void;
 
 /**
  * Allocates the disk blocks of files, which Node cannot do. One helper process does it for all
@@ -45,7 +45,7 @@ type Answered = (complaint: string) => void;
  */
 export class Preallocator {
   #helper: Helper | undefined;
-  readonly #waiting: Answered[] = [];
+  readonly #waiting: OnResponse[] = [];
 
   /** Process id of the helper; undefined while it does not run. */
   get pid(): number | undefined {
@@ -62,13 +62,13 @@ export class Preallocator {
     if (!helper) return 'the helper process cannot be started';
     const timer = setTimeout(() => helper.kill('SIGKILL'), TIMEOUT_MS);
     setRef(helper, true);
-    const complaint = await new Promise<string>((resolve) => {
+    const errorText = await new Promise<string>((resolve) => {
       this.#waiting.push(resolve);
       helper.stdin.write(`${String(lengthBytes)}\n${path}\n`);
     });
     clearTimeout(timer);
     if (this.#waiting.length === 0) setRef(helper, false);
-    return complaint;
+    return errorText;
   }
 
   /** Undefined when there is no shell, or no free descriptor for its pipes. */
@@ -86,12 +86,12 @@ export class Preallocator {
     helper.stdout.setEncoding('utf8').on('data', (text: string) => {
       const lines = (line + text).split('\n');
       line = lines.pop() ?? '';
-      for (const answer of lines) this.#waiting.shift()?.(answer);
+      for (const response of lines) this.#waiting.shift()?.(response);
     });
     const lost = (): void => {
       if (this.#helper !== helper) return;
       this.#helper = undefined;
-      for (const answered of this.#waiting.splice(0)) answered('the helper process has ended');
+      for (const resolve of this.#waiting.splice(0)) resolve('the helper process has ended');
     };
     helper.once('close', lost);
     helper.stdin.on('error', lost);
@@ -99,7 +99,7 @@ export class Preallocator {
   }
 }
 
-/** The helper keeps this process from ending only while an answer is expected. */
+/** The helper keeps this process from ending only while a response is expected. */
 function setRef(helper: Helper, isWaitedFor: boolean): void {
   const parts = [helper, helper.stdin, helper.stdout] as unknown as readonly NodeJS.RefCounted[];
   for (const part of parts) {
@@ -143,12 +143,12 @@ export interface Disk {
 }
 
 const preallocator = new Preallocator();
-/** Unit of `blocks` in the answer of `stat`, on every file system. */
+/** Unit of `blocks` in the response of `stat`, on every file system. */
 const STAT_BLOCK_BYTES = 512;
 /** Complaints of `fallocate` that mean a full disk, with their error codes. */
 const FULL_DISK = [
-  { complaint: /no space left/i, code: 'ENOSPC', reason: 'no space left on device' },
-  { complaint: /quota exceeded/i, code: 'EDQUOT', reason: 'disk quota exceeded' },
+  { errorText: /no space left/i, code: 'ENOSPC', reason: 'no space left on device' },
+  { errorText: /quota exceeded/i, code: 'EDQUOT', reason: 'disk quota exceeded' },
 ] as const;
 
 class NodeDiskFile implements DiskFile {
@@ -225,8 +225,8 @@ export const nodeDisk: Disk = {
   },
 
   async preallocate(path, lengthBytes) {
-    const complaint = await preallocator.allocate(path, lengthBytes);
-    const full = FULL_DISK.find((each) => each.complaint.test(complaint));
+    const errorText = await preallocator.allocate(path, lengthBytes);
+    const full = FULL_DISK.find((each) => each.errorText.test(errorText));
     if (full) {
       // Some file systems keep the blocks that they found, which are all that the disk had left.
       await withDescriptor(() => truncate(path, 0));
@@ -234,7 +234,7 @@ export const nodeDisk: Disk = {
     }
     // Without allocated blocks the file is sparse.
     await withDescriptor(() => truncate(path, lengthBytes));
-    return complaint;
+    return errorText;
   },
 
   async freeBytes(path) {

@@ -32,7 +32,7 @@ const GROUP_MAX_COUNT = 128;
  * wait.
  */
 const REST_MAX_MS = 100;
-const LOOK_MS = 4;
+const CHECK_INTERVAL_MS = 4;
 /** How long the next group collects records after a group with fewer than `FEW_COUNT`. */
 const GATHER_MS = 20;
 const FEW_COUNT = 16;
@@ -47,7 +47,7 @@ export interface NewRecord {
   /** Returns the bytes of the record. Called when the group is written. */
   encode(): Uint8Array;
   /** Makes the durable record take effect. */
-  apply?(recordOffset: number): void;
+  apply?(indexOffset: number): void;
   /** Called once, when the record has taken effect or has failed. */
   ended?(): void;
 }
@@ -171,8 +171,12 @@ export class GroupCommit {
     await new Promise((resolve) => setImmediate(resolve));
     while (this.#pending.length > 0) {
       if (this.#pendingCount === 0) await this.#pause(LAZY_MS, 1);
-      for (let restedMs = 0; restedMs < REST_MAX_MS && this.#mayRest(); restedMs += LOOK_MS) {
-        await this.#pause(LOOK_MS, FEW_COUNT);
+      for (
+        let restedMs = 0;
+        restedMs < REST_MAX_MS && this.#mayRest();
+        restedMs += CHECK_INTERVAL_MS
+      ) {
+        await this.#pause(CHECK_INTERVAL_MS, FEW_COUNT);
       }
       const group = this.#pending.splice(0, GROUP_MAX_COUNT);
       const count = group.reduce((sum, { awaited }) => sum + awaited.length, 0);
@@ -212,15 +216,15 @@ export class GroupCommit {
     try {
       const encoded = runs.map(({ records }) => records.map((record) => record.encode()));
       const isAboutNewData = runs.some(({ records }) => records.some((one) => one.isAboutNewData));
-      let recordOffset = await this.#append(region, Buffer.concat(encoded.flat()), isAboutNewData);
+      let indexOffset = await this.#append(region, Buffer.concat(encoded.flat()), isAboutNewData);
       for (const [position, run] of runs.entries()) {
         if (position > 0) {
           await new Promise((next) => setImmediate(next));
           this.#directory.checkServing();
         }
         run.records.forEach((record, at) => {
-          record.apply?.(recordOffset);
-          recordOffset += encoded[position]?.[at]?.length ?? 0;
+          record.apply?.(indexOffset);
+          indexOffset += encoded[position]?.[at]?.length ?? 0;
         });
         run.end();
       }
@@ -238,7 +242,7 @@ export class GroupCommit {
     if (region.state === 'abandoned') {
       throw new RingloadError('cache_io', `cannot write to region ${region.id}: it is abandoned`);
     }
-    const recordOffset = region.recordTail;
+    const indexOffset = region.indexTail;
     let isWriting = false as boolean;
     try {
       await directory.attempt(`commit to region ${region.id}`, async () => {
@@ -262,7 +266,7 @@ export class GroupCommit {
       throw error;
     }
     directory.checkServing();
-    return recordOffset;
+    return indexOffset;
   }
 }
 

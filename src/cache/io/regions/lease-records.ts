@@ -7,7 +7,7 @@
  * and the job's owner takes it again.
  */
 import type { JobId } from '../../../base/ids.ts';
-import type { Crc32c } from '../../segment-store.ts';
+import type { Crc32c } from '../../segment-cache.ts';
 import type { Region } from '../../regions/region.ts';
 import { LEASE_RECORD_MAX_COUNT, encodeLeaseRecord } from '../../regions/sidecar-format.ts';
 import type { CacheDirectory } from './cache-directory.ts';
@@ -32,7 +32,7 @@ export class LeaseRecords {
   add(copy: {
     readonly directory: CacheDirectory;
     readonly region: Region;
-    readonly recordOffset: number;
+    readonly indexOffset: number;
     readonly job: JobId;
   }): void {
     const { directory, region, job } = copy;
@@ -42,10 +42,10 @@ export class LeaseRecords {
     if (region.leaseRecordBytes + costBytes > maxBytes) return;
     region.leaseRecordBytes += costBytes;
     if (gathered && gathered.length < LEASE_RECORD_MAX_COUNT) {
-      gathered.push(copy.recordOffset);
+      gathered.push(copy.indexOffset);
       return;
     }
-    const offsets = [copy.recordOffset];
+    const offsets = [copy.indexOffset];
     const open = this.#open.get(region) ?? new Map<JobId, number[]>();
     this.#open.set(region, open.set(job, offsets));
     directory.commits.commitLater({

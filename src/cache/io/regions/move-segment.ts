@@ -16,68 +16,72 @@ import {
   recordDrop,
   recordOf,
   type SegmentCopy,
-  type StoreParts,
-} from '../store-parts.ts';
+  type CacheParts,
+} from '../cache-parts.ts';
 import type { SegmentMove } from '../../regions/reclaimed-parts.ts';
 import { readBlocks } from '../file-segment-reader.ts';
 
 interface Move extends SegmentMove<CacheDirectory> {
-  readonly store: StoreParts;
+  readonly cache: CacheParts;
 }
 
 /** @throws cache_io when the new place cannot be written. */
 export async function moveSegment(move: Move): Promise<void> {
-  const { id, place, store } = move;
-  if (!store.table.index.isLive(id)) return;
-  const copy = copyOf(store, id);
-  const record = await recordOf(copy).catch(() => undefined);
-  if (!record || !(await copyBlocks(move, copy, record))) {
-    place.region.giveBack(place.offset, store.table.index.lengthOf(id));
-    dropDamaged(store, copy, record && decodeBody(record).key);
+  const { id, place, cache } = move;
+  if (!cache.table.index.isLive(id)) return;
+  const copy = copyOf(cache, id);
+  const indexRecord = await recordOf(copy).catch(() => undefined);
+  if (!indexRecord || !(await copyBlocks(move, copy, indexRecord))) {
+    place.region.giveBack(place.offset, cache.table.index.lengthOf(id));
+    dropDamaged(cache, copy, indexRecord && decodeBody(indexRecord).key);
     return;
   }
   failpoint('cache.segment.copied');
-  await commitMove(move, record);
+  await commitMove(move, indexRecord);
 }
 
 /** False when the source is damaged or cannot be read. */
-async function copyBlocks(move: Move, copy: SegmentCopy, record: SegmentRecord): Promise<boolean> {
-  const { place, directory, store } = move;
-  const source = { ...record, ...decodeBody(record), ...copy };
-  for (let start = 0; start < record.lengthBytes; start += READ_CHUNK_BYTES) {
-    const end = Math.min(record.lengthBytes, start + READ_CHUNK_BYTES);
-    const bytes = await readBlocks(source, start, end, store).catch(() => undefined);
+async function copyBlocks(
+  move: Move,
+  copy: SegmentCopy,
+  indexRecord: SegmentRecord,
+): Promise<boolean> {
+  const { place, directory, cache } = move;
+  const source = { ...indexRecord, ...decodeBody(indexRecord), ...copy };
+  for (let start = 0; start < indexRecord.lengthBytes; start += READ_CHUNK_BYTES) {
+    const end = Math.min(indexRecord.lengthBytes, start + READ_CHUNK_BYTES);
+    const bytes = await readBlocks(source, start, end, cache).catch(() => undefined);
     if (!bytes) return false;
     await directory.writeData(place.region, bytes, place.offset + start);
-    store.chunks.giveBack(bytes);
+    cache.chunks.giveBack(bytes);
   }
   return true;
 }
 
-async function commitMove(move: Move, record: SegmentRecord): Promise<void> {
-  const { id, place, directory, store, remaining } = move;
+async function commitMove(move: Move, indexRecord: SegmentRecord): Promise<void> {
+  const { id, place, directory, cache, remaining } = move;
   const { region, offset } = place;
-  const { table } = store;
+  const { table } = cache;
   await directory.commits.commit({
     region,
     isAboutNewData: true,
     encode: () =>
       encodeSegmentRecord(
-        { ...record, ...decodeBody(record), offset, isLoaded: table.isLoaded(id) },
-        { salt: region.salt, crc32c: store.crc32c },
+        { ...indexRecord, ...decodeBody(indexRecord), offset, isLoaded: table.isLoaded(id) },
+        { salt: region.salt, crc32c: cache.crc32c },
       ),
-    apply: (recordOffset) => {
+    apply: (indexOffset) => {
       if (!table.index.isLive(id)) {
         // The segment was dropped during the move. Drop the new copy too, or it would come back
         // after a restart.
-        recordDrop(store, { region, directory }, recordOffset).catch(() => undefined);
+        recordDrop(cache, { region, directory }, indexOffset).catch(() => undefined);
         return;
       }
-      table.move(id, { slot: region.slot, offset, recordOffset });
+      table.move(id, { slot: region.slot, offset, indexOffset });
       remaining.delete(id);
       for (const job of table.leasesOf(id)) {
-        if (job === record.loadedBy) continue;
-        store.leaseRecords.add({ directory, region, recordOffset, job });
+        if (job === indexRecord.loadedBy) continue;
+        cache.leaseRecords.add({ directory, region, indexOffset, job });
       }
     },
   });

@@ -51,7 +51,7 @@ export async function recoverDirectory(directory: CacheDirectory): Promise<Recov
   while (!newest && named.length > 0) {
     const region = named.shift() as Region;
     read.push(await readRegion(directory, region));
-    if (region.state === 'free' && region.recordTail > SIDECAR_HEADER_BYTES) newest = region;
+    if (region.state === 'free' && region.indexTail > SIDECAR_HEADER_BYTES) newest = region;
   }
   set.adopt(newest ? [...named, newest] : []);
   // The region that is filled further may come from a system that could not reserve its blocks.
@@ -130,22 +130,24 @@ export class UnreadRegion {
       const summary = bytes && decodeSummary(bytes, region, crc32c);
       const source = files.sidecarSource(region);
       const sizeBytes = await source.size();
-      if (!summary || sizeBytes < summary.recordTail) return;
-      let recordTail = summary.recordTail;
+      if (!summary || sizeBytes < summary.indexTail) return;
+      let indexTail = summary.indexTail;
       const seal = { salt: region.salt, crc32c };
-      for await (const window of scanSidecar(source, seal, recordTail)) {
-        for (const { record, recordOffset } of window.records) {
-          if (record.kind === 'drop') this.#dropped.add(record.recordOffset);
+      for await (const window of scanSidecar(source, seal, indexTail)) {
+        for (const { indexRecord, indexOffset } of window.records) {
+          if (indexRecord.kind === 'drop') this.#dropped.add(indexRecord.indexOffset);
           const segment =
-            record.kind === 'segment' ? newSegmentOf(region, record, recordOffset) : undefined;
+            indexRecord.kind === 'segment'
+              ? newSegmentOf(region, indexRecord, indexOffset)
+              : undefined;
           if (segment) this.#later.push(segment);
         }
-        recordTail = window.validEnd;
+        indexTail = window.validEnd;
       }
-      if (sizeBytes > recordTail) {
-        await files.useSidecar(region, (file) => file.truncate(recordTail));
+      if (sizeBytes > indexTail) {
+        await files.useSidecar(region, (file) => file.truncate(indexTail));
       }
-      region.recordTail = recordTail;
+      region.indexTail = indexTail;
       this.#summary = summary;
     } catch {
       // The region is read as a whole, which meets the error again.
@@ -159,7 +161,7 @@ export class UnreadRegion {
     const known = this.#summary?.find(hash) ?? [];
     if (known.length === 0 && this.#later.length === 0) return known;
     const later = this.#later.filter((segment) => isSameHash(segment.hash, hash));
-    return [...known, ...later.map(({ recordOffset }) => recordOffset)]
+    return [...known, ...later.map(({ indexOffset }) => indexOffset)]
       .filter((offset) => !this.#dropped.has(offset))
       .sort((left, right) => right - left);
   }
@@ -167,9 +169,11 @@ export class UnreadRegion {
   /** Looks the segment up on the disk. Undefined also when its record is damaged or unreadable. */
   async find(hash: KeyHash, candidates: readonly number[]): Promise<NewSegment | undefined> {
     const { region, directory } = this;
-    for (const recordOffset of candidates) {
-      const record = await directory.readRecord(region, recordOffset, hash).catch(() => undefined);
-      if (record) return newSegmentOf(region, record, recordOffset);
+    for (const indexOffset of candidates) {
+      const indexRecord = await directory
+        .readRecord(region, indexOffset, hash)
+        .catch(() => undefined);
+      if (indexRecord) return newSegmentOf(region, indexRecord, indexOffset);
     }
     return undefined;
   }
@@ -181,7 +185,7 @@ export class UnreadRegion {
 
   /** Call it when its segments are in the index. */
   setAdded(): void {
-    if (!this.hasSummary && this.region.recordTail > 0) {
+    if (!this.hasSummary && this.region.indexTail > 0) {
       this.region.isSummarized = false;
       this.directory.summarize(this.region);
     }
@@ -219,35 +223,35 @@ async function readRegion(
   const { files, logger, crc32c } = directory;
   const segments = new Map<number, NewSegment>();
   const leases = new Map<number, Set<JobId>>();
-  const add = ({ record, recordOffset }: ScannedRecord): void => {
-    if (record.kind === 'drop') segments.delete(record.recordOffset);
-    else if (record.kind === 'lease') {
-      region.leaseRecordBytes += record.recordOffsets.byteLength;
-      for (const at of record.recordOffsets)
-        leases.set(at, (leases.get(at) ?? new Set<JobId>()).add(record.job));
+  const add = ({ indexRecord, indexOffset }: ScannedRecord): void => {
+    if (indexRecord.kind === 'drop') segments.delete(indexRecord.indexOffset);
+    else if (indexRecord.kind === 'lease') {
+      region.leaseRecordBytes += indexRecord.indexOffsets.byteLength;
+      for (const at of indexRecord.indexOffsets)
+        leases.set(at, (leases.get(at) ?? new Set<JobId>()).add(indexRecord.job));
     } else {
-      const segment = newSegmentOf(region, record, recordOffset);
+      const segment = newSegmentOf(region, indexRecord, indexOffset);
       if (!segment) return;
       region.extendTail(segment.offset, segment.lengthBytes);
-      segments.set(recordOffset, segment);
+      segments.set(indexOffset, segment);
     }
   };
-  let recordTail = SIDECAR_HEADER_BYTES;
+  let indexTail = SIDECAR_HEADER_BYTES;
   let damagedCount = 0;
   const source = files.sidecarSource(region);
   try {
     for await (const window of scanSidecar(source, { salt: region.salt, crc32c })) {
       for (const scanned of window.records) add(scanned);
-      ({ validEnd: recordTail, damagedCount } = window);
+      ({ validEnd: indexTail, damagedCount } = window);
       await pause();
     }
-    if (!hasTail && (await source.size()) > recordTail) {
-      await files.useSidecar(region, (file) => file.truncate(recordTail));
+    if (!hasTail && (await source.size()) > indexTail) {
+      await files.useSidecar(region, (file) => file.truncate(indexTail));
     }
     // The previous process may have written records without syncing them. They are valid now,
     // because their data was synced before they were written. So sync them, or the next power cut
     // could remove them.
-    if (recordTail > SIDECAR_HEADER_BYTES) {
+    if (indexTail > SIDECAR_HEADER_BYTES) {
       await files.useSidecar(region, (file) => file.datasync());
     }
   } catch (error) {
@@ -258,18 +262,18 @@ async function readRegion(
   if (damagedCount > 0) {
     logger.warn('dropped damaged records', { region: region.id, damagedCount });
   }
-  if (!hasTail) region.recordTail = recordTail;
+  if (!hasTail) region.indexTail = indexTail;
   return { segments, leases, damagedCount };
 }
 
 /** Undefined when the record names a place outside the region. */
 function newSegmentOf(
   { slot, sizeBytes }: Region,
-  record: SegmentRecord,
-  recordOffset: number,
+  indexRecord: SegmentRecord,
+  indexOffset: number,
 ): NewSegment | undefined {
-  const { hash, digest, crc32c, loadedBy, isLoaded, offset, lengthBytes } = record;
+  const { hash, digest, crc32c, loadedBy, isLoaded, offset, lengthBytes } = indexRecord;
   const isInside = offset + spaceOf(lengthBytes) <= sizeBytes;
   if (!isInside || offset % SMALL_ALIGNMENT_BYTES !== 0) return undefined;
-  return { hash, digest, crc32c, loadedBy, isLoaded, offset, lengthBytes, slot, recordOffset };
+  return { hash, digest, crc32c, loadedBy, isLoaded, offset, lengthBytes, slot, indexOffset };
 }

@@ -6,7 +6,7 @@
 import { basename, join } from 'node:path';
 
 import { failpoint } from '../../../base/failpoint.ts';
-import type { Crc32c } from '../../segment-store.ts';
+import type { Crc32c } from '../../segment-cache.ts';
 import type { Region } from '../../regions/region.ts';
 import { dataPathOf, sidecarPathOf, summaryPathOf } from '../../regions/layout.ts';
 import {
@@ -98,12 +98,12 @@ export class RegionFiles {
   async create(region: Region): Promise<string> {
     const allocatedBytes = await this.#allocatedSize(region, { create: true });
     region.isAllocated = allocatedBytes === region.sizeBytes;
-    const complaint = region.isAllocated ? '' : await this.#allocate(region, allocatedBytes);
-    region.isSparse = complaint !== '';
+    const errorText = region.isAllocated ? '' : await this.#allocate(region, allocatedBytes);
+    region.isSparse = errorText !== '';
     const sidecar = await this.#disk.open(this.sidecarPath(region), { create: true });
     await sidecar.close();
     await this.#disk.syncDirectory(this.directoryPath);
-    return complaint;
+    return errorText;
   }
 
   /** Whether a write into the region's file may still find the disk full. */
@@ -126,9 +126,9 @@ export class RegionFiles {
         const message = `${path} needs ${neededBytes} bytes: no space left on device`;
         throw Object.assign(new Error(message), { code: 'ENOSPC' });
       }
-      const complaint = await this.#disk.preallocate(path, region.sizeBytes);
+      const errorText = await this.#disk.preallocate(path, region.sizeBytes);
       await this.#pool.with(path, (file) => file.datasync());
-      return complaint;
+      return errorText;
     } catch (error) {
       region.isAllocated = false;
       throw error;
@@ -155,7 +155,7 @@ export class RegionFiles {
       this.#crc32c,
     );
     await this.useSidecar(region, (file) => file.write(header, 0));
-    region.recordTail = SIDECAR_HEADER_BYTES;
+    region.indexTail = SIDECAR_HEADER_BYTES;
   }
 
   /** Removes all records of the region durably. Only then may its data be overwritten. */
@@ -232,30 +232,30 @@ export class RegionFiles {
    * the write fails, the next records overwrite them.
    */
   async writeRecords(region: Region, bytes: Uint8Array): Promise<void> {
-    await this.useSidecar(region, (file) => file.write(bytes, region.recordTail));
+    await this.useSidecar(region, (file) => file.write(bytes, region.indexTail));
   }
 
   /** Syncs the records of the last `writeRecords` and adds them to the valid part. */
   async keepRecords(region: Region, bytes: Uint8Array): Promise<void> {
     await this.useSidecar(region, (file) => file.datasync());
-    region.recordTail += bytes.length;
+    region.indexTail += bytes.length;
   }
 
-  /** Reads the segment record at `recordOffset`; undefined when it is damaged. */
-  async readRecord(region: Region, recordOffset: number): Promise<SegmentRecord | undefined> {
+  /** Reads the segment record at `indexOffset`; undefined when it is damaged. */
+  async readRecord(region: Region, indexOffset: number): Promise<SegmentRecord | undefined> {
     return this.useSidecar(region, async (file) => {
       let bytes = new Uint8Array(RECORD_READ_BYTES);
-      let readBytes = await file.read(bytes, recordOffset);
+      let readBytes = await file.read(bytes, indexOffset);
       const length = claimedLength(bytes.subarray(0, readBytes), 0);
       if (length === undefined || length > RECORD_MAX_BYTES) return undefined;
       if (length > readBytes) {
         bytes = new Uint8Array(length);
-        readBytes = await file.read(bytes, recordOffset);
+        readBytes = await file.read(bytes, indexOffset);
         if (readBytes < length) return undefined;
       }
       const seal = { salt: region.salt, crc32c: this.#crc32c };
-      const record = decodeRecord(bytes.subarray(0, length), seal);
-      return record?.kind === 'segment' ? record : undefined;
+      const indexRecord = decodeRecord(bytes.subarray(0, length), seal);
+      return indexRecord?.kind === 'segment' ? indexRecord : undefined;
     });
   }
 }

@@ -21,8 +21,8 @@ const RECORDS_MAX_COUNT = 512;
 export type SidecarSource = Pick<DiskFile, 'read' | 'size'>;
 
 export interface ScannedRecord {
-  readonly recordOffset: number;
-  readonly record: SidecarRecord;
+  readonly indexOffset: number;
+  readonly indexRecord: SidecarRecord;
 }
 
 /**
@@ -61,14 +61,14 @@ export async function* scanSidecar(
       // A record that does not end in this window is read again at the start of the next one.
       const isCut = at + (length ?? RECORD_MAX_BYTES) > bytes.length;
       if (isCut && !isLast && at > 0 && bytes.length - at < RECORD_MAX_BYTES) break;
-      const record =
+      const indexRecord =
         length === undefined || isCut
           ? undefined
           : decodeRecord(bytes.subarray(at, at + length), seal);
-      if (record && length !== undefined) {
+      if (indexRecord && length !== undefined) {
         if (isInDamage) damagedCount++;
         isInDamage = false;
-        records.push({ recordOffset: position + at, record });
+        records.push({ indexOffset: position + at, indexRecord });
         at += length;
         validEnd = position + at;
         if (records.length === RECORDS_MAX_COUNT) {

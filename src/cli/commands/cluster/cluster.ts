@@ -213,7 +213,7 @@ function leaderOf(view: ClusterView): MemberView | undefined {
   return view.members.find((member) => member.id === view.leaderId);
 }
 
-/** Why the answer may be out of date. */
+/** Why the response may be out of date. */
 function quorumText(members: readonly MemberView[]): string {
   const voters = members.filter((member) => member.role !== 'learner');
   const count = voters.filter((member) => member.reachable !== false).length;
@@ -221,7 +221,10 @@ function quorumText(members: readonly MemberView[]): string {
   return `no quorum: ${count} of ${plural(voters.length, 'voter')} reachable from here`;
 }
 
-/** Without a quorum no leader judges which members are up, so only the links of the peer that answers count. */
+/**
+ * Without a quorum no leader judges which members are up, so only the links of the peer that responds
+ * count.
+ */
 function stateOf(member: MemberView, { stale }: ClusterView): string {
   const isLost = stale && member.reachable === false && member.state !== 'down';
   return isLost ? 'unreachable' : member.state;

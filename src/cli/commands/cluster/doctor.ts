@@ -37,7 +37,7 @@ const TURN_COUNT = 16;
 
 /**
  * What is wrong comes first.
- * @throws unauthenticated, forbidden, and other errors of a peer that answers
+ * @throws unauthenticated, forbidden, and other errors of a peer that responds
  */
 async function gatherChecks(client: RingloadClient): Promise<readonly FoundCheck[]> {
   let view: ClusterView;
@@ -48,7 +48,7 @@ async function gatherChecks(client: RingloadClient): Promise<readonly FoundCheck
   }
   const [[checks, clock], ways] = await Promise.all([
     // The clock is read when the response arrives: a peer that is slow to reach must not count.
-    client.doctor().then((told) => [told, clockHere(told.atMs - Date.now())] as const),
+    client.doctor().then((reported) => [reported, clockHere(reported.atMs - Date.now())] as const),
     waysFromHere(client, view),
   ]);
   const found = [
@@ -151,8 +151,8 @@ function unansweredOf({ unanswered }: ClusterChecks, { members }: ClusterView): 
       version === undefined
         ? ['it is busy, or its version is older', 'see its log, or upgrade it']
         : ['it is busy', 'see its log, and the load of its host'];
-    const told = `did not check itself in time: ${text}`;
-    return [at(address, { level: 'note', subject: 'version', text: told, remedy })];
+    const reported = `did not check itself in time: ${text}`;
+    return [at(address, { level: 'note', subject: 'version', text: reported, remedy })];
   });
 }
 
@@ -177,7 +177,7 @@ export async function runDoctor(context: CliContext): Promise<number> {
   return isAnyWrong(checks) ? 1 : 0;
 }
 
-/** Answers of the cluster, by the names that their files get. */
+/** Responses of the cluster, by the names that their files get. */
 const DOCUMENTS: Readonly<Record<string, string>> = {
   'cluster.json': '/v1/cluster',
   'jobs.json': '/v1/jobs',
@@ -241,13 +241,13 @@ class Pack {
   }
 }
 
-/** @throws peer_unreachable, unauthenticated, forbidden … if no peer answers as it should */
+/** @throws peer_unreachable, unauthenticated, forbidden … if no peer responds as it should */
 async function gather(client: RingloadClient, pack: Pack): Promise<void> {
   const view = await client.cluster();
   await addChecks(client, pack);
   for (const [name, target] of Object.entries(DOCUMENTS)) {
-    const answer = await pack.try(name, () => client.document(target));
-    if (answer !== undefined) pack.add(name, jsonText(answer));
+    const response = await pack.try(name, () => client.document(target));
+    if (response !== undefined) pack.add(name, jsonText(response));
   }
   await addPeers(client, view, pack);
 }

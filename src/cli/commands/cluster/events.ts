@@ -10,7 +10,7 @@ import { discard, linesOf } from '../../../client/exchange.ts';
 
 const JOB = 'job';
 
-/** Ends by ^C, when stdout is closed, or with an error when no peer answers in time. */
+/** Ends by ^C, when stdout is closed, or with an error when no peer responds in time. */
 export async function runEvents(context: CliContext, input: CommandInput): Promise<number> {
   const after = input.integer('after', { min: 0, max: Number.MAX_SAFE_INTEGER });
   const isNewOnly = input.flag('new');
@@ -33,7 +33,7 @@ export async function runEvents(context: CliContext, input: CommandInput): Promi
 
 async function tellAll(
   { terminal, json }: CliContext,
-  events: AsyncIterable<ToldEvent>,
+  events: AsyncIterable<ReportedEvent>,
   isNewOnly: boolean,
 ): Promise<void> {
   let resetCount = 0;
@@ -57,17 +57,17 @@ function kindOf(input: CommandInput): string | undefined {
   throw invalidArgument(`--kind ${kind} does not fit the job '${input.argument(0)}'`);
 }
 
-function jsonOf({ number, kind, value }: ToldEvent): string {
+function jsonOf({ number, kind, value }: ReportedEvent): string {
   return JSON.stringify({ number, kind, ...value });
 }
 
 /** The event as a line for people. */
-export function lineOf(event: ToldEvent): string {
+export function lineOf(event: ReportedEvent): string {
   const { number, kind } = event;
   return printable(`${String(number).padEnd(6)}  ${kind.padEnd(6)}  ${wordsOf(event)}`);
 }
 
-function wordsOf({ kind, value }: ToldEvent): string {
+function wordsOf({ kind, value }: ReportedEvent): string {
   const { id, paths: _paths, ...rest } = value;
   const name = String(id);
   if (value['gone'] === true) return `${name} is gone`;
@@ -109,7 +109,7 @@ function textOf(value: unknown): string {
 // begins, so that none is left out; what arrives a second time is dropped.
 
 /** An event as a peer tells it. */
-export interface ToldEvent {
+export interface ReportedEvent {
   /** `reset`: not every change since the last event is known; all that there is follows. */
   readonly kind: string;
   readonly number: number;
@@ -123,19 +123,19 @@ export type EventSource = Pick<RingloadClient, 'openEvents' | 'brokenBody'>;
 /** Before the next stream, if the last one brought nothing. */
 const PAUSE_MS = 500;
 
-/** Ends only with an error: when no peer answers in time, or the client's signal is aborted. */
+/** Ends only with an error: when no peer responds in time, or the client's signal is aborted. */
 export async function* followEvents(
   source: EventSource,
   filter: EventFilter,
   after?: number,
-): AsyncGenerator<ToldEvent> {
+): AsyncGenerator<ReportedEvent> {
   const position = new Position(after);
   for (;;) {
     const { body, origin } = await source.openEvents(position.completeNumber, filter);
-    let isFruitful = false;
+    let hasProgressed = false;
     try {
       for await (const event of eventsIn(linesOf(body), position)) {
-        isFruitful = true;
+        hasProgressed = true;
         yield event;
       }
       throw new RingloadError('peer_unreachable', 'the peer has ended its stream of events');
@@ -145,7 +145,7 @@ export async function* followEvents(
     } finally {
       discard(body);
     }
-    if (!isFruitful) await delay(PAUSE_MS);
+    if (!hasProgressed) await delay(PAUSE_MS);
   }
 }
 
@@ -183,7 +183,7 @@ class Position {
 async function* eventsIn(
   lines: AsyncIterable<string>,
   position: Position,
-): AsyncGenerator<ToldEvent> {
+): AsyncGenerator<ReportedEvent> {
   let stateNumber: number | undefined;
   let fields = new Map<string, string>();
   for await (const line of lines) {
@@ -199,7 +199,7 @@ async function* eventsIn(
     const text = fields.get('data');
     fields = new Map();
     if (kind === undefined || text === undefined) continue;
-    const value = JSON.parse(text) as ToldEvent['value'];
+    const value = JSON.parse(text) as ReportedEvent['value'];
     if (kind === 'reset') {
       position.reset();
       stateNumber = number;

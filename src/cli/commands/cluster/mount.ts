@@ -28,11 +28,11 @@ export async function runMountChange(
 ): Promise<number> {
   const request = requestOf(input);
   const client = await context.connect();
-  const answer = await client.mounts[change](request);
-  const { mount, waitingFor } = answer;
+  const response = await client.mounts[change](request);
+  const { mount, waitingFor } = response;
   const list = await client.mounts.list();
   const nameOf = peerNames(await client.cluster());
-  await context.print(answer, () => [`${printable(mount.path)}  ${settingsText(mount)}`]);
+  await context.print(response, () => [`${printable(mount.path)}  ${settingsText(mount)}`]);
   tellLate(context, waitingFor, nameOf);
   const view = list.mounts.find(({ path }) => path === mount.path);
   for (const line of view ? troublesOf(view, nameOf) : []) context.terminal.message(line);
@@ -42,14 +42,14 @@ export async function runMountChange(
 export async function runMountRemove(context: CliContext, input: CommandInput): Promise<number> {
   const path = withoutSlash(respelled(input.argument(0)));
   const client = await context.connect();
-  const answer = await client.mounts.remove(path);
-  await context.print(answer, () => [
-    answer.removed
+  const response = await client.mounts.remove(path);
+  await context.print(response, () => [
+    response.removed
       ? `removed ${printable(path)}; what was cached of it is freed`
       : `the cluster has no mount ${printable(path)}`,
   ]);
   const nameOf = peerNames(await client.cluster());
-  tellLate(context, answer.waitingFor, nameOf);
+  tellLate(context, response.waitingFor, nameOf);
   const left = (await client.mounts.list()).mounts.find((mount) => mount.path === path);
   if (left) {
     const peers = left.peers.map(({ id }) => nameOf(id)).join(', ');

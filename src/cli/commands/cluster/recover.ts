@@ -73,11 +73,11 @@ async function confirm(context: CliContext): Promise<void> {
   context.terminal.error("This cannot be undone. Type 'yes' to recover the cluster:");
   const signal = context.interrupt();
   const lines = createInterface({ input: process.stdin, signal });
-  const answer = await lines[Symbol.asyncIterator]().next();
+  const response = await lines[Symbol.asyncIterator]().next();
   lines.close();
   process.stdin.destroy();
   signal.throwIfAborted();
-  if (answer.done !== true && answer.value.trim() === 'yes') return;
+  if (response.done !== true && response.value.trim() === 'yes') return;
   throw new RingloadError('conflict', 'not confirmed, so nothing has changed; scripts pass --yes');
 }
 

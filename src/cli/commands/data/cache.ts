@@ -7,7 +7,7 @@ import type {
   CheckReport,
   FreeReport,
 } from '../../../upkeep/reports/cache-report.ts';
-import type { RuleAnswer, RuleRequest } from '../../../client/answers.ts';
+import type { RuleAnswer, RuleRequest } from '../../../client/responses.ts';
 import type { RingloadClient } from '../../../client/client.ts';
 import { type CommandInput, withoutSlash } from '../../input.ts';
 import type { CliContext } from '../../context.ts';
@@ -52,10 +52,10 @@ export async function runJobFree(context: CliContext, input: CommandInput): Prom
     ]);
     return 0;
   }
-  const answer =
+  const response =
     operation === 'submit' ? await client.submitFree(path) : await client.stopFree(path);
-  await context.print(answer, () => [printable(answer.message)]);
-  return answer.success ? 0 : 1;
+  await context.print(response, () => [printable(response.message)]);
+  return response.success ? 0 : 1;
 }
 
 function freeLines(report: FreeReport, nameOf: NameOf): string[] {

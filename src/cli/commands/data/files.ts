@@ -6,7 +6,7 @@ import { invalidArgument, RingloadError, toRingloadError } from '../../../base/e
 import type { PeerId } from '../../../base/ids.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import type { FilePlacement } from '../../../http/contract/services.ts';
-import { ifNotFound } from '../../../client/answers.ts';
+import { ifNotFound } from '../../../client/responses.ts';
 import type { RingloadClient } from '../../../client/client.ts';
 import { type ByteRange, downloadFile, lastComponent, openContent } from '../../content.ts';
 import { type CommandInput, withoutSlash } from '../../input.ts';

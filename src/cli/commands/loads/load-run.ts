@@ -18,7 +18,7 @@ import {
   reportHeader,
   shortReport,
 } from '../../../load/job/report/report.ts';
-import { ifNotFound, type SubmitAnswer } from '../../../client/answers.ts';
+import { ifNotFound, type SubmitAnswer } from '../../../client/responses.ts';
 import type { RingloadClient } from '../../../client/client.ts';
 import { pause } from '../../../client/peer-caller.ts';
 import type { CliContext } from '../../context.ts';
@@ -69,20 +69,20 @@ export async function runOwnLoad(context: CliContext, request: LoadRequest): Pro
   warnOfList(context, request);
   const client = await context.connect();
   if (request.isPlan) return printPlan(context, client, request);
-  const answer = await submitAfterWait(context, client, request);
+  const response = await submitAfterWait(context, client, request);
   const path = printable(request.path);
-  if (answer.schedule) {
-    const { id, everyMs } = answer.schedule;
+  if (response.schedule) {
+    const { id, everyMs } = response.schedule;
     const hint = `'ringload job unschedule ${id}${context.peerFlag}' ends that`;
     context.terminal.message(`${path} is loaded every ${formatExactDuration(everyMs)}: ${hint}`);
   }
   if (!request.wait) {
-    await context.print({ path: request.path, ...answer }, () => [answer.jobId]);
+    await context.print({ path: request.path, ...response }, () => [response.jobId]);
     return 0;
   }
-  context.terminal.message(`${OUTCOME_WORDS[answer.outcome]} ${path}, job ${answer.jobId}`);
+  context.terminal.message(`${OUTCOME_WORDS[response.outcome]} ${path}, job ${response.jobId}`);
   const { waitMaxMs, hasDetails = false } = request;
-  return waitAndReport(context, client, answer.jobId, { waitMaxMs, mayBeShort: !hasDetails });
+  return waitAndReport(context, client, response.jobId, { waitMaxMs, mayBeShort: !hasDetails });
 }
 
 /** A submit needs the version of its index file. If the store announces a wait, it is sent once more. */
@@ -135,19 +135,19 @@ async function submit(
   client: RingloadClient,
   request: LoadRequest,
 ): Promise<number> {
-  const answer = await client.submit(request.submit);
+  const response = await client.submit(request.submit);
   const path = printable(request.path);
   if (context.json) {
-    if (!request.wait) await context.terminal.writeJson({ path: request.path, ...answer });
+    if (!request.wait) await context.terminal.writeJson({ path: request.path, ...response });
   } else {
     await context.terminal.writeLine(
-      answer.outcome === 'created'
-        ? `Load '${path}' is successfully submitted. JobId: ${answer.jobId}`
+      response.outcome === 'created'
+        ? `Load '${path}' is successfully submitted. JobId: ${response.jobId}`
         : `Load already running for path '${path}' `,
     );
   }
   if (!request.wait) return 0;
-  const exitCode = await waitAndReport(context, client, answer.jobId, {
+  const exitCode = await waitAndReport(context, client, response.jobId, {
     waitMaxMs: request.waitMaxMs,
   });
   return exitCode === 0 ? 0 : ALLUXIO_FAILURE_EXIT_CODE;

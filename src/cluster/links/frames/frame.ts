@@ -22,7 +22,7 @@ export type Frame =
   | { readonly kind: 'response'; readonly id: number; readonly payload?: unknown }
   | { readonly kind: 'error'; readonly id: number; readonly error: WireError }
   | { readonly kind: 'message'; readonly type: string; readonly payload?: unknown }
-  /** Sent by the dialler only; the other side answers with `pong`. */
+  /** Sent by the dialler only; the other side responds with `pong`. */
   | { readonly kind: 'ping'; readonly sequence: number }
   | { readonly kind: 'pong'; readonly sequence: number }
   /** The sender will start no more requests on this link. */

@@ -48,7 +48,7 @@ export interface WireEvents {
 export type SendUrgency =
   /** Limited by the send buffer. */
   | 'normal'
-  /** For answers and control frames; limited by twice the send buffer. */
+  /** For responses and control frames; limited by twice the send buffer. */
   | 'urgent';
 
 export interface Wire {
@@ -106,7 +106,7 @@ export interface Admission {
  * a long message cannot block heartbeats and heartbeats cannot block a long message.
  *
  * Invariant: unsent bytes <= 2 × (`sendBufferMaxBytes` + `messageMaxBytes`). The second half is
- * reserved for answers.
+ * reserved for responses.
  */
 export class SendBudget {
   readonly #limits: PeerLimits;

@@ -19,7 +19,7 @@ import { SendBudget, type SendUrgency, type Wire, type WireEnd, type WireEvents 
  */
 const PARTS_AHEAD_BYTES = 512 * 1024;
 
-/** How long the other side may take to answer a close frame. */
+/** How long the other side may take to respond to a close frame. */
 const CLOSE_TIMEOUT_MS = 500;
 
 /** Close codes of RFC 6455; codes above 4000 are Ringload's own. */
@@ -109,7 +109,7 @@ export class WsWire implements Wire {
     if (this.#ended) return;
     this.#ended = true;
     this.#longMessages.length = 0;
-    // Why: a silent peer does not answer a close frame, and behind a full buffer the frame would
+    // Why: a silent peer does not respond to a close frame, and behind a full buffer the frame would
     // not be sent.
     if (reason === 'silent' || reason === 'backlog') {
       this.#socket.terminate();

@@ -25,7 +25,7 @@ const HEADER = {
   cluster: 'x-ringload-cluster',
   target: 'x-ringload-target',
   nonce: 'x-ringload-nonce',
-  /** `known`: the caller can answer a challenge. */
+  /** `known`: the caller can respond to a challenge. */
   secret: 'x-ringload-secret',
   challenge: 'x-ringload-challenge',
   proof: 'x-ringload-proof',
@@ -43,10 +43,11 @@ export type HeaderValues = Readonly<Record<string, string>>;
 export interface UpgradeRequest {
   readonly hello: Hello;
   readonly nonce: string;
-  /** Whether the caller can answer a challenge. Peers of earlier versions do not say it. */
+  /** Whether the caller can respond to a challenge. Peers of earlier versions do not say it. */
   readonly knowsSecret?: boolean;
   /** Undefined in the first of the two upgrade requests. */
-  readonly answer: { readonly challenge: string; readonly proofs: readonly string[] } | undefined;
+  readonly challengeResponse:
+    { readonly challenge: string; readonly proofs: readonly string[] } | undefined;
 }
 
 /** The peer that sent the challenge. A proof made for it is valid for no other peer. */
@@ -66,7 +67,7 @@ export function upgradeRequestHeaders({
   hello,
   nonce,
   knowsSecret,
-  answer,
+  challengeResponse,
 }: UpgradeRequest): HeaderValues {
   return {
     [HEADER.purpose]: hello.purpose,
@@ -78,9 +79,12 @@ export function upgradeRequestHeaders({
     ...(knowsSecret === true && { [HEADER.secret]: SECRET_KNOWN }),
     ...(hello.clusterId === undefined ? {} : { [HEADER.cluster]: hello.clusterId }),
     ...(hello.targetId === undefined ? {} : { [HEADER.target]: hello.targetId }),
-    ...(answer === undefined
+    ...(challengeResponse === undefined
       ? {}
-      : { [HEADER.challenge]: answer.challenge, [HEADER.proof]: answer.proofs.join(' ') }),
+      : {
+          [HEADER.challenge]: challengeResponse.challenge,
+          [HEADER.proof]: challengeResponse.proofs.join(' '),
+        }),
   };
 }
 
@@ -108,7 +112,7 @@ export function readUpgradeRequest(headers: HeaderMap): UpgradeRequest | undefin
     },
     nonce,
     ...(headers[HEADER.secret] === SECRET_KNOWN && { knowsSecret: true }),
-    answer: challenge === undefined || !proofs ? undefined : { challenge, proofs },
+    challengeResponse: challenge === undefined || !proofs ? undefined : { challenge, proofs },
   };
 }
 

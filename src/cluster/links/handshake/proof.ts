@@ -137,7 +137,7 @@ export interface ChallengeBookOptions {
 /**
  * Issues and checks one-time challenges without storing them: each challenge carries its time of
  * issue and an authentication tag. Unauthenticated callers can request any number of challenges
- * without using memory here. Only challenges that were answered with a valid proof are stored,
+ * without using memory here. Only challenges that got a valid proof are stored,
  * until they expire.
  */
 export class ChallengeBook {

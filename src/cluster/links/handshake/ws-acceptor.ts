@@ -1,5 +1,5 @@
 /**
- * Accepts WebSocket upgrades from other peers. A refused caller gets a plain HTTP answer with the
+ * Accepts WebSocket upgrades from other peers. A refused caller gets a plain HTTP response with the
  * reason, and its socket is closed. Nothing is stored about a caller that has not proved itself.
  */
 import { type KeyObject, randomBytes } from 'node:crypto';
@@ -52,7 +52,7 @@ export class WsAcceptor {
   readonly #options: WsAcceptorOptions;
   readonly #challenges: ChallengeBook;
   readonly #webSockets: WebSocketServer;
-  /** Extra headers of the 101 answer that is being written. */
+  /** Extra headers of the 101 response that is being written. */
   readonly #welcomes = new WeakMap<IncomingMessage, HeaderValues>();
   readonly #detach = new Set<() => void>();
 
@@ -86,7 +86,7 @@ export class WsAcceptor {
     const onUpgrade = (request: IncomingMessage, socket: Duplex, head: Buffer): void => {
       if (this.handleUpgrade(request, socket, head)) return;
       // Why: without another listener nothing would ever close this socket.
-      if (server.listenerCount('upgrade') === 1) answer(socket, 404, {}, 'no such path');
+      if (server.listenerCount('upgrade') === 1) sendProblem(socket, 404, {}, 'no such path');
     };
     server.on('upgrade', onUpgrade);
     this.#detach.add(() => server.off('upgrade', onUpgrade));
@@ -145,18 +145,18 @@ export class WsAcceptor {
     return socket instanceof TLSSocket && (tls?.files.caFile === '' || socket.authorized);
   }
 
-  /** Returns undefined when the caller must first answer a challenge. */
+  /** Returns undefined when the caller must first respond to a challenge. */
   #authenticate({
     hello,
     nonce,
     knowsSecret,
-    answer: answered,
+    challengeResponse,
   }: UpgradeRequest): Proved | RefusalReason | undefined {
     const { secrets, isSecretOptional, self, clusterId } = this.#options;
-    const hasNoSecret = knowsSecret !== true && !answered;
+    const hasNoSecret = knowsSecret !== true && !challengeResponse;
     if (secrets.length === 0 || (isSecretOptional && hasNoSecret)) return { secret: undefined };
-    if (!answered) return undefined;
-    const { challenge, proofs } = answered;
+    if (!challengeResponse) return undefined;
+    const { challenge, proofs } = challengeResponse;
     const state = this.#challenges.check(challenge);
     if (state !== 'valid') return state === 'used' ? 'replayed' : 'challenge_expired';
     const said = { hello, nonce, challenge, acceptorId: self.id };
@@ -179,7 +179,7 @@ export class WsAcceptor {
       'www-authenticate': 'Ringload-HMAC-SHA256',
       ...challengeHeaders({ ...challenged, clusterId: cluster }),
     };
-    answer(socket, 401, headers, 'prove that you know the secret of the cluster');
+    sendProblem(socket, 401, headers, 'prove that you know the secret of the cluster');
   }
 
   #welcome(
@@ -211,11 +211,11 @@ function offeredProtocols(request: IncomingMessage): readonly string[] {
 
 function refuse(socket: Duplex, reason: RefusalReason): void {
   const { httpStatus, meaning } = REFUSALS[reason];
-  answer(socket, httpStatus, { [REFUSED_HEADER]: reason }, meaning);
+  sendProblem(socket, httpStatus, { [REFUSED_HEADER]: reason }, meaning);
 }
 
-/** Sends a complete HTTP answer with problem details, then closes the socket. */
-function answer(socket: Duplex, status: number, headers: HeaderValues, detail: string): void {
+/** Sends a complete HTTP response with problem details, then closes the socket. */
+function sendProblem(socket: Duplex, status: number, headers: HeaderValues, detail: string): void {
   const title = STATUS_CODES[status] ?? 'Error';
   const body = JSON.stringify({ type: 'about:blank', title, status, detail });
   const lines = [

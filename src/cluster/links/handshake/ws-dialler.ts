@@ -1,6 +1,6 @@
 /**
- * Dials peers: sends one or two upgrade requests, checks the answers, and reports every failure as
- * one of two errors. `peer_refused` means that a peer refused this one, or that the answer did not
+ * Dials peers: sends one or two upgrade requests, checks the responses, and reports every failure as
+ * one of two errors. `peer_refused` means that a peer refused this one, or that the response did not
  * come from the expected kind of peer; every other failure is `peer_unreachable`.
  */
 import { randomBytes, type KeyObject } from 'node:crypto';
@@ -50,7 +50,7 @@ const BROKEN: ReadonlySet<string> = new Set(['ECONNRESET', 'EPIPE', 'ETIMEDOUT',
 export class WsDialler implements Dialler {
   readonly #options: WsDiallerOptions;
   /** Links that run without TLS, as far as they are logged. */
-  readonly #told = new Set<string>();
+  readonly #reported = new Set<string>();
 
   constructor(options: WsDiallerOptions) {
     this.#options = options;
@@ -66,8 +66,8 @@ export class WsDialler implements Dialler {
 
   #tellPlain(address: string, reason: string): void {
     const name = `${address} ${reason}`;
-    if (this.#told.has(name)) return;
-    this.#told.add(name);
+    if (this.#reported.has(name)) return;
+    this.#reported.add(name);
     this.#options.logger.warn('connecting to a peer without TLS', { address, reason });
   }
 }
@@ -107,7 +107,10 @@ class DialAttempt implements Dial {
   start(): void {
     const { hello } = this.#request;
     const knowsSecret = this.#options.secrets.length > 0;
-    this.#upgrade({ hello, nonce: this.#nonce, knowsSecret, answer: undefined }, undefined);
+    this.#upgrade(
+      { hello, nonce: this.#nonce, knowsSecret, challengeResponse: undefined },
+      undefined,
+    );
   }
 
   abort(): void {
@@ -125,7 +128,7 @@ class DialAttempt implements Dial {
       if (!welcomed) this.#refuse('not_a_peer');
     });
     socket.on('unexpected-response', (_request, response) => {
-      this.#answered(response, transcript);
+      this.#onResponse(response, transcript);
       socket.terminate();
     });
     socket.on('error', (error) => {
@@ -170,9 +173,9 @@ class DialAttempt implements Dial {
   }
 
   /**
-   * Handles any answer but 101: a challenge, a refusal, or an answer from another kind of server.
+   * Handles any response but 101: a challenge, a refusal, or a response from another kind of server.
    */
-  #answered(response: IncomingMessage, transcript: Transcript | undefined): void {
+  #onResponse(response: IncomingMessage, transcript: Transcript | undefined): void {
     const challenged = readChallenge(response.headers);
     const reason = response.headers[REFUSED_HEADER];
     if (response.statusCode === 401 && challenged && !transcript) this.#prove(challenged);
@@ -192,8 +195,11 @@ class DialAttempt implements Dial {
     else {
       const transcript = { hello, nonce: this.#nonce, challenge, acceptorId, clusterId };
       const proofs = secrets.map((secret) => diallerProof(secret, transcript));
-      const answer = { challenge, proofs };
-      this.#upgrade({ hello, nonce: this.#nonce, knowsSecret: true, answer }, transcript);
+      const challengeResponse = { challenge, proofs };
+      this.#upgrade(
+        { hello, nonce: this.#nonce, knowsSecret: true, challengeResponse },
+        transcript,
+      );
     }
   }
 

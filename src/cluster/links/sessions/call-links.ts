@@ -72,7 +72,7 @@ export class CallLinks {
     for (const abort of [...this.#aborts]) abort();
   }
 
-  /** Dials `address` and opens a link to the peer that answers, within `deadlineMs`. */
+  /** Dials `address` and opens a link to the peer that responds, within `deadlineMs`. */
   #open(address: string, deadlineMs: number, reach: Reach): Promise<LinkSession> {
     const { clock, counters, dialler, hello, startSession } = this.#options;
     counters.dials++;
@@ -114,7 +114,7 @@ export class CallLinks {
   }
 }
 
-/** The called peer may answer the request; it may not send requests or messages. */
+/** The called peer may respond to the request; it may not send requests or messages. */
 const CALLER: Omit<SessionRole, 'dialNumber'> = {
   purpose: 'call',
   dialledBySelf: true,

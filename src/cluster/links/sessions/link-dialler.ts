@@ -24,7 +24,7 @@ export interface LinkDiallerOptions extends Pick<SessionContext, 'clock' | 'limi
   readonly dialler: Dialler;
   /** Creates the first message of a dial; each dial gets its own number. */
   readonly hello: (to: PeerId) => Hello;
-  /** Called when a peer answered. Opens the link, or returns the reason for a refusal. */
+  /** Called when a peer responded. Opens the link, or returns the reason for a refusal. */
   readonly open: (
     slot: PeerSlot,
     remote: RemotePeer,

@@ -1,8 +1,8 @@
 /**
- * One link from its handshake to its end: requests with deadlines, answers, messages, pings, and an
+ * One link from its handshake to its end: requests with deadlines, responses, messages, pings, and an
  * orderly end. Knows neither sockets nor other links.
  *
- * Invariant: every sent request settles exactly once: by its answer, its deadline, or the end of
+ * Invariant: every sent request settles exactly once: by its response, its deadline, or the end of
  * the link. Both tables of open requests are bounded.
  */
 import type { Timer } from '../../../base/clock.ts';
@@ -154,13 +154,13 @@ export class LinkSession {
   }
 
   /**
-   * Sends a ping if the link was idle lately. Only the dialler pings; the answer proves the link
+   * Sends a ping if the link was idle lately. Only the dialler pings; the response proves the link
    * for both sides.
    */
   ping(): void {
     if (this.#ended || !this.dialledBySelf) return;
     const nowMs = this.#context.clock.nowMs();
-    if (this.#isLively(nowMs) && ++this.#pingsSpared < PINGS_SPARED_MAX) return;
+    if (this.#isActive(nowMs) && ++this.#pingsSpared < PINGS_SPARED_MAX) return;
     this.#pingsSpared = 0;
     const sequence = ++this.#pingSequence;
     this.#ping = { sequence, sentMs: nowMs };
@@ -168,7 +168,7 @@ export class LinkSession {
   }
 
   /** Whether frames have passed in both directions within the last ping interval. */
-  #isLively(nowMs: number): boolean {
+  #isActive(nowMs: number): boolean {
     const sinceMs = nowMs - this.#context.limits.pingIntervalMs;
     return this.#lastHeardMs > sinceMs && this.#lastSentMs > sinceMs;
   }
@@ -266,7 +266,7 @@ export class LinkSession {
 
   #receiveRequest(id: number, type: string, payload: unknown): void {
     const { counters, limits, requestHandlers } = this.#context;
-    // Why: an error answer would settle the first request with the same id.
+    // Why: an error response would settle the first request with the same id.
     if (this.#handling.has(id)) {
       counters.duplicateRequests++;
       return;
@@ -274,14 +274,14 @@ export class LinkSession {
     counters.requestsReceived++;
     if (this.#handling.size >= limits.inboundRequestsMax) {
       counters.requestsShed++;
-      this.#answerError(
+      this.#respondWithError(
         id,
         new RingloadError('overloaded', `${this.#handling.size} requests of this link are open`),
       );
       return;
     }
     if (!this.#options.mayRequest(type)) {
-      this.#answerError(
+      this.#respondWithError(
         id,
         new RingloadError('forbidden', `request ${type} is not open to this caller`),
       );
@@ -289,7 +289,7 @@ export class LinkSession {
     }
     const handler = requestHandlers.get(type);
     if (!handler) {
-      this.#answerError(id, noHandler(type));
+      this.#respondWithError(id, noHandler(type));
       return;
     }
     this.#handling.add(id);
@@ -303,20 +303,20 @@ export class LinkSession {
     payload: unknown,
   ): Promise<void> {
     try {
-      const answer = await handler(this.remote.id, payload);
-      this.#sendUrgent({ kind: 'response', id, payload: answer });
+      const response = await handler(this.remote.id, payload);
+      this.#sendUrgent({ kind: 'response', id, payload: response });
     } catch (error) {
       if (!(error instanceof RingloadError)) {
         this.#context.onHandlerFault(this.remote.id, type, error);
       }
-      this.#answerError(id, error);
+      this.#respondWithError(id, error);
     } finally {
       this.#handling.delete(id);
       this.#closeWhenDone();
     }
   }
 
-  #answerError(id: number, thrown: unknown): void {
+  #respondWithError(id: number, thrown: unknown): void {
     const error = toWireError(thrown);
     try {
       const message = error.message.slice(0, ERROR_MESSAGE_MAX_CHARS);

@@ -47,8 +47,8 @@ export class RaftLink implements RaftTransport {
     this.#options = options;
     options.calls.raft.handle((frame: Partial<Record<keyof RaftFrame, unknown>> | null, from) => {
       if (typeof frame?.from !== 'number' || typeof frame.message !== 'string') return;
-      const toldMs = typeof frame.delayMs === 'number' ? frame.delayMs : 0;
-      const delayMs = Math.max(toldMs, options.ownDelayMs?.() ?? 0);
+      const reportedMs = typeof frame.delayMs === 'number' ? frame.delayMs : 0;
+      const delayMs = Math.max(reportedMs, options.ownDelayMs?.() ?? 0);
       if (delayMs > 0) {
         this.#consensus?.expectDelay(asRaftId(frame.from), delayMs);
         options.onDelayExpected?.(from, delayMs);
@@ -120,7 +120,7 @@ export interface SnapshotLinkOptions {
  * state. As in the Raft paper (Ongaro and Ousterhout 2014, section 7, InstallSnapshot) each piece has
  * its offset, and the last one is marked.
  *
- * The receiver answers how much of the snapshot it has. It keeps an unfinished snapshot for a minute,
+ * The receiver tells how much of the snapshot it has. It keeps an unfinished snapshot for a minute,
  * so a transfer that failed goes on where it ended as soon as Raft sends the snapshot again.
  */
 export class SnapshotLink {
@@ -207,7 +207,7 @@ export class SnapshotLink {
   #take(peer: PeerId, { from, snapshot, offset, text, message }: SnapshotPiece): { next: number } {
     if (this.#isClosed) throw new RingloadError('peer_unreachable', 'this peer is closing');
     const next = this.#unfinished.add(`${peer} ${snapshot}`, offset, text);
-    // Why the text is kept after the last piece: if this answer is lost, the piece comes again.
+    // Why the text is kept after the last piece: if this response is lost, the piece comes again.
     const isComplete = message !== undefined && next === offset + text.length;
     if (isComplete) this.#options.receive(peer, from, message, this.#unfinished.text());
     return { next };

@@ -1,8 +1,8 @@
 /**
  * How a peer without a cluster gets into one. It looks at all addresses that it knows, again and again:
  *
- * - When a member answers, this peer asks it for admission.
- * - When enough empty peers answer, one of them founds a cluster, by the rules of `founding.ts`.
+ * - When a member responds, this peer asks it for admission.
+ * - When enough empty peers respond, one of them founds a cluster, by the rules of `founding.ts`.
  *
  * All that this peer promises is durable before another peer hears of it, and written in turn.
  */
@@ -22,17 +22,17 @@ import {
   nextStep,
   supportersOf,
   type Founding,
-  type Outlook,
+  type FoundingView,
   type Proposal,
 } from './founding.ts';
-import { isLastingRefusal, Lookout, describeWait } from './lookout.ts';
+import { isLastingRefusal, Prober, describeWait } from './prober.ts';
 import { FOUNDER_RAFT_ID } from '../membership.ts';
 
 export interface EntranceOptions {
   readonly calls: PeerCalls;
   /** `host:port` of the peers that found or have founded the cluster; may name this peer. */
   readonly addresses: readonly string[];
-  /** As in {@link Outlook}. */
+  /** As in {@link FoundingView}. */
   readonly expect: number;
   readonly announcement: Announcement;
   /** What this peer agreed to in an earlier start. */
@@ -60,7 +60,7 @@ const PATIENCE_MS = 3000;
 
 export class Entrance {
   readonly #options: EntranceOptions;
-  readonly #lookout: Lookout;
+  readonly #prober: Prober;
   /** What the log already has. */
   readonly #said = new Set<string>();
   #wait: { readonly text: string; readonly sinceMs: number } | undefined;
@@ -75,20 +75,20 @@ export class Entrance {
   constructor(options: EntranceOptions) {
     this.#options = options;
     this.#agreed = options.agreed;
-    this.#lookout = new Lookout({
+    this.#prober = new Prober({
       calls: options.calls,
       ownAddress: options.announcement.address,
       clock: options.clock,
       random: options.random,
       proposal: () => this.#proposal(),
-      onLook: () => {
+      onProbe: () => {
         this.#wake();
       },
     });
   }
 
-  /** Answers a peer that looks at this one. Resolves when what the answer says is durable. */
-  answer(proposal: Proposal | null): Promise<MeetReply> {
+  /** Responds to a peer that probes this one. Resolves when what the response says is durable. */
+  respond(proposal: Proposal | null): Promise<MeetReply> {
     return this.#inTurn(async () => {
       if (this.#isMember) return { isMember: true };
       const { id } = this.#options.announcement;
@@ -98,8 +98,8 @@ export class Entrance {
   }
 
   /** Adds addresses at which members of a cluster are said to be. */
-  lookAt(addresses: readonly string[]): void {
-    for (const address of addresses) this.#lookout.watch(address);
+  probe(addresses: readonly string[]): void {
+    for (const address of addresses) this.#prober.watch(address);
   }
 
   /**
@@ -113,7 +113,7 @@ export class Entrance {
     };
     signal.addEventListener('abort', stop, { once: true });
     try {
-      this.lookAt(addresses);
+      this.probe(addresses);
       for (;;) {
         const news = new Promise<void>((resolve) => {
           this.#wake = resolve;
@@ -126,13 +126,13 @@ export class Entrance {
       }
     } finally {
       signal.removeEventListener('abort', stop);
-      this.#lookout.close();
+      this.#prober.close();
     }
   }
 
   async #step(): Promise<JoinReply | undefined> {
-    const outlook = this.#outlook();
-    switch (nextStep(outlook)) {
+    const view = this.#view();
+    switch (nextStep(view)) {
       case 'join':
         return this.#join();
       case 'propose':
@@ -141,7 +141,7 @@ export class Entrance {
       case 'found':
         return this.#inTurn(() => this.#found());
       case 'wait':
-        this.#checkRefusals(outlook);
+        this.#checkRefusals(view);
         return undefined;
     }
   }
@@ -150,26 +150,26 @@ export class Entrance {
    * Gives up when peers refuse this one for good. Why not at the first of several: the one that refuses
    * may be the one with the wrong settings, and the others found a cluster without it.
    */
-  #checkRefusals({ expect, sights }: Outlook): void {
-    if (!this.#lookout.hasSeenAll) return;
-    const others = sights.filter(({ kind }) => kind !== 'self');
-    const refused = others.flatMap((sight) => (sight.kind === 'refused' ? [sight.error] : []));
+  #checkRefusals({ expect, probeResults }: FoundingView): void {
+    if (!this.#prober.hasSeenAll) return;
+    const others = probeResults.filter(({ kind }) => kind !== 'self');
+    const refused = others.flatMap((result) => (result.kind === 'refused' ? [result.error] : []));
     const [first] = refused;
     if (first && (expect === 0 || refused.length === others.length)) throw first;
   }
 
-  #outlook(): Outlook {
+  #view(): FoundingView {
     const { addresses, announcement, expect, clock } = this.#options;
     const named = new Set(addresses);
-    const sights = [...this.#lookout.sights].flatMap(([address, sight]) =>
-      named.has(address) || sight.kind === 'member' ? [sight] : [],
+    const probeResults = [...this.#prober.probeResults].flatMap(([address, result]) =>
+      named.has(address) || result.kind === 'member' ? [result] : [],
     );
     const self = announcement.id;
     const nowMs = clock.nowMs();
-    if (emptyPeers({ self, sights }).length < expect) this.#enoughSinceMs = undefined;
+    if (emptyPeers({ self, probeResults }).length < expect) this.#enoughSinceMs = undefined;
     else this.#enoughSinceMs ??= nowMs;
     const waitedMs = nowMs - (this.#enoughSinceMs ?? nowMs);
-    return { self, agreed: this.#agreed, expect, sights, waitedMs };
+    return { self, agreed: this.#agreed, expect, probeResults, waitedMs };
   }
 
   async #propose(): Promise<void> {
@@ -183,7 +183,7 @@ export class Entrance {
     const { announcement, logger } = this.#options;
     if (this.#agreed?.founder !== announcement.id) return undefined;
     const { clusterId } = this.#agreed;
-    const peers = supportersOf(this.#agreed, this.#outlook());
+    const peers = supportersOf(this.#agreed, this.#view());
     await this.#settle({ clusterId, raftId: FOUNDER_RAFT_ID, members: [] });
     logger.info('founded a cluster', { cluster: clusterId, peers: peers.length });
     return { clusterId, raftId: FOUNDER_RAFT_ID, members: [] };
@@ -195,7 +195,7 @@ export class Entrance {
    */
   async #join(): Promise<JoinReply | undefined> {
     const { calls, announcement, clock, random, signal } = this.#options;
-    for (const [address, { kind }] of this.#lookout.sights) {
+    for (const [address, { kind }] of this.#prober.probeResults) {
       if (kind !== 'member') continue;
       try {
         const entry = await calls.join.askAt(address, announcement);
@@ -238,13 +238,13 @@ export class Entrance {
   #proposal(): Proposal | null {
     const founding = this.#agreed;
     if (founding?.founder !== this.#options.announcement.id) return null;
-    return { founding, agreedBy: supportersOf(founding, this.#outlook()) };
+    return { founding, agreedBy: supportersOf(founding, this.#view()) };
   }
 
   #sayWait(): void {
     const { logger, onWait, announcement, clock } = this.#options;
-    if (!this.#lookout.hasSeenAll) return;
-    const text = describeWait(this.#outlook(), this.#lookout.sights, {
+    if (!this.#prober.hasSeenAll) return;
+    const text = describeWait(this.#view(), this.#prober.probeResults, {
       notAdmitted: this.#notAdmitted,
       ownAddress: announcement.address,
     });

@@ -19,7 +19,7 @@ export interface Proposal {
 }
 
 /**
- * The founding that a peer agrees to after a proposal. It has to be durable before the peer answers.
+ * The founding that a peer agrees to after a proposal. It has to be durable before the peer responds.
  *
  * A peer leaves a founding only when the founder has left it too, and thus never founds that cluster. A
  * founder leaves its own founding for that of a lower id.
@@ -35,8 +35,8 @@ export function agreementAfter(
   return isFree ? founding : agreed;
 }
 
-/** What a peer sees at one address. */
-export type Sight =
+/** What a probe finds at one address. */
+export type ProbeResult =
   | { readonly kind: 'self' }
   | { readonly kind: 'empty'; readonly id: PeerId; readonly agreed: Founding | undefined }
   | { readonly kind: 'member' }
@@ -46,53 +46,56 @@ export type Sight =
   /** A peer that refuses this one until a person changes some setting. */
   | { readonly kind: 'refused'; readonly error: RingloadError };
 
-export interface Outlook {
+export interface FoundingView {
   readonly self: PeerId;
   /** The founding that this peer has agreed to. */
   readonly agreed: Founding | undefined;
   /** Peers that found a cluster together, at least a majority of the addresses; 0: never. */
   readonly expect: number;
-  /** One sight for each address of the configuration that has been asked. */
-  readonly sights: readonly Sight[];
+  /** One result for each address of the configuration that has been asked. */
+  readonly probeResults: readonly ProbeResult[];
   /** Milliseconds for which enough empty peers have been seen. */
   readonly waitedMs: number;
 }
 
 /** Time that a peer leaves to each peer with a lower id to propose a founding. */
-const COURTESY_MS = 2000;
+const PROPOSAL_DELAY_MS = 2000;
 
 /** `propose`: agree to a founding of one's own. `found`: enough peers have agreed to it. */
-export function nextStep(outlook: Outlook): 'join' | 'propose' | 'found' | 'wait' {
-  const { self, agreed, expect, sights, waitedMs } = outlook;
-  if (sights.some(({ kind }) => kind === 'member')) return 'join';
-  if (!canFound(outlook)) return 'wait';
+export function nextStep(view: FoundingView): 'join' | 'propose' | 'found' | 'wait' {
+  const { self, agreed, expect, probeResults, waitedMs } = view;
+  if (probeResults.some(({ kind }) => kind === 'member')) return 'join';
+  if (!canFound(view)) return 'wait';
   if (agreed) {
     const isMine = agreed.founder === self;
-    return isMine && supportersOf(agreed, outlook).length >= expect ? 'found' : 'wait';
+    return isMine && supportersOf(agreed, view).length >= expect ? 'found' : 'wait';
   }
-  const seen = emptyPeers(outlook);
+  const seen = emptyPeers(view);
   const lowerCount = seen.filter((id) => id < self).length;
-  return seen.length >= expect && waitedMs >= lowerCount * COURTESY_MS ? 'propose' : 'wait';
+  return seen.length >= expect && waitedMs >= lowerCount * PROPOSAL_DELAY_MS ? 'propose' : 'wait';
 }
 
 /** Only peers that the configuration names found a cluster, so that any two majorities of them meet. */
-function canFound({ expect, sights }: Outlook): boolean {
-  return expect > 0 && sights.some(({ kind }) => kind === 'self');
+function canFound({ expect, probeResults }: FoundingView): boolean {
+  return expect > 0 && probeResults.some(({ kind }) => kind === 'self');
 }
 
 /** The empty peers that this peer sees, itself included. */
-export function emptyPeers({ self, sights }: Pick<Outlook, 'self' | 'sights'>): PeerId[] {
-  const ids = sights.map((sight) => (sight.kind === 'empty' ? sight.id : self));
+export function emptyPeers({
+  self,
+  probeResults,
+}: Pick<FoundingView, 'self' | 'probeResults'>): PeerId[] {
+  const ids = probeResults.map((result) => (result.kind === 'empty' ? result.id : self));
   return [...new Set([self, ...ids])];
 }
 
 /** Peers that have agreed to the founding of this peer, itself included. */
 export function supportersOf(
   { clusterId }: Founding,
-  { self, sights }: Pick<Outlook, 'self' | 'sights'>,
+  { self, probeResults }: Pick<FoundingView, 'self' | 'probeResults'>,
 ): PeerId[] {
-  const ids = sights.flatMap((sight) =>
-    sight.kind === 'empty' && sight.agreed?.clusterId === clusterId ? [sight.id] : [],
+  const ids = probeResults.flatMap((result) =>
+    result.kind === 'empty' && result.agreed?.clusterId === clusterId ? [result.id] : [],
   );
   return [...new Set([self, ...ids])];
 }

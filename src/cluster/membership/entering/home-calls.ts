@@ -11,7 +11,7 @@ import type { Home, PeerCalls } from '../peer-calls.ts';
 
 const CALL_EVERY_MS = 1000;
 /** The peer looks at every address that it is told, and a joiner is called like a lost peer. */
-const TOLD_MAX_COUNT = 5;
+const REPORTED_MAX_COUNT = 5;
 const MEMBER_MAX_COUNT = 100;
 
 export interface HomeCallsOptions {
@@ -45,7 +45,7 @@ export class HomeCalls {
     const strays = members.filter(({ id }) => isStray(network, id));
     if (strays.length === 0) return;
     const rest = members.filter((member) => !strays.includes(member));
-    const addresses = [own, ...rest.map(({ address }) => address)].slice(0, TOLD_MAX_COUNT);
+    const addresses = [own, ...rest.map(({ address }) => address)].slice(0, REPORTED_MAX_COUNT);
     const home: Home = { clusterId, addresses };
     await Promise.all(
       strays.map(({ address }) =>

@@ -14,7 +14,7 @@ import type { PeerAddress } from '../../peer-network.ts';
 import { forceOut } from '../leaving.ts';
 import type { PeerCalls } from '../peer-calls.ts';
 
-const LOOK_EVERY_MS = 1000;
+const PROBE_INTERVAL_MS = 1000;
 const REMOVE_DEADLINE_MS = 5000;
 /** The leader judges no member that never announced itself; after this time such a member is given up. */
 const JOINING_MAX_MS = 30_000;
@@ -43,14 +43,15 @@ export class Replacement {
     this.#replaced = members
       .filter(({ id, address }) => id !== self.id && address === self.address)
       .map(({ id }) => id);
-    if (this.#replaced.length > 0) this.#timer = repeat(clock, LOOK_EVERY_MS, () => this.#look());
+    if (this.#replaced.length > 0)
+      this.#timer = repeat(clock, PROBE_INTERVAL_MS, () => this.#probe());
   }
 
   close(): void {
     this.#timer?.cancel();
   }
 
-  async #look(): Promise<void> {
+  async #probe(): Promise<void> {
     const { self, state, logger } = this.#options;
     const { members } = state();
     this.#replaced = this.#replaced.filter((id) => {

@@ -182,7 +182,7 @@ export class LeaderDuties {
     const lost = draining.filter(
       ({ id }) => this.#judge.silenceMs(id, heard.get(id), nowMs) >= limits.downAfterMs,
     );
-    if (lost.length === 0 && !(await this.#placement.look())) return;
+    if (lost.length === 0 && !(await this.#placement.check())) return;
     for (const { id } of lost.length > 0 ? lost : draining) {
       if (id === self) continue;
       logger.info('member drained', { member: id });
@@ -222,7 +222,7 @@ export class LeaderDuties {
   }
 
   async #checkPlacement(): Promise<void> {
-    if (!this.#placement.wasInOrder()) await this.#placement.look();
+    if (!this.#placement.wasInOrder()) await this.#placement.check();
   }
 
   /**

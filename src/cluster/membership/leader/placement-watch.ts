@@ -2,8 +2,8 @@
  * Whether placement is in order: every segment lies on the peers that own it under the current ring, and
  * repair has nothing left to do.
  *
- * The leader asks each member whether its repair is idle. The answers do not come at the same moment, and
- * a peer can hand work to another one that has answered already, so one round of answers proves nothing.
+ * The leader asks each member whether its repair is idle. The responses do not come at the same moment, and
+ * a peer can hand work to another one that has responded already, so one round of responses proves nothing.
  * Two rounds in a row prove it, when every member was idle in both and received no work in between.
  *
  * In a large cluster the rounds run in the background, with pauses that grow with the cluster: the
@@ -28,7 +28,7 @@ export interface PlacementWatchOptions {
 
 export class PlacementWatch {
   readonly #options: PlacementWatchOptions;
-  /** Summary of the last round of answers; undefined when some member was not idle. */
+  /** Summary of the last round of responses; undefined when some member was not idle. */
   #quiet: string | undefined;
   /** Epoch and start generations of the members when placement was last found in order. */
   #inOrder: string | undefined;
@@ -36,7 +36,7 @@ export class PlacementWatch {
   #stateInOrder: ClusterState | undefined;
   /** Infinite while a round runs in the background. */
   #nextRoundMs = 0;
-  /** The last round in the background has proved the order, and `look` has not said so yet. */
+  /** The last round in the background has proved the order, and `check` has not said so yet. */
   #isProved = false;
   #disturbedCount = 0;
 
@@ -66,7 +66,7 @@ export class PlacementWatch {
   }
 
   /** Asks all members. True when the last two rounds prove that placement is in order. */
-  async look(): Promise<boolean> {
+  async check(): Promise<boolean> {
     const { clock } = this.#options;
     const state = this.#options.state();
     if (state.members.size <= FAN_OUT) return this.#round(state);
@@ -93,7 +93,7 @@ export class PlacementWatch {
     return true;
   }
 
-  /** Summary of the answers; undefined when some member is not idle or does not answer. */
+  /** Summary of the responses; undefined when some member is not idle or does not respond. */
   async #askAll(state: ClusterState): Promise<string | undefined> {
     const { members, epoch } = state;
     if (needsFormerOwners(state)) return undefined;

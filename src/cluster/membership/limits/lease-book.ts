@@ -12,12 +12,12 @@
 import type { PeerId, Term } from '../../../base/ids.ts';
 
 export const LEASE_MS = 1000;
-/** A member ignores an answer that takes longer. */
+/** A member ignores a response that takes longer. */
 export const LEASE_DEADLINE_MS = 500;
 /** A member notices within this time that its lease has run out. */
 export const LEASE_SLACK_MS = 250;
 /**
- * A request tells the leader for how long the sender may go on if no answer reaches it. After this
+ * A request tells the leader for how long the sender may go on if no response reaches it. After this
  * time the leader counts the sender as silent, and leases that were given to others without regard
  * to its share have run out.
  */
@@ -36,7 +36,7 @@ export interface LeaseRequest {
   readonly demandBps: number;
   /** The rate that it may use now. */
   readonly heldBps: number;
-  /** The highest rate that it may use within {@link LEASE_FORESIGHT_MS} if no answer reaches it. */
+  /** The highest rate that it may use within {@link LEASE_FORESIGHT_MS} if no response reaches it. */
   readonly unansweredBps: number;
   /** The last lease that it received. */
   readonly last?: LeaseId;
@@ -112,7 +112,7 @@ export class LeaseBook {
         ? Math.min(request.heldBps, shareBps)
         : Math.max(0, Math.min(fairBps, this.#limitBps - othersBps));
     const untilMs = nowMs + LEASE_MS + LEASE_SLACK_MS;
-    // The answer may be lost: then the member goes on with the rate that it announced for this
+    // The response may be lost: then the member goes on with the rate that it announced for this
     // case.
     holder.given.push({ number: this.#nextNumber++, rateBps: request.unansweredBps, untilMs });
     const number = this.#nextNumber++;

@@ -23,7 +23,7 @@ import type { Consensus } from '../../../raft/consensus.ts';
 import type { PeerCalls } from '../peer-calls.ts';
 
 /** How often the rate is updated. Must not be longer than the delay that `LeaseBook` allows for. */
-const LOOK_MS = 200;
+const CHECK_INTERVAL_MS = 200;
 const RENEW_MS = 400;
 /** A peer requests its used rate times this factor, so that its use can grow. */
 const DEMAND_HEADROOM = 1.5;
@@ -65,15 +65,15 @@ export class BandwidthLeases {
     this.#holder = new LeaseHolder(options.clock.nowMs(), LEASE_MS);
     if (clusterBandwidthBps === 0) return;
     options.calls.bandwidthLease.handle((request, from) => this.#grant(from, request));
-    this.#look();
-    this.#timer = repeat(options.clock, LOOK_MS, () => this.#look());
+    this.#check();
+    this.#timer = repeat(options.clock, CHECK_INTERVAL_MS, () => this.#check());
   }
 
   close(): void {
     this.#timer?.cancel();
   }
 
-  #look(): void {
+  #check(): void {
     const { clock } = this.#options;
     this.#applyRate();
     if (!this.#isAsking && clock.nowMs() - this.#askedMs >= RENEW_MS) void this.#renew();
@@ -88,7 +88,7 @@ export class BandwidthLeases {
     this.#options.bandwidth.setUfsRate(Math.min(this.#ownBps, this.#rateBps()));
   }
 
-  /** Requests a new lease. If there is no answer, the current lease stays in force. */
+  /** Requests a new lease. If there is no response, the current lease stays in force. */
   async #renew(): Promise<void> {
     const { clock, leader, calls } = this.#options;
     const asked = leader();
@@ -142,7 +142,7 @@ export class BandwidthLeases {
 }
 
 /** How long a message counts, and the least time between two: about what a miss takes. */
-const TOLD_MS = 100;
+const REPORT_INTERVAL_MS = 100;
 
 interface Parts {
   readonly self: PeerId;
@@ -160,12 +160,12 @@ export function shareDemands(
   { self, calls, state }: Parts,
 ): void {
   calls.readerWaits.handle(() => {
-    clock.setTimer(TOLD_MS, demands.beginElsewhere());
+    clock.setTimer(REPORT_INTERVAL_MS, demands.beginElsewhere());
   });
-  let toldMs = -Infinity;
+  let reportedMs = -Infinity;
   demands.onBegin = () => {
-    if (clock.nowMs() - toldMs < TOLD_MS) return;
-    toldMs = clock.nowMs();
+    if (clock.nowMs() - reportedMs < REPORT_INTERVAL_MS) return;
+    reportedMs = clock.nowMs();
     const { members } = state.current;
     const host = hostOf(members.get(self)?.address ?? '');
     for (const { id, address, state: memberState } of members.values()) {

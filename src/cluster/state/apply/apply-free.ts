@@ -34,7 +34,7 @@ export function free(
   const inUse = active
     .filter(({ spec }) => spec.index === undefined && search.overlaps(rootsOf(spec)))
     .flatMap(({ spec }) => rootsOf(spec).filter(touches));
-  const record: FreeRecord = {
+  const freeRecord: FreeRecord = {
     number,
     path,
     inUse: [...inUse, ...kept],
@@ -44,8 +44,8 @@ export function free(
     ),
     waitsFor: presentIds(state.members),
   };
-  const jobs = withLastFree(state.jobs, record);
-  const frees = bounded([...state.frees, record]);
+  const jobs = withLastFree(state.jobs, freeRecord);
+  const frees = bounded([...state.frees, freeRecord]);
   return done({ ...state, jobs, lastFree: number, frees }, { number });
 }
 

@@ -28,7 +28,7 @@ import { publish, snapshotObstacle, withNewRun } from './apply-snapshot.ts';
 export const ENDED_JOB_MAX_COUNT = 1000;
 
 /**
- * While a job of the same path is active, answers with that job. Resumes a stopped job of the path.
+ * While a job of the same path is active, responds with that job. Resumes a stopped job of the path.
  * Otherwise starts a new job. A schedule resumes no job, and no submit resumes the job of a schedule.
  */
 export function submit(

@@ -13,7 +13,7 @@ export function addMount(state: ClusterState, command: CommandOf<'mount.add'>): 
   const mount = changedMount({ path: command.mount.path }, command.mount);
   const { path } = mount;
   const known = state.mounts.get(path);
-  // Why not always refused: the answer to the first request may have been lost.
+  // Why not always refused: the response to the first request may have been lost.
   if (known && JSON.stringify(known) === JSON.stringify(mount)) return done(state, { mount });
   if (known) {
     const message = `add mount ${path}: the cluster has it with other settings; change them with mount set`;

@@ -84,7 +84,7 @@ export function runSchedule(state: ClusterState, command: CommandOf<'schedule.ru
   return ended({ failure: { code, message } });
 }
 
-/** While a job loads the same, answers with that job. Of the schedule's earlier jobs one stays. */
+/** While a job loads the same, responds with that job. Of the schedule's earlier jobs one stays. */
 function startJob(
   state: ClusterState,
   schedule: ScheduleRecord,

@@ -72,7 +72,7 @@ export function overlapping(...paths: readonly string[]): Touches {
 }
 
 export function openRename({ records }: RenameLog, touches: Touches): RenameRecord | undefined {
-  return records.find((record) => !record.end && touches(record));
+  return records.find((renameRecord) => !renameRecord.end && touches(renameRecord));
 }
 
 export function isOfDirectory({ version }: Rename): boolean {
@@ -96,19 +96,19 @@ export function renamesAfter(log: RenameLog, command: RenameCommand): RenameLog 
     const record = { ...rename, number: log.last + 1, runner, attempt: 1 };
     return { ...log, last: record.number, records: [...log.records, record] };
   }
-  const record = log.records.find(({ number }) => number === command.number);
-  if (!record || record.end || record.attempt !== command.attempt) return;
-  const others = log.records.filter((each) => each !== record);
+  const renameRecord = log.records.find(({ number }) => number === command.number);
+  if (!renameRecord || renameRecord.end || renameRecord.attempt !== command.attempt) return;
+  const others = log.records.filter((each) => each !== renameRecord);
   if (command.kind === 'rename.claim') {
-    const claimed = { ...record, runner: command.runner, attempt: record.attempt + 1 };
+    const claimed = { ...renameRecord, runner: command.runner, attempt: renameRecord.attempt + 1 };
     return { ...log, records: [...others, claimed] };
   }
-  const ended = others.filter((it) => it.end && isOfDirectory(it) === isOfDirectory(record));
+  const ended = others.filter((it) => it.end && isOfDirectory(it) === isOfDirectory(renameRecord));
   const dropped = ended.length < ENDED_MAX_COUNT ? undefined : ended[0];
   const end = command.failure ? { failure: command.failure } : {};
   return {
     ...log,
     forgotten: Math.max(log.forgotten, dropped && isOfDirectory(dropped) ? dropped.number : 0),
-    records: [...others.filter((each) => each !== dropped), { ...record, end }],
+    records: [...others.filter((each) => each !== dropped), { ...renameRecord, end }],
   };
 }

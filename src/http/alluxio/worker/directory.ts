@@ -33,7 +33,7 @@ export interface WorkerServices {
 }
 
 const PAGE_MAX_COUNT = 1000;
-/** Most entries in one answer, because the answer is built in memory. */
+/** Most entries in one response, because the response is built in memory. */
 const ENTRY_MAX_COUNT = 100_000;
 /** If a listing has more files than this, their cached percentage is not computed and is 0. */
 const COUNTED_MAX_COUNT = 32;

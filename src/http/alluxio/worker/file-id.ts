@@ -81,10 +81,10 @@ function decoded(text: string): string | undefined {
 const KNOWN_MAX_COUNT = 200_000;
 const PAGE_MAX_COUNT = 1000;
 /** Shortest time between two searches in the catalogues. */
-const LOOK_INTERVAL_MS = 5_000;
+const SCAN_INTERVAL_MS = 5_000;
 
 /**
- * Finds paths by file id, because older clients request pages only by id. Paths from earlier answers of
+ * Finds paths by file id, because older clients request pages only by id. Paths from earlier responses of
  * this peer are kept. If an id is unknown, the ids of all files in the catalogues of the cluster are
  * computed.
  */
@@ -93,8 +93,8 @@ export class KnownIds {
   readonly #mounts: () => readonly string[];
   readonly #nowMs: () => number;
   readonly #paths = new BoundedMap<string, string>(KNOWN_MAX_COUNT);
-  #lookedMs = -Infinity;
-  #looking: Promise<void> | undefined;
+  #scannedMs = -Infinity;
+  #scanning: Promise<void> | undefined;
 
   constructor(files: FileService, mounts: () => readonly string[], nowMs: () => number) {
     this.#files = files;
@@ -109,21 +109,21 @@ export class KnownIds {
   async pathOf(id: string): Promise<string | undefined> {
     const known = this.#paths.get(id);
     if (known !== undefined) return known;
-    if (this.#nowMs() - this.#lookedMs >= LOOK_INTERVAL_MS) this.#looking ??= this.#look();
-    await this.#looking;
+    if (this.#nowMs() - this.#scannedMs >= SCAN_INTERVAL_MS) this.#scanning ??= this.#scan();
+    await this.#scanning;
     return this.#paths.get(id);
   }
 
-  async #look(): Promise<void> {
+  async #scan(): Promise<void> {
     try {
-      for (const root of this.#mounts()) await this.#lookBelow(root);
+      for (const root of this.#mounts()) await this.#scanBelow(root);
     } finally {
-      this.#lookedMs = this.#nowMs();
-      this.#looking = undefined;
+      this.#scannedMs = this.#nowMs();
+      this.#scanning = undefined;
     }
   }
 
-  async #lookBelow(root: string): Promise<void> {
+  async #scanBelow(root: string): Promise<void> {
     let count = 0;
     const read = (after?: string) => this.#files.list({ root, limit: PAGE_MAX_COUNT, after });
     for await (const { files } of pagesOf(read)) {

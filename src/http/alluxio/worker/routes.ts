@@ -1,6 +1,6 @@
 /**
  * The routes that Alluxio's Python clients call on a worker's port, except `/v1/load`: status, listings,
- * whole files, pages, the first and last bytes of a file, eviction. Every peer answers for every path.
+ * whole files, pages, the first and last bytes of a file, eviction. Every peer responds for every path.
  * Writes are refused with a message that the clients show to their users.
  */
 import { mayUse, NOBODY, partsOf, type Principal } from '../../../read/rights/principal.ts';
@@ -207,8 +207,8 @@ function noWrites(what: string): RefusedRequest {
 }
 
 /**
- * `GET /health` with the answer of Alluxio's workers: 200 with an empty body. As in Alluxio, the worker port accepts every path whose first component starts with
- * `health`.
+ * `GET /health` with the response of Alluxio's workers: 200 with an empty body. As in Alluxio, the
+ * worker port accepts every path whose first component starts with `health`.
  */
 export function workerHealthRoute(port: PortRole): Route {
   const route = foreignRoute('GET /health', 'open', (ctx) => {

@@ -8,8 +8,8 @@ import { type Clock, type Timer, repeat } from '../../../base/clock.ts';
 import { toRingloadError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 
-/** A change is in force after two looks: until then the file may still be written. */
-const LOOK_MS = 400;
+/** A change is in force after two checks: until then the file may still be written. */
+const CHECK_INTERVAL_MS = 400;
 
 export interface AccessWatchOptions {
   /** Path of the access file; empty if there is none. */
@@ -26,7 +26,7 @@ export class AccessWatch {
   readonly #listeners: (() => void)[] = [];
   #list: AccessList | undefined;
   #trouble: string | undefined;
-  /** The state of the file at the last look, and when it was read last. */
+  /** The state of the file at the last check, and when it was read last. */
   #seen = '';
   #read: string | undefined;
   readonly #timer: Timer | undefined;
@@ -34,7 +34,7 @@ export class AccessWatch {
   constructor(options: AccessWatchOptions) {
     this.#options = options;
     this.#list = options.list;
-    if (options.list) this.#timer = repeat(options.clock, LOOK_MS, () => this.#look());
+    if (options.list) this.#timer = repeat(options.clock, CHECK_INTERVAL_MS, () => this.#poll());
   }
 
   get list(): AccessList | undefined {
@@ -74,7 +74,7 @@ export class AccessWatch {
     this.#timer?.cancel();
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const state = await stateOf(this.#options.file);
     const isSettled = state === this.#seen;
     this.#seen = state;

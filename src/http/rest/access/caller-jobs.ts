@@ -33,12 +33,12 @@ export class CallerJobs implements JobService {
 
   async submit(spec: JobSpec): ReturnType<JobService['submit']> {
     const roots = rootsOf(spec);
-    const answer = await this.#jobs.submit(await specFor(this.#use, spec), mayLoad(this.#use));
-    if (answer.outcome !== 'already-running') {
+    const response = await this.#jobs.submit(await specFor(this.#use, spec), mayLoad(this.#use));
+    if (response.outcome !== 'already-running') {
       const more = roots.length > 1 ? ` and ${String(roots.length - 1)} more` : '';
-      this.#use.note({ action: 'submit', subject: `${spec.path}${more}`, details: answer.jobId });
+      this.#use.note({ action: 'submit', subject: `${spec.path}${more}`, details: response.jobId });
     }
-    return answer;
+    return response;
   }
 
   async status(ref: JobRef): Promise<JobStatus | undefined> {
@@ -62,9 +62,9 @@ export class CallerJobs implements JobService {
     const own = await this.#own(ref);
     if (!own) throw missing(ref);
     await this.#requireMaker(own);
-    const answer = await this.#jobs.retry(own, mayLoad(this.#use));
-    this.#use.note({ action: 'retry', subject: refText(ref), details: answer.jobId });
-    return answer;
+    const response = await this.#jobs.retry(own, mayLoad(this.#use));
+    this.#use.note({ action: 'retry', subject: refText(ref), details: response.jobId });
+    return response;
   }
 
   async verify(
@@ -180,10 +180,10 @@ export function schedulesFor(schedules: ScheduleService, use: Use): ScheduleServ
     list,
     set: async ({ spec, everyMs }) => {
       const limit = spec.index && caller.paths && { indexWithin: caller.paths };
-      const answer = await schedules.set({ spec: await specFor(use, spec), everyMs, ...limit });
+      const response = await schedules.set({ spec: await specFor(use, spec), everyMs, ...limit });
       const details = `every ${formatExactDuration(everyMs)}`;
       note({ action: 'schedule', subject: spec.path, details });
-      return { ...answer, schedule: shown(answer.schedule) };
+      return { ...response, schedule: shown(response.schedule) };
     },
     remove: async (id) => {
       const { schedules: own, stale } = await list();

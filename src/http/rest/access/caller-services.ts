@@ -225,10 +225,10 @@ function mountsFor(mounts: MountService, { caller, note }: Use): MountService {
     const own = caller.paths?.join(', ') ?? '';
     throw new RingloadError('forbidden', `${caller.name} may only mount below ${own}`);
   };
-  const noted = (answer: MountAnswer): MountAnswer => {
-    const { path, ...settings } = answer.mount;
+  const noted = (response: MountAnswer): MountAnswer => {
+    const { path, ...settings } = response.mount;
     note({ action: 'mount', subject: path, details: JSON.stringify(settings) });
-    return answer;
+    return response;
   };
   return {
     list: async () => {
@@ -254,9 +254,9 @@ function mountsFor(mounts: MountService, { caller, note }: Use): MountService {
     },
     remove: async (path) => {
       requireOwn(path);
-      const answer = await mounts.remove(path);
-      if (answer.removed) note({ action: 'mount', subject: path, details: 'removed' });
-      return answer;
+      const response = await mounts.remove(path);
+      if (response.removed) note({ action: 'mount', subject: path, details: 'removed' });
+      return response;
     },
   };
 }

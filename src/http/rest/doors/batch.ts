@@ -72,7 +72,7 @@ function itemResponse(record: FileRecord, part: WantedPart | undefined): FileRes
 }
 
 const BLOCK_BYTES = 256 * 1024;
-/** Kept for further answers: fresh memory costs a page fault for each page. */
+/** Kept for further responses: fresh memory costs a page fault for each page. */
 const FREE_MAX_COUNT = 64;
 const freeBlocks: Uint8Array[] = [];
 const ZEROS = new Uint8Array(512);

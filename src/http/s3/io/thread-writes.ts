@@ -14,7 +14,7 @@ import {
 import type { CallName, ThreadCalls } from '../../../load/fill/io/store-thread/thread-calls.ts';
 import type { Call } from '../authenticator.ts';
 import type { Bucket } from '../../contract/buckets.ts';
-import type { LongAnswer, S3Answer } from '../message.ts';
+import type { LongResponse, S3Response } from '../message.ts';
 import { S3Error, toWriteError } from '../s3-error.ts';
 import type { Writes } from '../writes/object-writes.ts';
 import type { WriteNotices } from '../writes/write-steps.ts';
@@ -28,8 +28,11 @@ interface WriteOrder extends Pick<Call, 'method' | 'target' | 'caller' | 'docume
 type Refusal = Pick<S3Error, 'code' | 'message' | 'status' | 'fields' | 'headers'>;
 
 /** An event says that the response may take long, with the headers that are known so far. */
-const WRITE: CallName<WriteOrder, { answer: S3Answer } | { refusal: Refusal }, readonly Field[]> =
-  'write';
+const WRITE: CallName<
+  WriteOrder,
+  { response: S3Response } | { refusal: Refusal },
+  readonly Field[]
+> = 'write';
 /** The event says that all peers know. The reply says whether the store may have changed. */
 const NOTICE: CallName<readonly string[], void, true, boolean> = 'write-notice';
 
@@ -47,7 +50,7 @@ export class ThreadWrites implements Writes {
     });
   }
 
-  answer(call: Call, bucket: Bucket): Promise<S3Answer | LongAnswer> {
+  respond(call: Call, bucket: Bucket): Promise<S3Response | LongResponse> {
     const { method, target, caller, document } = call;
     const headers = [...call.headers.names()].flatMap((name) =>
       call.headers.all(name).map((value): Field => [name, value]),
@@ -65,7 +68,7 @@ export class ThreadWrites implements Writes {
         .call(WRITE, order, { onEvent, transfer: body ? [body] : [] })
         .result.then(
           (outcome) => {
-            if ('answer' in outcome) return outcome.answer;
+            if ('response' in outcome) return outcome.response;
             const { code, message, ...parts } = outcome.refusal;
             throw new S3Error(code, message, parts);
           },
@@ -100,14 +103,14 @@ export function handleWrites(
     const headers = new HeaderMap(order.headers);
     try {
       const call = { ...order, headers, body };
-      const answer = await (await open(notices)).answer(call, bucket);
-      if (!('pending' in answer)) return { answer };
+      const response = await (await open(notices)).respond(call, bucket);
+      if (!('pending' in response)) return { response };
       const emitHeaders = (): void => {
-        emit(answer.earlyHeaders());
+        emit(response.earlyHeaders());
       };
       emitHeaders();
-      void answer.headReceived?.then(emitHeaders);
-      return { answer: await answer.pending };
+      void response.headReceived?.then(emitHeaders);
+      return { response: await response.pending };
     } catch (thrown) {
       const { code, message, status, fields, headers: more } = toWriteError(thrown);
       return { refusal: { code, message, status, fields, headers: more } };

@@ -18,7 +18,7 @@ import type {
   CopiedRange,
   PutRequest,
   StoreWriter,
-  WriteAnswer,
+  WriteResponse,
 } from '../../../stores/store-writer.ts';
 import type { UfsObject, UnderStore, UnderStores } from '../../../stores/under-store.ts';
 import { principalOf, type Call } from '../authenticator.ts';
@@ -40,8 +40,8 @@ interface CopyWays {
   /** The writer of the target. */
   readonly writer: StoreWriter;
   /** Returns undefined if the store has no such operation. */
-  inStore(source: CopiedRange): Promise<WriteAnswer> | undefined;
-  fromBody(body: Pick<PutRequest, 'body' | 'sizeBytes'>): Promise<WriteAnswer>;
+  inStore(source: CopiedRange): Promise<WriteResponse> | undefined;
+  fromBody(body: Pick<PutRequest, 'body' | 'sizeBytes'>): Promise<WriteResponse>;
 }
 
 export class CopySource {
@@ -103,7 +103,7 @@ export class CopySource {
   }
 
   /** @throws as the writer; ServiceUnavailable if the source was replaced, so that the client retries */
-  async copy(ways: CopyWays): Promise<WriteAnswer> {
+  async copy(ways: CopyWays): Promise<WriteResponse> {
     const { path, version } = this.object;
     try {
       return (await this.#inStore(ways)) ?? (await ways.fromBody(this.#body()));
@@ -116,7 +116,7 @@ export class CopySource {
   }
 
   /** Undefined if the store cannot make this copy. */
-  async #inStore(ways: CopyWays): Promise<WriteAnswer | undefined> {
+  async #inStore(ways: CopyWays): Promise<WriteResponse | undefined> {
     if (this.#store.writer !== ways.writer || AMBIGUOUS_KEY.test(this.#key)) return undefined;
     const { path, version } = this.object;
     return ways.inStore({ path, version, range: this.#range })?.catch(unlessUnable);

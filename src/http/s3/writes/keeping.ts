@@ -2,7 +2,7 @@
 import { KEEP_HEADER } from '../../../base/http/keep-header.ts';
 import { MIB } from '../../../base/units.ts';
 import type { Content, StoredWrite } from '../../../load/fill/kept-writes.ts';
-import type { PutRequest, WriteAnswer } from '../../../stores/store-writer.ts';
+import type { PutRequest, WriteResponse } from '../../../stores/store-writer.ts';
 import { S3Error } from '../s3-error.ts';
 import { etagOf, type Subject, type WriteKeeper } from './write-steps.ts';
 
@@ -31,22 +31,25 @@ export class Keeping {
   /** Runs a write that has a body. */
   async withBody(
     { body, sizeBytes }: Body,
-    write: (body: Body['body']) => Promise<WriteAnswer>,
-  ): Promise<WriteAnswer> {
+    write: (body: Body['body']) => Promise<WriteResponse>,
+  ): Promise<WriteResponse> {
     if (!this.#keeper) return write(body);
     const segments = new BodySegments(this.#keeper, sizeBytes);
     if (body instanceof Uint8Array) await segments.add(body);
-    const answer = await write(body instanceof Uint8Array ? body : segments.passing(body));
+    const response = await write(body instanceof Uint8Array ? body : segments.passing(body));
     const ids = await Promise.all(segments.ids);
     const isWhole = ids.length === Math.ceil(sizeBytes / this.#keeper.segmentSizeBytes);
-    return isWhole ? this.of({ kind: 'body', ids, sizeBytes }, answer) : answer;
+    return isWhole ? this.of({ kind: 'body', ids, sizeBytes }, response) : response;
   }
 
   /** Resolves as the write does, when the peers know what its bytes are. */
-  async of(content: Content, writing: WriteAnswer | Promise<WriteAnswer>): Promise<WriteAnswer> {
-    const answer = await writing;
-    await this.#keeper?.stored({ ...this.#target, etag: etagOf(answer), content });
-    return answer;
+  async of(
+    content: Content,
+    writing: WriteResponse | Promise<WriteResponse>,
+  ): Promise<WriteResponse> {
+    const response = await writing;
+    await this.#keeper?.stored({ ...this.#target, etag: etagOf(response), content });
+    return response;
   }
 }
 

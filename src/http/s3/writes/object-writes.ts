@@ -1,6 +1,6 @@
 /**
  * Writes of S3 clients. They go to the under store of a mount with writes=through, with the credentials
- * of the mount. All peers forget the old version of the path before the client gets its answer.
+ * of the mount. All peers forget the old version of the path before the client gets its response.
  *
  * Small bodies are read into memory; larger ones are streamed to the under store. The store cannot
  * complete an object whose body differs from what the client declared: see `payload.ts`.
@@ -9,7 +9,7 @@ import { kindOf } from '../../../stores/table.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import type { Call } from '../authenticator.ts';
 import { type Bucket, pathOf } from '../../contract/buckets.ts';
-import type { S3Answer } from '../message.ts';
+import type { S3Response } from '../message.ts';
 import { refuseSubResources, refuseVersionId } from '../parameters.ts';
 import { queryValue } from '../target.ts';
 import { S3Error, toWriteError } from '../s3-error.ts';
@@ -39,7 +39,7 @@ export interface Writes {
    * the right to write.
    * @throws S3Error
    */
-  answer(call: Call, bucket: Bucket): Promise<S3Answer | LongWrite>;
+  respond(call: Call, bucket: Bucket): Promise<S3Response | LongWrite>;
 }
 
 export class ObjectWrites implements Writes {
@@ -49,7 +49,7 @@ export class ObjectWrites implements Writes {
     this.#options = options;
   }
 
-  async answer(call: Call, bucket: Bucket): Promise<S3Answer | LongWrite> {
+  async respond(call: Call, bucket: Bucket): Promise<S3Response | LongWrite> {
     try {
       if (call.target.key === '') return await this.#bucket(call, bucket);
       if (!isOfDirectory(call, bucket)) {
@@ -68,7 +68,7 @@ export class ObjectWrites implements Writes {
     }
   }
 
-  #object(call: Call, subject: Subject): Promise<S3Answer | LongWrite> {
+  #object(call: Call, subject: Subject): Promise<S3Response | LongWrite> {
     const { method, target } = call;
     const uploadId = queryValue(target, 'uploadId');
     if (method === 'HEAD') return Promise.resolve({ status: 200, headers: [] });
@@ -88,7 +88,7 @@ export class ObjectWrites implements Writes {
     throw new S3Error('MethodNotAllowed');
   }
 
-  async #bucket(call: Call, bucket: Bucket): Promise<S3Answer> {
+  async #bucket(call: Call, bucket: Bucket): Promise<S3Response> {
     const { stores } = this.#options;
     const { method, target } = call;
     const roots = bucket.mounts.map(({ path }) => path);

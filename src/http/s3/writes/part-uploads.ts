@@ -3,9 +3,9 @@ import type {
   StoreWriter,
   UploadTarget,
   UploadWriter,
-  WriteAnswer,
+  WriteResponse,
 } from '../../../stores/store-writer.ts';
-import { type LongAnswer, type S3Answer, xmlAnswer } from '../message.ts';
+import { type LongResponse, type S3Response, xmlResponse } from '../message.ts';
 import { partNumberFrom } from '../parameters.ts';
 import { queryValue } from '../target.ts';
 import { isRefusal } from '../../../stores/write-outcome.ts';
@@ -28,21 +28,21 @@ import {
 } from './write-steps.ts';
 import { completeXml, partsXml, readComplete, uploadXml } from './write-xml.ts';
 
-export interface LongWrite extends LongAnswer {
+export interface LongWrite extends LongResponse {
   /** Resolves when the store has sent its headers: `earlyHeaders` has more of them then. */
   readonly headReceived?: Promise<void>;
 }
 
 const PARTS_MAX_COUNT = 1000;
 
-export async function createUpload({ call, path, name, writer }: Subject): Promise<S3Answer> {
+export async function createUpload({ call, path, name, writer }: Subject): Promise<S3Response> {
   const fields = objectFields(call.headers);
   const id = await uploadsOf(writer).create(path, fields, NEVER_ABORTS);
-  return xmlAnswer(200, uploadXml(name, id));
+  return xmlResponse(200, uploadXml(name, id));
 }
 
 /** Checksums of parts are looked at here: an upload has none in the store, so that all fit. */
-export async function putPart(subject: Subject, uploadId: string): Promise<S3Answer> {
+export async function putPart(subject: Subject, uploadId: string): Promise<S3Response> {
   const { options, call, path, writer } = subject;
   const { headers, target } = call;
   const partNumber = partNumberFrom(queryValue(target, 'partNumber'));
@@ -53,13 +53,13 @@ export async function putPart(subject: Subject, uploadId: string): Promise<S3Ans
   const { body } = await bodyOf(payload);
   const { sizeBytes } = payload;
   const part = { path, uploadId, partNumber, sizeBytes, fields };
-  const answer = await keeping.withBody({ body, sizeBytes }, (body) =>
+  const response = await keeping.withBody({ body, sizeBytes }, (body) =>
     uploads.putPart({ ...part, body }, NEVER_ABORTS),
   );
-  return written(answer, payload);
+  return written(response, payload);
 }
 
-export async function copyPart(subject: Subject, uploadId: string): Promise<LongAnswer> {
+export async function copyPart(subject: Subject, uploadId: string): Promise<LongResponse> {
   const { options, call, path, writer } = subject;
   const part = {
     path,
@@ -87,8 +87,8 @@ export async function completeUpload(subject: Subject, uploadId: string): Promis
   const stored = () => storedParts(uploads, { path, uploadId });
   const { newSum } = options;
   const fields = [...asked, ...(await checkObjectChecksum({ headers, parts, stored, newSum }))];
-  let early: WriteAnswer = { fields: [] };
-  let onHead: (head: WriteAnswer) => void = () => undefined;
+  let early: WriteResponse = { fields: [] };
+  let onHead: (head: WriteResponse) => void = () => undefined;
   const headReceived = new Promise<void>((resolve) => {
     onHead = (head) => {
       early = head;
@@ -97,18 +97,21 @@ export async function completeUpload(subject: Subject, uploadId: string): Promis
   });
   const complete = () => uploads.complete({ path, uploadId, parts, fields, onHead }, NEVER_ABORTS);
   const completing = noticed(options, [path], undefined, complete);
-  const pending = resultOf(keeping.of({ kind: 'parts', uploadId, parts }, completing), (answer) =>
-    completeXml(name, etagOf(answer)),
+  const pending = resultOf(keeping.of({ kind: 'parts', uploadId, parts }, completing), (response) =>
+    completeXml(name, etagOf(response)),
   );
   return { pending, headReceived, earlyHeaders: () => withoutEtag(early) };
 }
 
-export async function abortUpload({ path, writer }: Subject, uploadId: string): Promise<S3Answer> {
+export async function abortUpload(
+  { path, writer }: Subject,
+  uploadId: string,
+): Promise<S3Response> {
   await uploadsOf(writer).abort({ path, uploadId }, NEVER_ABORTS);
   return { status: 204, headers: [] };
 }
 
-export async function listParts(subject: Subject, uploadId: string): Promise<S3Answer> {
+export async function listParts(subject: Subject, uploadId: string): Promise<S3Response> {
   const { call, path, name, writer } = subject;
   const { target } = call;
   const after = countOf(queryValue(target, 'part-number-marker'), 0);
@@ -118,7 +121,7 @@ export async function listParts(subject: Subject, uploadId: string): Promise<S3A
   );
   const asked = { uploadId, after, limit };
   const page = await uploadsOf(writer).parts({ path, ...asked }, NEVER_ABORTS);
-  return xmlAnswer(200, partsXml(name, asked, page));
+  return xmlResponse(200, partsXml(name, asked, page));
 }
 
 /** Empty if the store refuses: the keys of a mount may allow uploads, but not their listing. */

@@ -10,7 +10,7 @@ import type { WriteOutcome, WriteStep } from '../../contract/services.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';
 import { type Caller, principalOf } from '../authenticator.ts';
 import { type Bucket, bucketsOf } from '../../contract/buckets.ts';
-import type { S3Answer } from '../message.ts';
+import type { S3Response } from '../message.ts';
 import { type S3Error, toWriteError } from '../s3-error.ts';
 import { element, parent } from '../../contract/s3-xml.ts';
 import { COPY_SOURCE } from './copy-source.ts';
@@ -63,7 +63,7 @@ export class RestWrites {
       document,
     };
     try {
-      const begun = await this.#writes.answer(call, bucket);
+      const begun = await this.#writes.respond(call, bucket);
       return outcomeOf('pending' in begun ? await begun.pending : begun);
     } catch (thrown) {
       throw errorFor(principalOf(caller), errorOf(toWriteError(thrown)));
@@ -137,10 +137,11 @@ function fieldsOf(values: Values): Field[] {
   );
 }
 
-function outcomeOf({ headers, body }: S3Answer): WriteOutcome {
-  const told = (name: string) => (body instanceof Uint8Array ? resultText(body, name) : undefined);
-  const etag = headers.find(([name]) => name === 'etag')?.[1] ?? told('ETag');
-  const upload = told('UploadId');
+function outcomeOf({ headers, body }: S3Response): WriteOutcome {
+  const reported = (name: string) =>
+    body instanceof Uint8Array ? resultText(body, name) : undefined;
+  const etag = headers.find(([name]) => name === 'etag')?.[1] ?? reported('ETag');
+  const upload = reported('UploadId');
   return { ...(etag !== undefined && { etag }), ...(upload !== undefined && { upload }) };
 }
 

@@ -4,12 +4,12 @@ import { RingloadError } from '../../../base/errors.ts';
 import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
 import { entityTagOf } from '../../contract/conditions.ts';
 import { deleteIf } from '../../../stores/copy-object.ts';
-import type { WriteAnswer } from '../../../stores/store-writer.ts';
+import type { WriteResponse } from '../../../stores/store-writer.ts';
 import type { UfsObject } from '../../../stores/under-store.ts';
 import { leftUntouched } from '../../../stores/write-outcome.ts';
 import type { Call } from '../authenticator.ts';
 import type { Bucket } from '../../contract/buckets.ts';
-import { xmlAnswer, type LongAnswer, type S3Answer } from '../message.ts';
+import { xmlResponse, type LongResponse, type S3Response } from '../message.ts';
 import { S3Error, toWriteError } from '../s3-error.ts';
 import { CopySource, NEVER_ABORTS } from './copy-source.ts';
 import { Keeping } from './keeping.ts';
@@ -27,7 +27,7 @@ import {
 } from './write-steps.ts';
 import { deletedXml, readDelete, type DeleteOutcome } from './write-xml.ts';
 
-export async function putObject(subject: Subject): Promise<S3Answer> {
+export async function putObject(subject: Subject): Promise<S3Response> {
   const { options, call, path, writer } = subject;
   const keeping = new Keeping(subject);
   const { headers } = call;
@@ -36,13 +36,13 @@ export async function putObject(subject: Subject): Promise<S3Answer> {
   const { body, checksum } = await bodyOf(payload);
   const { sizeBytes } = payload;
   const request = { path, sizeBytes, fields: [...fields, ...checksum] };
-  const answer = await keeping.withBody({ body, sizeBytes }, (body) =>
+  const response = await keeping.withBody({ body, sizeBytes }, (body) =>
     noticed(options, [path], payload, () => writer.put({ ...request, body }, NEVER_ABORTS)),
   );
-  return written(answer, payload);
+  return written(response, payload);
 }
 
-export async function copyObject(subject: Subject): Promise<LongAnswer> {
+export async function copyObject(subject: Subject): Promise<LongResponse> {
   const { options, call, path, writer } = subject;
   const keeping = new Keeping(subject);
   const from = await CopySource.find(call, options);
@@ -57,11 +57,11 @@ export async function copyObject(subject: Subject): Promise<LongAnswer> {
   return copied(options, 'CopyObjectResult', from, copying);
 }
 
-export async function deleteObject({ options, call, path, writer }: Subject): Promise<S3Answer> {
+export async function deleteObject({ options, call, path, writer }: Subject): Promise<S3Response> {
   const match = call.headers.find('if-match');
   const isWanted = (object: UfsObject): boolean =>
     match === '*' || [match, `"${match ?? ''}"`].includes(entityTagOf(object));
-  const remove = async (): Promise<WriteAnswer> => {
+  const remove = async (): Promise<WriteResponse> => {
     if (match === undefined) return writer.delete(path, NEVER_ABORTS);
     const store = options.stores.storeOf(path);
     if (await deleteIf(store, writer, path, isWanted, NEVER_ABORTS)) return { fields: [] };
@@ -80,7 +80,7 @@ export async function deleteObjects(
   options: WriteOptions,
   call: Call,
   bucket: Bucket,
-): Promise<S3Answer> {
+): Promise<S3Response> {
   const document = await payloadOf(options, call).collect(DOCUMENT_MAX_BYTES);
   const [md5] = digestFields(call.headers);
   if (md5 && createHash('md5').update(document).digest('base64') !== md5[1]) {
@@ -109,6 +109,6 @@ export async function deleteObjects(
   };
   const removeAll = () => forEachAtOnce(subjects, DELETES_IN_FLIGHT, remove);
   await noticed(options, paths, undefined, removeAll, () => untouchedCount < paths.length);
-  const told = keys.flatMap((key) => outcomes.get(key) ?? []);
-  return xmlAnswer(200, deletedXml(told, isQuiet));
+  const reported = keys.flatMap((key) => outcomes.get(key) ?? []);
+  return xmlResponse(200, deletedXml(reported, isQuiet));
 }

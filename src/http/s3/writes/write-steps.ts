@@ -6,12 +6,12 @@ import type { Field } from '../../../base/http/header-map.ts';
 import type { StoredWrite } from '../../../load/fill/kept-writes.ts';
 import { kindOf } from '../../../stores/table.ts';
 import { mountOf } from '../../../stores/path.ts';
-import type { StoreWriter, WriteAnswer } from '../../../stores/store-writer.ts';
+import type { StoreWriter, WriteResponse } from '../../../stores/store-writer.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';
 import { leftUntouched } from '../../../stores/write-outcome.ts';
 import { principalOf, type Call } from '../authenticator.ts';
 import { pathOf, type Bucket } from '../../contract/buckets.ts';
-import { type LongAnswer, type S3Answer, xmlAnswer } from '../message.ts';
+import { type LongResponse, type S3Response, xmlResponse } from '../message.ts';
 import { S3Error, toWriteError } from '../s3-error.ts';
 import { OBJECT_MAX_BYTES, type CopySource } from './copy-source.ts';
 import { Payload, type PayloadParts } from './payload.ts';
@@ -164,14 +164,14 @@ async function* piecesForStore(payload: Payload): AsyncGenerator<Uint8Array> {
   }
 }
 
-export function written(answer: WriteAnswer, payload: Payload): S3Answer {
+export function written(response: WriteResponse, payload: Payload): S3Response {
   const checksum = payload.checksum();
-  const isTold = answer.fields.some(([name]) => name === checksum?.[0]);
+  const isReported = response.fields.some(([name]) => name === checksum?.[0]);
   return {
     status: 200,
     headers: [
-      ...answer.fields,
-      ...(checksum && !isTold ? [checksum] : []),
+      ...response.fields,
+      ...(checksum && !isReported ? [checksum] : []),
       ['content-length', '0'],
     ],
   };
@@ -181,30 +181,30 @@ export function copied(
   options: WriteOptions,
   root: Parameters<typeof copyXml>[0],
   { fields }: CopySource,
-  copying: Promise<WriteAnswer>,
-): LongAnswer {
-  const xmlOf = (answer: WriteAnswer): string =>
-    copyXml(root, etagOf(answer), answer.mtimeMs ?? options.clock.wallMs());
+  copying: Promise<WriteResponse>,
+): LongResponse {
+  const xmlOf = (response: WriteResponse): string =>
+    copyXml(root, etagOf(response), response.mtimeMs ?? options.clock.wallMs());
   return { pending: resultOf(copying, xmlOf, fields), earlyHeaders: () => fields };
 }
 
 /** The response to a write whose ETag comes in a document. */
 export async function resultOf(
-  writing: Promise<WriteAnswer>,
-  xmlOf: (answer: WriteAnswer) => string,
+  writing: Promise<WriteResponse>,
+  xmlOf: (response: WriteResponse) => string,
   more: readonly Field[] = [],
-): Promise<S3Answer> {
-  const answer = await writing.catch((thrown: unknown) => {
+): Promise<S3Response> {
+  const response = await writing.catch((thrown: unknown) => {
     throw toWriteError(thrown);
   });
-  const document = xmlAnswer(200, xmlOf(answer));
-  return { ...document, headers: [...more, ...withoutEtag(answer), ...document.headers] };
+  const document = xmlResponse(200, xmlOf(response));
+  return { ...document, headers: [...more, ...withoutEtag(response), ...document.headers] };
 }
 
-export function withoutEtag({ fields }: WriteAnswer): Field[] {
+export function withoutEtag({ fields }: WriteResponse): Field[] {
   return fields.filter(([name]) => name !== 'etag');
 }
 
-export function etagOf({ fields }: WriteAnswer): string {
+export function etagOf({ fields }: WriteResponse): string {
   return fields.find(([name]) => name === 'etag')?.[1] ?? '';
 }

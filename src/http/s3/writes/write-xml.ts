@@ -1,4 +1,4 @@
-/** The XML documents of write requests and of their answers. */
+/** The XML documents of write requests and of their responses. */
 import { isUtf8 } from 'node:buffer';
 import { parseXml, type XmlElement } from '../../../base/text/xml-text.ts';
 import type { PartPage } from '../../../stores/store-writer.ts';
@@ -15,7 +15,7 @@ const DELETE_ELEMENT_MAX_COUNT = 8 * DELETE_MAX_COUNT;
 
 export interface DeleteOrder {
   readonly keys: readonly string[];
-  /** True if the answer should contain only failed deletes. */
+  /** True if the response should contain only failed deletes. */
   readonly isQuiet: boolean;
 }
 
@@ -129,12 +129,12 @@ export function partsXml(
 }
 
 export function deletedXml(outcomes: readonly DeleteOutcome[], isQuiet: boolean): string {
-  const told = outcomes.map(({ key, error }) => {
+  const reported = outcomes.map(({ key, error }) => {
     if (!error) return isQuiet ? '' : parent('Deleted', element('Key', key));
     const { code, message } = error;
     return parent('Error', element('Key', key), element('Code', code), element('Message', message));
   });
-  return document('DeleteResult', told);
+  return document('DeleteResult', reported);
 }
 
 function nameOf({ bucket, key }: ObjectName): string[] {

@@ -143,11 +143,11 @@ export class RequestControl {
   /** @returns the time */
   #use(): number {
     this.#usedMs = this.#options.clock.nowMs();
-    this.#timer ??= this.#lookLater();
+    this.#timer ??= this.#checkLater();
     return this.#usedMs;
   }
 
-  #lookLater(): Timer {
+  #checkLater(): Timer {
     const { clock, busyShare } = this.#options;
     const dueMs = clock.nowMs() + SAMPLE_MS;
     return clock.setTimer(SAMPLE_MS, () => {
@@ -160,7 +160,7 @@ export class RequestControl {
         if (nowMs - usedMs >= KEPT_MS) this.#endpoints.delete(name);
       }
       const isUsed = nowMs - this.#usedMs < ACTIVE_MS;
-      this.#timer = isUsed ? this.#lookLater() : undefined;
+      this.#timer = isUsed ? this.#checkLater() : undefined;
       if (!isUsed) this.#lateMs = this.#mainShare = this.#laneShare = 0;
       if (wasLate && this.#lateMs < LATE_MS) this.onMore();
     });

@@ -18,7 +18,7 @@ export interface Progress {
   readonly missingBytes: number;
   /** Whether its body has begun. */
   readonly hasBody: boolean;
-  /** Whether it has paused since the last look: for the disk, a limit of bandwidth or a reader. */
+  /** Whether it has paused since the last check: for the disk, a limit of bandwidth or a reader. */
   readonly hasRested: boolean;
   readonly mayBeReplaced: boolean;
 }
@@ -53,7 +53,7 @@ interface Usual {
 const WINDOW_MS = 400;
 const BEHIND_FACTOR = 4;
 const GAIN_MIN_MS = 500;
-/** Looks that have found new bytes. With fewer, the endpoint as a whole may stand still. */
+/** Checks that have found new bytes. With fewer, the endpoint as a whole may stand still. */
 const LIFE_MIN_COUNT = 3;
 const SILENT_MS = 2000;
 const SILENT_PER_HEAD = 10;
@@ -68,7 +68,7 @@ export class Stragglers<Request extends Progress> {
   readonly #tracks = new Map<Request, Track>();
   readonly #ended: Ended[] = [];
   #endedCount = 0;
-  #lookedMs = -Infinity;
+  #checkedMs = -Infinity;
   #lifeCount = 0;
   #hasLife = false;
   #debt = 0;
@@ -94,8 +94,8 @@ export class Stragglers<Request extends Progress> {
    * @returns the requests to replace now
    */
   find(running: readonly Request[], limit: number, nowMs: number): Request[] {
-    if (nowMs - this.#lookedMs > WINDOW_MS) this.#tracks.clear();
-    this.#lookedMs = nowMs;
+    if (nowMs - this.#checkedMs > WINDOW_MS) this.#tracks.clear();
+    this.#checkedMs = nowMs;
     const due = running.filter((request) => this.#follow(request, nowMs));
     if (this.#hasLife) this.#lifeCount++;
     this.#hasLife = false;

@@ -76,7 +76,7 @@ export class StreamGate {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
       const stopWaiting = (): void => {
-        calm?.();
+        unsubscribe?.();
         signal.removeEventListener('abort', cancel);
       };
       const begin = (): void => {
@@ -89,7 +89,9 @@ export class StreamGate {
         gate.waiting.remove((other) => other === begin);
         reject(cancellation(signal, 'the fill was cancelled'));
       };
-      const calm = urgency?.onRaised(() => gate.waiting.remove((other) => other === begin)?.());
+      const unsubscribe = urgency?.onRaised(() =>
+        gate.waiting.remove((other) => other === begin)?.(),
+      );
       signal.addEventListener('abort', cancel, { once: true });
       gate.waiting.push(begin, extent.lengthBytes, urgency?.share);
       this.#beginWaiting(gate);

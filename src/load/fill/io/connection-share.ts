@@ -5,13 +5,13 @@
  * that it has reached.
  *
  * Invariant: at most `maxCount` connections are open, and at most half of them to one peer. So a
- * peer that does not answer cannot use up the connections to the others.
+ * peer that does not respond cannot use up the connections to the others.
  */
 import { RingloadError } from '../../../base/errors.ts';
 
 /** A reader that takes its next bytes sooner has not paused. */
 const REST_MIN_MS = 50;
-const LOOK_MS = 50;
+const CHECK_INTERVAL_MS = 50;
 
 export type Lease = Pick<LeaseOfOne, 'rest' | 'resume' | 'callBack' | 'end'>;
 
@@ -28,7 +28,7 @@ export class ConnectionShare {
   readonly #waiters = new Set<Waiter>();
   /** Paused readers, the longest pause first. */
   readonly #resting = new Set<LeaseOfOne>();
-  #looking: NodeJS.Timeout | undefined;
+  #checkTimer: NodeJS.Timeout | undefined;
 
   constructor(options: { readonly maxCount: number; readonly waitMaxMs: number }) {
     this.#maxCount = options.maxCount;
@@ -74,9 +74,9 @@ export class ConnectionShare {
   }
 
   #wait(endpoint: string, signal: AbortSignal): Promise<void> {
-    this.#looking ??= setInterval(() => {
-      this.#look();
-    }, LOOK_MS);
+    this.#checkTimer ??= setInterval(() => {
+      this.#check();
+    }, CHECK_INTERVAL_MS);
     return new Promise<void>((resolve, reject) => {
       const end = (): void => {
         this.#waiters.delete(waiter);
@@ -114,10 +114,10 @@ export class ConnectionShare {
   }
 
   /** Calls back one connection of a paused reader for each waiter. */
-  #look(): void {
+  #check(): void {
     if (this.#waiters.size === 0) {
-      clearInterval(this.#looking);
-      this.#looking = undefined;
+      clearInterval(this.#checkTimer);
+      this.#checkTimer = undefined;
       return;
     }
     const restedSinceMs = performance.now() - REST_MIN_MS;

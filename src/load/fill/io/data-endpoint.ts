@@ -17,7 +17,7 @@ import {
 
 /** How long a peer is waited for, in milliseconds. */
 export interface PeerTimeouts {
-  /** From sending the request to the end of the answer's head. A fill has no such limit. */
+  /** From sending the request to the end of the response's head. A fill has no such limit. */
   readonly headTimeoutMs: number;
   /** A body must make progress at least this often while its reader waits. */
   readonly stallTimeoutMs: number;
@@ -41,7 +41,7 @@ const CONNECT_TIMEOUT_MS = 5000;
 const STALL_TIMEOUT_MS = 10_000;
 /**
  * A thread that serves clients waits so long for a short range, which a peer has at hand in a few
- * milliseconds. After that the main thread answers: it can ask other peers.
+ * milliseconds. After that the main thread responds: it can ask other peers.
  */
 export const SHORT_RANGE_TIMEOUT_MS = 300;
 
@@ -77,10 +77,10 @@ export function formatDataRequest({ endpoint, target, token, isAhead }: DataRequ
 
 /**
  * CRC32C of the whole segment, as its holder knows it.
- * @param errorBody the body of an answer whose status is not 200
- * @throws the error that the peer answered; peer_unreachable when the body names none
+ * @param errorBody the body of a response whose status is not 200
+ * @throws the error that the peer sent; peer_unreachable when the body names none
  */
-export function judgeDataAnswer(
+export function judgeDataResponse(
   { status, headers }: ResponseHead,
   errorBody: string,
   endpoint: string,

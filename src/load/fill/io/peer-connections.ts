@@ -12,11 +12,11 @@ import {
   asUnreachable,
   connectTimeoutMs,
   formatDataRequest,
-  judgeDataAnswer,
+  judgeDataResponse,
   type PeerTimeouts,
 } from './data-endpoint.ts';
 import type { HttpConnection, HttpResponse } from '../../../base/net/io/http-connection.ts';
-import { PeerRead, type OpenedAnswer, type PeerReadParts } from './peer-read.ts';
+import { PeerRead, type OpenedResponse, type PeerReadParts } from './peer-read.ts';
 
 export interface PeerConnectionsOptions extends PeerTimeouts {
   /** Connections to all peers together; further reads wait for one. */
@@ -68,9 +68,9 @@ export class PeerConnections {
   }
 
   /**
-   * Resolves when the peer has begun to answer.
+   * Resolves when the peer has begun to respond.
    * @param onAsked called when the request is sent: until then it waits for a connection
-   * @throws peer_unreachable, deadline_exceeded, overloaded, or what the peer answered
+   * @throws peer_unreachable, deadline_exceeded, overloaded, or the error of the peer
    */
   async open(order: PeerOrder, signal: AbortSignal, onAsked?: () => void): Promise<PeerRead> {
     const opened = await this.#ask(order, signal, onAsked);
@@ -105,7 +105,7 @@ export class PeerConnections {
   }
 
   /**
-   * A connection for one short answer; undefined when none is free now. The caller sends one request
+   * A connection for one short response; undefined when none is free now. The caller sends one request
    * and then gives the connection back, or closes it and ends the lease.
    */
   take(endpoint: string): TakenConnection | undefined {
@@ -113,7 +113,7 @@ export class PeerConnections {
     return lease && { lease, connection: this.#pool.takeIdle(endpoint) ?? this.#connect(endpoint) };
   }
 
-  /** Its answer was read to the end. */
+  /** Its response was read to the end. */
   giveBack({ connection, lease }: TakenConnection): void {
     lease.end();
     this.#keep(connection);
@@ -144,17 +144,17 @@ export class PeerConnections {
     this.#pool.closeIdle();
   }
 
-  async #ask(order: PeerOrder, signal: AbortSignal, onAsked?: () => void): Promise<OpenedAnswer> {
+  async #ask(order: PeerOrder, signal: AbortSignal, onAsked?: () => void): Promise<OpenedResponse> {
     const { endpoint } = order;
     const lease = await this.#share.lease(endpoint, signal);
     onAsked?.();
     try {
-      const { connection, answered } = await this.#exchange(order, signal);
-      const { head, bodyBytes: lengthBytes, rest } = answered;
+      const { connection, response } = await this.#exchange(order, signal);
+      const { head, bodyBytes: lengthBytes, rest } = response;
       const isError = head.status !== 200;
       const errorBody = isError ? rest.toString() : '';
       if (isError) this.#keep(connection);
-      const crc32c = judgeDataAnswer(head, errorBody, endpoint);
+      const crc32c = judgeDataResponse(head, errorBody, endpoint);
       return { connection, lease, lengthBytes, crc32c, first: rest.subarray(0, lengthBytes) };
     } catch (thrown) {
       lease.end();
@@ -167,18 +167,18 @@ export class PeerConnections {
   async #exchange(
     order: PeerOrder,
     signal: AbortSignal,
-  ): Promise<{ connection: HttpConnection; answered: HttpResponse }> {
+  ): Promise<{ connection: HttpConnection; response: HttpResponse }> {
     const kept = this.#pool.takeIdle(order.endpoint);
     if (kept) {
       try {
-        return { connection: kept, answered: await this.#askOver(kept, order, signal) };
+        return { connection: kept, response: await this.#askOver(kept, order, signal) };
       } catch (thrown) {
         if (signal.aborted || thrown instanceof RingloadError) throw thrown;
         // The peer may have closed the idle connection as the request was sent: a new one decides.
       }
     }
     const connection = this.#connect(order.endpoint);
-    return { connection, answered: await this.#askOver(connection, order, signal) };
+    return { connection, response: await this.#askOver(connection, order, signal) };
   }
 
   /** Closes the connection when it throws. @throws deadline_exceeded, or why the connection ended */
@@ -198,7 +198,7 @@ export class PeerConnections {
       });
     const connecting = limit('connection', connectTimeoutMs(this.#options));
     // A fill takes as long as its source does. The caller checks that the peer works on it.
-    const answering = request.fill ? undefined : limit('answer', this.#options.headTimeoutMs);
+    const responseLimit = request.fill ? undefined : limit('answer', this.#options.headTimeoutMs);
     const cancel = (): void => {
       connection.close('the read was cancelled');
     };
@@ -213,7 +213,7 @@ export class PeerConnections {
     } finally {
       isOver = true;
       clearTimeout(connecting);
-      clearTimeout(answering);
+      clearTimeout(responseLimit);
       signal.removeEventListener('abort', cancel);
     }
   }
@@ -230,7 +230,7 @@ export class PeerConnections {
 
 /**
  * Runs `judge` when all that has arrived was read. After a standstill of this process its timers run
- * first: a peer that answered in time would count as silent.
+ * first: a peer that responded in time would count as silent.
  */
 function afterArrivals(judge: () => void): void {
   setImmediate(judge);

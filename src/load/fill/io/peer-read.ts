@@ -1,5 +1,5 @@
 /**
- * The body of one answer of another peer, on its way from the peer to an outlet.
+ * The body of one response of another peer, on its way from the peer to an outlet.
  *
  * At most two buffers are on their way to the outlet. While both are, nothing is received, and
  * another reader may take the connection: this read then asks again for the missing bytes.
@@ -44,8 +44,8 @@ export interface Outlet {
   write(bytes: Buffer, done: (error?: Error | null) => void, room?: Buffer): void;
 }
 
-/** An answer whose head was judged good. Of its body, only `first` was read. */
-export interface OpenedAnswer {
+/** A response whose head was judged good. Of its body, only `first` was read. */
+export interface OpenedResponse {
   readonly connection: HttpConnection;
   readonly lease: Lease;
   readonly lengthBytes: number;
@@ -58,10 +58,10 @@ export interface OpenedAnswer {
 interface PeerReadUses {
   /** The body must make progress at least this often while it is wanted. */
   readonly patienceMs: number;
-  /** Opens an answer that begins at that byte. @throws peer_unreachable, deadline_exceeded, … */
-  readonly askAgain: (fromBytes: number) => Promise<OpenedAnswer>;
+  /** Opens a response that begins at that byte. @throws peer_unreachable, deadline_exceeded, … */
+  readonly askAgain: (fromBytes: number) => Promise<OpenedResponse>;
   /** All of the body was received: the connection is free. */
-  readonly onRead: (opened: OpenedAnswer) => void;
+  readonly onRead: (opened: OpenedResponse) => void;
   readonly onEnd: () => void;
 }
 
@@ -79,7 +79,7 @@ export class PeerRead implements BodyTaker {
   readonly #endpoint: string;
   readonly #parts: PeerReadParts;
   readonly #uses: PeerReadUses;
-  #opened: OpenedAnswer | undefined;
+  #opened: OpenedResponse | undefined;
   #outlet: Outlet | undefined;
   #onEnd: (failure?: RingloadError) => void = () => undefined;
   /** The buffer that the kernel reads into next. */
@@ -95,7 +95,7 @@ export class PeerRead implements BodyTaker {
   #restsSinceMs = 0;
   #isOver = false;
 
-  constructor(opened: OpenedAnswer, parts: PeerReadParts, uses: PeerReadUses) {
+  constructor(opened: OpenedResponse, parts: PeerReadParts, uses: PeerReadUses) {
     this.lengthBytes = opened.lengthBytes;
     this.crc32c = opened.crc32c;
     this.#endpoint = opened.connection.endpoint;
@@ -251,7 +251,7 @@ export class PeerRead implements BodyTaker {
   }
 
   /** Pauses receiving. Until it goes on, another reader may take the connection. */
-  #rest({ connection, lease }: OpenedAnswer): void {
+  #rest({ connection, lease }: OpenedResponse): void {
     this.#waitsSinceMs = undefined;
     this.#restsSinceMs = this.#parts.nowMs();
     lease.rest(() => {
@@ -283,7 +283,7 @@ export class PeerRead implements BodyTaker {
     );
   }
 
-  #flow({ connection }: OpenedAnswer): void {
+  #flow({ connection }: OpenedResponse): void {
     this.#waitsSinceMs = this.#parts.nowMs();
     const first = this.#first;
     this.#first = undefined;

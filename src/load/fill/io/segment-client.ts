@@ -35,7 +35,7 @@ export class SegmentClient implements PeerSegments {
     });
   }
 
-  /** @throws peer_unreachable, deadline_exceeded, overloaded, or what the peer answered. */
+  /** @throws peer_unreachable, deadline_exceeded, overloaded, or the error of the peer. */
   async open(
     endpoint: string,
     request: SegmentRequest,

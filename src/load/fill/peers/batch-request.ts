@@ -1,9 +1,9 @@
 /**
  * How a peer asks another one for many small segments at once: `/segments?h=…`.
  *
- * The request names each segment by the hash of its key. The answer has a frame (`base/http/frames.ts`)
+ * The request names each segment by the hash of its key. The response has a frame (`base/http/frames.ts`)
  * for each of them, in the order of the request. A segment whose frame says that it is absent is
- * asked for alone: that answer says why.
+ * asked for alone: that response says why.
  *
  * Peers that read only cluster format 1 do not know this request.
  */

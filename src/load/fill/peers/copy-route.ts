@@ -9,7 +9,7 @@
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { StopController, type StopSignal } from '../../../base/stop-signal.ts';
-import { CHECKSUM_BLOCK_BYTES } from '../../../cache/segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES } from '../../../cache/segment-cache.ts';
 import type { FillResult, FillSource } from '../data-plane.ts';
 import type { KeptBlocks } from '../fill-trail.ts';
 import type { LoadRequest } from '../load-request.ts';
@@ -28,16 +28,16 @@ export class CopyRoute {
   /** All sources have failed, and the under store may be read. */
   isStoreNext = false;
   readonly #request: LoadRequest;
-  readonly #mutes: SilentPeers;
+  readonly #silentPeers: SilentPeers;
   readonly #logger: Logger;
   readonly #kept: KeptBlocks | undefined;
   #endpoints: string[];
   #follows: boolean;
   #current: { readonly endpoint: string; readonly stop: StopController } | undefined;
 
-  constructor(request: LoadRequest, mutes: SilentPeers, logger: Logger) {
+  constructor(request: LoadRequest, silentPeers: SilentPeers, logger: Logger) {
     this.#request = request;
-    this.#mutes = mutes;
+    this.#silentPeers = silentPeers;
     this.#logger = logger;
     this.#endpoints = [...request.peerEndpoints];
     this.#follows = request.follows === true;
@@ -63,14 +63,14 @@ export class CopyRoute {
     let failure: RingloadError | undefined;
     for (let at = this.#endpoints.shift(); at !== undefined; at = this.#endpoints.shift()) {
       const earlier = failure ? undefined : copyFailure;
-      const isAsked = earlier !== undefined || this.#mutes.mayAsk(at);
+      const isAsked = earlier !== undefined || this.#silentPeers.mayAsk(at);
       try {
         if (earlier) throw earlier;
         if (!isAsked)
           throw new RingloadError('deadline_exceeded', `${at} did not answer a moment ago`);
         const filled = await this.#ask(at, receive, signal);
         if (!filled) continue;
-        this.#mutes.responded(at);
+        this.#silentPeers.responded(at);
         return filled;
       } catch (thrown) {
         failure = toRingloadError(thrown);
@@ -120,9 +120,9 @@ export class CopyRoute {
   }
 
   #judge(endpoint: string, { code }: RingloadError): void {
-    if (code === 'not_found') this.#mutes.responded(endpoint);
+    if (code === 'not_found') this.#silentPeers.responded(endpoint);
     // A followed peer may only be waiting for its own source.
-    else if (code === 'deadline_exceeded' && !this.#follows) this.#mutes.timedOut(endpoint);
+    else if (code === 'deadline_exceeded' && !this.#follows) this.#silentPeers.timedOut(endpoint);
   }
 }
 

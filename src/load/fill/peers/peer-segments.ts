@@ -1,6 +1,6 @@
 /** Segments that other peers hold, as byte streams; over HTTP in production. */
 import type { HashAlgorithm } from '../../../base/checksums/crc-combine.ts';
-import type { SegmentKey } from '../../../cache/segment-store.ts';
+import type { SegmentKey } from '../../../cache/segment-cache.ts';
 import type { SegmentRequest } from './segment-request.ts';
 
 export interface PeerSegment {
@@ -21,7 +21,7 @@ export interface BodyWatch {
 }
 
 export interface PeerSegments {
-  /** @throws peer_unreachable, deadline_exceeded, or what the peer answered. */
+  /** @throws peer_unreachable, deadline_exceeded, or the error of the peer. */
   open(
     endpoint: string,
     request: SegmentRequest,

@@ -1,6 +1,6 @@
 /** How a segment is named in a request to a peer's data endpoint: `/segment?k=…`. */
 import { RingloadError } from '../../../base/errors.ts';
-import type { SegmentKey } from '../../../cache/segment-store.ts';
+import type { SegmentKey } from '../../../cache/segment-cache.ts';
 
 export const SEGMENT_PATH = '/segment';
 /** Response header: CRC32C of the whole segment, decimal. */
@@ -15,7 +15,7 @@ export const COPY_PURPOSE = 'copy';
 export const PREVIOUS_TOKEN_HEADER = 'x-ringload-previous-token';
 /**
  * Response header: the number of bytes that follow the segment. They are its CRC32C in hex digits,
- * sent after the fill that this answer follows was judged good.
+ * sent after the fill that this response follows was judged good.
  */
 export const TAIL_HEADER = 'x-ringload-crc32c-behind';
 export const TAIL_BYTES = 8;

@@ -103,23 +103,23 @@ export class Coordinator {
     if (this.#term === undefined || !this.#placement) return;
     this.#state = state;
     for (const [jobId, driver] of this.#drivers) {
-      const record = state.jobs.get(jobId);
-      if (record && isActiveState(record.state) && record.run === driver.run) {
-        driver.takeFrees(record.lastFree ?? 0, state.frees);
+      const job = state.jobs.get(jobId);
+      if (job && isActiveState(job.state) && job.run === driver.run) {
+        driver.takeFrees(job.lastFree ?? 0, state.frees);
         continue;
       }
       driver.stop();
       this.#drivers.delete(jobId);
-      if (record?.state === 'STOPPED') failpoint('job.stop.silenced');
+      if (job?.state === 'STOPPED') failpoint('job.stop.silenced');
       this.#cancelAtOwners(state, jobId, driver.run);
     }
     for (const jobId of this.#breakCounts.keys()) {
-      const record = state.jobs.get(jobId);
-      if (!record || !isActiveState(record.state)) this.#breakCounts.delete(jobId);
+      const job = state.jobs.get(jobId);
+      if (!job || !isActiveState(job.state)) this.#breakCounts.delete(jobId);
     }
     const { running, places } = this.queueOf(state);
     for (const jobId of places.keys()) if (this.#hasPlace(jobId)) this.#takePlaceFrom(jobId);
-    for (const record of running) if (!this.#hasPlace(record.id)) this.#drive(record);
+    for (const job of running) if (!this.#hasPlace(job.id)) this.#drive(job);
   }
 
   /** A peer that does not lead tells what it would do as the leader. */
@@ -155,51 +155,51 @@ export class Coordinator {
     this.#options.logger.info('job gives way to one of a higher priority', { job: jobId });
   }
 
-  #drive(record: JobRecord): void {
+  #drive(job: JobRecord): void {
     const term = this.#term;
     const placement = this.#placement;
     if (term === undefined || !placement) return;
-    const spec = record.spec as JobSpec;
+    const spec = job.spec as JobSpec;
     const { limits, limitsOf } = this.#options;
     const stretch = Math.max(1, placement.memberCount / CHECKPOINT_MEMBER_COUNT);
-    const logger = this.#options.logger.child({ job: record.id });
+    const logger = this.#options.logger.child({ job: job.id });
     try {
       failpoint('job.drive.begin');
       const driver = new JobDriver({
         ...this.#options,
         logger,
-        listing: this.#state && this.#options.listings?.listingFor(record, this.#state),
-        failures: this.#options.failuresOf(record.id),
+        listing: this.#state && this.#options.listings?.listingFor(job, this.#state),
+        failures: this.#options.failuresOf(job.id),
         afterChange: this.#state?.changes.last ?? 0,
         start: {
-          ref: { jobId: record.id, run: record.run, term },
+          ref: { jobId: job.id, run: job.run, term },
           spec,
-          checkpoint: record.checkpoint,
+          checkpoint: job.checkpoint,
           accepts: compileFilters(spec),
           placement,
           limits: { ...limits, checkpointIntervalMs: limits.checkpointIntervalMs * stretch },
           random: this.#options.random,
           firstTaskId: 1 + this.#driverCount++ * TASK_IDS_PER_DRIVER,
-          ...(record.lastFree !== undefined && { lastFree: record.lastFree }),
+          ...(job.lastFree !== undefined && { lastFree: job.lastFree }),
         },
         claim: () =>
           this.#state &&
           limitsOf &&
-          claimOf(this.#state, { jobId: record.id, run: record.run }, limitsOf),
+          claimOf(this.#state, { jobId: job.id, run: job.run }, limitsOf),
         onGiveUp: (error) => {
-          this.#restart(record, term, error);
+          this.#restart(job, term, error);
         },
       });
-      this.#drivers.set(record.id, driver);
+      this.#drivers.set(job.id, driver);
       logger.info('start the driver of a job', {
         path: spec.path,
-        run: record.run,
+        run: job.run,
         term,
-        pass: record.checkpoint?.pass,
+        pass: job.checkpoint?.pass,
       });
     } catch (thrown) {
-      this.#restartLater(record.id, term);
-      void this.#failUndriveable(record, term, thrown);
+      this.#restartLater(job.id, term);
+      void this.#failUndriveable(job, term, thrown);
     }
   }
 
@@ -207,14 +207,14 @@ export class Coordinator {
    * Replaces a driver that gave up while this peer still leads. The new driver continues from the
    * last checkpoint. If drivers of the job keep failing with internal errors, the job fails.
    */
-  #restart(record: JobRecord, term: Term, error: RingloadError): void {
+  #restart(job: JobRecord, term: Term, error: RingloadError): void {
     if (this.#term !== term) return;
     if (error.code === 'internal') {
-      const breakCount = (this.#breakCounts.get(record.id) ?? 0) + 1;
-      this.#breakCounts.set(record.id, breakCount);
-      if (breakCount >= BREAK_MAX_COUNT) void this.#failUndriveable(record, term, error);
+      const breakCount = (this.#breakCounts.get(job.id) ?? 0) + 1;
+      this.#breakCounts.set(job.id, breakCount);
+      if (breakCount >= BREAK_MAX_COUNT) void this.#failUndriveable(job, term, error);
     }
-    this.#restartLater(record.id, term);
+    this.#restartLater(job.id, term);
   }
 
   #restartLater(jobId: JobId, term: Term): void {
@@ -231,10 +231,10 @@ export class Coordinator {
    * Ends a job that cannot be driven, for example because its mount is not configured here. The job
    * gets the reason as its failure.
    */
-  async #failUndriveable(record: JobRecord, term: Term, thrown: unknown): Promise<void> {
+  async #failUndriveable(job: JobRecord, term: Term, thrown: unknown): Promise<void> {
     const { code, message } = toRingloadError(thrown);
-    this.#options.logger.error('job cannot be driven', { job: record.id, code, reason: message });
-    const latest = this.#state?.jobs.get(record.id) ?? record;
+    this.#options.logger.error('job cannot be driven', { job: job.id, code, reason: message });
+    const latest = this.#state?.jobs.get(job.id) ?? job;
     const checkpoint = latest.checkpoint ?? {
       pass: 1,
       epoch: 0,
@@ -247,8 +247,8 @@ export class Coordinator {
     try {
       await this.#options.commit({
         kind: 'job.finish',
-        jobId: record.id,
-        run: record.run,
+        jobId: job.id,
+        run: job.run,
         term,
         state: 'FAILED',
         checkpoint,

@@ -57,7 +57,7 @@ export interface DriverOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** What former loads have left in the caches. Absent: the store has to answer. */
+  /** What former loads have left in the caches. Absent: the store has to respond. */
   readonly cached?: CachedObjects;
   /** Of the first pass, in the job of a schedule. */
   readonly listing?: RunListing | undefined;
@@ -174,7 +174,7 @@ export class JobDriver {
     this.#dispatch({ kind: 'tick' });
     if (this.#signals.isAborted) return;
     const awaitsStore = this.#isListing || this.storeWaitMs > 0;
-    this.#bottlenecks.look(this.#run, awaitsStore, this.#options.clock.nowMs());
+    this.#bottlenecks.update(this.#run, awaitsStore, this.#options.clock.nowMs());
     this.#timer = this.#options.clock.setTimer(TICK_MS, () => {
       this.#tick();
     });

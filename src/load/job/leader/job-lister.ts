@@ -1,6 +1,6 @@
 /**
  * Lists what a job loads: the pages of its path, or of all the paths that it names. It asks the store
- * again while that may help. If the store is away and the caches know all names, they answer.
+ * again while that may help. If the store is away and the caches know all names, they respond.
  */
 import { sleep, type Clock } from '../../../base/clock.ts';
 import { fromWireError, type RingloadError } from '../../../base/errors.ts';
@@ -30,7 +30,7 @@ export interface JobListerOptions {
   readonly signals: TaskSignals;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** What former loads have left in the caches. Absent: the store has to answer. */
+  /** What former loads have left in the caches. Absent: the store has to respond. */
   readonly cached?: CachedObjects | undefined;
 }
 

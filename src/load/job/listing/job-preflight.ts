@@ -1,4 +1,4 @@
-/** Checks a load before it is submitted or planned, while its user still waits for the answer. */
+/** Checks a load before it is submitted or planned, while its user still waits for the response. */
 import { withTimeout, type Clock } from '../../../base/clock.ts';
 import {
   announcedWaitMs,
@@ -38,7 +38,7 @@ export class JobPreflight {
   }
 
   /**
-   * Refuses requests that can never succeed while the user still waits for the answer.
+   * Refuses requests that can never succeed while the user still waits for the response.
    * @returns the spec with the version of its index file.
    */
   async check(spec: JobSpec): Promise<JobSpec> {

@@ -1,7 +1,7 @@
 /**
  * Lists the pages of one root, in order, with several requests at once.
  *
- * A store that lists by key answers one page at a time, and the next request needs the last key of
+ * A store that lists by key returns one page at a time, and the next request needs the last key of
  * the page before. So the key space after the known keys is split at guessed keys, and the parts
  * are listed in parallel. Each part contains the keys greater than its `after` and not greater than
  * its `end`. Together the parts contain every key once, wherever the splits are: a bad guess costs

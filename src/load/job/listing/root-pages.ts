@@ -114,12 +114,12 @@ export class RootPages implements PageSource {
       objects.push(...taken);
       hasOwnOrder ||= page.hasOwnOrder === true;
       const next = page.objects[taken.length]?.path;
-      const told = (page.unlisted ?? []).filter(
+      const reported = (page.unlisted ?? []).filter(
         ({ path }) => !next || comparePaths(path, next) < 0,
       );
-      unlisted.push(...told);
-      cursor = lastOf(taken.at(-1)?.path, told.at(-1)?.path) ?? cursor;
-      this.#goOn(slot, page, { takenCount: taken.length, toldCount: told.length, limit });
+      unlisted.push(...reported);
+      cursor = lastOf(taken.at(-1)?.path, reported.at(-1)?.path) ?? cursor;
+      this.#goOn(slot, page, { takenCount: taken.length, reportedCount: reported.length, limit });
     }
     return pageOf({ objects, unlisted, cursor, hasOwnOrder, done: true });
   }
@@ -134,10 +134,14 @@ export class RootPages implements PageSource {
   #goOn(
     slot: Slot,
     page: JobPage,
-    { takenCount, toldCount, limit }: { takenCount: number; toldCount: number; limit: number },
+    {
+      takenCount,
+      reportedCount,
+      limit,
+    }: { takenCount: number; reportedCount: number; limit: number },
   ): void {
     if (takenCount < page.objects.length) {
-      const unlisted = (page.unlisted ?? []).slice(toldCount);
+      const unlisted = (page.unlisted ?? []).slice(reportedCount);
       slot.page = Promise.resolve({ ...page, unlisted, objects: page.objects.slice(takenCount) });
     } else if (page.done) {
       this.#slots.shift();
@@ -219,7 +223,7 @@ async function firstPage(
   try {
     if (kind === 'below') return await pages.next(from ?? root, limit);
     const page = await pages.next(from, kind === 'object' ? 1 : limit);
-    // An empty answer means that nothing exists only when the listing starts at the beginning of
+    // An empty response means that nothing exists only when the listing starts at the beginning of
     // the root.
     if (from === undefined && page.objects.length === 0 && !page.unlisted && page.done) {
       return missingPage(root);

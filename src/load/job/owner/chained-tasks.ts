@@ -6,7 +6,7 @@ import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import type { Clock, Timer } from '../../../base/clock.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { ObjectAttributes } from '../../../base/model/object-attributes.ts';
-import { segmentKeyOf, segmentName, type SegmentKey } from '../../../cache/segment-store.ts';
+import { segmentKeyOf, segmentName, type SegmentKey } from '../../../cache/segment-cache.ts';
 import { PROGRESS_INTERVAL_MS, type Task, type TaskBatch } from '../protocol.ts';
 import { recordOf, type PerformerOptions } from './task-performer.ts';
 import type { Order } from './task-queue.ts';
@@ -67,9 +67,9 @@ export class ChainedTasks {
    */
   async attributesOf(key: SegmentKey): Promise<ObjectAttributes | undefined> {
     const { loader, attributesAt } = this.#options;
-    const told = loader.told(key);
-    const fetcher = told ? undefined : this.#fetchers.get(segmentName(key));
-    if (!fetcher) return told;
+    const reported = loader.reported(key);
+    const fetcher = reported ? undefined : this.#fetchers.get(segmentName(key));
+    if (!fetcher) return reported;
     return (fetcher.attributes ??= attributesAt?.(fetcher.peer, key).catch(() => undefined));
   }
 

@@ -10,7 +10,7 @@ import type { Clock, Timer } from '../../../base/clock.ts';
 import type { JobId, PeerId, Term } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { nameOf, type FileCatalog } from '../../../cache/file-catalog.ts';
-import { endedLease, type SegmentStore } from '../../../cache/segment-store.ts';
+import { endedLease, type SegmentCache } from '../../../cache/segment-cache.ts';
 import {
   leaseOf,
   type BatchAck,
@@ -42,7 +42,7 @@ export interface ExecutorLimits extends IntakeLimits {
 }
 
 export interface ExecutorOptions extends PerformerOptions, HasherOptions, IntakeOptions {
-  readonly store: SegmentStore & {
+  readonly cache: SegmentCache & {
     /** Jobs that hold leases in this cache. */
     leaseHolders(): ReadonlySet<JobId>;
   };
@@ -133,8 +133,8 @@ export class Executor {
     }
     const lease = request.hasEnded ? endedLease(leaseOf(request)) : leaseOf(request);
     return await this.#inventories.take(lease, async () => {
-      const { store, catalog, generation } = this.#options;
-      const inventory = await store.inventory(lease);
+      const { cache, catalog, generation } = this.#options;
+      const inventory = await cache.inventory(lease);
       const { path = '', space } = request;
       const records = await catalog.heldInventory(
         leaseOf(request),
@@ -147,12 +147,12 @@ export class Executor {
   /** Deletes a file whose bytes do not match the checksum of its object. */
   async discard({ mark, ...file }: DiscardedFile): Promise<void> {
     const { path, version, sizeBytes, segmentSizeBytes } = file;
-    const { store, catalog } = this.#options;
+    const { cache, catalog } = this.#options;
     // The job itself replaces its pass as a holder, so the mark counts in no inventory.
     const isMarked = mark?.loadedBy !== undefined && !(await this.#performer.old.hides(mark));
     if (isMarked) await this.#performer.records.put([mark], true, mark.loadedBy);
     for (let index = 0; index * segmentSizeBytes < sizeBytes; index += 1) {
-      await store.drop({ path, version, segmentSizeBytes, index });
+      await cache.drop({ path, version, segmentSizeBytes, index });
     }
     if (!mark && (await catalog.get(path))?.version === version) await catalog.delete(path);
   }
@@ -170,7 +170,7 @@ export class Executor {
   }
 
   /**
-   * Drops these tasks of an order and answers them as cancelled, because the leader has a faster
+   * Drops these tasks of an order and reports them as cancelled, because the leader has a faster
    * peer for them. A segment that is already stored stays and is reported as stored. A group of
    * small objects is stopped only if all its running tasks are recalled.
    */
@@ -179,7 +179,7 @@ export class Executor {
     if (!order || order.abandoned || order.leader !== from || !samePass(order.pass, pass)) return;
     const recalled = new Set(sources ? this.chained.move(order, taskIds, sources) : taskIds);
     for (const queued of this.#queue.takeBack(order, recalled)) {
-      this.#answer(order, failureOf(queued.task, RECALLED));
+      this.#respond(order, failureOf(queued.task, RECALLED));
     }
     if (alsoRunning) order.signals.abortTasks(recalled, RECALLED);
   }
@@ -199,9 +199,9 @@ export class Executor {
     }
     // A fill that was running when its run ended takes its lease afterwards, so the cache is asked
     // for all leases.
-    for (const holder of this.#options.store.leaseHolders()) {
+    for (const holder of this.#options.cache.leaseHolders()) {
       const { jobId, run } = parseLease(holder);
-      if (this.#isOver(jobId, run)) this.#options.store.releaseLease(holder);
+      if (this.#isOver(jobId, run)) this.#options.cache.releaseLease(holder);
     }
   }
 
@@ -300,8 +300,8 @@ export class Executor {
       for (const { task, result, isReplacing } of ended) {
         open.delete(task);
         this.chained.ended(task);
-        const answer = result instanceof RingloadError ? this.#failed(task, result) : result;
-        this.#answer(order, isReplacing ? { ...answer, isReplacing } : answer);
+        const response = result instanceof RingloadError ? this.#failed(task, result) : result;
+        this.#respond(order, isReplacing ? { ...response, isReplacing } : response);
       }
       if (open.size === 0) order.signals.end(signal);
       this.#queue.ended(
@@ -326,7 +326,7 @@ export class Executor {
     return new RingloadError(code, `peer ${address}: ${message}`, { details, cause: error });
   }
 
-  #answer(order: Order, result: TaskResult): void {
+  #respond(order: Order, result: TaskResult): void {
     order.pendingCount -= 1;
     if (!order.abandoned) order.outbox.add(result);
   }

@@ -11,7 +11,7 @@ import {
   segmentKeyOf,
   type ResidentSegment,
   type SegmentKey,
-} from '../../../cache/segment-store.ts';
+} from '../../../cache/segment-cache.ts';
 import type { ExpectedInventory } from '../../../cluster/state/records/job-record.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { comparePaths } from '../../../stores/path.ts';
@@ -57,7 +57,7 @@ export interface InheritanceCalls {
 
 export interface InheritanceParts {
   readonly catalog: FileCatalog;
-  readonly store: {
+  readonly cache: {
     inheritLease(job: JobId, from: JobId): void;
     /** Undefined if the job has no lease of the segment. */
     endLease(key: SegmentKey, job: JobId): ResidentSegment | undefined;
@@ -68,19 +68,19 @@ const PAGE_COUNT = 256;
 /** Pages of the catalogue that one request reads. */
 const PAGE_MAX_COUNT = 16;
 
-export function answerInheritance(calls: InheritanceCalls, parts: InheritanceParts): void {
-  const { catalog, store } = parts;
+export function serveInheritance(calls: InheritanceCalls, parts: InheritanceParts): void {
+  const { catalog, cache } = parts;
   calls.taskInherit.handle(({ holder, from }) => {
     if (!catalog.inherit(holder, from))
       throw new RingloadError('conflict', `the records of ${from} cannot be inherited`);
-    store.inheritLease(holder, from);
+    cache.inheritLease(holder, from);
   });
   calls.taskReleaseRecords.handle((request) => releaseRecords(catalog, request));
   calls.taskReleaseSegments.handle(({ holder, files }) => {
     const sum = new InventorySum();
     for (const file of files) {
       for (let index = 0; index * file.segmentSizeBytes < file.sizeBytes; index += 1) {
-        const segment = store.endLease(segmentKeyOf(file, index), holder);
+        const segment = cache.endLease(segmentKeyOf(file, index), holder);
         if (!segment) continue;
         const { key, lengthBytes, crc32c } = segment;
         sum.add(lengthBytes, segmentDigestText(key, lengthBytes, crc32c));

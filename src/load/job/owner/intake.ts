@@ -9,7 +9,7 @@
 import type { JobId } from '../../../base/ids.ts';
 import { MIB } from '../../../base/units.ts';
 import type { Demand } from '../../fill/control/request-control.ts';
-import type { BatchAck, RunningNews, TaskOptions } from '../protocol.ts';
+import type { BatchAck, RunningUpdate, TaskOptions } from '../protocol.ts';
 
 /** A task counts with its length, up to that of a usual segment. */
 export const FULL_SEGMENT_BYTES = 8 * MIB;
@@ -96,7 +96,7 @@ export class Intake {
     jobId: JobId,
     options: TaskOptions,
     isHeld: boolean,
-  ): Pick<RunningNews, 'window' | 'bottleneck'> {
+  ): Pick<RunningUpdate, 'window' | 'bottleneck'> {
     const { control, bandwidth } = this.#options;
     if (!control) return {};
     const found = control.demand().bottleneck;

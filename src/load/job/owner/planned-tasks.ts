@@ -1,5 +1,5 @@
 /**
- * The owner's side of plans: answers what this peer would do with the tasks of a load. It looks at
+ * The owner's side of plans: tells what this peer would do with the tasks of a load. It looks at
  * its index and its catalogue, and stores nothing.
  */
 import { RingloadError } from '../../../base/errors.ts';
@@ -10,14 +10,14 @@ import type { Owners } from '../../../base/model/placement.ts';
 import { isCorrupt, isSameContent, type FileCatalog } from '../../../cache/file-catalog.ts';
 import { RANK_HIGH, RANK_LOW, type Rank } from '../../../cache/index/retention.ts';
 import type { PlannedSegment, SegmentPlan } from '../../../cache/plan/cache-plan.ts';
-import { segmentKeyOf, segmentLengthOf, type CacheUsage } from '../../../cache/segment-store.ts';
+import { segmentKeyOf, segmentLengthOf, type CacheUsage } from '../../../cache/segment-cache.ts';
 import { FolderSums, folderOf } from '../plan/folder-sums.ts';
-import type { PlannedAnswers, PlannedOutcome, ReplacedBytes } from '../plan/planned-owners.ts';
+import type { PlannedResponses, PlannedOutcome, ReplacedBytes } from '../plan/planned-owners.ts';
 import { METADATA_ONLY_INDEX, type Task, type TaskBatch } from '../protocol.ts';
 import { recordOf } from './task-performer.ts';
 
 export interface PlannedTasksOptions {
-  readonly store: {
+  readonly cache: {
     plan(): SegmentPlan;
     usage(): Pick<CacheUsage, 'capacityBytes' | 'usedBytes'>;
   };
@@ -41,7 +41,7 @@ interface OpenPlan {
   readonly plan: SegmentPlan;
   readonly replaced: Record<PeerId, ReplacedBytes>;
   timer: Timer;
-  /** Resolves when the batches so far are answered. */
+  /** Resolves when the batches so far have their responses. */
   last: Promise<unknown>;
 }
 
@@ -54,20 +54,20 @@ export class PlannedTasks {
   }
 
   /**
-   * Batches of a plan are answered one after the other, as the cache would get their segments.
+   * Batches of a plan get their responses one after the other, as the cache would get their segments.
    * @param id of the plan; its first batch begins it
    * @throws overloaded while too many plans are made
    */
-  answer(id: string, batch: TaskBatch): Promise<PlannedAnswers> {
+  respond(id: string, batch: TaskBatch): Promise<PlannedResponses> {
     const open = this.#open(id);
-    const answers = open.last.then(async () => {
+    const responses = open.last.then(async () => {
       let letters = '';
       for (const task of batch.tasks) letters += LETTERS[await this.#try(open.plan, batch, task)];
       await this.#countReplaced(open, batch);
       return letters;
     });
-    open.last = answers.catch(() => undefined);
-    return answers;
+    open.last = responses.catch(() => undefined);
+    return responses;
   }
 
   /** Ends the plan and returns what it found. Without a plan of that name: what is here now. */
@@ -75,7 +75,7 @@ export class PlannedTasks {
     const open = this.#plans.get(id);
     this.drop(id);
     await open?.last;
-    const { capacityBytes, usedBytes } = this.#options.store.usage();
+    const { capacityBytes, usedBytes } = this.#options.cache.usage();
     const folders = new FolderSums();
     let evictedBytes = 0;
     for await (const { path, group, rank, segmentCount, bytes } of open?.plan.evicted() ?? []) {
@@ -124,7 +124,7 @@ export class PlannedTasks {
       timer.cancel();
       throw new RingloadError('overloaded', 'too many loads are being planned: try again');
     }
-    const open = { plan: this.#options.store.plan(), replaced: {}, timer, last: Promise.resolve() };
+    const open = { plan: this.#options.cache.plan(), replaced: {}, timer, last: Promise.resolve() };
     this.#plans.set(id, open);
     return open;
   }

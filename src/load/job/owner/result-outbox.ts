@@ -8,7 +8,7 @@ import { failpoint, pausePoint } from '../../../base/failpoint.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { TallyCounts } from '../../../cluster/state/records/job-record.ts';
-import type { LeaderTransport, PassRef, RunningNews, TaskResult } from '../protocol.ts';
+import type { LeaderTransport, PassRef, RunningUpdate, TaskResult } from '../protocol.ts';
 
 export interface OutboxOptions {
   readonly leader: LeaderTransport;
@@ -20,7 +20,7 @@ export interface OutboxOptions {
   readonly to: PeerId;
   readonly tally: () => TallyCounts;
   /** What each frame says about the owner itself. */
-  readonly pace: () => Pick<RunningNews, 'window' | 'bottleneck'>;
+  readonly pace: () => Pick<RunningUpdate, 'window' | 'bottleneck'>;
   /** Called when the leader refuses results of this order. */
   readonly onRefused: () => void;
 }

@@ -19,8 +19,8 @@ import {
   segmentKeyOf,
   type ResidentSegment,
   type SegmentKey,
-  type SegmentStore,
-} from '../../../cache/segment-store.ts';
+  type SegmentCache,
+} from '../../../cache/segment-cache.ts';
 import type { TallyCounts } from '../../../cluster/state/records/job-record.ts';
 import type { Loaded, LoadOutcome, LoadRequest } from '../../fill/load-request.ts';
 import type { SegmentLoader } from '../../fill/segment-loader.ts';
@@ -39,7 +39,7 @@ import { OldVersions, type OldVersionsOptions } from './old-versions.ts';
 import { RecordWriter } from './record-writer.ts';
 
 export interface PerformerOptions extends OldVersionsOptions {
-  readonly store: Pick<SegmentStore, 'open' | 'drop' | 'lease'>;
+  readonly cache: Pick<SegmentCache, 'open' | 'drop' | 'lease'>;
   readonly catalog: FileCatalog;
   readonly loader: SegmentLoader;
   /** Computes a checksum of the bytes, in hex digits. */
@@ -144,7 +144,7 @@ export class TaskPerformer {
         if (task.index === METADATA_ONLY_INDEX) return this.#storeRecord(group, task, record);
         const work = this.#workOf(group, task, record, meter);
         if (work.isRefetched === true)
-          return this.#options.store.drop(work.key).then(() => works.push(work));
+          return this.#options.cache.drop(work.key).then(() => works.push(work));
         works.push(work);
         return undefined;
       };
@@ -232,8 +232,8 @@ export class TaskPerformer {
   ): Promise<void> | undefined {
     const { batch } = group;
     const { task, key } = work;
-    if (this.#options.store.lease(key, holder)) {
-      if (batch.space) this.#options.store.lease(key, batch.space as JobId);
+    if (this.#options.cache.lease(key, holder)) {
+      if (batch.space) this.#options.cache.lease(key, batch.space as JobId);
       const result = segmentResultOf(batch, work, outcome);
       ended.push({ task, result });
       const wanted = batch.files[task.file]?.sum;
@@ -319,7 +319,7 @@ export class TaskPerformer {
 
   /**
    * The wanted checksum of a resident segment. It is computed from the disk only if this job stored
-   * the segment and the first pass is running: then an earlier answer with the checksum was lost.
+   * the segment and the first pass is running: then an earlier response with the checksum was lost.
    */
   async #knownSum(
     wanted: CombinableSum,
@@ -328,7 +328,7 @@ export class TaskPerformer {
     if (wanted === 'crc32c') return formatSum(wanted, BigInt(segment.crc32c));
     const isOurs = segment.loadedBy === batch.jobId && !task.copy;
     if (!isOurs || batch.pass > 1) return undefined;
-    const reader = await this.#options.store.open(segment.key);
+    const reader = await this.#options.cache.open(segment.key);
     if (!reader) return undefined;
     try {
       return await this.#options.sumOf(wanted, reader.read(0, reader.lengthBytes));

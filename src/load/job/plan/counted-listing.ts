@@ -50,9 +50,9 @@ export class CountedListing {
   }
 
   #count(store: UnderStore): UnderStore {
-    const listed = <T>(answer: T): T => {
+    const listed = <T>(response: T): T => {
       this.requestCount += 1;
-      return answer;
+      return response;
     };
     return overriding(store, (inner) => ({
       list: (request, signal) => listed(inner.list(request, signal)),

@@ -1,4 +1,4 @@
-/** Puts what a plan has found into the answer for its caller. */
+/** Puts what a plan has found into the response for its caller. */
 import type { PeerId } from '../../../base/ids.ts';
 import { formatSize } from '../../../base/units.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
@@ -63,10 +63,10 @@ export function describePlan(found: Findings, options: PlannedCluster): LoadPlan
     ufsBytes: owners.readBytes,
     copiedBytes: owners.copiedBytes,
   };
-  const rows = [...peers].map(([peerId, told]) => peerRow(peerId, told, found, state));
+  const rows = [...peers].map(([peerId, reported]) => peerRow(peerId, reported, found, state));
   const obstacles = obstaclesOf(found, rows, options);
   const evictions = new FolderSums();
-  for (const told of peers.values()) told?.evictions.forEach((each) => evictions.add(each));
+  for (const reported of peers.values()) reported?.evictions.forEach((each) => evictions.add(each));
   // A verification lists again, and asks for checksums again.
   const passCount = spec.verify ? 2 : 1;
   const zones = new Set(rows.map(({ peerId }) => state.members.get(peerId)?.zone ?? ''));
@@ -97,7 +97,7 @@ export function describePlan(found: Findings, options: PlannedCluster): LoadPlan
 
 function peerRow(
   peerId: PeerId,
-  told: PlannedOutcome | undefined,
+  reported: PlannedOutcome | undefined,
   found: Findings,
   { members }: ClusterState,
 ): PlannedPeer {
@@ -109,17 +109,17 @@ function peerRow(
   const { bytes, pinnedBytes } = replacedAt(peerId, found);
   // Evictions take old versions too, and which ones is not known here.
   const deadBytes = Math.min(
-    told?.usedBytes ?? 0,
-    Math.max(pinnedBytes, bytes - (told?.evictedBytes ?? 0)),
+    reported?.usedBytes ?? 0,
+    Math.max(pinnedBytes, bytes - (reported?.evictedBytes ?? 0)),
   );
   return {
     peerId,
     address: members.get(peerId)?.address ?? '',
-    ...(told && {
-      capacityBytes: told.capacityBytes,
-      usedBytes: told.usedBytes,
-      usedAfterBytes: told.usedAfterBytes + (found.fit ? 0 : regainedBytes) - deadBytes,
-      evictedBytes: told.evictedBytes,
+    ...(reported && {
+      capacityBytes: reported.capacityBytes,
+      usedBytes: reported.usedBytes,
+      usedAfterBytes: reported.usedAfterBytes + (found.fit ? 0 : regainedBytes) - deadBytes,
+      evictedBytes: reported.evictedBytes,
     }),
     storedBytes: (sum?.storedBytes ?? 0) + regainedBytes,
     skippedBytes: sum?.heldBytes ?? 0,
@@ -129,9 +129,9 @@ function peerRow(
 
 function replacedAt(peerId: PeerId, { peers }: Findings): ReplacedBytes {
   const sum = { bytes: 0, pinnedBytes: 0 };
-  for (const told of peers.values()) {
-    sum.bytes += told?.replaced?.[peerId]?.bytes ?? 0;
-    sum.pinnedBytes += told?.replaced?.[peerId]?.pinnedBytes ?? 0;
+  for (const reported of peers.values()) {
+    sum.bytes += reported?.replaced?.[peerId]?.bytes ?? 0;
+    sum.pinnedBytes += reported?.replaced?.[peerId]?.pinnedBytes ?? 0;
   }
   return sum;
 }
@@ -204,8 +204,8 @@ function remarksOf(
     const names = outcome.missedPeers.map(nameOf).join(', ');
     remarks.push(`${names} does not answer: other peers stand in for it`);
   }
-  const untold = [...peers].filter(([id, told]) => !told && placement.isReachable(id));
-  for (const [id] of untold) remarks.push(`${nameOf(id)} did not tell what it would evict`);
+  const unreported = [...peers].filter(([id, reported]) => !reported && placement.isReachable(id));
+  for (const [id] of unreported) remarks.push(`${nameOf(id)} did not tell what it would evict`);
   return remarks;
 }
 

@@ -113,7 +113,7 @@ async function plannedFit(
   }
 }
 
-/** What every member on the ring tells at the end. Undefined for those that do not answer. */
+/** What every member on the ring tells at the end. Undefined for those that do not respond. */
 async function outcomes(
   { state, placement, owners }: LoadPlannerOptions,
   { silent }: PlannedOwners,

@@ -2,7 +2,7 @@
 import { toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { crossesZones } from '../../../base/model/placement.ts';
-import { segmentKeyOf, type SegmentKey } from '../../../cache/segment-store.ts';
+import { segmentKeyOf, type SegmentKey } from '../../../cache/segment-cache.ts';
 import { recordOf, sourcesOf } from '../owner/task-performer.ts';
 import type { Placement } from '../placement.ts';
 import { METADATA_ONLY_INDEX, type Task, type TaskBatch } from '../protocol.ts';
@@ -13,7 +13,7 @@ import type { PlannedTask } from './planned-pass.ts';
  * What an owner would do with each task of a batch, one letter a task: `h` it holds the segment or
  * record, `s` it would store it, `f` there is no room for it.
  */
-export type PlannedAnswers = string;
+export type PlannedResponses = string;
 
 /** What a load would leave in the caches of one peer. */
 export interface PlannedOutcome {
@@ -40,7 +40,7 @@ export interface PlanTransport {
    * The batches of a plan are taken in the order in which they arrive.
    * @throws overloaded while too many plans are made; peer_unreachable, not_found, …
    */
-  plan(to: PeerId, batch: TaskBatch): Promise<PlannedAnswers>;
+  plan(to: PeerId, batch: TaskBatch): Promise<PlannedResponses>;
   /** Ends the plan at this peer. @throws as {@link plan} */
   outcome(to: PeerId): Promise<PlannedOutcome>;
   /** Best effort: ends the plan at this peer, whose outcome is not needed. */
@@ -56,12 +56,12 @@ export interface PeerSum {
 }
 
 /**
- * Asks the owners what they would do with their tasks, and adds the answers up by peer. A peer of an
+ * Asks the owners what they would do with their tasks, and adds the responses up by peer. A peer of an
  * older version only tells what it holds; what it would evict is unknown.
  */
 export class PlannedOwners {
   readonly sums = new Map<PeerId, PeerSum>();
-  /** Peers that did not answer, or do not know plans: their caches count as empty or unlimited. */
+  /** Peers that did not respond, or do not know plans: their caches count as empty or unlimited. */
   readonly silent = new Set<PeerId>();
   /** Bytes and segments that the store is asked for. */
   readBytes = 0;
@@ -80,15 +80,15 @@ export class PlannedOwners {
   /** @throws overloaded while a peer has too many plans */
   async ask(to: PeerId, batch: TaskBatch): Promise<readonly PlannedTask[]> {
     const sum = this.#sumOf(to);
-    const answers = await this.#answers(to, batch);
+    const responses = await this.#ask(to, batch);
     const missing: Task[] = [];
     const planned = batch.tasks.map((task, position): PlannedTask => {
-      const answer = answers.charAt(position);
-      if (answer === 'h') {
+      const response = responses.charAt(position);
+      if (response === 'h') {
         sum.heldBytes += task.length;
         return 'held';
       }
-      if (answer === 'f') sum.lackingBytes += task.length;
+      if (response === 'f') sum.lackingBytes += task.length;
       else sum.storedBytes += task.length;
       if (task.index !== METADATA_ONLY_INDEX) missing.push(task);
       return 'stored';
@@ -97,7 +97,7 @@ export class PlannedOwners {
     return planned;
   }
 
-  async #answers(to: PeerId, batch: TaskBatch): Promise<PlannedAnswers> {
+  async #ask(to: PeerId, batch: TaskBatch): Promise<PlannedResponses> {
     if (!this.silent.has(to)) {
       try {
         return await this.#transport.plan(to, batch);

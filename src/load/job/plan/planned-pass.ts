@@ -1,6 +1,6 @@
 /**
  * Goes through a pass of a load without loading: the real pass lists, filters, places and assigns,
- * and owners answer what they would do with their tasks. So a plan has no rules of its own.
+ * and owners tell what they would do with their tasks. So a plan has no rules of its own.
  *
  * Memory is bounded by the windows of the pass, whatever the size of the listing.
  */
@@ -32,7 +32,7 @@ export interface PlannedPassOptions {
   readonly random: Random;
   /** @throws RingloadError when nothing can be listed. */
   readonly list: (after: string | undefined, limit: number) => Promise<JobPage>;
-  /** The answers for the tasks of the batch, in their order. Never rejects. */
+  /** The responses for the tasks of the batch, in their order. Never rejects. */
   readonly ask: (to: PeerId, batch: TaskBatch) => Promise<readonly PlannedTask[]>;
 }
 
@@ -53,7 +53,7 @@ export interface PassOutcome {
 /** No job has this name: owners lease nothing for it. */
 const NO_JOB: PassRef = { jobId: 'plan' as JobId, run: 1, term: 0 as Term, pass: 1 };
 /**
- * Tasks that wait for the answer of one owner. More than a load has, because nothing is moved: a batch
+ * Tasks that wait for the response of one owner. More than a load has, because nothing is moved: a batch
  * costs a round trip.
  */
 const WINDOW = { windowTasks: 4096, windowBytes: Number.MAX_SAFE_INTEGER };
@@ -185,9 +185,9 @@ export class PlannedPass {
   }
 
   async #ask(to: PeerId, batch: TaskBatch): Promise<void> {
-    const answers = await this.#options.ask(to, batch);
+    const responses = await this.#options.ask(to, batch);
     const results = batch.tasks.map(({ id }, position) => {
-      const isHeld = answers[position] === 'held';
+      const isHeld = responses[position] === 'held';
       return { id, status: isHeld ? 'resident' : 'loaded' } as const;
     });
     this.#pass.batchTaken(to, WINDOW);

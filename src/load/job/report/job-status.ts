@@ -58,7 +58,7 @@ export interface JobCounters {
    * the file was cached already.
    */
   readonly missedCheckFiles: number;
-  /** Files that were found in the caches and not compared with the store, which did not answer. */
+  /** Files that were found in the caches and not compared with the store, which did not respond. */
   readonly uncomparedFiles: number;
   /** Files that the store has deleted, and that were removed from the caches. They are not listed. */
   readonly removedFiles: number;
@@ -102,7 +102,7 @@ export interface PeerRow {
   readonly storedBytes: number;
   readonly ufsBytes: number;
   readonly copiedBytes: number;
-  /** Tasks assigned and not yet answered. */
+  /** Tasks that are assigned and have no result yet. */
   readonly inflightTaskCount: number;
   /** What has limited this peer in the last seconds. Absent: it is idle, or does not tell. */
   readonly bottleneck?: Bottleneck;
@@ -181,7 +181,7 @@ export interface JobStatus {
   readonly retryQueueLength: number;
   readonly peers: readonly PeerRow[];
   /**
-   * Addresses of owners that do not answer. The load waits for them or, after
+   * Addresses of owners that do not respond. The load waits for them or, after
    * `liveness.suspectAfterMs`, lets other peers stand in for them. Absent: none.
    */
   readonly missedPeers?: readonly string[];
@@ -200,11 +200,11 @@ export interface JobStatus {
   readonly failedFiles: readonly FailedFile[];
   readonly recentFailedTasks: readonly TaskIncident[];
   readonly recentRetryingTasks: readonly TaskIncident[];
-  /** Where the answering leader keeps the list of failed files, when there are any. */
+  /** Where the responding leader keeps the list of failed files, when there are any. */
   readonly failedFilesSavedTo?: string;
   readonly term: Term;
   readonly epoch: Epoch;
   readonly leaderId?: PeerId;
-  /** True when the answer comes from a replicated checkpoint and not from the running leader. */
+  /** True when the response comes from a replicated checkpoint and not from the running leader. */
   readonly stale: boolean;
 }

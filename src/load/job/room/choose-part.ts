@@ -8,7 +8,7 @@ import type { PeerId } from '../../../base/ids.ts';
 import { stepOf, WHOLE_PART } from '../../../base/model/part.ts';
 import { bytesBelow, largestPart, type PartDemand } from '../../../cache/plan/part-room.ts';
 import { spaceOf } from '../../../cache/regions/layout.ts';
-import { segmentLengthOf } from '../../../cache/segment-store.ts';
+import { segmentLengthOf } from '../../../cache/segment-cache.ts';
 import type { Fit } from '../../../cluster/state/records/job-record.ts';
 import type { ListPage } from '../../../stores/under-store.ts';
 import type { Placement } from '../placement.ts';

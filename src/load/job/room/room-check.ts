@@ -7,7 +7,7 @@ import type { WireError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { formatSize } from '../../../base/units.ts';
 import { spaceOf } from '../../../cache/regions/layout.ts';
-import { segmentLengthOf } from '../../../cache/segment-store.ts';
+import { segmentLengthOf } from '../../../cache/segment-cache.ts';
 import type { UfsObject } from '../../../stores/under-store.ts';
 import { lackOfCapacity, lackOfRoom } from '../leader/feasibility.ts';
 import type { Placement } from '../placement.ts';

@@ -1,4 +1,4 @@
-/** Asks the peers how much room they have for a load, and answers these questions on each peer. */
+/** Asks the peers how much room they have for a load, and responds to these questions on each peer. */
 import { withTimeout, type Clock } from '../../../base/clock.ts';
 import type { JobId, PeerId } from '../../../base/ids.ts';
 import type { Call } from '../../../base/calls/peer-call.ts';
@@ -25,7 +25,7 @@ export interface RoomCalls {
 
 type IsOwn = (path: string) => boolean;
 
-/** See `cache/io/store-room.ts`. */
+/** See `cache/io/file-cache-room.ts`. */
 interface CacheRoom {
   limit(paths: readonly string[], mayBeOwn: IsOwn, isLasting: (lease: JobId) => boolean): RoomLimit;
   largestParts(paths: readonly string[], isOwn: IsOwn, demand: PartDemand): Promise<LargestParts>;
@@ -34,7 +34,7 @@ interface CacheRoom {
 
 export interface RoomsOptions {
   readonly calls: RoomCalls;
-  readonly store: { room(): CacheRoom };
+  readonly cache: { room(): CacheRoom };
   readonly stores: UnderStores;
   readonly state: () => ClusterState;
   readonly isOfSnapshot: (lease: JobId) => boolean;
@@ -48,22 +48,22 @@ export class Rooms {
   readonly #options: RoomsOptions;
 
   constructor(options: RoomsOptions) {
-    const { calls, store, state, isOfSnapshot } = options;
+    const { calls, cache, state, isOfSnapshot } = options;
     this.#options = options;
     this.calls = calls;
     calls.roomLimit.handle(({ paths }) => {
       const mayBeOwn = (group: string): boolean =>
         paths.some((path) => isAtOrBelow(group, path) || isAtOrBelow(path, group));
       const hasSnapshots = paths.some((path) => setsAround(state(), path).length > 0);
-      return store.room().limit(paths, mayBeOwn, hasSnapshots ? () => false : isOfSnapshot);
+      return cache.room().limit(paths, mayBeOwn, hasSnapshots ? () => false : isOfSnapshot);
     });
     calls.roomParts.handle(async ({ spec, demand }) => {
       const { paths, isOwn } = await this.#filesOf(spec);
-      return store.room().largestParts(paths, isOwn, demand);
+      return cache.room().largestParts(paths, isOwn, demand);
     });
     calls.roomTrim.handle(async ({ spec, demand, part }) => {
       const { paths, isOwn } = await this.#filesOf(spec);
-      await store.room().trim(paths, isOwn, demand, part);
+      await cache.room().trim(paths, isOwn, demand, part);
     });
   }
 

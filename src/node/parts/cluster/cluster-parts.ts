@@ -108,7 +108,7 @@ function announcementOf({ local, loaded }: Context, restPort: number): Announcem
     weight: peer.weight,
     zone: peer.zone,
     ...(peer.labels.length > 0 && { labels: sortedSet(peer.labels) }),
-    capacityBytes: local.store.configuredBytes,
+    capacityBytes: local.cache.configuredBytes,
     generation: local.identity.generation,
     reads: { format: CLUSTER_FORMAT, generation: local.identity.generation },
   };

@@ -1,4 +1,4 @@
-/** Founds or joins a cluster, and stores the membership before this peer answers as a member. */
+/** Founds or joins a cluster, and stores the membership before this peer responds as a member. */
 import { randomUUID } from 'node:crypto';
 import { clusterId, type ClusterId, type RaftId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
@@ -50,7 +50,7 @@ export async function enterCluster(
     return membership;
   };
   if (addresses.length === 0) {
-    answerAsMember(calls);
+    respondAsMember(calls);
     return { membership: await remember(newClusterId(), FOUNDER_RAFT_ID), members: [] };
   }
   const entrance = new Entrance({
@@ -71,15 +71,15 @@ export async function enterCluster(
     signal: giveUp,
   });
   homes.onHome = ({ addresses: members }) => {
-    entrance.lookAt(members);
+    entrance.probe(members);
   };
-  calls.meet.handle((proposal) => entrance.answer(proposal));
+  calls.meet.handle((proposal) => entrance.respond(proposal));
   const { clusterId: id, raftId, members } = await entrance.enter();
   return { membership: { clusterId: id, raftId, isEntering: true }, members };
 }
 
 /** Tells peers without a cluster that this one has a cluster. */
-export function answerAsMember(calls: PeerCalls): void {
+export function respondAsMember(calls: PeerCalls): void {
   calls.meet.handle(() => ({ isMember: true }));
 }
 

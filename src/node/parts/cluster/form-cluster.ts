@@ -22,7 +22,7 @@ import {
   checkSameCluster,
   FOUNDER_RAFT_ID,
 } from '../../../cluster/membership/membership.ts';
-import { answerAsMember, enterCluster, type EnterOptions } from './enter-cluster.ts';
+import { respondAsMember, enterCluster, type EnterOptions } from './enter-cluster.ts';
 import type { LocalParts } from '../local-parts.ts';
 import { OPEN_CALLS, peerCalls, RELAY_FORMAT } from '../../../cluster/membership/peer-calls.ts';
 import { HomeListener, HomeCalls } from '../../../cluster/membership/entering/home-calls.ts';
@@ -34,7 +34,7 @@ import { RaftLink } from '../../../cluster/membership/consensus/raft-link.ts';
 import type { ReplicatedState } from '../../../cluster/membership/consensus/replicated-state.ts';
 import { RingView, linkView } from '../../../cluster/membership/ring-view.ts';
 import {
-  answerAlive,
+  respondAlive,
   refuseDuplicateId,
   DuplicateIdWatch,
 } from '../../../cluster/membership/duplicate-id-watch.ts';
@@ -89,13 +89,13 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
   });
   const homes = new HomeListener(calls);
   const { linkTimeoutMs } = config.liveness;
-  answerAlive({ network, calls, linkTimeoutMs, clock }, (id, raftId) =>
+  respondAlive({ network, calls, linkTimeoutMs, clock }, (id, raftId) =>
     hasLeft(state.current, id, raftId),
   );
   const known = local.identity.membership;
   let membership = known;
   if (membership) {
-    answerAsMember(calls);
+    respondAsMember(calls);
     await checkSameCluster(calls, joinAddresses, membership.clusterId);
   } else {
     const entered = await enterCluster(options, calls, announcement, homes);

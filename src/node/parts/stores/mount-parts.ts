@@ -46,7 +46,7 @@ function ownFacts(
   endpoints: EndpointWatch,
 ): (request: { asksStores: boolean }) => Promise<PeerFacts> {
   const { version, loaded, local, access, troubles } = context;
-  const { mounted, health, clock, store } = local;
+  const { mounted, health, clock, cache } = local;
   const { dataDir } = loaded.config.peer;
   const startedAtMs = clock.wallMs();
   const settings = sharedSettings(loaded.describeOrigins());
@@ -65,12 +65,12 @@ function ownFacts(
         ...(reason !== undefined && { reason }),
       };
     });
-    const directories = await directoryHealth(dataDir, () => store.usage());
+    const directories = await directoryHealth(dataDir, () => cache.usage());
     // Cache directories that are too full travel with the report of repairs.
     const ofDisks = directories.flatMap((directory) =>
       directory.isFailed || directory.path === dataDir ? (directoryTrouble(directory) ?? []) : [],
     );
-    const { capacityBytes, usedBytes } = store.usage();
+    const { capacityBytes, usedBytes } = cache.usage();
     const principals = { 'access.file': access.summary };
     return {
       version,

@@ -17,7 +17,7 @@ import type { Closer } from '../../closer.ts';
 import type { NodeOptions } from '../../node-options.ts';
 import { systemClock, systemRandom } from '../../system.ts';
 import type { UnderStoreDependencies } from '../../../stores/dependencies.ts';
-import { openUnderStore, tellNetwork } from '../../../stores/kit/open-stores.ts';
+import { openUnderStore, logNetwork } from '../../../stores/kit/open-stores.ts';
 import { meterStore } from '../../../admin/mounts/metered-stores.ts';
 import { kindOf } from '../../../stores/table.ts';
 
@@ -74,7 +74,7 @@ export async function openMounts(
   thread.on(calls.HEALTH, ({ mount, error }) => {
     health.note(mount, error && fromWireError(error));
   });
-  let isNetworkTold = false;
+  let isNetworkLogged = false;
   const mounted: LiveMounts = new LiveMounts({
     ufs,
     socketMaxCount,
@@ -95,9 +95,9 @@ export async function openMounts(
           return work;
         },
       };
-      if (!isNetworkTold && !kindOf(mount.path)?.isDirectory) {
-        isNetworkTold = true;
-        tellNetwork(dependencies);
+      if (!isNetworkLogged && !kindOf(mount.path)?.isDirectory) {
+        isNetworkLogged = true;
+        logNetwork(dependencies);
       }
       return meterStore(await openUnderStore(mount, dependencies), {
         metrics,

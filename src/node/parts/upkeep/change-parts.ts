@@ -116,8 +116,11 @@ export function openChangeParts(context: Context): ChangeParts {
   });
   closer.own('news of writes', notifier);
   const reachesMajority = (): boolean => {
-    const sight = { self, members: [...state.current.members.values()], isLinked: isReachable };
-    const { count, reachableCount } = votersSeen({ ...sight, voters: consensus.status().voters });
+    const localView = { self, members: [...state.current.members.values()], isLinked: isReachable };
+    const { count, reachableCount } = votersSeen({
+      ...localView,
+      voters: consensus.status().voters,
+    });
     return 2 * reachableCount > count;
   };
   const resolve = linkResolver(stores, clock);

@@ -1,4 +1,4 @@
-/** Opens repair on this peer, and answers the repair requests of other peers. */
+/** Opens repair on this peer, and responds to the repair requests of other peers. */
 import { RingloadError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { nameOf, type FileRecord } from '../../../cache/file-catalog.ts';
@@ -22,7 +22,7 @@ import { isRepaired, namesInSnapshots } from '../../../read/snapshots/spaces.ts'
 const SETTLE_DELAY_MS = 1000;
 
 interface Context {
-  readonly local: Pick<LocalParts, 'clock' | 'catalog' | 'loader' | 'store'>;
+  readonly local: Pick<LocalParts, 'clock' | 'catalog' | 'loader' | 'cache'>;
   readonly cluster: ClusterParts;
   readonly readLink: ReadLink;
   /** As in {@link RepairReport}. Default false. */
@@ -104,7 +104,7 @@ export function openRepairParts(context: Context): RepairParts {
   const report = (): RepairReport => ({
     ...repairer.status,
     appliedIndex: consensus.status().appliedIndex,
-    fullDisks: local.store
+    fullDisks: local.cache
       .usage()
       .directories.flatMap(({ path, shortage }) => (shortage ? [{ path, ...shortage }] : [])),
     isRestOpen: context.isRestOpen === true,
@@ -131,12 +131,12 @@ function watchDamage({ local, cluster, closer, logger }: Context): void {
   const { ring, calls } = cluster;
   const watch = new DamageWatch({
     placement: () => ring.repairPlacement(),
-    lookAt: calls.repairPaths.ask,
-    isHere: async (key) => (await local.store.lookup(key)) !== undefined,
+    checkPaths: calls.repairPaths.ask,
+    isHere: async (key) => (await local.cache.lookup(key)) !== undefined,
     clock: local.clock,
     logger,
   });
-  local.store.onDamaged = (key) => {
+  local.cache.onDamaged = (key) => {
     watch.dropped(key);
   };
   closer.add('watch for damage', () => watch.close());

@@ -13,7 +13,7 @@ export function openReadBook({ local, cluster: { state }, access, metrics }: Wir
   const book = new ReadBook(local.clock, (reads) => {
     metrics.principalReads(reads);
   });
-  const look = (): void => {
+  const update = (): void => {
     const ofPrincipals = access.list?.principals.flatMap(({ paths = [] }) => paths) ?? [];
     book.setPaths({ named: namedPaths(state.current, ofPrincipals), mounts: local.stores.mounts });
   };
@@ -24,11 +24,11 @@ export function openReadBook({ local, cluster: { state }, access, metrics }: Wir
     // Most changes are checkpoints of known jobs.
     const hasSameJobs = jobs === next.jobs || [...next.jobs.keys()].every((id) => jobs.has(id));
     const isSame = rules === next.rules && snapshots === next.snapshots;
-    if (!isSame || schedules !== next.schedules || !hasSameJobs) look();
+    if (!isSame || schedules !== next.schedules || !hasSameJobs) update();
   });
-  access.onChange(look);
-  local.mounted.onChange(look);
-  look();
+  access.onChange(update);
+  local.mounted.onChange(update);
+  update();
   return book;
 }
 
@@ -37,7 +37,7 @@ export function openPinMeter(
   isLeading: () => boolean,
 ): void {
   const { state, calls, proposer } = cluster;
-  calls.spaceByRule.handle(() => [...local.store.spaceByGroup()]);
+  calls.spaceByRule.handle(() => [...local.cache.spaceByGroup()]);
   const meter = new PinMeter({
     state,
     isLeading,
@@ -55,14 +55,14 @@ export function openUsage(
   reads: ReadBook,
   rules: RulesInForce,
 ): NodeUsageService {
-  const { store, clock } = local;
+  const { cache, clock } = local;
   const cached = new CachedBytesCount({
-    store,
+    cache,
     clock,
     paths: () => reads.paths,
     isInSnapshot: (key) =>
       snapshotSetAt(cluster.state.current, key.path) !== undefined &&
-      store.leasesOf(key).some(isSpace),
+      cache.leasesOf(key).some(isSpace),
   });
   return new NodeUsageService({
     ...cluster,

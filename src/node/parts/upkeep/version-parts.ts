@@ -16,7 +16,7 @@ import type { Closer } from '../../closer.ts';
 import type { LocalParts, OpenedLocalParts } from '../local-parts.ts';
 import type { RepairParts } from './repair-parts.ts';
 import { isSpace } from '../../../read/snapshots/spaces.ts';
-import { segmentKeyOf } from '../../../cache/segment-store.ts';
+import { segmentKeyOf } from '../../../cache/segment-cache.ts';
 
 const NO_MOUNTS: readonly never[] = [];
 const STAT_TIMEOUT_MS = 5000;
@@ -24,7 +24,7 @@ const STAT_TIMEOUT_MS = 5000;
 const REPORT_FORMAT = 6;
 
 interface Context {
-  readonly local: Pick<LocalParts, 'clock' | 'identity' | 'store' | 'catalog' | 'stores'> &
+  readonly local: Pick<LocalParts, 'clock' | 'identity' | 'cache' | 'catalog' | 'stores'> &
     Partial<Pick<OpenedLocalParts, 'shared'>>;
   readonly cluster: ClusterParts;
   readonly repair: Pick<RepairParts, 'jobOrder'>;
@@ -40,7 +40,7 @@ export function openDeadVersions({
   logger,
 }: Context): DeadVersions {
   const { self, calls, state, ring, frees } = cluster;
-  const { clock, catalog, store, stores } = local;
+  const { clock, catalog, cache, stores } = local;
   const placement = () => ring.readPlacement();
   const rules = new RulesInForce(
     () => state.current,
@@ -55,7 +55,7 @@ export function openDeadVersions({
     reads: local.shared?.reads ?? new OpenReads(),
     jobOrder: repair.jobOrder,
     isHeld: (version) =>
-      version.indexes.some((index) => store.leasesOf(segmentKeyOf(version, index)).some(isSpace)),
+      version.indexes.some((index) => cache.leasesOf(segmentKeyOf(version, index)).some(isSpace)),
     isPinned,
     isJobActive: (id) => isActiveState(state.current.jobs.get(id)?.state ?? 'STOPPED'),
     versionAtStore: versionsAt(stores, clock),
@@ -63,7 +63,7 @@ export function openDeadVersions({
   const dead = new DeadVersions({
     calls,
     judge,
-    store,
+    cache,
     placement,
     isPinned,
     takesReports: (peer) => {

@@ -11,7 +11,7 @@ import type { Clock } from '../../../base/clock.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { SharedResults } from '../../../base/collections/shared-results.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
-import { segmentKeyOf, type SegmentKey } from '../../../cache/segment-store.ts';
+import { segmentKeyOf, type SegmentKey } from '../../../cache/segment-cache.ts';
 import type { Twin, Twins } from '../../../load/fill/load-request.ts';
 import { kindOf } from '../../../stores/table.ts';
 import type { FileReader } from '../file-reader.ts';

@@ -14,12 +14,12 @@ import {
   segmentLengthOf,
   segmentName,
   type SegmentKey,
-  type SegmentStore,
-} from '../../../cache/segment-store.ts';
+  type SegmentCache,
+} from '../../../cache/segment-cache.ts';
 import { keyOf, type SegmentSlice } from './segment-slice.ts';
 
 export interface HotCopiesOptions {
-  readonly store: Pick<SegmentStore, 'free' | 'lookup'>;
+  readonly cache: Pick<SegmentCache, 'free' | 'lookup'>;
   /** Copies the segment to this peer, from other peers only. @throws the reason why that failed */
   readonly copy: (slice: SegmentSlice) => Promise<void>;
   /** Whether this peer is an owner of the segment. */
@@ -152,10 +152,10 @@ export class HotCopies {
   }
 
   #drop(name: string, { slice }: Copy): void {
-    const { store, isOwner } = this.#options;
+    const { cache, isOwner } = this.#options;
     this.#forget(name);
     // An owner has to keep the segment: after a change of the ring this peer may be one.
-    if (!isOwner(slice)) void store.free(keyOf(slice)).catch(() => undefined);
+    if (!isOwner(slice)) void cache.free(keyOf(slice)).catch(() => undefined);
   }
 
   #forget(name: string): void {

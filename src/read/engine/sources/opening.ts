@@ -79,7 +79,7 @@ export class Opening<Opened extends Closable> {
   readonly #options: OpeningOptions<Opened>;
   readonly #tries = new Set<Try>();
   #failure: RingloadError | undefined;
-  #isHopeless = false;
+  #isFinal = false;
   #isOver = false;
   #resolve!: (opened: Opened) => void;
   #reject!: (error: Error) => void;
@@ -106,7 +106,7 @@ export class Opening<Opened extends Closable> {
 
   #tryNext(): void {
     const { signal, ways } = this.#options;
-    const way = this.#isHopeless ? undefined : ways.take();
+    const way = this.#isFinal ? undefined : ways.take();
     if (!way) {
       if (this.#tries.size === 0) this.#giveUp(this.#failure ?? this.#options.failure());
       return;
@@ -167,7 +167,7 @@ export class Opening<Opened extends Closable> {
     if (this.#isOver) return;
     this.#leave(attempt);
     this.#failure = error;
-    this.#isHopeless ||= this.#options.onFailed(error);
+    this.#isFinal ||= this.#options.onFailed(error);
     this.#goOn();
   }
 

@@ -2,7 +2,7 @@
 import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { FileCatalog, FileRecord, ScanRequest } from '../../../cache/file-catalog.ts';
-import type { SegmentKey, SegmentStore } from '../../../cache/segment-store.ts';
+import type { SegmentKey, SegmentCache } from '../../../cache/segment-cache.ts';
 import type { SilentPeers } from '../../../load/fill/peers/silent-peers.ts';
 import type { PeerSegments } from '../../../load/fill/peers/peer-segments.ts';
 import { beginPiece, type Piece, type PieceWatch } from '../../../load/fill/pieces.ts';
@@ -24,7 +24,7 @@ export interface ReadLinkOptions {
     readonly isLoading: Call<SegmentKey, boolean>;
   };
   readonly catalog: FileCatalog;
-  readonly store: SegmentStore;
+  readonly cache: SegmentCache;
   readonly loader: Pick<SegmentLoader, 'isLoading'>;
   readonly client: PeerSegments;
   /** Default: no client writes through peers. */
@@ -33,7 +33,7 @@ export interface ReadLinkOptions {
    * Endpoints that did not respond lately, which loads skip. They are told when an endpoint responds
    * again.
    */
-  readonly mutes: Pick<SilentPeers, 'responded'>;
+  readonly silentPeers: Pick<SilentPeers, 'responded'>;
   readonly endpointOf: (peer: PeerId) => string | undefined;
 }
 
@@ -41,12 +41,13 @@ export class ReadLink implements ReadNetwork {
   readonly #options: ReadLinkOptions;
 
   constructor(options: ReadLinkOptions) {
-    const { network, calls, catalog, store, loader, mutes, endpointOf } = options;
+    const { network, calls, catalog, cache, loader, silentPeers, endpointOf } = options;
     this.#options = options;
     // The peer works again.
     network.onLinkChange(({ peerId, reachable, wasExpected }) => {
       const endpoint = endpointOf(peerId);
-      if (reachable && wasExpected !== true && endpoint !== undefined) mutes.responded(endpoint);
+      if (reachable && wasExpected !== true && endpoint !== undefined)
+        silentPeers.responded(endpoint);
     });
     calls.record.handle(async ({ path }) => {
       const record = await catalog.get(path);
@@ -61,7 +62,7 @@ export class ReadLink implements ReadNetwork {
     );
     calls.isLoading.handle((key) => loader.isLoading(key));
     calls.holds.handle(async (keys) => {
-      const found = await Promise.all(keys.map((key) => store.lookup(key)));
+      const found = await Promise.all(keys.map((key) => cache.lookup(key)));
       return found.map((segment) => segment !== undefined);
     });
   }
@@ -106,7 +107,7 @@ export class ReadLink implements ReadNetwork {
     // would otherwise be read from the under store.
     const opened = await (via ?? this.#options.client).open(endpoint, request, signal, watch);
     const piece = 'body' in opened ? await beginPiece(opened.lengthBytes, opened.body) : opened;
-    this.#options.mutes.responded(endpoint);
+    this.#options.silentPeers.responded(endpoint);
     return piece;
   }
 }

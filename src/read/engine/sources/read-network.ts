@@ -3,7 +3,7 @@ import { homesOf } from '../../../base/model/copies.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { peersNear, type Owners } from '../../../base/model/placement.ts';
 import type { FileRecord, ScanRequest } from '../../../cache/file-catalog.ts';
-import type { SegmentKey } from '../../../cache/segment-store.ts';
+import type { SegmentKey } from '../../../cache/segment-cache.ts';
 import type { Piece, PieceWatch } from '../../../load/fill/pieces.ts';
 import type { SegmentRequest } from '../../../load/fill/peers/segment-request.ts';
 

@@ -1,6 +1,6 @@
 /** A part of one segment of a file. Ranges are put together from slices. */
 import type { FileRecord } from '../../../cache/file-catalog.ts';
-import { segmentKeyOf, segmentLengthOf, type SegmentKey } from '../../../cache/segment-store.ts';
+import { segmentKeyOf, segmentLengthOf, type SegmentKey } from '../../../cache/segment-cache.ts';
 
 export interface SegmentSlice {
   readonly record: FileRecord;

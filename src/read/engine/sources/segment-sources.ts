@@ -68,7 +68,7 @@ export class SegmentSources {
         failure = toRingloadError(thrown);
         this.#note(failure, progress, source.peer);
         // Also thrown after the last byte: a checksum failed, and the bytes were given out already.
-        if (isHopeless(failure) || progress.done === slice.length) throw failure;
+        if (isFinal(failure) || progress.done === slice.length) throw failure;
       }
       source = undefined;
     }
@@ -78,7 +78,7 @@ export class SegmentSources {
   async prepare(slice: SegmentSlice, signal: AbortSignal): Promise<void> {
     const placement = this.#options.placement();
     if (!isInPart(slice.record, slice.index)) return;
-    if (await this.#options.store.lookup(keyOf(slice))) return;
+    if (await this.#options.cache.lookup(keyOf(slice))) return;
     const [filler] = this.#ways.fillersOf(slice, placement);
     if (filler === undefined || filler === placement.self) await this.#ways.load(slice, signal);
     else await this.#ways.askToFill(filler, slice, signal);
@@ -141,7 +141,7 @@ export class SegmentSources {
       },
       onFailed: (error) => {
         this.#note(error, progress);
-        return isHopeless(error);
+        return isFinal(error);
       },
       failure: () => failure ?? endedEarly(progress.slice),
     });
@@ -166,7 +166,7 @@ export class SegmentSources {
   }
 }
 
-function isHopeless({ code }: RingloadError): boolean {
+function isFinal({ code }: RingloadError): boolean {
   return code === 'ufs_changed' || code === 'ufs_not_found';
 }
 

@@ -10,7 +10,7 @@ import type { StopSignal } from '../../../base/stop-signal.ts';
 import type { Clock, Timer } from '../../../base/clock.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import { segmentName, type SegmentKey } from '../../../cache/segment-store.ts';
+import { segmentName, type SegmentKey } from '../../../cache/segment-cache.ts';
 import { SingleFlight } from '../../../cache/single-flight.ts';
 import type { HeldReads, Piece } from '../../../load/fill/pieces.ts';
 import type { ReadNetwork } from './read-network.ts';
@@ -20,7 +20,7 @@ import type { SourceChoice } from './source-choice.ts';
  * The request is cancelled after so many "no" in a row. After one "no" the request or its response
  * may still be on its way.
  */
-const DOUBT_MAX_COUNT = 2;
+const MISSED_PROBES_MAX_COUNT = 2;
 
 export interface FillRequest {
   readonly key: SegmentKey;
@@ -39,7 +39,7 @@ export interface FilledRange {
 const ANY_BYTE: FilledRange = { offset: 0, length: 1 };
 
 /** The reader that began a fill, and its bytes once they arrived. */
-interface Beginner {
+interface Initiator {
   readonly range: FilledRange;
   /** Ends the request and the body of its response. */
   readonly controller: AbortController;
@@ -87,19 +87,19 @@ export class SharedFills {
   ): Promise<Piece | undefined> {
     const name = `${peer}\0${segmentName(request.key)}`;
     const controller = new AbortController();
-    const beginner: Beginner = { range, controller, hasLeft: false };
+    const initiator: Initiator = { range, controller, hasLeft: false };
     try {
-      await this.#flights.run(name, (all) => this.#fill(peer, request, beginner, all), signal);
-      if (!beginner.piece) return undefined;
+      await this.#flights.run(name, (all) => this.#fill(peer, request, initiator, all), signal);
+      if (!initiator.piece) return undefined;
       signal.throwIfAborted();
       // Not earlier: other readers wait for the same response until the fill has ended.
       signal.addEventListener('abort', () => {
         controller.abort(signal.reason);
       });
-      return beginner.piece;
+      return initiator.piece;
     } catch (thrown) {
-      beginner.hasLeft = true;
-      beginner.piece?.close();
+      initiator.hasLeft = true;
+      initiator.piece?.close();
       throw thrown;
     }
   }
@@ -107,12 +107,12 @@ export class SharedFills {
   async #fill(
     peer: PeerId,
     { key, lengthBytes, fileSizeBytes }: FillRequest,
-    beginner: Beginner,
+    initiator: Initiator,
     signal: StopSignal,
   ): Promise<void> {
     const { choice, network } = this.#options;
-    const { controller } = beginner;
-    const { via, offset, length } = beginner.range;
+    const { controller } = initiator;
+    const { via, offset, length } = initiator.range;
     const leave = (): void => {
       controller.abort(signal.reason);
     };
@@ -128,8 +128,8 @@ export class SharedFills {
         },
       });
       choice.noteAlive(peer);
-      if (beginner.hasLeft) piece.close();
-      else beginner.piece = piece;
+      if (initiator.hasLeft) piece.close();
+      else initiator.piece = piece;
     } catch (thrown) {
       choice.noteFailure(peer, thrown);
       throw controller.signal.aborted ? (controller.signal.reason as Error) : thrown;
@@ -147,20 +147,21 @@ export class SharedFills {
     const { clock, network, choice } = this.#options;
     let sinceMs = clock.nowMs();
     let timer: Timer | undefined;
-    let doubtCount = 0;
+    let missedProbes = 0;
     let isOver = false;
     const wait = (): void => {
       timer?.cancel();
       sinceMs = clock.nowMs();
-      if (!isOver) timer = clock.setTimer(choice.headPatienceMs, () => void look());
+      if (!isOver) timer = clock.setTimer(choice.headPatienceMs, () => void probe());
     };
-    const look = async (): Promise<void> => {
+    const probe = async (): Promise<void> => {
       const isAtWork = await network.isLoading(peer, key).catch(() => undefined);
       // An owner that serves other readers is busy, and has not reached this request yet.
       const isBusy = isAtWork === true || !choice.isSilent(peer, sinceMs);
-      doubtCount = isBusy ? 0 : doubtCount + 1;
+      missedProbes = isBusy ? 0 : missedProbes + 1;
       // An owner that does not respond over its link either is gone, or its process stands still.
-      const isGivenUp = (isAtWork === undefined && !isBusy) || doubtCount >= DOUBT_MAX_COUNT;
+      const isGivenUp =
+        (isAtWork === undefined && !isBusy) || missedProbes >= MISSED_PROBES_MAX_COUNT;
       if (!isGivenUp) wait();
       else if (!isOver) {
         const message = `peer ${peer} does not work on segment ${String(key.index)} of ${key.path}`;

@@ -15,7 +15,7 @@ import type { Clock } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { isInPart } from '../../../base/model/part.ts';
-import type { SegmentStore } from '../../../cache/segment-store.ts';
+import type { SegmentCache } from '../../../cache/segment-cache.ts';
 import {
   storePiece,
   type HeldReads,
@@ -46,7 +46,7 @@ const SELECTED_MAX_COUNT = 3;
 const MISSED_FILE_MAX_COUNT = 1000;
 
 export interface WaysOptions extends StoreRanges {
-  readonly store: SegmentStore;
+  readonly cache: SegmentCache;
   readonly loader: SegmentLoader;
   readonly network: ReadNetwork;
   readonly choice: SourceChoice;
@@ -182,7 +182,7 @@ export class SourceWays {
     done: number,
     from: ServedFrom,
   ): Promise<OpenSource | undefined> {
-    const reader = await this.#options.store.open(keyOf(slice));
+    const reader = await this.#options.cache.open(keyOf(slice));
     if (!reader) return undefined;
     const offset = slice.offset + done;
     const length = slice.length - done;

@@ -116,7 +116,7 @@ export class ClientServer {
   }
 
   /** Gives news to the engine of each thread, also of one that starts later. Plain values. */
-  tell(news: unknown): void {
+  notify(news: unknown): void {
     this.#news = news;
     for (const thread of this.#threads) thread.post({ kind: 'news', news });
   }

@@ -10,7 +10,7 @@ import {
   toWireError,
 } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
-import type { PlacedSegment } from '../../../cache/segment-store.ts';
+import type { PlacedSegment } from '../../../cache/segment-cache.ts';
 import { GONE } from '../../../load/fill/io/store-thread/chunk-port.ts';
 import { exactly } from '../../../load/fill/pieces.ts';
 import type { HeldReads, Piece, PieceFlow, PieceReport } from '../../../load/fill/pieces.ts';

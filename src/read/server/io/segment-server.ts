@@ -13,7 +13,7 @@ import {
   CHECKSUM_BLOCK_BYTES,
   type PlacedSegment,
   type SegmentKey,
-} from '../../../cache/segment-store.ts';
+} from '../../../cache/segment-cache.ts';
 import type { Following } from '../../../load/fill/fill-trail.ts';
 import {
   CRC_HEADER,

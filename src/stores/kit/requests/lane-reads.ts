@@ -22,9 +22,9 @@ import { checkEncoding, encodingIn, isWhole, type Signer, type StoreRequest } fr
 import type { StoreClient } from './store-client.ts';
 
 /** A lane tells only the code of an error. For these, Node's client tells more. */
-const TOLD_BY_STREAM = new Set([PROXY_REFUSAL, 'ERR_SSL_WRONG_VERSION_NUMBER']);
+const REPORTED_BY_STREAM = new Set([PROXY_REFUSAL, 'ERR_SSL_WRONG_VERSION_NUMBER']);
 
-type LaneResponse = Extract<MoveOutcome, { readonly kind: 'moved' | 'answered' }>;
+type LaneResponse = Extract<MoveOutcome, { readonly kind: 'moved' | 'response' }>;
 
 /** The latest request for a range of a group. */
 interface Sent {
@@ -45,11 +45,11 @@ interface Progress {
   /** Bytes of the range that are stored. The next attempt asks for the rest. */
   keptBytes: number;
   /** What the response that has brought the first of them said about the object. */
-  first?: Told | undefined;
+  first?: Reported | undefined;
 }
 
 /** The sum is present if it has to be compared. */
-type Told = Pick<ObjectFacts, 'attributes'> & {
+type Reported = Pick<ObjectFacts, 'attributes'> & {
   readonly sum: ObjectSum | undefined;
   readonly encoding: string;
 };
@@ -121,7 +121,7 @@ export class LaneReads {
       };
       const outcome = await mover.move(direct, keptBytes, client.ways.watch, signal);
       if (outcome.kind === 'unfit') return undefined;
-      if (first && outcome.kind !== 'answered' && outcome.head) {
+      if (first && outcome.kind !== 'response' && outcome.head) {
         // The mover has mixed the bytes of a refused response with the others.
         progress.keptBytes = 0;
         checkEncoding(first.encoding, outcome.head, range.path);
@@ -131,12 +131,12 @@ export class LaneReads {
         if (outcome.head) {
           // If the head is refused, its bytes are not kept, and the mover has mixed them with the others.
           progress.keptBytes = 0;
-          const told = this.#read(outcome.head, range, from);
-          if (!told) return undefined;
-          progress.first = first ?? told;
+          const reported = this.#read(outcome.head, range, from);
+          if (!reported) return undefined;
+          progress.first = first ?? reported;
           if (isResumable) progress.keptBytes = outcome.keptBytes;
         }
-        if (TOLD_BY_STREAM.has(outcome.systemCode)) return undefined;
+        if (REPORTED_BY_STREAM.has(outcome.systemCode)) return undefined;
         throw Object.assign(new Error(outcome.systemCode), { code: outcome.systemCode });
       }
       if (outcome.kind === 'moved')
@@ -178,7 +178,7 @@ export class LaneReads {
           : undefined,
       follow: (range, outcome) => {
         const sent = latest.get(nameOf(range));
-        if (!sent || outcome.kind !== 'answered' || !client.isRedirect(outcome.head))
+        if (!sent || outcome.kind !== 'response' || !client.isRedirect(outcome.head))
           return undefined;
         const { location = '' } = outcome.head.headers;
         const { redirectCount } = sent;
@@ -223,7 +223,7 @@ export class LaneReads {
   }
 
   /** Undefined: only a stream can take the range out of this response. @throws if it is another range */
-  #read(head: ResponseHead, range: RangeRequest, from: number): Told | undefined {
+  #read(head: ResponseHead, range: RangeRequest, from: number): Reported | undefined {
     const { sum, attributes, isUnranged } = this.#client.protocol.judge(head, range, from);
     if (isUnranged === true) return undefined;
     const encoding = encodingIn(head.headers);
@@ -237,15 +237,15 @@ export class LaneReads {
   /** Judges the last response for a range. Undefined: see `#read`. */
   #judge(
     response: LaneResponse,
-    { range, from, first }: { range: RangeRequest; from: number; first?: Told | undefined },
+    { range, from, first }: { range: RangeRequest; from: number; first?: Reported | undefined },
     crc32c: number,
   ): ObjectFacts | undefined {
-    const told = this.#read(response.head, range, from);
-    if (!told) return undefined;
-    if (response.kind === 'answered') {
+    const reported = this.#read(response.head, range, from);
+    if (!reported) return undefined;
+    if (response.kind === 'response') {
       throw new RingloadError('ufs_bad_response', `the body of ${range.path} has a wrong length`);
     }
-    const { sum, attributes } = first ?? told;
+    const { sum, attributes } = first ?? reported;
     const isChecked = sum !== undefined && checkSum(sum, { sum: response.sum, crc32c }, range.path);
     this.#client.succeeded();
     return { isChecked, attributes };

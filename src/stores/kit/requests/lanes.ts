@@ -1,6 +1,6 @@
 /** What all stores need to send a request through a lane: its endpoint, its timeouts, its head. */
 import type { UfsLimits } from '../../mounts.ts';
-import type { AnswerWatch, DirectEndpoint } from '../../under-store.ts';
+import type { ResponseWatch, DirectEndpoint } from '../../under-store.ts';
 import { proxyHeaders } from '../../../base/net/endpoint.ts';
 import { hostOf, type StoreNetwork } from './sockets.ts';
 
@@ -14,7 +14,7 @@ export interface LaneWay {
 }
 
 export class LaneWays {
-  readonly watch: AnswerWatch;
+  readonly watch: ResponseWatch;
   readonly #network: StoreNetwork;
   readonly #sumHeaders: DirectEndpoint['sumHeaders'];
   /** The same object for the same origin: a message to a lane thread then has it once. */

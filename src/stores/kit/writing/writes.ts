@@ -1,6 +1,6 @@
 /** What the writers of stores share: their requests, and what they tell the S3 port in its terms. */
 import { RingloadError } from '../../../base/errors.ts';
-import type { PutRequest, WriteAnswer, WriteField } from '../../store-writer.ts';
+import type { PutRequest, WriteResponse, WriteField } from '../../store-writer.ts';
 import type { Upload } from '../http-store.ts';
 import type { Headers, StoreRequest } from '../protocol.ts';
 
@@ -23,7 +23,7 @@ const PASSED_ON =
   /^(?:etag|x-amz-(?:version-id|delete-marker|expiration|checksum-[a-z0-9-]+|server-side-encryption[a-z-]*))$/;
 
 /** For a store that responds as S3 does. */
-export function passedOn({ headers }: { readonly headers: Headers }): WriteAnswer {
+export function passedOn({ headers }: { readonly headers: Headers }): WriteResponse {
   return { fields: Object.entries(headers).filter(([name]) => PASSED_ON.test(name)) };
 }
 
@@ -34,11 +34,11 @@ export function writtenAs({
 }: {
   readonly version: string;
   readonly mtimeMs?: number;
-}): WriteAnswer {
+}): WriteResponse {
   return { fields: [['etag', `"${version}"`]], ...(mtimeMs > 0 && { mtimeMs }) };
 }
 
-/** A write that has changed nothing. @param s3Code what the client gets */
+/** The error for a write that the store refused. @param s3Code what the client gets */
 export function refusedWrite(s3Code: string, message: string, status = 400): RingloadError {
   return new RingloadError('invalid_argument', message, { details: { status, s3Code } });
 }

@@ -4,7 +4,7 @@
  */
 import type { XmlElement } from '../../../base/text/xml-text.ts';
 import type { CompleteRequest, PartPage, PartRequest } from '../../store-writer.ts';
-import type { UploadTarget, UploadWriter, WriteAnswer, WriteField } from '../../store-writer.ts';
+import type { UploadTarget, UploadWriter, WriteResponse, WriteField } from '../../store-writer.ts';
 import { badResponse } from '../failures.ts';
 import type { HttpStore } from '../http-store.ts';
 import { queryOf, type Headers, type Query, type StoreRequest } from '../protocol.ts';
@@ -36,7 +36,7 @@ export abstract class XmlUploads<Store extends HttpStore> implements UploadWrite
     throw badResponse(action, 'the response has no upload id');
   }
 
-  async putPart(part: PartRequest, signal: AbortSignal): Promise<WriteAnswer> {
+  async putPart(part: PartRequest, signal: AbortSignal): Promise<WriteResponse> {
     const { path, partNumber, fields } = part;
     const request = withContent(this.at(part, 'PUT', { partNumber }, fields), part);
     return this.store.upload(`write part ${partNumber} of ${path}`, request, signal, passedOn);
@@ -46,7 +46,7 @@ export abstract class XmlUploads<Store extends HttpStore> implements UploadWrite
   async complete(
     upload: CompleteRequest,
     signal: AbortSignal,
-  ): Promise<WriteAnswer & { readonly headers?: Headers }> {
+  ): Promise<WriteResponse & { readonly headers?: Headers }> {
     const action = `complete the upload of ${upload.path}`;
     const listed = upload.parts.map(
       ({ partNumber, etag }) =>

@@ -101,14 +101,15 @@ export class Renamer {
     const key = keyOf(rename);
     const opening = this.#opening.get(key) ?? this.#open(rename);
     this.#opening.set(key, opening);
-    const told = opening.finally(() => {
+    const reported = opening.finally(() => {
       if (clock.nowMs() < untilMs) this.#opening.delete(key);
     });
-    await within(clock, RESPONSE_MS, told);
+    await within(clock, RESPONSE_MS, reported);
     for (;;) {
-      const record = recordOf(this.#log, rename);
-      if (record?.end?.failure) throw fromWireError(record.end.failure);
-      if (record?.end) return { isDone: true, versions: this.#versions.get(record.number) ?? [] };
+      const renameRecord = recordOf(this.#log, rename);
+      if (renameRecord?.end?.failure) throw fromWireError(renameRecord.end.failure);
+      if (renameRecord?.end)
+        return { isDone: true, versions: this.#versions.get(renameRecord.number) ?? [] };
       if (clock.nowMs() >= untilMs) return { isDone: false, versions: [] };
       await this.#nextState(untilMs - clock.nowMs());
     }
@@ -164,50 +165,55 @@ export class Renamer {
   #follow(): void {
     const { runner: self, state } = this.#options;
     const wanted = new Set<string>();
-    for (const record of this.#log.records) {
-      if (record.end) continue;
-      const { runner } = record;
+    for (const renameRecord of this.#log.records) {
+      if (renameRecord.end) continue;
+      const { runner } = renameRecord;
       const isOwn = runner.peer === self.peer && runner.generation === self.generation;
       if (!isOwn && !isLost(state.current, runner)) continue;
-      const key = `${record.number} ${record.attempt}`;
+      const key = `${renameRecord.number} ${renameRecord.attempt}`;
       wanted.add(key);
       if (this.#busy.has(key)) continue;
       const end = new AbortController();
       this.#busy.set(key, end);
       // They reject only when they are aborted.
-      (isOwn ? this.#run(record, end.signal) : this.#claim(record, end.signal)).catch(() => null);
+      (isOwn ? this.#run(renameRecord, end.signal) : this.#claim(renameRecord, end.signal)).catch(
+        () => null,
+      );
     }
     for (const [key, end] of this.#busy) {
       if (!wanted.has(key) && this.#busy.delete(key)) end.abort(superseded());
     }
   }
 
-  async #claim(record: RenameRecord, signal: AbortSignal): Promise<void> {
+  async #claim(renameRecord: RenameRecord, signal: AbortSignal): Promise<void> {
     const { runner, state, clock } = this.#options;
     const members = [...state.current.members.values()].filter(isOnRing);
     const rank = members.findIndex(({ id }) => id === runner.peer);
     await sleep(clock, (rank < 0 ? members.length : rank) * CLAIM_STEP_MS, signal);
     // If no member takes writes there any more, one has to end the rename all the same.
-    if (!this.#takesWrites(record)) await sleep(clock, 60_000, signal);
-    const { number, attempt } = record;
+    if (!this.#takesWrites(renameRecord)) await sleep(clock, 60_000, signal);
+    const { number, attempt } = renameRecord;
     await this.#commit({ kind: 'rename.claim', number, attempt, runner }, signal);
   }
 
-  async #run(record: RenameRecord, signal: AbortSignal): Promise<void> {
+  async #run(renameRecord: RenameRecord, signal: AbortSignal): Promise<void> {
     const { writes, catchUp, clock, logger } = this.#options;
-    const { id, source, target, version, number, attempt } = record;
+    const { id, source, target, version, number, attempt } = renameRecord;
     // A newer attempt in the state aborts the signal.
     const confirm = async (): Promise<boolean> => {
       const isCurrent = await catchUp();
       signal.throwIfAborted();
       return isCurrent;
     };
-    const store = () => this.#storeOf(record);
+    const store = () => this.#storeOf(renameRecord);
     const parts = { store, writes, confirm, signal, clock, logger };
-    const [kind, Move] = isOfDirectory(record) ? ['directory', DirectoryMove] : ['file', FileMove];
+    const [kind, Move] = isOfDirectory(renameRecord)
+      ? ['directory', DirectoryMove]
+      : ['file', FileMove];
     const move = new Move({ id, source, target, version }, parts);
     // A proposal may reach the log long after its client was told of a failure.
-    const isFirst = attempt === 1 && (isOfDirectory(record) || this.#proposing.has(keyOf(record)));
+    const isFirst =
+      attempt === 1 && (isOfDirectory(renameRecord) || this.#proposing.has(keyOf(renameRecord)));
     if (!isFirst) logger.info(`ending the rename of a ${kind}`, { source, target });
     const failure = await move.run(isFirst).then(() => undefined, toWireError);
     signal.throwIfAborted();

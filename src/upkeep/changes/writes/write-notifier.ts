@@ -56,7 +56,7 @@ export interface WriteNotifierOptions {
   readonly isInUse: (path: string) => boolean;
   /**
    * The version that the under store has now; undefined: the file does not exist. @throws when the
-   * store does not answer
+   * store does not respond
    */
   readonly versionAtStore: (path: string) => Promise<string | undefined>;
   readonly clock: Clock;
@@ -99,7 +99,7 @@ export class WriteNotifier {
     this.#watchSoon();
     // Its own timer, because a sweep may wait long for the store.
     this.#renewal = repeat(options.clock, SWEEP_MS, () => {
-      for (const begun of this.#ownWrites) void this.#tellAll(calls.writeBegin, begun);
+      for (const begun of this.#ownWrites) void this.#notifyAll(calls.writeBegin, begun);
     });
     this.#sweep = repeat(options.clock, SWEEP_MS, () =>
       this.#settle().catch((thrown: unknown) => {
@@ -114,7 +114,7 @@ export class WriteNotifier {
     const begun = { write, paths, leaseMs: LEASE_MS };
     this.#begun(begun);
     this.#ownWrites.add(begun);
-    const untold = await this.#tellAll(calls.writeBegin, begun);
+    const untold = await this.#notifyAll(calls.writeBegin, begun);
     return {
       end: (mayHaveChanged) => {
         this.#ownWrites.delete(begun);
@@ -139,7 +139,7 @@ export class WriteNotifier {
   /** @param untold members that were not told of the start of the write. */
   async #end(ended: WriteEnd, untold: readonly PeerId[] = []): Promise<void> {
     const here = this.#endedOrWarn(ended);
-    const missed = await this.#tellAll(this.#options.calls.writeEnd, ended);
+    const missed = await this.#notifyAll(this.#options.calls.writeEnd, ended);
     await here;
     if (this.#options.isOrderedLater()) return;
     const waiting = missed.filter((peer) => ended.mayHaveChanged || !untold.includes(peer));
@@ -147,8 +147,8 @@ export class WriteNotifier {
     this.#watchSoon();
   }
 
-  /** @returns the members that did not answer */
-  async #tellAll<News extends WriteBegin>(
+  /** @returns the members that did not respond */
+  async #notifyAll<News extends WriteBegin>(
     call: Call<News>,
     news: News,
   ): Promise<readonly PeerId[]> {

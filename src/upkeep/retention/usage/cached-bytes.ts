@@ -5,8 +5,8 @@
  */
 import type { Clock } from '../../../base/clock.ts';
 import type { UsagePaths } from '../../../base/model/read-tally.ts';
-import { HELD_PATH } from '../../../cache/segment-store.ts';
-import type { SegmentKey, SegmentStore } from '../../../cache/segment-store.ts';
+import { HELD_PATH } from '../../../cache/segment-cache.ts';
+import type { SegmentKey, SegmentCache } from '../../../cache/segment-cache.ts';
 import type { BookedReads } from './read-book.ts';
 
 export interface CachedBytes {
@@ -16,14 +16,14 @@ export interface CachedBytes {
   readonly snapshotBytes: number;
 }
 
-/** What one peer answers. */
+/** The response of one peer. */
 export interface PeerUsage {
   readonly cached: readonly CachedBytes[];
   readonly reads: readonly BookedReads[];
 }
 
 export interface CachedBytesOptions {
-  readonly store: Pick<SegmentStore, 'segments'>;
+  readonly cache: Pick<SegmentCache, 'segments'>;
   readonly paths: () => UsagePaths;
   readonly isInSnapshot: (key: SegmentKey) => boolean;
   readonly clock: Clock;
@@ -54,10 +54,10 @@ export class CachedBytesCount {
   }
 
   async #count(): Promise<CachedBytes[]> {
-    const { store, isInSnapshot } = this.#options;
+    const { cache, isInSnapshot } = this.#options;
     const paths = this.#options.paths();
     const rows = new Map<string, { path: string; bytes: number; snapshotBytes: number }>();
-    for await (const { key, lengthBytes } of store.segments()) {
+    for await (const { key, lengthBytes } of cache.segments()) {
       if (key.path === HELD_PATH) continue;
       let path = paths.of(key.path);
       const isFull = !rows.has(path) && rows.size >= ROW_MAX_COUNT;

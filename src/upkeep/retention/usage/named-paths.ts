@@ -2,7 +2,7 @@
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import { rootsOf } from '../../../cluster/state/records/job-record.ts';
 
-/** Each serving thread has the list, and each peer answers with a row for each path. */
+/** Each serving thread has the list, and each peer responds with a row for each path. */
 const NAMED_MAX_COUNT = 2500;
 /** The paths of a longer list are mostly single files. They count toward the directories above them. */
 const LISTED_MAX_COUNT = 16;

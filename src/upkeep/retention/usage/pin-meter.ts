@@ -1,6 +1,6 @@
 /**
  * While this peer leads, it measures the pins of principals that have a limit, and commits what has
- * changed: see `cluster/state/records/pin-record.ts`. Each peer answers from sums in its memory.
+ * changed: see `cluster/state/records/pin-record.ts`. Each peer responds from sums in its memory.
  */
 import { repeat, type Clock, type Timer } from '../../../base/clock.ts';
 import { errorFields } from '../../../base/errors.ts';
@@ -21,7 +21,7 @@ export interface PinMeterOptions {
   readonly state: { readonly current: ClusterState; onChange(listener: () => void): () => void };
   readonly isLeading: () => boolean;
   readonly limitsOf: LimitsOf;
-  /** The responses of those peers that answer. */
+  /** The responses of those peers that respond. */
   readonly ask: (peers: readonly PeerId[]) => Promise<ReadonlyMap<PeerId, SpaceByRule>>;
   readonly commit: (command: CommandOf<'pin.measure'>) => Promise<void>;
   readonly clock: Clock;
@@ -29,14 +29,14 @@ export interface PinMeterOptions {
 }
 
 const ROUND_MS = 2000;
-/** Larger clusters are measured more rarely, so that the leader gets as many answers in a second. */
+/** Larger clusters are measured more rarely, so that the leader gets as many responses in a second. */
 const ROUND_MEMBER_COUNT = 50;
 
 export class PinMeter {
   readonly #options: PinMeterOptions;
   readonly #unsubscribe: () => void;
-  /** The last answer of a member stands while it is silent. */
-  readonly #answers = new Map<PeerId, SpaceByRule>();
+  /** The last response of a member stands while it is silent. */
+  readonly #responses = new Map<PeerId, SpaceByRule>();
   #timer: Timer | undefined;
   #tickCount = 0;
   #isMeasuring = false;
@@ -78,10 +78,10 @@ export class PinMeter {
     const owners = new Set([...pins, ...claims].map(({ owner }) => owner));
     const present = presentIds(members);
     if (pins.some(({ owner }) => limitOf(owner) !== undefined)) {
-      for (const [peer, answer] of await ask(present)) this.#answers.set(peer, answer);
+      for (const [peer, response] of await ask(present)) this.#responses.set(peer, response);
     }
     const isUp = (peer: PeerId): boolean => members.get(peer)?.state !== 'down';
-    const space = present.filter(isUp).flatMap((peer) => this.#answers.get(peer) ?? []);
+    const space = present.filter(isUp).flatMap((peer) => this.#responses.get(peer) ?? []);
     const settled = claims
       .map(({ jobId }) => jobId)
       .filter((jobId) => !isActiveState(jobs.get(jobId)?.state ?? 'STOPPED'));

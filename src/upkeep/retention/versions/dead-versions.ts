@@ -19,7 +19,7 @@ import type { Logger } from '../../../base/logger.ts';
 import type { Call } from '../../../base/calls/peer-call.ts';
 import type { Owners } from '../../../base/model/placement.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
-import { segmentKeyOf, segmentName, type SegmentStore } from '../../../cache/segment-store.ts';
+import { segmentKeyOf, segmentName, type SegmentCache } from '../../../cache/segment-cache.ts';
 import type { CachedVersion, VersionJudge } from './version-judge.ts';
 
 interface Replaced extends Pick<FileRecord, 'path' | 'version' | 'sizeBytes' | 'segmentSizeBytes'> {
@@ -33,7 +33,7 @@ export type ReplacedReport = readonly Replaced[] | null;
 export interface DeadVersionsOptions {
   readonly calls: { readonly versionsReplaced: Call<ReplacedReport> };
   readonly judge: Pick<VersionJudge, 'verdictsOn'>;
-  readonly store: Pick<SegmentStore, 'lookup' | 'free' | 'segments'>;
+  readonly cache: Pick<SegmentCache, 'lookup' | 'free' | 'segments'>;
   readonly placement: () => Pick<Owners, 'members' | 'isReachable'>;
   /** Whether the peer knows reports. */
   readonly takesReports: (peer: PeerId) => boolean;
@@ -87,7 +87,7 @@ export class DeadVersions {
   /** The catalogue of this peer no longer has these records. */
   replaced(records: readonly FileRecord[]): void {
     for (const { path, version, sizeBytes, segmentSizeBytes } of records)
-      this.#tell({ path, version, sizeBytes, segmentSizeBytes });
+      this.#notify({ path, version, sizeBytes, segmentSizeBytes });
   }
 
   /**
@@ -97,7 +97,7 @@ export class DeadVersions {
   async loading({ path, version, segmentSizeBytes }: FileRecord, old?: FileRecord): Promise<void> {
     if (!old && !this.#options.isPinned(path)) return;
     const inForce = old?.version ?? version;
-    this.#tell({ path, version: inForce, sizeBytes: 0, segmentSizeBytes, loading: version });
+    this.#notify({ path, version: inForce, sizeBytes: 0, segmentSizeBytes, loading: version });
     await this.#reporting;
   }
 
@@ -139,7 +139,7 @@ export class DeadVersions {
     else this.#isSweepWanted = true;
   }
 
-  #tell(replaced: Replaced): void {
+  #notify(replaced: Replaced): void {
     if (this.#unreported.push(replaced) === 1)
       this.#reporting = this.#reporting.then(() => this.#report());
   }
@@ -221,7 +221,7 @@ export class DeadVersions {
     for (const { sizeBytes, ...file } of reported) {
       const indexes: number[] = [];
       for (let index = 0; index * file.segmentSizeBytes < sizeBytes; index += 1)
-        if (await this.#options.store.lookup(segmentKeyOf(file, index))) indexes.push(index);
+        if (await this.#options.cache.lookup(segmentKeyOf(file, index))) indexes.push(index);
       if (indexes.length > 0) yield { ...file, indexes, cause: 'replaced' };
     }
   }
@@ -231,7 +231,7 @@ export class DeadVersions {
     wanted: ReadonlyMap<string, readonly string[]>,
     isSweep: boolean,
   ): AsyncGenerator<CachedVersion> {
-    for await (const { key, loadedBy } of this.#options.store.segments()) {
+    for await (const { key, loadedBy } of this.#options.cache.segments()) {
       if (this.#isClosed) return;
       const cause = wanted.get(key.path)?.includes(key.version) === false ? 'changed' : 'sweep';
       if (cause === 'sweep' && !isSweep) continue;
@@ -273,7 +273,7 @@ export class DeadVersions {
   /** False if a job leases a segment: its inventory counts on it. */
   async #drop(version: CachedVersion): Promise<boolean> {
     const outcomes = await Promise.all(
-      version.indexes.map((index) => this.#options.store.free(segmentKeyOf(version, index))),
+      version.indexes.map((index) => this.#options.cache.free(segmentKeyOf(version, index))),
     );
     this.#droppedCount += outcomes.filter((outcome) => outcome === 'freed').length;
     return !outcomes.includes('leased');

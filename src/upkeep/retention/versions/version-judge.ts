@@ -49,7 +49,7 @@ export interface VersionJudgeOptions {
   readonly isJobActive: (job: JobId) => boolean;
   /** Position among the jobs that the cluster remembers. Undefined: older than these. */
   readonly jobOrder: (job: JobId) => number | undefined;
-  /** Undefined: the file does not exist. @throws when the store does not answer */
+  /** Undefined: the file does not exist. @throws when the store does not respond */
   readonly versionAtStore: (path: string) => Promise<string | undefined>;
 }
 

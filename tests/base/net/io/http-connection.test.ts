@@ -43,9 +43,9 @@ for (const [scheme, kind, after] of [
     await using folder = await tempFolder('http-connection');
     const files = await CertificateFiles.write(folder.path);
     const body = randomBytes(500_001);
-    const answer: RequestListener = (_request, response) => response.end(body);
+    const respond: RequestListener = (_request, response) => response.end(body);
     const server =
-      scheme === 'http' ? createPlain(answer) : createSecure(await served(files), answer);
+      scheme === 'http' ? createPlain(respond) : createSecure(await served(files), respond);
     const endpoint = peerEndpoint(`${scheme}://127.0.0.1:${await listen(t, server)}`, files);
     const tls = { serverName: 'localhost', authorityFiles: [files.caFile] };
     const isStore = kind === 'store' && scheme === 'https';

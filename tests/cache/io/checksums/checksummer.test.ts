@@ -1,7 +1,7 @@
 import { crc32c } from '@node-rs/crc32';
 import test from 'ava';
 import { SeededRandom } from '../../../../src/base/random.ts';
-import { CHECKSUM_BLOCK_BYTES } from '../../../../src/cache/segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES } from '../../../../src/cache/segment-cache.ts';
 import { Checksummer } from '../../../../src/cache/io/checksums/checksummer.ts';
 import { combineCrc32c } from '../../../../src/base/checksums/crc-combine.ts';
 import { bytesOf } from '../../../support/sample-objects.ts';

@@ -33,10 +33,10 @@ export function testPeerNetworkCompliance(label: string, createWorld: WorldFacto
     async (t, world) => {
       const [a, b] = await linkedPair(world);
       b.network.onRequest('echo', (from, payload) => Promise.resolve({ from, payload }));
-      const answer = await world.settle(
+      const response = await world.settle(
         a.network.request(b.id, 'echo', { n: [1, 'é', null] }, PATIENT_MS),
       );
-      t.deepEqual(answer, { from: a.id, payload: { n: [1, 'é', null] } });
+      t.deepEqual(response, { from: a.id, payload: { n: [1, 'é', null] } });
     },
   );
 
@@ -71,13 +71,13 @@ export function testPeerNetworkCompliance(label: string, createWorld: WorldFacto
 
   story('request: ends at its deadline, and the late answer is ignored', async (t, world) => {
     const [a, b] = await linkedPair(world);
-    let answer: (value: unknown) => void = () => t.fail('the request did not arrive');
-    b.network.onRequest('slow', () => new Promise((resolve) => (answer = resolve)));
+    let respond: (value: unknown) => void = () => t.fail('the request did not arrive');
+    b.network.onRequest('slow', () => new Promise((resolve) => (respond = resolve)));
     const error = await errorOf(world.settle(a.network.request(b.id, 'slow', null, 50)));
     t.is(error.code, 'deadline_exceeded');
     // On a busy machine it arrives when its deadline is over.
     await world.until('it to arrive', () => b.network.counters.requestsReceived === 1);
-    answer('too late');
+    respond('too late');
     await world.until('the late answer', () => a.network.counters.lateResponses === 1);
     t.true(isLinked(a, b));
   });

@@ -26,7 +26,11 @@ export function helloOf(name: string, changes: Partial<Hello> = {}): Hello {
 
 /** An open WebSocket that the called peer takes for the link of `name`; no secret configured. */
 export async function openRawLink(address: string, name: string): Promise<WebSocket> {
-  const asked: UpgradeRequest = { hello: helloOf(name), nonce: 'a-nonce', answer: undefined };
+  const asked: UpgradeRequest = {
+    hello: helloOf(name),
+    nonce: 'a-nonce',
+    challengeResponse: undefined,
+  };
   const socket = new WebSocket(`ws://${address}${PEER_PATH}`, [SUBPROTOCOL], {
     headers: upgradeRequestHeaders(asked),
     perMessageDeflate: false,

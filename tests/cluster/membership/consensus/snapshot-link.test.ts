@@ -174,12 +174,12 @@ test('snapshot link: a peer that reads whole snapshots only gets one, or its nam
       const sent = decodeMessage((payload as { message: string }).message);
       if (!sent) return;
       const isAppend = sent.type === MESSAGE_TYPE.append;
-      const answer = {
+      const response = {
         ...{ ...sent, to: A, from: B, logTerm: term(0), commit: logIndex(0), entries: [] },
         type: isAppend ? MESSAGE_TYPE.appendResponse : MESSAGE_TYPE.heartbeatResponse,
         reject: isAppend,
       };
-      b.network.send(a.id, 'raft', { from: B, message: encodeMessage(answer) });
+      b.network.send(a.id, 'raft', { from: B, message: encodeMessage(response) });
     });
     void leader.consensus.changeMembership({ kind: 'add-learner', id: B }, 5_000);
     if (fits) {

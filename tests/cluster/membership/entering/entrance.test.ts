@@ -52,18 +52,18 @@ async function enter(
     random: new SeededRandom(nextSeed++),
     signal: stop.signal,
   });
-  calls.meet.handle((proposal) => entrance.answer(proposal));
+  calls.meet.handle((proposal) => entrance.respond(proposal));
   return { entered: entrance.enter(), stop, logger, agreements, waits };
 }
 
 async function member(
   world: MemoryWorld,
   address: string,
-  answer: (from: PeerId, payload: unknown) => Promise<unknown>,
+  respond: (from: PeerId, payload: unknown) => Promise<unknown>,
 ) {
   const peer = await world.start({ name: address, address, ...RULES });
   peer.network.onRequest('cluster.meet', () => Promise.resolve({ isMember: true }));
-  peer.network.onRequest('cluster.join', answer);
+  peer.network.onRequest('cluster.join', respond);
   return peer;
 }
 

@@ -303,13 +303,13 @@ test('duties: a leader that is removed by force hands over, and the next one is 
 test('duties: who asks for its own removal is answered while it has a link', async (t) => {
   const w = world(stateOf(members()));
   w.alive = new Set(['b', 'c']);
-  let isAnswered = false;
+  let hasResponse = false;
   // The commit, with which it is linked to no more, does not come.
   w.onCommit = () => new Promise(() => undefined);
   w.duties.start();
-  void w.network.ask('c', FORCE_OUT, { id: idOf('c') }).then(() => (isAnswered = true));
+  void w.network.ask('c', FORCE_OUT, { id: idOf('c') }).then(() => (hasResponse = true));
   await w.pass(500);
-  t.true(isAnswered);
+  t.true(hasResponse);
   t.is(w.committed[0]?.kind, 'member.remove');
   w.duties.stop();
 });

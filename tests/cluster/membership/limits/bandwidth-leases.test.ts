@@ -99,10 +99,10 @@ class Members {
     const lateMs = [this.delayMs(), this.delayMs()] as const;
     if (!isLost()) {
       await this.#sleep(lateMs[0]);
-      const answer = await this.#handlers.get(to)?.(from, payload);
+      const response = await this.#handlers.get(to)?.(from, payload);
       if (!isLost() && lateMs[0] + lateMs[1] < deadlineMs) {
         await this.#sleep(lateMs[1]);
-        return answer;
+        return response;
       }
     }
     await this.#sleep(deadlineMs);

@@ -139,12 +139,12 @@ test('apply: no sequence of commands breaks an invariant, and states survive bei
     for (let step = 0; step < 120; step += 1) {
       const command = drawCommand(w, (bound) => randomInt(random, bound));
       const before = w.state;
-      const answer = w.give(command);
+      const response = w.give(command);
       const replay = `SEED=${seed}, step ${step}: ${command.kind}`;
       t.is(broken(before, w.state), undefined, replay);
       // Another peer reads the command from its log, and now and then starts from a snapshot.
       const there = apply(replica, parseCommand(JSON.stringify(command)));
-      t.deepEqual(JSON.stringify(there.result), JSON.stringify(answer), replay);
+      t.deepEqual(JSON.stringify(there.result), JSON.stringify(response), replay);
       t.is(serializeState(there.state), serializeState(w.state), replay);
       replica = step % 7 === 0 ? parseState(serializeState(there.state)) : there.state;
     }

@@ -143,9 +143,9 @@ test('worker: a wrong request is 400, a cluster without leader 503', async (t) =
 test('worker: health is empty and accepts what starts with health', async (t) => {
   await using worker = await TestServer.start({ port: 'worker' });
   for (const path of ['/health', '/healthz', '/health/x/y']) {
-    const answer = await fetch(worker.url + path);
-    t.deepEqual([answer.status, await answer.text()], [200, '']);
-    t.is(answer.headers.get('content-length'), '0');
+    const response = await fetch(worker.url + path);
+    t.deepEqual([response.status, await response.text()], [200, '']);
+    t.is(response.headers.get('content-length'), '0');
   }
   await using rest = await TestServer.start();
   t.is(await (await fetch(`${rest.url}/health`)).text(), '');

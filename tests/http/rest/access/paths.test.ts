@@ -45,7 +45,7 @@ class Client {
   }
 
   async call(method: string, target: string, body?: object): Promise<Answer> {
-    const answer = await fetch(this.server.url + target, {
+    const response = await fetch(this.server.url + target, {
       method,
       headers: {
         authorization: `Bearer ${this.token}`,
@@ -53,7 +53,7 @@ class Client {
       },
       ...(body && { body: JSON.stringify(body) }),
     });
-    return { status: answer.status, text: await answer.text() };
+    return { status: response.status, text: await response.text() };
   }
 }
 
@@ -121,7 +121,7 @@ test('paths: every documented request that names a path refuses one of others', 
     const name = schema?.$ref?.split('/').at(-1) ?? '';
     return (components.schemas[name] ?? schema)?.properties ?? {};
   };
-  const answers: string[] = [];
+  const responses: string[] = [];
   for (const [route, operations] of Object.entries(paths)) {
     for (const [method, operation] of Object.entries(operations)) {
       const names = operation.parameters?.map(({ name }) => name) ?? [];
@@ -144,11 +144,11 @@ test('paths: every documented request that names a path refuses one of others', 
         target,
         named === undefined ? body : 'etags' in fields ? { etags: [] } : undefined,
       );
-      answers.push(`${method} ${route} ${status === 403 ? 'refused' : text}`);
+      responses.push(`${method} ${route} ${status === 403 ? 'refused' : text}`);
     }
   }
-  t.true(answers.length > 15, String(answers.length));
-  const accepted = answers.filter((answer) => !answer.endsWith(' refused'));
+  t.true(responses.length > 15, String(responses.length));
+  const accepted = responses.filter((response) => !response.endsWith(' refused'));
   t.deepEqual(accepted, ['get /v1/jobs {"jobs":[]}']);
 });
 
@@ -289,8 +289,8 @@ test('audit: names who changed what, and only what changed', async (t) => {
   await owner.call('POST', '/v1/cache/free', { path });
   await owner.call('POST', '/v1/cache/rules', { path, pinned: true });
   await owner.call('DELETE', `/v1/cluster/members/${jobId}?force=true`);
-  const answer = await owner.call('GET', '/v1/cluster/audit');
-  const { entries } = JSON.parse(answer.text) as { entries: Record<string, string>[] };
+  const response = await owner.call('GET', '/v1/cluster/audit');
+  const { entries } = JSON.parse(response.text) as { entries: Record<string, string>[] };
   t.deepEqual(
     entries.map(({ action, subject, details }) => [action, subject, details]),
     [

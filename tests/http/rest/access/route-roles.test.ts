@@ -34,11 +34,11 @@ const REFUSED_COUNT: Readonly<Record<RouteRole, number>> = {
 /** What the guard says: the status of its refusal, or `in`. */
 async function verdictOf(url: string, method: string, token: string | undefined): Promise<string> {
   const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
-  const answer = await fetch(url, { method, headers });
+  const response = await fetch(url, { method, headers });
   // Events have no end.
-  await answer.body?.cancel();
+  await response.body?.cancel();
   // Routes refuse for reasons of their own too, and then name no scheme.
-  return answer.headers.get('www-authenticate') === null ? 'in' : String(answer.status);
+  return response.headers.get('www-authenticate') === null ? 'in' : String(response.status);
 }
 
 test('roles: every route of both ports lets in whom the table names, and nobody else', async (t) => {

@@ -21,7 +21,7 @@ test('batch: frames in the order asked, parts of files, and why a file is missin
   const large = Buffer.alloc(700_000, 'x');
   files.set('s3://b/d/ä', { bytes: Buffer.from('0123456789') });
   files.set('s3://b/d/large', { bytes: large, version: 'v2' });
-  const answer = await ask(server, {
+  const response = await ask(server, {
     base: 's3://b/d/',
     files: [
       'large',
@@ -33,9 +33,9 @@ test('batch: frames in the order asked, parts of files, and why a file is missin
     ],
     format: 'frames',
   });
-  t.is(answer.status, 200);
-  t.is(answer.headers.get('content-type'), 'application/vnd.ringload.frames');
-  const frames = framesOf(Buffer.from(await answer.arrayBuffer()));
+  t.is(response.status, 200);
+  t.is(response.headers.get('content-type'), 'application/vnd.ringload.frames');
+  const frames = framesOf(Buffer.from(await response.arrayBuffer()));
   t.deepEqual(
     frames.map(({ name, text, error }) => [name, error?.code ?? text.slice(0, 10), text.length]),
     [
@@ -59,9 +59,9 @@ test('batch: tar reads the archive, with long names and the reason of a missing 
     const bytes = Buffer.alloc(name === 'empty' ? 0 : name === 'block' ? 512 : 1000, name);
     files.set(`s3://b/${name}`, { bytes });
   }
-  const answer = await ask(server, { base: 's3://b/', files: [...names, 'none'] });
-  t.is(answer.headers.get('content-type'), 'application/x-tar');
-  const archive = Buffer.from(await answer.arrayBuffer());
+  const response = await ask(server, { base: 's3://b/', files: [...names, 'none'] });
+  t.is(response.headers.get('content-type'), 'application/x-tar');
+  const archive = Buffer.from(await response.arrayBuffer());
   const folder = await mkdtemp(join(tmpdir(), 'batch-'));
   t.teardown(() => rm(folder, { recursive: true }));
   await writeFile(join(folder, 'a.tar'), archive);
@@ -84,9 +84,12 @@ test('batch: a long file that breaks in the middle cuts the connection', async (
   files.set('s3://b/a', { bytes: Buffer.alloc(600_000) });
   files.set('s3://b/broken', { bytes: Buffer.alloc(1_100_000), failAfterBytes: 500_000 });
   for (const format of ['tar', 'frames']) {
-    const answer = await ask(server, { files: ['s3://b/a', 's3://b/broken', 's3://b/a'], format });
-    t.is(answer.status, 200);
-    await t.throwsAsync(answer.arrayBuffer(), { message: /terminated/ }, format);
+    const response = await ask(server, {
+      files: ['s3://b/a', 's3://b/broken', 's3://b/a'],
+      format,
+    });
+    t.is(response.status, 200);
+    await t.throwsAsync(response.arrayBuffer(), { message: /terminated/ }, format);
   }
   t.is(server.services.files.openCount, 0);
 });
@@ -105,9 +108,9 @@ test('batch: what cannot be a request is refused with the name of the field', as
     [{ files: [], paths: [] }, /'paths' is unknown/],
     [{ files: Array(BATCH_MAX_COUNT + 1).fill('') }, /10001 items: at most 10000/],
   ] as const) {
-    const answer = await ask(server, body);
-    t.is(answer.status, 400);
-    t.regex(((await answer.json()) as { detail: string }).detail, rule);
+    const response = await ask(server, body);
+    t.is(response.status, 400);
+    t.regex(((await response.json()) as { detail: string }).detail, rule);
   }
   const empty = await ask(server, { files: [], format: 'frames' });
   t.deepEqual(framesOf(Buffer.from(await empty.arrayBuffer())), []);
@@ -119,12 +122,12 @@ test('batch: a file that the caller may not read is an error in its place', asyn
   await using server = await TestServer.start({ callers });
   for (const path of ['s3://b/own/a', 's3://b/a'])
     server.services.files.files.set(path, { bytes: Buffer.from('a') });
-  const answer = await fetch(`${server.url}/v1/files/batch`, {
+  const response = await fetch(`${server.url}/v1/files/batch`, {
     method: 'POST',
     headers: { 'content-type': 'application/json', authorization: 'Bearer x' },
     body: JSON.stringify({ files: ['s3://b/a', 's3://b/own/a'], format: 'frames' }),
   });
-  const frames = framesOf(Buffer.from(await answer.arrayBuffer()));
+  const frames = framesOf(Buffer.from(await response.arrayBuffer()));
   t.deepEqual(
     frames.map(({ text, error }) => error?.code ?? text),
     ['forbidden', 'a'],

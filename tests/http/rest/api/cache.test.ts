@@ -74,8 +74,8 @@ test('cache: rules are set field by field, listed, and found for a path', async 
   });
   await set({ path: 's3://b/c', pinned: true });
   const list = async (query: string): Promise<number> => {
-    const answer = await (await fetch(`${server.url}/v1/cache/rules${query}`)).json();
-    return (answer as { rules: unknown[] }).rules.length;
+    const response = await (await fetch(`${server.url}/v1/cache/rules${query}`)).json();
+    return (response as { rules: unknown[] }).rules.length;
   };
   t.is(await list(''), 2);
   t.is(await list('?path=s3://b/a/x'), 1);

@@ -26,17 +26,17 @@ async function standsStill(what: string, count: () => number): Promise<void> {
 
 test('content: a whole file with its headers', async (t) => {
   await using server = await TestServer.start();
-  const answer = await get(withFile(server));
-  t.is(answer.status, 200);
-  t.is(await answer.text(), '0123456789');
-  t.like(Object.fromEntries(answer.headers), {
+  const response = await get(withFile(server));
+  t.is(response.status, 200);
+  t.is(await response.text(), '0123456789');
+  t.like(Object.fromEntries(response.headers), {
     'content-length': '10',
     'content-type': 'application/octet-stream',
     etag: '"etag-1"',
     'last-modified': 'Tue, 14 Nov 2023 22:13:20 GMT',
     'accept-ranges': 'bytes',
   });
-  t.false(answer.headers.has('transfer-encoding'));
+  t.false(response.headers.has('transfer-encoding'));
 });
 
 test('content: ranges are cut at the end of the file, or refused', async (t) => {
@@ -53,20 +53,20 @@ test('content: ranges are cut at the end of the file, or refused', async (t) => 
     ['bytes=0-1,3-4', 200, '0123456789', null],
     ['rows=1-2', 200, '0123456789', null],
   ] as const) {
-    const answer = await get(url, { Range: range });
+    const response = await get(url, { Range: range });
     t.deepEqual(
-      [answer.status, await answer.text(), answer.headers.get('content-range')],
+      [response.status, await response.text(), response.headers.get('content-range')],
       [status, body, contentRange],
       range,
     );
-    t.is(answer.headers.get('content-length'), String(body.length));
+    t.is(response.headers.get('content-length'), String(body.length));
   }
   for (const range of ['bytes=10-', 'bytes=10-12', 'bytes=-0', `bytes=${'9'.repeat(30)}-`]) {
-    const answer = await get(url, { Range: range });
-    t.is(answer.status, 416, range);
-    t.is(answer.headers.get('content-range'), 'bytes */10');
-    t.is(answer.headers.get('etag'), null);
-    t.like(await answer.json(), { code: 'range_not_satisfiable' });
+    const response = await get(url, { Range: range });
+    t.is(response.status, 416, range);
+    t.is(response.headers.get('content-range'), 'bytes */10');
+    t.is(response.headers.get('etag'), null);
+    t.like(await response.json(), { code: 'range_not_satisfiable' });
   }
 });
 
@@ -86,9 +86,9 @@ test('content: a plain range costs one look-up', async (t) => {
 test('content: an empty file is an answer, a range of it is not', async (t) => {
   await using server = await TestServer.start();
   const url = withFile(server, { bytes: Buffer.alloc(0) });
-  const answer = await get(url);
-  t.deepEqual([answer.status, answer.headers.get('content-length')], [200, '0']);
-  t.is(await answer.text(), '');
+  const response = await get(url);
+  t.deepEqual([response.status, response.headers.get('content-length')], [200, '0']);
+  t.is(await response.text(), '');
   const range = await get(url, { Range: 'bytes=0-' });
   t.deepEqual([range.status, range.headers.get('content-range')], [416, 'bytes */0']);
 });
@@ -96,10 +96,10 @@ test('content: an empty file is an answer, a range of it is not', async (t) => {
 test('content: HEAD has the headers and no body, and opens nothing', async (t) => {
   await using server = await TestServer.start();
   const url = withFile(server);
-  const answer = await get(url, { Range: 'bytes=2-4' }, 'HEAD');
-  t.is(answer.status, 200);
-  t.is(answer.headers.get('content-length'), '10');
-  t.is(answer.headers.get('etag'), '"etag-1"');
+  const response = await get(url, { Range: 'bytes=2-4' }, 'HEAD');
+  t.is(response.status, 200);
+  t.is(response.headers.get('content-length'), '10');
+  t.is(response.headers.get('etag'), '"etag-1"');
   t.deepEqual(server.services.files.calls, [`stat ${PATH}`]);
   const missing = await get(`${server.url}/v1/files/content?path=s3://b/none`, {}, 'HEAD');
   t.is(missing.status, 404);
@@ -127,9 +127,9 @@ test('content: a file that changes between stat and read is served as one versio
     files.afterStat = () => undefined;
     files.files.set(PATH, { bytes: Buffer.from('abcdef'), version: 'two' });
   };
-  const answer = await get(url, { Range: 'bytes=-2' });
+  const response = await get(url, { Range: 'bytes=-2' });
   t.deepEqual(
-    [answer.status, await answer.text(), answer.headers.get('etag')],
+    [response.status, await response.text(), response.headers.get('etag')],
     [206, 'ef', '"two"'],
   );
   let version = 0;
@@ -144,20 +144,20 @@ test('content: a file that changes between stat and read is served as one versio
 
 test('content: a source that fails at once is a problem', async (t) => {
   await using server = await TestServer.start();
-  const answer = await get(withFile(server, { failAfterBytes: 0 }));
-  t.is(answer.status, 502);
-  t.is(answer.headers.get('etag'), null);
-  t.is(answer.headers.get('content-type'), 'application/problem+json');
-  t.like(await answer.json(), { code: 'ufs_unavailable' });
+  const response = await get(withFile(server, { failAfterBytes: 0 }));
+  t.is(response.status, 502);
+  t.is(response.headers.get('etag'), null);
+  t.is(response.headers.get('content-type'), 'application/problem+json');
+  t.like(await response.json(), { code: 'ufs_unavailable' });
 });
 
 for (const failAfterBytes of [1000, 9000]) {
   test(`content: a source that fails after ${failAfterBytes} of 10000 bytes cuts the connection`, async (t) => {
     await using server = await TestServer.start();
     const url = withFile(server, { bytes: Buffer.alloc(10_000), failAfterBytes });
-    const answer = await get(url);
-    t.is(answer.status, 200);
-    await t.throwsAsync(answer.arrayBuffer());
+    const response = await get(url);
+    t.is(response.status, 200);
+    await t.throwsAsync(response.arrayBuffer());
     t.is(server.services.files.openCount, 0);
   });
 }
@@ -181,9 +181,9 @@ test('content: a source of another length than promised never looks whole', asyn
         })(),
       ),
     });
-    const outcome = await get(url).then(async (answer) =>
-      answer.ok
-        ? await answer.arrayBuffer().then(
+    const outcome = await get(url).then(async (response) =>
+      response.ok
+        ? await response.arrayBuffer().then(
             () => 'whole',
             () => 'cut',
           )
@@ -202,9 +202,9 @@ test('content: a client that leaves closes the source', async (t) => {
   const client = request(`${server.url}/v1/files/content?path=${PATH}`);
   client.on('error', () => undefined).end();
   await new Promise<void>((resolve) => {
-    client.on('response', (answer) => {
-      answer.on('error', () => undefined);
-      answer.once('data', () => {
+    client.on('response', (response) => {
+      response.on('error', () => undefined);
+      response.once('data', () => {
         client.destroy();
         resolve();
       });

@@ -2,7 +2,7 @@ import test, { type ExecutionContext } from 'ava';
 import { logIndex } from '../../../../src/base/ids.ts';
 import { TestServer } from '../fake-services.ts';
 
-interface Told {
+interface Reported {
   readonly id: string;
   readonly event: string;
   readonly data: Record<string, unknown>;
@@ -13,16 +13,16 @@ async function* follow(
   t: ExecutionContext,
   url: string,
   init: RequestInit = {},
-): AsyncGenerator<Told> {
+): AsyncGenerator<Reported> {
   const end = new AbortController();
   t.teardown(() => {
     end.abort();
   });
-  const answer = await fetch(url, { ...init, signal: end.signal });
-  t.is(answer.headers.get('content-type'), 'text/event-stream');
-  t.is(answer.headers.get('x-accel-buffering'), 'no', 'nginx passes each event on at once');
+  const response = await fetch(url, { ...init, signal: end.signal });
+  t.is(response.headers.get('content-type'), 'text/event-stream');
+  t.is(response.headers.get('x-accel-buffering'), 'no', 'nginx passes each event on at once');
   let rest = '';
-  for await (const chunk of answer.body!.pipeThrough(new TextDecoderStream())) {
+  for await (const chunk of response.body!.pipeThrough(new TextDecoderStream())) {
     const blocks = (rest + chunk).split('\n\n');
     rest = blocks.pop() ?? '';
     for (const block of blocks) {

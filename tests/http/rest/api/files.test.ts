@@ -66,8 +66,8 @@ test('files: listing passes its bounds on and refuses others', async (t) => {
   t.is(second.next, undefined);
   t.is(files.calls.at(-1), 'list s3://b/d after s3://b/d/2 limit 2');
   for (const bad of ['0', '1001', '-1', 'x', '1.5', '']) {
-    const answer = await fetch(`${server.url}/v1/files/list?root=s3://b/d&limit=${bad}`);
-    t.is(answer.status, 400, bad);
+    const response = await fetch(`${server.url}/v1/files/list?root=s3://b/d&limit=${bad}`);
+    t.is(response.status, 400, bad);
   }
   t.is((await fetch(`${server.url}/v1/files/list`)).status, 400);
 });
@@ -75,6 +75,6 @@ test('files: listing passes its bounds on and refuses others', async (t) => {
 test('files: placement tells where segments are', async (t) => {
   await using server = await TestServer.start();
   server.services.files.files.set('s3://b/f', { bytes: Buffer.from('x') });
-  const answer = await fetch(`${server.url}/v1/files/placement?path=s3://b/f`);
-  t.like(await answer.json(), { segments: [{ index: 0, lengthBytes: 1 }] });
+  const response = await fetch(`${server.url}/v1/files/placement?path=s3://b/f`);
+  t.like(await response.json(), { segments: [{ index: 0, lengthBytes: 1 }] });
 });

@@ -5,8 +5,8 @@ test('health: alive whatever the cluster does', async (t) => {
   await using server = await TestServer.start();
   server.services.notReady = ['no leader is elected'];
   for (const path of ['/healthz', '/livez']) {
-    const answer = await fetch(server.url + path);
-    t.deepEqual([answer.status, await answer.json()], [200, { status: 'ok' }]);
+    const response = await fetch(server.url + path);
+    t.deepEqual([response.status, await response.json()], [200, { status: 'ok' }]);
   }
 });
 
@@ -14,10 +14,10 @@ test('health: ready for loads and for reads are two questions', async (t) => {
   await using server = await TestServer.start();
   t.is((await fetch(`${server.url}/readyz`)).status, 200);
   server.services.notReady = ['no leader is elected'];
-  const answer = await fetch(`${server.url}/readyz`);
-  t.is(answer.status, 503);
-  t.is(answer.headers.get('retry-after'), '1');
-  t.like(await answer.json(), { reasons: ['no leader is elected'] });
+  const response = await fetch(`${server.url}/readyz`);
+  t.is(response.status, 503);
+  t.is(response.headers.get('retry-after'), '1');
+  t.like(await response.json(), { reasons: ['no leader is elected'] });
   t.is((await fetch(`${server.url}/readyz?check=read`)).status, 200);
   t.is((await fetch(`${server.url}/readyz?check=x`)).status, 400);
 });

@@ -58,8 +58,8 @@ test('jobs: status, list and filters give the status as it is', async (t) => {
   const one = await fetch(`${server.url}/v1/jobs/${ID}`);
   t.deepEqual(await one.json(), JSON.parse(JSON.stringify(jobs.jobs[0])));
   const list = async (query: string): Promise<unknown[]> => {
-    const answer = await fetch(`${server.url}/v1/jobs${query}`);
-    return ((await answer.json()) as { jobs: { id: string }[] }).jobs.map((job) => job.id);
+    const response = await fetch(`${server.url}/v1/jobs${query}`);
+    return ((await response.json()) as { jobs: { id: string }[] }).jobs.map((job) => job.id);
   };
   t.deepEqual(await list(''), [1, 2, 3].map(jobIdNumber));
   t.deepEqual(await list('?state=running'), [1, 3].map(jobIdNumber));
@@ -75,10 +75,10 @@ test('jobs: a status can wait for the end of the job', async (t) => {
   const { jobs, waits } = server.services;
   const target = `${server.url}/v1/jobs/${ID}`;
   t.like(await (await fetch(`${target}?wait=20ms`)).json(), { state: 'RUNNING' });
-  const answer = fetch(`${target}?wait=5m`);
+  const response = fetch(`${target}?wait=5m`);
   await waitFor(() => waits.pendingCount === 1, { what: 'the wait to begin' });
   jobs.setState(ID, 'SUCCEEDED');
-  t.like(await (await answer).json(), { state: 'SUCCEEDED' });
+  t.like(await (await response).json(), { state: 'SUCCEEDED' });
   t.like(await (await fetch(`${target}?wait=1m`)).json(), { state: 'SUCCEEDED' });
   jobs.setState(ID, 'RUNNING');
   const client = new AbortController();
@@ -113,17 +113,17 @@ test('jobs: stop tells whether something ran, retry what runs again', async (t) 
 
 test('jobs: refusals are problems with stable codes', async (t) => {
   await using server = await TestServer.start();
-  const answer = await post(server, '/v1/jobs', { path: 's3://b/p', replicas: 0 });
-  t.is(answer.status, 400);
-  t.is(answer.headers.get('content-type'), 'application/problem+json');
-  const problem = (await answer.json()) as Record<string, unknown>;
+  const response = await post(server, '/v1/jobs', { path: 's3://b/p', replicas: 0 });
+  t.is(response.status, 400);
+  t.is(response.headers.get('content-type'), 'application/problem+json');
+  const problem = (await response.json()) as Record<string, unknown>;
   t.deepEqual(problem, {
     type: 'about:blank',
     title: 'Bad Request',
     status: 400,
     detail: "replicas '0' must be between 1 and 64",
     code: 'invalid_argument',
-    requestId: answer.headers.get('x-request-id'),
+    requestId: response.headers.get('x-request-id'),
   });
   for (const body of [{}, { path: 's3://b/p', extra: 1 }, [], 'text', 5, null]) {
     t.is((await post(server, '/v1/jobs', body)).status, 400, JSON.stringify(body));
@@ -186,11 +186,11 @@ test('jobs: a verification is answered line by line, and ends with its report', 
   jobs.setState(ID, 'SUCCEEDED');
   const progress = { fileCount: 1, copyCount: 2, bytes: 3, differenceCount: 0 };
   jobs.verifyEvents = [{ progress }, { progress: { ...progress, bytes: 4 } }];
-  const answer = await post(server, `/v1/jobs/${ID}/verify?repair=true`);
-  t.is(answer.status, 200);
-  t.is(answer.headers.get('content-type'), 'application/x-ndjson');
-  t.is(answer.headers.get('x-accel-buffering'), 'no', 'nginx passes each line on at once');
-  const lines = (await answer.text()).split('\n');
+  const response = await post(server, `/v1/jobs/${ID}/verify?repair=true`);
+  t.is(response.status, 200);
+  t.is(response.headers.get('content-type'), 'application/x-ndjson');
+  t.is(response.headers.get('x-accel-buffering'), 'no', 'nginx passes each line on at once');
+  const lines = (await response.text()).split('\n');
   t.is(lines.pop(), '');
   t.deepEqual(
     lines.map((line) => JSON.parse(line) as unknown),
@@ -205,8 +205,8 @@ test('jobs: what fails in the middle of a verification is its last line', async 
   await post(server, '/v1/jobs', { path: 's3://b/p' });
   jobs.setState(ID, 'SUCCEEDED');
   jobs.verifyFault = new RingloadError('peer_unreachable', 'nobody answers');
-  const answer = await post(server, `/v1/jobs/${ID}/verify`);
-  t.is(answer.status, 200);
-  const [line = ''] = (await answer.text()).split('\n');
+  const response = await post(server, `/v1/jobs/${ID}/verify`);
+  t.is(response.status, 200);
+  const [line = ''] = (await response.text()).split('\n');
   t.like(JSON.parse(line), { error: { code: 'peer_unreachable', detail: 'nobody answers' } });
 });

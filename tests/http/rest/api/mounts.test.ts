@@ -19,14 +19,14 @@ async function started() {
   const mounts = fakeMounts(first, second);
   const server = await TestServer.start({}, { ...fakeServices(), mounts });
   const call = async (method: string, target = '', body?: object): Promise<Answer> => {
-    const answer = await fetch(`${server.url}/v1/mounts${target}`, {
+    const response = await fetch(`${server.url}/v1/mounts${target}`, {
       method,
       ...(body && {
         headers: { 'content-type': 'application/json' },
         body: JSON.stringify(body),
       }),
     });
-    return { status: answer.status, body: await answer.json() };
+    return { status: response.status, body: await response.json() };
   };
   return { server, mounts, call, second };
 }

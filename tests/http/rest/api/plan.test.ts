@@ -7,14 +7,14 @@ async function plan(
   server: TestServer,
   { query = '', body = {}, token = '' }: { query?: string; body?: object; token?: string },
 ): Promise<{ status: number; answer: LoadPlan & { detail?: string } }> {
-  const answer = await fetch(`${server.url}/v1/plan${query}`, {
+  const response = await fetch(`${server.url}/v1/plan${query}`, {
     method: 'POST',
     headers: { 'content-type': 'application/json', authorization: `Bearer ${token}` },
     body: JSON.stringify(body),
   });
   return {
-    status: answer.status,
-    answer: (await answer.json()) as LoadPlan & { detail?: string },
+    status: response.status,
+    answer: (await response.json()) as LoadPlan & { detail?: string },
   };
 }
 

@@ -20,7 +20,7 @@ test('thread writes: if the thread fails, the client may retry and the path coun
   });
   const thread = new FailingThread(port1);
   handleWrites(new PortCalls(port2), async (notices) => ({
-    answer: async () => {
+    respond: async () => {
       await notices.begin(['s3://b/k']);
       thread.fail();
       return new Promise(() => undefined);
@@ -34,7 +34,7 @@ test('thread writes: if the thread fails, the client may retry and the path coun
     ...{ method: 'DELETE', target: parseTarget('/b/k'), headers: new HeaderMap([]) },
     ...{ caller: { kind: 'unverified' }, body: undefined },
   };
-  await t.throwsAsync(writes.answer(call, { name: 'b', mounts: [] }), {
+  await t.throwsAsync(writes.respond(call, { name: 'b', mounts: [] }), {
     code: 'ServiceUnavailable',
   });
   t.deepEqual(ends, [true]);

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { ReadBudget } from '../../../../src/cache/read-budget.ts';
 import type { HttpConnection } from '../../../../src/base/net/io/http-connection.ts';
-import { PeerRead, type OpenedAnswer } from '../../../../src/load/fill/io/peer-read.ts';
+import { PeerRead, type OpenedResponse } from '../../../../src/load/fill/io/peer-read.ts';
 import { SendBuffers } from '../../../../src/read/server/io/threads/sending/send-buffers.ts';
 
 const KIB = 1024;
@@ -10,7 +10,7 @@ test('peer read: all that came with the head is sent on, also while slow readers
   const room = new ReadBudget();
   room.take(64 * KIB * KIB);
   const first = Buffer.alloc(79 * KIB, 'what came with the head; ');
-  const opened: OpenedAnswer = {
+  const opened: OpenedResponse = {
     connection: { endpoint: 'http://127.0.0.1:1' } as HttpConnection,
     lease: {
       rest: () => undefined,

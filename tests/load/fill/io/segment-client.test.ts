@@ -10,7 +10,7 @@ import { RingloadError } from '../../../../src/base/errors.ts';
 import { silentLogger } from '../../../../src/base/logger.ts';
 import { SegmentClient } from '../../../../src/load/fill/io/segment-client.ts';
 import { startSegmentServer } from '../../../../src/read/server/io/segment-server.ts';
-import type { PlacedSegment } from '../../../../src/cache/segment-store.ts';
+import type { PlacedSegment } from '../../../../src/cache/segment-cache.ts';
 import { tempFolder } from '../../../support/temp-folder.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 import { keyOf } from '../support.ts';

@@ -35,9 +35,9 @@ const LIMITS: ExecutorLimits = {
   resultBatchMaxCount: 3,
 };
 
-function open(limits: Partial<ExecutorLimits> = {}, store = newStore()) {
+function open(limits: Partial<ExecutorLimits> = {}, cache = newStore()) {
   const clock = new ManualClock();
-  const plane = new TestPlane(store);
+  const plane = new TestPlane(cache);
   const catalog = new MemoryFileCatalog();
   const frames: ResultFrame[] = [];
   const world = {
@@ -49,9 +49,9 @@ function open(limits: Partial<ExecutorLimits> = {}, store = newStore()) {
   };
   const executor = new Executor({
     hashSegment: () => Promise.reject(new Error('no object here has a hash')),
-    store,
+    cache,
     catalog,
-    loader: new SegmentLoader({ store, plane, mutes: newMutes(clock), logger: silentLogger }),
+    loader: new SegmentLoader({ cache, plane, silentPeers: newMutes(clock), logger: silentLogger }),
     leader: {
       sendResults: async (_to, frame) => {
         await Promise.resolve();
@@ -78,7 +78,7 @@ function open(limits: Partial<ExecutorLimits> = {}, store = newStore()) {
     }
     await settle();
   };
-  return { executor, store, plane, catalog, frames, results, world, pass, clock };
+  return { executor, cache, plane, catalog, frames, results, world, pass, clock };
 }
 
 test('executor: a segment whose record cannot be written is in no inventory', async (t) => {
@@ -152,7 +152,7 @@ function refusal(t: ExecutionContext, accept: () => unknown): string | undefined
 }
 
 test('executor: stores, leases, records and reports, the second time as already there', async (t) => {
-  const { executor, store, catalog, results, frames, pass } = open();
+  const { executor, cache, catalog, results, frames, pass } = open();
   t.deepEqual(executor.accept(LEADER, batch([task(1)])), { windowTasks: 4, windowBytes: 1000 });
   await pass(50);
   t.like(results(), [{ id: 1, status: 'loaded' }]);
@@ -166,7 +166,7 @@ test('executor: stores, leases, records and reports, the second time as already 
   await pass(50);
   t.like(results()[1], { id: 2, status: 'loaded' });
   t.is(frames[1]?.tally.ufsBytes, 8);
-  t.true(store.leaseHolders().has(leaseOf(batch([]))));
+  t.true(cache.leaseHolders().has(leaseOf(batch([]))));
 });
 
 test('executor: the sum that is wanted is told of what peers were asked for first, not of copies', async (t) => {
@@ -282,7 +282,7 @@ test('executor: a copy goes before the fetches that wait', async (t) => {
 });
 
 test('executor: the end of a run stops its fills, its queue and its leases', async (t) => {
-  const { executor, plane, store, world, pass } = open({ parallelTasks: 1 });
+  const { executor, plane, cache, world, pass } = open({ parallelTasks: 1 });
   executor.accept(LEADER, batch([task(1)]));
   await pass(50);
   const gate = new Gate();
@@ -301,14 +301,14 @@ test('executor: the end of a run stops its fills, its queue and its leases', asy
   await pass(1500);
   t.is(plane.asked.length, 2);
   t.is(executor.pendingCount, 0);
-  t.deepEqual([...store.leaseHolders()], []);
+  t.deepEqual([...cache.leaseHolders()], []);
 });
 
 test('executor: a fill that ends after its run leaves no lease', async (t) => {
-  const { executor, store, world, pass } = open();
+  const { executor, cache, world, pass } = open();
   const gate = new Gate();
-  const reserve = store.reserve.bind(store);
-  store.reserve = async (...args) => {
+  const reserve = cache.reserve.bind(cache);
+  cache.reserve = async (...args) => {
     const reservation = await reserve(...args);
     const commit: typeof reservation.commit = async (sums) => {
       await gate.opened;
@@ -322,9 +322,9 @@ test('executor: a fill that ends after its run leaves no lease', async (t) => {
   executor.sweep();
   gate.open();
   await settle();
-  t.true(store.leaseHolders().has(JOB));
+  t.true(cache.leaseHolders().has(JOB));
   await pass(1500);
-  t.deepEqual([...store.leaseHolders()], []);
+  t.deepEqual([...cache.leaseHolders()], []);
 });
 
 test('executor: a cancel of an earlier run or term touches nothing', async (t) => {
@@ -553,7 +553,7 @@ test('executor: a task that names no file fails alone', async (t) => {
 });
 
 test('executor: after close nothing is accepted and nothing more is sent', async (t) => {
-  const { executor, plane, frames, pass, store } = open();
+  const { executor, plane, frames, pass, cache } = open();
   const gate = new Gate();
   plane.before = () => gate.opened;
   executor.accept(LEADER, batch([task(1)]));
@@ -567,7 +567,7 @@ test('executor: after close nothing is accepted and nothing more is sent', async
   gate.open();
   await pass(20_000);
   t.is(frames.length, 0);
-  t.is(await store.lookup(keyOf('s3://b/a')), undefined);
+  t.is(await cache.lookup(keyOf('s3://b/a')), undefined);
 });
 
 test('executor: nothing is counted before what was freed is gone', async (t) => {

@@ -57,7 +57,7 @@ async function loadOthers(drawn: Drawn, capacityBytes: number): Promise<void> {
     ...(drawn.pick(2) === 0 ? [{ path: 's3://b/other-1', priority: 'high' } as const] : []),
     ...(drawn.pick(3) === 0 ? [{ path: 's3://b/other-2', pinned: true }] : []),
   ]);
-  for (const { store } of cluster.peers) await store.setRetention(retentionOf(rules, 1));
+  for (const { cache } of cluster.peers) await cache.setRetention(retentionOf(rules, 1));
   const share = drawn.pick(4) === 0 ? 0.3 : 0.85 + 0.3 * drawn.random.next();
   for (let number = 0; number < 3; number += 1) {
     drawn.fill(`other-${String(number)}`, (capacityBytes * share) / 3);
@@ -73,8 +73,8 @@ interface Measured {
 }
 
 function measure({ cluster }: Drawn): Measured[] {
-  return cluster.peers.map(({ store }) => {
-    const { usedBytes, evictedSegmentCount } = store.usage();
+  return cluster.peers.map(({ cache }) => {
+    const { usedBytes, evictedSegmentCount } = cache.usage();
     return { usedBytes, evictedSegments: evictedSegmentCount };
   });
 }
@@ -83,7 +83,7 @@ function measure({ cluster }: Drawn): Measured[] {
 async function compare(t: ExecutionContext, seed: number): Promise<number | undefined> {
   const drawn = await open(seed);
   const { cluster } = drawn;
-  const capacities = cluster.peers.map(({ store }) => store.usage().capacityBytes);
+  const capacities = cluster.peers.map(({ cache }) => cache.usage().capacityBytes);
   const capacityBytes = capacities.reduce((sum, bytes) => sum + bytes, 0);
   await loadOthers(drawn, capacityBytes);
   const replicaCount = 1 + drawn.pick(Math.min(2, cluster.peers.length));

@@ -13,7 +13,7 @@ import {
 import { RingloadError } from '../../../../src/base/errors.ts';
 import { silentLogger } from '../../../../src/base/logger.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
-import type { FileSegmentStore } from '../../../../src/cache/io/file-segment-store.ts';
+import type { FileSegmentCache } from '../../../../src/cache/io/file-segment-cache.ts';
 import { EMPTY_STATE, type ClusterState } from '../../../../src/cluster/state/cluster-state.ts';
 import type { Command } from '../../../../src/cluster/state/commands.ts';
 import type { Member } from '../../../../src/cluster/state/records/member.ts';
@@ -43,7 +43,7 @@ const LIMITS: RunLimits = {
   windowFiles: 400,
   windowUnits: 400,
   silentAfterMs: 600_000,
-  answerTimeoutMs: 600_000,
+  responseTimeoutMs: 600_000,
   slowAfterMs: 600_000,
 };
 const STEP_MS = 5;
@@ -152,10 +152,10 @@ export class PlanCluster {
   }
 
   async close(): Promise<void> {
-    for (const { executor, tasks, store } of this.peers) {
+    for (const { executor, tasks, cache } of this.peers) {
       executor.close();
       tasks.close();
-      await store.close();
+      await cache.close();
     }
   }
 
@@ -170,10 +170,10 @@ export class PlanCluster {
     return peer;
   }
 
-  #storeAt(endpoint: string): FileSegmentStore {
+  #storeAt(endpoint: string): FileSegmentCache {
     const peer = this.peers.find(({ id }) => endpointOf(id) === endpoint);
     if (!peer) throw new Error(`no peer at ${endpoint}`);
-    return peer.store;
+    return peer.cache;
   }
 
   #owners(): OwnerTransport {
@@ -198,7 +198,7 @@ export class PlanCluster {
     const id = `plan-${String((this.#planCount += 1))}`;
     return {
       plan: async (to, batch) => {
-        if (!this.older.has(to)) return this.#peer(to).tasks.answer(id, batch);
+        if (!this.older.has(to)) return this.#peer(to).tasks.respond(id, batch);
         throw new RingloadError('method_not_allowed', 'no handler takes requests of that type');
       },
       outcome: (to) => this.#peer(to).tasks.end(id),
@@ -206,7 +206,7 @@ export class PlanCluster {
         this.#peer(to).tasks.drop(id);
       },
       holds: async (to, keys) => {
-        const found = await Promise.all(keys.map((key) => this.#peer(to).store.lookup(key)));
+        const found = await Promise.all(keys.map((key) => this.#peer(to).cache.lookup(key)));
         return found.map((segment) => segment !== undefined);
       },
     };
@@ -216,7 +216,7 @@ export class PlanCluster {
     const ids = this.peers.map(({ id }) => id);
     const members = ids.map((id) => ({ id, weight: 1, zone: '' }));
     const ring = Ring.from({ epoch: epoch(1), members });
-    const capacities = this.peers.map(({ store }) => store.usage().capacityBytes);
+    const capacities = this.peers.map(({ cache }) => cache.usage().capacityBytes);
     return {
       epoch: epoch(1),
       isInOrder: true,
@@ -230,14 +230,14 @@ export class PlanCluster {
   }
 }
 
-function memberOf({ id, store }: PlanPeer): Member {
+function memberOf({ id, cache }: PlanPeer): Member {
   return {
     id,
     address: `${id}:1`,
     dataEndpoint: endpointOf(id),
     weight: 1,
     zone: '',
-    capacityBytes: store.usage().capacityBytes,
+    capacityBytes: cache.usage().capacityBytes,
     generation: 1,
     state: 'up',
   } as Member;

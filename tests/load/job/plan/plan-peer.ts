@@ -2,8 +2,8 @@
 import { RingloadError } from '../../../../src/base/errors.ts';
 import type { PeerId } from '../../../../src/base/ids.ts';
 import { silentLogger } from '../../../../src/base/logger.ts';
-import type { FileSegmentStore } from '../../../../src/cache/io/file-segment-store.ts';
-import { openFileSegmentStore } from '../../../../src/cache/io/open-file-segment-store.ts';
+import type { FileSegmentCache } from '../../../../src/cache/io/file-segment-cache.ts';
+import { openFileSegmentCache } from '../../../../src/cache/io/open-file-segment-cache.ts';
 import type { Disk } from '../../../../src/cache/io/regions/disk.ts';
 import type { DataPlane, FillCommand, FillResult } from '../../../../src/load/fill/data-plane.ts';
 import { Checksummer } from '../../../../src/cache/io/checksums/checksummer.ts';
@@ -25,12 +25,12 @@ export interface PlanPeerOptions extends Pick<ExecutorOptions, 'leader' | 'runOf
   readonly clock: ManualClock;
   readonly under: MemoryUnderStore;
   /** The cache of the peer with that endpoint. */
-  readonly storeAt: (endpoint: string) => FileSegmentStore;
+  readonly storeAt: (endpoint: string) => FileSegmentCache;
 }
 
 export interface PlanPeer {
   readonly id: PeerId;
-  readonly store: FileSegmentStore;
+  readonly cache: FileSegmentCache;
   readonly catalog: MemoryFileCatalog;
   readonly executor: Executor;
   readonly tasks: PlannedTasks;
@@ -42,7 +42,7 @@ export function endpointOf(id: PeerId): string {
 
 export async function openPlanPeer(options: PlanPeerOptions): Promise<PlanPeer> {
   const { id, regionCount, clock } = options;
-  const store = await openFileSegmentStore({
+  const cache = await openFileSegmentCache({
     directories: [{ path: '/cache', capacityBytes: regionCount * REGION_BYTES }],
     regionSizeBytes: REGION_BYTES,
     clock,
@@ -52,15 +52,15 @@ export async function openPlanPeer(options: PlanPeerOptions): Promise<PlanPeer> 
   });
   const catalog = new MemoryFileCatalog();
   const loader = new SegmentLoader({
-    store,
-    plane: planeOf(store, options),
-    mutes: newMutes(clock),
+    cache,
+    plane: planeOf(cache, options),
+    silentPeers: newMutes(clock),
     logger: silentLogger,
   });
   const executor = new Executor({
     hashSegment: () => Promise.reject(new Error('no object here has a hash')),
     ...options,
-    store,
+    cache,
     catalog,
     loader,
     logger: silentLogger,
@@ -76,7 +76,7 @@ export async function openPlanPeer(options: PlanPeerOptions): Promise<PlanPeer> 
     endpointOf,
     sumOf,
   });
-  return { id, store, catalog, executor, tasks: new PlannedTasks({ store, catalog, clock }) };
+  return { id, cache, catalog, executor, tasks: new PlannedTasks({ cache, catalog, clock }) };
 }
 
 /** Power is never cut here, so nothing has to be durable. */
@@ -94,7 +94,7 @@ function withoutSyncs(disk: CrashDisk): Disk {
 }
 
 function planeOf(
-  store: FileSegmentStore,
+  cache: FileSegmentCache,
   { under, storeAt }: Pick<PlanPeerOptions, 'under' | 'storeAt'>,
 ): DataPlane {
   async function* open({ source }: FillCommand, signal: AbortSignal): AsyncGenerator<Uint8Array> {
@@ -116,7 +116,7 @@ function planeOf(
     let receivedBytes = 0;
     for await (const chunk of open(command, signal)) {
       sums.update(chunk);
-      await store.write(extent, receivedBytes, chunk);
+      await cache.write(extent, receivedBytes, chunk);
       receivedBytes += chunk.length;
     }
     return { ...sums.result(), lengthBytes: extent.lengthBytes, receivedBytes };

@@ -42,7 +42,7 @@ export const RUN_LIMITS: RunLimits = {
   retryDelayMs: 100,
   retryDelayMaxMs: 1000,
   silentAfterMs: 6_000,
-  answerTimeoutMs: 10_000,
+  responseTimeoutMs: 10_000,
   slowAfterMs: 1_000,
   windowFiles: 16,
   windowUnits: 24,
@@ -417,8 +417,8 @@ export class RunWorld {
             ? failed(task, fate)
             : await this.#perform1(owner, batch, task, generation);
         if (owner.generation !== generation || fate === 'lose-result') return;
-        this.#answer(owner, batch, result);
-        if (fate === 'repeat-result') this.#answer(owner, batch, result);
+        this.#respond(owner, batch, result);
+        if (fate === 'repeat-result') this.#respond(owner, batch, result);
       }),
     );
   }
@@ -523,7 +523,7 @@ export class RunWorld {
     return undefined;
   }
 
-  #answer(owner: ModelOwner, batch: TaskBatch, result: TaskResult): void {
+  #respond(owner: ModelOwner, batch: TaskBatch, result: TaskResult): void {
     const { jobId: id, run, term: ofTerm, pass } = batch;
     const { generation } = owner;
     const frame = {

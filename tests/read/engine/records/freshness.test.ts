@@ -135,7 +135,7 @@ test('freshness: what is skipped passes the caches by, both ways', async (t) => 
   world.under.put(PATH, NEW);
   const range = await readRange(world.reader, PATH, { offset: 20, length: 5 });
   t.deepEqual(await collect(range.body), NEW.slice(20));
-  t.is(world.peer('me').store.usage().segmentCount, 3, 'nothing was stored');
+  t.is(world.peer('me').cache.usage().segmentCount, 3, 'nothing was stored');
   t.deepEqual(world.served, []);
 });
 

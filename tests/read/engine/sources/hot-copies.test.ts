@@ -4,7 +4,7 @@ import { RingloadError } from '../../../../src/base/errors.ts';
 import { silentLogger } from '../../../../src/base/logger.ts';
 import { randomInt, SeededRandom } from '../../../../src/base/random.ts';
 import { HotCopies } from '../../../../src/read/engine/sources/hot-copies.ts';
-import { segmentLengthOf } from '../../../../src/cache/segment-store.ts';
+import { segmentLengthOf } from '../../../../src/cache/segment-cache.ts';
 import type { SegmentSlice } from '../../../../src/read/engine/sources/segment-slice.ts';
 import { settle } from '../../../load/fill/support.ts';
 import { seeds } from '../../../support/seed.ts';
@@ -29,7 +29,7 @@ class World {
   constructor(budgetBytes = 300) {
     const nameOf = (key: { path: string; index: number }): string => `${key.path}#${key.index}`;
     this.hot = new HotCopies({
-      store: {
+      cache: {
         lookup: () => Promise.resolve(undefined),
         free: (key) => Promise.resolve(this.here.delete(nameOf(key)) ? 'freed' : 'missing'),
       },

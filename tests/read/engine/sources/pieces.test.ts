@@ -25,9 +25,9 @@ function heldOf(world: ReadWorld, piece: Piece | undefined): string {
 
 /** Makes what is resident here look like segments in files. */
 function placeAll(world: ReadWorld, told: string[]): void {
-  const { store } = world.peer('me');
-  const open = store.open.bind(store);
-  store.open = async (key) => {
+  const { cache } = world.peer('me');
+  const open = cache.open.bind(cache);
+  cache.open = async (key) => {
     const reader = await open(key);
     if (!reader) return undefined;
     const close = (): void => {
@@ -138,7 +138,7 @@ test('pieces: a reader of chunks meets damage in a place and goes on elsewhere',
   const bytes = bytesOf(SEGMENT);
   const record = await world.file(bytes, ['me']);
   for (const name of ['me', 'p2']) await world.hold(name, record, 0, bytes);
-  world.peer('me').store.corrupt(segmentKey(record, 0), 3);
+  world.peer('me').cache.corrupt(segmentKey(record, 0), 3);
   const received: number[] = [];
   for await (const chunk of (await readRange(world.reader, PATH)).body) received.push(...chunk);
   t.deepEqual(received, [...bytes]);

@@ -101,8 +101,8 @@ test('segment sources: who stands still as a whole is passed over, and taken bac
   silent.clear();
   for (const peer of ['p2', 'p3'].map(peerId)) world.choice.noteAlive(peer);
   for (const name of ['p4', 'me']) {
-    const { store } = world.peer(name);
-    for await (const { key } of store.segments()) await store.drop(key);
+    const { cache } = world.peer(name);
+    for await (const { key } of cache.segments()) await cache.drop(key);
   }
   t.deepEqual(await readAll(world), bytesOf(SIZE));
   t.is(world.under.readBytes, SIZE);
@@ -279,7 +279,7 @@ test('segment sources: an owner that stands still while it fetches is given up',
     t.deepEqual(await readAll(world), bytes);
     t.true(world.clock.nowMs() < 6000, `${world.clock.nowMs()}`);
     t.is(world.under.readBytes, SEGMENT, 'by the next owner');
-    t.truthy(await world.peer('p3').store.lookup(segmentKey(await world.reader.stat(PATH), 0)));
+    t.truthy(await world.peer('p3').cache.lookup(segmentKey(await world.reader.stat(PATH), 0)));
   }
 });
 
@@ -291,7 +291,7 @@ test('segment sources: an owner that was silent and answers again is asked to fe
   t.deepEqual(await readAll(world), bytes);
   const record = await world.reader.stat(PATH);
   for (const index of [0, 1]) {
-    t.truthy(await world.peer('p2').store.lookup(segmentKey(record, index)), `segment ${index}`);
+    t.truthy(await world.peer('p2').cache.lookup(segmentKey(record, index)), `segment ${index}`);
   }
   t.is(world.under.readBytes, 2 * SEGMENT);
 });
@@ -310,7 +310,7 @@ for (const [owner, isLinked] of [
     };
     t.deepEqual(await readAll(world), bytes);
     const key = segmentKey(await world.reader.stat(PATH), 0);
-    t.truthy(await world.peer(owner).store.lookup(key));
+    t.truthy(await world.peer(owner).cache.lookup(key));
     t.is(world.under.readBytes, SEGMENT);
   });
 }

@@ -8,8 +8,8 @@ import { StopController } from '../../../../src/base/stop-signal.ts';
 import { silentLogger } from '../../../../src/base/logger.ts';
 import { FRAME_HEAD_BYTES } from '../../../../src/base/http/frames.ts';
 import { SharedRecords } from '../../../../src/cache/index/shared-records.ts';
-import type { FileSegmentStore } from '../../../../src/cache/io/file-segment-store.ts';
-import type { SegmentKey } from '../../../../src/cache/segment-store.ts';
+import type { FileSegmentCache } from '../../../../src/cache/io/file-segment-cache.ts';
+import type { SegmentKey } from '../../../../src/cache/segment-cache.ts';
 import { BandwidthBuckets } from '../../../../src/load/fill/limits/bandwidth-buckets.ts';
 import { isBatchRequest } from '../../../../src/load/fill/peers/batch-request.ts';
 import { DemandCount } from '../../../../src/load/fill/limits/demand-count.ts';
@@ -25,7 +25,7 @@ import {
   bytesOf,
   keyOf,
   loadBytes,
-  openSmallStore,
+  openSmallCache,
   storeBytes,
   temporaryFolder,
 } from '../../../cache/support/fixtures.ts';
@@ -100,9 +100,9 @@ async function startLine(t: ExecutionContext, port: number): Promise<Line> {
 }
 
 interface Stage {
-  readonly source: FileSegmentStore;
+  readonly source: FileSegmentCache;
   readonly sourcePath: string;
-  readonly copier: FileSegmentStore;
+  readonly copier: FileSegmentCache;
   readonly line: Line;
   /** Copies the segment with that number; resolves with an error code, or `stored`. */
   readonly copy: (index: number) => Promise<string>;
@@ -110,12 +110,12 @@ interface Stage {
 
 async function start(t: ExecutionContext, knowsBatches = true): Promise<Stage> {
   const [from, to] = [await temporaryFolder(), await temporaryFolder()];
-  const source = await openSmallStore(from.path, FOLDER);
-  const copier = await openSmallStore(to.path, FOLDER);
+  const source = await openSmallCache(from.path, FOLDER);
+  const copier = await openSmallCache(to.path, FOLDER);
   await Promise.all(ALL.map((index) => storeBytes(source, keyAt(index), contentOf(index))));
   const server = await startSegmentServer({
     ...{ host: '127.0.0.1', port: 0, token: () => TOKEN, logger: silentLogger },
-    thread: cacheThread('data', { store: source, shared: new SharedRecords() }),
+    thread: cacheThread('data', { cache: source, shared: new SharedRecords() }),
     open: async ({ key }) => (await source.open(key))?.placed,
     bounds: { limit: 1e6, refuseFrom: 1e6, dropFrom: 1e6 },
     openFileMaxCount: 8,
@@ -148,10 +148,10 @@ async function start(t: ExecutionContext, knowsBatches = true): Promise<Stage> {
   t.teardown(async () => {
     await server.close();
     await plane.close();
-    for (const store of [source, copier]) await store.close();
+    for (const cache of [source, copier]) await cache.close();
     for (const folder of [from, to]) await folder[Symbol.asyncDispose]();
   });
-  const parts = { store: copier, plane, mutes: newMutes(), logger: silentLogger };
+  const parts = { cache: copier, plane, silentPeers: newMutes(), logger: silentLogger };
   const loader = new SegmentLoader(parts);
   const copy = async (index: number): Promise<string> => {
     const lengthBytes = lengthOf(index);

@@ -9,7 +9,7 @@ import { crc32c } from '@node-rs/crc32';
 import test, { type ExecutionContext } from 'ava';
 import { RingloadError } from '../../../../src/base/errors.ts';
 import { silentLogger } from '../../../../src/base/logger.ts';
-import type { PlacedSegment } from '../../../../src/cache/segment-store.ts';
+import type { PlacedSegment } from '../../../../src/cache/segment-cache.ts';
 import {
   type ClientServerOptions,
   startClientServer,
@@ -208,9 +208,9 @@ const get = ({ port }: Stage, from: number, length: number): Promise<Response> =
   fetch(`http://127.0.0.1:${port}/${from}/${length}`);
 
 async function expectRange(t: ExecutionContext, stage: Stage, from: number, length: number) {
-  const answer = await get(stage, from, length);
-  t.is(answer.status, 206);
-  const body = Buffer.from(await answer.arrayBuffer());
+  const response = await get(stage, from, length);
+  t.is(response.status, 206);
+  const body = Buffer.from(await response.arrayBuffer());
   t.true(body.equals(stage.bytes.subarray(from, from + length)), `${length} at ${from}`);
 }
 
@@ -406,8 +406,8 @@ test('answers: chunks whose source fails after the last byte never look whole', 
   const stage = await start(t);
   const fault = new RingloadError('ufs_bad_response', 'a checksum of the whole does not match');
   stage.open = ranges(inChunks(stage, 100_000, fault));
-  const answer = await get(stage, 0, 500_000);
-  await t.throwsAsync(() => answer.arrayBuffer());
+  const response = await get(stage, 0, 500_000);
+  await t.throwsAsync(() => response.arrayBuffer());
   t.is((await get(stage, 0, 50_000)).status, 500, 'one chunk has not left');
 });
 
@@ -451,8 +451,8 @@ test('answers: slow readers of peers lend their connections to others', async (t
   stage.open = ranges(at(stage.peer));
   const slow = await Promise.all(
     Array.from({ length: 6 }, async () => {
-      const answer = await get(stage, 0, LENGTH);
-      const reader = answer.body?.getReader();
+      const response = await get(stage, 0, LENGTH);
+      const reader = response.body?.getReader();
       return { reader, first: (await reader?.read())?.value as Uint8Array };
     }),
   );
@@ -546,9 +546,9 @@ test('answers: connections beyond the bounds are told so', async (t) => {
   stage.answer = () => new Promise(() => undefined);
   first.write('GET / HTTP/1.1\r\nhost: x\r\n\r\n');
   await delay(50);
-  const answer = await get(stage, 0, 1);
-  t.is(answer.status, 503);
-  t.is(await answer.text(), 'full');
+  const response = await get(stage, 0, 1);
+  t.is(response.status, 503);
+  t.is(await response.text(), 'full');
   t.deepEqual(stage.told, ['refused']);
   first.destroy();
 });
@@ -556,9 +556,9 @@ test('answers: connections beyond the bounds are told so', async (t) => {
 test('answers: closing waits for what is under way', async (t) => {
   const stage = await start(t, { grace: fixedGrace(60_000) });
   stage.open = ranges(here(stage));
-  const answer = await get(stage, 0, LENGTH);
+  const response = await get(stage, 0, LENGTH);
   const closing = stage.server.close();
-  const body = Buffer.from(await answer.arrayBuffer());
+  const body = Buffer.from(await response.arrayBuffer());
   t.true(body.equals(stage.bytes));
   await closing;
   await t.throwsAsync(() => get(stage, 0, 1));
@@ -589,8 +589,8 @@ test.serial(
     await waitFor(() => stage.heldCount === 0, { what: 'the segment to be given back' });
     await waitFor(
       async () => {
-        const answer = await get(stage, 0, BLOCK).catch(() => undefined);
-        return answer?.status === 206 && (await answer.arrayBuffer()).byteLength === BLOCK;
+        const response = await get(stage, 0, BLOCK).catch(() => undefined);
+        return response?.status === 206 && (await response.arrayBuffer()).byteLength === BLOCK;
       },
       { what: 'the thread to answer again' },
     );
@@ -642,11 +642,11 @@ test.serial(
 
 function bodyOf({ port }: Stage, agent: Agent, from: number, length: number): Promise<Buffer> {
   return new Promise((resolve, reject) => {
-    const request = httpRequest({ port, path: `/${from}/${length}`, agent }, (answer) => {
+    const request = httpRequest({ port, path: `/${from}/${length}`, agent }, (response) => {
       const chunks: Buffer[] = [];
-      answer.on('data', (chunk: Buffer) => chunks.push(chunk));
-      answer.once('error', reject);
-      answer.once('end', () => {
+      response.on('data', (chunk: Buffer) => chunks.push(chunk));
+      response.once('error', reject);
+      response.once('end', () => {
         resolve(Buffer.concat(chunks));
       });
     });

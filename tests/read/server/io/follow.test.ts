@@ -6,9 +6,9 @@ import test, { type ExecutionContext } from 'ava';
 import { wallClock } from '../../../cache/support/wall-clock.ts';
 import { RingloadError } from '../../../../src/base/errors.ts';
 import { silentLogger } from '../../../../src/base/logger.ts';
-import type { FileSegmentStore } from '../../../../src/cache/io/file-segment-store.ts';
-import { openFileSegmentStore } from '../../../../src/cache/io/open-file-segment-store.ts';
-import type { SegmentKey } from '../../../../src/cache/segment-store.ts';
+import type { FileSegmentCache } from '../../../../src/cache/io/file-segment-cache.ts';
+import { openFileSegmentCache } from '../../../../src/cache/io/open-file-segment-cache.ts';
+import type { SegmentKey } from '../../../../src/cache/segment-cache.ts';
 import { BandwidthBuckets } from '../../../../src/load/fill/limits/bandwidth-buckets.ts';
 import { DemandCount } from '../../../../src/load/fill/limits/demand-count.ts';
 import { LaneDataPlane } from '../../../../src/load/fill/io/lanes/lane-data-plane.ts';
@@ -87,7 +87,7 @@ class Origin {
 
 /** A peer, as far as segments come and go. */
 interface Peer {
-  readonly store: FileSegmentStore;
+  readonly cache: FileSegmentCache;
   readonly loader: SegmentLoader;
   readonly port: number;
   /** Requests that were let follow. */
@@ -102,7 +102,7 @@ async function startPeer(
   followStallMs = DEADLINE_MS,
 ): Promise<Peer> {
   const folder = await tempFolder('follow');
-  const store = await openFileSegmentStore({
+  const cache = await openFileSegmentCache({
     directories: [{ path: folder.path, capacityBytes: 64 * MIB }],
     regionSizeBytes: 16 * MIB,
     clock: wallClock,
@@ -122,17 +122,17 @@ async function startPeer(
     logger: silentLogger,
   });
   const plane = new LaneDataPlane({
-    ...{ threads, stores, placer: store, peers },
-    streams: new StreamDataPlane({ stores, peers: client, writer: store }),
+    ...{ threads, stores, placer: cache, peers },
+    streams: new StreamDataPlane({ stores, peers: client, writer: cache }),
     direct: { allows: () => true },
     onFallback: () => undefined,
   });
-  const loader = new SegmentLoader({ store, plane, mutes: newMutes(), logger: silentLogger });
+  const loader = new SegmentLoader({ cache, plane, silentPeers: newMutes(), logger: silentLogger });
   const followed: Peer['followed'] = [];
   const server = await startSegmentServer({
     thread: DATA_THREAD,
     ...{ host: '127.0.0.1', port: 0, token, logger: silentLogger },
-    open: async ({ key }) => (await store.open(key))?.placed,
+    open: async ({ key }) => (await cache.open(key))?.placed,
     follow: (key) => {
       const following = loader.follow(key);
       if (following) peer.followerCount++;
@@ -153,11 +153,11 @@ async function startPeer(
   t.teardown(async () => {
     await stop();
     await plane.close();
-    await store.close();
+    await cache.close();
     await folder[Symbol.asyncDispose]();
   });
   const { port } = server;
-  const peer: Peer = { store, loader, port, followerCount: 0, followed, stop };
+  const peer: Peer = { cache, loader, port, followerCount: 0, followed, stop };
   return peer;
 }
 
@@ -200,8 +200,8 @@ async function begin(t: ExecutionContext, followStallMs?: number): Promise<Stage
   return { origin, source, copier, fetched, stop };
 }
 
-async function storedAt({ store }: Peer): Promise<Buffer | undefined> {
-  const reader = await store.open(KEY);
+async function storedAt({ cache }: Peer): Promise<Buffer | undefined> {
+  const reader = await cache.open(KEY);
   if (!reader) return undefined;
   const chunks: Uint8Array[] = [];
   for await (const chunk of reader.read(0, reader.lengthBytes)) chunks.push(chunk);
@@ -258,7 +258,7 @@ test('follow: bytes are given on as they come, and nothing counts before the fil
   // A checksum that does not wait comes at once.
   await delay(100);
   t.is(client.body.length, LENGTH, 'no checksum yet');
-  t.is(await copier.store.lookup(KEY), undefined);
+  t.is(await copier.cache.lookup(KEY), undefined);
   judged();
   await Promise.all([fetched, copied]);
   await client.ended;
@@ -298,12 +298,12 @@ test('follow: a fill that comes to nothing leaves nothing anywhere', async (t) =
     const error = await t.throwsAsync(copied, { instanceOf: RingloadError }, what);
     // The refusal, or a cut connection where bytes had been sent.
     t.true(error.code === 'not_found' || error.code === 'peer_unreachable', error.message);
-    t.is(await copier.store.lookup(KEY), undefined, what);
+    t.is(await copier.cache.lookup(KEY), undefined, what);
     await client.ended;
     t.true(client.body.length <= LENGTH, `${what}: no checksum was sent`);
     stop.abort();
     await t.throwsAsync(fetched, { any: true }, what);
-    t.is(await source.store.lookup(KEY), undefined, what);
+    t.is(await source.cache.lookup(KEY), undefined, what);
   }
 });
 
@@ -315,7 +315,7 @@ test('follow: a fill that stands still loses its followers, and goes on', async 
   t.true(code === 'not_found' || code === 'peer_unreachable', code);
   origin.send(HALF, LENGTH);
   await fetched;
-  t.truthy(await source.store.lookup(KEY));
+  t.truthy(await source.cache.lookup(KEY));
 });
 
 test('follow: who is slow reads from the disk, and holds nobody up', async (t) => {
@@ -325,7 +325,7 @@ test('follow: who is slow reads from the disk, and holds nobody up', async (t) =
   await waitFor(() => source.followerCount === 1, { what: 'the one that follows' });
   origin.send(0, LENGTH);
   await fetched;
-  t.truthy(await source.store.lookup(KEY), 'the source is done');
+  t.truthy(await source.cache.lookup(KEY), 'the source is done');
   client.socket.resume();
   await client.ended;
   t.is(Buffer.compare(client.body.subarray(0, LENGTH), BYTES), 0);
@@ -360,7 +360,7 @@ test('follow: bytes that are spoilt on the way are no copy', async (t) => {
   await fetched;
   const error = await t.throwsAsync(copied, { instanceOf: RingloadError });
   t.is(error.code, 'segment_corrupt');
-  t.is(await copier.store.lookup(KEY), undefined);
+  t.is(await copier.cache.lookup(KEY), undefined);
 });
 
 test('follow: what is not under way is not begun, what is there is served as usual', async (t) => {

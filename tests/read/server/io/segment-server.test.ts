@@ -124,10 +124,10 @@ test('data endpoint: any range, at the edges of blocks and beside them', async (
   for (const from of edges) {
     for (const length of [0, 1, 100, BLOCK, 5 * BLOCK + 3, LENGTH - from]) {
       if (from + length > LENGTH) continue;
-      const answer = await get(stage, from, length);
-      t.is(answer.status, 200);
-      t.is(answer.headers.get('x-ringload-crc32c'), '4711');
-      const body = Buffer.from(await answer.arrayBuffer());
+      const response = await get(stage, from, length);
+      t.is(response.status, 200);
+      t.is(response.headers.get('x-ringload-crc32c'), '4711');
+      const body = Buffer.from(await response.arrayBuffer());
       t.true(body.equals(stage.bytes.subarray(from, from + length)), `${length} at ${from}`);
     }
   }
@@ -148,9 +148,9 @@ test('data endpoint: what is not resident, not named, not asked for by a peer', 
   t.is((await fetch(`${url}/other`, { headers })).status, 404);
   t.is((await fetch(`${url}${targetOf(0, 1)}`, { headers, method: 'DELETE' })).status, 405);
   stage.isResident = false;
-  const answer = await get(stage, 0, 1, headers);
-  t.is(answer.status, 404);
-  t.like(await answer.json(), { code: 'not_found' });
+  const response = await get(stage, 0, 1, headers);
+  t.is(response.status, 404);
+  t.like(await response.json(), { code: 'not_found' });
 });
 
 // Serial: each byte takes a turn of the event loop, and the whole head has ten seconds.
@@ -196,9 +196,9 @@ async function spoil({ path }: Stage, position: number): Promise<void> {
 test('data endpoint: damage at once is an answer, damage later cuts the connection', async (t) => {
   const stage = await start(t);
   await spoil(stage, 30 * BLOCK + 10);
-  const answer = await get(stage, 30 * BLOCK, 10);
-  t.is(answer.status, 500);
-  t.like(await answer.json(), { code: 'segment_corrupt' });
+  const response = await get(stage, 30 * BLOCK, 10);
+  t.is(response.status, 500);
+  t.like(await response.json(), { code: 'segment_corrupt' });
   t.deepEqual(stage.told, ['damaged']);
   const late = await get(stage, 0);
   t.is(late.status, 200);

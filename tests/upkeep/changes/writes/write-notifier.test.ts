@@ -259,11 +259,11 @@ test('writes: a question that was asked before a write tells nobody about it aft
   const world = new World();
   const path = PATHS[0]!;
   await write(world, world.peer(0), path, 'old');
-  let answer = (): void => undefined;
-  world.under.onCall = () => new Promise<void>((resolve) => (answer = resolve));
+  let respond = (): void => undefined;
+  world.under.onCall = () => new Promise<void>((resolve) => (respond = resolve));
   const early = versionThrough(world.peer(1), path);
   await settle();
-  const late = answer;
+  const late = respond;
   world.under.onCall = undefined;
   const version = await write(world, world.peer(0), path, 'new');
   late();

@@ -8,7 +8,7 @@ import { epoch, jobId, peerId, type PeerId } from '../../../../src/base/ids.ts';
 import { silentLogger } from '../../../../src/base/logger.ts';
 import type { FileRecord } from '../../../../src/cache/file-catalog.ts';
 import { MemoryFileCatalog } from '../../../support/memory/memory-file-catalog.ts';
-import type { SegmentKey } from '../../../../src/cache/segment-store.ts';
+import type { SegmentKey } from '../../../../src/cache/segment-cache.ts';
 import type {
   CopyOrder,
   CopyResult,

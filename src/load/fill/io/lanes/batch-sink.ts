@@ -1,5 +1,5 @@
 /**
- * Receives the answer to a request for many small segments (see `batch-request.ts`) and writes each
+ * Receives the response to a request for many small segments (see `batch-request.ts`) and writes each
  * segment to its own place.
  *
  * A segment counts as stored when its bytes match the checksum of its frame and are written. Every
@@ -7,7 +7,7 @@
  * be written.
  */
 import { FRAME_HEAD_BYTES, readFrameHead } from '../../../../base/http/frames.ts';
-import { CHECKSUM_BLOCK_BYTES } from '../../../../cache/segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES } from '../../../../cache/segment-cache.ts';
 import { checksumsOf } from '../../../../cache/io/checksums/checksummer.ts';
 import { PART, type BatchReport, type LaneTarget } from './lane-orders.ts';
 import { TargetSink, type BodySink, type SinkFacts, type SinkParts } from './target-sink.ts';

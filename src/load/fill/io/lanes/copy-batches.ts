@@ -7,7 +7,7 @@
  * not know this request, copies that a reader waits for, and those with a bandwidth limit.
  */
 import { StopController, cancellation, type StopSignal } from '../../../../base/stop-signal.ts';
-import { CHECKSUM_BLOCK_BYTES } from '../../../../cache/segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES } from '../../../../cache/segment-cache.ts';
 import {
   BATCH_MAX_BYTES,
   BATCH_MAX_COUNT,
@@ -149,7 +149,7 @@ export class CopyBatches {
     return report;
   }
 
-  /** Copies that the answer does not have stay as they are, unless it broke off. */
+  /** Copies that the response does not have stay as they are, unless it broke off. */
   #settle(copies: readonly Copy[], report: LaneReport, endpoint: string): void {
     const isReceived = report.kind === 'moved' || report.kind === 'broken';
     const { states, failure, blocks } = isReceived ? report : {};

@@ -13,7 +13,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { DemandCount } from '../../limits/demand-count.ts';
 
 const REST_MAX_MS = 200;
-const LOOK_MS = 4;
+const CHECK_INTERVAL_MS = 4;
 const DEMAND_MAX_MS = 2000;
 const LINGER_MS = 250;
 
@@ -26,7 +26,7 @@ export class DemandPause {
   /** When a reader was last seen waiting. */
   #awaitedMs = -Infinity;
   /** One timer for all paused bodies. */
-  #look: Promise<void> | undefined;
+  #poll: Promise<void> | undefined;
 
   constructor(demands: Pick<DemandCount, 'value' | 'begunCount'>, nowMs: () => number) {
     this.#demands = demands;
@@ -47,11 +47,15 @@ export class DemandPause {
 
   /** Resolves when no reader waits any more, when `isOver` returns true, or after 200 ms. */
   async rest(isOver: () => boolean): Promise<void> {
-    for (let restedMs = 0; restedMs < REST_MAX_MS && this.isOn && !isOver(); restedMs += LOOK_MS) {
-      this.#look ??= delay(LOOK_MS).then(() => {
-        this.#look = undefined;
+    for (
+      let restedMs = 0;
+      restedMs < REST_MAX_MS && this.isOn && !isOver();
+      restedMs += CHECK_INTERVAL_MS
+    ) {
+      this.#poll ??= delay(CHECK_INTERVAL_MS).then(() => {
+        this.#poll = undefined;
       });
-      await this.#look;
+      await this.#poll;
     }
   }
 }

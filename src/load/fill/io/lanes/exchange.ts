@@ -20,7 +20,7 @@ import type {
 import type { BandwidthBuckets, BucketShare } from '../../limits/bandwidth-buckets.ts';
 import { BATCHED_MAX_BYTES } from '../../peers/batch-request.ts';
 import type { DemandPause } from './demand-pause.ts';
-import type { LaneNews, LaneOrder, LaneReport } from './lane-orders.ts';
+import type { LaneUpdate, LaneOrder, LaneReport } from './lane-orders.ts';
 import { BatchSink } from './batch-sink.ts';
 import { copyInto, TargetSink, type BodySink, type SinkParts } from './target-sink.ts';
 
@@ -34,7 +34,7 @@ export interface ExchangeParts extends SinkParts {
   readonly bandwidth: BandwidthBuckets;
   readonly pause: Pick<DemandPause, 'isOn' | 'rest'>;
   readonly nowMs: () => number;
-  readonly tell: (news: LaneNews) => void;
+  readonly post: (news: LaneUpdate) => void;
 }
 
 /** Most bytes behind a range: a checksum needs few. */
@@ -65,7 +65,7 @@ export class Exchange implements ResponseHandler, BodyTaker {
   #resolve!: (report: LaneReport | Promise<LaneReport>) => void;
   #state: State = 'connect';
   #head: ResponseHead | undefined;
-  #isMiddleTold = false;
+  #isMiddleReported = false;
   /** Bytes that follow the range in this response. */
   #tailBytes = 0;
   #tail = '';
@@ -173,7 +173,7 @@ export class Exchange implements ResponseHandler, BodyTaker {
     this.#countUnused(rest.length);
     const isCollected = bodyBytes <= LANE_SCRATCH.collectedMaxBytes;
     const body = isCollected ? rest.toString() : '';
-    this.#end((facts) => Promise.resolve({ ...facts, kind: 'answered', head, body }), isCollected);
+    this.#end((facts) => Promise.resolve({ ...facts, kind: 'response', head, body }), isCollected);
   }
 
   reject({ isUnfit, message, code, bodyBytes }: ConnectionError): void {
@@ -269,7 +269,7 @@ export class Exchange implements ResponseHandler, BodyTaker {
     const algorithm = this.order.sum ?? sumToCompute(this.order, headers);
     if (algorithm !== undefined) this.#range?.computeSum(algorithm);
     const body = rest.subarray(0, bodyBytes);
-    if (this.order.tellsBegin === true) this.#parts.tell({ kind: 'begun', id: this.order.id });
+    if (this.order.reportsBegin === true) this.#parts.post({ kind: 'begun', id: this.order.id });
     const isWanted =
       (bodyBytes > 0 && body.length === 0) ||
       this.#tookBody(body.length, copyInto(this.#sink, body), rest.subarray(bodyBytes));
@@ -281,11 +281,11 @@ export class Exchange implements ResponseHandler, BodyTaker {
    * @returns whether to read on
    */
   #tookBody(byteCount: number, busy: Promise<void> | undefined, behind?: Buffer): boolean {
-    const { buckets, tellsMiddle, id } = this.order;
+    const { buckets, reportsMiddle, id } = this.order;
     const restMs = buckets ? this.#parts.bandwidth.charge(buckets, byteCount) : 0;
-    if (tellsMiddle === true && !this.#isMiddleTold) {
-      this.#isMiddleTold = true;
-      this.#parts.tell({ kind: 'middle', id });
+    if (reportsMiddle === true && !this.#isMiddleReported) {
+      this.#isMiddleReported = true;
+      this.#parts.post({ kind: 'middle', id });
     }
     if (this.#sink.isFull) {
       this.#state = 'tail';

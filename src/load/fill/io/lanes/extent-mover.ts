@@ -3,9 +3,9 @@ import { cancellation, type StopSignal } from '../../../../base/stop-signal.ts';
 import type { CombinableSum } from '../../../../base/checksums/crc-combine.ts';
 import type { RingloadError } from '../../../../base/errors.ts';
 import { invariant } from '../../../../base/invariant.ts';
-import { CHECKSUM_BLOCK_BYTES, type SegmentChecksums } from '../../../../cache/segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES, type SegmentChecksums } from '../../../../cache/segment-cache.ts';
 import type {
-  AnswerWatch,
+  ResponseWatch,
   DirectEndpoint,
   DirectRequest,
   MoveOutcome,
@@ -45,7 +45,7 @@ export class ExtentMover implements RangeMover {
     this.#blocks = parts.kept?.blockCrc32c ?? new Uint32Array(blockCount);
   }
 
-  /** Bytes of all answers, kept or not, for the amplification. */
+  /** Bytes of all responses, kept or not, for the amplification. */
   get receivedBytes(): number {
     return this.#receivedBytes;
   }
@@ -53,7 +53,7 @@ export class ExtentMover implements RangeMover {
   async move(
     request: DirectRequest,
     start: number,
-    watch: AnswerWatch,
+    watch: ResponseWatch,
     signal: StopSignal,
   ): Promise<MoveOutcome> {
     const { target, buckets, sum, run } = this.#parts;
@@ -88,7 +88,7 @@ export class ExtentMover implements RangeMover {
         this.#carried = report.carried;
         this.#keep(report.blocks);
         return report;
-      case 'answered':
+      case 'response':
       case 'unfit':
         return report;
     }

@@ -1,6 +1,6 @@
 /**
  * The data plane over lane threads: bulk bytes never pass the main thread. Sources that lanes
- * cannot read (not S3, chunked answers) are read through streams.
+ * cannot read (not S3, chunked responses) are read through streams.
  *
  * A group of small objects is one message to a lane thread. Objects that are redirected to one origin go
  * on as a group there. Any other whose response is not a success goes on alone from that response, with
@@ -9,7 +9,7 @@
 import type { StopSignal } from '../../../../base/stop-signal.ts';
 import { RingloadError, toRingloadError } from '../../../../base/errors.ts';
 import type { ObjectAttributes } from '../../../../base/model/object-attributes.ts';
-import { CHECKSUM_BLOCK_BYTES } from '../../../../cache/segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES } from '../../../../cache/segment-cache.ts';
 import type {
   DirectHop,
   DirectReads,
@@ -171,7 +171,7 @@ export class LaneDataPlane implements DataPlane {
       const command = commandOf(outcome.id);
       if (command?.source.kind !== 'ufs') continue;
       const result = this.#accept(command, reads, outcome);
-      const mayFollow = outcome.kind === 'answered' && givesWay(command.urgency);
+      const mayFollow = outcome.kind === 'response' && givesWay(command.urgency);
       const hop = mayFollow ? reads.follow?.(command.source.range, outcome) : undefined;
       if (result) filled.push({ command, result });
       else if (hop) {
@@ -240,8 +240,8 @@ export class LaneDataPlane implements DataPlane {
       onChecked: () => {
         isChecked = true;
       },
-      onAttributes: (told) => {
-        attributes = told;
+      onAttributes: (reported) => {
+        attributes = reported;
       },
     };
     try {

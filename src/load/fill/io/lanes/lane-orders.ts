@@ -1,16 +1,16 @@
 /** Messages between the main thread and a lane thread. Plain values: they are cloned. */
 import type { Share } from '../../../../base/collections/fair-queue.ts';
 import type { CombinableSum } from '../../../../base/checksums/crc-combine.ts';
-import type { AnswerWatch, DirectRequest, ObjectSum } from '../../../../stores/under-store.ts';
+import type { ResponseWatch, DirectRequest, ObjectSum } from '../../../../stores/under-store.ts';
 import type { ResponseHead } from '../../../../base/net/http-head.ts';
 import type { BucketShare } from '../../limits/bandwidth-buckets.ts';
 import type { Sample } from '../../control/request-meter.ts';
 
-/** Order to send one request and to receive its answer into a part of a file. */
+/** Order to send one request and to receive its response into a part of a file. */
 export interface LaneOrder {
   readonly id: number;
   readonly request: DirectRequest;
-  readonly watch: AnswerWatch;
+  readonly watch: ResponseWatch;
   /**
    * The body goes to `[offset, offset + length)` of an existing file. Several targets: the body has
    * many small segments, see `batch-sink.ts`.
@@ -27,9 +27,9 @@ export interface LaneOrder {
   /** Its share of the lanes, by the priority of its job (`FairQueue`). */
   readonly share?: Share | undefined;
   /** Send a message when a part of the body was received, for failpoints. */
-  readonly tellsMiddle?: boolean;
+  readonly reportsMiddle?: boolean;
   /** Send a message when a body of the expected length begins: other peers may follow it then. */
-  readonly tellsBegin?: boolean;
+  readonly reportsBegin?: boolean;
   /** Memory of a {@link TrailMemory}. Present when other peers follow already. */
   readonly trail?: SharedArrayBuffer;
   /** Bandwidth buckets that the body is charged to. */
@@ -46,7 +46,7 @@ export interface GroupOrder extends Pick<LaneOrder, 'id' | 'watch' | 'share'> {
   /** The `sum` of each request, if the store names any. */
   readonly sums?: readonly DirectRequest['sum'][];
   readonly targets: TargetColumns;
-  readonly tellsMiddle: boolean;
+  readonly reportsMiddle: boolean;
 }
 
 export interface LaneTarget {
@@ -108,7 +108,7 @@ export type LaneRequest =
 /** What became of a segment of a batch. `missing`: the peer has not sent it, or not as it should be. */
 export const PART = { missing: 0, stored: 1, unwritten: 2 } as const;
 
-/** Reported of an answer with many segments. The checksums of their blocks follow one another. */
+/** Reported of a response with many segments. The checksums of their blocks follow one another. */
 export interface BatchReport {
   /** By segment, a value of {@link PART}. */
   readonly states?: Uint8Array;
@@ -142,7 +142,7 @@ export type LaneReport =
         readonly sum?: ObjectSum;
         readonly tail?: string;
       })
-  | (Received & { readonly kind: 'answered'; readonly head: ResponseHead; readonly body: string })
+  | (Received & { readonly kind: 'response'; readonly head: ResponseHead; readonly body: string })
   | (Received &
       BatchReport & {
         readonly kind: 'broken';
@@ -162,7 +162,7 @@ export type LaneReport =
   | (Received & { readonly kind: 'cancelled'; readonly blocks?: BlockRun });
 
 /** Messages before the report. */
-export type LaneNews =
+export type LaneUpdate =
   /** A body of the expected length begins. */
   | { readonly kind: 'begun'; readonly id: number }
   /** A part of the body was received. */
@@ -187,7 +187,7 @@ export interface ThreadSample {
 
 export type FromLanes =
   | LaneReport
-  | LaneNews
+  | LaneUpdate
   /** Instead of a report: the order had not begun, and goes to a thread for readers. */
   | { readonly kind: 'recalled'; readonly id: number };
 
@@ -195,7 +195,7 @@ export type FromLanes =
  * Threads for readers are separate from those for loads, so that a reader never waits behind a
  * load.
  */
-export type LaneCrew = 'readers' | 'loads';
+export type LanePool = 'readers' | 'loads';
 
 export interface LaneThreadOptions {
   /** Memory of a {@link DemandCount}. */

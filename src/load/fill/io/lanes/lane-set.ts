@@ -235,7 +235,7 @@ export class LaneSet {
   }
 
   #announcesWait(outcome: LaneReport): boolean {
-    if (outcome.kind !== 'answered' || this.#endpoint.isPeer === true) return false;
+    if (outcome.kind !== 'response' || this.#endpoint.isPeer === true) return false;
     const { status, headers } = outcome.head;
     const wait = headers['retry-after'] ?? headers['ratelimit'] ?? '0';
     return (status === 429 || status === 503) && wait !== '0';

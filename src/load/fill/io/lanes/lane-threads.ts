@@ -1,11 +1,11 @@
 /**
  * Lane threads, as the main thread sees them: each order ends with one report. Threads start when
- * they are first needed, so an idle peer has none. A crew gets a further thread when all of its threads
+ * they are first needed, so an idle peer has none. A pool gets a further thread when all of its threads
  * are busy. The limit of an endpoint's controller is divided among them by the orders that they have.
  *
- * Orders that readers wait for have threads of their own (a crew), with a higher priority than the
+ * Orders that readers wait for have threads of their own (a pool), with a higher priority than the
  * threads that load ahead. When a reader begins to wait for an order that has no lane yet, the
- * order moves to the readers' crew.
+ * order moves to the readers' pool.
  */
 import type { StopSignal } from '../../../../base/stop-signal.ts';
 import { Worker } from 'node:worker_threads';
@@ -23,8 +23,8 @@ import { AHEAD_WRITE_MAX_COUNT } from '../../limits/write-turns.ts';
 import type {
   FromLanes,
   GroupOrder,
-  LaneCrew,
-  LaneNews,
+  LanePool,
+  LaneUpdate,
   LaneOrder,
   LaneReport,
   LaneRequest,
@@ -48,7 +48,7 @@ const SMOOTHING = 0.3;
 const READERS_MIN_COUNT = 16;
 
 /** How an order ends in a thread. */
-export type Outcome = Exclude<FromLanes, LaneNews>;
+export type Outcome = Exclude<FromLanes, LaneUpdate>;
 
 interface Pending {
   readonly begun: () => void;
@@ -72,13 +72,13 @@ class LaneThread {
   readonly #post = inGroups<LaneRequest>(queueMicrotask, (all) => this.#worker.postMessage(all));
 
   constructor(
-    options: LaneThreadOptions & { readonly crew: LaneCrew },
+    options: LaneThreadOptions & { readonly lanePool: LanePool },
     onLost: (error: Error) => void,
     onSample: (sample: ThreadSample) => void,
   ) {
     const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
     const file = new URL(`./lane-worker.${extension}`, import.meta.url);
-    this.#worker = new Worker(file, { workerData: options, name: `lanes of ${options.crew}` });
+    this.#worker = new Worker(file, { workerData: options, name: `lanes of ${options.lanePool}` });
     this.#worker.on('message', (news: readonly FromLanes[] | ThreadSample) => {
       if ('endpoints' in news) {
         this.busyShare += SMOOTHING * (news.busyShare - this.busyShare);
@@ -123,7 +123,7 @@ class LaneThread {
       const cancel = (): void => {
         this.#post({ kind: 'cancel', id: order.id });
       };
-      const calm = urgency?.onRaised(() => {
+      const unsubscribe = urgency?.onRaised(() => {
         this.hurry(order.id);
       });
       signal.addEventListener('abort', cancel, { once: true });
@@ -138,7 +138,7 @@ class LaneThread {
         trail?.begin(target, attach);
       };
       const settle = (outcome: Outcome): void => {
-        calm?.();
+        unsubscribe?.();
         trail?.rest();
         signal.removeEventListener('abort', cancel);
         resolve(outcome);
@@ -202,19 +202,19 @@ export interface LaneThreadsOptions extends Omit<
   LaneThreadOptions,
   'socketMaxCount' | 'writeMaxCount'
 > {
-  /** Most threads of each crew. */
+  /** Most threads of each pool. */
   readonly threadCount: number;
   readonly control: RequestControl;
   /** Called with the number of slow connections that were replaced. */
   readonly onReplaced?: (count: number) => void;
-  /** Most connections of one thread, by crew. */
-  readonly socketMaxCount: Readonly<Record<LaneCrew, number>>;
+  /** Most connections of one thread, by pool. */
+  readonly socketMaxCount: Readonly<Record<LanePool, number>>;
   readonly logger: Logger;
 }
 
 export class LaneThreads {
   readonly #options: LaneThreadsOptions;
-  readonly #crews: Record<LaneCrew, (LaneThread | undefined)[]> = { readers: [], loads: [] };
+  readonly #lanePools: Record<LanePool, (LaneThread | undefined)[]> = { readers: [], loads: [] };
   #nextId = 1;
   #isClosed = false;
   #readersTimer: NodeJS.Timeout | undefined;
@@ -225,7 +225,7 @@ export class LaneThreads {
 
   /** Starts the first thread for loads, so that their first order does not wait some 70 ms for it. */
   expectLoad(): void {
-    if (!this.#isClosed) this.#crews.loads[0] ??= this.#start('loads', 0);
+    if (!this.#isClosed) this.#lanePools.loads[0] ??= this.#start('loads', 0);
   }
 
   /** Never rejects: the report tells of failures. */
@@ -240,7 +240,7 @@ export class LaneThreads {
       // Not sent to the thread at all: an idle lane would send the request before the cancellation
       // arrives.
       if (signal.aborted) return { kind: 'cancelled', id, receivedBytes: 0 };
-      const told = areFailpointsArmed() ? { tellsMiddle: true } : {};
+      const reported = areFailpointsArmed() ? { reportsMiddle: true } : {};
       const isPrefetch = givesWay(urgency);
       const memory = trail?.memory;
       const numbered = {
@@ -248,13 +248,13 @@ export class LaneThreads {
         share: urgency?.share,
         id,
         ...order,
-        ...told,
-        ...(trail && { tellsBegin: true }),
+        ...reported,
+        ...(trail && { reportsBegin: true }),
         ...(memory && { trail: memory }),
       };
-      const crew = isPrefetch ? 'loads' : 'readers';
-      const thread = this.#leastBusy(crew);
-      const limit = this.#limitFor(order.request.endpoint, crew, thread);
+      const lanePool = isPrefetch ? 'loads' : 'readers';
+      const thread = this.#leastBusy(lanePool);
+      const limit = this.#limitFor(order.request.endpoint, lanePool, thread);
       const outcome = await thread.run(numbered, limit, signal, watchers);
       if (outcome.kind === 'moved') this.#expectReaders();
       if (outcome.kind !== 'recalled') return outcome;
@@ -268,7 +268,7 @@ export class LaneThreads {
    * @returns a function that hurries the order at a position
    */
   runAll(
-    group: Omit<GroupOrder, 'id' | 'tellsMiddle'>,
+    group: Omit<GroupOrder, 'id' | 'reportsMiddle'>,
     signal: StopSignal,
     onOutcomes: (outcomes: readonly Outcome[], firstId: number) => void,
   ): (position: number) => void {
@@ -277,7 +277,7 @@ export class LaneThreads {
     const thread = this.#leastBusy('loads');
     const limit = this.#limitFor(group.endpoint, 'loads', thread);
     thread.runAll(
-      { id, tellsMiddle: areFailpointsArmed(), ...group },
+      { id, reportsMiddle: areFailpointsArmed(), ...group },
       limit,
       signal,
       (outcomes) => {
@@ -299,65 +299,65 @@ export class LaneThreads {
   async close(): Promise<void> {
     this.#isClosed = true;
     clearTimeout(this.#readersTimer);
-    const threads = Object.values(this.#crews).flat();
+    const threads = Object.values(this.#lanePools).flat();
     await Promise.all(threads.flatMap((thread) => (thread ? [thread.close()] : [])));
   }
 
   #expectReaders(): void {
-    if (this.#crews.readers[0] || this.#readersTimer || this.#isClosed) return;
+    if (this.#lanePools.readers[0] || this.#readersTimer || this.#isClosed) return;
     this.#readersTimer = setTimeout(() => {
       this.#readersTimer = undefined;
-      const isLoading = this.#crews.loads.some((thread) => (thread?.pendingCount ?? 0) > 0);
-      if (isLoading) this.#crews.readers[0] ??= this.#start('readers', 0);
+      const isLoading = this.#lanePools.loads.some((thread) => (thread?.pendingCount ?? 0) > 0);
+      if (isLoading) this.#lanePools.readers[0] ??= this.#start('readers', 0);
     }, READERS_EXPECTED_MS).unref();
   }
 
-  #leastBusy(crew: LaneCrew): LaneThread {
-    const threads = this.#crews[crew];
-    let least = (threads[0] ??= this.#start(crew, 0));
+  #leastBusy(lanePool: LanePool): LaneThread {
+    const threads = this.#lanePools[lanePool];
+    let least = (threads[0] ??= this.#start(lanePool, 0));
     let areAllBusy = true;
     for (let index = 0; index < this.#options.threadCount; index++) {
       if (!threads[index] && !areAllBusy) continue;
-      const thread = (threads[index] ??= this.#start(crew, index));
+      const thread = (threads[index] ??= this.#start(lanePool, index));
       areAllBusy &&= thread.busyShare > BUSY_SHARE;
       if (thread.pendingCount < least.pendingCount) least = thread;
     }
     return least;
   }
 
-  #limitFor(endpoint: DirectEndpoint, crew: LaneCrew, thread: LaneThread): number {
+  #limitFor(endpoint: DirectEndpoint, lanePool: LanePool, thread: LaneThread): number {
     const name = nameOf(endpoint);
     const limit = this.#options.control.limitOf(name, endpoint.isPeer === true ? 'peer' : 'store');
-    return this.#partOf(limit, name, crew, thread);
+    return this.#partOf(limit, name, lanePool, thread);
   }
 
-  /** Each crew has the whole limit, because loads rest while readers wait. */
-  #partOf(limit: RequestLimit, name: string, crew: LaneCrew, thread: LaneThread): number {
-    const leastCount = crew === 'loads' ? 0 : limit.isRefused ? 2 : READERS_MIN_COUNT;
+  /** Each pool has the whole limit, because loads rest while readers wait. */
+  #partOf(limit: RequestLimit, name: string, lanePool: LanePool, thread: LaneThread): number {
+    const leastCount = lanePool === 'loads' ? 0 : limit.isRefused ? 2 : READERS_MIN_COUNT;
     const ownCount = Math.max(1, thread.orderCounts.get(name) ?? 0);
     let orderCount = ownCount;
-    for (const other of this.#crews[crew])
+    for (const other of this.#lanePools[lanePool])
       if (other !== thread) orderCount += other?.orderCounts.get(name) ?? 0;
     return (Math.max(leastCount, limit.value) * ownCount) / orderCount;
   }
 
-  #start(crew: LaneCrew, index: number): LaneThread {
+  #start(lanePool: LanePool, index: number): LaneThread {
     const { logger, control, onReplaced, ...options } = this.#options;
-    const socketMaxCount = options.socketMaxCount[crew];
+    const socketMaxCount = options.socketMaxCount[lanePool];
     const writeMaxCount = Math.max(1, Math.floor(AHEAD_WRITE_MAX_COUNT / (index + 1)));
     const onLost = (error: Error): void => {
       // The next order starts a new thread.
       logger.error('a lane thread has failed', { reason: error.message });
-      this.#crews[crew][index] = undefined;
+      this.#lanePools[lanePool][index] = undefined;
     };
     const onSample = ({ endpoints }: ThreadSample): void => {
       for (const { name, sample, replacedCount } of endpoints) {
         const limit = control.take(name, sample, thread);
-        if (limit) thread.setLimit(name, this.#partOf(limit, name, crew, thread));
+        if (limit) thread.setLimit(name, this.#partOf(limit, name, lanePool, thread));
         if (replacedCount > 0) onReplaced?.(replacedCount);
       }
     };
-    const own = { ...options, socketMaxCount, writeMaxCount, crew };
+    const own = { ...options, socketMaxCount, writeMaxCount, lanePool };
     const thread = new LaneThread(own, onLost, onSample);
     return thread;
   }

@@ -18,7 +18,7 @@ import { LANE_SCRATCH } from './exchange.ts';
 import type {
   FromLanes,
   GroupOrder,
-  LaneCrew,
+  LanePool,
   LaneRequest,
   LaneThreadOptions,
   ThreadSample,
@@ -35,8 +35,8 @@ const GATHER_MAX_COUNT = 128;
 const IDLE_MAX_MS = 8000;
 const IDLE_CHECK_MS = 1000;
 
-const options = workerData as LaneThreadOptions & { readonly crew: LaneCrew };
-lowerPriority(NICENESS[options.crew]);
+const options = workerData as LaneThreadOptions & { readonly lanePool: LanePool };
+lowerPriority(NICENESS[options.lanePool]);
 const sets = new Map<string, LaneSet>();
 const pool = new ConnectionPool({
   ...LANE_SCRATCH,
@@ -55,14 +55,14 @@ const parts = {
   files: new TargetFiles(
     options.directIo,
     options.openFileMaxCount,
-    options.crew === 'loads' ? turns : undefined,
+    options.lanePool === 'loads' ? turns : undefined,
   ),
   bandwidth: new BandwidthBuckets(options.bandwidth),
   pause,
   pool,
   laneMaxCount: options.laneMaxCount,
   nowMs: () => performance.now(),
-  tell,
+  post,
 };
 let reports: FromLanes[] = [];
 /** Ids of the orders of groups that have no report yet. */
@@ -88,7 +88,7 @@ parentPort?.on('message', (requests: readonly LaneRequest[]) => {
     } else if (request.kind === 'limit') {
       sets.get(request.name)?.setLimit(request.limit);
     } else {
-      setOf(request.order.request.endpoint, request.limit).run(request.order, tell);
+      setOf(request.order.request.endpoint, request.limit).run(request.order, post);
     }
   }
 });
@@ -111,7 +111,7 @@ function sample(): void {
   parentPort?.postMessage({ busyShare, endpoints } satisfies ThreadSample);
 }
 
-function tell(report: FromLanes): void {
+function post(report: FromLanes): void {
   reports.push(report);
   sending ??= setImmediate(send);
 }
@@ -133,7 +133,7 @@ function gather(report: FromLanes): void {
     grouped.size === 0 ||
     reports.length + 1 >= GATHER_MAX_COUNT
   ) {
-    tell(report);
+    post(report);
     return;
   }
   reports.push(report);
@@ -141,7 +141,7 @@ function gather(report: FromLanes): void {
 }
 
 function runGroup(group: GroupOrder, limit: number): void {
-  const { id, endpoint, watch, share, heads, sums, targets, tellsMiddle } = group;
+  const { id, endpoint, watch, share, heads, sums, targets, reportsMiddle } = group;
   const set = setOf(endpoint, limit);
   for (let position = 0; position < heads.length; position++) grouped.add(id + position);
   heads.forEach((head, position) => {
@@ -157,7 +157,7 @@ function runGroup(group: GroupOrder, limit: number): void {
         start: 0,
         isPrefetch: true,
         share,
-        tellsMiddle,
+        reportsMiddle,
       },
       gather,
     );

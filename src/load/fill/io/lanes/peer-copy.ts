@@ -2,7 +2,7 @@
 import type { StopSignal } from '../../../../base/stop-signal.ts';
 import { RingloadError } from '../../../../base/errors.ts';
 import type {
-  AnswerWatch,
+  ResponseWatch,
   DirectRequest,
   MoveOutcome,
   RangeMover,
@@ -15,7 +15,7 @@ import {
   asUnreachable,
   connectTimeoutMs,
   formatDataRequest,
-  judgeDataAnswer,
+  judgeDataResponse,
   type DataRequest,
   type PeerAccess,
   type PeerTimeouts,
@@ -29,7 +29,7 @@ export type PeerCopy = Extract<FillSource, { kind: 'peer' }> & {
 
 /**
  * False: a lane cannot read the response; a stream has to.
- * @throws peer_unreachable, deadline_exceeded, segment_corrupt, or what the peer answered.
+ * @throws peer_unreachable, deadline_exceeded, segment_corrupt, or the error of the peer.
  */
 export async function copyFromPeer(
   { endpoint, key, isAhead, follows, offset = 0 }: PeerCopy,
@@ -46,14 +46,14 @@ export async function copyFromPeer(
   let outcome = await move(offset);
   while (outcome.kind === 'broken' && outcome.systemCode === SLOW_CONNECTION)
     outcome = await move(outcome.keptBytes);
-  if (outcome.kind === 'answered' && outcome.head.status === 503) mover.refused();
+  if (outcome.kind === 'response' && outcome.head.status === 503) mover.refused();
   if (outcome.kind === 'unfit') return false;
   if (checksumOf(outcome, endpoint) === mover.crc32c()) return true;
   const message = 'a peer sent a segment that does not match its checksum';
   throw new RingloadError('segment_corrupt', message);
 }
 
-export function watchOf(timeouts: PeerTimeouts): AnswerWatch {
+export function watchOf(timeouts: PeerTimeouts): ResponseWatch {
   return {
     connectTimeoutMs: connectTimeoutMs(timeouts),
     headTimeoutMs: timeouts.headTimeoutMs,
@@ -77,7 +77,7 @@ export function requestTo(
   };
 }
 
-/** The error of an answer that broke off. */
+/** The error of a response that broke off. */
 export function brokenOff(systemCode: string, endpoint: string): RingloadError {
   if (systemCode !== 'ETIMEDOUT') return asUnreachable(systemCode, endpoint);
   return new RingloadError('deadline_exceeded', `read from ${endpoint}: ${systemCode}`);
@@ -87,7 +87,7 @@ export function brokenOff(systemCode: string, endpoint: string): RingloadError {
 function checksumOf(outcome: Exclude<MoveOutcome, { kind: 'unfit' }>, endpoint: string): number {
   if (outcome.kind === 'broken') throw brokenOff(outcome.systemCode, endpoint);
   const { head } = outcome;
-  const crc32c = judgeDataAnswer(head, outcome.kind === 'answered' ? outcome.body : '', endpoint);
+  const crc32c = judgeDataResponse(head, outcome.kind === 'response' ? outcome.body : '', endpoint);
   if (outcome.kind === 'moved') {
     return outcome.tail === undefined ? crc32c : parseInt(outcome.tail, 16);
   }

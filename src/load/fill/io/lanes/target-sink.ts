@@ -8,7 +8,7 @@
  */
 import { createReadStream } from 'node:fs';
 import type { SumAlgorithm } from '../../../../base/checksums/crc-combine.ts';
-import { CHECKSUM_BLOCK_BYTES } from '../../../../cache/segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES } from '../../../../cache/segment-cache.ts';
 import type { ObjectSum } from '../../../../stores/under-store.ts';
 import { TrailMemory } from '../../trail-memory.ts';
 import { ExtraSum } from '../../../../base/io/running-sum.ts';
@@ -29,7 +29,7 @@ export interface SinkFacts extends BatchReport {
   readonly sum?: ObjectSum;
 }
 
-/** Where the body of an answer goes. */
+/** Where the body of a response goes. */
 export interface BodySink {
   /** No reader waits for the body: its writes come after those that a reader waits for. */
   isAhead: boolean;

@@ -14,7 +14,7 @@ import { combineCrc32c } from '../../../../base/checksums/crc-combine.ts';
 import { RingloadError, toRingloadError } from '../../../../base/errors.ts';
 import { ExtraSum } from '../../../../base/io/running-sum.ts';
 import { ReadBudget } from '../../../../cache/read-budget.ts';
-import { CHECKSUM_BLOCK_BYTES, type SegmentStore } from '../../../../cache/segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES, type SegmentCache } from '../../../../cache/segment-cache.ts';
 import type { HashedBytes, HashOrder } from '../../peers/peer-segments.ts';
 import { WriteTurns } from '../../limits/write-turns.ts';
 import { crc32cOf } from '../../../../cache/io/checksums/folding-memory.ts';
@@ -52,7 +52,7 @@ const readAt = promisify(read);
 
 export interface ThreadHashesOptions {
   readonly thread: ThreadCalls;
-  readonly store: Pick<SegmentStore, 'open'>;
+  readonly cache: Pick<SegmentCache, 'open'>;
   readonly token: () => string | undefined;
   /** Whether a file is written with direct I/O. */
   readonly isDirect: (filePath: string) => boolean;
@@ -64,12 +64,12 @@ export interface ThreadHashesOptions {
  * @param isOwn whether the order's endpoint is that of this peer
  */
 export async function hashInThread(
-  { thread, store, token, isDirect }: ThreadHashesOptions,
+  { thread, cache, token, isDirect }: ThreadHashesOptions,
   order: HashOrder,
   isOwn: boolean,
 ): Promise<HashedBytes> {
   if (!isOwn) return thread.call(HASH, { ...order, token: token() }).result;
-  const segment = (await store.open(order.key))?.placed;
+  const segment = (await cache.open(order.key))?.placed;
   if (!segment) {
     throw new RingloadError('not_found', `segment ${String(order.key.index)} is not resident`);
   }

@@ -12,11 +12,11 @@ import type { PassTask } from '../tasks/unit.ts';
 
 export interface Restart {
   readonly file: PassFile;
-  /** The failed tasks that reported the change, in the order of their answers. */
+  /** The failed tasks that reported the change, in the order of their responses. */
   readonly reports: { readonly task: PassTask; readonly error: WireError }[];
   /** Number of units of the file that were open before. */
   readonly openedCount: number;
-  /** The new version, once the under store has answered. */
+  /** The new version, once the under store has responded. */
   found?: UfsObject;
 }
 

@@ -66,7 +66,7 @@ export interface PassFile {
   settledCount: number;
   /** Units that the assigner still works on. */
   openUnitCount: number;
-  /** Tasks sent to an owner and not yet answered. */
+  /** Tasks sent to an owner and without a result yet. */
   inflightCount: number;
   /** How often the file started over because its object had changed. */
   restartCount: number;

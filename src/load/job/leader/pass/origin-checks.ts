@@ -34,7 +34,7 @@ export interface OriginChecksOptions {
   readonly fail: (file: PassFile, error: WireError) => void;
 }
 
-export interface ChecksumAnswer {
+export interface ChecksumResponse {
   readonly path: string;
   readonly version: string;
   /** Undefined when the under store has no checksum of the object, or did not respond. */
@@ -77,12 +77,12 @@ export class OriginChecks {
   }
 
   /** @returns the file that was waiting for this checksum. */
-  takeChecksum(answer: ChecksumAnswer): PassFile | undefined {
-    const file = this.#asked.get(answer.path);
-    if (file?.object.version !== answer.version) return undefined;
-    this.#asked.delete(answer.path);
-    file.checksumState = answer.hasFailed === true ? 'failed' : 'known';
-    if (answer.found) file.check = new OriginCheck(answer.found, file.object.sizeBytes);
+  takeChecksum(response: ChecksumResponse): PassFile | undefined {
+    const file = this.#asked.get(response.path);
+    if (file?.object.version !== response.version) return undefined;
+    this.#asked.delete(response.path);
+    file.checksumState = response.hasFailed === true ? 'failed' : 'known';
+    if (response.found) file.check = new OriginCheck(response.found, file.object.sizeBytes);
     return file;
   }
 
@@ -95,7 +95,7 @@ export class OriginChecks {
       file.isChecked ||= verdict === 'match';
       return this.#options.isInForce(file) && !this.#recordComparison(file);
     }
-    // Answers to the file's last tasks must arrive before the file is deleted or starts over.
+    // Responses to the file's last tasks must arrive before the file is deleted or starts over.
     if (file.inflightCount > 0) return false;
     this.discard(file);
     if (file.isRefetched) {

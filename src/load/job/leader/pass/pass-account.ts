@@ -28,7 +28,7 @@ export interface AccountOptions {
 export class PassAccount {
   readonly #window: FileWindow;
   readonly #options: AccountOptions;
-  /** Failed files that wait for the answers to their last tasks. */
+  /** Failed files that wait for the responses to their last tasks. */
   readonly #failing = new Set<PassFile>();
 
   constructor(window: FileWindow, options: AccountOptions) {

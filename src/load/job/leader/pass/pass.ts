@@ -1,7 +1,7 @@
 /**
  * One pass of a job run: lists the path once and settles every file in it.
  *
- * Pure. It takes listing pages, answers of owners and ring changes, and emits effects. The job run
+ * Pure. It takes listing pages, responses of owners and ring changes, and emits effects. The job run
  * decides what a completed pass proves and what follows. Memory is bounded by the windows in the
  * limits, independent of the size of the job.
  */
@@ -16,7 +16,7 @@ import { countedOf, openFile, type PassFile, type FileWindow } from './file-wind
 import { Fifo } from '../../fifo.ts';
 import { HashChecks } from './hash-checks.ts';
 import type { IncidentLog } from '../progress/incident-log.ts';
-import { OriginChecks, type ChecksumAnswer } from './origin-checks.ts';
+import { OriginChecks, type ChecksumResponse } from './origin-checks.ts';
 import { PassAccount } from './pass-account.ts';
 import type { JobPage } from '../../listing/root-pages.ts';
 import type { Placement } from '../../placement.ts';
@@ -25,7 +25,7 @@ import {
   type HashReply,
   type PassRef,
   type ResultFrame,
-  type RunningNews,
+  type RunningUpdate,
   type TaskResult,
 } from '../../protocol.ts';
 import { Replacements } from './replacements.ts';
@@ -211,7 +211,7 @@ export class Pass {
     this.window.mergeSettled();
   }
 
-  /** Settles files whose last answers have arrived. Also called during the comparison. */
+  /** Settles files whose last responses have arrived. Also called during the comparison. */
   settleWhatIsOver(): void {
     for (const { file, found } of this.#restarts.takeReady()) if (found) this.#restart(file, found);
     this.#account.settleFailed();
@@ -312,7 +312,7 @@ export class Pass {
         continue;
       }
       if (this.#checks.awaitsChecksum(file)) {
-        // The file is added to the queue again when the answer arrives.
+        // The file is added to the queue again when the response arrives.
         this.#toOpen.shift();
         continue;
       }
@@ -322,8 +322,8 @@ export class Pass {
     }
   }
 
-  takeChecksum(answer: ChecksumAnswer): void {
-    const file = this.#checks.takeChecksum(answer);
+  takeChecksum(response: ChecksumResponse): void {
+    const file = this.#checks.takeChecksum(response);
     if (file) this.#toOpen.push(file);
   }
 
@@ -353,7 +353,7 @@ export class Pass {
     this.#restart(file, file.object);
   }
 
-  // --- assignment and answers ---
+  // --- assignment and responses ---
 
   #sendBatches(): void {
     const { ref, spec, limits, emit } = this.#options;
@@ -382,18 +382,18 @@ export class Pass {
   /** @returns true when an owner acknowledged something for the first time. */
   takeResults(
     from: PeerId,
-    frame: Pick<ResultFrame, 'results' | keyof RunningNews>,
+    frame: Pick<ResultFrame, 'results' | keyof RunningUpdate>,
     nowMs: number,
   ): boolean {
     this.#nowMs = nowMs;
     this.#assigner.hear(from, nowMs);
-    this.#assigner.takeNews(from, frame);
+    this.#assigner.takeUpdate(from, frame);
     let holdsMore = false;
     for (const result of frame.results) {
       const stored = result.status !== 'failed';
-      const answered = this.#assigner.takeAnswered(from, result.id, { stored, nowMs });
-      if (!answered) continue;
-      const { task, isLate } = answered;
+      const reported = this.#assigner.takeReported(from, result.id, { stored, nowMs });
+      if (!reported) continue;
+      const { task, isLate } = reported;
       this.#replacements.takeResult(task, result);
       if (stored) holdsMore = this.#takeStored(task, result) || holdsMore;
       else if (!isLate) this.#failures.take(task, result.error ?? NO_REASON, nowMs);
@@ -451,7 +451,7 @@ export class Pass {
       this.#assigner.closeAll(file);
       restart.found = found;
     } else {
-      // The owner saw an outdated answer of the under store: the object has not changed. The work
+      // The owner saw an outdated response of the under store: the object has not changed. The work
       // that is already done counts.
       this.#restarts.end(path);
       file.openedCount = openedCount;

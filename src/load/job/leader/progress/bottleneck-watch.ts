@@ -7,7 +7,7 @@ import type { Bottleneck } from '../../../../base/model/bottleneck.ts';
 import type { PeerId } from '../../../../base/ids.ts';
 import type { RunView } from '../run/run-contract.ts';
 
-/** A look loses two thirds of its weight in this time. */
+/** A sample loses two thirds of its weight in this time. */
 const MEMORY_MS = 2000;
 /** An owner that has tasks sends a frame every five seconds at least. */
 const REPORT_MAX_AGE_MS = 12_000;
@@ -30,7 +30,7 @@ interface Owner {
 export class BottleneckWatch implements Bottlenecks {
   readonly #job = new Verdict();
   readonly #owners = new Map<PeerId, Owner>();
-  #lookedMs: number | undefined;
+  #checkedMs: number | undefined;
 
   get ofJob(): Bottleneck | undefined {
     return this.#job.value;
@@ -47,9 +47,9 @@ export class BottleneckWatch implements Bottlenecks {
   }
 
   /** @param awaitsStore whether the leader itself waits for the store, as for a page of the listing */
-  look(run: Pick<RunView, 'tallies' | 'outCountOf'>, awaitsStore: boolean, nowMs: number): void {
-    const weight = 1 - Math.exp(((this.#lookedMs ?? nowMs) - nowMs) / MEMORY_MS);
-    this.#lookedMs = nowMs;
+  update(run: Pick<RunView, 'tallies' | 'outCountOf'>, awaitsStore: boolean, nowMs: number): void {
+    const weight = 1 - Math.exp(((this.#checkedMs ?? nowMs) - nowMs) / MEMORY_MS);
+    this.#checkedMs = nowMs;
     let allCount = 0;
     for (const peer of run.tallies.keys()) allCount += run.outCountOf(peer);
     const votes: Vote[] = allCount === 0 && awaitsStore ? [['store', 1]] : [];

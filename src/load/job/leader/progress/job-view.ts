@@ -33,7 +33,7 @@ export interface ViewContext {
   readonly leaderId: PeerId | undefined;
   /** Total time of the job's runs. */
   readonly elapsedMs: number;
-  /** True when the answering peer could not confirm that its state is current. */
+  /** True when the responding peer could not confirm that its state is current. */
   readonly stale: boolean;
   /** Path of the list of failed files on this peer. */
   readonly failuresSavedTo: string | undefined;
@@ -48,58 +48,54 @@ export interface ViewContext {
 }
 
 /** @param run the live run, on the leader. Without it the figures come from the last checkpoint. */
-export function viewJob(
-  record: JobRecord,
-  run: RunView | undefined,
-  context: ViewContext,
-): JobStatus {
-  const tallies = run?.tallies ?? recordedTallies(record);
-  const counters = withTraffic(run?.counters ?? recordedCounters(record), tallies);
+export function viewJob(job: JobRecord, run: RunView | undefined, context: ViewContext): JobStatus {
+  const tallies = run?.tallies ?? recordedTallies(job);
+  const counters = withTraffic(run?.counters ?? recordedCounters(job), tallies);
   const { leaderId, brief = false } = context;
-  const failures = run?.failures ?? recordedFailures(record);
+  const failures = run?.failures ?? recordedFailures(job);
   // Why not while it runs: a file that matches may still be listed.
   const noMatch =
-    record.state === 'SUCCEEDED' ? noMatchWarning(record.spec as JobSpec, counters) : undefined;
-  const storeWaitMs = isActiveState(record.state) ? Math.ceil(context.storeWaitMs ?? 0) : 0;
-  const bottlenecks = run && isActiveState(record.state) ? context.bottlenecks : undefined;
+    job.state === 'SUCCEEDED' ? noMatchWarning(job.spec as JobSpec, counters) : undefined;
+  const storeWaitMs = isActiveState(job.state) ? Math.ceil(context.storeWaitMs ?? 0) : 0;
+  const bottlenecks = run && isActiveState(job.state) ? context.bottlenecks : undefined;
   const bottleneck = storeWaitMs > 0 ? 'store' : bottlenecks?.ofJob;
-  const caveats = record.checkpoint?.caveats ?? caveatsOf(record.spec as JobSpec);
-  const fit = run?.fit ?? record.checkpoint?.fit;
+  const caveats = job.checkpoint?.caveats ?? caveatsOf(job.spec as JobSpec);
+  const fit = run?.fit ?? job.checkpoint?.fit;
   const warnings = [
-    partWarning(fit, record.state === 'SUCCEEDED' ? 'cached' : 'to be cached') ?? [],
+    partWarning(fit, job.state === 'SUCCEEDED' ? 'cached' : 'to be cached') ?? [],
     storeWaitMs > 0 ? storeWaitWarning(storeWaitMs) : [],
     noMatch ?? warningOf(counters, failures) ?? [],
-    record.checkpoint?.listWarning ?? [],
-    removalWarnings(record, context.state),
-    hiddenWarnings(record.spec as JobSpec, context.state),
-    run && counters.listedFiles === 0 ? markerWarnings(record) : [],
+    job.checkpoint?.listWarning ?? [],
+    removalWarnings(job, context.state),
+    hiddenWarnings(job.spec as JobSpec, context.state),
+    run && counters.listedFiles === 0 ? markerWarnings(job) : [],
   ].flat();
   return {
-    id: record.id,
-    spec: brief ? briefly(record.spec as JobSpec) : (record.spec as JobSpec),
-    ...(record.scheduleId !== undefined && { scheduleId: record.scheduleId }),
-    state: stateOf(record, run, context),
+    id: job.id,
+    spec: brief ? briefly(job.spec as JobSpec) : (job.spec as JobSpec),
+    ...(job.scheduleId !== undefined && { scheduleId: job.scheduleId }),
+    state: stateOf(job, run, context),
     ...(context.queuePlace !== undefined && { queuePlace: context.queuePlace }),
     ...(warnings.length > 0 && { warning: warnings.join('; ') }),
     ...(storeWaitMs > 0 && { storeWaitMs }),
     ...(bottleneck && { bottleneck }),
     ...(caveats.length > 0 && { caveats }),
-    ...(record.failure && { failure: record.failure }),
-    createdAtMs: record.createdAtMs,
-    ...(record.endedAtMs !== undefined && { endedAtMs: record.endedAtMs }),
+    ...(job.failure && { failure: job.failure }),
+    createdAtMs: job.createdAtMs,
+    ...(job.endedAtMs !== undefined && { endedAtMs: job.endedAtMs }),
     elapsedMs: context.elapsedMs,
     counters,
     ...(fit && { fit }),
-    listingDone: run?.listingDone ?? record.checkpoint?.listingDone ?? false,
-    pass: run?.pass ?? record.checkpoint?.pass ?? 1,
+    listingDone: run?.listingDone ?? job.checkpoint?.listingDone ?? false,
+    pass: run?.pass ?? job.checkpoint?.pass ?? 1,
     retryQueueLength: run?.retryQueueLength ?? 0,
     peers: brief ? [] : peerRows(context.state, tallies, run, bottlenecks),
     ...missedPeersOf(run, context.state),
     ...(counters.loadedBytes > 0 && { amplification: counters.ufsBytes / counters.loadedBytes }),
-    trafficIncomplete: isTrafficIncomplete(record, tallies),
-    ...(record.digest !== undefined && {
-      digest: record.digest,
-      certificate: certificateOf(record, context),
+    trafficIncomplete: isTrafficIncomplete(job, tallies),
+    ...(job.digest !== undefined && {
+      digest: job.digest,
+      certificate: certificateOf(job, context),
     }),
     failedFiles: brief ? [] : failures,
     recentFailedTasks: brief ? [] : (run?.failedTasks ?? []),
@@ -177,7 +173,7 @@ function removalWarnings(
   return [`the listing was empty or incomplete, so no deleted file was removed: ${FREE_ADVICE}`];
 }
 
-/** Shortens a long list of paths, because a list of jobs is one answer. */
+/** Shortens a long list of paths, because a list of jobs is one response. */
 function briefly(spec: JobSpec): JobSpec {
   if (spec.paths === undefined || spec.paths.length <= BRIEF_PATH_COUNT) return spec;
   return { ...spec, paths: spec.paths.slice(0, BRIEF_PATH_COUNT) };
@@ -208,8 +204,8 @@ function isTrafficIncomplete(
   return [...tallies].some(([peer, { previous }]) => previous.ufsBytes > 0 || isGone(peer));
 }
 
-function recordedTallies(record: JobRecord): ReadonlyMap<PeerId, PeerTally> {
-  return new Map(Object.entries(record.checkpoint?.tallies ?? {}) as [PeerId, PeerTally][]);
+function recordedTallies(job: JobRecord): ReadonlyMap<PeerId, PeerTally> {
+  return new Map(Object.entries(job.checkpoint?.tallies ?? {}) as [PeerId, PeerTally][]);
 }
 
 /**

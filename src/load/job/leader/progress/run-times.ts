@@ -37,15 +37,15 @@ export class RunTimes {
     if (jobs === this.#jobs) return;
     this.#jobs = jobs;
     for (const id of this.#marks.keys()) if (!jobs.has(id)) this.#marks.delete(id);
-    for (const record of jobs.values()) {
-      if (!isActiveState(record.state)) this.#marks.delete(record.id);
-      else if (this.#marks.get(record.id)?.record !== record) this.#mark(record);
+    for (const job of jobs.values()) {
+      if (!isActiveState(job.state)) this.#marks.delete(job.id);
+      else if (this.#marks.get(job.id)?.record !== job) this.#mark(job);
     }
   }
 
   /** Time of all runs of the job, in whole milliseconds. */
-  elapsedOf(record: JobRecord): number {
-    return record.elapsedBeforeMs + this.#runOf(record);
+  elapsedOf(job: JobRecord): number {
+    return job.elapsedBeforeMs + this.#runOf(job);
   }
 
   /** The command to commit, with the time that the run has taken. */
@@ -54,17 +54,17 @@ export class RunTimes {
       case 'job.checkpoint':
       case 'job.finish':
       case 'job.stop': {
-        const record = this.#jobs?.get(command.jobId);
-        return record ? { ...command, elapsedMs: this.#runOf(record) } : command;
+        const job = this.#jobs?.get(command.jobId);
+        return job ? { ...command, elapsedMs: this.#runOf(job) } : command;
       }
       default:
         return command;
     }
   }
 
-  #runOf(record: JobRecord): number {
-    const mark = this.#marks.get(record.id);
-    if (!mark || mark.record.run !== record.run) return runElapsedOf(record);
+  #runOf(job: JobRecord): number {
+    const mark = this.#marks.get(job.id);
+    if (!mark || mark.record.run !== job.run) return runElapsedOf(job);
     return Math.round(mark.elapsedMs + this.#clock.nowMs() - mark.atMs);
   }
 

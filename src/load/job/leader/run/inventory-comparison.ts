@@ -43,7 +43,7 @@ export class InventoryComparison {
     this.#round?.forget(peer);
   }
 
-  /** The silent owners whose inventories are missing. Empty when another owner can still answer. */
+  /** The silent owners whose inventories are missing. Empty when another owner can still respond. */
   awaitedPeers(isReachable: (peer: PeerId) => boolean): readonly PeerId[] {
     const open = this.#round?.open() ?? [];
     return open.some(isReachable) ? [] : open;
@@ -107,7 +107,7 @@ export class InventoryRound {
     this.#retryMs = retryMs;
   }
 
-  /** Owners to ask now. An owner that has not answered is asked again after `retryMs`. */
+  /** Owners to ask now. An owner that has not responded is asked again after `retryMs`. */
   takeDue(nowMs: number): PeerId[] {
     const due: PeerId[] = [];
     for (const peer of this.#expected.keys()) {
@@ -119,7 +119,7 @@ export class InventoryRound {
     return due;
   }
 
-  /** The process of `peer` was replaced by a new one, so its earlier answer does not count. */
+  /** The process of `peer` was replaced by a new one, so its earlier response does not count. */
   forget(peer: PeerId): void {
     this.#equal.delete(peer);
     this.#askedMs.delete(peer);

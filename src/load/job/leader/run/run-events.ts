@@ -33,7 +33,7 @@ export type RunEvent =
   | { readonly kind: 'inherited'; readonly inherited: Inherited }
   | { readonly kind: 'list-failed'; readonly error: WireError }
   | { readonly kind: 'stat'; readonly path: string; readonly found: UfsObject | WireError }
-  /** `found` is undefined when the under store has no checksum of the object or did not answer. */
+  /** `found` is undefined when the under store has no checksum of the object or did not respond. */
   | {
       readonly kind: 'checksum';
       readonly path: string;
@@ -84,15 +84,15 @@ export type RunEffect =
   | { readonly kind: 'hash'; readonly to: PeerId; readonly request: HashRequest }
   | { readonly kind: 'record'; readonly to: PeerId; readonly record: FileRecord }
   | { readonly kind: 'send'; readonly to: PeerId; readonly batch: TaskBatch }
-  /** Best effort: the owner shall drop these tasks and answer them as cancelled. */
+  /** Best effort: the owner shall drop these tasks and report them as cancelled. */
   | { readonly kind: 'recall'; readonly to: PeerId; readonly recall: TaskRecall }
-  /** Answered by `removed` any number of times, then by `removal-ended`. */
+  /** Its result is `removed` any number of times, then by `removal-ended`. */
   | { readonly kind: 'remove-deleted' }
-  /** For a snapshot. Answered by `listed-again`. */
+  /** For a snapshot. Its result is `listed-again`. */
   | { readonly kind: 'list-again'; readonly expected: JobCheckpoint['expected'] }
-  /** The owner answers only after it has deleted what frees up to this number cover. */
+  /** The owner responds only after it has deleted what frees up to this number cover. */
   | { readonly kind: 'ask-inventory'; readonly to: PeerId; readonly afterFree: number }
-  /** State for the next leader. Answered by `checkpointed`. */
+  /** State for the next leader. Its result is `checkpointed`. */
   | {
       readonly kind: 'checkpoint';
       readonly state: 'RUNNING' | 'VERIFYING';

@@ -16,9 +16,9 @@ import { FetcherChoice, type Recall } from './fetcher-choice.ts';
 import type { OwnerQueue } from './owner-queue.ts';
 import type { PaceLimits } from './pace-watch.ts';
 import { hasSameOwners, type Placement } from '../../placement.ts';
-import { METADATA_ONLY_INDEX, type RunningNews } from '../../protocol.ts';
+import { METADATA_ONLY_INDEX, type RunningUpdate } from '../../protocol.ts';
 import { type RetryDelays, RetryQueue } from './back-off.ts';
-import { type AnsweredTask, PassTasks } from './pass-tasks.ts';
+import { type ReportedTask, PassTasks } from './pass-tasks.ts';
 import { addOnce, lacksSum, taskFor, type PassTask, type Unit, without } from './unit.ts';
 import { OwnerLookup } from './owner-lookup.ts';
 
@@ -33,8 +33,8 @@ export interface AssignerLimits extends PaceLimits, ChainLimits, RetryDelays {
    * working owner.
    */
   readonly silentAfterMs: number;
-  /** A task that a working owner has not answered after this time is sent to that owner again. */
-  readonly answerTimeoutMs: number;
+  /** A task that a working owner has not reported on after this time is sent to that owner again. */
+  readonly responseTimeoutMs: number;
 }
 
 export interface AssignerShape extends Copies {
@@ -113,7 +113,7 @@ export class Assigner {
     this.#advance(unit);
   }
 
-  /** Stops working on a unit. Late answers to its tasks still count in the inventories. */
+  /** Stops working on a unit. Late responses to its tasks still count in the inventories. */
   close(unit: Unit): void {
     if (unit.closed) return;
     unit.closed = true;
@@ -228,22 +228,22 @@ export class Assigner {
     this.#tasks.queueOf(from).lastHeardMs = nowMs;
   }
 
-  /** Removes and returns the task that an answer belongs to. Undefined when it is not known. */
-  takeAnswered(
+  /** Removes and returns the task that a response belongs to. Undefined when it is not known. */
+  takeReported(
     from: PeerId,
     taskId: number,
     { stored, nowMs }: { readonly stored: boolean; readonly nowMs: number },
-  ): AnsweredTask | undefined {
-    const answered = this.#tasks.takeAnswered(from, taskId);
-    if (!answered || answered.isLate) return answered;
-    const { task } = answered;
-    this.#fetchers.answered(task, stored, nowMs);
+  ): ReportedTask | undefined {
+    const reported = this.#tasks.takeReported(from, taskId);
+    if (!reported || reported.isLate) return reported;
+    const { task } = reported;
+    this.#fetchers.noteResponse(task, stored, nowMs);
     task.unit.tried = without(task.unit.tried, from);
-    return answered;
+    return reported;
   }
 
   /** Takes what an owner reports about tasks that still run. */
-  takeNews(from: PeerId, { begun = [], progress = [], window }: RunningNews): void {
+  takeUpdate(from: PeerId, { begun = [], progress = [], window }: RunningUpdate): void {
     if (window) this.acknowledge(from, window);
     for (const task of this.#tasks.outOf(from, begun)) this.#chains.begun(task);
     for (const [id, receivedBytes] of progress)
@@ -299,21 +299,21 @@ export class Assigner {
 
   /**
    * Resumes units whose waiting time is over. Tasks
-   * without an answer for too long are sent to the same owner again; there they join the work that
+   * without a response for too long are sent to the same owner again; there they join the work that
    * still runs.
    * @returns the sent tasks of owners that fell silent. The caller counts them as failed.
    */
   tick(nowMs: number): PassTask[] {
     for (const unit of this.#retryQueue.takeDue(nowMs)) this.#advance(unit);
     const silent: PassTask[] = [];
-    const { silentAfterMs, answerTimeoutMs } = this.#limits;
+    const { silentAfterMs, responseTimeoutMs } = this.#limits;
     for (const queue of this.#tasks.queues()) {
       if (queue.out.size === 0) continue;
       if (nowMs - queue.lastHeardMs >= silentAfterMs) {
         silent.push(...this.#passOver(queue, nowMs));
         continue;
       }
-      const tasks = queue.outSince(nowMs - answerTimeoutMs);
+      const tasks = queue.outSince(nowMs - responseTimeoutMs);
       this.#giveUp(queue, tasks);
       for (const { unit } of tasks) this.#advance(unit);
     }

@@ -92,14 +92,14 @@ export class FetcherChoice {
     this.#pace.begin(owner, nowMs);
   }
 
-  answered(task: PassTask, stored: boolean, nowMs: number): void {
+  noteResponse(task: PassTask, stored: boolean, nowMs: number): void {
     if (!isFirstCopy(task)) return;
     const { owner, unit } = task;
     const queue = this.#tasks.queueOf(owner);
     const count = queue.outFetchCount;
     const isFull = count + 1 >= NEARLY_DONE_COUNT || (count > 0 && queue.peekFetch() !== undefined);
     const storedBytes = stored ? unit.length : undefined;
-    this.#pace.answered(owner, { storedBytes, isIdle: count === 0, isFull }, nowMs);
+    this.#pace.noteResponse(owner, { storedBytes, isIdle: count === 0, isFull }, nowMs);
   }
 
   /** The outstanding tasks of the owner were given up. */

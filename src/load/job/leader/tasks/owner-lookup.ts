@@ -74,7 +74,7 @@ export class OwnerLookup {
   }
 
   /**
-   * Peers that may already hold the unit: peers that never answered a task for it, its first owners,
+   * Peers that may already hold the unit: peers that never responded to a task for it, its first owners,
    * and the next peers on the ring.
    */
   likelyHoldersOf(unit: Unit, except: PeerId): PeerId[] {

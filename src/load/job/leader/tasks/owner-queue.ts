@@ -131,7 +131,7 @@ export class OwnerQueue {
     return batch;
   }
 
-  /** Removes a task that was answered or given up. False when it was not outstanding. */
+  /** Removes a task that has its result or was given up. False when it was not outstanding. */
   settle(task: PassTask): boolean {
     if (!this.out.delete(task.id)) return false;
     this.#count(task, -1);

@@ -7,7 +7,7 @@
  * others, at their measured rate, would have done several times its work in the same time. Work
  * that it has started should go to others, too.
  *
- * An owner counts as slow only after two checks in a row. After a pause of this process the answers
+ * An owner counts as slow only after two checks in a row. After a pause of this process the responses
  * that came during the pause are not read yet, and the first check would blame the owners for it.
  * The owners may have stalled too, as on a crowded host, so the age of their work counts anew.
  */
@@ -23,7 +23,7 @@ export interface OwnerLoad extends Amount {
   readonly oldestSentMs: number;
 }
 
-export interface Answer {
+export interface TaskResponse {
   /** Bytes that were stored. Undefined if the task failed. */
   readonly storedBytes: number | undefined;
   /** True when no fetch is outstanding any more. */
@@ -39,7 +39,7 @@ export type PaceLevel = (typeof LEVELS)[number];
 
 /** An owner may need so many times as long as the others would need. */
 const PATIENCE_FACTOR = 4;
-/** Number of answers that are needed to know an owner's rate. */
+/** Number of responses that are needed to know an owner's rate. */
 const SAMPLE_MIN_COUNT = 4;
 /**
  * So many tasks count as nearly done: an owner works on many at a time and may end them together.
@@ -71,8 +71,8 @@ interface Pace {
   level: PaceLevel;
   slowUntilMs: number;
   restMs: number;
-  /** Number of answers that came before the owner was found slow. */
-  answeredBeforeCount: number;
+  /** Number of responses that came before the owner was found slow. */
+  earlierResponseCount: number;
 }
 
 export class PaceWatch {
@@ -98,7 +98,7 @@ export class PaceWatch {
     this.#paceOf(owner).countedToMs = nowMs;
   }
 
-  answered(owner: PeerId, { storedBytes, isIdle, isFull }: Answer, nowMs: number): void {
+  noteResponse(owner: PeerId, { storedBytes, isIdle, isFull }: TaskResponse, nowMs: number): void {
     const pace = this.#paceOf(owner);
     const passedMs = nowMs - (pace.countedToMs ?? nowMs);
     pace.countedToMs = isIdle ? undefined : nowMs;
@@ -106,7 +106,7 @@ export class PaceWatch {
     if (isFull) pace.atFull.add(passedMs, storedBytes);
   }
 
-  /** Nothing is outstanding any more, although the owner did not answer. It is not blamed. */
+  /** Nothing is outstanding any more, although the owner did not respond. It is not blamed. */
   forgive(owner: PeerId): void {
     const pace = this.#paceOf(owner);
     pace.countedToMs = undefined;
@@ -124,19 +124,19 @@ export class PaceWatch {
     for (const owner of loads.keys()) {
       const pace = this.#paceOf(owner);
       const before = pace.seen;
-      pace.seen = this.#look(owner, loads, nowMs);
+      pace.seen = this.#check(owner, loads, nowMs);
       const level = LEVELS[Math.min(LEVELS.indexOf(before), LEVELS.indexOf(pace.seen))];
       if (!level || LEVELS.indexOf(level) <= LEVELS.indexOf(pace.level)) continue;
       if (pace.level === 'steady') {
         pace.slowUntilMs = nowMs + pace.restMs;
         pace.restMs = Math.min(REST_MAX_MS, pace.restMs * 2);
-        pace.answeredBeforeCount = pace.recent.answeredCount;
+        pace.earlierResponseCount = pace.recent.responseCount;
       }
       pace.level = level;
     }
   }
 
-  #look(owner: PeerId, loads: ReadonlyMap<PeerId, OwnerLoad>, nowMs: number): PaceLevel {
+  #check(owner: PeerId, loads: ReadonlyMap<PeerId, OwnerLoad>, nowMs: number): PaceLevel {
     const load = loads.get(owner);
     if (!load) return 'steady';
     const sinceMs = Math.max(load.oldestSentMs, this.#stalledUntilMs);
@@ -157,17 +157,17 @@ export class PaceWatch {
     return isBehind ? 'behind' : 'steady';
   }
 
-  /** Whether the owner, since it was found slow, answered about as quickly as others would. */
+  /** Whether the owner, since it was found slow, responded about as quickly as others would. */
   #hasRecovered(owner: PeerId, nowMs: number): boolean {
-    const { recent, answeredBeforeCount } = this.#paceOf(owner);
-    if (recent.answeredCount - answeredBeforeCount < RECOVERED_COUNT) return false;
+    const { recent, earlierResponseCount } = this.#paceOf(owner);
+    if (recent.responseCount - earlierResponseCount < RECOVERED_COUNT) return false;
     const others = this.#othersOf(owner);
     const done = this.#doneBy(owner, nowMs);
     const needed = others.map(([, work]) => timeFor(done, work));
     return done.busyMs <= RECOVERED_FACTOR * median(needed);
   }
 
-  /** The owner's recent work, including the time since its last answer. */
+  /** The owner's recent work, including the time since its last response. */
   #doneBy(owner: PeerId, nowMs: number): Work {
     const { recent, countedToMs = nowMs } = this.#paceOf(owner);
     const { busyMs, ...done } = recent.sum;
@@ -178,8 +178,8 @@ export class PaceWatch {
   #othersOf(owner: PeerId): (readonly [PeerId, Work])[] {
     return [...this.#paces].flatMap(([peer, { recent, atFull, level }]) => {
       if (peer === owner || level !== 'steady') return [];
-      const shown = atFull.answeredCount < SAMPLE_MIN_COUNT ? recent : atFull;
-      return shown.answeredCount < SAMPLE_MIN_COUNT ? [] : [[peer, shown.sum] as const];
+      const shown = atFull.responseCount < SAMPLE_MIN_COUNT ? recent : atFull;
+      return shown.responseCount < SAMPLE_MIN_COUNT ? [] : [[peer, shown.sum] as const];
     });
   }
 
@@ -202,7 +202,7 @@ export class PaceWatch {
         level: 'steady',
         slowUntilMs: 0,
         restMs: REST_MS,
-        answeredBeforeCount: 0,
+        earlierResponseCount: 0,
       };
       this.#paces.set(owner, pace);
     }
@@ -226,29 +226,29 @@ interface Work extends Amount {
 }
 
 const NO_WORK: Work = { busyMs: 0, bytes: 0, count: 0 };
-/** Each new answer reduces the weight of earlier ones to this share, so about ten answers count. */
+/** Each new response reduces the weight of earlier ones to this share, so about ten responses count. */
 const WEIGHT_KEPT = 0.9;
 /**
- * Answers that come together count as one for each such time that they took. A group of small objects
+ * Responses that come together count as one for each such time that they took. A group of small objects
  * may follow another one at once, and then says little about the rate.
  */
-const ANSWER_MIN_MS = 100;
+const RESPONSE_MIN_MS = 100;
 
 /** What an owner stored recently, and how long that took. */
 class RecentWork {
-  /** Weighted sum of all answers before the latest ones. */
+  /** Weighted sum of all responses before the latest ones. */
   #earlier = NO_WORK;
-  /** Sum of the latest answers, which came together. The time before them belongs to all. */
+  /** Sum of the latest responses, which came together. The time before them belongs to all. */
   #latest = NO_WORK;
-  #answeredCount = 0;
+  #responseCount = 0;
 
-  /** Number of answers so far, without failed tasks. */
-  get answeredCount(): number {
-    return this.#answeredCount;
+  /** Number of responses so far, without failed tasks. */
+  get responseCount(): number {
+    return this.#responseCount;
   }
 
   /**
-   * Adds an answer that came `passedMs` after the previous one.
+   * Adds a response that came `passedMs` after the previous one.
    * @param storedBytes undefined if the task failed, which says nothing about the rate of the
    * owner.
    */
@@ -258,7 +258,7 @@ class RecentWork {
       this.#latest = NO_WORK;
     }
     const { busyMs, bytes, count } = this.#latest;
-    if (storedBytes !== undefined) this.#answeredCount += 1;
+    if (storedBytes !== undefined) this.#responseCount += 1;
     this.#latest = {
       busyMs: busyMs + passedMs,
       bytes: bytes + (storedBytes ?? 0),
@@ -268,7 +268,8 @@ class RecentWork {
 
   get sum(): Work {
     const [earlier, latest] = [this.#earlier, this.#latest];
-    const kept = WEIGHT_KEPT ** Math.min(latest.count, Math.max(1, latest.busyMs / ANSWER_MIN_MS));
+    const kept =
+      WEIGHT_KEPT ** Math.min(latest.count, Math.max(1, latest.busyMs / RESPONSE_MIN_MS));
     return {
       busyMs: earlier.busyMs * kept + latest.busyMs,
       bytes: earlier.bytes * kept + latest.bytes,

@@ -6,13 +6,13 @@ import type { PeerId } from '../../../../base/ids.ts';
 import { OwnerQueue } from './owner-queue.ts';
 import { type TaskKind, type PassTask, type Unit, without } from './unit.ts';
 
-export interface AnsweredTask {
+export interface ReportedTask {
   readonly task: PassTask;
-  /** The task was given up before its answer came. A success still counts; a failure is ignored. */
+  /** The task was given up before its response came. A success still counts; a failure is ignored. */
   readonly isLate: boolean;
 }
 
-/** Number of given-up tasks whose late answers still count. The oldest are forgotten first. */
+/** Number of given-up tasks whose late responses still count. The oldest are forgotten first. */
 const LOST_MAX_COUNT = 16_384;
 
 export class PassTasks {
@@ -75,8 +75,8 @@ export class PassTasks {
     return ids.flatMap((id) => out?.get(id) ?? []);
   }
 
-  /** Removes and returns the task that an answer belongs to. Undefined when it is not known. */
-  takeAnswered(from: PeerId, id: number): AnsweredTask | undefined {
+  /** Removes and returns the task that a response belongs to. Undefined when it is not known. */
+  takeReported(from: PeerId, id: number): ReportedTask | undefined {
     const queue = this.#queues.get(from);
     const task = queue?.out.get(id);
     if (queue && task) {
@@ -108,7 +108,7 @@ export class PassTasks {
     }
   }
 
-  /** The peer cannot answer the tasks that were given up: they are forgotten. */
+  /** The peer cannot report on the tasks that were given up: they are forgotten. */
   forgetLostOf(peer: PeerId): void {
     for (const [id, task] of this.#lost) if (task.owner === peer) this.#lost.delete(id);
   }

@@ -4,7 +4,7 @@
  * created and dropped every second.
  */
 import type { PeerId } from '../../../../base/ids.ts';
-import { segmentLengthOf } from '../../../../cache/segment-store.ts';
+import { segmentLengthOf } from '../../../../cache/segment-cache.ts';
 import { isInPart, WHOLE_PART } from '../../../../base/model/part.ts';
 import type { UfsObject } from '../../../../stores/under-store.ts';
 import type { PartialFile, PassFile } from '../pass/file-window.ts';
@@ -21,7 +21,7 @@ export interface Unit {
   holders: readonly PeerId[];
   /** Peers whose acknowledgement is included in the sums of this pass. */
   acknowledged: readonly PeerId[];
-  /** Peers that got a task for the unit and never answered. They may hold the unit. */
+  /** Peers that got a task for the unit and never responded. They may hold the unit. */
   tried: readonly PeerId[];
   /** Waiting and outstanding tasks: at most one for each peer. */
   tasks: readonly PassTask[];

@@ -12,7 +12,7 @@ import type { GateBounds } from '../../../../base/limits/descriptors.ts';
 import type { WireError } from '../../../../base/errors.ts';
 import { inGroups } from '../../../../base/threads/in-groups.ts';
 import type { TlsPort } from '../../../../base/tls-files.ts';
-import type { SegmentKey } from '../../../../cache/segment-store.ts';
+import type { SegmentKey } from '../../../../cache/segment-cache.ts';
 import {
   MessageCalls,
   type CallMessage,
@@ -215,7 +215,7 @@ export function portOf(message: ToThread | FromThread): MessagePort | undefined 
     : undefined;
 }
 
-export const tellMainThread = inGroups<FromThread>(setImmediate, (messages) =>
+export const postToMainThread = inGroups<FromThread>(setImmediate, (messages) =>
   parentPort?.postMessage(
     messages,
     messages.flatMap((message) => portOf(message) ?? []),
@@ -224,5 +224,5 @@ export const tellMainThread = inGroups<FromThread>(setImmediate, (messages) =>
 
 /** The calls of this thread's engine. */
 export const mainThreadCalls = new MessageCalls((call) => {
-  tellMainThread({ kind: 'call', call });
+  postToMainThread({ kind: 'call', call });
 });

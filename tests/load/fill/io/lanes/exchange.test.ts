@@ -116,7 +116,7 @@ class Stage implements AsyncDisposable {
       bandwidth: new BandwidthBuckets(),
       pause: this.pause,
       nowMs: () => this.nowMs,
-      tell: ({ kind, id }) => {
+      post: ({ kind, id }) => {
         if (kind === 'middle') this.middles.push(id);
       },
     });
@@ -152,7 +152,7 @@ async function feed(
   return at;
 }
 
-function answer(body: Buffer, status = '200 OK', ...headers: string[]): Buffer {
+function respond(body: Buffer, status = '200 OK', ...headers: string[]): Buffer {
   const lines = [`HTTP/1.1 ${status}`, `Content-Length: ${body.length}`, ...headers];
   return Buffer.concat([Buffer.from(`${lines.join('\r\n')}\r\n\r\n`), body]);
 }
@@ -170,7 +170,7 @@ async function reportOf<K extends LaneReport['kind']>(
 test('exchange: a short answer cut at every byte gives the same bytes', async (t) => {
   await using stage = await Stage.open();
   const body = randomBytes(300);
-  const bytes = answer(body, '206 Partial Content', 'Content-Range: bytes 0-299/900');
+  const bytes = respond(body, '206 Partial Content', 'Content-Range: bytes 0-299/900');
   for (let cut = 1; cut < bytes.length; cut++) {
     const exchange = stage.exchange(body.length);
     await feed(exchange, bytes.subarray(0, cut));
@@ -188,7 +188,7 @@ for (const length of [1, 4095, 4096, 65_535, 65_536, 65_537, 1_048_576, 3_500_00
     const random = new SeededRandom(SEED + length);
     const body = randomBytes(length);
     const exchange = stage.exchange(length);
-    await feed(exchange, answer(body), () => 1 + Math.floor(random.next() * 150_000));
+    await feed(exchange, respond(body), () => 1 + Math.floor(random.next() * 150_000));
     const { blocks, receivedBytes, head } = await reportOf(t, exchange, 'moved');
     t.is(head.status, 200);
     t.is(receivedBytes, length);
@@ -205,7 +205,7 @@ test('exchange: the rest of a range goes behind what is there', async (t) => {
   await using stage = await Stage.open();
   const body = randomBytes(5 * BLOCK_BYTES + 17);
   const first = stage.exchange(body.length);
-  await feed(first, answer(body).subarray(0, 3 * BLOCK_BYTES + 5000));
+  await feed(first, respond(body).subarray(0, 3 * BLOCK_BYTES + 5000));
   first.connection.close('the test cuts it');
   const broken = await reportOf(t, first, 'broken');
   t.is(broken.keptBytes, broken.receivedBytes, 'no byte has to come twice');
@@ -213,7 +213,7 @@ test('exchange: the rest of a range goes behind what is there', async (t) => {
 
   const start = broken.keptBytes;
   const second = stage.exchange(body.length, { start, carried: broken.carried! });
-  await feed(second, answer(body.subarray(start), '206 Partial Content'));
+  await feed(second, respond(body.subarray(start), '206 Partial Content'));
   const { blocks, receivedBytes } = await reportOf(t, second, 'moved');
   t.is(receivedBytes, body.length - start);
   t.is(blocks.first, 3);
@@ -225,7 +225,7 @@ test('exchange: the rest of a range goes behind what is there', async (t) => {
 test('exchange: a CRC-32 to compare covers the whole object, also after a break', async (t) => {
   await using stage = await Stage.open();
   const body = randomBytes(3 * BLOCK_BYTES);
-  const bytes = answer(body, '200 OK', 'x-amz-checksum-crc32: AAAAAA==');
+  const bytes = respond(body, '200 OK', 'x-amz-checksum-crc32: AAAAAA==');
   const whole = stage.exchange(body.length);
   await feed(whole, bytes);
   t.deepEqual((await reportOf(t, whole, 'moved')).sum, {
@@ -238,14 +238,14 @@ test('exchange: a CRC-32 to compare covers the whole object, also after a break'
   const { keptBytes: start, carried } = await reportOf(t, half, 'broken');
   const request = { ...half.order.request, sum: 'crc32' } as const;
   const rest = stage.exchange(body.length, { request, start, carried: carried! });
-  await feed(rest, answer(body.subarray(start), '206 Partial Content'));
+  await feed(rest, respond(body.subarray(start), '206 Partial Content'));
   t.deepEqual((await reportOf(t, rest, 'moved')).sum, (await reportOf(t, whole, 'moved')).sum);
 });
 
 test('exchange: nothing is received while two buffers wait for the disk', async (t) => {
   await using stage = await Stage.open();
   const body = randomBytes(3 * 1024 * 1024);
-  const bytes = answer(body);
+  const bytes = respond(body);
   const exchange = stage.exchange(body.length);
   let [at, pause] = [0, undefined as Promise<void> | undefined];
   // No write can end before this loop does.
@@ -266,24 +266,24 @@ test('exchange: errors come with their body, other lengths without', async (t) =
   await using stage = await Stage.open();
   const error = Buffer.from('<Error><Code>SlowDown</Code></Error>');
   const refused = stage.exchange(100);
-  await feed(refused, answer(error, '503 Slow Down'), () => 3);
-  t.like(await reportOf(t, refused, 'answered'), { body: error.toString(), receivedBytes: 0 });
+  await feed(refused, respond(error, '503 Slow Down'), () => 3);
+  t.like(await reportOf(t, refused, 'response'), { body: error.toString(), receivedBytes: 0 });
   t.true(refused.connection.mayReuse);
 
   const shorter = stage.exchange(100);
-  await feed(shorter, answer(randomBytes(99)));
-  t.is((await reportOf(t, shorter, 'answered')).head.headers['content-length'], '99');
+  await feed(shorter, respond(randomBytes(99)));
+  t.is((await reportOf(t, shorter, 'response')).head.headers['content-length'], '99');
 
   const huge = stage.exchange(100);
-  await feed(huge, answer(randomBytes(HEAD_MAX_BYTES + 1), '500 Oops'));
-  t.is((await reportOf(t, huge, 'answered')).body, '');
+  await feed(huge, respond(randomBytes(HEAD_MAX_BYTES + 1), '500 Oops'));
+  t.is((await reportOf(t, huge, 'response')).body, '');
   t.false(huge.connection.mayReuse);
 });
 
 test('exchange: a connection with bytes behind the answer is not used again', async (t) => {
   await using stage = await Stage.open();
   const exchange = stage.exchange(10);
-  await feed(exchange, Buffer.concat([answer(randomBytes(10)), Buffer.from('HTTP/1.1 200 OK')]));
+  await feed(exchange, Buffer.concat([respond(randomBytes(10)), Buffer.from('HTTP/1.1 200 OK')]));
   await reportOf(t, exchange, 'moved');
   t.false(exchange.connection.mayReuse);
 });
@@ -295,11 +295,11 @@ test('exchange: bytes of answers that are given up count as received', async (t)
   await feed(unfit, Buffer.concat([chunked, randomBytes(400)]));
   t.is((await reportOf(t, unfit, 'unfit')).receivedBytes, 400);
   const whole = stage.exchange(10);
-  await feed(whole, answer(randomBytes(300)), () => 100);
-  t.is((await reportOf(t, whole, 'answered')).receivedBytes, 300);
+  await feed(whole, respond(randomBytes(300)), () => 100);
+  t.is((await reportOf(t, whole, 'response')).receivedBytes, 300);
   const refused = stage.exchange(10);
-  await feed(refused, answer(randomBytes(300), '503 Slow Down'));
-  t.is((await reportOf(t, refused, 'answered')).receivedBytes, 0);
+  await feed(refused, respond(randomBytes(300), '503 Slow Down'));
+  t.is((await reportOf(t, refused, 'response')).receivedBytes, 0);
 });
 
 test('exchange: a head without end is given up at its bound', async (t) => {
@@ -316,7 +316,7 @@ test('exchange: silence before the head and a trickle after it end by their dead
   t.true(mute.check(100));
   t.is((await reportOf(t, mute, 'broken')).systemCode, 'ETIMEDOUT');
 
-  const bytes = answer(randomBytes(100));
+  const bytes = respond(randomBytes(100));
   const slow = stage.exchange(100);
   await feed(slow, bytes.subarray(0, bytes.length - 80));
   stage.nowMs = 49;
@@ -331,7 +331,7 @@ test('exchange: silence before the head and a trickle after it end by their dead
 test('exchange: a body that is never slow still has an end', async (t) => {
   await using stage = await Stage.open();
   const exchange = stage.exchange(1_000_000);
-  await feed(exchange, answer(Buffer.alloc(1_000_000)).subarray(0, 200));
+  await feed(exchange, respond(Buffer.alloc(1_000_000)).subarray(0, 200));
   let nowMs = 0;
   for (; !exchange.isOver && nowMs < 5000; nowMs += 50) {
     stage.nowMs = nowMs;
@@ -346,7 +346,7 @@ test('exchange: debt makes it wait, and the watch stand still', async (t) => {
   await using stage = await Stage.open();
   const buckets = { charged: [0], awaited: [0] };
   const exchange = stage.exchange(100_000, { buckets });
-  const bytes = answer(Buffer.alloc(100_000));
+  const bytes = respond(Buffer.alloc(100_000));
   bytes.copy(exchange.socket.target, 0, 0, 10_000);
   t.truthy(exchange.received(10_000));
   t.false(exchange.check(10_000));
@@ -364,7 +364,7 @@ test('exchange: what cannot be written is said so, with the reason of the system
     isDirect: true,
   };
   const exchange = stage.exchange(200_000, { target });
-  await feed(exchange, answer(Buffer.alloc(200_000)));
+  await feed(exchange, respond(Buffer.alloc(200_000)));
   t.is((await reportOf(t, exchange, 'unwritten')).systemCode, 'ENOTDIR');
 });
 
@@ -385,7 +385,7 @@ test(`exchange: whatever a server sends, what counts as moved is what came (seed
   for (let trial = 0; trial < sampleOf(3000); trial++) {
     const body = randomBytes(1 + Math.floor(random.next() * 200));
     const status = random.next() < 0.1 ? '503 Slow Down' : '206 Partial Content';
-    let bytes = answer(body, status, 'ETag: "v1"', 'Connection: keep-alive');
+    let bytes = respond(body, status, 'ETag: "v1"', 'Connection: keep-alive');
     for (let count = Math.floor(random.next() * 4); count > 0; count--)
       bytes = mutated(bytes, random, SPOILING);
     const exchange = stage.exchange(body.length);
@@ -401,7 +401,7 @@ test(`exchange: whatever a server sends, what counts as moved is what came (seed
     t.is(report.blocks.crc32c[0], crc32c(came), `trial ${trial}`);
   }
   t.log([...kinds].map(([kind, count]) => `${count} ${kind}`).join(', '));
-  for (const kind of ['moved', 'broken', 'unfit', 'answered'] as const)
+  for (const kind of ['moved', 'broken', 'unfit', 'response'] as const)
     t.true(kinds.has(kind), kind);
 });
 
@@ -412,7 +412,7 @@ function onePiece(stage: Stage): {
   isOn: () => boolean;
 } {
   const exchange = stage.exchange(4 * BLOCK_BYTES, { isPrefetch: true });
-  const bytes = answer(randomBytes(4 * BLOCK_BYTES)).subarray(0, 1000);
+  const bytes = respond(randomBytes(4 * BLOCK_BYTES)).subarray(0, 1000);
   bytes.copy(exchange.socket.target, 0);
   let isOn = false;
   const goesOn = Promise.resolve(exchange.received(bytes.length)).then(() => void (isOn = true));
@@ -454,7 +454,7 @@ test('exchange: what a reader waits for does not rest, and neither what he begin
   await using stage = await Stage.open();
   stage.demands.begin();
   const wanted = stage.exchange(4 * BLOCK_BYTES);
-  const bytes = answer(randomBytes(4 * BLOCK_BYTES)).subarray(0, 1000);
+  const bytes = respond(randomBytes(4 * BLOCK_BYTES)).subarray(0, 1000);
   bytes.copy(wanted.socket.target, 0);
   t.is(wanted.received(bytes.length), undefined);
   const { exchange, goesOn } = onePiece(stage);
@@ -467,7 +467,7 @@ test('exchange: what a reader waits for does not rest, and neither what he begin
 test('exchange: the tail behind a range arrives wherever the response is cut', async (t) => {
   await using stage = await Stage.open();
   const body = randomBytes(20);
-  const bytes = answer(Buffer.concat([body, Buffer.from('0123abcd')]), '200 OK', 'tail: 8');
+  const bytes = respond(Buffer.concat([body, Buffer.from('0123abcd')]), '200 OK', 'tail: 8');
   const request = { endpoint: { address: '127.0.0.1', port: 1 }, head: '', tailHeader: 'tail' };
   for (let cut = bytes.length - 30; cut <= bytes.length; cut++) {
     const exchange = stage.exchange(body.length, { request });

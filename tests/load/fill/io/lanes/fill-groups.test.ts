@@ -14,7 +14,7 @@ import { StreamDataPlane } from '../../../../../src/load/fill/io/stream-data-pla
 import type { LoadOutcome, LoadRequest } from '../../../../../src/load/fill/load-request.ts';
 import { SegmentLoader } from '../../../../../src/load/fill/segment-loader.ts';
 import type { UfsObject, UnderStore } from '../../../../../src/stores/under-store.ts';
-import { loadBytes, openSmallStore, temporaryFolder } from '../../../../cache/support/fixtures.ts';
+import { loadBytes, openSmallCache, temporaryFolder } from '../../../../cache/support/fixtures.ts';
 import { S3Fixture } from '../../../../support/s3-fixture.ts';
 import { openMount } from '../../../../support/stores/open-mount.ts';
 import { TestHub } from '../../../../support/test-hub.ts';
@@ -66,7 +66,7 @@ async function startLoader(
   regionSizeBytes: number,
 ) {
   const folder = await temporaryFolder();
-  const store = await openSmallStore(folder.path, { regionSizeBytes, regionCount: 32 });
+  const cache = await openSmallCache(folder.path, { regionSizeBytes, regionCount: 32 });
   const threads = new LaneThreads({
     control: newControl(),
     ...{ threadCount: 1, directIo: 'auto', laneMaxCount: 2 },
@@ -90,17 +90,17 @@ async function startLoader(
   const stores = { storeOf: () => underStore, mounts: [] };
   const client = new SegmentClient({ ...peers, socketMaxCount: 4 });
   const plane = new LaneDataPlane({
-    ...{ threads, stores, placer: store, peers },
-    streams: new StreamDataPlane({ stores, peers: client, writer: store }),
+    ...{ threads, stores, placer: cache, peers },
+    streams: new StreamDataPlane({ stores, peers: client, writer: cache }),
     direct: { allows: () => true },
     onFallback: () => undefined,
   });
   t.teardown(async () => {
     await plane.close();
-    await store.close();
+    await cache.close();
     await folder[Symbol.asyncDispose]();
   });
-  const loader = new SegmentLoader({ store, plane, mutes: newMutes(), logger: silentLogger });
+  const loader = new SegmentLoader({ cache, plane, silentPeers: newMutes(), logger: silentLogger });
   const metered = { bytes: 0 };
   const reads = objects.map(({ path, version, sizeBytes }): LoadRequest => ({
     key: { path, version, segmentSizeBytes: 256 * KIB, index: 0 },
@@ -128,7 +128,7 @@ async function startLoader(
   };
   const checkStored = async (): Promise<void> => {
     for (const [number, { key }] of requests.entries()) {
-      const bytes = await loadBytes(store, key);
+      const bytes = await loadBytes(cache, key);
       if (ends[number] === 'filled') t.true(bytes && contents[number]?.equals(bytes), key.path);
       else t.is(bytes, undefined, key.path);
     }

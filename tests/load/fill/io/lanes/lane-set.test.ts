@@ -46,7 +46,7 @@ async function lanesTo(t: ExecutionContext, onRequest: (socket: Socket) => void)
   const set = new LaneSet('store', endpoint, 1, {
     laneMaxCount: 1,
     ...{ files, buffers: new PageBuffers(), bandwidth: new BandwidthBuckets() },
-    ...{ nowMs: () => clock.nowMs, tell: () => undefined, pool },
+    ...{ nowMs: () => clock.nowMs, post: () => undefined, pool },
     pause: { isOn: false, rest: () => Promise.resolve() },
   });
   const reports: LaneReport[] = [];
@@ -59,8 +59,8 @@ async function lanesTo(t: ExecutionContext, onRequest: (socket: Socket) => void)
 }
 
 test('lane set: orders wait while much is unwritten, and go on with the disk', async (t) => {
-  const answer = Buffer.concat([Buffer.from(HEAD), Buffer.alloc(LENGTH)]);
-  const { set, files, reports, run } = await lanesTo(t, (socket) => socket.write(answer));
+  const response = Buffer.concat([Buffer.from(HEAD), Buffer.alloc(LENGTH)]);
+  const { set, files, reports, run } = await lanesTo(t, (socket) => socket.write(response));
   for (let id = 0; id < ORDER_COUNT; id++) run(id);
 
   const heldCount = UNWRITTEN_MAX_BYTES / LENGTH;

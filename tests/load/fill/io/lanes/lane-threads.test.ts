@@ -41,7 +41,7 @@ async function stageOf(
   const server = createServer((socket) => {
     socket.on('data', (bytes) => {
       heads.push(bytes.toString());
-      if (answers(bytes.toString())) answer(socket);
+      if (answers(bytes.toString())) respond(socket);
       else held.push(socket);
     });
     socket.on('error', () => undefined);
@@ -78,7 +78,7 @@ async function stageOf(
   };
 }
 
-function answer(socket: Socket): void {
+function respond(socket: Socket): void {
   socket.write('HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\nx');
 }
 
@@ -108,10 +108,10 @@ test('lane threads: what a reader waits for goes before what was ordered ahead o
   t.is(held.length, 2, 'more lanes for jobs than there may be');
   while (heads.length < 14) {
     const socket = held.shift();
-    if (socket) answer(socket);
+    if (socket) respond(socket);
     else await delay(5);
   }
-  for (const socket of held.splice(0)) answer(socket);
+  for (const socket of held.splice(0)) respond(socket);
   t.deepEqual(new Set(await Promise.all(prefetches)), new Set(['moved']));
 });
 
@@ -124,7 +124,7 @@ test('lane threads: what a reader begins to wait for overtakes what was ordered 
   await waitFor(() => heads.includes('job 3'), { what: 'the urgent one to be asked for' });
   t.deepEqual(heads, ['job 0', 'job 3']);
   const answering = setInterval(() => {
-    for (const socket of held.splice(0)) answer(socket);
+    for (const socket of held.splice(0)) respond(socket);
   }, 5);
   t.deepEqual(new Set(await Promise.all(ends)), new Set(['moved']));
   clearInterval(answering);

@@ -12,7 +12,7 @@ import {
 import {
   bytesOf,
   checksumsOf,
-  openSmallStore,
+  openSmallCache,
   storeBytes,
   temporaryFolder,
 } from '../../../../cache/support/fixtures.ts';
@@ -21,17 +21,17 @@ const SEGMENT_BYTES = 2 * MIB + 64 * KIB;
 
 async function stage(t: ExecutionContext, sizeBytes: number, isDirect: boolean) {
   const folder = await temporaryFolder();
-  const store = await openSmallStore(folder.path, { regionSizeBytes: 8 * MIB, regionCount: 128 });
+  const cache = await openSmallCache(folder.path, { regionSizeBytes: 8 * MIB, regionCount: 128 });
   const { port1, port2 } = new MessageChannel();
   t.teardown(async () => {
     port1.close();
-    await store.close();
+    await cache.close();
     await folder[Symbol.asyncDispose]();
   });
   const peers = { headTimeoutMs: 60_000, stallTimeoutMs: 60_000, socketMaxCount: 1 };
   handleHashes(new PortCalls(port2), peers, () => false);
   const thread = new PortCalls(port1);
-  const options = { thread, store, token: () => undefined, isDirect: () => isDirect };
+  const options = { thread, cache, token: () => undefined, isDirect: () => isDirect };
   const bytes = bytesOf(1, sizeBytes);
   const keyOf = (index: number) => {
     return { path: 'hf://o/n/f', version: 'v', segmentSizeBytes: SEGMENT_BYTES, index };
@@ -39,16 +39,16 @@ async function stage(t: ExecutionContext, sizeBytes: number, isDirect: boolean) 
   const parts: Uint8Array[] = [];
   for (let at = 0; at < sizeBytes; at += SEGMENT_BYTES) {
     parts.push(bytes.subarray(at, at + SEGMENT_BYTES));
-    await storeBytes(store, keyOf(parts.length - 1), parts.at(-1)!);
+    await storeBytes(cache, keyOf(parts.length - 1), parts.at(-1)!);
   }
   const add = (index: number) => {
     const file = { id: 'a', algorithm: 'sha256', fileSizeBytes: sizeBytes, endpoint: '' } as const;
     return hashInThread(options, { ...file, key: keyOf(index) }, true);
   };
-  const reader = (await store.open(keyOf(0)))!;
+  const reader = (await cache.open(keyOf(0)))!;
   const place = reader.place();
   reader.close();
-  return { store, bytes, parts, keyOf, add, place };
+  return { cache, bytes, parts, keyOf, add, place };
 }
 
 for (const isDirect of [true, false]) {
@@ -65,19 +65,19 @@ for (const isDirect of [true, false]) {
 }
 
 test('own hashes: a damaged copy is dropped', async (t) => {
-  const { store, bytes, keyOf, add, place } = await stage(t, SEGMENT_BYTES, true);
+  const { cache, bytes, keyOf, add, place } = await stage(t, SEGMENT_BYTES, true);
   const file = await open(place.path, 'r+');
   await file.write(Uint8Array.of(bytes[MIB]! ^ 1), 0, 1, place.offset + MIB);
   await file.close();
   await t.throwsAsync(add(0), { code: 'segment_corrupt' });
-  t.is(await store.lookup(keyOf(0)), undefined);
-  t.is(store.usage().corruptSegmentCount, 1);
+  t.is(await cache.lookup(keyOf(0)), undefined);
+  t.is(cache.usage().corruptSegmentCount, 1);
   await t.throwsAsync(add(0), { code: 'not_found' });
 });
 
 test('own hashes: a region that cannot be read is a failure of the cache', async (t) => {
-  const { store, keyOf, add, place } = await stage(t, SEGMENT_BYTES, true);
+  const { cache, keyOf, add, place } = await stage(t, SEGMENT_BYTES, true);
   await rm(place.path);
   await t.throwsAsync(add(0), { code: 'cache_io' });
-  t.is(await store.lookup(keyOf(0)), undefined);
+  t.is(await cache.lookup(keyOf(0)), undefined);
 });

@@ -21,7 +21,7 @@ function open() {
       for (const [name, [, says]] of Object.entries(owners)) {
         if (says !== null) watch.hear(peerId(name), says, nowMs);
       }
-      watch.look(run, awaitsStore, nowMs);
+      watch.update(run, awaitsStore, nowMs);
       verdicts.add(watch.ofJob);
     }
     return [...verdicts];

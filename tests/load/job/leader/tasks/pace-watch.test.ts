@@ -7,20 +7,21 @@ const A = peerId('a');
 const B = peerId('b');
 
 /** One more task of 100 bytes. */
-function answer(
+function respond(
   watch: PaceWatch,
   owner: PeerId,
   { nowMs, isIdle = false, isFull = true }: { nowMs: number; isIdle?: boolean; isFull?: boolean },
 ): void {
-  watch.answered(owner, { storedBytes: 100, isIdle, isFull }, nowMs);
+  watch.noteResponse(owner, { storedBytes: 100, isIdle, isFull }, nowMs);
 }
 
 /** `b` answers a task of 100 bytes every 10 ms, `a` has work and answers nothing. */
-function watchWithPeer(answers = 10): PaceWatch {
+function watchWithPeer(responses = 10): PaceWatch {
   const watch = new PaceWatch({ slowAfterMs: 1_000 });
   watch.begin(A, 0);
   watch.begin(B, 0);
-  for (let n = 1; n <= answers; n += 1) answer(watch, B, { nowMs: 10 * n, isIdle: n === answers });
+  for (let n = 1; n <= responses; n += 1)
+    respond(watch, B, { nowMs: 10 * n, isIdle: n === responses });
   return watch;
 }
 
@@ -88,9 +89,9 @@ function watchAtWork(everyMs: number, count: number, busyCount: number): PaceWat
     return { oldestSentMs: nowMs - 2_000, bytes: tasks * 100, count: tasks };
   };
   for (let nowMs = 110; nowMs < 20_000; nowMs += 10) {
-    if (busyCount > 0) answer(watch, B, { nowMs });
+    if (busyCount > 0) respond(watch, B, { nowMs });
     if (nowMs % everyMs !== 0) continue;
-    answer(watch, A, { nowMs });
+    respond(watch, A, { nowMs });
     const loads = new Map([[A, loadOf(count, nowMs)]]);
     if (busyCount > 0) loads.set(B, loadOf(busyCount, nowMs));
     watch.judge(loads, nowMs);
@@ -112,8 +113,8 @@ test('pace: with idle others, an owner with much work is behind; with little, it
 test('pace: answers that come many at a time say as much as one by one', (t) => {
   const watch = watchWithPeer();
   for (let nowMs = 1_000; nowMs <= 20_000; nowMs += 1_000) {
-    for (let n = 0; n < 100; n += 1) answer(watch, B, { nowMs, isIdle: n === 99 });
-    for (let n = 0; n < 50; n += 1) answer(watch, A, { nowMs });
+    for (let n = 0; n < 100; n += 1) respond(watch, B, { nowMs, isIdle: n === 99 });
+    for (let n = 0; n < 50; n += 1) respond(watch, A, { nowMs });
     watch.begin(B, nowMs);
     const load = { oldestSentMs: nowMs - 2_000, bytes: 1_000, count: 10 };
     watch.judge(
@@ -152,7 +153,7 @@ test('pace: what others do with little left to do is not what they can do', (t) 
   const watch = watchWithPeer();
   watch.begin(B, 1_000);
   for (let nowMs = 2_000; nowMs <= 20_000; nowMs += 1_000) {
-    answer(watch, B, { nowMs, isFull: false });
+    respond(watch, B, { nowMs, isFull: false });
     judge(watch, LATE, nowMs);
   }
   t.is(watch.levelOf(A), 'crawling');
@@ -163,10 +164,10 @@ test('pace: who was taken for slow and ends what it has as quickly as others get
   judge(watch, LATE, 1_100);
   judge(watch, LATE, 1_200);
   t.true(watch.isSlow(A));
-  for (let nowMs = 1_210; nowMs <= 1_300; nowMs += 10) answer(watch, A, { nowMs });
+  for (let nowMs = 1_210; nowMs <= 1_300; nowMs += 10) respond(watch, A, { nowMs });
   judge(watch, { ...LATE, oldestSentMs: 1_290 }, 1_310);
   t.true(watch.isSlow(A), 'its slow time counts, too');
-  for (let nowMs = 1_310; nowMs <= 1_800; nowMs += 10) answer(watch, A, { nowMs });
+  for (let nowMs = 1_310; nowMs <= 1_800; nowMs += 10) respond(watch, A, { nowMs });
   judge(watch, { ...LATE, oldestSentMs: 1_790 }, 1_810);
   t.false(watch.isSlow(A));
 });
@@ -176,7 +177,7 @@ test('pace: who goes on as slowly stays slow', (t) => {
   judge(watch, LATE, 1_100);
   judge(watch, LATE, 1_200);
   for (let nowMs = 1_400; nowMs < 30_000; nowMs += 200) {
-    answer(watch, A, { nowMs });
+    respond(watch, A, { nowMs });
     judge(watch, { ...LATE, oldestSentMs: nowMs }, nowMs);
     t.true(watch.isSlow(A), `at ${nowMs} ms`);
   }
@@ -187,7 +188,7 @@ test('pace: no more are slow than keep pace', (t) => {
   const peers = ['a', 'b', 'c', 'd', 'e'].map((name) => peerId(name));
   for (const peer of peers) {
     watch.begin(peer, 0);
-    for (let n = 1; n <= 10; n += 1) answer(watch, peer, { nowMs: 10 * n });
+    for (let n = 1; n <= 10; n += 1) respond(watch, peer, { nowMs: 10 * n });
   }
   const loads = new Map(peers.map((peer) => [peer, { ...LATE, oldestSentMs: 100 }]));
   for (let nowMs = 2_000; nowMs <= 20_000; nowMs += 1_000) watch.judge(loads, nowMs);
@@ -197,7 +198,7 @@ test('pace: no more are slow than keep pace', (t) => {
 test('pace: a group that comes right after another says little about the rate of its owner', (t) => {
   const watch = new PaceWatch({ slowAfterMs: 1_000 });
   const group = (owner: PeerId, nowMs: number): void => {
-    for (let count = 0; count < 128; count++) answer(watch, owner, { nowMs });
+    for (let count = 0; count < 128; count++) respond(watch, owner, { nowMs });
   };
   watch.begin(A, 0);
   watch.begin(B, 0);

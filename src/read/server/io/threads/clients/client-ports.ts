@@ -12,7 +12,7 @@ import { Socket, type AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { DescriptorGate, descriptorOf } from '../../../../../base/limits/descriptors.ts';
 import {
-  sendLastAnswer,
+  sendLastResponse,
   SilentClients,
   SocketProgress,
   type UnreadClient,
@@ -23,7 +23,7 @@ import { ThreadLoads } from '../../../thread-loads.ts';
 import { httpReaderOf, isLink } from '../../handover.ts';
 import { relay, RelayedSocket } from '../../relayed-socket.ts';
 import {
-  tellMainThread as tell,
+  postToMainThread as tell,
   type ClientThreadOptions,
   type HandedConnection,
 } from '../thread-messages.ts';
@@ -307,9 +307,10 @@ function refuseUnread(
   rules: PortRules,
 ): void {
   if (code === 'ECONNRESET') socket.destroy();
-  else if (code === 'ERR_HTTP_REQUEST_TIMEOUT') sendLastAnswer(socket, rules.timedOut);
-  else if (code === 'HPE_INVALID_URL') sendLastAnswer(socket, rules.badTarget);
-  else sendLastAnswer(socket, code === 'HPE_HEADER_OVERFLOW' ? rules.headTooLarge : rules.notHttp);
+  else if (code === 'ERR_HTTP_REQUEST_TIMEOUT') sendLastResponse(socket, rules.timedOut);
+  else if (code === 'HPE_INVALID_URL') sendLastResponse(socket, rules.badTarget);
+  else
+    sendLastResponse(socket, code === 'HPE_HEADER_OVERFLOW' ? rules.headTooLarge : rules.notHttp);
 }
 
 const queuedResponses = new WeakMap<Socket, Set<ServerResponse>>();

@@ -29,7 +29,7 @@ import {
   mainThreadCalls,
   portOf,
   type ClientThreadOptions,
-  tellMainThread as tell,
+  postToMainThread as tell,
   type ToThread,
 } from '../thread-messages.ts';
 import { ClientPorts, type ClientRequest } from './client-ports.ts';

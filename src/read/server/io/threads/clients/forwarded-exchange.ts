@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import type { MessagePort } from 'node:worker_threads';
 import { ChunkSender, GONE } from '../../../../../load/fill/io/store-thread/chunk-port.ts';
 import type { GuestClient, ProducedBody, RequestHead } from '../../../../read-plan.ts';
-import { portOf, tellMainThread as tell, type WholeResponse } from '../thread-messages.ts';
+import { portOf, postToMainThread as tell, type WholeResponse } from '../thread-messages.ts';
 import { BodyWriter, type ClientResponse } from '../http/plain-response.ts';
 import { PieceSender, type ExchangeMessage, type PieceParts } from './piece-sender.ts';
 

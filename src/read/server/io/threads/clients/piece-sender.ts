@@ -6,7 +6,7 @@ import type { ProducedBody, ServedRange } from '../../../../read-plan.ts';
 import type { BodyWriter } from '../http/plain-response.ts';
 import { RangeSender, type SenderParts } from '../sending/range-sender.ts';
 import {
-  tellMainThread as tell,
+  postToMainThread as tell,
   type PieceEnd,
   type SentPiece,
   type ToThread,

@@ -8,7 +8,7 @@ import { createServer, type Socket } from 'node:net';
 import { descriptorOf } from '../../../../../base/limits/descriptors.ts';
 import { errorText } from '../../../../../base/errors.ts';
 import type { Logger } from '../../../../../base/logger.ts';
-import { CHECKSUM_BLOCK_BYTES } from '../../../../../cache/segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES } from '../../../../../cache/segment-cache.ts';
 import { localSockets } from '../../../../../base/net/io/local-socket.ts';
 import {
   type Extent,

@@ -6,7 +6,7 @@ import { RemoteRead, type RemoteReadParts } from './remote-read.ts';
 import { StreamedRead, type ReadEnds, type StreamedReadParts } from './streamed-read.ts';
 
 /** Time between two checks for peers that take too long. */
-const LOOK_MS = 50;
+const CHECK_INTERVAL_MS = 50;
 /** While clients have not taken so many bytes of listings, further ones are left to the main thread. */
 const LISTED_MAX_BYTES = 16 * 1024 * 1024;
 
@@ -20,7 +20,7 @@ export class PlanRunner {
    * copy keeps those before it from being collected with the young objects.
    */
   readonly #asking: RemoteRead[] = [];
-  #looking: NodeJS.Timeout | undefined;
+  #checkTimer: NodeJS.Timeout | undefined;
 
   constructor(parts: StreamedReadParts & RemoteReadParts, onOver: () => void) {
     this.#parts = parts;
@@ -117,12 +117,12 @@ export class PlanRunner {
 
   /** While any peer is waited for: a timer for each request would cost more than the request. */
   #watch(): void {
-    this.#looking ??= setInterval(() => {
+    this.#checkTimer ??= setInterval(() => {
       const nowMs = this.#parts.nowMs();
       for (const exchange of [...this.#asking]) exchange.check(nowMs);
       if (this.#asking.length > 0) return;
-      clearInterval(this.#looking);
-      this.#looking = undefined;
-    }, LOOK_MS);
+      clearInterval(this.#checkTimer);
+      this.#checkTimer = undefined;
+    }, CHECK_INTERVAL_MS);
   }
 }

@@ -15,7 +15,7 @@ import type {
 } from '../../../../read-plan.ts';
 import { RangeSender } from '../sending/range-sender.ts';
 import { BodyWriter, writeHead, type ClientResponse } from '../http/plain-response.ts';
-import { tellMainThread as tell } from '../thread-messages.ts';
+import { postToMainThread as tell } from '../thread-messages.ts';
 import { PieceSender, type PieceParts } from './piece-sender.ts';
 
 export interface StreamedReadParts extends PieceParts {

@@ -5,7 +5,7 @@
  * alone, and the main thread deals with the damage.
  */
 import { FRAME_HEAD_BYTES, writeFrameHead } from '../../../../../base/http/frames.ts';
-import type { HeldSegment } from '../../../../../cache/segment-store.ts';
+import type { HeldSegment } from '../../../../../cache/segment-cache.ts';
 import { crc32cOf } from '../../../../../cache/io/checksums/folding-memory.ts';
 import { HEAD_ROOM_BYTES } from '../sending/send-buffers.ts';
 import { type SendEnd, Sender, type SenderParts, type SendOutlet } from '../sending/sender.ts';

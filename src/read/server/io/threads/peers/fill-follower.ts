@@ -5,7 +5,7 @@
  *
  * Invariant: no checksum of the segment leaves before the main thread has confirmed it.
  */
-import { CHECKSUM_BLOCK_BYTES } from '../../../../../cache/segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES } from '../../../../../cache/segment-cache.ts';
 import type { Following } from '../../../../../load/fill/fill-trail.ts';
 import { PIECE_BLOCKS, TrailMemory } from '../../../../../load/fill/trail-memory.ts';
 import {

@@ -6,7 +6,7 @@
  */
 import { timingSafeEqual } from 'node:crypto';
 import { resolveRange } from '../../../../../base/http/byte-range.ts';
-import type { HeldSegment, SegmentKey } from '../../../../../cache/segment-store.ts';
+import type { HeldSegment, SegmentKey } from '../../../../../cache/segment-cache.ts';
 import {
   BATCHED_MAX_BYTES,
   parseBatchRequest,

@@ -4,7 +4,7 @@
  */
 import type { Socket } from 'node:net';
 import { RingloadError, toWireError } from '../../../../../base/errors.ts';
-import { sendLastAnswer } from '../../../../../base/http/closing.ts';
+import { sendLastResponse } from '../../../../../base/http/closing.ts';
 import { isBatchRequest } from '../../../../../load/fill/peers/batch-request.ts';
 import { isFileRequest } from '../../../../../load/fill/peers/file-request.ts';
 import {
@@ -28,7 +28,7 @@ export interface PeerExchangeParts extends FollowerParts {
   readonly writeStallMs: number;
   readonly own: OwnSegments;
   readonly newId: () => number;
-  readonly tell: (message: FromThread) => void;
+  readonly post: (message: FromThread) => void;
   /** The exchanges that the main thread knows of, by their ids. */
   readonly asking: Map<number, PeerExchange>;
 }
@@ -67,7 +67,7 @@ export function refuseConnection(socket: Socket, error: RingloadError): void {
   const fields = `content-type: application/json\r\ncontent-length: ${Buffer.byteLength(body)}`;
   const text = `${statusLine(error.httpStatus)}${fields}\r\nconnection: close\r\n\r\n${body}`;
   const refuse = (): void => {
-    sendLastAnswer(socket, text);
+    sendLastResponse(socket, text);
   };
   socket.on('error', () => undefined).on('data', refuse);
   refuse();
@@ -118,12 +118,12 @@ export class PeerExchange {
 
   /** A fill may take as long as it has to: the main thread has its deadlines. */
   #ask(): void {
-    const { asking, newId, tell } = this.#parts;
+    const { asking, newId, post } = this.#parts;
     const { target, authorization } = this.#request;
     this.#id = newId();
     asking.set(this.#id, this);
     const headers = ['authorization', authorization];
-    tell({ kind: 'request', id: this.#id, method: 'GET', target, headers, hasBody: false });
+    post({ kind: 'request', id: this.#id, method: 'GET', target, headers, hasBody: false });
   }
 
   /** Leaves damage and errors to the main thread, which drops the copy. */
@@ -138,7 +138,7 @@ export class PeerExchange {
       if (kind === 'sent') {
         own.onSent();
       } else if (this.#response.headersSent) {
-        if (kind === 'damaged' && own.key) this.#parts.tell({ kind: 'corrupt', key: own.key });
+        if (kind === 'damaged' && own.key) this.#parts.post({ kind: 'corrupt', key: own.key });
         this.#response.destroy();
       } else {
         this.#release = undefined;
@@ -174,7 +174,7 @@ export class PeerExchange {
   #serve(id: number, range: ServedRange, headers: readonly string[]): void {
     this.#sendRange(range, headers, (end) => {
       if (end.kind === 'sent') return;
-      this.#parts.tell({ kind: 'ended', id, end: { sentBytes: 0, fault: end } });
+      this.#parts.post({ kind: 'ended', id, end: { sentBytes: 0, fault: end } });
       if (this.#response.headersSent) this.#response.destroy();
     });
   }
@@ -183,7 +183,7 @@ export class PeerExchange {
     const turns = this.#parts.turns.copies;
     const writer = this.#writerOf(fill.lengthBytes - fill.from + TAIL_BYTES, headers);
     const follower = new FillFollower(writer, { fill, turns }, this.#parts, ({ kind }) => {
-      if (kind === 'sent') this.#parts.tell({ kind: 'followed', ...follower.counts });
+      if (kind === 'sent') this.#parts.post({ kind: 'followed', ...follower.counts });
       else this.#response.destroy();
     });
     this.#sender = follower;
@@ -234,6 +234,6 @@ export class PeerExchange {
     this.#release?.();
     if (this.#id === undefined) return;
     this.#parts.asking.delete(this.#id);
-    this.#parts.tell({ kind: 'over', id: this.#id });
+    this.#parts.post({ kind: 'over', id: this.#id });
   }
 }

@@ -16,7 +16,7 @@ import { SendBuffers } from '../sending/send-buffers.ts';
 import { PlainConnection } from '../http/plain-connection.ts';
 import { PeerExchange, peerRequestOf, refuseConnection } from './peer-exchange.ts';
 import {
-  tellMainThread as tell,
+  postToMainThread as tell,
   type PeerThreadOptions,
   type ToThread,
 } from '../thread-messages.ts';
@@ -53,7 +53,7 @@ export function servePeers(
     followStallMs: options.followStallMs,
     nowMs,
     newId: () => ++lastId,
-    tell,
+    post: tell,
     asking,
   };
 

@@ -11,7 +11,7 @@
  * they are asked for with. So this memory need not be told when a segment leaves its place.
  */
 import { hashOfText } from '../../../../../base/collections/change-marks.ts';
-import { CHECKSUM_BLOCK_BYTES } from '../../../../../cache/segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES } from '../../../../../cache/segment-cache.ts';
 import { HotFigures, type HotMemory } from '../../../hot-memory.ts';
 import type { ServedRange } from '../../../../read-plan.ts';
 import { kernel } from '../../kernel.ts';
@@ -26,7 +26,7 @@ const PAGE_BYTES = 4096;
 /** What a chunk costs besides its bytes, roughly. */
 const CHUNK_COST_BYTES = 1024;
 /** Chunks that are looked at to make room for one: more would let a reader wait. */
-const LOOK_MAX_COUNT = 64;
+const SCAN_MAX_COUNT = 64;
 /**
  * One of so many repeated reads brings its blocks into the memory. That costs as much as several hits
  * save, so it pays only for blocks that are read often, and those come in soon. Epochs over a large data
@@ -221,7 +221,7 @@ export class HotBlocks {
     const maxBytes =
       this.#maxBytes() - Math.ceil(byteCount / PAGE_BYTES) * PAGE_BYTES - CHUNK_COST_BYTES;
     for (let looks = 0; this.#usedBytes > maxBytes; looks++) {
-      if (looks === LOOK_MAX_COUNT || this.#chunks.length === 0) return undefined;
+      if (looks === SCAN_MAX_COUNT || this.#chunks.length === 0) return undefined;
       if (this.#hand >= this.#chunks.length) this.#hand = 0;
       const chunk = this.#chunks[this.#hand] as Chunk;
       if (chunk.wasUsed || chunk.pinCount > 0) {

@@ -11,7 +11,7 @@
  * closed with its last slot.
  */
 import { closeSync, fstatSync, readSync, writeSync } from 'node:fs';
-import { CHECKSUM_BLOCK_BYTES } from '../../../../../cache/segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES } from '../../../../../cache/segment-cache.ts';
 import type { HotFigures } from '../../../hot-memory.ts';
 import type { Kernel } from '../../kernel.ts';
 

@@ -1,5 +1,5 @@
 /** Sends one range of a stored segment: from the memory of checked blocks, or from its region file. */
-import { CHECKSUM_BLOCK_BYTES } from '../../../../../cache/segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES } from '../../../../../cache/segment-cache.ts';
 import type { ServedRange } from '../../../../read-plan.ts';
 import { SEND_MAX_BYTES } from './send-buffers.ts';
 import { type SendEnd, Sender, type SenderParts, type SendOutlet, soundBytes } from './sender.ts';

@@ -2,7 +2,7 @@
  * Buffers that ranges are read into and sent from, used again and again. Each has room for the head
  * of a response in front of the blocks, so that head and first bytes are sent in one piece.
  */
-import { CHECKSUM_BLOCK_BYTES } from '../../../../../cache/segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES } from '../../../../../cache/segment-cache.ts';
 
 export const HEAD_ROOM_BYTES = 512;
 /** What stays in the processor's cache between reading, checking and sending. */

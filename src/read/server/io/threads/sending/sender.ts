@@ -13,7 +13,7 @@
  * Invariant: no byte leaves before the checksum of its block was compared.
  */
 import type { ReadBudget } from '../../../../../cache/read-budget.ts';
-import { CHECKSUM_BLOCK_BYTES } from '../../../../../cache/segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES } from '../../../../../cache/segment-cache.ts';
 import { crc32cOf } from '../../../../../cache/io/checksums/folding-memory.ts';
 import type { HotBlocks, HotPiece } from './hot-blocks.ts';
 import { FileBytes } from './memory-file.ts';

@@ -37,7 +37,7 @@ export class SourceFiles {
   readonly #around: ReadAround;
   readonly #kernel: () => Kernel | undefined;
   /** Files whose file system cannot tell what the page cache has. */
-  readonly #untold = new WeakSet<OpenFile>();
+  readonly #unreported = new WeakSet<OpenFile>();
   #aheadCount = 0;
   /** What lies around an object is read into it, and never looked at. */
   #unused: Buffer | undefined;
@@ -127,12 +127,12 @@ export class SourceFiles {
 
   /** How many bytes the page cache had; undefined: the system does not tell. */
   #readCached(file: OpenFile, target: Buffer, position: number): number | undefined {
-    if (file.fd === undefined || this.#untold.has(file)) return undefined;
+    if (file.fd === undefined || this.#unreported.has(file)) return undefined;
     const count = this.#kernel()?.readCached(file.fd, target, position);
     if (count === undefined || count >= 0) return count;
     // The read in the pool meets every other error again, and reports it.
     if (count !== -system.errno.EOPNOTSUPP) return 0;
-    this.#untold.add(file);
+    this.#unreported.add(file);
     return undefined;
   }
 

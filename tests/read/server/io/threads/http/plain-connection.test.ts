@@ -17,7 +17,7 @@ import { seedOf } from '../../../../../support/seed.ts';
 import { clientThread } from '../../../../../support/threads.ts';
 
 /** The same from both servers: what was understood, in a header and in the body. */
-function answerTo(method: string, target: string, bodyBytes: number) {
+function responseTo(method: string, target: string, bodyBytes: number) {
   const text = `<${method} ${target} ${bodyBytes}>`;
   return {
     text,
@@ -30,7 +30,7 @@ function answerAll(seen: string[] = []): ClientServerOptions['respond'] {
   return async ({ method, target, body }): Promise<ThreadResponse> => {
     let bodyBytes = 0;
     for await (const piece of body ?? []) bodyBytes += piece.length;
-    const { text, headers } = answerTo(method, target, bodyBytes);
+    const { text, headers } = responseTo(method, target, bodyBytes);
     seen.push(text);
     return { status: 200, headers, ...(method !== 'HEAD' && { body: Buffer.from(text) }) };
   };
@@ -64,7 +64,7 @@ async function startNode(t: ExecutionContext, seen: string[]): Promise<number> {
     let bodyBytes = 0;
     request.on('data', (bytes: Buffer) => (bodyBytes += bytes.length));
     request.on('end', () => {
-      const { text, headers } = answerTo(request.method ?? '', request.url ?? '', bodyBytes);
+      const { text, headers } = responseTo(request.method ?? '', request.url ?? '', bodyBytes);
       seen.push(text);
       response.writeHead(200, headers.flat());
       response.end(text);
@@ -107,7 +107,7 @@ function gist(received: string): string[] {
   const heads = received.matchAll(
     /HTTP\/1\.1 (\d+)[^\r]*\r\n(?:[^\r]+\r\n)*?(?:X-Answer: ([^\r]*)\r\n)?(?:[^\r]+\r\n)*\r\n/g,
   );
-  return [...heads].map(([, status = '', answer = '']) => `${status} ${answer}`);
+  return [...heads].map(([, status = '', response = '']) => `${status} ${response}`);
 }
 
 /** After these a connection goes on. */
@@ -191,7 +191,7 @@ for (const [place, before] of [
     await converse(port, [Buffer.from(REQUESTS[0] ?? '')], (received) => received !== '');
     leave();
     await waitFor(() => seen.length > 0, { what: 'the body to be read' });
-    t.deepEqual(seen, [answerTo('PUT', '/d', 5).text]);
+    t.deepEqual(seen, [responseTo('PUT', '/d', 5).text]);
   });
 }
 

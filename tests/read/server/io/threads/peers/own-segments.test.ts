@@ -2,7 +2,7 @@
 import { open } from 'node:fs/promises';
 import test, { type ExecutionContext } from 'ava';
 import { silentLogger } from '../../../../../../src/base/logger.ts';
-import type { FileSegmentStore } from '../../../../../../src/cache/io/file-segment-store.ts';
+import type { FileSegmentCache } from '../../../../../../src/cache/io/file-segment-cache.ts';
 import { decodeRecord } from '../../../../../../src/cache/index/record-text.ts';
 import { SharedRecords } from '../../../../../../src/cache/index/shared-records.ts';
 import {
@@ -15,7 +15,7 @@ import { startSegmentServer } from '../../../../../../src/read/server/io/segment
 import {
   bytesOf,
   keyOf,
-  openSmallStore,
+  openSmallCache,
   storeBytes,
   temporaryFolder,
 } from '../../../../../cache/support/fixtures.ts';
@@ -34,7 +34,7 @@ const RECORD = {
 
 interface Stage {
   readonly port: number;
-  readonly store: FileSegmentStore;
+  readonly cache: FileSegmentCache;
   readonly records: SharedRecords;
   readonly bytes: Buffer;
   /** Requests that the main thread was asked about. */
@@ -45,19 +45,19 @@ interface Stage {
 async function start(t: ExecutionContext): Promise<Stage> {
   const folder = await temporaryFolder();
   const size = { regionSizeBytes: 1024 * 1024, regionCount: 16 };
-  const store = await openSmallStore(folder.path, size);
+  const cache = await openSmallCache(folder.path, size);
   const records = new SharedRecords();
   records.forgetAll('view');
   const bytes = Buffer.from(bytesOf(1, LENGTH));
-  await storeBytes(store, KEY, bytes);
+  await storeBytes(cache, KEY, bytes);
   records.put(RECORD);
-  const stage = { port: 0, store, records, bytes, askedCount: 0, readCount: 0 };
+  const stage = { port: 0, cache, records, bytes, askedCount: 0, readCount: 0 };
   const server = await startSegmentServer({
     ...{ host: '127.0.0.1', port: 0, token: () => TOKEN, logger: silentLogger },
-    thread: cacheThread('data', { store, shared: records }),
+    thread: cacheThread('data', { cache, shared: records }),
     open: async ({ key }) => {
       stage.askedCount++;
-      return (await store.open(key))?.placed;
+      return (await cache.open(key))?.placed;
     },
     onReads: ({ length }) => {
       stage.readCount += length;
@@ -68,7 +68,7 @@ async function start(t: ExecutionContext): Promise<Stage> {
   });
   t.teardown(async () => {
     await server.close();
-    await store.close();
+    await cache.close();
     await folder[Symbol.asyncDispose]();
   });
   return Object.assign(stage, { port: server.port });
@@ -80,9 +80,9 @@ async function get(
   token = TOKEN,
 ): Promise<{ status: number; body: Buffer; record: string | null }> {
   const headers = { authorization: `Bearer ${token}` };
-  const answer = await fetch(`http://127.0.0.1:${port}${target}`, { headers });
-  const record = answer.headers.get(RECORD_HEADER);
-  return { status: answer.status, body: Buffer.from(await answer.arrayBuffer()), record };
+  const response = await fetch(`http://127.0.0.1:${port}${target}`, { headers });
+  const record = response.headers.get(RECORD_HEADER);
+  return { status: response.status, body: Buffer.from(await response.arrayBuffer()), record };
 }
 
 const segment = (offset: number, length: number): string =>
@@ -114,7 +114,7 @@ test('own segments: any range of what is resident, and nothing that was dropped'
   }
   t.is(stage.askedCount, 1);
   t.is((await get(stage, segment(LENGTH - 1, 2))).status, 416);
-  await stage.store.drop(KEY);
+  await stage.cache.drop(KEY);
   const { askedCount } = stage;
   t.is((await get(stage, segment(0, 1))).status, 404);
   t.is(stage.askedCount, askedCount + 1);
@@ -165,7 +165,7 @@ test('own segments: who presents another token gets nothing', async (t) => {
 
 test('own segments: a damaged block is never given, and the main thread drops the copy', async (t) => {
   const stage = await startAccepted(t);
-  const reader = await stage.store.open(KEY);
+  const reader = await stage.cache.open(KEY);
   const { path = '', offset = 0 } = reader?.placed.place() ?? {};
   reader?.close();
   const region = await open(path, 'r+');
@@ -173,14 +173,14 @@ test('own segments: a damaged block is never given, and the main thread drops th
   await region.close();
   t.is((await get(stage, file(stage))).status, 404);
   t.is((await get(stage, segment(BLOCK + 100, 10))).status, 500);
-  t.is(await stage.store.lookup(KEY), undefined);
+  t.is(await stage.cache.lookup(KEY), undefined);
 });
 
 test('own segments: damage behind the first piece cuts the connection, and the copy is dropped', async (t) => {
   const stage = await startAccepted(t);
   const key = { ...KEY, path: 's3://bucket/long', segmentSizeBytes: 1024 * 1024 };
-  await storeBytes(stage.store, key, bytesOf(2, 12 * BLOCK));
-  const reader = await stage.store.open(key);
+  await storeBytes(stage.cache, key, bytesOf(2, 12 * BLOCK));
+  const reader = await stage.cache.open(key);
   const { path = '', offset = 0 } = reader?.placed.place() ?? {};
   reader?.close();
   const region = await open(path, 'r+');
@@ -188,7 +188,7 @@ test('own segments: damage behind the first piece cuts the connection, and the c
   await region.close();
   const target = formatSegmentRequest({ key, offset: 0, length: 12 * BLOCK });
   await t.throwsAsync(get(stage, target), { any: true });
-  await waitFor(async () => (await stage.store.lookup(key)) === undefined, {
+  await waitFor(async () => (await stage.cache.lookup(key)) === undefined, {
     what: 'the copy to be dropped',
   });
 });

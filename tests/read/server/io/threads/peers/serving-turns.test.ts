@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { crc32c } from '@node-rs/crc32';
 import test, { type ExecutionContext } from 'ava';
 import { ReadBudget } from '../../../../../../src/cache/read-budget.ts';
-import { CHECKSUM_BLOCK_BYTES } from '../../../../../../src/cache/segment-store.ts';
+import { CHECKSUM_BLOCK_BYTES } from '../../../../../../src/cache/segment-cache.ts';
 import { copyFromPeer } from '../../../../../../src/load/fill/io/lanes/peer-copy.ts';
 import { PlainConnection } from '../../../../../../src/read/server/io/threads/http/plain-connection.ts';
 import { readPlainRequest } from '../../../../../../src/read/server/io/threads/http/plain-request.ts';
@@ -175,7 +175,7 @@ async function stageOf(t: ExecutionContext) {
       followStallMs: 60_000,
       nowMs: () => performance.now(),
       newId: () => ++askedCount,
-      tell: (message) => {
+      post: (message) => {
         if (message.kind === 'request')
           asking
             .get(message.id)

@@ -27,8 +27,8 @@ import {
   type ResidentSegment,
   type SegmentCheck,
   type SegmentKey,
-  type SegmentStore,
-} from '../segment-store.ts';
+  type SegmentCache,
+} from '../segment-cache.ts';
 import {
   type ChangeSignal,
   capacityOf,
@@ -41,8 +41,8 @@ import {
   placeOf,
   recordName,
   residentOf,
-  type StoreParts,
-} from './store-parts.ts';
+  type CacheParts,
+} from './cache-parts.ts';
 import type { FilePool } from '../../base/limits/file-pool.ts';
 import { cacheIoError, type DiskFile } from './regions/disk.ts';
 import {
@@ -57,11 +57,11 @@ import type { AppliedRetention } from './applied-retention.ts';
 import type { CacheDirectory } from './regions/cache-directory.ts';
 import { moveSegment } from './regions/move-segment.ts';
 import type { SegmentPlan } from '../plan/cache-plan.ts';
-import { StoreRoom } from './store-room.ts';
-import { StorePlan } from './store-plan.ts';
+import { FileCacheRoom } from './file-cache-room.ts';
+import { FileCachePlan } from './file-cache-plan.ts';
 
 interface Wiring {
-  readonly parts: StoreParts;
+  readonly parts: CacheParts;
   readonly retention: AppliedRetention;
   readonly policy: ReadPolicy;
   readonly pool: FilePool<DiskFile>;
@@ -72,9 +72,9 @@ interface Wiring {
   readonly hashKey: HashKey;
 }
 
-export class FileSegmentStore implements SegmentStore {
+export class FileSegmentCache implements SegmentCache {
   readonly #wiring: Wiring;
-  readonly #parts: StoreParts;
+  readonly #parts: CacheParts;
   readonly #places: PlaceFinder<CacheDirectory>;
   readonly #reservations = new Map<Extent, FileReservation>();
   readonly #reserver: Reserver;
@@ -87,7 +87,7 @@ export class FileSegmentStore implements SegmentStore {
     this.#parts = wiring.parts;
     const openedMs = wiring.clock.nowMs();
     this.#reserver = {
-      store: wiring.parts,
+      cache: wiring.parts,
       // The age of a segment that was found at the start is not known. It counts from the start.
       stamp: () => Math.floor((wiring.clock.nowMs() - openedMs) / 1000),
       onEnd: (extent, segment) => {
@@ -98,7 +98,7 @@ export class FileSegmentStore implements SegmentStore {
     };
     this.#places = new PlaceFinder({
       ...wiring,
-      moveSegment: (move) => moveSegment({ ...move, store: wiring.parts }),
+      moveSegment: (move) => moveSegment({ ...move, cache: wiring.parts }),
       checkOpen: () => {
         this.#checkOpen();
       },
@@ -271,7 +271,7 @@ export class FileSegmentStore implements SegmentStore {
    */
   plan(): SegmentPlan {
     this.#wiring.policy.findIdle();
-    return new StorePlan({
+    return new FileCachePlan({
       parts: this.#parts,
       rules: this.#wiring.retention.rules,
       find: async (key) => this.#find(key) || (await this.#findLater(key)),
@@ -279,8 +279,8 @@ export class FileSegmentStore implements SegmentStore {
   }
 
   /** The room for a load, by the rules that hold now. */
-  room(): StoreRoom {
-    return new StoreRoom(this.#parts, this.#wiring.retention.rules, (key) => this.free(key));
+  room(): FileCacheRoom {
+    return new FileCacheRoom(this.#parts, this.#wiring.retention.rules, (key) => this.free(key));
   }
 
   async open(key: SegmentKey): Promise<FileSegmentReader | undefined> {
@@ -292,7 +292,7 @@ export class FileSegmentStore implements SegmentStore {
     const { hash, location } = opened.copy;
     const { table } = this.#parts;
     this.#wiring.policy.setTime();
-    if (table.findAt(hash, location.slot, location.recordOffset) === id) table.touch(id);
+    if (table.findAt(hash, location.slot, location.indexOffset) === id) table.touch(id);
     return opened;
   }
 
@@ -332,7 +332,7 @@ export class FileSegmentStore implements SegmentStore {
     if (id === NO_ENTRY) return { state: 'missing' };
     const { region, location } = copyOf(this.#parts, id);
     // A record from memory would hide that its bytes on the disk are damaged.
-    this.#parts.records.delete(recordName(region, location.recordOffset));
+    this.#parts.records.delete(recordName(region, location.indexOffset));
     try {
       const opened = await openSegment(this.#parts, id, key, true);
       return typeof opened === 'string' ? { state: opened } : await opened.check();
@@ -352,7 +352,7 @@ export class FileSegmentStore implements SegmentStore {
     this.#parts.table.kill(id);
     this.#wiring.changes.notify();
     try {
-      await recordDrop(this.#parts, copy, copy.location.recordOffset);
+      await recordDrop(this.#parts, copy, copy.location.indexOffset);
     } catch {
       // The directory has counted the error. The segment is dropped in memory, but a restart may
       // bring it back.
@@ -378,7 +378,7 @@ export class FileSegmentStore implements SegmentStore {
     table.lease(id, job);
     if (table.loadedByOf(id) !== job && !this.#isClosed) {
       const { directory, region } = placeOf(this.#parts, table.index.slotOf(id));
-      leaseRecords.add({ directory, region, recordOffset: table.index.recordOffsetOf(id), job });
+      leaseRecords.add({ directory, region, indexOffset: table.index.indexOffsetOf(id), job });
     }
     return true;
   }

@@ -1,14 +1,14 @@
 /**
- * Checks the addresses at which a cluster may be, again and again, and describes what is missing.
+ * Probes the addresses at which a cluster may be, again and again, and describes what is missing.
  */
 import { backoff, sleep, type Clock } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { jitter, type Random } from '../../../base/random.ts';
 import { refusalOf, REFUSALS } from '../../refusal.ts';
 import type { PeerCalls } from '../peer-calls.ts';
-import { emptyPeers, type Proposal, type Sight, type Outlook } from './founding.ts';
+import { emptyPeers, type Proposal, type ProbeResult, type FoundingView } from './founding.ts';
 
-export interface LookoutOptions {
+export interface ProberOptions {
   readonly calls: PeerCalls;
   /** `host:port` of this peer. */
   readonly ownAddress: string;
@@ -16,35 +16,35 @@ export interface LookoutOptions {
   readonly random: Random;
   /** What the other peers are asked to agree to. */
   readonly proposal: () => Proposal | null;
-  /** Called after each look. */
-  readonly onLook: () => void;
+  /** Called after each probe. */
+  readonly onProbe: () => void;
 }
 
-const LOOK_EVERY_MS = 250;
-/** After {@link QUICK_LOOKS} looks at an address. */
-const LOOK_LATER_EVERY_MS = 1000;
-const QUICK_LOOKS = 40;
-/** Once a member is found, looks only serve to find another one in case it fails. */
-const LOOK_BESIDE_MEMBER_MAX_MS = 15_000;
+const PROBE_INTERVAL_MS = 250;
+/** After {@link QUICK_PROBE_COUNT} probes of an address. */
+const LATER_PROBE_INTERVAL_MS = 1000;
+const QUICK_PROBE_COUNT = 40;
+/** Once a member is found, probes only serve to find another one in case it fails. */
+const PROBE_BESIDE_MEMBER_MAX_MS = 15_000;
 const ADDRESS_MAX_COUNT = 200;
 
-export class Lookout {
-  readonly #options: LookoutOptions;
+export class Prober {
+  readonly #options: ProberOptions;
   readonly #watched = new Set<string>();
-  readonly #sights = new Map<string, Sight>();
+  readonly #probeResults = new Map<string, ProbeResult>();
   readonly #over = new AbortController();
 
-  constructor(options: LookoutOptions) {
+  constructor(options: ProberOptions) {
     this.#options = options;
   }
 
   /** By address. */
-  get sights(): ReadonlyMap<string, Sight> {
-    return this.#sights;
+  get probeResults(): ReadonlyMap<string, ProbeResult> {
+    return this.#probeResults;
   }
 
   get hasSeenAll(): boolean {
-    return this.#sights.size === this.#watched.size;
+    return this.#probeResults.size === this.#watched.size;
   }
 
   close(): void {
@@ -54,39 +54,43 @@ export class Lookout {
   watch(address: string): void {
     if (this.#watched.has(address) || this.#watched.size >= ADDRESS_MAX_COUNT) return;
     this.#watched.add(address);
-    void this.#lookAgain(address).catch(() => undefined);
+    void this.#keepProbing(address).catch(() => undefined);
   }
 
-  async #lookAgain(address: string): Promise<never> {
+  async #keepProbing(address: string): Promise<never> {
     const { clock, random } = this.#options;
     let besideMemberCount = 0;
     for (let count = 1; ; count += 1) {
-      this.#sights.set(address, await this.#look(address));
-      this.#options.onLook();
-      let delayMs = count < QUICK_LOOKS ? LOOK_EVERY_MS : LOOK_LATER_EVERY_MS;
-      if ([...this.#sights.values()].some(({ kind }) => kind === 'member')) {
-        const slowMs = backoff(++besideMemberCount, LOOK_LATER_EVERY_MS, LOOK_BESIDE_MEMBER_MAX_MS);
+      this.#probeResults.set(address, await this.#probe(address));
+      this.#options.onProbe();
+      let delayMs = count < QUICK_PROBE_COUNT ? PROBE_INTERVAL_MS : LATER_PROBE_INTERVAL_MS;
+      if ([...this.#probeResults.values()].some(({ kind }) => kind === 'member')) {
+        const slowMs = backoff(
+          ++besideMemberCount,
+          LATER_PROBE_INTERVAL_MS,
+          PROBE_BESIDE_MEMBER_MAX_MS,
+        );
         delayMs = jitter(random, slowMs);
       }
       await sleep(clock, delayMs, this.#over.signal);
     }
   }
 
-  async #look(address: string): Promise<Sight> {
+  async #probe(address: string): Promise<ProbeResult> {
     const { calls, ownAddress, proposal } = this.#options;
-    // Why not only by its answer: a host may be unable to connect to its own public address.
+    // Why not only by its response: a host may be unable to connect to its own public address.
     if (address === ownAddress) return { kind: 'self' };
     try {
       const reply = await calls.meet.askAt(address, proposal());
       if (reply.isMember) return { kind: 'member' };
       return { kind: 'empty', id: reply.id, agreed: reply.agreed ?? undefined };
     } catch (thrown) {
-      return sightOf(toRingloadError(thrown));
+      return probeResultOf(toRingloadError(thrown));
     }
   }
 }
 
-function sightOf(error: RingloadError): Sight {
+function probeResultOf(error: RingloadError): ProbeResult {
   const refusal = refusalOf(error);
   if (refusal === 'own_id') return { kind: 'self' };
   // A member of an older version does not know the question.
@@ -112,13 +116,13 @@ export interface WaitFacts {
 
 /** Says in one sentence why a peer without a cluster still waits. Pure. */
 export function describeWait(
-  outlook: Outlook,
-  sights: ReadonlyMap<string, Sight>,
+  view: FoundingView,
+  probeResults: ReadonlyMap<string, ProbeResult>,
   { notAdmitted, ownAddress }: WaitFacts,
 ): string {
-  const { self, agreed, expect } = outlook;
-  const kinds = [...sights.values()].map(({ kind }) => kind);
-  const missing = describeMissing(sights);
+  const { self, agreed, expect } = view;
+  const kinds = [...probeResults.values()].map(({ kind }) => kind);
+  const missing = describeMissing(probeResults);
   if (kinds.includes('member')) return `not admitted yet by ${notAdmitted ?? 'the cluster'}`;
   if (agreed && agreed.founder !== self) {
     return `peer ${agreed.founder} is to found the cluster and has not done so yet${missing}. If that peer is lost for good, delete the data directories of all peers that wait for it`;
@@ -127,13 +131,15 @@ export function describeWait(
   if (!kinds.includes('self')) {
     return `peer.join does not name this peer, ${ownAddress}, so it founds no cluster and waits for one${missing}`;
   }
-  const count = emptyPeers(outlook).length;
+  const count = emptyPeers(view).length;
   return `a new cluster needs ${String(expect)} new peers, ${String(count)} are here${missing}`;
 }
 
-function describeMissing(sights: ReadonlyMap<string, Sight>): string {
-  const addressesOf = (wanted: Sight['kind']): string =>
-    [...sights].flatMap(([address, { kind }]) => (kind === wanted ? [address] : [])).join(', ');
+function describeMissing(probeResults: ReadonlyMap<string, ProbeResult>): string {
+  const addressesOf = (wanted: ProbeResult['kind']): string =>
+    [...probeResults]
+      .flatMap(([address, { kind }]) => (kind === wanted ? [address] : []))
+      .join(', ');
   const groups = [
     ['no answer from', addressesOf('silent')],
     ['refused by', addressesOf('refused')],

@@ -23,8 +23,8 @@ import {
   type SegmentChecksums,
   type SegmentKey,
   type SegmentReader,
-  type SegmentStore,
-} from '../../../src/cache/segment-store.ts';
+  type SegmentCache,
+} from '../../../src/cache/segment-cache.ts';
 import { addDigests, formatDigest, segmentDigest } from '../../../src/cache/digest.ts';
 import { checkKey } from '../../../src/cache/index/key-hash.ts';
 import { spaceOf } from '../../../src/cache/regions/layout.ts';
@@ -34,14 +34,14 @@ import { type Retention } from '../../../src/cache/index/retention.ts';
 
 const READ_CHUNK_BYTES = 1024 * 1024;
 
-export interface MemorySegmentStoreOptions {
+export interface MemorySegmentCacheOptions {
   readonly capacityBytes: number;
   /** Monotonic time for rules with a duration. Default: the time does not pass. */
   readonly nowMs?: () => number;
   readonly crc32c: Crc32c;
 }
 
-export class MemorySegmentStore implements SegmentStore {
+export class MemorySegmentCache implements SegmentCache {
   readonly #crc32c: Crc32c;
   readonly #contents: MemoryContents;
   readonly #eviction: MemoryEviction;
@@ -49,7 +49,7 @@ export class MemorySegmentStore implements SegmentStore {
   #corruptCount = 0;
   #isClosed = false;
 
-  constructor(options: MemorySegmentStoreOptions) {
+  constructor(options: MemorySegmentCacheOptions) {
     this.#crc32c = options.crc32c;
     this.#contents = new MemoryContents(options.capacityBytes);
     this.#eviction = new MemoryEviction(this.#contents, options.nowMs ?? (() => 0));

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { checked } from '../../src/client/answers.ts';
+import { checked } from '../../src/client/responses.ts';
 import { cluster } from '../../src/http/contract/schemas/cluster.ts';
 import { fileList } from '../../src/http/contract/schemas/files.ts';
 import * as schemas from '../../src/http/contract/schemas/jobs.ts';

@@ -1,5 +1,5 @@
 /**
- * The objects that the classes of one file store share, and how they find and drop one copy of a
+ * The objects that the classes of one cache on disk share, and how they find and drop one copy of a
  * segment. A copy is dropped in memory at once, and on the disk with the next group of records.
  */
 import { RingloadError } from '../../base/errors.ts';
@@ -10,20 +10,20 @@ import type { ChunkPool, ReadBudget, RecordCache } from '../read-budget.ts';
 import type { RegionBoard } from '../regions/region-board.ts';
 import type { Region } from '../regions/region.ts';
 import { encodeDropRecord, type SegmentRecord } from '../regions/sidecar-format.ts';
-import type { Crc32c, ResidentSegment, SegmentKey } from '../segment-store.ts';
+import type { Crc32c, ResidentSegment, SegmentKey } from '../segment-cache.ts';
 import type { CacheDirectory } from './regions/cache-directory.ts';
 import { isShortOfFiles } from './regions/disk.ts';
 import type { LeaseRecords } from './regions/lease-records.ts';
 
-export interface StoreCounters {
+export interface CacheCounters {
   evicted: number;
   corrupt: number;
 }
 
-export interface StoreParts {
+export interface CacheParts {
   readonly table: SegmentTable;
   readonly crc32c: Crc32c;
-  readonly counters: StoreCounters;
+  readonly counters: CacheCounters;
   readonly records: RecordCache;
   readonly leaseRecords: LeaseRecords;
   readonly readBudget: ReadBudget;
@@ -32,12 +32,12 @@ export interface StoreParts {
   readonly regions: readonly Region[];
   readonly board: RegionBoard;
   readonly directories: readonly CacheDirectory[];
-  readonly listeners: StoreListeners;
+  readonly listeners: CacheListeners;
   readonly retention: RetentionView;
   readonly reading: IndexReading;
 }
 
-/** The current retention rules, as far as the store needs them. */
+/** The current retention rules, as far as the cache needs them. */
 export interface RetentionView {
   /** True when every segment is in the group of its path. Nothing is evicted before that. */
   readonly isKnown: boolean;
@@ -45,7 +45,7 @@ export interface RetentionView {
   groupOf(path: string): string;
 }
 
-/** The reading of the index logs after the cache was opened, as far as the store needs it. */
+/** The reading of the index logs after the cache was opened, as far as the cache needs it. */
 export interface IndexReading {
   /** True when every segment on the disks is in the index. */
   readonly isDone: boolean;
@@ -62,7 +62,7 @@ export interface IndexReading {
   stop(): Promise<void>;
 }
 
-export interface StoreListeners {
+export interface CacheListeners {
   /** Called with the key of a segment whose copy was dropped because it is damaged. */
   onDamaged: (key: SegmentKey) => void;
 }
@@ -79,12 +79,12 @@ export interface SegmentCopy {
  * The name of a copy's record in the {@link RecordCache}. It contains the generation of the region,
  * so a reset region has new names.
  */
-export function recordName(region: Region, recordOffset: number): string {
-  return `${region.slot}:${region.sequence}:${recordOffset}`;
+export function recordName(region: Region, indexOffset: number): string {
+  return `${region.slot}:${region.sequence}:${indexOffset}`;
 }
 
 /** Where the segment of an entry of the index is. */
-export function copyOf(parts: StoreParts, id: EntryId): SegmentCopy {
+export function copyOf(parts: CacheParts, id: EntryId): SegmentCopy {
   const { table } = parts;
   const location = table.locationOf(id);
   return { hash: table.index.hashOf(id), location, ...placeOf(parts, location.slot) };
@@ -93,11 +93,11 @@ export function copyOf(parts: StoreParts, id: EntryId): SegmentCopy {
 /** Undefined when the record is damaged. @throws cache_io */
 export async function recordOf(copy: SegmentCopy): Promise<SegmentRecord | undefined> {
   const { directory, region, location, hash } = copy;
-  const record = await directory.readRecord(region, location.recordOffset, hash);
-  return record?.offset === location.offset ? record : undefined;
+  const indexRecord = await directory.readRecord(region, location.indexOffset, hash);
+  return indexRecord?.offset === location.offset ? indexRecord : undefined;
 }
 
-export function residentOf({ table }: StoreParts, id: EntryId, key: SegmentKey): ResidentSegment {
+export function residentOf({ table }: CacheParts, id: EntryId, key: SegmentKey): ResidentSegment {
   const loadedBy = table.loadedByOf(id);
   const segment = { key, lengthBytes: table.index.lengthOf(id), crc32c: table.index.crc32cOf(id) };
   return loadedBy === undefined ? segment : { ...segment, loadedBy };
@@ -105,7 +105,7 @@ export function residentOf({ table }: StoreParts, id: EntryId, key: SegmentKey):
 
 /** The region with this slot, and its directory. */
 export function placeOf(
-  { regions, directories }: StoreParts,
+  { regions, directories }: CacheParts,
   slot: number,
 ): Pick<SegmentCopy, 'region' | 'directory'> {
   const region = regions[slot];
@@ -115,20 +115,20 @@ export function placeOf(
 }
 
 /**
- * Writes that the record at `recordOffset` is not valid any more.
+ * Writes that the record at `indexOffset` is not valid any more.
  * @throws cache_io
  */
 export async function recordDrop(
-  store: StoreParts,
+  cache: CacheParts,
   copy: Pick<SegmentCopy, 'region' | 'directory'>,
-  recordOffset: number,
+  indexOffset: number,
 ): Promise<void> {
   const { region, directory } = copy;
-  store.records.delete(recordName(region, recordOffset));
+  cache.records.delete(recordName(region, indexOffset));
   await directory.commits.commit({
     region,
     isAboutNewData: false,
-    encode: () => encodeDropRecord(recordOffset, { salt: region.salt, crc32c: store.crc32c }),
+    encode: () => encodeDropRecord(indexOffset, { salt: region.salt, crc32c: cache.crc32c }),
   });
 }
 
@@ -136,16 +136,16 @@ export async function recordDrop(
  * Writes that a copy was replaced by the resident one, which takes over its leases on the disk, too.
  * Nothing is resident when the segment was dropped meanwhile.
  */
-export function recordReplaced(store: StoreParts, hash: KeyHash, replaced: SegmentLocation): void {
-  const { table, leaseRecords } = store;
-  const place = placeOf(store, replaced.slot);
-  recordDrop(store, place, replaced.recordOffset).catch(() => undefined);
+export function recordReplaced(cache: CacheParts, hash: KeyHash, replaced: SegmentLocation): void {
+  const { table, leaseRecords } = cache;
+  const place = placeOf(cache, replaced.slot);
+  recordDrop(cache, place, replaced.indexOffset).catch(() => undefined);
   const id = table.index.find(hash);
   if (id === NO_ENTRY) return;
-  const { slot, recordOffset } = table.locationOf(id);
+  const { slot, indexOffset } = table.locationOf(id);
   for (const job of table.leasesOf(id)) {
     if (job === table.loadedByOf(id)) continue;
-    leaseRecords.add({ ...placeOf(store, slot), recordOffset, job });
+    leaseRecords.add({ ...placeOf(cache, slot), indexOffset, job });
   }
 }
 
@@ -154,27 +154,27 @@ export function recordReplaced(store: StoreParts, hash: KeyHash, replaced: Segme
  * @param key passed to the `onDamaged` listener. Leave it out when the key is unknown or when the
  *   caller reports the damage itself.
  */
-export function dropDamaged(store: StoreParts, copy: SegmentCopy, key?: SegmentKey): void {
-  const { slot, recordOffset } = copy.location;
-  const id = store.table.findAt(copy.hash, slot, recordOffset);
+export function dropDamaged(cache: CacheParts, copy: SegmentCopy, key?: SegmentKey): void {
+  const { slot, indexOffset } = copy.location;
+  const id = cache.table.findAt(copy.hash, slot, indexOffset);
   if (id === NO_ENTRY) return;
-  store.table.kill(id);
-  store.counters.corrupt++;
+  cache.table.kill(id);
+  cache.counters.corrupt++;
   copy.directory.logger.warn('dropped a damaged segment', {
     region: copy.region.id,
     offset: copy.location.offset,
   });
-  recordDrop(store, copy, recordOffset).catch(() => undefined);
-  if (key) store.listeners.onDamaged(key);
+  recordDrop(cache, copy, indexOffset).catch(() => undefined);
+  if (key) cache.listeners.onDamaged(key);
 }
 
 /** Drops a copy that cannot be read, in the same way as a damaged one. */
 export function dropUnreadable(
-  store: StoreParts,
+  cache: CacheParts,
   copy: SegmentCopy,
   error: unknown,
   key?: SegmentKey,
 ): void {
   // If only a descriptor is missing, the copy is still good.
-  if (!isShortOfFiles(error)) dropDamaged(store, copy, key);
+  if (!isShortOfFiles(error)) dropDamaged(cache, copy, key);
 }

@@ -8,7 +8,7 @@ import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { ChunkPool, ReadBudget, RecordCache } from '../read-budget.ts';
-import type { Crc32c } from '../segment-store.ts';
+import type { Crc32c } from '../segment-cache.ts';
 import { hashSegmentKey, memoized, type HashKey } from '../index/key-hash.ts';
 import {
   LARGE_ALIGNMENT_BYTES,
@@ -27,15 +27,15 @@ import { CacheDirectory } from './regions/cache-directory.ts';
 import { ChangeSignal } from '../regions/place-finder.ts';
 import { nodeDisk, type Disk } from './regions/disk.ts';
 import { FilePool } from '../../base/limits/file-pool.ts';
-import { FileSegmentStore } from './file-segment-store.ts';
+import { FileSegmentCache } from './file-segment-cache.ts';
 import { LateReading } from './late-reading.ts';
 import { LeaseRecords } from './regions/lease-records.ts';
 import { nativeCrc32c } from './checksums/native-crc32c.ts';
 import { RegionFiles } from './regions/region-files.ts';
 import { AppliedRetention } from './applied-retention.ts';
-import type { StoreParts } from './store-parts.ts';
+import type { CacheParts } from './cache-parts.ts';
 
-export interface FileSegmentStoreOptions {
+export interface FileSegmentCacheOptions {
   /**
    * The cache directories, each on its own disk. The capacity is rounded down to whole regions; at
    * least two are needed.
@@ -83,9 +83,9 @@ export interface FileSegmentStoreOptions {
  * `releaseLease` for each job in `leaseHolders()` that has ended.
  * @throws config_invalid
  */
-export async function openFileSegmentStore(
-  options: FileSegmentStoreOptions,
-): Promise<FileSegmentStore> {
+export async function openFileSegmentCache(
+  options: FileSegmentCacheOptions,
+): Promise<FileSegmentCache> {
   const regionSizeBytes = options.regionSizeBytes ?? REGION_SIZE_DEFAULT_BYTES;
   const regionCount = checkOptions(options, regionSizeBytes);
   const disk = options.disk ?? nodeDisk;
@@ -121,7 +121,7 @@ export async function openFileSegmentStore(
   });
   const retention = new AppliedRetention(options.awaitsRetention ?? false);
   const reading = new LateReading();
-  const parts: StoreParts = {
+  const parts: CacheParts = {
     table,
     crc32c,
     counters: { evicted: 0, corrupt: 0 },
@@ -144,7 +144,7 @@ export async function openFileSegmentStore(
     reading.begin();
     await reading.done;
   }
-  return new FileSegmentStore({
+  return new FileSegmentCache({
     retention,
     policy,
     parts,
@@ -171,7 +171,7 @@ function newRegions(
 }
 
 /** @returns the number of regions of all directories */
-function checkOptions(options: FileSegmentStoreOptions, regionSizeBytes: number): number {
+function checkOptions(options: FileSegmentCacheOptions, regionSizeBytes: number): number {
   const isRegionSize =
     Number.isSafeInteger(regionSizeBytes) &&
     regionSizeBytes >= REGION_SIZE_MIN_BYTES &&

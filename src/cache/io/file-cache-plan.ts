@@ -1,5 +1,5 @@
 /**
- * A plan on the segments of a file store. Only the names of evicted segments are read from the disk:
+ * A plan on the segments of a cache on disk. Only the names of evicted segments are read from the disk:
  * the index in memory has none.
  */
 import type { Retention } from '../index/retention.ts';
@@ -12,24 +12,24 @@ import {
 } from '../plan/cache-plan.ts';
 import { spaceOf } from '../regions/layout.ts';
 import { decodeBody } from '../regions/sidecar-format.ts';
-import type { SegmentKey } from '../segment-store.ts';
+import type { SegmentKey } from '../segment-cache.ts';
 import { listRegion } from './list-segments.ts';
-import { placeOf, type StoreParts } from './store-parts.ts';
+import { placeOf, type CacheParts } from './cache-parts.ts';
 
 /** Regions whose names are read. What is evicted from others is told without a path. */
 const NAMED_REGION_MAX_COUNT = 1000;
 
-export interface StorePlanOptions {
-  readonly parts: StoreParts;
+export interface FileCachePlanOptions {
+  readonly parts: CacheParts;
   readonly rules: Retention;
   /** The entry of a segment; NO_ENTRY when it is not resident. */
   readonly find: (key: SegmentKey) => Promise<EntryId>;
 }
 
-export class StorePlan extends CachePlan implements SegmentPlan {
-  readonly #options: StorePlanOptions;
+export class FileCachePlan extends CachePlan implements SegmentPlan {
+  readonly #options: FileCachePlanOptions;
 
-  constructor(options: StorePlanOptions) {
+  constructor(options: FileCachePlanOptions) {
     super({ ...options.parts, rules: options.rules });
     this.#options = options;
   }
@@ -59,9 +59,9 @@ export class StorePlan extends CachePlan implements SegmentPlan {
         continue;
       }
       const { directory, region } = placeOf(parts, slot);
-      for await (const { id, record } of listRegion(parts, directory, region)) {
+      for await (const { id, indexRecord } of listRegion(parts, directory, region)) {
         if (!this.table.isEvicted(id)) continue;
-        yield { ...this.#describe(id), path: decodeBody(record).key.path };
+        yield { ...this.#describe(id), path: decodeBody(indexRecord).key.path };
       }
     }
   }

@@ -1,5 +1,5 @@
 /**
- * The answers of the sample store, as a function of a request and the objects.
+ * The responses of the sample store, as a function of a request and the objects.
  *
  * It implements the part of S3 that readers use: conditional requests, ranges, listings in the order of
  * S3, and pagination. Credentials and signatures are not checked.
@@ -29,7 +29,7 @@ export interface Bucket {
   readonly contentOf?:
     ((object: VirtualObject, offset: number, length: number) => Iterable<Uint8Array>) | undefined;
   readonly objects: ObjectSource;
-  /** The stored checksum of an object, which answers contain as in S3. Absent: no checksums. */
+  /** The stored checksum of an object, which responses contain as in S3. Absent: no checksums. */
   readonly checksums?: ((object: VirtualObject) => ObjectChecksums | undefined) | undefined;
 }
 
@@ -45,7 +45,7 @@ const PAGE_MAX_KEYS = 1_000;
 const REGION = 'us-east-1';
 const CREATED_MS = Date.parse('2026-01-01T00:00:00Z');
 
-export function answer(request: SampleRequest, bucket: Bucket): SampleReply {
+export function respond(request: SampleRequest, bucket: Bucket): SampleReply {
   if (request.operation === 'list-buckets') return xmlReply(200, bucketsXml(allBuckets(bucket)));
   if (request.operation === 'unsupported') return refuse(request);
   if (request.bucket !== bucket.name) {
@@ -61,7 +61,7 @@ export function answer(request: SampleRequest, bucket: Bucket): SampleReply {
     case 'get':
     case 'head': {
       const object = bucket.objects.find(request.key);
-      if (object) return answerObject(request, object, bucket);
+      if (object) return respondWithObject(request, object, bucket);
       return errorReply(request, 404, 'NoSuchKey', 'The specified key does not exist.');
     }
   }
@@ -101,7 +101,11 @@ function xmlReply(status: number, xml: string): SampleReply {
   return { status, headers, body: [body] };
 }
 
-function answerObject(request: SampleRequest, object: VirtualObject, bucket: Bucket): SampleReply {
+function respondWithObject(
+  request: SampleRequest,
+  object: VirtualObject,
+  bucket: Bucket,
+): SampleReply {
   const checksums = bucket.checksums?.(object);
   const identity = {
     etag: `"${etagOf(object)}"`,
@@ -163,7 +167,7 @@ function dateOf(header: string | undefined, otherwise: number): number {
   return Number.isNaN(ms) ? otherwise : ms;
 }
 
-/** Undefined: answer with the whole object, as S3 does if it does not understand the range. */
+/** Undefined: respond with the whole object, as S3 does if it does not understand the range. */
 function parseRange(
   header: string | undefined,
   sizeBytes: number,

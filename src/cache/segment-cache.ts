@@ -157,12 +157,12 @@ export interface PlacedSegment {
   place(): SegmentPlace;
   /**
    * Call it when a block does not match its checksum. Drops and counts the copy.
-   * @returns the error to answer with.
+   * @returns the error to respond with.
    */
   damaged(): RingloadError;
   /**
    * Call it when the file cannot be read. Counts the error against the cache directory.
-   * @returns the error to answer with.
+   * @returns the error to respond with.
    */
   unread(systemCode: string, message: string): RingloadError;
   /** Ends the use: the segment may be moved or overwritten. */
@@ -223,7 +223,7 @@ export function endedLease(job: JobId): JobId {
   return `~${job}` as JobId;
 }
 
-export interface SegmentStore {
+export interface SegmentCache {
   /** Looks the segment up in memory. Undefined when it is not resident. */
   lookup(key: SegmentKey): Promise<ResidentSegment | undefined>;
   /**

@@ -7,14 +7,14 @@ import test from 'ava';
 
 import { jobId, type JobId } from '../../../src/base/ids.ts';
 import { addDigests, formatDigest, segmentDigest } from '../../../src/cache/digest.ts';
-import type { FileSegmentStore } from '../../../src/cache/io/file-segment-store.ts';
+import type { FileSegmentCache } from '../../../src/cache/io/file-segment-cache.ts';
 import { spaceOf } from '../../../src/cache/regions/layout.ts';
 import {
   bytesOf,
   checksumsOf,
   keyOf,
   loadBytes,
-  openSmallStore,
+  openSmallCache,
   storeBytes,
   temporaryFolder,
 } from '../support/fixtures.ts';
@@ -63,14 +63,14 @@ function contentOf(number: number): Uint8Array {
 
 class Run {
   readonly #path: string;
-  #store: FileSegmentStore;
+  #cache: FileSegmentCache;
   readonly #leases = new Map<number, Set<JobId>>();
   readonly #running = new Set<Promise<void>>();
   #failure: unknown;
 
-  constructor(path: string, store: FileSegmentStore) {
+  constructor(path: string, cache: FileSegmentCache) {
     this.#path = path;
-    this.#store = store;
+    this.#cache = cache;
   }
 
   async take(next: Step): Promise<void> {
@@ -97,36 +97,36 @@ class Run {
     for (const [number, jobs] of this.#leases) {
       if (jobs.size === 0) continue;
       leasedBytes += spaceOf(contentOf(number).length);
-      const bytes = await loadBytes(this.#store, keyOf(number));
+      const bytes = await loadBytes(this.#cache, keyOf(number));
       if (!bytes) throw new Error(`leased segment ${number} is gone`);
       checkBytes(number, bytes);
     }
-    equal('leased bytes', this.#store.usage().leasedBytes, leasedBytes);
+    equal('leased bytes', this.#cache.usage().leasedBytes, leasedBytes);
     for (const each of JOBS) await this.#checkInventory(each);
-    equal('damaged segments', this.#store.usage().corruptSegmentCount, 0);
+    equal('damaged segments', this.#cache.usage().corruptSegmentCount, 0);
   }
 
   async close(): Promise<void> {
-    await this.#store.close();
+    await this.#cache.close();
   }
 
   async #work(next: Step): Promise<void> {
-    const store = this.#store;
+    const cache = this.#cache;
     switch (next.kind) {
       case 'store':
-        await storeBytes(store, keyOf(next.index), contentOf(next.index), next.job);
+        await storeBytes(cache, keyOf(next.index), contentOf(next.index), next.job);
         if (next.job !== undefined) this.#addLease(next.index, next.job);
         break;
       case 'abort': {
-        const reservation = await store.reserve(keyOf(next.index), contentOf(next.index).length);
-        const write = store.write(reservation.extent, 0, contentOf(next.index));
+        const reservation = await cache.reserve(keyOf(next.index), contentOf(next.index).length);
+        const write = cache.write(reservation.extent, 0, contentOf(next.index));
         reservation.abort();
         await write;
         break;
       }
       case 'read':
       case 'hold': {
-        const reader = await store.open(keyOf(next.index));
+        const reader = await cache.open(keyOf(next.index));
         if (!reader) break;
         const turns = next.kind === 'hold' ? 20 : 0;
         for (let turn = 0; turn < turns; turn++) await new Promise((done) => setImmediate(done));
@@ -137,11 +137,11 @@ class Run {
         break;
       }
       case 'verify':
-        if ((await store.check(keyOf(next.index))).state === 'sound') break;
+        if ((await cache.check(keyOf(next.index))).state === 'sound') break;
         if ((this.#leases.get(next.index)?.size ?? 0) > 0) throw new Error('a leased one fails');
         break;
       case 'lease':
-        if (store.lease(keyOf(next.index), next.job)) this.#addLease(next.index, next.job);
+        if (cache.lease(keyOf(next.index), next.job)) this.#addLease(next.index, next.job);
         break;
       default:
         break;
@@ -150,20 +150,20 @@ class Run {
 
   async #change(next: Step): Promise<void> {
     if (next.kind === 'drop') {
-      await this.#store.drop(keyOf(next.index));
+      await this.#cache.drop(keyOf(next.index));
       this.#leases.delete(next.index);
     } else if (next.kind === 'release') {
-      this.#store.releaseLease(next.job);
+      this.#cache.releaseLease(next.job);
       for (const jobs of this.#leases.values()) jobs.delete(next.job);
     } else {
-      const released = JOBS.filter((each) => !this.#store.leaseHolders().has(each));
+      const released = JOBS.filter((each) => !this.#cache.leaseHolders().has(each));
       const before = new Map([...this.#leases].map(([number, jobs]) => [number, new Set(jobs)]));
-      await this.#store.close();
+      await this.#cache.close();
       const options = { regionCount: 4, placeWaitMs: 300, isReadLate: true };
-      this.#store = await openSmallStore(this.#path, options);
-      void this.#store.readRest();
+      this.#cache = await openSmallCache(this.#path, options);
+      void this.#cache.readRest();
       // Ended leases of the jobs that loaded come back until the node ends them again.
-      for (const each of released) this.#store.releaseLease(each);
+      for (const each of released) this.#cache.releaseLease(each);
       await this.#adoptRevived(before);
     }
     await this.settle();
@@ -173,12 +173,12 @@ class Run {
   async #adoptRevived(before: ReadonlyMap<number, ReadonlySet<JobId>>): Promise<void> {
     for (const each of JOBS) {
       const held = [...before].filter(([, jobs]) => jobs.has(each)).length;
-      const found = (await this.#store.inventory(each)).segmentCount;
+      const found = (await this.#cache.inventory(each)).segmentCount;
       if (found < held) throw new Error(`${held} leases of ${each} became ${found}`);
       if (found === held) continue;
-      this.#store.releaseLease(each);
+      this.#cache.releaseLease(each);
       for (const [number, jobs] of before) {
-        if (jobs.has(each) && !this.#store.lease(keyOf(number), each)) {
+        if (jobs.has(each) && !this.#cache.lease(keyOf(number), each)) {
           throw new Error(`leased segment ${number} did not survive the restart`);
         }
       }
@@ -191,7 +191,7 @@ class Run {
   }
 
   #checkBound(): void {
-    const { usedBytes, capacityBytes } = this.#store.usage();
+    const { usedBytes, capacityBytes } = this.#cache.usage();
     // The region kept to compact into may hold what was not evicted yet.
     if (usedBytes > capacityBytes + 256 * 1024) throw new Error(`${usedBytes} bytes are used`);
   }
@@ -208,7 +208,7 @@ class Run {
       segmentCount++;
       bytes += content.length;
     }
-    const inventory = await this.#store.inventory(each);
+    const inventory = await this.#cache.inventory(each);
     equal('segments of the inventory', inventory.segmentCount, segmentCount);
     equal('bytes of the inventory', inventory.bytes, bytes);
     equal('digest', inventory.digest, formatDigest(digest));
@@ -229,8 +229,8 @@ test('file store: random concurrent use agrees with the model', async (t) => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { minLength: 30, maxLength: 150 }), async (steps) => {
       await using folder = await temporaryFolder();
-      const store = await openSmallStore(folder.path, { regionCount: 4, placeWaitMs: 300 });
-      const run = new Run(folder.path, store);
+      const cache = await openSmallCache(folder.path, { regionCount: 4, placeWaitMs: 300 });
+      const run = new Run(folder.path, cache);
       try {
         for (const next of steps) await run.take(next);
         await run.settle();

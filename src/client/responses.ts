@@ -1,5 +1,5 @@
 /**
- * Checks answers of the REST API against the schemas of its OpenAPI document, so that the rest of
+ * Checks responses of the REST API against the schemas of its OpenAPI document, so that the rest of
  * the command line can rely on their form. A check returns the same value that it got, so fields
  * that a newer peer added stay in the JSON output.
  */
@@ -8,7 +8,7 @@ import type { rule, ruleChange } from '../http/contract/schemas/files.ts';
 import type { jobAccepted } from '../http/contract/schemas/jobs.ts';
 import type { Schema, ValueOf } from '../http/contract/schemas/json-schema.ts';
 
-export class MalformedAnswer extends Error {}
+export class MalformedResponse extends Error {}
 
 export type SubmitAnswer = Required<ValueOf<typeof jobAccepted>>;
 
@@ -22,7 +22,7 @@ export function ifNotFound(thrown: unknown): undefined {
   if (toRingloadError(thrown).code !== 'not_found') throw thrown;
 }
 
-/** @throws MalformedAnswer with the first place that has the wrong form. */
+/** @throws MalformedResponse with the first place that has the wrong form. */
 export function checked<T>(schema: Schema<T>, value: unknown): T {
   checkForm(schema, value, '');
   return value as T;
@@ -39,7 +39,7 @@ const WORDS: Readonly<Record<string, string>> = {
 
 /**
  * Checks types, choices and required members, but no bounds or patterns.
- * @param at the place of the value in the answer.
+ * @param at the place of the value in the response.
  */
 function checkForm(schema: Schema, value: unknown, at: string): void {
   const { type, items, properties = {}, required = [], additionalProperties } = schema;
@@ -78,6 +78,6 @@ function typeOf(value: unknown): string {
   return isNone ? 'none' : typeof value;
 }
 
-function wrong(at: string, wanted: string): MalformedAnswer {
-  return new MalformedAnswer(`${at === '' ? 'the answer' : at} is not ${wanted}`);
+function wrong(at: string, wanted: string): MalformedResponse {
+  return new MalformedResponse(`${at === '' ? 'the answer' : at} is not ${wanted}`);
 }

@@ -1,4 +1,4 @@
-/** Tells how much room a file store has for a load, and makes room for the part that was chosen. */
+/** Tells how much room a cache on disk has for a load, and makes room for the part that was chosen. */
 import type { JobId } from '../../base/ids.ts';
 import { formatSize } from '../../base/units.ts';
 import { EVICTABLE, RANK_PINNED, type Quota, type Retention } from '../index/retention.ts';
@@ -14,9 +14,9 @@ import {
 } from '../plan/part-room.ts';
 import { spaceOf } from '../regions/layout.ts';
 import { decodeBody } from '../regions/sidecar-format.ts';
-import type { SegmentKey } from '../segment-store.ts';
+import type { SegmentKey } from '../segment-cache.ts';
 import { listEntries } from './list-segments.ts';
-import type { StoreParts } from './store-parts.ts';
+import type { CacheParts } from './cache-parts.ts';
 
 /** Enough that one sync covers many. */
 const DROPS_AT_ONCE = 1024;
@@ -24,12 +24,12 @@ const DROPS_AT_ONCE = 1024;
 /** Whether a file is one of the load. */
 type IsOwn = (path: string) => boolean;
 
-export class StoreRoom {
-  readonly #parts: StoreParts;
+export class FileCacheRoom {
+  readonly #parts: CacheParts;
   readonly #rules: Retention;
   readonly #drop: (key: SegmentKey) => Promise<unknown>;
 
-  constructor(parts: StoreParts, rules: Retention, drop: (key: SegmentKey) => Promise<unknown>) {
+  constructor(parts: CacheParts, rules: Retention, drop: (key: SegmentKey) => Promise<unknown>) {
     this.#parts = parts;
     this.#rules = rules;
     this.#drop = drop;
@@ -89,9 +89,9 @@ export class StoreRoom {
         .map(({ path, bytes }) => [path, { bytes, contents: new Contents() }]),
     );
     const heldBytes = new Map<number, number>();
-    for await (const { id, record } of listEntries(this.#parts)) {
-      const { path, index } = decodeBody(record).key;
-      const space = spaceOf(record.lengthBytes);
+    for await (const { id, indexRecord } of listEntries(this.#parts)) {
+      const { path, index } = decodeBody(indexRecord).key;
+      const space = spaceOf(indexRecord.lengthBytes);
       const step = isOwn(path) ? stepOf(path, index) : undefined;
       if (step !== undefined) add(heldBytes, step, space);
       const inQuotas = table.policyOf(id).quotas.map((quota) => quotas.get(quota.path)?.contents);
@@ -134,8 +134,8 @@ export class StoreRoom {
 
   async #dropOutside(part: number, isOwn: IsOwn, stays: (id: EntryId) => boolean): Promise<void> {
     const drops: Promise<unknown>[] = [];
-    for await (const { id, record } of listEntries(this.#parts)) {
-      const { key } = decodeBody(record);
+    for await (const { id, indexRecord } of listEntries(this.#parts)) {
+      const { key } = decodeBody(indexRecord);
       if (stays(id) || !isOwn(key.path) || isInPart({ ...key, part }, key.index)) continue;
       if (drops.push(this.#drop(key).catch(() => undefined)) >= DROPS_AT_ONCE)
         await Promise.all(drops.splice(0));

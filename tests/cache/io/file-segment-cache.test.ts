@@ -1,18 +1,18 @@
 import test from 'ava';
 
 import { retentionSuite } from '../retention-suite.ts';
-import { segmentStoreSuite } from '../segment-store-suite.ts';
+import { segmentCacheSuite } from '../segment-cache-suite.ts';
 import { flipStoredByte } from '../support/damage.ts';
-import { openSmallStore, temporaryFolder } from '../support/fixtures.ts';
+import { openSmallCache, temporaryFolder } from '../support/fixtures.ts';
 
-segmentStoreSuite(test, 'file store', async () => {
+segmentCacheSuite(test, 'file store', async () => {
   const folder = await temporaryFolder();
-  const store = await openSmallStore(folder.path);
+  const cache = await openSmallCache(folder.path);
   return {
-    store,
-    corrupt: (key, position) => flipStoredByte({ store, folder: folder.path, key, position }),
+    cache,
+    corrupt: (key, position) => flipStoredByte({ cache, folder: folder.path, key, position }),
     [Symbol.asyncDispose]: async () => {
-      await store.close();
+      await cache.close();
       await folder[Symbol.asyncDispose]();
     },
   };
@@ -20,11 +20,11 @@ segmentStoreSuite(test, 'file store', async () => {
 
 retentionSuite(test, 'file store', async (clock) => {
   const folder = await temporaryFolder();
-  const store = await openSmallStore(folder.path, { clock, placeWaitMs: 0 });
+  const cache = await openSmallCache(folder.path, { clock, placeWaitMs: 0 });
   return {
-    store,
+    cache,
     [Symbol.asyncDispose]: async () => {
-      await store.close();
+      await cache.close();
       await folder[Symbol.asyncDispose]();
     },
   };
