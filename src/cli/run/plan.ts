@@ -7,6 +7,7 @@ import { MIB } from '../../base/units.ts';
 import { parseMount, splitMount } from '../../admin/config/schema/list-items.ts';
 import { mount } from '../../admin/config/schema/mount.ts';
 import { canonicalRoot, quoted } from '../../load/job/spec/canonical-path.ts';
+import { parsePath } from '../../stores/path.ts';
 import { kindOf } from '../../stores/table.ts';
 import type { SubmitRequest } from '../../client/client.ts';
 import { parseOwnLoad } from '../commands/loads/load-request.ts';
@@ -75,7 +76,9 @@ function checkFolders(
   { folders, cacheDir, sharedDir, place }: Plan,
   paths: readonly string[],
 ): void {
-  const sources = paths.flatMap((path) => /^file:\/\/(\/.*)$/s.exec(path)?.[1] ?? []);
+  const sources = paths.flatMap((path) =>
+    kindOf(path)?.isDirectory ? `/${parsePath(path).key}` : [],
+  );
   const own = [
     ['TMPDIR', tmpdir()],
     ...(cacheDir === undefined ? [] : [['--cache-dir', cacheDir]]),
