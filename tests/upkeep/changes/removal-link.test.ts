@@ -18,7 +18,7 @@ test('removal: a late offer of repair brings no deleted file back, a later load 
     },
     catalog,
     removed,
-    store: { free: () => Promise.resolve('freed') },
+    cache: { free: () => Promise.resolve('freed') },
     readers: { forget: () => undefined },
   } as unknown as RemovalLinkOptions);
   const isRemoved = (record: FileRecord): boolean => removed.has(record);
