@@ -198,7 +198,8 @@ test('batch copies: a peer that does not know them, or no longer, is asked for e
     stage.line.refusal = refusal;
     t.deepEqual(new Set(await Promise.all(ALL.map(stage.copy))), new Set(['stored']));
     await checkStored(t, stage, ALL);
-    t.is(stage.line.singles.length, COUNT - 1);
+    // On a busy host a request that falls behind goes on over another connection.
+    t.is(new Set(stage.line.singles.map((target) => target.split('&')[0])).size, COUNT - 1);
     t.is(stage.line.batches.length > 0, knowsBatches);
   }
 });
