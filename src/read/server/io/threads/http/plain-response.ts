@@ -31,7 +31,8 @@ export interface ClientResponse {
 
 export function writeHead(response: ClientResponse, { status, headers, fixed }: PlannedHead): void {
   if (fixed) response.useFixed?.(fixed);
-  const all = !fixed || response.useFixed ? headers : [...headers, ...fixed.fields.flat()];
+  // Node recodes a Content-Disposition that follows the Content-Length.
+  const all = !fixed || response.useFixed ? headers : [...fixed.fields.flat(), ...headers];
   response.writeHead(status, all as string[]);
 }
 
