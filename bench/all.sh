@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs every benchmark of docs/benchmarks.md once, with the flags of that page, in about an hour.
+# Runs the main benchmarks once, one after the other, in about an hour.
 # `bench/all.sh PATTERN` runs those whose line matches. bench/README.md names what has to be installed.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -7,7 +7,6 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 runs=(
   'load-far --limit-s 12 --rounds 2'
   'read-peers --tools "ringload,alluxio,juicefs,nginx cache" --count 4000 --pairs 1'
-  'load-peers --count 4000 --pairs 1'
   'read --size-kib 64 --count 4000 --pairs 3 --seconds 2 --warm-seconds 4'
   'read --size-kib 1024 --pairs 2 --seconds 2 --warm-seconds 4 --only S3,nginx'
   'read --size-kib 8192 --count 8 --file-mib 32 --pairs 2 --seconds 2 --warm-seconds 4 --only S3,nginx'
