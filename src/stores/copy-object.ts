@@ -1,11 +1,15 @@
 /** Copies and deletes one version of an object within its store, by what the store can do. */
+import { createHash } from 'node:crypto';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import { MIB } from '../base/units.ts';
 import { forEachAtOnce } from '../base/limits/work-limit.ts';
-import type { StoreWriter, UploadWriter, WriteResponse } from './store-writer.ts';
+import { unlessMissing } from './kit/failures.ts';
+import type { StoreWriter, UploadWriter, WriteField, WriteResponse } from './store-writer.ts';
 import type { UfsObject, UnderStore } from './under-store.ts';
 
 type Store = UnderStore & { readonly writer: StoreWriter };
+/** The request that changes an object, with these conditions. */
+type Write<T> = (fields: readonly WriteField[]) => Promise<T>;
 
 /** A store may normalise such a key in the header of a copy, and then copy another object. */
 export const AMBIGUOUS_KEY = /(?:^|\/)\.{0,2}\/|(?:^|\/)\.{1,2}$/;
@@ -18,13 +22,24 @@ const PART_BYTES = 256 * MIB;
 const PART_MAX_COUNT = 10_000;
 const RUNNING_PARTS_COUNT = 4;
 
-/** @returns the ETag of the copy. @throws ufs_changed if the store has another version of the source */
+export interface CopyOptions {
+  /** The copy replaces no file. */
+  readonly isNew?: boolean;
+  /** The copy gets another version than this one, if the store has a way to that. */
+  readonly unlike?: string | undefined;
+  readonly leastPartBytes?: number;
+}
+
+/**
+ * @returns the ETag of the copy
+ * @throws ufs_changed if the store has another version of the source, or a file in the way of a new one
+ */
 export async function copyObject(
   store: Store,
   object: UfsObject,
   path: string,
   signal: AbortSignal,
-  leastPartBytes = PART_BYTES,
+  { isNew = false, unlike, leastPartBytes = PART_BYTES }: CopyOptions = {},
 ): Promise<string> {
   const { writer } = store;
   const { sizeBytes, version } = object;
@@ -42,17 +57,21 @@ export async function copyObject(
       METADATA.test(name),
     );
 
-  const inParts = async (uploads: UploadWriter): Promise<WriteResponse> => {
-    const partBytes = Math.max(leastPartBytes, Math.ceil(sizeBytes / PART_MAX_COUNT));
+  const commit = <T>(write: Write<T>): Promise<T> =>
+    isNew ? writeNew(store, path, write, signal) : write([]);
+
+  const inParts = async (uploads: UploadWriter, partBytes: number): Promise<WriteResponse> => {
     const upload = { path, uploadId: await uploads.create(path, await attributes(), signal) };
-    const count = Math.ceil(sizeBytes / partBytes);
+    const count = Math.max(1, Math.ceil(sizeBytes / partBytes));
     const parts = Array.from({ length: count }, (_, at) => ({ partNumber: at + 1, etag: '' }));
     try {
       await forEachAtOnce(parts, RUNNING_PARTS_COUNT, async (part, at) => {
         const offset = at * partBytes;
         const range = { offset, length: Math.min(partBytes, sizeBytes - offset) };
         const own = { ...upload, partNumber: part.partNumber };
-        const copy = () => uploads.copyPart?.({ ...own, source: { ...source, range } }, signal);
+        // S3 refuses a range of a small source.
+        const from = { ...source, range: count > 1 ? range : undefined };
+        const copy = () => uploads.copyPart?.({ ...own, source: from }, signal);
         part.etag = etagOf(
           (mayCopy ? await copy()?.catch(unlessUnable) : undefined) ??
             (await uploads.putPart(
@@ -61,22 +80,63 @@ export async function copyObject(
             )),
         );
       });
-      return await uploads.complete({ ...upload, parts, fields: [] }, signal);
+      return await commit((fields) => uploads.complete({ ...upload, parts, fields }, signal));
     } catch (thrown) {
       await uploads.abort(upload, signal).catch(() => undefined);
       throw thrown;
     }
   };
 
+  const whole = async (): Promise<WriteResponse> => {
+    const request = { path, source: { ...source, range: undefined } };
+    const copy: Write<WriteResponse | undefined> = async (fields) =>
+      writer.copy?.({ ...request, fields }, signal);
+    const copied = mayCopy && writer.copy && (await commit(copy).catch(unlessUnable));
+    if (copied) return copied;
+    const kept = await attributes();
+    return commit((fields) =>
+      writer.put({ path, ...bodyOf(0, sizeBytes), fields: [...kept, ...fields] }, signal),
+    );
+  };
+
+  const { uploads } = writer;
+  const partBytes = Math.max(leastPartBytes, Math.ceil(sizeBytes / PART_MAX_COUNT));
   // A store that copies no parts copies objects of any size.
-  if (sizeBytes > leastPartBytes && writer.uploads?.copyPart) {
-    return etagOf(await inParts(writer.uploads));
+  const isLarge = sizeBytes > leastPartBytes && uploads?.copyPart;
+  const etag = etagOf(await (isLarge ? inParts(uploads, partBytes) : whole()));
+  if (unlike === undefined || etag !== `"${unlike}"` || !uploads) return etag;
+  // An ETag of S3 follows from the bytes and from how they are cut into parts.
+  return etagOf(await inParts(uploads, partBytes + MIB));
+}
+
+/** Some stores ignore the condition of a write, or refuse it, so they are asked before it too. */
+async function writeNew<T>(store: Store, path: string, write: Write<T>, signal: AbortSignal) {
+  if (await store.stat(path, signal).catch(unlessMissing)) {
+    throw new RingloadError('ufs_changed', `${path} exists already`);
   }
-  const whole = { path, source: { ...source, range: undefined }, fields: [] };
-  const copied = mayCopy ? await writer.copy?.(whole, signal).catch(unlessUnable) : undefined;
-  if (copied) return etagOf(copied);
-  const fields = await attributes();
-  return etagOf(await writer.put({ path, ...bodyOf(0, sizeBytes), fields }, signal));
+  return write([['if-none-match', '*']]).catch((thrown: unknown) => {
+    unlessUnable(thrown);
+    return write([]);
+  });
+}
+
+/** Reads both unless their sizes or versions tell. @throws ufs_changed if one has another version */
+export async function haveSameBytes(
+  store: UnderStore,
+  pair: readonly [UfsObject, UfsObject],
+  signal: AbortSignal,
+): Promise<boolean> {
+  const [{ sizeBytes, version }, other] = pair;
+  if (sizeBytes !== other.sizeBytes) return false;
+  if (sizeBytes === 0 || version === other.version) return true;
+  const digestOf = async (object: UfsObject): Promise<string> => {
+    const hash = createHash('sha256');
+    const { path, version } = object;
+    const range = { path, version, sizeBytes, offset: 0, length: sizeBytes };
+    for await (const piece of store.readRange(range, signal)) hash.update(piece);
+    return hash.digest('hex');
+  };
+  return new Set(await Promise.all(pair.map(digestOf))).size === 1;
 }
 
 /**

@@ -13,7 +13,7 @@ import { RENAME_MAX_COUNT } from '../../src/upkeep/changes/renames/directory-mov
 import { Cluster, STEADY } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
-import { type SeaweedFs, seaweedFsMissing, startSeaweedFs } from '../support/seaweedfs.ts';
+import { seaweedFsMissing, startSeaweedFs } from '../support/seaweedfs.ts';
 import { type FakeAzure, startAzure } from '../support/stores/azure.ts';
 import { startGcs } from '../support/stores/gcs.ts';
 import { tempFolder } from '../support/temp-folder.ts';
@@ -46,15 +46,17 @@ let directory: string;
 let cluster: Cluster;
 let azure: FakeAzure;
 let s3: S3;
-/** Sees each request to S3. It may hold it, and refuse it with a status. */
-let intercept: ((message: IncomingMessage) => Promise<number | undefined>) | undefined;
+/** Sees each request. It may hold it, and refuse it with a status. */
+type Intercept = (message: IncomingMessage) => Promise<number | undefined> | undefined;
+/** For the requests to S3. */
+let intercept: Intercept | undefined;
 
 function own<T extends AsyncDisposable>(part: T): T {
   parts.unshift(part);
   return part;
 }
 
-async function startProxy({ endpoint }: SeaweedFs): Promise<Server> {
+async function startProxy(endpoint: string, see: Intercept): Promise<Server> {
   const server = createServer((message, response) => {
     const pass = (status: number | undefined): void => {
       if (status !== undefined) return void response.writeHead(status).end();
@@ -65,7 +67,7 @@ async function startProxy({ endpoint }: SeaweedFs): Promise<Server> {
       });
       message.pipe(sent.on('error', () => response.destroy()));
     };
-    void Promise.resolve(intercept?.(message)).then(pass);
+    void Promise.resolve(see(message)).then(pass);
   });
   server.keepAliveTimeout = 120_000;
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -75,7 +77,7 @@ async function startProxy({ endpoint }: SeaweedFs): Promise<Server> {
 ava.before(async () => {
   if (MISSING !== undefined) return;
   const [temp, weed] = [own(await tempFolder('renames')), own(await startSeaweedFs())];
-  const proxy = own(await startProxy(weed));
+  const proxy = own(await startProxy(weed.endpoint, (message) => intercept?.(message)));
   const google = own(await startGcs());
   azure = own(await startAzure({ isHierarchical: true }));
   directory = join(temp.path, 'store');
@@ -110,7 +112,11 @@ ava.after.always(async () => {
   for (const part of parts) await part[Symbol.asyncDispose]();
 });
 
-function mount(root: string, flags: readonly string[] = [], peers = cluster.peers) {
+function mount(
+  root: string,
+  flags: readonly string[] = [],
+  peers: readonly Pick<Peer, 'restUrl'>[] = cluster.peers,
+) {
   const env = { RINGLOAD_TOKEN: 'token-of-admin' };
   const named = peers.map(({ restUrl }) => restUrl).join(',');
   return Folder.mount(named, root, ['--write', ...flags], { env });
@@ -304,6 +310,38 @@ for (const [name, first, second, left] of [
   });
 }
 
+/** A peer as one without a quorum or of an older version, for a mount: it orders no rename. */
+async function unordered({ restUrl }: Peer, beforeDelete?: () => Promise<unknown>) {
+  const server = await startProxy(restUrl, async ({ method, url }) => {
+    if (method === 'DELETE') await beforeDelete?.();
+    return url?.startsWith('/v1/writes/rename') ? 405 : undefined;
+  });
+  own(server);
+  return { restUrl: `http://127.0.0.1:${(server.address() as AddressInfo).port}` };
+}
+
+for (const [name, bytes, isSecondOrdered] of [
+  ['apart', 'equal', false],
+  ['empty', '', false],
+  ['large', 'x'.repeat(65 * 2 ** 20), false],
+  ['mixed', 'equal', true],
+] as const) {
+  test(`a rename without an order does not delete what the opposite one has made: ${name}`, async (t) => {
+    const [one, other] = cluster.peers as [Peer, Peer];
+    const root = `${roots.S3}/${name}`;
+    await put(`${name}/first`, bytes);
+    await using b = await mount(root, [], [isSecondOrdered ? other : await unordered(other)]);
+    // So `x` has the ETag that a copy gets.
+    await python(b, `os.rename('first', 'x')`);
+    const back = () => python(b, `os.rename('y', 'x')`);
+    await using a = await mount(root, [], [await unordered(one, back)]);
+    await python(a, `os.rename('x', 'y')`);
+    t.deepEqual(await keysBelow(name), ['x']);
+    const { Body } = await s3.getObject({ Bucket: 'demo', Key: `${name}/x` });
+    t.true((await Body?.transformToString()) === bytes);
+  });
+}
+
 test('a file that is replaced after its copy moves too, and another version does not', async (t) => {
   await put('replaced/from', 'old');
   await using folder = await mount(`${roots.S3}/replaced`);
@@ -409,6 +447,49 @@ test('the rename of a file whose peer has died does not replace what is written 
   t.deepEqual([await Body?.transformToString(), await keysBelow('late')], ['new', ['from', 'to']]);
 });
 
+test('the rename of a directory that is finished late keeps what was written meanwhile', async (t) => {
+  await fill('begun');
+  const held = hold('PUT', 'ended/b/29');
+  const renaming = rename('s3://demo/begun', 's3://demo/ended').catch(() => undefined);
+  await held;
+  await waitFor(async () => (await keysBelow('ended')).length === NAMES.length - 1, {
+    what: 'the other copies',
+  });
+  // As a peer without a quorum writes: where a copy is, where none is, and over a source.
+  const written = { 'ended/a/10': 'one.', 'ended/b/29': 'other', 'begun/a/12': 'last' };
+  for (const [key, text] of Object.entries(written)) await put(key, text);
+  // A copy with another ETag than its source, as in Azure and Google.
+  const part = { Bucket: 'demo', Key: 'ended/a/14' };
+  const { UploadId } = await s3.createMultipartUpload(part);
+  const { ETag } = await s3.uploadPart({ ...part, UploadId, PartNumber: 1, Body: 'a/14' });
+  const MultipartUpload = { Parts: [{ PartNumber: 1, ETag }] };
+  await s3.completeMultipartUpload({ ...part, UploadId, MultipartUpload });
+  intercept = undefined;
+  await cluster.peers[0]!.kill();
+  await renaming;
+  await cluster.peers[0]!.start();
+  await cluster.peers[0]!.waitReady();
+  t.is(await rename('s3://demo/begun', 's3://demo/ended'), 200);
+  for (const [Key, text] of Object.entries(written)) {
+    const { Body } = await s3.getObject({ Bucket: 'demo', Key });
+    t.is(await Body?.transformToString(), text, Key);
+  }
+  t.deepEqual(await keysBelow('begun'), ['a/10', 'a/12', 'b/29']);
+  t.deepEqual(await keysBelow('ended'), NAMES);
+});
+
+test('a copy that arrives late does not replace a file', async (t) => {
+  await put('slow/file', 'old');
+  const held = hold('PUT', 'overtaken/file');
+  const renaming = rename('s3://demo/slow', 's3://demo/overtaken');
+  const release = await held;
+  await put('overtaken/file', 'new');
+  release();
+  t.is(await renaming, 200);
+  const { Body } = await s3.getObject({ Bucket: 'demo', Key: 'overtaken/file' });
+  t.deepEqual([await Body?.transformToString(), await keysBelow('slow')], ['new', ['file']]);
+});
+
 test('others finish the rename of a dead leader, and without a quorum only files are renamed', async (t) => {
   await fill('third');
   const leader = await cluster.waitForLeader();
@@ -437,13 +518,11 @@ test('others finish the rename of a dead leader, and without a quorum only files
   await cluster.runningPeers[0]!.kill();
   await python(brief, `fails(errno.EXDEV, os.rename, 'fourth', 'fifth')`);
   t.deepEqual(await keysBelow('fourth'), NAMES);
-  // A file needs no quorum, unless its copy would look like the file that it replaces.
   await using alone = await mount(
     `${roots.S3}/files`,
     ['--timeout', '15s'],
     [...cluster.runningPeers],
   );
-  await python(alone, `os.rename('b', 'c')`);
-  await python(brief, `fails(errno.EIO, os.rename, 'files/c', 'files/twin')`);
-  t.deepEqual(await keysBelow('files'), ['c', 'twin']);
+  await python(alone, `os.rename('b', 'c'); os.rename('c', 'twin')`);
+  t.deepEqual(await keysBelow('files'), ['twin']);
 });

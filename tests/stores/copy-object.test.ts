@@ -28,7 +28,9 @@ test('a copy has the bytes and attributes: whole or in parts, by the store or th
     for (const readsSources of [true, false]) {
       Object.assign(server, { readsSources, sentBytes: 0 });
       const name = `copy-${partBytes}-${readsSources}`;
-      const etag = await copyObject(store, source, `${server.root}/${name}`, signal, partBytes);
+      const etag = await copyObject(store, source, `${server.root}/${name}`, signal, {
+        leastPartBytes: partBytes,
+      });
       const { bytes: copied, headers } = server.blobs.get(name)!;
       t.true(copied.equals(bytes));
       t.like(headers, { 'content-type': 'text/csv', 'x-ms-meta-step': '7' });

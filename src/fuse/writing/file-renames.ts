@@ -2,7 +2,8 @@
  * Renames a stored file. The cluster does it, so that the renames of all hosts have one order.
  *
  * Where it cannot, this mount copies the file, and deletes the version that it has copied: without a
- * quorum, beside older members, and between two stores.
+ * quorum, beside older members, and between two stores. Another host may then be about to delete the target
+ * as the source of its own rename, so the copy has to change the version of the target.
  */
 import { randomUUID } from 'node:crypto';
 import { type ErrorCode, RingloadError, toRingloadError } from '../../base/errors.ts';
@@ -49,13 +50,7 @@ export class FileRenames {
   /** Undefined: the cluster cannot do it. */
   async #inOrder(source: Node, to: Place): Promise<string | undefined> {
     const { renames } = this.#parts.client;
-    const { version } = source;
-    const isReady = await renames.ready({ once: 'true' }).catch(unlessUnable);
-    if (!isReady) {
-      // A copy that leaves the version of the target as it is could be deleted by a rename of the target.
-      if ((await this.#drafts.findStored(to))?.version !== version) return undefined;
-      if (!(await renames.ready().catch(unlessUnable))) return undefined;
-    }
+    if (!(await renames.ready({ once: 'true' }).catch(unlessUnable))) return undefined;
     const { settings, logger } = this.#parts;
     const attempt = (round: number) => this.#attempt(source, to, round > 1);
     return retried(performance.now() + settings.timeoutMs, logger, attempt).catch(unlessUnable);
@@ -79,7 +74,8 @@ export class FileRenames {
 
   async #byCopy(source: Node, to: Place): Promise<string> {
     const { uploads } = this.#parts;
-    const etag = await uploads.copy(source, to.path);
+    const replaced = await this.#drafts.findStored(to);
+    const etag = await uploads.copy(source, to.path, replaced && entityTagOf(replaced));
     // A peer of an older version ignores the condition of a delete.
     if ((await this.#drafts.findStored(source))?.version === source.version) {
       await uploads.delete(source.path, entityTagOf(source));

@@ -102,18 +102,28 @@ export class Uploads {
   }
 
   /**
+   * @param unlike an ETag that the copy must not have
    * @returns the ETag of the copy
    * @throws ufs_changed if the store has another version of the source
    */
-  async copy(source: Node, path: string): Promise<string | undefined> {
+  async copy(source: Node, path: string, unlike?: string): Promise<string | undefined> {
     const from = { source: source.path, match: entityTagOf(source) };
     const target = { path, sizeBytes: source.sizeBytes, expected: 'anything' } as const;
-    const { etag } = await this.#store(target, COPY_PART_BYTES, (offset, length, query) => {
-      const range = 'part' in query && { range: `bytes=${offset}-${offset + length - 1}` };
+    const stepOf: StepOf = (offset, length, query) => {
+      const range = length < source.sizeBytes && {
+        range: `bytes=${offset}-${offset + length - 1}`,
+      };
       const all = { ...query, ...from, ...range };
       return Promise.resolve({ method: 'POST', route: '/copy', query: all, workBytes: length });
-    });
-    return etag;
+    };
+    const first = await this.#store(target, COPY_PART_BYTES, stepOf);
+    if (unlike === undefined || first.etag !== unlike) return first.etag;
+    // An ETag of S3 follows from the bytes and from how they are cut into parts.
+    const partBytes = partBytesOf(source.sizeBytes, COPY_PART_BYTES) + MIB;
+    const { etag } = await this.#track(this.#inParts(target, partBytes, stepOf));
+    if (etag !== unlike) return etag;
+    const message = `${source.path} stays: the store gives each copy the ETag that ${path} has had`;
+    throw new RingloadError('ufs_bad_response', message);
   }
 
   async makeDirectory(path: string): Promise<void> {
@@ -192,7 +202,7 @@ export class Uploads {
     begun?: PartUpload,
   ): Promise<WriteOutcome> {
     const { path, sizeBytes } = target;
-    const partBytes = Math.max(leastBytes, Math.ceil(sizeBytes / PART_MAX_COUNT / MIB) * MIB);
+    const partBytes = partBytesOf(sizeBytes, leastBytes);
     const outcome = await (sizeBytes <= partBytes
       ? this.#commit(target, () => stepOf(0, sizeBytes, { path }))
       : this.#track(this.#inParts(target, partBytes, stepOf, begun)));
@@ -238,7 +248,8 @@ export class Uploads {
     const { path, sizeBytes } = target;
     try {
       const send = this.#partsOf(path, sizeBytes, partBytes, stepOf);
-      const { upload, etags } = await parts.finish(Math.ceil(sizeBytes / partBytes), send);
+      const count = Math.max(1, Math.ceil(sizeBytes / partBytes));
+      const { upload, etags } = await parts.finish(count, send);
       const rest = { query: { path, upload }, body: { etags }, workBytes: sizeBytes / 16 };
       return await this.#commit(target, () => ({ method: 'POST', route: '/complete', ...rest }));
     } catch (thrown) {
@@ -306,4 +317,8 @@ export class Uploads {
     }
     this.#loading = undefined;
   }
+}
+
+function partBytesOf(sizeBytes: number, leastBytes: number): number {
+  return Math.max(leastBytes, Math.ceil(sizeBytes / PART_MAX_COUNT / MIB) * MIB);
 }

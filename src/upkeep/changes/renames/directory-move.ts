@@ -4,6 +4,9 @@
  * A store that can do so renames it. Otherwise all files are copied, and only then deleted, each in the
  * version that was copied. An attempt needs to know nothing of an earlier one: it moves what the source
  * still has.
+ *
+ * A copy replaces no file. It may come long after the client has given up, and a peer without a quorum
+ * takes writes to both names. A source whose new name has other bytes stays.
  */
 import { backoff, sleep } from '../../../base/clock.ts';
 import {
@@ -15,10 +18,10 @@ import {
 import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
 import type { Rename } from '../../../cluster/state/records/renames.ts';
 import { browseStore } from '../../../stores/browse.ts';
-import { deleteVersion, NO_BYTES } from '../../../stores/copy-object.ts';
+import { deleteVersion, haveSameBytes, NO_BYTES } from '../../../stores/copy-object.ts';
 import { comparePaths, lastOf, PATH_MAX_BYTES, utf8Length } from '../../../stores/path.ts';
 import type { UfsObject, UnderStore } from '../../../stores/under-store.ts';
-import { COPY_MAX_COUNT, isOutdated, Move, type WritableStore } from './move.ts';
+import { COPY_MAX_COUNT, isOutdated, Move, unlessOutdated, type WritableStore } from './move.ts';
 
 /** Files and directories of one rename. Each is two changes in the log. */
 export const RENAME_MAX_COUNT = 10_000;
@@ -102,12 +105,15 @@ export class DirectoryMove extends Move {
     const copies = new Map<UfsObject, string>();
     const copy = async (file: UfsObject, round = 1): Promise<void> => {
       try {
-        copies.set(file, await this.copy(file));
+        copies.set(file, await this.copy(file, { isNew: true }));
       } catch (thrown) {
-        // The source has changed since the listing, as by a late delete of an earlier attempt.
         if (!isOutdated(thrown) || round >= COPY_MAX_COUNT) throw thrown;
+        // The source may have changed since the listing, as by a late delete of an earlier attempt.
         const now = await this.stat(file.path);
-        if (now) await copy(now, round + 1);
+        if (!now) return;
+        const there = await this.stat(this.moved(file.path));
+        if (!there) return copy(now, round + 1);
+        if (await this.#isCopy(now, there)) copies.set(now, `"${there.version}"`);
       }
     };
     const mark = async (path: string): Promise<void> => {
@@ -130,6 +136,16 @@ export class DirectoryMove extends Move {
       });
       throw thrown;
     }
+  }
+
+  /** As an earlier attempt leaves it, or a request whose response is lost. */
+  async #isCopy(file: UfsObject, there: UfsObject): Promise<boolean> {
+    const { signal, logger } = this.parts;
+    const compare = (store: UnderStore) => haveSameBytes(store, [file, there], signal);
+    const isCopy = (await this.ask(compare).catch(unlessOutdated)) === true;
+    if (isCopy) this.arrived(file, `"${there.version}"`);
+    else logger.warn('a file stays, since its new name has other bytes', { path: file.path });
+    return isCopy;
   }
 
   async #delete(files: readonly Pick<UfsObject, 'path' | 'version'>[], directories: string[]) {

@@ -2,7 +2,8 @@
  * One attempt to give a file another name in its store: a copy, and a delete of the version that was copied.
  *
  * The condition of that delete is not enough. On S3, equal bytes have equal versions, so of two renames in
- * opposite directions each would delete the other's copy. The log lets only one of them run at a time.
+ * opposite directions each would delete the other's copy. The log lets only one of them run at a time, and
+ * the copy changes the version of its target, which a mount without a quorum may be about to delete.
  *
  * It waits for neither store nor quorum, and no other peer finishes it. Its client may have given up by
  * then, and a late copy would replace what was written since.
@@ -26,8 +27,11 @@ export class FileMove extends Move {
     const { source, target } = this.rename;
     if (!isFirst) throw interrupted('its peer or its quorum was lost');
     await this.noticed([source, target], async () => {
-      const file = await this.ask((store) => checkFile(store, this.rename, this.parts.signal));
-      await this.copy(file);
+      const [file, replaced] = await Promise.all([
+        this.ask((store) => checkFile(store, this.rename, this.parts.signal)),
+        this.stat(target),
+      ]);
+      await this.copy(file, { unlike: replaced?.version });
       await this.#delete(file, 1);
     });
   }

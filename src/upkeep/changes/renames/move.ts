@@ -4,7 +4,7 @@ import { toRingloadError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { Rename } from '../../../cluster/state/records/renames.ts';
 import type { StoredWrite } from '../../../load/fill/kept-writes.ts';
-import { copyObject } from '../../../stores/copy-object.ts';
+import { copyObject, type CopyOptions } from '../../../stores/copy-object.ts';
 import type { StoreWriter } from '../../../stores/store-writer.ts';
 import type { UfsObject, UnderStore } from '../../../stores/under-store.ts';
 import type { WriteOrder } from '../writes/write-order.ts';
@@ -59,12 +59,11 @@ export abstract class Move {
     return this.ask((store) => store.stat(path, this.parts.signal)).catch(unlessOutdated);
   }
 
-  /** @returns the ETag of the copy. @throws ufs_changed, ufs_not_found if the store lacks that version */
-  protected async copy(file: UfsObject): Promise<string> {
-    const path = this.moved(file.path);
-    const etag = await this.ask((store) => copyObject(store, file, path, this.parts.signal));
+  /** @returns the ETag of the copy. @throws as `copyObject`, and ufs_not_found if the source is gone */
+  protected async copy(file: UfsObject, options?: CopyOptions): Promise<string> {
+    const [path, { signal }] = [this.moved(file.path), this.parts];
+    const etag = await this.ask((store) => copyObject(store, file, path, signal, options));
     this.arrived(file, etag);
-    if (etag !== `"${file.version}"`) this.versions.push({ path, version: file.version, etag });
     return etag;
   }
 
@@ -80,6 +79,7 @@ export abstract class Move {
 
   protected arrived({ path, version }: UfsObject, etag: string): void {
     this.files.push({ path: this.moved(path), etag, content: { kind: 'copy', path, version } });
+    if (etag !== `"${version}"`) this.versions.push({ path: this.moved(path), version, etag });
   }
 
   protected moved(path: string): string {
