@@ -16,6 +16,7 @@ import type { StoreServer } from '../support/stores/store-server.ts';
 import { systemClock, ufsDependencies } from '../support/ufs-dependencies.ts';
 import { putAll, type ServerSuite } from './server-suite.ts';
 import { codeOf, read, testUnderStore } from './under-store.ts';
+import { testCopies } from './copies.ts';
 import { testWriter } from './writer.ts';
 
 const never = new AbortController().signal;
@@ -54,7 +55,10 @@ export function testStore(suite: ServerSuite): void {
     };
   };
   testUnderStore({ ...suite, open });
-  if (suite.writes === true) testWriter({ ...suite, open: () => open(',writes=through') });
+  if (suite.writes === true) {
+    testWriter({ ...suite, open: () => open(',writes=through') });
+    testCopies(suite.name, () => open(',writes=through'));
+  }
 
   test(`${name}: a directory has its files and its directories, in pages of any size`, async (t) => {
     await using fixture = await open();

@@ -9,7 +9,7 @@ const never = new AbortController().signal;
 /** The smallest part that every store takes. */
 const PART_BYTES = 5 * 1024 * 1024;
 
-type Fixture = Pick<UnderStoreFixture, 'store' | 'root'> & AsyncDisposable;
+export type Fixture = Pick<UnderStoreFixture, 'store' | 'root'> & AsyncDisposable;
 
 interface WriterSuite {
   readonly name: string;

@@ -1,12 +1,17 @@
 /** Writes into S3: whole objects, copies and deletes. The fields of a write are passed on as they are. */
-import type { CopiedRange, CopyRequest, PartCopyRequest } from '../store-writer.ts';
+import type {
+  CompleteRequest,
+  CopiedRange,
+  CopyRequest,
+  PartCopyRequest,
+} from '../store-writer.ts';
 import type { PutRequest, StoreWriter, WriteResponse, WriteField } from '../store-writer.ts';
 import { conditionHeader } from '../kit/etags.ts';
 import { badResponse } from '../kit/failures.ts';
 import type { HttpStore } from '../kit/http-store.ts';
 import { namesOf } from '../kit/key-store.ts';
 import { encodeKey, type StoreRequest } from '../kit/protocol.ts';
-import { contentOf, passedOn, withContent } from '../kit/writing/writes.ts';
+import { contentOf, passedOn, withContent, writtenAs } from '../kit/writing/writes.ts';
 import { SLOW, XmlUploads } from '../kit/writing/xml-uploads.ts';
 import { textIn, xmlOf } from '../kit/xml.ts';
 import { requestFor } from './protocol.ts';
@@ -33,6 +38,14 @@ export class S3Writer extends XmlUploads<HttpStore> implements StoreWriter {
     const condition = version === undefined ? [] : Object.entries(conditionHeader(version));
     const request = { ...this.to(path, '', condition), method: 'DELETE' };
     return this.store.document(`delete ${path}`, request, signal, passedOn);
+  }
+
+  /** Some versions of Ceph name no ETag here. The object is written, also if it cannot be asked for one. */
+  override async complete(upload: CompleteRequest, signal: AbortSignal): Promise<WriteResponse> {
+    const response = await super.complete(upload, signal);
+    if (response.fields.some(([name]) => name === 'etag')) return response;
+    const object = await this.store.stat(upload.path, signal).catch(() => undefined);
+    return object ? { fields: [...response.fields, ...writtenAs(object).fields] } : response;
   }
 
   protected to(path: string, query: string, fields: readonly WriteField[]): StoreRequest {

@@ -2,6 +2,7 @@
 import test from 'ava';
 import { bytesOf } from '../../support/sample-objects.ts';
 import { S3UnderStore } from '../../../src/stores/s3/s3-under-store.ts';
+import { testCopies } from '../../conformance/copies.ts';
 import {
   testUnderStore,
   type UnderStoreFixture,
@@ -42,6 +43,7 @@ export function testRealStore({ missing, start, ...suite }: RealStoreSuite): voi
       {
         path: `s3://${bucket}`,
         endpoint: server.endpoint,
+        writes: 'through',
         credentials: { kind: 'env', accessKeyIdName: 'ID', secretAccessKeyName: 'SECRET' },
       },
       ufsDependencies({ ID: server.accessKeyId, SECRET: server.secretAccessKey }),
@@ -63,4 +65,5 @@ export function testRealStore({ missing, start, ...suite }: RealStoreSuite): voi
     };
   };
   testUnderStore({ ...suite, open });
+  testCopies(suite.name, open);
 }
