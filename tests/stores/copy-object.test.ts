@@ -5,6 +5,7 @@ import test from 'ava';
 import { copyObject, deleteVersion } from '../../src/stores/copy-object.ts';
 import type { StoreWriter } from '../../src/stores/store-writer.ts';
 import type { UnderStore } from '../../src/stores/under-store.ts';
+import { startScriptedStore } from '../support/scripted-store.ts';
 import { startAzure } from '../support/stores/azure.ts';
 import { startGcs } from '../support/stores/gcs.ts';
 import { openMount } from '../support/stores/open-mount.ts';
@@ -39,6 +40,35 @@ test('a copy has the bytes and attributes: whole or in parts, by the store or th
       t.is(server.sentBytes >= bytes.length, !readsSources);
     }
   }
+});
+
+test('an upload in parts has its ETag also if the store names none at its end', async (t) => {
+  await using scripted = await startScriptedStore(({ method }, response) => {
+    if (method === 'HEAD') response.writeHead(200, { etag: '"all-1"', 'content-length': 1 }).end();
+    else
+      response.end(
+        '<CompleteMultipartUploadResult><Key>k</Key><ETag/></CompleteMultipartUploadResult>',
+      );
+  });
+  const upload = { path: 's3://b/k', uploadId: 'u', parts: [{ partNumber: 1, etag: '"1"' }] };
+  const { fields } = await scripted.store.writer!.uploads!.complete(
+    { ...upload, fields: [] },
+    signal,
+  );
+  t.deepEqual(fields, [['etag', '"all-1"']]);
+});
+
+test('a store that has no condition for a copy still makes a new one by itself', async (t) => {
+  await using scripted = await startScriptedStore(({ method, headers, url }, response) => {
+    if (method === 'HEAD') response.writeHead(url.pathname.endsWith('/new') ? 404 : 200).end();
+    else if (headers['if-none-match'])
+      response.writeHead(501).end('<Error><Code>NotImplemented</Code></Error>');
+    else response.end('<CopyObjectResult><ETag>"copy"</ETag></CopyObjectResult>');
+  });
+  const store = Object.assign(scripted.store, { writer: scripted.store.writer! });
+  const source = { path: 's3://b/source', version: 'one', sizeBytes: 1, mtimeMs: 0 };
+  t.is(await copyObject(store, source, 's3://b/new', signal, { isNew: true }), '"copy"');
+  t.like(scripted.requests.at(-1)?.headers, { 'x-amz-copy-source': 'b/source' });
 });
 
 for (const [name, start] of Object.entries({ Azure: startAzure, Google: startGcs })) {
