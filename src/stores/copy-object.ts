@@ -23,23 +23,24 @@ const PART_MAX_COUNT = 10_000;
 const RUNNING_PARTS_COUNT = 4;
 
 export interface CopyOptions {
-  /** The copy replaces no file. */
-  readonly isNew?: boolean;
-  /** The copy gets another version than this one, if the store has a way to that. */
-  readonly unlike?: string | undefined;
+  /**
+   * The only version that the copy may replace; it gets another one if the store has a way to that.
+   * Undefined: it replaces no file.
+   */
+  readonly over?: string | undefined;
   readonly leastPartBytes?: number;
 }
 
 /**
  * @returns the ETag of the copy
- * @throws ufs_changed if the store has another version of the source, or a file in the way of a new one
+ * @throws ufs_changed if the store has another version of the source or of the target
  */
 export async function copyObject(
   store: Store,
   object: UfsObject,
   path: string,
   signal: AbortSignal,
-  { isNew = false, unlike, leastPartBytes = PART_BYTES }: CopyOptions = {},
+  { over, leastPartBytes = PART_BYTES }: CopyOptions = {},
 ): Promise<string> {
   const { writer } = store;
   const { sizeBytes, version } = object;
@@ -58,7 +59,7 @@ export async function copyObject(
     );
 
   const commit = <T>(write: Write<T>): Promise<T> =>
-    isNew ? writeNew(store, path, write, signal) : write([]);
+    writeOver(store, { path, over }, write, signal);
 
   const inParts = async (uploads: UploadWriter, partBytes: number): Promise<WriteResponse> => {
     const upload = { path, uploadId: await uploads.create(path, await attributes(), signal) };
@@ -87,34 +88,46 @@ export async function copyObject(
     }
   };
 
-  const whole = async (): Promise<WriteResponse> => {
-    const request = { path, source: { ...source, range: undefined } };
-    const copy: Write<WriteResponse | undefined> = async (fields) =>
-      writer.copy?.({ ...request, fields }, signal);
-    const copied = mayCopy && writer.copy && (await commit(copy).catch(unlessUnable));
-    if (copied) return copied;
+  const throughPeer = async (): Promise<WriteResponse> => {
     const kept = await attributes();
     return commit((fields) =>
       writer.put({ path, ...bodyOf(0, sizeBytes), fields: [...kept, ...fields] }, signal),
     );
   };
+  const whole = async (): Promise<WriteResponse> => {
+    const request = { path, source: { ...source, range: undefined } };
+    const copy: Write<WriteResponse | undefined> = async (fields) =>
+      writer.copy?.({ ...request, fields }, signal);
+    const copied = mayCopy && writer.copy ? await commit(copy).catch(unlessUnable) : undefined;
+    return copied ?? throughPeer();
+  };
 
   const { uploads } = writer;
   const partBytes = Math.max(leastPartBytes, Math.ceil(sizeBytes / PART_MAX_COUNT));
+  const isLarge = sizeBytes > leastPartBytes;
+  const isUnchanged = (etag: string): boolean => over !== undefined && etag === `"${over}"`;
   // A store that copies no parts copies objects of any size.
-  const isLarge = sizeBytes > leastPartBytes && uploads?.copyPart;
-  const etag = etagOf(await (isLarge ? inParts(uploads, partBytes) : whole()));
-  if (unlike === undefined || etag !== `"${unlike}"` || !uploads) return etag;
+  let etag = etagOf(await (isLarge && uploads?.copyPart ? inParts(uploads, partBytes) : whole()));
   // An ETag of S3 follows from the bytes and from how they are cut into parts.
-  return etagOf(await inParts(uploads, partBytes + MIB));
+  if (isUnchanged(etag) && uploads) etag = etagOf(await inParts(uploads, partBytes + MIB));
+  // SeaweedFS gives a whole copy the ETag of a source of one part.
+  if (isUnchanged(etag) && !isLarge) etag = etagOf(await throughPeer());
+  return etag;
 }
 
-/** Some stores ignore the condition of a write, or refuse it, so they are asked before it too. */
-async function writeNew<T>(store: Store, path: string, write: Write<T>, signal: AbortSignal) {
-  if (await store.stat(path, signal).catch(unlessMissing)) {
-    throw new RingloadError('ufs_changed', `${path} exists already`);
+/** Some stores ignore the condition of a write, or refuse it, so the version is compared before it too. */
+async function writeOver<T>(
+  store: Store,
+  { path, over }: { readonly path: string; readonly over: string | undefined },
+  write: Write<T>,
+  signal: AbortSignal,
+): Promise<T> {
+  if ((await store.stat(path, signal).catch(unlessMissing))?.version !== over) {
+    throw new RingloadError('ufs_changed', `${path} was written or deleted meanwhile`);
   }
-  return write([['if-none-match', '*']]).catch((thrown: unknown) => {
+  const condition: WriteField =
+    over === undefined ? ['if-none-match', '*'] : ['if-match', `"${over}"`];
+  return write([condition]).catch((thrown: unknown) => {
     unlessUnable(thrown);
     return write([]);
   });
@@ -141,14 +154,20 @@ export async function haveSameBytes(
 
 /**
  * Some stores ignore the condition of a delete, so the version is compared before it too.
+ * @param confirm is awaited between the two, and throws if the delete is not wanted any more
  * @returns false if the store has another version, which stays
  */
 export function deleteVersion(
   store: Store,
   { path, version }: Pick<UfsObject, 'path' | 'version'>,
   signal: AbortSignal,
+  confirm?: () => Promise<void>,
 ): Promise<boolean> {
-  return deleteIf(store, store.writer, path, (object) => object.version === version, signal);
+  const isWanted = async (object: UfsObject): Promise<boolean> => {
+    await confirm?.();
+    return object.version === version;
+  };
+  return deleteIf(store, store.writer, path, isWanted, signal);
 }
 
 /** As {@link deleteVersion}, for the version that the store has, if that is wanted. */
@@ -156,12 +175,12 @@ export async function deleteIf(
   store: Pick<UnderStore, 'stat'>,
   writer: StoreWriter,
   path: string,
-  isWanted: (object: UfsObject) => boolean,
+  isWanted: (object: UfsObject) => boolean | Promise<boolean>,
   signal: AbortSignal,
 ): Promise<boolean> {
   try {
     const object = await store.stat(path, signal);
-    if (!isWanted(object)) return false;
+    if (!(await isWanted(object))) return false;
     const { version } = object;
     const deleted = await writer.delete(path, signal, version).catch(unlessUnable);
     if (!deleted) await writer.delete(path, signal);

@@ -16,12 +16,14 @@ async function copy(fixture: Fixture, from: string, to: string, options?: CopyOp
 }
 
 export function testCopies(name: string, open: () => Promise<Fixture>): void {
-  test(`${name}: copies: a new one replaces no file, and its bytes tell it from another`, async (t) => {
+  test(`${name}: copies: one replaces no other version, and its bytes tell it from another`, async (t) => {
     await using fixture = await open();
     await put(fixture, 'source', 'bytes');
     await put(fixture, 'taken', 'other');
-    await copy(fixture, 'source', 'free', { isNew: true });
-    t.is(await codeOf(copy(fixture, 'source', 'taken', { isNew: true })), 'ufs_changed');
+    await copy(fixture, 'source', 'free');
+    t.is(await codeOf(copy(fixture, 'source', 'taken')), 'ufs_changed');
+    const { version: over } = await stat(fixture, 'free');
+    t.is(await codeOf(copy(fixture, 'source', 'taken', { over })), 'ufs_changed');
     t.is(await bytesOf(fixture, 'taken'), 'other');
     const source = await stat(fixture, 'source');
     t.true(await haveSameBytes(fixture.store, [source, await stat(fixture, 'free')], never));
@@ -32,11 +34,17 @@ export function testCopies(name: string, open: () => Promise<Fixture>): void {
     await using fixture = await open();
     for (const text of ['equal', '']) {
       for (const key of ['x', 'y']) await put(fixture, key, text);
-      const { version } = await stat(fixture, 'y');
-      const etag = await copy(fixture, 'x', 'y', { unlike: version });
-      t.not(etag, `"${version}"`);
-      t.is(etag, `"${(await stat(fixture, 'y')).version}"`);
-      t.is(await bytesOf(fixture, 'y'), text);
+      for (const [from, to] of [
+        ['x', 'y'],
+        ['y', 'x'],
+        ['x', 'y'],
+      ] as const) {
+        const { version } = await stat(fixture, to);
+        const etag = await copy(fixture, from, to, { over: version });
+        t.not(etag, `"${version}"`);
+        t.is(etag, `"${(await stat(fixture, to)).version}"`);
+        t.is(await bytesOf(fixture, to), text);
+      }
     }
   });
 }

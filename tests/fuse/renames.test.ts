@@ -154,6 +154,16 @@ async function keysBelow(name: string): Promise<string[]> {
   return keys.filter((key) => key !== '' && !key.endsWith('/'));
 }
 
+async function textOf(Key: string): Promise<string | undefined> {
+  return (await s3.getObject({ Bucket: 'demo', Key })).Body?.transformToString();
+}
+
+/** The target of the rename of a file, with the version of its source. */
+async function withVersion(target: string, Key: string): Promise<string> {
+  const { ETag = '' } = await s3.headObject({ Bucket: 'demo', Key });
+  return `${target}&version=${ETag.slice(1, -1)}`;
+}
+
 /** Holds the requests for one key until the returned function is called. */
 async function hold(method: string, key: string): Promise<() => void> {
   let release = (): void => undefined;
@@ -280,8 +290,7 @@ test('a source that changes after the listing is copied as it is then', async (t
   release();
   t.is(await renaming, 200);
   t.deepEqual([await keysBelow('listed'), await keysBelow('copied')], [[], NAMES.slice(0, -1)]);
-  const { Body } = await s3.getObject({ Bucket: 'demo', Key: 'copied/b/27' });
-  t.is(await Body?.transformToString(), 'newer');
+  t.is(await textOf('copied/b/27'), 'newer');
 });
 
 /** Two hosts rename, the second one while the first has copied `x` and not deleted it. */
@@ -337,8 +346,7 @@ for (const [name, bytes, isSecondOrdered] of [
     await using a = await mount(root, [], [await unordered(one, back)]);
     await python(a, `os.rename('x', 'y')`);
     t.deepEqual(await keysBelow(name), ['x']);
-    const { Body } = await s3.getObject({ Bucket: 'demo', Key: `${name}/x` });
-    t.true((await Body?.transformToString()) === bytes);
+    t.true((await textOf(`${name}/x`)) === bytes);
   });
 }
 
@@ -432,8 +440,10 @@ test('on file:// a rename outlives a restart of its peer', async (t) => {
 
 test('the rename of a file whose peer has died does not replace what is written later', async (t) => {
   await put('late/from', 'old');
-  const { ETag = '' } = await s3.headObject({ Bucket: 'demo', Key: 'late/from' });
-  const [source, path] = ['s3://demo/late/from', `s3://demo/late/to&version=${ETag.slice(1, -1)}`];
+  const [source, path] = [
+    's3://demo/late/from',
+    await withVersion('s3://demo/late/to', 'late/from'),
+  ];
   const held = hold('PUT', 'late/to');
   const renaming = rename(source, path).catch(() => undefined);
   await held;
@@ -443,8 +453,7 @@ test('the rename of a file whose peer has died does not replace what is written 
   await cluster.peers[0]!.start();
   await cluster.peers[0]!.waitReady();
   t.is(await rename(source, path), 499);
-  const { Body } = await s3.getObject({ Bucket: 'demo', Key: 'late/to' });
-  t.deepEqual([await Body?.transformToString(), await keysBelow('late')], ['new', ['from', 'to']]);
+  t.deepEqual([await textOf('late/to'), await keysBelow('late')], ['new', ['from', 'to']]);
 });
 
 test('the rename of a directory that is finished late keeps what was written meanwhile', async (t) => {
@@ -470,24 +479,54 @@ test('the rename of a directory that is finished late keeps what was written mea
   await cluster.peers[0]!.start();
   await cluster.peers[0]!.waitReady();
   t.is(await rename('s3://demo/begun', 's3://demo/ended'), 200);
-  for (const [Key, text] of Object.entries(written)) {
-    const { Body } = await s3.getObject({ Bucket: 'demo', Key });
-    t.is(await Body?.transformToString(), text, Key);
-  }
+  for (const [key, text] of Object.entries(written)) t.is(await textOf(key), text, key);
   t.deepEqual(await keysBelow('begun'), ['a/10', 'a/12', 'b/29']);
   t.deepEqual(await keysBelow('ended'), NAMES);
 });
 
-test('a copy that arrives late does not replace a file', async (t) => {
-  await put('slow/file', 'old');
-  const held = hold('PUT', 'overtaken/file');
-  const renaming = rename('s3://demo/slow', 's3://demo/overtaken');
+for (const [kind, status] of [
+  ['directory', 200],
+  ['new-file', 499],
+  ['replaced-file', 499],
+] as const) {
+  test(`a copy that arrives late does not replace a later write: ${kind}`, async (t) => {
+    const [from, to] = [`slow/${kind}`, `overtaken/${kind}`];
+    await put(`${from}/file`, 'old');
+    if (kind === 'replaced-file') await put(`${to}/file`, 'older');
+    const [source, target] =
+      kind === 'directory'
+        ? [from, to]
+        : [`${from}/file`, await withVersion(`${to}/file`, `${from}/file`)];
+    const held = hold('PUT', `${to}/file`);
+    const renaming = rename(`s3://demo/${source}`, `s3://demo/${target}`);
+    const release = await held;
+    await put(`${to}/file`, 'new');
+    release();
+    t.is(await renaming, status);
+    t.deepEqual([await textOf(`${to}/file`), await textOf(`${from}/file`)], ['new', 'old']);
+  });
+}
+
+test('a peer that cannot tell whether a rename is still its own deletes nothing', async (t) => {
+  await put('doubt/from', 'bytes');
+  const [runner, ...others] = cluster.peers as [Peer, Peer, Peer];
+  const held = hold('PUT', 'doubt/to');
+  const renaming = rename(
+    's3://demo/doubt/from',
+    await withVersion('s3://demo/doubt/to', 'doubt/from'),
+  );
   const release = await held;
-  await put('overtaken/file', 'new');
-  release();
-  t.is(await renaming, 200);
-  const { Body } = await s3.getObject({ Bucket: 'demo', Key: 'overtaken/file' });
-  t.deepEqual([await Body?.transformToString(), await keysBelow('slow')], ['new', ['file']]);
+  for (const peer of others) peer.pause();
+  try {
+    release();
+    const isOver = async () =>
+      /has failed.*doubt\/from/.test(runner.logs()) || !(await keysBelow('doubt')).includes('from');
+    await waitFor(isOver, { what: 'the end of the attempt', deadlineMs: 60_000 });
+  } finally {
+    for (const peer of others) peer.resume();
+  }
+  t.is(await renaming, 499);
+  t.deepEqual(await keysBelow('doubt'), ['from', 'to']);
 });
 
 test('others finish the rename of a dead leader, and without a quorum only files are renamed', async (t) => {

@@ -67,7 +67,7 @@ test('a store that has no condition for a copy still makes a new one by itself',
   });
   const store = Object.assign(scripted.store, { writer: scripted.store.writer! });
   const source = { path: 's3://b/source', version: 'one', sizeBytes: 1, mtimeMs: 0 };
-  t.is(await copyObject(store, source, 's3://b/new', signal, { isNew: true }), '"copy"');
+  t.is(await copyObject(store, source, 's3://b/new', signal), '"copy"');
   t.like(scripted.requests.at(-1)?.headers, { 'x-amz-copy-source': 'b/source' });
 });
 

@@ -18,10 +18,17 @@ import {
 import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
 import type { Rename } from '../../../cluster/state/records/renames.ts';
 import { browseStore } from '../../../stores/browse.ts';
-import { deleteVersion, haveSameBytes, NO_BYTES } from '../../../stores/copy-object.ts';
+import { haveSameBytes, NO_BYTES } from '../../../stores/copy-object.ts';
 import { comparePaths, lastOf, PATH_MAX_BYTES, utf8Length } from '../../../stores/path.ts';
 import type { UfsObject, UnderStore } from '../../../stores/under-store.ts';
-import { COPY_MAX_COUNT, isOutdated, Move, unlessOutdated, type WritableStore } from './move.ts';
+import {
+  COPY_MAX_COUNT,
+  isOutdated,
+  Move,
+  unlessOutdated,
+  versionIn,
+  type WritableStore,
+} from './move.ts';
 
 /** Files and directories of one rename. Each is two changes in the log. */
 export const RENAME_MAX_COUNT = 10_000;
@@ -105,7 +112,7 @@ export class DirectoryMove extends Move {
     const copies = new Map<UfsObject, string>();
     const copy = async (file: UfsObject, round = 1): Promise<void> => {
       try {
-        copies.set(file, await this.copy(file, { isNew: true }));
+        copies.set(file, await this.copy(file));
       } catch (thrown) {
         if (!isOutdated(thrown) || round >= COPY_MAX_COUNT) throw thrown;
         // The source may have changed since the listing, as by a late delete of an earlier attempt.
@@ -128,7 +135,7 @@ export class DirectoryMove extends Move {
     } catch (thrown) {
       if (!isFirst || signal.aborted) throw thrown;
       const made = [...copies].map(([{ path }, etag]) => {
-        return { path: this.moved(path), version: etag.replace(/^"(.*)"$/, '$1') };
+        return { path: this.moved(path), version: versionIn(etag) };
       });
       const places = directories.map((path) => this.moved(path));
       await this.#delete(made, places).catch((cause: unknown) => {
@@ -151,7 +158,7 @@ export class DirectoryMove extends Move {
   async #delete(files: readonly Pick<UfsObject, 'path' | 'version'>[], directories: string[]) {
     const { signal, logger } = this.parts;
     const remove = async (file: (typeof files)[number]): Promise<void> => {
-      if (await this.ask((store) => deleteVersion(store, file, signal))) return;
+      if (await this.remove(file)) return;
       logger.warn('a file was replaced in the store during a rename, and stays', {
         path: file.path,
       });

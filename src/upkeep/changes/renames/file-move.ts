@@ -6,13 +6,19 @@
  * the copy changes the version of its target, which a mount without a quorum may be about to delete.
  *
  * It waits for neither store nor quorum, and no other peer finishes it. Its client may have given up by
- * then, and a late copy would replace what was written since.
+ * then. A copy that is late all the same replaces only the version that the target had at the beginning.
  */
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { Rename } from '../../../cluster/state/records/renames.ts';
-import { deleteVersion } from '../../../stores/copy-object.ts';
 import type { UfsObject, UnderStore } from '../../../stores/under-store.ts';
-import { COPY_MAX_COUNT, Move, unlessOutdated, type WritableStore } from './move.ts';
+import {
+  COPY_MAX_COUNT,
+  isOutdated,
+  Move,
+  unlessOutdated,
+  versionIn,
+  type WritableStore,
+} from './move.ts';
 
 /** @returns the source. @throws ufs_* unless the rename can begin */
 export async function checkFile(store: UnderStore, rename: Rename, signal: AbortSignal) {
@@ -31,8 +37,12 @@ export class FileMove extends Move {
         this.ask((store) => checkFile(store, this.rename, this.parts.signal)),
         this.stat(target),
       ]);
-      await this.copy(file, { unlike: replaced?.version });
-      await this.#delete(file, 1);
+      const etag = await this.copy(file, replaced?.version).catch(async (thrown: unknown) => {
+        if (!isOutdated(thrown) || (await this.stat(target))?.version === replaced?.version)
+          throw thrown;
+        throw interrupted(`${target} was written or deleted meanwhile`);
+      });
+      await this.#delete(file, etag, 1);
     });
   }
 
@@ -50,11 +60,12 @@ export class FileMove extends Move {
   }
 
   /** What a write that was under way has stored moves too. A further version stays under the old name. */
-  async #delete(copied: UfsObject, round: number): Promise<void> {
-    if (await this.ask((store) => deleteVersion(store, copied, this.parts.signal))) return;
+  async #delete(copied: UfsObject, etag: string, round: number): Promise<void> {
+    if (await this.remove(copied)) return;
     const newer = round < COPY_MAX_COUNT && (await this.stat(copied.path));
-    if (!newer || (await this.copy(newer).catch(unlessOutdated)) === undefined) return;
-    await this.#delete(newer, round + 1);
+    if (!newer) return;
+    const next = await this.copy(newer, versionIn(etag)).catch(unlessOutdated);
+    if (next !== undefined) await this.#delete(newer, next, round + 1);
   }
 }
 

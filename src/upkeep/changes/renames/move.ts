@@ -4,7 +4,7 @@ import { toRingloadError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { Rename } from '../../../cluster/state/records/renames.ts';
 import type { StoredWrite } from '../../../load/fill/kept-writes.ts';
-import { copyObject, type CopyOptions } from '../../../stores/copy-object.ts';
+import { copyObject, deleteVersion } from '../../../stores/copy-object.ts';
 import type { StoreWriter } from '../../../stores/store-writer.ts';
 import type { UfsObject, UnderStore } from '../../../stores/under-store.ts';
 import type { WriteOrder } from '../writes/write-order.ts';
@@ -59,12 +59,24 @@ export abstract class Move {
     return this.ask((store) => store.stat(path, this.parts.signal)).catch(unlessOutdated);
   }
 
-  /** @returns the ETag of the copy. @throws as `copyObject`, and ufs_not_found if the source is gone */
-  protected async copy(file: UfsObject, options?: CopyOptions): Promise<string> {
+  /**
+   * @param over the version that it replaces. Undefined: none
+   * @returns the ETag of the copy
+   * @throws ufs_changed, ufs_not_found if one of the names has something else
+   */
+  protected async copy(file: UfsObject, over?: string): Promise<string> {
     const [path, { signal }] = [this.moved(file.path), this.parts];
-    const etag = await this.ask((store) => copyObject(store, file, path, signal, options));
+    const etag = await this.ask((store) => copyObject(store, file, path, signal, { over }));
     this.arrived(file, etag);
     return etag;
+  }
+
+  /**
+   * A peer that has stood still may have lost the rename, and equal bytes may have been written since.
+   * @returns false if the store has another version
+   */
+  protected remove(file: Pick<UfsObject, 'path' | 'version'>): Promise<boolean> {
+    return this.ask((store) => deleteVersion(store, file, this.parts.signal, () => this.confirm()));
   }
 
   protected async noticed<T>(paths: readonly string[], change: () => Promise<T>): Promise<T> {
@@ -94,4 +106,8 @@ export function isOutdated(thrown: unknown): boolean {
 export function unlessOutdated(thrown: unknown): undefined {
   if (isOutdated(thrown)) return undefined;
   throw thrown;
+}
+
+export function versionIn(etag: string): string {
+  return etag.replace(/^"(.*)"$/, '$1');
 }
