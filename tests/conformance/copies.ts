@@ -32,6 +32,10 @@ export function testCopies(name: string, open: () => Promise<Fixture>): void {
 
   test(`${name}: copies: one of equal bytes changes the version of its target`, async (t) => {
     await using fixture = await open();
+    // A stream cannot be sent again, so this write has to show which form of If-Match the store takes.
+    await put(fixture, 'x', 'first');
+    const fields = [['if-match', `"${(await stat(fixture, 'x')).version}"`]] as const;
+    await put(fixture, 'x', 'second', { fields });
     for (const text of ['equal', '']) {
       for (const key of ['x', 'y']) await put(fixture, key, text);
       for (const [from, to] of [

@@ -15,17 +15,25 @@ import { contentOf, passedOn, withContent, writtenAs } from '../kit/writing/writ
 import { SLOW, XmlUploads } from '../kit/writing/xml-uploads.ts';
 import { textIn, xmlOf } from '../kit/xml.ts';
 import { requestFor } from './protocol.ts';
+import { WriteConditions } from './write-conditions.ts';
 
 export class S3Writer extends XmlUploads<HttpStore> implements StoreWriter {
+  readonly #conditions = new WriteConditions(this.store);
+
   async put(put: PutRequest, signal: AbortSignal): Promise<WriteResponse> {
-    const fields = [['content-type', 'application/octet-stream'] as const, ...put.fields];
-    const request = withContent({ ...this.to(put.path, '', fields), method: 'PUT' }, put);
-    return this.store.upload(`write ${put.path}`, request, signal, passedOn);
+    return this.#conditions.send(put, signal, (given) => {
+      const fields = [['content-type', 'application/octet-stream'] as const, ...given];
+      const request = withContent({ ...this.to(put.path, '', fields), method: 'PUT' }, put);
+      return this.store.upload(`write ${put.path}`, request, signal, passedOn);
+    });
   }
 
-  async copy({ path, source, fields }: CopyRequest, signal: AbortSignal): Promise<WriteResponse> {
-    const request = { ...this.to(path, '', [...fields, ...fieldsFor(source)]), method: 'PUT' };
-    return this.#copy(`copy ${source.path} to ${path}`, request, signal);
+  async copy(copy: CopyRequest, signal: AbortSignal): Promise<WriteResponse> {
+    const { path, source } = copy;
+    return this.#conditions.send(copy, signal, (fields) => {
+      const request = { ...this.to(path, '', [...fields, ...fieldsFor(source)]), method: 'PUT' };
+      return this.#copy(`copy ${source.path} to ${path}`, request, signal);
+    });
   }
 
   async copyPart(part: PartCopyRequest, signal: AbortSignal): Promise<WriteResponse> {
@@ -42,7 +50,9 @@ export class S3Writer extends XmlUploads<HttpStore> implements StoreWriter {
 
   /** Some versions of Ceph name no ETag here. The object is written, also if it cannot be asked for one. */
   override async complete(upload: CompleteRequest, signal: AbortSignal): Promise<WriteResponse> {
-    const response = await super.complete(upload, signal);
+    const response = await this.#conditions.send(upload, signal, (fields) =>
+      super.complete({ ...upload, fields }, signal),
+    );
     if (response.fields.some(([name]) => name === 'etag')) return response;
     const object = await this.store.stat(upload.path, signal).catch(() => undefined);
     return object ? { fields: [...response.fields, ...writtenAs(object).fields] } : response;

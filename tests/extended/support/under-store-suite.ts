@@ -8,6 +8,7 @@ import {
   type UnderStoreFixture,
   type UnderStoreSuite,
 } from '../../conformance/under-store.ts';
+import { testWriter } from '../../conformance/writer.ts';
 import { ufsDependencies } from '../../support/ufs-dependencies.ts';
 import { type RealStore, Uploader } from './real-store.ts';
 
@@ -65,5 +66,6 @@ export function testRealStore({ missing, start, ...suite }: RealStoreSuite): voi
     };
   };
   testUnderStore({ ...suite, open });
+  testWriter({ ...suite, open });
   testCopies(suite.name, open);
 }
