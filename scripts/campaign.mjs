@@ -25,8 +25,9 @@ if (!(minutes > 0) || !Number.isSafeInteger(seed) || seed < 0) {
 const OTHER_PROGRAMS = {
   'other object stores': {
     seconds: 150,
-    programs: ['seaweedfs', 'ceph-rgw', 's3-clients'],
+    programs: ['seaweedfs', 'ceph-rgw', 's3-clients', 'fuse'],
     files: [
+      'fuse-ceph-rgw',
       'load-ceph-rgw',
       'load-seaweedfs',
       's3-conformance',
