@@ -131,7 +131,7 @@ export class FileSegmentReader implements SegmentReader, PlacedSegment {
       readBudget.take(heldBytes);
       try {
         const blocks = await this.#readBlocks(start, chunkEnd);
-        this.#handsOut();
+        failpoint('cache.read.block');
         yield blocks.subarray(position - start, chunkEnd - start);
       } finally {
         readBudget.giveBack(heldBytes);
@@ -170,7 +170,6 @@ export class FileSegmentReader implements SegmentReader, PlacedSegment {
   /** The place of its bytes, for a thread that reads and checks them itself. */
   place(): SegmentPlace {
     const { directory, region, location } = this.copy;
-    this.#handsOut();
     const path = directory.files.dataPath(region);
     return {
       path,
@@ -207,11 +206,6 @@ export class FileSegmentReader implements SegmentReader, PlacedSegment {
   /** Drops and counts the segment. */
   dropDamaged(): void {
     dropDamaged(this.#cache, this.copy, this.#reportedKey);
-  }
-
-  /** Marks the step before bytes leave the cache, through this thread or another one. */
-  #handsOut(): void {
-    failpoint('cache.read.block');
   }
 
   async #readBlocks(start: number, end: number): Promise<Uint8Array> {

@@ -21,6 +21,7 @@ import { bucketsOf } from '../../http/contract/buckets.ts';
 import { ObjectDoor } from '../../http/s3/object-door.ts';
 import {
   mainThreadCalls,
+  reportFailpoints,
   type ClientThreadOptions,
 } from '../../read/server/io/threads/thread-messages.ts';
 import type { LocalSocket } from '../../read/server/io/place-offer.ts';
@@ -81,6 +82,7 @@ const WARM_UP_ATTEMPT_COUNT = 5;
 const WARM_UP_RETRY_MS = 1000;
 
 const data = workerData as ClientThreadOptions & EngineThreadData;
+reportFailpoints(data);
 const { files: sourceFiles, records, segments } = openSharedCache(data, data.openFileMaxCount);
 const nowMs = (): number => systemClock.nowMs();
 let others: OthersNews | undefined;

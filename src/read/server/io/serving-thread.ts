@@ -5,6 +5,7 @@
  */
 import { Worker } from 'node:worker_threads';
 import { fromWireError, RingloadError, toRingloadError } from '../../../base/errors.ts';
+import { areFailpointsArmed, failpoint } from '../../../base/failpoint.ts';
 import { WRITE_STALL_MAX_MS, type Grace } from '../../../base/http/closing.ts';
 import { inGroups } from '../../../base/threads/in-groups.ts';
 import type { Logger } from '../../../base/logger.ts';
@@ -23,7 +24,10 @@ import {
 } from './threads/thread-messages.ts';
 
 /** What the port of the data thread and that of the serving threads have in common. */
-export interface PortOptions extends Omit<ThreadOptions, 'port' | 'hot' | 'writeStallMs'> {
+export interface PortOptions extends Omit<
+  ThreadOptions,
+  'hasFailpoints' | 'port' | 'hot' | 'writeStallMs'
+> {
   /** Default: nothing is kept. */
   readonly hot?: HotMemory;
   /** Default a minute. */
@@ -50,7 +54,8 @@ interface ThreadShare {
 export function threadOptionsOf(options: PortOptions, port: number | undefined): ThreadOptions {
   const { host, bounds, openFileMaxCount, tls } = options;
   const { hot = hotMemory(0), writeStallMs = WRITE_STALL_MAX_MS } = options;
-  return { host, port, bounds, openFileMaxCount, tls, hot, writeStallMs };
+  const hasFailpoints = areFailpointsArmed();
+  return { host, port, bounds, openFileMaxCount, tls, hot, writeStallMs, hasFailpoints };
 }
 
 interface ServingThreadOptions extends PortOptions {
@@ -183,6 +188,9 @@ export class ServingThread {
         break;
       case 'turned-away':
         this.#options.onRefused();
+        break;
+      case 'failpoint':
+        failpoint(message.name);
         break;
       case 'progress':
         this.#options.grace?.onProgress();

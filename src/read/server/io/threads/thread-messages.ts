@@ -10,6 +10,7 @@
 import { parentPort, type MessagePort } from 'node:worker_threads';
 import type { GateBounds } from '../../../../base/limits/descriptors.ts';
 import type { WireError } from '../../../../base/errors.ts';
+import { setFailpointHook, type Step } from '../../../../base/failpoint.ts';
 import { inGroups } from '../../../../base/threads/in-groups.ts';
 import type { TlsPort } from '../../../../base/tls-files.ts';
 import type { SegmentKey } from '../../../../cache/segment-cache.ts';
@@ -46,6 +47,7 @@ export interface ThreadOptions {
   readonly writeStallMs: number;
   /** Absent: connections without TLS only. */
   readonly tls?: TlsPort | undefined;
+  readonly hasFailpoints: boolean;
 }
 
 export interface PeerThreadOptions extends ThreadOptions {
@@ -163,6 +165,7 @@ export type FromThread =
   | { readonly kind: 'busy' }
   | { readonly kind: 'call'; readonly call: CallMessage }
   | { readonly kind: 'turned-away' }
+  | { readonly kind: 'failpoint'; readonly name: Step }
   | {
       readonly kind: 'request';
       readonly id: number;
@@ -221,6 +224,14 @@ export const postToMainThread = inGroups<FromThread>(setImmediate, (messages) =>
     messages.flatMap((message) => portOf(message) ?? []),
   ),
 );
+
+/** The main thread counts the steps of this one, and acts on them. */
+export function reportFailpoints({ hasFailpoints }: ThreadOptions): void {
+  if (!hasFailpoints) return;
+  setFailpointHook((name): undefined => {
+    parentPort?.postMessage([{ kind: 'failpoint', name: name as Step }] satisfies FromThread[]);
+  });
+}
 
 /** The calls of this thread's engine. */
 export const mainThreadCalls = new MessageCalls((call) => {

@@ -12,6 +12,7 @@
  *
  * Invariant: no byte leaves before the checksum of its block was compared.
  */
+import { failpoint } from '../../../../../base/failpoint.ts';
 import type { ReadBudget } from '../../../../../cache/read-budget.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../../../../cache/segment-cache.ts';
 import { crc32cOf } from '../../../../../cache/io/checksums/folding-memory.ts';
@@ -132,6 +133,7 @@ export abstract class Sender {
   /** @param bytes checked; a buffer is part of the memory from {@link take}, or is never changed */
   protected send(bytes: Buffer | FileBytes): void {
     if (this.#isStopped) return;
+    failpoint('cache.read.block');
     const buffer = this.#buffer;
     const room =
       buffer && !(bytes instanceof FileBytes) && bytes.buffer === buffer.buffer
