@@ -5,7 +5,7 @@ import test from 'ava';
 import { GIB, MIB } from '../../src/base/units.ts';
 import { sha256 } from '../support/faulty-origin.ts';
 import type { Peer } from '../support/peer-process.ts';
-import { pathOf } from '../fault/expect.ts';
+import { metricOf, pathOf, replacedCountOf } from '../fault/expect.ts';
 import { residentBytes } from '../fault/limited.ts';
 import { SlowReaders } from '../fault/slow-readers.ts';
 import { Stage } from '../fault/stage.ts';
@@ -94,8 +94,18 @@ test.serial(
     t.log(`${gets} GETs, ${stage.origin.sentBytesOf(key)} bytes, ${heads} HEADs`);
     t.log(`memory grew by ${growthMib.map((mib) => mib.toFixed(0)).join(', ')} MiB at most`);
     t.is(areRight.filter((isRight) => !isRight).length, 0, 'other bytes');
-    t.is(gets, GIB / SEGMENT_BYTES);
-    t.is(stage.origin.sentBytesOf(key), GIB);
+    // A request that lags goes on over another connection. What the old one had under way is not taken.
+    const replacedCount = await replacedCountOf(stage);
+    const taken = await Promise.all(
+      peers.map((peer) => metricOf(peer, 'ringload_ufs_bytes_total')),
+    );
+    t.log(`${replacedCount} connections replaced`);
+    t.true(gets <= GIB / SEGMENT_BYTES + replacedCount);
+    t.true(stage.origin.sentBytesOf(key) <= GIB + replacedCount * SEGMENT_BYTES);
+    t.is(
+      taken.reduce((sum, bytes) => sum + bytes),
+      GIB,
+    );
     // One look-up runs at a time, and a peer remembers it for a second.
     t.true(heads <= peers.length * (seconds + 10), `${heads} HEADs`);
     t.true(Math.max(...growthMib) < GROWTH_MAX_MIB, growthMib.join());

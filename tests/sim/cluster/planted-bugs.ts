@@ -155,7 +155,7 @@ export const PLANTED_BUGS: readonly HuntedBug[] = [
   },
   {
     name: 'nothing is repaired',
-    firstSeed: 19,
+    firstSeed: 50,
     mode: 'liveness',
     breaks: 'L1',
     plant: replaced(Repairer.prototype, 'request', () => () => undefined),

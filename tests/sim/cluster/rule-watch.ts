@@ -152,12 +152,22 @@ export class RuleWatch {
         before.dropCount === now.dropCount;
       if (!isSame) continue;
       const lost = [...before.names].find(
-        (name) => !now.names.has(name) && now.book.effective(pathIn(name)).pinned === true,
+        (name) =>
+          !now.names.has(name) &&
+          now.book.effective(pathIn(name)).pinned === true &&
+          !this.#isReplaced(name),
       );
       this.#world.check('rules', lost === undefined, () => {
         return `${peer.address} let go of ${String(lost)}, which is pinned`;
       });
     }
+  }
+
+  /** A pin does not keep a version that the store has replaced. */
+  #isReplaced(name: string): boolean {
+    const path = pathIn(name);
+    const current = this.#world.ufs.current(path);
+    return current !== undefined && !name.startsWith(`${path}@${current.version}#`);
   }
 
   #checkQuotas(looks: ReadonlyMap<SimPeer, Look>): void {
