@@ -37,15 +37,21 @@ export async function copyFromPeer(
   access: PeerAccess,
   signal: StopSignal,
 ): Promise<boolean> {
-  const move = (start: number): Promise<MoveOutcome> => {
+  const move = (start: number, mayReplace: boolean): Promise<MoveOutcome> => {
     const target = formatSegmentRequest({ key, offset: start, ...(follows && { follows }) });
     // A copy that follows a fill is as slow as that fill.
-    const request = requestTo({ endpoint, target, isAhead }, access, follows !== true);
+    const request = requestTo(
+      { endpoint, target, isAhead },
+      access,
+      mayReplace && follows !== true,
+    );
     return mover.move(request, start, watchOf(access), signal);
   };
-  let outcome = await move(offset);
-  while (outcome.kind === 'broken' && outcome.systemCode === SLOW_CONNECTION)
-    outcome = await move(outcome.keptBytes);
+  let outcome = await move(offset, true);
+  while (outcome.kind === 'broken' && outcome.systemCode === SLOW_CONNECTION) {
+    // Each new request starts the timeouts again, so a mute peer would never reach them.
+    outcome = await move(outcome.keptBytes, outcome.head !== undefined);
+  }
   if (outcome.kind === 'response' && outcome.head.status === 503) mover.refused();
   if (outcome.kind === 'unfit') return false;
   if (checksumOf(outcome, endpoint) === mover.crc32c()) return true;
