@@ -38,6 +38,8 @@ export function respondWhileStarting(
     pathOf(request) === '/readyz'
       ? { type: JSON_TYPE, body: { status: 'not ready', check: 'loads', reasons: [detail] } }
       : { type: PROBLEM_TYPE, body: problemWith(new RefusedRequest(503, 'no_leader', detail)) };
+  // A connection that has asked for a file cannot move to a serving thread later.
+  response.shouldKeepAlive = false;
   respondUnavailable(request, response, reply);
 }
 

@@ -142,13 +142,13 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     },
     failuresOf: (jobId) => new FailureFile(config.peer.dataDir, jobId, logger),
   });
-  // REST responds before the other ports are open; until then it must not report the peer as ready.
+  // REST responds before the worker port is open; until then it must not report the peer as ready.
   const obstacle: { text: string | undefined } = {
     text: 'this peer has not opened all its ports yet',
   };
   const snapshots = openSnapshotParts({ ...wiring, readLink });
   const late: { write?: ClientThreads['write'] } = {};
-  const { files, served, noteReads, readBook, services, changes } = openServices({
+  const { files, served, noteReads, readBook, services, changes, respond } = openServices({
     rooms,
     ...wiring,
     ...jobs,
@@ -187,6 +187,8 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   });
   s3.endpoint = s3Endpoint;
   late.write = write;
+  // Not earlier: files need the serving threads.
+  cluster.rest.respondWith(respond);
   const workerAddress = await openWorkerPort({ ...wiring, threads, services });
   obstacle.text = undefined;
   const { announcement, state, membership, consensus } = cluster;

@@ -1,6 +1,7 @@
 /** Opens the services that clients use over HTTP: files, jobs, the cluster, health and metrics. */
 import { offerOf } from '../../read/server/io/place-offer.ts';
 import { randomUUID } from 'node:crypto';
+import type { RequestListener } from 'node:http';
 import { linkResolver } from '../../read/rights/link-rights.ts';
 import { jobId as asJobId } from '../../base/ids.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
@@ -86,6 +87,8 @@ interface Context extends Wiring {
 export interface Services extends ReadParts {
   readonly services: HttpServices;
   readonly changes: ChangeFeed;
+  /** For the REST port. */
+  readonly respond: RequestListener;
 }
 
 export function openServices(context: Context): Services {
@@ -249,8 +252,8 @@ export function openServices(context: Context): Services {
       metrics.httpRequest(exchange);
     },
   });
-  const respond = app.callback();
-  cluster.rest.respondWith((request, response) => void respond(request, response));
+  const callback = app.callback();
+  const respond: RequestListener = (request, response) => void callback(request, response);
   const localView = (): LocalView => ({
     self,
     members: [...state.current.members.values()],
@@ -275,5 +278,5 @@ export function openServices(context: Context): Services {
     repair: () => ({ copiedSegmentCount: repair.copiedSegmentCount() }),
     isRestOpen: () => repair.report().isRestOpen === true,
   });
-  return { ...reads, services, changes };
+  return { ...reads, services, changes, respond };
 }

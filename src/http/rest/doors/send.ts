@@ -17,12 +17,12 @@ export function threadOf({ res }: HttpContext): ThreadSender | undefined {
   return (res as { readonly thread?: ThreadSender }).thread;
 }
 
-/** @throws overloaded before the serving threads have started, and when they stop */
+/** @throws overloaded when the serving threads stop */
 export function senderOf(ctx: HttpContext): ThreadSender {
   const thread = threadOf(ctx);
   if (thread) return thread;
   ctx.set('Connection', 'close');
-  throw new RingloadError('overloaded', 'this peer serves no files while it starts or stops');
+  throw new RingloadError('overloaded', 'this peer serves no files while it stops');
 }
 
 /** @param file its path; with `find` if the door knows better where it is */
