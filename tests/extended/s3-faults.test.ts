@@ -162,11 +162,13 @@ test('s3 faults: at a limit of 256 files clients are told to slow down, and a lo
   const known = await loaded(stage, 100_000, 6);
   const before = await openCount(limited);
   const { hostname, port } = new URL(limited.s3Url);
-  const silent = Array.from({ length: 300 }, (_, number) => {
-    const socket = connect(Number(port), hostname).on('error', () => undefined);
-    if (number % 3 === 0) socket.write('GET /origin/half HTTP/1.1\r\n');
-    return socket;
-  });
+  const crowd = (length: number): Socket[] =>
+    Array.from({ length }, (_, number) => {
+      const socket = connect(Number(port), hostname).on('error', () => undefined);
+      if (number % 3 === 0) socket.write('GET /origin/half HTTP/1.1\r\n');
+      return socket;
+    });
+  const silent = crowd(300);
   t.teardown(() => silent.forEach((socket) => socket.destroy()));
   const data = stage.addFiles({ count: 16 });
   stage.slowReads(50);
@@ -182,6 +184,12 @@ test('s3 faults: at a limit of 256 files clients are told to slow down, and a lo
     }
   });
   try {
+    // The peer soon ends silent connections, and on a busy host the readers alone may not fill it.
+    await stage.cluster.waitFor(() => {
+      if (outcomes.has('refused: SlowDown')) return true;
+      silent.push(...crowd(10));
+      return false;
+    }, 'the limit to be reached');
     await load.succeeds();
   } finally {
     storm.isOver = true;
@@ -189,7 +197,6 @@ test('s3 faults: at a limit of 256 files clients are told to slow down, and a lo
   }
   for (const socket of silent) socket.destroy();
   t.log(`${JSON.stringify([...outcomes])}, ${before} open before, ${mostOpen} at most`);
-  t.true((outcomes.get('refused: SlowDown') ?? 0) > 0, 'the limit was not reached');
   const allowed = new Set(['right', 'refused: SlowDown', 'no connection', 'cut']);
   for (const outcome of outcomes.keys()) t.true(allowed.has(outcome), outcome);
   t.true(mostOpen < LIMIT, `${mostOpen} descriptors`);

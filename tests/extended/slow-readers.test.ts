@@ -33,7 +33,12 @@ test.before(async () => {
     },
     // A read that gets no answer from a peer for so long asks the store.
     envOf: (index): Record<string, string> =>
-      index === 1 ? { RINGLOAD_LIVENESS_DOWN_AFTER_MS: String(PATIENCE_MS) } : {},
+      index === 1
+        ? {
+            RINGLOAD_LIVENESS_SUSPECT_AFTER_MS: String(PATIENCE_MS - 1),
+            RINGLOAD_LIVENESS_DOWN_AFTER_MS: String(PATIENCE_MS),
+          }
+        : {},
   });
 });
 test.after.always(async () => {

@@ -1,11 +1,13 @@
 /** Five peers pass a segment on while it arrives. One in the middle is killed, stopped or slow. */
 import test from 'ava';
-import type { Peer } from '../support/peer-process.ts';
+import { type Peer, WITHOUT_LANES } from '../support/peer-process.ts';
+import { requires } from '../support/requires.ts';
 import { Chain, CHAINED_BYTES } from './chain.ts';
 import { metricOf } from './expect.ts';
 import { PATIENT } from './members.ts';
 import { Stage } from './stage.ts';
 
+const withLanes = requires(WITHOUT_LANES ? 'lanes, since nobody can follow a stream' : undefined);
 let stage: Stage;
 
 test.before(async () => {
@@ -53,7 +55,7 @@ async function passBy(
 /** A part of a block is received again after each change of source. */
 const isOnce = (bytes: number): boolean => bytes < 1.04 * CHAINED_BYTES;
 
-test.serial('chain: each peer sends a segment once, and the last one not at all', async (t) => {
+withLanes('chain: each peer sends a segment once, and the last one not at all', async (t) => {
   const chain = await Chain.begin(stage, 'sound');
   const order = await chain.formed();
   chain.release();
@@ -65,19 +67,19 @@ test.serial('chain: each peer sends a segment once, and the last one not at all'
   await chain.expectLoadedOnce(t);
 });
 
-test.serial('chain: those behind a killed peer go on further up, with their bytes', async (t) => {
+withLanes('chain: those behind a killed peer go on further up, with their bytes', async (t) => {
   const { chain, copiedBytes } = await passBy('killed', (peer) => peer.kill());
   t.true(copiedBytes.every(isOnce), String(copiedBytes));
   await chain.expectLoadedOnce(t);
 });
 
-test.serial('chain: a stopped peer is passed by', async (t) => {
+withLanes('chain: a stopped peer is passed by', async (t) => {
   const { chain, copiedBytes } = await passBy('stopped', (peer) => peer.pause());
   t.true(copiedBytes.every(isOnce), String(copiedBytes));
   await chain.expectLoadedOnce(t);
 });
 
-test.serial('chain: a peer that would need minutes holds up nobody behind it', async (t) => {
+withLanes('chain: a peer that would need minutes holds up nobody behind it', async (t) => {
   const { cluster } = stage;
   const { chain, copiedBytes } = await passBy('slow', (slow) => {
     for (const peer of cluster.peers)

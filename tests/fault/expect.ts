@@ -67,15 +67,19 @@ export function expectExactAccounting(
   t.is(counters.loadedBytes + counters.skippedBytes, wholeBytes, context);
 }
 
-/** Right bytes from every peer in turn, and not one request to the origin for them. */
+/**
+ * Right bytes from every peer in turn, and not one request to the origin for them.
+ * @param prefix of the requests that count, where a load of other files runs
+ */
 export async function expectBytesFromCache(
   t: Asserts,
   stage: Stage,
   keys: readonly string[],
   readers?: readonly Peer[],
+  prefix = '',
 ): Promise<void> {
   const gets = (): readonly string[] =>
-    stage.origin.getsBelow('').map(({ key, headers }) => `${key} ${headers.range}`);
+    stage.origin.getsBelow(prefix).map(({ key, headers }) => `${key} ${headers.range}`);
   const before = gets().length;
   await expectBytes(t, stage, keys, readers);
   const what = 'reads of what is loaded asked the origin';

@@ -55,7 +55,7 @@ test('recovery: two learners take over from three lost voters, whose hosts run w
   const { exitCode, stderr } = await run('cluster', 'recover', '--yes');
   t.is(exitCode, 0, stderr);
   t.true(stderr.includes(`the state of ${ahead.advertisedAddress}`), stderr);
-  await expectBytesFromCache(t, stage, cached.keys, [ahead, behind]);
+  await expectBytesFromCache(t, stage, cached.keys, [ahead, behind], cached.prefix);
   for (const peer of [second, third]) await peer.waitReady();
   await load.succeeds();
   await waitUntilInOrder(stage);

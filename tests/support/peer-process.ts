@@ -45,7 +45,7 @@ export interface PeerOptions {
 }
 
 /** `FAULT_LANES=off`: peers receive through the SDK on their main threads, without lanes. */
-const WITHOUT_LANES = process.env['FAULT_LANES'] === 'off';
+export const WITHOUT_LANES = process.env['FAULT_LANES'] === 'off';
 /** `FAULT_TLS=on`: peers use TLS among each other, and the REST API is asked over TLS. */
 export const WITH_TLS = process.env['FAULT_TLS'] === 'on';
 const OWN_SOURCE = new URL('own-source.js', import.meta.url).href;
