@@ -3,7 +3,6 @@ import { createHash } from 'node:crypto';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import { MIB } from '../base/units.ts';
 import { forEachAtOnce } from '../base/limits/work-limit.ts';
-import { unlessMissing } from './kit/failures.ts';
 import type { StoreWriter, UploadWriter, WriteField, WriteResponse } from './store-writer.ts';
 import type { UfsObject, UnderStore } from './under-store.ts';
 
@@ -122,7 +121,10 @@ async function writeOver<T>(
   write: Write<T>,
   signal: AbortSignal,
 ): Promise<T> {
-  if ((await store.stat(path, signal).catch(unlessMissing))?.version !== over) {
+  const found = await store.stat(path, signal).catch((thrown: unknown) => {
+    if (toRingloadError(thrown).code !== 'ufs_not_found') throw thrown;
+  });
+  if (found?.version !== over) {
     throw new RingloadError('ufs_changed', `${path} was written or deleted meanwhile`);
   }
   const condition: WriteField =

@@ -1,5 +1,7 @@
 /** A real peer finds the number of requests that its store wants, within what an operator has set. */
 import test from 'ava';
+import { WITHOUT_LANES } from '../support/peer-process.ts';
+import { requires } from '../support/requires.ts';
 import { KIB } from '../../src/base/units.ts';
 import { ObjectSet } from '../../src/cli/sample/object-set.ts';
 import { Cluster, STEADY } from '../support/cluster.ts';
@@ -39,7 +41,9 @@ async function loadFrom(
   return seen;
 }
 
-test.serial('requests: a store that responds late gets many at once', async (t) => {
+const withLanes = requires(WITHOUT_LANES ? 'lanes, since streams end at 128' : undefined);
+
+withLanes('requests: a store that responds late gets many at once', async (t) => {
   const { mostCount } = await loadFrom({ count: 2500 });
   t.true(mostCount > 128, `${mostCount} at once`);
 });

@@ -52,7 +52,7 @@ test('an upload in parts has its ETag also if the store names none at its end', 
       );
   });
   const upload = { path: 's3://b/k', uploadId: 'u', parts: [{ partNumber: 1, etag: '"1"' }] };
-  const { fields } = await scripted.store.writer.uploads!.complete(
+  const { fields } = await scripted.store.writer!.uploads.complete(
     { ...upload, fields: [] },
     signal,
   );
