@@ -5,6 +5,7 @@ import type { ScheduleStatus } from '../../src/http/contract/setup-services.ts';
 import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { DEFAULT_PROGRAM } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
+import { SUITE_CLIENT } from '../support/suite-token.ts';
 import { expectBytes, pathOf, segmentCountOf } from './expect.ts';
 import { memberIdOf, waitUntilInOrder } from './members.ts';
 import { type FileSet, SEGMENT_BYTES, Stage } from './stage.ts';
@@ -46,7 +47,7 @@ function labelsAre(wanted: readonly string[]): Promise<unknown> {
 }
 
 function ringload(...args: string[]): Promise<{ code: unknown; text: string }> {
-  const env = { RINGLOAD_PEER: peer(0).restUrl };
+  const env = { ...SUITE_CLIENT, RINGLOAD_PEER: peer(0).restUrl };
   return new Promise((resolve) => {
     execFile(process.execPath, [DEFAULT_PROGRAM, ...args], { env }, (error, out, err) => {
       resolve({ code: error?.code ?? 0, text: out + err });

@@ -1,6 +1,6 @@
 /** Six real peers that keep few links, as those of a large cluster do. */
 import { platform } from 'node:process';
-import type { Peer } from '../support/peer-process.ts';
+import { type Peer, WITH_TLS } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
 import { expectBytes, expectBytesFromCache, expectLoaded, metricOf } from './expect.ts';
 import { currentView, FEW_LINKS, memberIdOf } from './members.ts';
@@ -11,6 +11,8 @@ const onLinux = requires(platform === 'linux' ? undefined : 'Linux (127.0.1.0/24
 const PEER_COUNT = 6;
 const SETTINGS = {
   ...FEW_LINKS,
+  // A peer that takes links with and without TLS keeps them all.
+  ...(WITH_TLS && { RINGLOAD_TLS_REQUIRED: 'true' }),
   RINGLOAD_LIVENESS_SUSPECT_AFTER_MS: 3000,
   // A copy across the cut waits for so long.
   RINGLOAD_LIVENESS_DOWN_AFTER_MS: 9000,

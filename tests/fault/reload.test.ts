@@ -8,6 +8,7 @@ import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import type { LoadPlan } from '../../src/load/job/report/load-plan.ts';
 import { runInside } from '../cli/support/run-inside.ts';
 import type { Peer } from '../support/peer-process.ts';
+import { SUITE_HEADERS } from '../support/suite-token.ts';
 import { tempFolder, type TempFolder } from '../support/temp-folder.ts';
 import { expectBytesFromCache, pathOf } from './expect.ts';
 import { SEGMENT_BYTES, Stage, type FileSet } from './stage.ts';
@@ -186,7 +187,10 @@ test.serial('a response that has begun gets its version to the end', async (t) =
   const target = `/v1/files/content?path=${encodeURIComponent(pathOf('read/0'))}`;
   const responses = await Promise.all(
     stage.cluster.peers.map(
-      ({ restUrl }) => new Promise<IncomingMessage>((resolve) => get(restUrl + target, resolve)),
+      ({ restUrl }) =>
+        new Promise<IncomingMessage>((resolve) =>
+          get(restUrl + target, { headers: SUITE_HEADERS }, resolve),
+        ),
     ),
   );
   await (await stage.load(put('read', 1, 100), request)).succeeds();

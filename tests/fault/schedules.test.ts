@@ -100,7 +100,10 @@ test.serial('a schedule follows the store, and a run without a change needs no j
     return behind === true && failure !== undefined;
   }, 'the path to be behind');
   const listed = (await cli('job', 'list')).stdout;
-  t.regex(listed, /BEHIND +1s +\d{4}-\S+Z +s3:\/\/origin\/live\nthe last run of .* failed/);
+  t.regex(
+    listed,
+    /BEHIND +1s +\d{4}-\S+Z +(suite +)?s3:\/\/origin\/live\nthe last run of .* failed/,
+  );
   t.regex((await cli('doctor')).stdout, /WRONG .*s3:\/\/origin\/live is behind: its last run/);
   const aged = await cli('load', path, '--every', '1s', '--modified-before', '5m');
   t.regex(aged.stderr, /with --every --modified-before must be a date, not '5m'/);

@@ -5,6 +5,7 @@ import { get, type IncomingMessage } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
 import test from 'ava';
 import { MIB } from '../../src/base/units.ts';
+import { SUITE_HEADERS } from '../support/suite-token.ts';
 import { pathOf } from './expect.ts';
 import { Stage } from './stage.ts';
 
@@ -15,7 +16,10 @@ const SLOW_BYTES_PER_MS = 3000;
 const SLOW_MS = 8000;
 
 async function begin(url: string): Promise<IncomingMessage> {
-  const [response] = (await once(get(url, { agent: false }), 'response')) as [IncomingMessage];
+  const headers = url.includes('/v1/') ? SUITE_HEADERS : {};
+  const [response] = (await once(get(url, { agent: false, headers }), 'response')) as [
+    IncomingMessage,
+  ];
   return response;
 }
 

@@ -3,6 +3,7 @@ import { request } from 'node:http';
 import { text } from 'node:stream/consumers';
 import test from 'ava';
 import type { Peer } from '../support/peer-process.ts';
+import { SUITE_HEADERS } from '../support/suite-token.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { Stage } from './stage.ts';
 
@@ -20,7 +21,7 @@ test.after.always(() => stage?.[Symbol.asyncDispose]());
 /** @param hasBody no serving thread responds to a request with a body by itself */
 function get({ restUrl }: Peer, target: string, hasBody = false) {
   const id = `request-${++lastId}-`;
-  const headers = { 'X-Request-Id': id, ...(hasBody && { 'Content-Length': 1 }) };
+  const headers = { ...SUITE_HEADERS, 'X-Request-Id': id, ...(hasBody && { 'Content-Length': 1 }) };
   return new Promise<{ id: string; response: object }>((resolve, reject) => {
     request(restUrl + target, { headers, agent: false }, (incoming) => {
       const { statusCode: status, headers: all } = incoming;

@@ -17,6 +17,7 @@ import { Cluster, STEADY } from '../support/cluster.ts';
 import { freePort } from '../support/free-port.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
+import { SUITE_HEADERS, SUITE_LINES } from '../support/suite-token.ts';
 import { tempFolder, type TempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
 
@@ -87,7 +88,12 @@ async function expectNoMainThread(t: ExecutionContext, what: string, work: () =>
 }
 
 async function send(url: string, options: Parameters<typeof request>[1] = {}): Promise<Buffer> {
-  const { statusCode, body } = await request(url, { ...options, dispatcher });
+  // The S3 port takes no token.
+  const headers = {
+    ...(/\/(?:v1|hf)\//.test(url) && SUITE_HEADERS),
+    ...(options.headers as object),
+  };
+  const { statusCode, body } = await request(url, { ...options, headers, dispatcher });
   const bytes = Buffer.from(await body.arrayBuffer());
   if (statusCode !== 200) throw new Error(`${url}: ${statusCode} ${bytes.toString()}`);
   return bytes;
@@ -96,7 +102,7 @@ async function send(url: string, options: Parameters<typeof request>[1] = {}): P
 const first = (): Peer => cluster.peers[0] as Peer;
 const content = (name = 'file'): string => `/v1/files/content?path=${root}/${name}`;
 const getOf = (target: string, more = 'connection: close\r\n'): string =>
-  `GET ${target} HTTP/1.1\r\nhost: localhost\r\n${more}\r\n`;
+  `GET ${target} HTTP/1.1\r\nhost: localhost\r\n${SUITE_LINES}${more}\r\n`;
 
 async function exchange(socket: Socket, requests: string): Promise<Buffer> {
   socket.write(requests);
