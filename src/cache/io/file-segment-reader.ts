@@ -3,7 +3,6 @@
  * place even if the segment is evicted, replaced or dropped meanwhile.
  */
 import { RingloadError } from '../../base/errors.ts';
-import { failpoint } from '../../base/failpoint.ts';
 import type { JobId } from '../../base/ids.ts';
 import type { EntryId } from '../index/segment-index.ts';
 import { decodeBody, type SegmentBody } from '../regions/sidecar-format.ts';
@@ -131,7 +130,6 @@ export class FileSegmentReader implements SegmentReader, PlacedSegment {
       readBudget.take(heldBytes);
       try {
         const blocks = await this.#readBlocks(start, chunkEnd);
-        failpoint('cache.read.block');
         yield blocks.subarray(position - start, chunkEnd - start);
       } finally {
         readBudget.giveBack(heldBytes);
