@@ -81,15 +81,16 @@ export async function startCephRgw(
     await step('monmaptool', '--create', '--clobber', '--addv', 'a', monitor, '--fsid', fsid, map);
     await step('ceph-mon', '-c', config, '--mkfs', '-i', 'a', '--monmap', map);
     const monitorDaemon = await start('ceph-mon', '-f', '-i', 'a');
-    // One that has just begun refuses commands it would take a moment later.
-    await waitFor(() => takesCommands(config, env, monitorDaemon), {
-      what: 'the monitor to take commands',
-      deadlineMs: STEP_DEADLINE_MS,
-      context: () => monitorDaemon.logs(),
-    });
-    await step('ceph', '-c', config, 'osd', 'create', osdId);
+    // One that has just begun refuses commands, even after it has taken one. These can be repeated.
+    const tell = (...words: string[]) =>
+      waitFor(() => takesCommand(['-c', config, ...words], env, monitorDaemon), {
+        what: `the monitor to take ${words.join(' ')}`,
+        deadlineMs: STEP_DEADLINE_MS,
+        context: () => monitorDaemon.logs(),
+      });
+    await tell('osd', 'create', osdId);
     // By hand: a daemon that does it itself may ask before it knows the cluster, and then gives up.
-    await step('ceph', '-c', config, 'osd', 'crush', 'add', 'osd.0', '1', 'root=default', 'host=a');
+    await tell('osd', 'crush', 'add', 'osd.0', '1', 'root=default', 'host=a');
     await step('ceph-osd', '-c', config, '-i', '0', '--mkfs', '--osd-uuid', osdId);
     const daemon = await start('ceph-osd', '-f', '-i', '0');
     // Pools that are created before there is anyone to hold them can stay inactive for ever.
@@ -127,15 +128,14 @@ export async function startCephRgw(
   }
 }
 
-async function takesCommands(
-  config: string,
+async function takesCommand(
+  args: string[],
   env: NodeJS.ProcessEnv,
   monitor: Child,
 ): Promise<boolean> {
   if (monitor.exit !== undefined) throw new Error(`ceph-mon ended with ${monitor.exit.code}`);
-  const args = ['-c', config, 'mon', 'stat', '--connect-timeout', '5'];
-  const { stdout } = await run('ceph', args, { env, timeout: STEP_DEADLINE_MS });
-  return stdout.includes('quorum 0');
+  await run('ceph', [...args, '--connect-timeout', '5'], { env, timeout: STEP_DEADLINE_MS });
+  return true;
 }
 
 async function isUp(config: string, env: NodeJS.ProcessEnv, daemon: Child): Promise<boolean> {
