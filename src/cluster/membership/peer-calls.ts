@@ -130,7 +130,7 @@ export const PEER_CALLS = {
   scan: call<ScanRequest, Records>('catalog.scan', 5000),
   holds: call<readonly SegmentKey[], readonly boolean[]>('segments.held', 5000),
   isLoading: call<SegmentKey, boolean>('segments.loading', 2000),
-  freed: call<{ number: number }, FreedAmounts>('cache.freed', WHOLE_CACHE_MS),
+  freed: call<{ number: number }, FreedAmounts>('cache.freed', 30_000),
   freeStatus: call<{ path: string }, FreeStatus | undefined>('cache.freeStatus', 3000),
 
   // Usage

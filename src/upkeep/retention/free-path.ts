@@ -4,7 +4,7 @@
  * that cannot be reached now is named in the report, and deletes the files when it is back.
  */
 import type { Clock } from '../../base/clock.ts';
-import { errorText } from '../../base/errors.ts';
+import { errorText, toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { unlessAborted } from '../../base/stop-signal.ts';
 import {
@@ -43,6 +43,8 @@ export interface FreeParts {
 
 /** Number of files between two progress messages. */
 const PROGRESS_FILE_COUNT = 10_000;
+/** A peer may take minutes for its whole cache. It is asked anew meanwhile, since a response may get lost. */
+const ASK_MAX_COUNT = 20;
 
 export async function* freePath(
   request: FreeRequest,
@@ -84,10 +86,13 @@ async function freedAt(
   { network, placement }: FreeParts,
 ): Promise<FreedAtPeer> {
   if (!placement.isReachable(id)) return { id, ...NOTHING_FREED, error: 'not linked' };
-  try {
-    return { id, ...(await network.freed(id, number)) };
-  } catch (thrown) {
-    return { id, ...NOTHING_FREED, error: errorText(thrown) };
+  for (let count = 1; ; count++) {
+    try {
+      return { id, ...(await network.freed(id, number)) };
+    } catch (thrown) {
+      if (toRingloadError(thrown).code === 'deadline_exceeded' && count < ASK_MAX_COUNT) continue;
+      return { id, ...NOTHING_FREED, error: errorText(thrown) };
+    }
   }
 }
 

@@ -166,8 +166,8 @@ export class RuleWatch {
   /** A pin does not keep a version that the store has replaced. */
   #isReplaced(name: string): boolean {
     const path = pathIn(name);
-    const current = this.#world.ufs.current(path);
-    return current !== undefined && !name.startsWith(`${path}@${current.version}#`);
+    const newest = this.#world.ufs.versions.get(path)?.at(-1);
+    return newest !== undefined && !name.startsWith(`${path}@${newest.version}#`);
   }
 
   #checkQuotas(looks: ReadonlyMap<SimPeer, Look>): void {
