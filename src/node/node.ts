@@ -146,7 +146,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   const obstacle: { text: string | undefined } = {
     text: 'this peer has not opened all its ports yet',
   };
-  const snapshots = openSnapshotParts({ ...wiring, readLink });
+  const snapshots = openSnapshotParts({ ...wiring, readLink, unordered: order.writes.unordered });
   const late: { write?: ClientThreads['write'] } = {};
   const { files, served, noteReads, readBook, services, changes, respond } = openServices({
     rooms,

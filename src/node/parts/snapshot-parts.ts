@@ -18,6 +18,8 @@ interface Context extends Pick<Wiring, 'closer' | 'logger'> {
     readonly shared: Pick<Wiring['local']['shared'], 'forget' | 'takeLease'>;
   };
   readonly readLink: ReadLink;
+  /** Writes of this peer that the log may not have yet. */
+  readonly unordered: ReadonlySet<string>;
 }
 
 export interface OpenSnapshotParts extends SnapshotParts {
@@ -26,7 +28,7 @@ export interface OpenSnapshotParts extends SnapshotParts {
 }
 
 export function openSnapshotParts(context: Context): OpenSnapshotParts {
-  const { local, cluster, readLink, closer, logger } = context;
+  const { local, cluster, readLink, unordered, closer, logger } = context;
   const { clock, catalog, shared } = local;
   const state = () => cluster.state.current;
   const placement = () => cluster.ring.readPlacement();
@@ -37,6 +39,7 @@ export function openSnapshotParts(context: Context): OpenSnapshotParts {
   const writes = new LaterWrites({
     state: cluster.state,
     changes: cluster.changes,
+    unordered,
     catalog,
     others: () => {
       const { members, self, isReachable } = placement();

@@ -35,6 +35,8 @@ export interface LaterWritesOptions {
     onChange(listener: () => void): () => void;
   };
   readonly changes: Pick<ChangesInForce, 'since' | 'onChange'>;
+  /** Writes of this peer that the log may not have yet. */
+  readonly unordered: ReadonlySet<string>;
   readonly catalog: Pick<FileCatalog, 'getAll' | 'putAll' | 'deleteAll' | 'scan'>;
   /** Other members that are reachable, those first that are most likely to have all marks. */
   readonly others: () => readonly PeerId[];
@@ -56,6 +58,7 @@ export class LaterWrites {
   /** By root. */
   readonly #takeovers = new Map<string, Promise<void>>();
   #seen = '';
+  #lastSnapshot = 0;
   #isClosed = false;
 
   constructor(options: LaterWritesOptions) {
@@ -91,6 +94,10 @@ export class LaterWrites {
   #take({ files, marks }: LaterChanges): void {
     // The log has folded changes that this peer has not seen one by one.
     if (marks.length > 0) this.#takeovers.clear();
+    this.#noteOrTakeOver(files);
+  }
+
+  #noteOrTakeOver(files: readonly Pick<Change, 'path' | 'afterSnapshot'>[]): void {
     this.#note(files).catch((thrown: unknown) => {
       this.#takeovers.clear();
       this.#options.logger.warn('writes below a snapshot were not marked', errorFields(thrown));
@@ -128,9 +135,14 @@ export class LaterWrites {
   }
 
   #follow(): void {
-    const { state, logger } = this.#options;
+    const { state, unordered, logger } = this.#options;
     const { snapshots, lastSnapshot } = state.current;
     if (lastSnapshot === 0) return;
+    if (lastSnapshot !== this.#lastSnapshot) {
+      this.#lastSnapshot = lastSnapshot;
+      // A peer without a quorum has not known of this snapshot, which may be older than its writes.
+      this.#noteOrTakeOver([...unordered].map((path) => ({ path, afterSnapshot: lastSnapshot })));
+    }
     for (const root of this.#takeovers.keys())
       if (!snapshots.has(root)) this.#takeovers.delete(root);
     for (const root of snapshots.keys()) void this.#takeOver(root);

@@ -250,7 +250,10 @@ export class SimPeer {
     const readLink = new ReadLink({ ...local, ...cluster, written: order.written });
     loader.drainingEndpoints = () =>
       cluster.ring.drainingPeers().flatMap((peer) => cluster.endpointOf(peer) ?? []);
-    const snapshots = openSimSnapshots({ local, cluster, readLink, closer });
+    const snapshots = openSimSnapshots(
+      { local, cluster, readLink, closer },
+      order.writes.unordered,
+    );
     const repair = openRepairParts({ local, cluster, readLink, closer, logger });
     const { coordinator, times, caches, owners } = openJobParts({
       ...{ local, cluster, repair, closer, logger },

@@ -40,9 +40,15 @@ export interface Reading {
 /** No serving thread has to be told. */
 export function openSimSnapshots(
   parts: Pick<ReadingParts, 'local' | 'cluster' | 'readLink' | 'closer'>,
+  unordered: ReadonlySet<string> = new Set(),
 ): OpenSnapshotParts {
   const shared = { forget: () => undefined, takeLease: () => undefined };
-  return openSnapshotParts({ ...parts, local: { ...parts.local, shared }, logger: silentLogger });
+  return openSnapshotParts({
+    ...parts,
+    unordered,
+    local: { ...parts.local, shared },
+    logger: silentLogger,
+  });
 }
 
 export function openReading(parts: ReadingParts): Reading {

@@ -84,3 +84,11 @@ for (const { name, fault, firstSeed = 1, plant } of DEFECTS) {
     t.fail(`not found in ${SEARCHED_COUNT} seeds`);
   });
 }
+
+test.serial(
+  'a write without a quorum outlives a snapshot that its peer learns of later',
+  async (t) => {
+    t.timeout(120_000);
+    t.deepEqual((await runHistory(88)).failures, []);
+  },
+);

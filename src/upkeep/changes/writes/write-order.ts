@@ -34,6 +34,8 @@ export interface WriteOrderOptions {
 }
 
 export class WriteOrder {
+  /** Files that this peer has changed, and of which the log may not know yet. */
+  readonly unordered = new Set<string>();
   readonly #options: WriteOrderOptions;
   /** What the journal has, and the promise that it is durable. */
   readonly #journaled = new Map<string, Promise<void>>();
@@ -49,7 +51,7 @@ export class WriteOrder {
     this.#options = options;
     for (const [kind, paths] of options.journal.stored) {
       for (const path of paths) {
-        this.#backlog[kind].add(path);
+        this.#postpone(kind, path);
         this.#journaled.set(`${kind} ${path}`, Promise.resolve());
       }
     }
@@ -135,12 +137,17 @@ export class WriteOrder {
     const notice = await notifier.begin(paths);
     return {
       end: async (mayHaveChanged, isOrdered) => {
-        if (mayHaveChanged && !isOrdered) for (const path of kept) this.#backlog[kind].add(path);
+        if (mayHaveChanged && !isOrdered) for (const path of kept) this.#postpone(kind, path);
         this.#openCount -= 1;
         void this.#flush();
         await notice.end(mayHaveChanged);
       },
     };
+  }
+
+  #postpone(kind: Kind, path: string): void {
+    this.#backlog[kind].add(path);
+    if (kind === 'written') this.unordered.add(path);
   }
 
   /** Orders the backlog, and empties the journal when nothing in it is left to order. */
@@ -159,6 +166,7 @@ export class WriteOrder {
       await this.#flush();
     } else if (this.#openCount === 0) {
       this.#journaled.clear();
+      this.unordered.clear();
       await journal.replace([]);
     }
   }
