@@ -21,14 +21,16 @@ console.log('Packets sent and received in a second, and open links at the end of
 row('peers', 'step', 'virtual s', 'non-voter', 'busiest non-voter', 'voter', 'leader', 'CPU s');
 row(...Array<string>(8).fill('---'));
 let smallest: readonly Step[] | undefined;
+let failedCount = 0;
 for (const size of sizes.sort((a, b) => a - b)) {
   const steps = await runStory(size, Number(values.seed), (step) => {
     const costs = [step.nonVoter, step.busiestNonVoter, step.voter, step.leader].map(text);
     const seconds = (ms: number) => (ms / 1000).toFixed(1);
     row(size, step.name, seconds(step.virtualMs), ...costs, seconds(step.cpuMs));
   });
-  for (const growth of growthBetween((smallest ??= steps), steps)) {
-    console.error(`${size} peers, ${growth}`);
-    process.exitCode = 1;
-  }
+  const growths = growthBetween((smallest ??= steps), steps);
+  for (const growth of growths) console.error(`${size} peers, ${growth}`);
+  if (growths.length > 0) failedCount++;
 }
+console.log(`\n${sizes.length - failedCount} passed, ${failedCount} failed`);
+process.exitCode = failedCount > 0 ? 1 : 0;
