@@ -23,7 +23,7 @@ export const SEGMENT_BYTES = 64 * KIB;
 
 /**
  * Few tasks at once and short back-offs: slow origins make long phases, retries short ones. At
- * most 16 segments of a peer are fetched at the same time.
+ * most 24 segments of a peer are fetched at the same time.
  */
 const STORY_SETTINGS = {
   RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: SEGMENT_BYTES,

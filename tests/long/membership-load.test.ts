@@ -130,7 +130,8 @@ test.serial(
     await load.succeeds();
     await stage.restore();
     await expectLoaded(t, load);
-    expectFewFetches(t, load, { repeatedMaxCount: 3 * PARALLEL_FETCHES });
+    // With a `load.concurrency` of 1, each of the three had up to 24 small segments in flight.
+    expectFewFetches(t, load, { repeatedMaxCount: 3 * 24 });
   },
 );
 
