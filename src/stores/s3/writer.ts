@@ -1,4 +1,4 @@
-/** Writes into S3: whole objects, copies and deletes. The fields of a write are passed on as they are. */
+/** Writes into S3: whole objects, copies and deletes. It passes on the fields of a write, `If-Match` in the form that the store takes. */
 import type {
   CompleteRequest,
   CopiedRange,
