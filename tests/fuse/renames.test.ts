@@ -322,7 +322,7 @@ for (const [name, first, second, left] of [
 /** A peer as one without a quorum or of an older version, for a mount: it orders no rename. */
 async function unordered({ restUrl }: Peer, beforeDelete?: () => Promise<unknown>) {
   const server = await startProxy(restUrl, async ({ method, url }) => {
-    if (method === 'DELETE') await beforeDelete?.();
+    if (method === 'DELETE' && url?.includes('upload=') !== true) await beforeDelete?.();
     return url?.startsWith('/v1/writes/rename') ? 405 : undefined;
   });
   own(server);
@@ -349,6 +349,46 @@ for (const [name, bytes, isSecondOrdered] of [
     t.true((await textOf(`${name}/x`)) === bytes);
   });
 }
+
+for (const [name, bytes, change] of [
+  ['back', 'equal', `os.rename('y', 'x')`],
+  ['back-empty', '', `os.rename('y', 'x')`],
+  ['back-large', 'x'.repeat(7 * 2 ** 20), `os.rename('y', 'x')`],
+  ['taken', 'equal', `os.remove('y')`],
+  ['replaced', 'equal', `write('y', b'other')`],
+] as const) {
+  test(`a rename without an order keeps a source that is written again with the same bytes: ${name}`, async (t) => {
+    const [one, other] = cluster.peers as [Peer, Peer];
+    const root = `${roots.S3}/${name}`;
+    await put(`${name}/x`, bytes);
+    await using b = await mount(root, [], [await unordered(other)]);
+    let isFirst = true;
+    const meddle = async (): Promise<void> => {
+      if (!isFirst) return;
+      isFirst = false;
+      await python(b, `data = read('y'); ${change}; write('x', data)`);
+    };
+    await using a = await mount(root, [], [await unordered(one, meddle)]);
+    await python(a, `os.rename('x', 'y')`);
+    t.deepEqual(await keysBelow(name), name === 'replaced' ? ['x', 'y'] : ['x']);
+    t.true((await textOf(`${name}/x`)) === bytes);
+    await python(a, `same(len(read('x')), ${bytes.length})`);
+  });
+}
+
+test('a rename without an order that nobody disturbs leaves no source and no open upload', async (t) => {
+  await Promise.all([put('calm/x', 'bytes'), put('calm/empty', '')]);
+  {
+    await using a = await mount(`${roots.S3}/calm`, [], [await unordered(cluster.peers[0]!)]);
+    await python(a, `os.rename('x', 'y'); os.rename('empty', 'z')`);
+  }
+  t.deepEqual(await keysBelow('calm'), ['y', 'z']);
+  const open = async () =>
+    (await s3.listMultipartUploads({ Bucket: 'demo', Prefix: 'calm/' })).Uploads;
+  await waitFor(async () => ((await open()) ?? []).length === 0, {
+    what: 'the uploads to be aborted',
+  });
+});
 
 test('a file that is replaced after its copy moves too, and another version does not', async (t) => {
   await put('replaced/from', 'old');

@@ -4,6 +4,10 @@
  * Where it cannot, this mount copies the file, and deletes the version that it has copied: without a
  * quorum, beside older members, and between two stores. Another host may then be about to delete the target
  * as the source of its own rename, so the copy has to change the version of the target.
+ *
+ * Where a version follows from the bytes, the delete also takes a source that was written again with the same
+ * bytes. That is a rename at a later time as long as the target still has them. Otherwise the source is
+ * stored again, from a reserve.
  */
 import { randomUUID } from 'node:crypto';
 import { type ErrorCode, RingloadError, toRingloadError } from '../../base/errors.ts';
@@ -14,9 +18,12 @@ import type { Node } from '../nodes/node-table.ts';
 import { untilRenamed } from './directory-renames.ts';
 import type { Drafts, Place } from './drafts.ts';
 import type { WritingParts } from './parts.ts';
+import type { Reserve } from './uploads.ts';
 
 /** `not_found`: the peer lacks the route. */
 const UNABLE: readonly ErrorCode[] = ['not_found', 'method_not_allowed'];
+/** An ETag of S3 that is made of hashes of the bytes. */
+const VERSION_OF_BYTES = /^[0-9a-f]{32}(?:-\d+)?$/i;
 
 export class FileRenames {
   readonly #parts: WritingParts;
@@ -74,13 +81,34 @@ export class FileRenames {
 
   async #byCopy(source: Node, to: Place): Promise<string> {
     const { uploads } = this.#parts;
-    const replaced = await this.#drafts.findStored(to);
-    const etag = await uploads.copy(source, to.path, replaced && entityTagOf(replaced));
-    // A peer of an older version ignores the condition of a delete.
-    if ((await this.#drafts.findStored(source))?.version === source.version) {
-      await uploads.delete(source.path, entityTagOf(source));
+    const reserve = VERSION_OF_BYTES.test(source.version)
+      ? await uploads.reserve(source)
+      : undefined;
+    try {
+      const replaced = await this.#drafts.findStored(to);
+      const etag = await uploads.copy(source, to.path, replaced && entityTagOf(replaced));
+      // A peer of an older version ignores the conditions of a delete and of an upload.
+      const isDeleted =
+        (await this.#drafts.findStored(source))?.version === source.version &&
+        (await uploads.delete(source.path, entityTagOf(source)));
+      if (isDeleted && reserve && !(await reserve.finds(to.path, etag))) {
+        if (!(await this.#drafts.findStored(source))) await this.#restore(reserve, source, to);
+      }
+      return etag ?? entityTagOf(source);
+    } finally {
+      reserve?.drop();
     }
-    return etag ?? entityTagOf(source);
+  }
+
+  async #restore(reserve: Reserve, { path }: Node, to: Place): Promise<void> {
+    try {
+      await reserve.restore();
+    } catch (thrown) {
+      if (toRingloadError(thrown).code === 'ufs_changed') return;
+      throw thrown;
+    }
+    const message = 'the source of a rename stays: another host has changed its target meanwhile';
+    this.#parts.logger.warn(message, { path, target: to.path });
   }
 }
 

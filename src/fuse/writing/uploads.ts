@@ -26,6 +26,16 @@ export type Source = Pick<SpoolFile, 'sizeBytes' | 'read' | 'confirm'>;
 /** What the store must have at a path for an upload to take its place. */
 export type Expected = 'anything' | 'nothing' | { readonly etag: string };
 
+/** The bytes of a file in an upload to its own name, which nobody sees unless it is completed. */
+export interface Reserve {
+  /** Whether the store itself has this version at the path. False also if it does not tell. */
+  finds(path: string, etag: string | undefined): Promise<boolean>;
+  /** Stores the file again. @throws ufs_changed if its name is taken */
+  restore(): Promise<unknown>;
+  /** Has to be called in the end. */
+  drop(): void;
+}
+
 type StepOf = (offset: number, length: number, query: Query) => Promise<Step>;
 
 interface Target {
@@ -36,6 +46,8 @@ interface Target {
 
 const MIB = 1024 * 1024;
 const COPY_PART_BYTES = 64 * MIB;
+/** S3 copies no range of an object of 5 MiB or less. */
+const PROBE_BYTES = 6 * MIB;
 /** What stores say of an upload whose parts they have dropped. */
 const LOST_PARTS: readonly ErrorCode[] = ['ufs_not_found', 'invalid_argument'];
 /** Files are mostly written in groups, and many are renamed at once. */
@@ -107,15 +119,8 @@ export class Uploads {
    * @throws ufs_changed if the store has another version of the source
    */
   async copy(source: Node, path: string, unlike?: string): Promise<string | undefined> {
-    const from = { source: source.path, match: entityTagOf(source) };
     const target = { path, sizeBytes: source.sizeBytes, expected: 'anything' } as const;
-    const stepOf: StepOf = (offset, length, query) => {
-      const range = length < source.sizeBytes && {
-        range: `bytes=${offset}-${offset + length - 1}`,
-      };
-      const all = { ...query, ...from, ...range };
-      return Promise.resolve({ method: 'POST', route: '/copy', query: all, workBytes: length });
-    };
+    const stepOf = copyStepsOf(source, entityTagOf(source));
     const first = await this.#store(target, COPY_PART_BYTES, stepOf);
     if (unlike === undefined || first.etag !== unlike) return first.etag;
     // An ETag of S3 follows from the bytes and from how they are cut into parts.
@@ -126,21 +131,59 @@ export class Uploads {
     throw new RingloadError('ufs_bad_response', message);
   }
 
+  /** @throws ufs_changed if the store has another version */
+  async reserve(file: Node): Promise<Reserve> {
+    const { path, sizeBytes } = file;
+    const partBytes = partBytesOf(sizeBytes, COPY_PART_BYTES);
+    const parts = this.#newUpload(path, partBytes);
+    const stepOf = copyStepsOf(file, entityTagOf(file));
+    const drop = (): void => this.drop(parts);
+    this.#ahead.add(parts);
+    const send = this.#partsOf(path, sizeBytes, partBytes, stepOf);
+    const { upload } = await parts
+      .finish(partCountOf(sizeBytes, partBytes), send)
+      .catch((thrown: unknown) => {
+        drop();
+        throw thrown;
+      });
+    return {
+      // A look-up may be served from a cache. A copy of a part is not, and spoils the reserve only if it succeeds.
+      finds: (other, etag) =>
+        this.#partsOf(
+          path,
+          sizeBytes,
+          PROBE_BYTES,
+          copyStepsOf({ path: other, sizeBytes }, etag),
+        )(upload, 0).then(
+          () => true,
+          () => false,
+        ),
+      restore: () => {
+        this.#ahead.delete(parts);
+        return this.#track(
+          this.#inParts({ path, sizeBytes, expected: 'nothing' }, partBytes, stepOf, parts),
+        );
+      },
+      drop,
+    };
+  }
+
   async makeDirectory(path: string): Promise<void> {
     const query = { path: `${path}/` };
     await this.#run(() => ({ method: 'PUT', route: '', query, bytes: Buffer.alloc(0) }));
   }
 
-  /** Another version than `etag` stays. */
-  async delete(path: string, etag?: string): Promise<void> {
+  /** False: the store has another version than `etag`, which stays. */
+  async delete(path: string, etag?: string): Promise<boolean> {
     const headers = etag === undefined ? {} : { 'if-match': etag };
     try {
       await this.#run(() => ({ method: 'DELETE', route: '', query: { path }, headers }));
     } catch (thrown) {
-      if (etag !== undefined && toRingloadError(thrown).code === 'ufs_changed') return;
+      if (etag !== undefined && toRingloadError(thrown).code === 'ufs_changed') return false;
       throw thrown;
     }
     this.takeLoad(path);
+    return true;
   }
 
   /** Submits a load of the path soon. */
@@ -248,8 +291,7 @@ export class Uploads {
     const { path, sizeBytes } = target;
     try {
       const send = this.#partsOf(path, sizeBytes, partBytes, stepOf);
-      const count = Math.max(1, Math.ceil(sizeBytes / partBytes));
-      const { upload, etags } = await parts.finish(count, send);
+      const { upload, etags } = await parts.finish(partCountOf(sizeBytes, partBytes), send);
       const rest = { query: { path, upload }, body: { etags }, workBytes: sizeBytes / 16 };
       return await this.#commit(target, () => ({ method: 'POST', route: '/complete', ...rest }));
     } catch (thrown) {
@@ -317,6 +359,20 @@ export class Uploads {
     }
     this.#loading = undefined;
   }
+}
+
+/** @param etag of the source; undefined: any version */
+function copyStepsOf(source: Pick<Node, 'path' | 'sizeBytes'>, etag: string | undefined): StepOf {
+  const from = { source: source.path, ...(etag !== undefined && { match: etag }) };
+  return (offset, length, query) => {
+    const range = length < source.sizeBytes && { range: `bytes=${offset}-${offset + length - 1}` };
+    const all = { ...query, ...from, ...range };
+    return Promise.resolve({ method: 'POST', route: '/copy', query: all, workBytes: length });
+  };
+}
+
+function partCountOf(sizeBytes: number, partBytes: number): number {
+  return Math.max(1, Math.ceil(sizeBytes / partBytes));
 }
 
 function partBytesOf(sizeBytes: number, leastBytes: number): number {
