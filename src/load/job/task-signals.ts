@@ -1,14 +1,11 @@
 import { asAbortSignal, StopController } from '../../base/stop-signal.ts';
 
-type OpenTasks = Iterable<{ readonly id: number }>;
-
 /**
- * Gives each piece of work its own stop signal. A signal can be aborted by the ids of its tasks,
- * because tasks may be recalled; or all signals can be aborted together.
+ * Gives each piece of work its own stop signal. Some of them can be aborted, because tasks
+ * may be recalled; or all of them together.
  */
-export class TaskSignals {
-  /** With the tasks that each piece of work has not ended yet. */
-  readonly #running = new Map<StopController, OpenTasks | undefined>();
+export class TaskSignals<Work = never> {
+  readonly #running = new Map<StopController, Work | undefined>();
   #reason: Error | undefined;
 
   get isAborted(): boolean {
@@ -22,12 +19,12 @@ export class TaskSignals {
   /**
    * The signal of one piece of work, which has to call {@link end}. After a call of `abort`, new
    * signals are aborted from the start.
-   * @param tasks for {@link abortTasks}.
+   * @param work for {@link running}
    */
-  begin(tasks?: OpenTasks): StopController {
+  begin(work?: Work): StopController {
     const signal = new StopController();
     if (this.#reason) signal.abort(this.#reason);
-    this.#running.set(signal, tasks);
+    this.#running.set(signal, work);
     return signal;
   }
 
@@ -45,11 +42,9 @@ export class TaskSignals {
     }
   }
 
-  /** Aborts the work that has no other tasks than these. */
-  abortTasks(ids: ReadonlySet<number>, reason: Error): void {
-    for (const [signal, tasks] of this.#running) {
-      if (tasks && [...tasks].every(({ id }) => ids.has(id))) signal.abort(reason);
-    }
+  /** The work that has not ended, with its signals. */
+  running(): (readonly [StopController, Work])[] {
+    return [...this.#running].flatMap(([signal, work]) => (work ? [[signal, work] as const] : []));
   }
 
   /** Only the first call has an effect. */

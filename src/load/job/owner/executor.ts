@@ -173,15 +173,31 @@ export class Executor {
    * Drops these tasks of an order and reports them as cancelled, because the leader has a faster
    * peer for them. A segment that is already stored stays and is reported as stored. A group of
    * small objects is stopped only if all its running tasks are recalled.
+   *
+   * A task counts as running while an earlier order still fills its segment, and that fill stops with it.
+   * The leader does not know such fills: the segment would be fetched here and elsewhere.
    */
   recall(from: PeerId, { taskIds, alsoRunning, sources, ...pass }: TaskRecall): void {
     const order = this.#orders.get(pass.jobId);
     if (!order || order.abandoned || order.leader !== from || !samePass(order.pass, pass)) return;
     const recalled = new Set(sources ? this.chained.move(order, taskIds, sources) : taskIds);
-    for (const queued of this.#queue.takeBack(order, recalled)) {
-      this.#respond(order, failureOf(queued.task, RECALLED));
+    const running = order.signals.running();
+    const begun = new Set(running.flatMap(([, work]) => segmentsOf(work.batch, work.open)));
+    const taken = this.#queue.takeBack(
+      order,
+      ({ batch, task }) =>
+        recalled.has(task.id) && (alsoRunning || !begun.has(segmentOf(batch, task))),
+    );
+    for (const { task } of taken) this.#respond(order, failureOf(task, RECALLED));
+    if (!alsoRunning) return;
+    const unwanted = new Set(taken.map(({ batch, task }) => segmentOf(batch, task)));
+    for (const [, work] of running) {
+      const own = work.order === order ? [...work.open].filter(({ id }) => recalled.has(id)) : [];
+      for (const segment of segmentsOf(work.batch, own)) unwanted.add(segment);
     }
-    if (alsoRunning) order.signals.abortTasks(recalled, RECALLED);
+    for (const [signal, { batch, open }] of running) {
+      if (segmentsOf(batch, open).every((each) => unwanted.has(each))) signal.abort(RECALLED);
+    }
   }
 
   /** Drops all waiting and running tasks of this run of the job. */
@@ -291,7 +307,7 @@ export class Executor {
 
   #run(order: Order, batch: TaskBatch, tasks: readonly Task[]): void {
     const open = new Set(tasks);
-    const signal = order.signals.begin(open);
+    const signal = order.signals.begin({ order, batch, open });
     for (const task of tasks) this.chained.started(order, batch, task);
     const onBegun = ({ id }: Task): void => {
       if (!order.abandoned) order.outbox.begun(id);
@@ -347,6 +363,14 @@ export class Executor {
 }
 
 const RECALLED = new RingloadError('cancelled', 'a faster peer does this task');
+
+function segmentOf({ files }: TaskBatch, { file, index }: Task): string {
+  return `${index} ${files[file]?.path ?? ''}`;
+}
+
+function segmentsOf(batch: TaskBatch, tasks: Iterable<Task>): string[] {
+  return Array.from(tasks, (task) => segmentOf(batch, task));
+}
 
 function failureOf({ id }: Task, error: RingloadError): TaskResult {
   return { id, status: 'failed', error: toWireError(error) };

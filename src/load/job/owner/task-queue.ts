@@ -26,13 +26,21 @@ export interface Order {
   readonly pass: PassRef;
   readonly leader: PeerId;
   /** Stops all work of the run: of this order and of the orders before it. */
-  readonly signals: TaskSignals;
+  readonly signals: TaskSignals<RunningTasks>;
   readonly outbox: ResultOutbox;
   /** Id of the order's first task. An order with a lower id is older. */
   readonly firstTaskId: number;
   /** No leader waits for the results any more. Running tasks may end, waiting tasks are dropped. */
   abandoned: boolean;
   pendingCount: number;
+}
+
+/** Tasks of one batch that were started together. */
+export interface RunningTasks {
+  readonly order: Order;
+  readonly batch: TaskBatch;
+  /** Those that have not ended yet. */
+  readonly open: ReadonlySet<Task>;
 }
 
 export interface QueuedTask {
@@ -71,9 +79,9 @@ export class TaskQueue {
     this.startTasks();
   }
 
-  /** Removes and returns these tasks of the order, as far as they have not started. */
-  takeBack(order: Order, taskIds: ReadonlySet<number>): QueuedTask[] {
-    return [this.#work, this.#following].flatMap((places) => places.takeBack(order, taskIds));
+  /** Removes and returns the wanted tasks of the order, as far as they have not started. */
+  takeBack(order: Order, isWanted: (queued: QueuedTask) => boolean): QueuedTask[] {
+    return [this.#work, this.#following].flatMap((places) => places.takeBack(order, isWanted));
   }
 
   /** Whether tasks of the job wait because of `load.concurrency`. */
@@ -149,14 +157,14 @@ class Places {
     line.waiting.push(queued, queued.task.copy);
   }
 
-  takeBack(order: Order, taskIds: ReadonlySet<number>): QueuedTask[] {
+  takeBack(order: Order, isWanted: (queued: QueuedTask) => boolean): QueuedTask[] {
     const line = this.#lines.get(order.pass.jobId);
     if (!line) return [];
     const waiting = [...line.waiting];
     line.waiting.clear();
     const taken: QueuedTask[] = [];
     for (const queued of waiting) {
-      if (queued.order === order && taskIds.has(queued.task.id)) taken.push(queued);
+      if (queued.order === order && isWanted(queued)) taken.push(queued);
       else line.waiting.push(queued, queued.task.copy);
     }
     this.startTasks();

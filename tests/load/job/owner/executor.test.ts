@@ -396,6 +396,28 @@ test('executor: of what is recalled, what has begun may be left to end', async (
   );
 });
 
+for (const alsoRunning of [true, false]) {
+  test(`executor: no segment that the old leader has begun is both given back and fetched, with alsoRunning ${alsoRunning}`, async (t) => {
+    const { executor, cache, plane, results, pass } = open();
+    const gate = new Gate();
+    plane.before = () => gate.opened;
+    executor.accept(LEADER, batch([task(1), task(2, { index: 1 })]));
+    await settle();
+    const order = batch([task(2), task(3, { index: 1 })], { term: term(2) });
+    executor.accept(peerId('new'), order);
+    executor.recall(peerId('new'), { ...order, taskIds: [2], alsoRunning });
+    await pass(20);
+    gate.open();
+    await pass(50);
+    t.is(cache.usage().segmentCount, alsoRunning ? 1 : 2);
+    t.is((await cache.lookup(keyOf())) === undefined, alsoRunning);
+    t.deepEqual(
+      results().map(({ status }) => status === 'failed'),
+      [alsoRunning, false],
+    );
+  });
+}
+
 test('executor: no more tasks and bytes at once than it may, but always one', async (t) => {
   const { executor, plane, pass } = open({ parallelTasks: 2, parallelBytes: 10, windowTasks: 100 });
   const gates: Gate[] = [];
