@@ -148,7 +148,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   };
   const snapshots = openSnapshotParts({ ...wiring, readLink, unordered: order.writes.unordered });
   const late: { write?: ClientThreads['write'] } = {};
-  const { files, served, noteReads, readBook, services, changes, respond } = openServices({
+  const { files, sources, served, noteReads, readBook, services, changes, respond } = openServices({
     rooms,
     ...wiring,
     ...jobs,
@@ -180,6 +180,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   const { threads, s3Endpoint, write } = await openClientThreads({
     ...wiring,
     files,
+    sources,
     served,
     noteReads,
     readBook,

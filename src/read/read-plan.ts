@@ -4,8 +4,8 @@
  * plan where one fails.
  */
 import type { RingloadError } from '../base/errors.ts';
-import type { ByteRange } from '../base/http/byte-range.ts';
 import type { Field } from '../base/http/header-map.ts';
+import type { Logger } from '../base/logger.ts';
 import type { TalliedReads } from '../base/model/read-tally.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import {
@@ -14,7 +14,7 @@ import {
   type HeldSegment,
   type PlacedSegment,
 } from '../cache/segment-cache.ts';
-import type { HeldReads, PieceFlow } from '../load/fill/pieces.ts';
+import type { PieceFlow } from '../load/fill/pieces.ts';
 import type { SegmentRequest } from '../load/fill/peers/segment-request.ts';
 
 /** The header fields that all responses of one door for one record have. None tells a length. */
@@ -60,17 +60,6 @@ export interface RemotePart {
   readonly onSent: () => void;
 }
 
-/** A range of one version, for which the main thread is to name the sources. Plain values. */
-export interface RangeOrder {
-  readonly path: string;
-  readonly version: string;
-  /** As the main thread has found the file for this request. Absent: it has to find it. */
-  readonly found: FileRecord | undefined;
-  readonly range: ByteRange;
-  /** The principal for which the bytes count. */
-  readonly reader: string;
-}
-
 /** The bytes of a file that are the body of a response. */
 export interface PlannedBody {
   readonly length: number;
@@ -78,10 +67,10 @@ export interface PlannedBody {
   readonly first: LocalPart | RemotePart | undefined;
   /** Keeps the version until the returned function is called. Undefined: no need. */
   keep(): (() => void) | undefined;
-  /** The part that begins after so many bytes; undefined: this thread knows no source of it. */
+  /** The part that begins after so many bytes; undefined: no source has it at hand. */
   next(sentBytes: number): LocalPart | RemotePart | undefined;
-  /** All that follows so many bytes. */
-  rest(sentBytes: number): RangeOrder;
+  /** All that follows so many bytes, from any source. Resolves when its first piece is open. */
+  rest(sentBytes: number): Promise<PieceFlow>;
 }
 
 /** A response that is sent part by part, or has no bytes of a file. */
@@ -155,7 +144,7 @@ export interface FileRead {
   /**
    * Plans with the help of the main thread, if there is no plan or the last one has failed before its
    * first byte. The result may be an error response. Never rejects.
-   * @param failure of the sources that the main thread has named
+   * @param failure of the last source
    * @returns undefined: the request is to go to its route
    */
   replan(failure?: RingloadError): Promise<StreamedPlan> | undefined;
@@ -227,6 +216,8 @@ export interface ThreadEngine {
    * @param guest absent at the thread's own port
    */
   plan(head: RequestHead, guest: GuestClient | undefined): Planned | undefined;
+  /** For a request whose route has named the file: see {@link ThreadSender.read}. */
+  read(named: unknown, head: RequestHead, guest: GuestClient): Planned;
   /** For a request with a body. Undefined: the main thread has to respond. */
   posted(head: RequestHead, guest: GuestClient): PostedOrder | undefined;
   /** Makes the body that {@link ThreadSender.produce} or a {@link PostedOrder} has ordered. `recycle` takes used inner chunks. */
@@ -258,14 +249,6 @@ export interface CountedRequests {
   readonly seconds: number[];
 }
 
-/** A request as far as reading files depends on it. */
-export interface ThreadRead {
-  /** As received. */
-  readonly target: string;
-  /** Other peers are read by the thread that serves the client. */
-  readonly via: HeldReads;
-}
-
 export interface ThreadResponse {
   readonly status: number;
   /** With `content-length` where there is a body. */
@@ -279,14 +262,14 @@ export interface ThreadResponse {
 }
 
 /** What a handler of `node:http` gets besides, if a serving thread has the connection. */
-export interface ThreadSender extends ThreadRead {
+export interface ThreadSender {
   /** Of a PUT, for another thread to read. The request of the main thread has none of it. */
   readonly body?: AsyncIterable<Uint8Array>;
   /**
-   * Lets the thread send the head and these pieces as the body.
-   * @throws the error of a source that fails before any byte has left: another response may follow
+   * Gives the request back to the thread, which makes the whole response.
+   * @param named plain values for {@link ThreadEngine.read}
    */
-  send(body: { readonly length: number; readonly pieces: PieceFlow }): Promise<void>;
+  read(named: unknown): void;
   /**
    * Lets the thread send the head and a body that it makes itself. Resolves when that has ended.
    * @param order plain values for {@link ThreadEngine.produce}
@@ -294,6 +277,11 @@ export interface ThreadSender extends ThreadRead {
   produce(order: unknown): Promise<void>;
   /** Gives the thread plain values that let it serve further requests by itself. */
   advise(advice: unknown): void;
+}
+
+/** A response was cut after its first bytes. */
+export function logCut(logger: Logger, { code, message }: RingloadError): void {
+  logger.warn('cut an answer off: its source failed', { code, error: message });
 }
 
 /** Header fields that are given as names and values in turn. */

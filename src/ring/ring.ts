@@ -41,6 +41,8 @@ export interface RingSpec {
   readonly byZone?: boolean;
 }
 
+export type PlainRing = Pick<Ring, 'epoch' | 'members' | 'table'>;
+
 export class Ring {
   readonly epoch: Epoch;
   /** In order of their ids (by UTF-16 code units). */
@@ -77,6 +79,11 @@ export class Ring {
     const added = sortedPoints(members, isKept);
     const zones = spec.byZone === true ? members.map(({ zone }) => zone) : [];
     return new Ring(spec.epoch, members, withZones(mergePacked(kept, added), zones));
+  }
+
+  /** The same ring in another thread, without computing its points again. */
+  static fromPlain({ epoch, members, table }: PlainRing): Ring {
+    return new Ring(epoch, members, table);
   }
 
   /** The points of the ring; owners are numbered as in {@link members}. */

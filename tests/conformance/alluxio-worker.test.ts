@@ -54,7 +54,7 @@ class WorkerPort implements AsyncDisposable {
       port: 'worker',
       worker,
     } as const;
-    this.#endThread = leaveFilesToThread(server, 'worker');
+    this.#endThread = leaveFilesToThread(server, 'worker', undefined, this.services);
     const stores = { mounts, storeOf: () => this.under };
     const browse = storeBrowser({ stores, clock: systemClock });
     Object.assign(this.services.files, { browse });

@@ -133,6 +133,7 @@ function readLink(
   const link = new ReadLink({
     calls: peer.calls,
     network: peer.network,
+    clock: { nowMs: () => 0 },
     catalog,
     cache,
     loader: { isLoading: ({ index }) => index === 7 },

@@ -1,14 +1,25 @@
-/** A serving thread without a cache: the main thread finds every file, and names all sources. */
+/** A serving thread without a cache: the main thread finds every file, and is its store. */
 import { workerData } from 'node:worker_threads';
 import { silentLogger } from '../../src/base/logger.ts';
 import { bucketsOf } from '../../src/http/contract/buckets.ts';
 import { threadBatchBody, type BatchOrder } from '../../src/http/rest/doors/batch.ts';
 import { Authenticator, type S3Clients } from '../../src/http/s3/authenticator.ts';
 import { ObjectDoor } from '../../src/http/s3/object-door.ts';
+import { RingloadError } from '../../src/base/errors.ts';
+import { ByteRoom } from '../../src/base/limits/byte-room.ts';
+import { ThreadDoors, type NamedByRoute } from '../../src/http/rest/doors/thread-doors.ts';
+import type { CallName } from '../../src/load/fill/io/store-thread/thread-calls.ts';
+import { openThreadRange } from '../../src/load/fill/io/store-thread/thread-ranges.ts';
+import type { SegmentRequest } from '../../src/load/fill/peers/segment-request.ts';
+import type { Piece, PieceFlow, Pieces } from '../../src/load/fill/pieces.ts';
+import { threadRanges } from '../../src/node/ports/source-calls.ts';
+import { RangePieces } from '../../src/read/engine/sources/range-pieces.ts';
+import { openPlaced } from '../../src/read/server/io/placed-reads.ts';
 import { calledFiles } from '../../src/node/ports/file-calls.ts';
 import { systemClock, systemRandom } from '../../src/node/system.ts';
 import { SourceChoice } from '../../src/read/engine/sources/source-choice.ts';
-import { plannedHead, ThreadFiles } from '../../src/read/engine/thread-files.ts';
+import { plannedHead } from '../../src/read/engine/door.ts';
+import { ThreadFiles } from '../../src/read/engine/thread-files.ts';
 import { Dispatcher } from '../../src/read/server/io/threads/clients/dispatcher.ts';
 import { SourceFiles } from '../../src/read/server/io/threads/sending/source-files.ts';
 import {
@@ -24,16 +35,36 @@ export interface ClientThreadData {
     readonly domain: string;
     readonly clients: S3Clients;
   };
-  /** The thread orders the range that a target `/from/length` names. */
-  readonly ordersRanges?: boolean;
+  /** The thread sends the range that a target `/from/length` names, from the sources that it is told. */
+  readonly sendsRanges?: boolean;
 }
+
+/** This cache, another peer, or a path of the store. */
+export type Source =
+  | 'here'
+  | { readonly endpoint: string; readonly token: string; readonly fill?: SegmentRequest['fill'] }
+  | { readonly path: string };
+
+const SOURCES: CallName<undefined, readonly Source[]> = 'sources';
 
 const options = workerData as ClientThreadOptions & ClientThreadData;
 const { s3 } = options;
 const nothing = (): undefined => undefined;
 const nowMs = (): number => performance.now();
+const ranges = threadRanges(mainThreadCalls, {
+  ...{ clock: systemClock, logger: silentLogger, ahead: new ByteRoom(0) },
+  ...{ endpointOf: nothing, token: nothing, server: () => dispatcher },
+  placement: () => {
+    throw new Error('every file skips the caches');
+  },
+  choice: new SourceChoice({ clock: systemClock, random: systemRandom() }),
+});
+const doors = new ThreadDoors(
+  { hosts: [], queryMaxBytes: 0, bodyMaxBytes: 0, pageSizeBytes: 0 },
+  { nowMs, logger: silentLogger, versionOf: nothing },
+);
 const files = new ThreadFiles({
-  ...{ findRecord: nothing, openSegment: nothing, ownersOf: nothing, nowMs },
+  ...{ findRecord: nothing, openSegment: nothing, ownersOf: nothing, nowMs, ranges },
   main: calledFiles(mainThreadCalls),
   choice: new SourceChoice({ clock: systemClock, random: systemRandom() }),
 });
@@ -53,17 +84,53 @@ function objectOf(head: RequestHead): FileRead | undefined {
   return 'path' in request ? files.read(request) : { plan: plannedHead(request), replan: nothing };
 }
 
+const KEY = { path: 's3://b/k', version: 'v', segmentSizeBytes: 2 ** 30, index: 0 };
+
+async function open(
+  source: Source,
+  offset: number,
+  length: number,
+  signal: AbortSignal,
+): Promise<Piece> {
+  if (source === 'here') {
+    return (await openPlaced(mainThreadCalls, dispatcher.senders, [KEY, offset, length])) as Piece;
+  }
+  if ('path' in source) {
+    const range = { ...source, version: '', sizeBytes: 0, offset, length };
+    return openThreadRange(mainThreadCalls, range, signal);
+  }
+  const { fill, ...peer } = source;
+  const request = { key: KEY, offset, length, ...(fill && { fill }) };
+  return dispatcher.peers.openPiece({ ...peer, request }, signal);
+}
+
+/** Sources one after another, each from the byte that was reached, as production has them. */
+async function* piecesOf(offset: number, length: number, signal: AbortSignal): Pieces {
+  let done = 0;
+  let failure: RingloadError | undefined;
+  for (const source of await mainThreadCalls.call(SOURCES, undefined).result) {
+    const piece = await open(source, offset + done, length - done, signal);
+    try {
+      const report = yield piece;
+      done += report.sentBytes;
+      failure = report.failure;
+    } finally {
+      piece.close();
+    }
+    if (done === length && !failure) return;
+  }
+  throw failure ?? new RingloadError('internal', 'all sources ended early');
+}
+
 function rangeOf({ target }: RequestHead): FileRead | undefined {
   if (!/^\/\d+\/\d+$/.test(target)) return undefined;
   const [offset = 0, length = 0] = target.split('/').slice(1).map(Number);
-  const order = {
-    path: target,
-    version: '',
-    found: undefined,
-    reader: '',
-    range: { offset, length },
+  const rest = async (): Promise<PieceFlow> => {
+    const controller = new AbortController();
+    const pieces = piecesOf(offset, length, controller.signal);
+    return new RangePieces(await pieces.next(), pieces, controller);
   };
-  const body = { length, first: undefined, keep: nothing, next: nothing, rest: () => order };
+  const body = { length, first: undefined, keep: nothing, next: nothing, rest };
   return {
     plan: { status: 206, headers: ['Content-Length', String(length)], body },
     replan: (failure) => Promise.resolve({ status: 500, headers: ['x-code', failure?.code ?? ''] }),
@@ -72,12 +139,15 @@ function rangeOf({ target }: RequestHead): FileRead | undefined {
 
 const engine: ThreadEngine = {
   ...{ posted: nothing, onAdvice: nothing, takeReport: nothing },
-  plan: options.ordersRanges === true ? rangeOf : objectOf,
+  plan: options.sendsRanges === true ? rangeOf : objectOf,
+  read: (named, head, guest) => files.read(doors.take(named as NamedByRoute, head, guest)),
   onNews: (clients) => authenticator?.replace(clients as S3Clients),
   produce: (order, request, recycle) =>
     threadBatchBody(order as BatchOrder, (item) => files.read(item), request, recycle),
 };
-new Dispatcher(options, {
+const dispatcher: Dispatcher = new Dispatcher(options, {
   engine,
+  logger: silentLogger,
   files: new SourceFiles(options.openFileMaxCount, nowMs),
-}).listen();
+});
+dispatcher.listen();

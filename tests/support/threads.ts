@@ -2,12 +2,16 @@
 import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { silentLogger } from '../../src/base/logger.ts';
-import type { PieceFlow } from '../../src/load/fill/pieces.ts';
+import type { ThreadCalls } from '../../src/load/fill/io/store-thread/thread-calls.ts';
+import { handleRanges } from '../../src/load/fill/io/store-thread/thread-ranges.ts';
 import type { PortRole } from '../../src/http/rest/context.ts';
 import type { HttpServices } from '../../src/http/contract/services.ts';
 import { fileHandlers } from '../../src/node/ports/file-calls.ts';
 import { systemClock } from '../../src/node/system.ts';
-import { openOrdered } from '../../src/read/engine/door.ts';
+import { handleSources, type MainSources } from '../../src/node/ports/source-calls.ts';
+import type { FileSource } from '../../src/read/engine/door.ts';
+import type { MarkedFile } from '../../src/read/engine/records/file-finder.ts';
+import type { RangeRequest, UnderStores } from '../../src/stores/under-store.ts';
 import { portRules } from '../../src/http/server.ts';
 import {
   startClientServer,
@@ -24,6 +28,61 @@ export function clientThread(data: ClientThreadData = {}): ClientServerOptions['
   return { file: new URL('client-thread.js', import.meta.url), share: () => ({ data }) };
 }
 
+function unused(): never {
+  throw new Error('the thread of this test has no use for that');
+}
+
+/** The main thread's part for a thread without a cache: it reads every range from this source. */
+export function handleReads(
+  thread: ThreadCalls,
+  readRange: (range: RangeRequest) => AsyncIterable<Uint8Array>,
+  open: MainSources['cache']['open'] = unused,
+): void {
+  const stores = { storeOf: () => ({ readRange }) } as unknown as UnderStores;
+  handleRanges(
+    thread,
+    () => Promise.resolve(stores),
+    () => undefined,
+  );
+  handleSources(thread, {
+    cache: { open, lookup: unused },
+    loader: { load: unused },
+    network: { holds: unused, isLoading: unused, wasHeard: unused },
+    files: { explainLoss: (_file, error) => Promise.resolve(error) },
+    watch: {},
+  });
+}
+
+/** Lets such a thread find and read these files. */
+export function filesForThread(
+  files: FileSource & Partial<Parameters<typeof fileHandlers>[0]>,
+  resolveLinks: HttpServices['resolveLinks'],
+): (thread: ThreadCalls) => void {
+  const found = new Map<string, MarkedFile>();
+  const handleFiles = fileHandlers(
+    {
+      list: (request) => files.list?.(request) ?? unused(),
+      browse: (request) => files.browse?.(request) ?? unused(),
+      attributesAtStore: (file) => files.attributesAtStore?.(file) ?? unused(),
+      partAtStore: (...input) => files.partAtStore?.(...input) ?? unused(),
+      find: (path) => files.find(path),
+      skipsCaches: (file) => {
+        found.set(`${file.path} ${file.version}`, file as MarkedFile);
+        return true;
+      },
+    },
+    resolveLinks,
+    systemClock,
+  );
+  return (thread) => {
+    handleFiles(thread);
+    handleReads(thread, async function* ({ path, version, offset, length }) {
+      yield* (await files.open(found.get(`${path} ${version}`) ?? unused(), { offset, length }))
+        .body;
+    });
+  };
+}
+
 /**
  * Gives a server's connections that ask for files to a serving thread, which starts with the first one.
  * @returns ends the thread
@@ -34,38 +93,23 @@ export function leaveFilesToThread(
   writeStallMs = 60_000,
   services?: Pick<HttpServices, 'files' | 'resolveLinks'>,
 ): () => Promise<void> {
-  const unused = (): never => {
-    throw new Error('the thread has no port of its own');
-  };
   const refusal = { status: 500, headers: [] };
   let started: Promise<ClientServer> | undefined;
   const handover = new Handover(server, {
     ...{ name: role, rules: portRules(role) },
     ...{ enter: unused, listenerFd: unused, onThreadAccepts: unused },
   });
-  const batches: Partial<ClientServerOptions> | undefined = services && {
-    openRange: (order, via) => openOrdered(services.files, order, via),
-    handleCalls: fileHandlers(
-      {
-        ...{ list: unused, browse: unused, attributesAtStore: unused, partAtStore: unused },
-        find: (path) => services.files.find(path),
-        skipsCaches: () => false,
-      },
-      services.resolveLinks,
-      systemClock,
-    ),
-  };
   handover.threads = {
     isClosed: false,
     adopt: (socket, port) => {
       started ??= startClientServer({
         ...{ host: '127.0.0.1', port: undefined, what: 'test thread', thread: clientThread() },
-        ...batches,
+        ...(services && { handleCalls: filesForThread(services.files, services.resolveLinks) }),
         ...{ respond: unused, onRefused: unused, logger: silentLogger },
         ...{ tooMany: refusal, headTooLarge: refusal, notHttp: refusal, openFileMaxCount: 1 },
         ...{ headersTimeoutMs: 10_000, requestTimeoutMs: 30_000, writeStallMs },
         bounds: { limit: 1e6, refuseFrom: 1e6, dropFrom: 1e6 },
-        peers: { token: unused, socketMaxCount: 1, headTimeoutMs: 1, stallTimeoutMs: 1 },
+        peers: { socketMaxCount: 1, headTimeoutMs: 1, stallTimeoutMs: 1 },
       });
       void started.then((threads) => {
         if (threads.isClosed) socket.destroy();
@@ -79,18 +123,4 @@ export function leaveFilesToThread(
     handover.watch(socket);
   });
   return async () => (await started)?.close();
-}
-
-/** A range that is one piece with these chunks. */
-export function piecesOf(length: number, body: AsyncIterable<Uint8Array>): PieceFlow {
-  let isGiven = false;
-  return {
-    next: (report) => {
-      if (report?.failure) return Promise.reject(report.failure);
-      if (isGiven) return Promise.resolve({ done: true, value: undefined });
-      isGiven = true;
-      return Promise.resolve({ value: { length, chunks: () => body, close: () => undefined } });
-    },
-    return: () => Promise.resolve(),
-  };
 }

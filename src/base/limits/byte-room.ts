@@ -1,10 +1,12 @@
+export type OuterRoom = Pick<ByteRoom, 'fits' | 'take'>;
+
 /** Counts bytes against a limit, and against that of an outer room. */
 export class ByteRoom {
   readonly #maxBytes: number;
-  readonly #outer: ByteRoom | undefined;
+  readonly #outer: OuterRoom | undefined;
   #bytes = 0;
 
-  constructor(maxBytes: number, outer?: ByteRoom) {
+  constructor(maxBytes: number, outer?: OuterRoom) {
     this.#maxBytes = maxBytes;
     this.#outer = outer;
   }

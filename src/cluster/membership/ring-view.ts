@@ -14,17 +14,25 @@ import { isOnRing, isPresent, presentIds } from '../state/records/member.ts';
 import type { ClusterState } from '../state/cluster-state.ts';
 import type { Placement } from '../../load/job/placement.ts';
 import type { PeerNetwork } from '../peer-network.ts';
-import type { FirstOwners } from './first-owners.ts';
 import type { ReadPlacement } from '../../read/engine/sources/read-network.ts';
 import type { RepairPlacement } from '../../upkeep/repair/repair-network.ts';
 import { placementKey } from '../../ring/hash-points.ts';
-import { Ring } from '../../ring/ring.ts';
+import { Ring, type PlainRing } from '../../ring/ring.ts';
 
 /** Which peers can be reached, according to the links. */
 export interface LinkView {
   isReachable(peer: PeerId): boolean;
   /** The peer was heard a moment ago, or is up and needs no link. */
   wasHeardLately(peer: PeerId): boolean;
+}
+
+/** What a serving thread is told: see `thread-ring.ts`. Plain values. */
+export interface RingNews {
+  readonly self: PeerId;
+  readonly ring: PlainRing;
+  readonly members: Members;
+  /** The data endpoints of the other members that can be reached. */
+  readonly endpoints: ReadonlyMap<PeerId, string>;
 }
 
 export class RingView {
@@ -145,12 +153,15 @@ export class RingView {
   }
 
   /** @param endpointOf the data endpoint of a peer */
-  firstOwners(endpointOf: (peer: PeerId) => string | undefined): FirstOwners {
-    const { table, members } = this.ring();
-    const isAsked = (peer: PeerId): boolean => peer !== this.#self && this.#links.isReachable(peer);
-    const endpoints = members.map(({ id }) => (isAsked(id) && endpointOf(id)) || null);
-    const far = members.flatMap(({ id }, at) => (this.isFar(id) && endpoints[at]) || []);
-    return { table, endpoints, far: new Set(far) };
+  news(endpointOf: (peer: PeerId) => string | undefined): RingNews {
+    const { epoch, members: owners, table } = this.ring();
+    const endpoints = new Map<PeerId, string>();
+    for (const peer of this.#present()) {
+      const endpoint = peer !== this.#self && this.#links.isReachable(peer) && endpointOf(peer);
+      if (endpoint) endpoints.set(peer, endpoint);
+    }
+    const { members } = this.#state();
+    return { self: this.#self, ring: { epoch, members: owners, table }, members, endpoints };
   }
 
   /** Whether the peer is in another zone than this one. */
@@ -176,17 +187,27 @@ export class RingView {
   }
 
   #newForReads(): ReadPlacement {
-    const ring = this.ring();
-    return {
-      self: this.#self,
-      labelGroups: () => labelGroupsOf(this.#state().members),
-      selected: selectionAmong(this.#state().members),
-      clockwiseOf: clockwiseIn(ring),
-      members: this.#present(),
-      ownersOf: (segment, count) => ring.ownersOf(placementKey(segment), count),
-      isReachable: (peer) => peer === this.#self || this.#links.isReachable(peer),
-    };
+    const isReachable = (peer: PeerId): boolean => this.#links.isReachable(peer);
+    return readPlacementOf(this.#self, this.ring(), () => this.#state().members, isReachable);
   }
+}
+
+/** @param isReachable is asked about other peers */
+export function readPlacementOf(
+  self: PeerId,
+  ring: Ring,
+  members: () => Members,
+  isReachable: (peer: PeerId) => boolean,
+): ReadPlacement {
+  return {
+    self,
+    labelGroups: () => labelGroupsOf(members()),
+    selected: selectionAmong(members()),
+    clockwiseOf: clockwiseIn(ring),
+    members: presentIds(members()),
+    ownersOf: (segment, count) => ring.ownersOf(placementKey(segment), count),
+    isReachable: (peer) => peer === self || isReachable(peer),
+  };
 }
 
 type Members = ClusterState['members'];

@@ -27,7 +27,7 @@ import { infoAttributes, infoIn, versionOf } from '../../stores/repository-index
 import type { HubFile, HubIndex, HubInfo } from '../../stores/repository-index.ts';
 import type { ApiResponse, UnderStores } from '../../stores/under-store.ts';
 import { HubPatience, isUnreachable } from './patience.ts';
-import { folderOf, isCommit, openFolder } from './repository.ts';
+import { folderOf, isCommit, openFolder, pinnedPathOf } from './repository.ts';
 import type { OpenRepository, Reader, RepositoryName } from './repository.ts';
 
 /** Of all parsed indexes together. A larger one is kept alone. */
@@ -110,15 +110,14 @@ export class HubRepositories {
 
   /** The file of exactly this commit. @throws ufs_* */
   async find(reader: Reader, repository: OpenRepository, file: HubFile): Promise<MarkedFile> {
-    const { root, commit, hub } = repository;
+    const { root, hub } = repository;
     const path = `${root}/${file.path}`;
     if (!hub) return reader.files.find(path);
-    const pinned = `${hub.plain}@${commit}/${file.path}`;
     const ask = async (): Promise<MarkedFile> => {
       const found = await reader.files.find(path).catch(elsewhere);
       const isRight = !(found instanceof Error) && found.version === versionOf(file);
       // A branch may have moved on since its index was cached.
-      return isRight ? found : reader.files.find(pinned);
+      return isRight ? found : reader.files.find(pinnedPathOf(repository, file));
     };
     return this.#patience.orCached(
       hub.plain,

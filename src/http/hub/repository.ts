@@ -64,6 +64,11 @@ export async function openFolder(
   throw new RingloadError('ufs_not_found', `repository ${id} has no revision ${revision}`);
 }
 
+/** Where the file stays the same when its branch moves on. A directory has no such place. */
+export function pinnedPathOf({ root, commit, hub }: OpenRepository, file: HubFile): string {
+  return `${hub ? `${hub.plain}@${commit}` : root}/${file.path}`;
+}
+
 export function isCommit(revision: string): boolean {
   return /^[0-9a-f]{40}$/.test(revision);
 }

@@ -3,7 +3,7 @@
  * `HF_ENDPOINT=http://peer:19999/hf` they read models and data sets from the caches. The responses follow
  * the hub's API as `huggingface_hub` reads it.
  */
-import { errorFor, NOBODY } from '../../read/rights/principal.ts';
+import { NOBODY } from '../../read/rights/principal.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { DEFAULT_REVISION } from '../../stores/hub/kind.ts';
 import {
@@ -19,13 +19,13 @@ import {
 import { comparePaths } from '../../stores/path.ts';
 import { readBody } from '../rest/body.ts';
 import type { HttpContext, HttpDeps } from '../rest/context.ts';
-import { serveContent, threadOf } from '../rest/doors/send.ts';
+import { leaveToThread, threadOf } from '../rest/doors/send.ts';
 import { RESOLVE, type RepositoryAdvice } from '../rest/doors/thread-doors.ts';
 import { routeOf } from '../rest/middleware.ts';
 import { foreignRoute, type Route, type RouteContext, type RouteName } from '../rest/route.ts';
 import { parseJsonObject } from '../contract/strict-json.ts';
-import { isUnreachable } from './patience.ts';
-import { isCommit, type OpenRepository, type Reader } from './repository.ts';
+import { hubErrorFields, whileUnreachable } from './errors.ts';
+import { isCommit, pinnedPathOf, type OpenRepository, type Reader } from './repository.ts';
 import type { HubRepositories } from './repositories.ts';
 
 const FOLDER_ID = '0'.repeat(40);
@@ -55,12 +55,7 @@ export function hubRoutes(repositories: HubRepositories): readonly Route[] {
         const repository = await open(ctx, repositories, reader, kind);
         return await respond({ ctx, deps, reader, repositories, repository });
       } catch (thrown) {
-        const error = toRingloadError(errorFor(reader.caller, thrown));
-        if (ctx.respond === false) throw thrown;
-        if (error.message.includes('GatedRepo')) ctx.set('X-Error-Code', 'GatedRepo');
-        // A response to HEAD has no other place for it.
-        if (error.code !== 'internal')
-          ctx.set('X-Error-Message', error.message.replace(/[^ -~]/g, '?').slice(0, 1000));
+        for (const field of hubErrorFields(reader.caller, thrown)) ctx.set(...field);
         throw thrown;
       }
     });
@@ -241,19 +236,15 @@ async function send({ ctx, reader, repositories, repository }: Asked): Promise<u
   const file = fileIn(repository.files, name);
   if (!file) throw missing(ctx, 'EntryNotFound', `the repository has no file '${name}'`);
   advise(ctx, repository, name);
-  const path = `${repository.root}/${name}`;
-  try {
-    await serveContent(ctx, {
-      path,
-      find: () => repositories.find(reader, repository, file),
-    });
-  } catch (thrown) {
-    const { code, message } = toRingloadError(thrown);
-    if (!repository.hub || !isUnreachable(thrown) || code === 'ufs_throttled') throw thrown;
-    // Clients repeat a request for half a minute after 5xx, and take 404 for a file that is optional.
-    const reason = `${path} is not cached (left out by its load, never read, or evicted), and the hub is unreachable: ${message}`;
-    throw new RingloadError('conflict', reason, { cause: thrown });
-  }
+  const { root, commit, hub } = repository;
+  const mirroredPath = hub && `${root}/${name}`;
+  const found = await repositories.find(reader, repository, file).catch((thrown: unknown) => {
+    throw whileUnreachable(thrown, mirroredPath);
+  });
+  leaveToThread(ctx, {
+    path: pinnedPathOf(repository, file),
+    hub: { commit, found, mirroredPath },
+  });
   return undefined;
 }
 

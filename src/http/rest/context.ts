@@ -21,6 +21,8 @@ export interface HttpState {
   services: CallerServices;
   /** True if all errors include the member `message`, which Alluxio's clients read. */
   tellsMessage: boolean;
+  /** The route has named a file, and a serving thread responds. */
+  isLeftToThread?: true;
 }
 
 export type HttpContext = ParameterizedContext<HttpState>;

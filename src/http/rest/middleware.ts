@@ -39,6 +39,7 @@ export function respondToErrors(deps: HttpDeps, port: PortRole): HttpMiddleware 
     ctx.set(...NOSNIFF);
     const startedMs = deps.clock.nowMs();
     ctx.res.once('close', () => {
+      if (ctx.state.isLeftToThread) return;
       deps.onExchange({
         route: routeOf(ctx),
         method: ctx.method,

@@ -1,36 +1,40 @@
 /**
  * A byte range as a sequence of pieces, each opened by the source that holds it.
  *
- * The consumer of the range sends the pieces, in its own way and on any thread. It reports how many
- * bytes of a piece were sent before it takes the next one. So a source that breaks is replaced at
- * the byte that was reached.
+ * The consumer of the range sends the pieces. It reports how many bytes of a piece were sent before it
+ * takes the next one. So a source that breaks is replaced at the byte that was reached.
  */
 import { RingloadError } from '../../base/errors.ts';
-import type { PlacedSegment } from '../../cache/segment-cache.ts';
 import type { RangeRequest, UnderStores } from '../../stores/under-store.ts';
-import type { BodyWatch } from './peers/peer-segments.ts';
-import type { SegmentRequest } from './peers/segment-request.ts';
+
+/** Where bytes are sent to. */
+export interface Outlet {
+  /** Whether `write` also takes bytes that the kernel sends from a file or a pipe. */
+  readonly takesFiles?: boolean | undefined;
+  /**
+   * `done` is called when the bytes were taken; never, when the client is gone.
+   * @param room free memory right in front of the bytes, for a head
+   */
+  write(bytes: Buffer, done: (error?: Error | null) => void, room?: Buffer): void;
+}
+
+export interface Chunks extends AsyncIterable<Uint8Array> {
+  /** The chunk was sent: its memory may be used again. */
+  recycle?(chunk: Uint8Array): void;
+}
 
 export interface Piece {
   readonly length: number;
-  /**
-   * The bytes on this thread: exactly `length`, or an error. May be called once, and only if
-   * none of `placed`, `held` and `remote` is used.
-   */
-  chunks(): AsyncIterable<Uint8Array>;
-  /**
-   * Present for a part of a resident segment: another thread may read it from its file and check
-   * it.
-   */
-  readonly placed?: { readonly segment: PlacedSegment; readonly from: number };
-  /** Present when a thread was asked to read the bytes from another peer, and receives them. */
-  readonly held?: {
-    /** The thread's number for this read. */
-    readonly id: number;
-  };
-  /** Present when another thread has the bytes. Connects to it, and returns the port for a receiver. */
-  readonly remote?: { connect(): unknown };
+  /** Exactly `length` bytes, or an error. May be called once, and only on a piece without `sendTo`. */
+  chunks(): Chunks;
+  /** In a serving thread: sends the bytes without copying them. Never settles once the piece is closed. */
+  readonly sendTo?: (outlet: Outlet) => Promise<PieceReport>;
   close(): void;
+}
+
+/** {@link Piece.chunks} of a piece with `sendTo`. */
+export function noChunks(): never {
+  throw new RingloadError('internal', 'the piece sends its bytes by itself');
 }
 
 /** How a piece ended. Missing bytes without a failure mean that the source ended early. */
@@ -48,38 +52,13 @@ export interface PieceFlow {
   return(): Promise<void>;
 }
 
-/** Reads from other peers for one client. The bytes stay in the thread that serves the client. */
-export interface HeldReads {
-  /** Resolves when the peer has begun to respond. @throws peer_unreachable, or its error. */
-  open(
-    endpoint: string,
-    request: SegmentRequest,
-    signal: AbortSignal,
-    watch?: BodyWatch,
-  ): Promise<Piece>;
-}
-
-/** How to wait for a piece of another peer, and which thread reads it. */
-export interface PieceWatch extends BodyWatch {
-  readonly via?: HeldReads;
-}
-
 /** Opens a range of an under store as one piece whose first chunk has arrived. @throws ufs_* */
 export type OpenStoreRange = (range: RangeRequest, signal: AbortSignal) => Promise<Piece>;
 
-export interface StoreRanges {
-  readonly stores: UnderStores;
-  /** Absent: this thread reads the range from `stores`. */
-  readonly openStoreRange?: OpenStoreRange | undefined;
-}
-
-export function storePiece(
-  { stores, openStoreRange }: StoreRanges,
-  range: RangeRequest,
-  signal: AbortSignal,
-): Promise<Piece> {
-  if (openStoreRange) return openStoreRange(range, signal);
-  return beginPiece(range.length, stores.storeOf(range.path).readRange(range, signal));
+/** Reads the ranges in this thread. */
+export function rangesOf(stores: Pick<UnderStores, 'storeOf'>): OpenStoreRange {
+  return (range, signal) =>
+    beginPiece(range.length, stores.storeOf(range.path).readRange(range, signal));
 }
 
 /** A piece whose first chunk has arrived. @throws the error that came instead */

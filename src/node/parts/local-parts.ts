@@ -62,7 +62,7 @@ export interface LocalParts {
   readonly cache: FileSegmentCache;
   readonly stores: UnderStores;
   /** Absent: the main thread reads the ranges that go past the caches. */
-  readonly openStoreRange?: OpenStoreRange;
+  readonly openStoreRange: OpenStoreRange;
   /** A `HashSegment`. @param isOwn whether the order's endpoint is that of this peer */
   readonly hashSegment: (order: HashOrder, isOwn: boolean) => Promise<HashedBytes>;
   readonly client: PeerSegments;

@@ -12,12 +12,14 @@ import { HotCopies } from '../../read/engine/sources/hot-copies.ts';
 import type { BrowserOptions } from '../../read/engine/records/names.ts';
 import type { ReadLink } from '../../read/engine/sources/read-link.ts';
 import { fillOf, type SegmentSlice } from '../../read/engine/sources/segment-slice.ts';
-import { SegmentSources, type SourceOptions } from '../../read/engine/sources/segment-sources.ts';
+import { ownCacheOf } from '../../read/engine/sources/own-cache.ts';
+import { SegmentSources } from '../../read/engine/sources/segment-sources.ts';
 import { ServedRecords } from '../../read/engine/records/served-records.ts';
 import { SourceChoice } from '../../read/engine/sources/source-choice.ts';
 import type { WrittenPaths } from '../../read/engine/records/written-paths.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 import type { LiveMounts } from '../../admin/mounts/live-mounts.ts';
+import type { MainSources, ReadWatch } from '../ports/source-calls.ts';
 import type { ChangeParts } from './upkeep/change-parts.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
 import type { RenameParts } from './upkeep/rename-parts.ts';
@@ -41,6 +43,7 @@ interface Context extends Wiring {
 
 export interface ReadParts {
   readonly files: FileReader;
+  readonly sources: MainSources;
   readonly served: ServedRecords;
   readonly readBook: ReadBook;
   /** Serving threads have read these segments, by the number of their entries in the index. */
@@ -130,9 +133,34 @@ function browseInThread(thread: ThreadCalls): NonNullable<BrowserOptions['inThre
   };
 }
 
+/** Counts the reads of all threads. */
+function watchReads(
+  { cluster: { ring }, readLink, metrics }: Context,
+  hot: HotCopies,
+  readBook: ReadBook,
+): ReadWatch {
+  return {
+    onServed: (from, bytes, slice, count) => {
+      if (from !== 'ufs') hot.served(from, slice, bytes);
+      const result = RESULTS[from];
+      metrics.count('cache_requests_total', { result }, count);
+      metrics.count('read_bytes_total', { result }, bytes);
+    },
+    onRelayed: (peer, bytes) => {
+      if (ring.isFar(peer)) metrics.count('cross_zone_bytes_total', { kind: 'read' }, bytes);
+    },
+    onUnreadable: () => metrics.count('cache_requests_total', { result: 'error' }),
+    onTrouble: (kind) => metrics.count('read_troubles_total', { kind }),
+    onRead: (reader, path, from, bytes) => readBook.count(reader, path, RESULTS[from], bytes),
+    onPassedThrough: (bytes) => metrics.count('read_bytes_total', { result: 'miss' }, bytes),
+    onAsking: (peer) => readLink.onAsking(peer),
+    onResponse: (endpoint) => readLink.onResponse(endpoint),
+  };
+}
+
 export function openReadParts(context: Context, rules: RulesInForce): ReadParts {
   const { local, cluster, readLink, names, written, loaded, metrics, closer, logger } = context;
-  const { cache, stores, openStoreRange } = local;
+  const { cache, loader, stores, openStoreRange } = local;
   const { ring, frees, changes } = cluster;
   const { lease, currency, catalog, tell } = context.order;
   const placement = () => ring.readPlacement();
@@ -140,37 +168,24 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
     clock: local.clock,
     random: local.random(),
     isFar: (peer) => ring.isFar(peer),
-    lastHeardMs: (peer) => cluster.network.linkTo(peer)?.lastHeardMs,
   });
   cluster.network.onLinkChange(({ peerId, reachable, wasExpected }) => {
     if (reachable && wasExpected !== true) choice.noteAlive(peerId);
   });
   const hot = openHotCopies(context, choice);
-  const onServed: SourceOptions['onServed'] = (from, bytes, slice, count) => {
-    if (from !== 'ufs') hot.served(from, slice, bytes);
-    const result = RESULTS[from];
-    metrics.count('cache_requests_total', { result }, count);
-    metrics.count('read_bytes_total', { result }, bytes);
-  };
+  const readBook = openReadBook(context);
+  const watch = watchReads(context, hot, readBook);
   const sources = new SegmentSources({
-    ...local,
+    ...watch,
+    cache: ownCacheOf(cache, loader),
     network: readLink,
+    openStoreRange,
     choice,
     placement,
+    clock: local.clock,
     logger,
-    onServed,
-    onRelayed: (peer, bytes) => {
-      if (ring.isFar(peer)) metrics.count('cross_zone_bytes_total', { kind: 'read' }, bytes);
-    },
-    onUnreadable: () => {
-      metrics.count('cache_requests_total', { result: 'error' });
-    },
-    onTrouble: (trouble) => {
-      metrics.count('read_troubles_total', { kind: trouble });
-    },
   });
   const { load, ufs } = loaded.config;
-  const readBook = openReadBook(context);
   const files: FileReader = new SnapshotReader(
     {
       names,
@@ -180,12 +195,7 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
         served.found(found, learned);
       },
       openStoreRange,
-      onRead: (reader, path, from, bytes) => {
-        readBook.count(reader, path, RESULTS[from], bytes);
-      },
-      onPassedThrough: (bytes) => {
-        metrics.count('read_bytes_total', { result: 'miss' }, bytes);
-      },
+      ...watch,
       catalog: drainAwareCatalog({
         catalog: local.catalog,
         drainingPeers: () => ring.drainingPeers(),
@@ -245,7 +255,8 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
     let read: ReadonlySet<number> | undefined;
     hot.servedHere((key) => (read ??= new Set(entries)).has(cache.entryOf(key)));
   };
-  return { files, served, noteReads, readBook };
+  const forThreads = { cache, loader, network: readLink, files, watch };
+  return { files, sources: forThreads, served, noteReads, readBook };
 }
 
 type ReadCatalog = Pick<FileCatalog, 'get' | 'scan'>;

@@ -12,7 +12,7 @@ import {
   type ClientServer,
 } from '../../read/server/io/client-server.ts';
 import type { ThreadResponse } from '../../read/read-plan.ts';
-import { openOrdered } from '../../read/engine/door.ts';
+import { relayRanges } from '../../load/fill/io/store-thread/thread-ranges.ts';
 import type { FileReader } from '../../read/engine/file-reader.ts';
 import type { ServedRecords } from '../../read/engine/records/served-records.ts';
 import { Authenticator } from '../../http/s3/authenticator.ts';
@@ -33,6 +33,7 @@ import { handleLogs } from '../parts/stores/store-calls.ts';
 import { fileHandlers } from './file-calls.ts';
 import { ownNames } from './listen.ts';
 import { cacheThread, type SharedCache } from './shared-cache.ts';
+import { handleSources, type MainSources } from './source-calls.ts';
 import type { Wiring } from '../parts/cluster/cluster-parts.ts';
 import type { ReadBook } from '../../upkeep/retention/usage/read-book.ts';
 
@@ -42,6 +43,7 @@ const THREADS_FROM_FILES = 1024;
 
 interface Context extends Wiring {
   readonly files: FileReader;
+  readonly sources: MainSources;
   readonly served: ServedRecords;
   readonly noteReads: (entries: Uint32Array, bytes: number) => void;
   readonly readBook: ReadBook;
@@ -71,7 +73,8 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
   const writes = new ThreadWrites(local.storeThread, context.notices);
   handleSnapshotReads(local.storeThread, context.files);
   const service = createService(context, authenticator, writes);
-  const { descriptors, peerReads } = local;
+  const { descriptors } = local;
+  const { token: _token, ...peerReads } = local.peerReads;
   const threadMaxCount = s3ThreadCount(config.s3, descriptors);
   const handleFiles = fileHandlers(
     context.files,
@@ -85,7 +88,6 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
     grace: closer.newGrace(),
     logger,
     respond: (request) => service.respond(request),
-    openRange: (order, via) => openOrdered(context.files, order, via),
     tooMany: fixedResponse(
       new RingloadError('overloaded', 'this peer has as many connections as it may'),
     ),
@@ -109,6 +111,8 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
     thread: cacheThread('engine', local, () => threadData(context)),
     handleCalls: (thread) => {
       handleFiles(thread);
+      handleSources(thread, context.sources);
+      relayRanges(thread, local.storeThread);
       handleLogs(thread, logger);
     },
     onReport: ({
@@ -188,18 +192,16 @@ function notifyThreads(
     ...s3Clients(loaded, access.list),
   });
   let clients = clientsOf(0);
-  let reported: { readonly view: string; readonly members: unknown } | undefined;
+  let reported: Pick<OthersNews, 'view' | 'ring'> | undefined;
   const send = (warmUpPaths?: readonly string[]): void => {
     const { view } = local.shared;
-    reported = { view, members: state.current.members };
-    const owners = ring.firstOwners(endpointOf);
+    reported = { view, ring: ring.news(endpointOf) };
     const { mounts, named } = local.stores;
     const news: OthersNews = {
       mounts,
       named,
-      owners,
+      ...reported,
       token: local.peerReads.token(),
-      view,
       clients,
       usagePaths: readBook.list,
     };
@@ -223,11 +225,13 @@ function notifyThreads(
     warmUpIfIdle();
   });
   state.onChange(({ members }) => {
-    if (reported?.members !== members || reported.view !== local.shared.view) notify();
+    if (reported?.ring.members !== members || reported.view !== local.shared.view) notify();
     warmUpIfIdle();
   });
-  network.onLinkChange(({ wasExpected }) => {
-    if (wasExpected !== true) notify();
+  network.onLinkChange(({ peerId, wasExpected }) => {
+    // Only its link tells whether a peer takes TLS.
+    if (wasExpected !== true || reported?.ring.endpoints.get(peerId) !== endpointOf(peerId))
+      notify();
   });
   access.onChange(() => {
     clients = clientsOf(clients.number + 1);

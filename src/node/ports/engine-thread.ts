@@ -3,19 +3,22 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { workerData } from 'node:worker_threads';
 import type { Principal } from '../../read/rights/principal.ts';
 import { sidecarBeside } from '../../cache/regions/layout.ts';
-import type { FileRequest, FileResponse } from '../../read/engine/door.ts';
+import { plannedHead, type FileRequest, type FileResponse } from '../../read/engine/door.ts';
 import { PermittedNames, type ListingRequest } from '../../read/engine/permitted-files.ts';
+import { AHEAD_MAX_BYTES } from '../../read/engine/sources/read-ahead.ts';
 import { keyOf } from '../../read/engine/sources/segment-slice.ts';
 import { SourceChoice } from '../../read/engine/sources/source-choice.ts';
-import { plannedHead, ThreadFiles } from '../../read/engine/thread-files.ts';
+import { ThreadFiles } from '../../read/engine/thread-files.ts';
 import { threadBatchBody, type BatchOrder } from '../../http/rest/doors/batch.ts';
 import {
   ThreadDoors,
   type DoorSettings,
+  type NamedByRoute,
   type RepositoryAdvice,
 } from '../../http/rest/doors/thread-doors.ts';
 import { checkFilePath } from '../../load/job/spec/canonical-path.ts';
-import { otherOwnersOf, type FirstOwners } from '../../cluster/membership/first-owners.ts';
+import type { RingNews } from '../../cluster/membership/ring-view.ts';
+import { ThreadRing } from '../../cluster/membership/thread-ring.ts';
 import { Authenticator, type S3Clients } from '../../http/s3/authenticator.ts';
 import { bucketsOf } from '../../http/contract/buckets.ts';
 import { ObjectDoor } from '../../http/s3/object-door.ts';
@@ -24,6 +27,7 @@ import {
   reportFailpoints,
   type ClientThreadOptions,
 } from '../../read/server/io/threads/thread-messages.ts';
+import { ThreadLoads } from '../../read/server/thread-loads.ts';
 import type { LocalSocket } from '../../read/server/io/place-offer.ts';
 import { openPlaceSocket } from '../../read/server/io/threads/clients/place-socket.ts';
 import { Dispatcher } from '../../read/server/io/threads/clients/dispatcher.ts';
@@ -41,6 +45,9 @@ import { loggerOver } from '../parts/stores/store-calls.ts';
 import { systemClock, systemRandom } from '../system.ts';
 import { calledFiles } from './file-calls.ts';
 import { openSharedCache, type SharedCache } from './shared-cache.ts';
+import { threadRanges } from './source-calls.ts';
+import type { PeerId } from '../../base/ids.ts';
+import { RingloadError } from '../../base/errors.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
 import { livePathOf } from '../../base/model/snapshot-path.ts';
 import { UsagePaths, type UsagePathList } from '../../base/model/read-tally.ts';
@@ -60,7 +67,7 @@ export interface EngineThreadData extends SharedCache, Mounts {
 
 /** What the main thread tells about mounts, other peers and clients. */
 export interface OthersNews extends Mounts {
-  readonly owners: FirstOwners;
+  readonly ring: RingNews;
   /** Presented to their data endpoints. */
   readonly token: string | undefined;
   /** In which the owners are right, see `SharedRecords`. */
@@ -86,6 +93,7 @@ reportFailpoints(data);
 const { files: sourceFiles, records, segments } = openSharedCache(data, data.openFileMaxCount);
 const nowMs = (): number => systemClock.nowMs();
 let others: OthersNews | undefined;
+let ring: ThreadRing | undefined;
 let { mounts } = data;
 let buckets = bucketsOf(data);
 const authenticator = new Authenticator({ ...data.who, wallMs: () => systemClock.wallMs() });
@@ -102,29 +110,45 @@ const doors = new ThreadDoors(data.doors, {
   logger,
   versionOf: (path) => records.find(path)?.version,
 });
+const choosing = {
+  clock: systemClock,
+  random: systemRandom(),
+  isFar: (peer: string) => ring?.far.has(peer) === true,
+  pauseMs: data.silentMs,
+};
+const choice = new SourceChoice<PeerId>(choosing);
+const ranges = threadRanges(mainThreadCalls, {
+  placement: () => {
+    if (ring) return ring.placement;
+    throw new RingloadError('overloaded', 'this peer is starting');
+  },
+  choice,
+  logger,
+  clock: systemClock,
+  ahead: new ThreadLoads(data.place.loads).aheadRoom(data.place.number, AHEAD_MAX_BYTES),
+  server: () => dispatcher,
+  endpointOf: (peer) => ring?.endpoints.get(peer),
+  token: () => others?.token,
+});
 const files = new ThreadFiles({
   findRecord: (path) => records.findWithText(path),
   openSegment: (key, hash) => segments.open(key, hash),
   reads: records.reads,
   main,
+  ranges,
   ownersOf: (segment, count) => {
     const { path } = segment;
-    if (!others || others.view !== records.view || !records.mayAskOthers(path)) return undefined;
+    if (!ring || others?.view !== records.view || !records.mayAskOthers(path)) return undefined;
     if (!mounts.some((mount) => isAtOrBelow(mount, path))) return undefined;
-    const { owners, token, view } = others;
+    const { token, view } = others;
     return {
-      endpoints: otherOwnersOf(owners, { ...segment, path: livePathOf(path) }, count),
+      endpoints: ring.otherOwnersOf({ ...segment, path: livePathOf(path) }, count),
       token,
       view,
-      zoneCount: owners.table.zones?.count,
+      zoneCount: ring.zoneCount,
     };
   },
-  choice: new SourceChoice({
-    clock: systemClock,
-    random: systemRandom(),
-    isFar: (endpoint) => others?.owners.far.has(endpoint) === true,
-    pauseMs: data.silentMs,
-  }),
+  choice: new SourceChoice(choosing),
   nowMs,
 });
 
@@ -155,6 +179,7 @@ const engine: ThreadEngine = {
     if ('list' in request) return listingPlan(request);
     return { plan: plannedHead(request), replan: () => undefined };
   },
+  read: (named, head, guest) => files.read(doors.take(named as NamedByRoute, head, guest)),
   posted: (head, guest) => {
     try {
       return doors.matchBatch(head, guest);
@@ -172,6 +197,10 @@ const engine: ThreadEngine = {
     }
     others = news as OthersNews;
     ({ mounts } = others);
+    for (const peer of others.ring.endpoints.keys()) {
+      if (ring?.endpoints.has(peer) === false) choice.noteAlive(peer);
+    }
+    ring = new ThreadRing(others.ring);
     files.tally.paths = new UsagePaths(others.usagePaths);
     buckets = bucketsOf(others);
     if (others.warmUpPaths) void warmUp(others.warmUpPaths);
@@ -185,7 +214,7 @@ const engine: ThreadEngine = {
     return count === 0 ? undefined : report;
   },
 };
-const dispatcher = new Dispatcher(data, { engine, files: sourceFiles });
+const dispatcher: Dispatcher = new Dispatcher(data, { engine, files: sourceFiles, logger });
 dispatcher.listen();
 if (data.localSocket && data.place.number === 0) {
   const parts = { files: sourceFiles, logger, find: findPlaces, logOf: sidecarBeside };

@@ -24,6 +24,7 @@ type CallOf<Name extends keyof MainThreadFiles> = CallName<
 const LIST: CallName<ScanRequest, string> = 'list';
 const BROWSE: CallName<LevelRequest, string> = 'browse';
 const FIND: CallOf<'find'> = 'find';
+const SKIPS_CACHES: CallOf<'skipsCaches'> = 'skips-caches';
 const ATTRIBUTES: CallOf<'attributesAtStore'> = 'attributes';
 const PART: CallOf<'partAtStore'> = 'part';
 const FIND_SOON: CallName<string, FileRecord | undefined> = 'find-soon';
@@ -56,6 +57,7 @@ export function fileHandlers(
       const found = await files.find(path);
       return { found, skipsCaches: files.skipsCaches(found) };
     });
+    thread.handle(SKIPS_CACHES, (input) => files.skipsCaches(...input));
     thread.handle(ATTRIBUTES, (input) => files.attributesAtStore(...input));
     thread.handle(PART, (input) => files.partAtStore(...input));
     thread.handle(FIND_SOON, (path) =>
@@ -77,6 +79,7 @@ export function calledFiles(main: ThreadCalls): CalledFiles {
       JSON.parse(await main.call(LIST, request).result.catch(hide)) as FilePage,
     browse: (request) => main.call(BROWSE, request).result.catch(hide),
     find: (...input) => main.call(FIND, input).result.catch(hide),
+    skipsCaches: (...input) => main.call(SKIPS_CACHES, input).result,
     attributesAtStore: (...input) => main.call(ATTRIBUTES, input).result.catch(hide),
     partAtStore: (...input) => main.call(PART, input).result.catch(hide),
     findSoon: (path) => main.call(FIND_SOON, path).result,

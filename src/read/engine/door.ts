@@ -8,14 +8,13 @@
  */
 import type { ResolveLinks } from '../rights/link-rights.ts';
 import type { Principal } from '../rights/principal.ts';
-import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import { RingloadError } from '../../base/errors.ts';
 import type { ByteRange, RangeSpec } from '../../base/http/byte-range.ts';
 import type { Field } from '../../base/http/header-map.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { DescribedFile, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
-import type { HeldReads, PieceFlow } from '../../load/fill/pieces.ts';
 import type { BrowsePage, BrowseRequest } from '../../stores/under-store.ts';
-import type { FixedFields, RangeOrder } from '../read-plan.ts';
+import type { FixedFields, PlannedHead } from '../read-plan.ts';
 import type { FileFinder, MarkedFile } from './records/file-finder.ts';
 
 /** Each of them has a row in the test of all doors. */
@@ -44,6 +43,8 @@ export interface FileRequest {
   readonly isHead: boolean;
   /** No record of the caches is enough for the response. */
   readonly needsMainThread?: boolean;
+  /** The version that a route has found, within the rights of the principal. `path` is for further attempts. */
+  readonly given?: MarkedFile | undefined;
   /** For a record that the threads share, or that a home has sent. @throws if it is not enough */
   respond(record: DescribedFile, kept: KeptFields): FileResponse;
   /** Absent: only its route knows how to find the file, so it goes there if `respond` is not enough. */
@@ -66,6 +67,8 @@ export type StoreFacts = Pick<FileFinder, 'attributesAtStore' | 'partAtStore'>;
 export interface MainThreadFiles extends StoreFacts {
   /** @throws as {@link FileSource.find} */
   find(path: string): Promise<{ readonly found: MarkedFile; readonly skipsCaches: boolean }>;
+  /** Whether the bytes have to come from the store, by the rule of the path. */
+  skipsCaches(file: FileRecord): Promise<boolean>;
   readonly resolveLinks: ResolveLinks;
 }
 
@@ -75,21 +78,17 @@ export interface OpenRange {
   readonly length: number;
   /** The bytes, read and checked on this thread. */
   readonly body: AsyncIterable<Uint8Array>;
-  /** The same range for a thread that reads and sends it. Use either `body` or `pieces`, and close it. */
-  readonly pieces: PieceFlow;
 }
 
-/** The engine in the main thread, which knows every source. */
+/** Finds files in the main thread, and reads those that the peer needs for itself. */
 export interface FileSource {
   /** @throws path_not_mounted, ufs_not_found, ufs_* */
   find(path: string): Promise<MarkedFile>;
   /**
-   * Resolves when the first piece is open, so that an early failure can still get an error response.
-   * @param via the serving thread, which reads from other peers itself
    * @param reader the principal for which the bytes count
    * @throws ufs_changed if that version cannot be read any more
    */
-  open(found: MarkedFile, range: ByteRange, via?: HeldReads, reader?: string): Promise<OpenRange>;
+  open(found: MarkedFile, range: ByteRange, reader?: string): Promise<OpenRange>;
 }
 
 export interface SegmentPlacement {
@@ -138,7 +137,7 @@ export interface NameSource {
   browse(request: LevelRequest): Promise<NameLevel | string>;
 }
 
-/** All operations of the engine in the main thread. Doors get them through `permitted-files.ts`. */
+/** All operations of the main thread. Doors get them through `permitted-files.ts`. */
 export interface FileService extends FileSource, NameSource {
   /** Where each segment is and where it belongs, one page from segment `from` on (default 0). */
   placement(path: string, from?: number): Promise<FilePlacement>;
@@ -147,36 +146,10 @@ export interface FileService extends FileSource, NameSource {
 /** How often a file may change between its lookup and its read before the request fails. */
 export const ATTEMPT_MAX_COUNT = 3;
 
-/** Opens what a serving thread has ordered. @throws as {@link FileSource} */
-export async function openOrdered(
-  files: FileSource,
-  { path, version, found, range, reader }: RangeOrder,
-  via: HeldReads,
-): Promise<PieceFlow> {
-  const file = (found as MarkedFile | undefined) ?? (await files.find(path));
-  if (file.version !== version) {
-    throw new RingloadError('ufs_changed', 'the file has changed since the response began');
-  }
-  return (await files.open(file, range, via, reader)).pieces;
-}
-
-/** For the main thread: finds the file, lets the caller make its response, and opens the bytes of that. */
-export async function openResponse<Response extends Pick<FileResponse, 'range'>>(
-  files: FileSource,
-  { path, via }: { readonly path: string; readonly via?: HeldReads | undefined },
-  respond: (found: MarkedFile) => Response,
-): Promise<Response & { readonly opened?: OpenRange }> {
-  for (let attempt = 1; ; attempt++) {
-    const found = await files.find(path);
-    const response = respond(found);
-    if (!response.range) return response;
-    try {
-      return { ...response, opened: await files.open(found, response.range, via) };
-    } catch (thrown) {
-      const isChanged = toRingloadError(thrown).code === 'ufs_changed';
-      if (!isChanged || attempt === ATTEMPT_MAX_COUNT) throw thrown;
-    }
-  }
+export function plannedHead({ status, headers, fixed, bytes }: FileResponse): PlannedHead {
+  const fields: string[] = [];
+  for (const field of headers) fields.push(field[0], field[1]);
+  return { status, headers: fields, fixed, bytes };
 }
 
 /** A part of a file. Without `length` it reaches to the end. */
@@ -192,17 +165,4 @@ export function rangeOf({ sizeBytes }: FileRecord, part?: WantedPart): ByteRange
   if (!part || length > 0) return { offset, length };
   const details = { sizeBytes };
   throw new RingloadError('range_not_satisfiable', `the file has ${sizeBytes} bytes`, { details });
-}
-
-/** Opens a file, or a part of it. @throws as {@link rangeOf} and {@link FileSource} */
-export async function readRange(
-  files: FileSource,
-  path: string,
-  part?: WantedPart,
-  via?: HeldReads,
-): Promise<OpenRange> {
-  const { opened } = await openResponse(files, { path, via }, (found) => ({
-    range: rangeOf(found, part),
-  }));
-  return opened as OpenRange;
 }

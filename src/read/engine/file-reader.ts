@@ -1,36 +1,30 @@
 /**
- * The engine in the main thread. It finds, lists and reads the files of the whole cluster on any peer.
- * A byte range is put together from segments, and what is not loaded is filled on the way.
- *
- * A range belongs to exactly one version of its file.
+ * The files of the whole cluster in the main thread of any peer: it finds and lists them for the serving
+ * threads and the routes, and reads the few that the peer needs for itself.
  */
 import { ownersOfCopies } from '../../base/model/copies.ts';
 import { ByteRoom } from '../../base/limits/byte-room.ts';
-import { toRingloadError } from '../../base/errors.ts';
+import type { WireError } from '../../base/errors.ts';
 import type { ByteRange } from '../../base/http/byte-range.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { FileCatalog, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import { segmentKeyOf, segmentLengthOf } from '../../cache/segment-cache.ts';
-import {
-  storePiece,
-  type HeldReads,
-  type Piece,
-  type Pieces,
-  type StoreRanges,
-} from '../../load/fill/pieces.ts';
+import { livePathOf } from '../../base/model/snapshot-path.ts';
+import { rangesOf, type OpenStoreRange } from '../../load/fill/pieces.ts';
 import type { FilePage, FilePlacement, FileService, LevelRequest, OpenRange } from './door.ts';
 import { FileFinder, type FileFinderOptions, type MarkedFile } from './records/file-finder.ts';
-import { RangeBody, RangePieces, stitch, type StitchOptions } from './sources/range-pieces.ts';
+import { RangeReader, type RangeWatch } from './range-reader.ts';
+import { RangeBody } from './sources/range-pieces.ts';
 import { AHEAD_MAX_BYTES } from './sources/read-ahead.ts';
 import { listFiles, type LeftOut, storeBrowser, type BrowserOptions } from './records/names.ts';
 import type { SegmentSources } from './sources/segment-sources.ts';
-import { livePathOf } from '../../base/model/snapshot-path.ts';
-import type { ReadHints, ServedFrom } from './sources/source-ways.ts';
 
-export interface FileReaderOptions extends FileFinderOptions, StoreRanges, BrowserOptions {
+export interface FileReaderOptions extends FileFinderOptions, RangeWatch, BrowserOptions {
   readonly catalog: Pick<FileCatalog, 'get' | 'scan'>;
   readonly sources: SegmentSources;
+  /** Absent: this thread reads from `stores`. */
+  readonly openStoreRange?: OpenStoreRange | undefined;
   /** Holds back what would show half a rename of a directory. */
   readonly renames?: {
     find<T>(path: string, work: () => Promise<T>): Promise<T>;
@@ -38,10 +32,6 @@ export interface FileReaderOptions extends FileFinderOptions, StoreRanges, Brows
   };
   /** Called with each file that is found, and again with attributes that its record lacks. */
   readonly onFound?: (found: MarkedFile, learned?: ObjectAttributes) => void;
-  /** Called for each segment, or part of one, that a principal has got. */
-  readonly onRead?: (reader: string, path: string, from: ServedFrom, bytes: number) => void;
-  /** Called with the bytes of each range of a file that is never cached, for metrics. */
-  readonly onPassedThrough?: (bytes: number) => void;
 }
 
 /** Most segments of one page of `placement`. */
@@ -50,12 +40,19 @@ const PLACEMENT_MAX_COUNT = 10_000;
 export class FileReader extends FileFinder implements FileService {
   readonly #browse: FileService['browse'];
   readonly #options: FileReaderOptions;
-  readonly #ahead = new ByteRoom(AHEAD_MAX_BYTES);
+  readonly #ranges: RangeReader;
 
   constructor(options: FileReaderOptions) {
     super(options);
     this.#options = options;
     this.#browse = storeBrowser(options);
+    this.#ranges = new RangeReader({
+      ...options,
+      openStoreRange: options.openStoreRange ?? rangesOf(options.stores),
+      ahead: new ByteRoom(AHEAD_MAX_BYTES),
+      reads: options.shared?.reads,
+      explainLoss: (file, error) => this.explainLoss(file, error),
+    });
   }
 
   browse(request: LevelRequest): ReturnType<FileService['browse']> {
@@ -80,19 +77,21 @@ export class FileReader extends FileFinder implements FileService {
 
   async open(
     { source: _source, attributes: _attributes, mark: _mark, ...record }: MarkedFile,
-    { offset, length }: ByteRange,
-    via?: HeldReads,
+    range: ByteRange,
     reader?: string,
   ): Promise<OpenRange> {
-    const controller = new AbortController();
-    const onSent: ReadHints['onSent'] = (from, bytes) => {
-      if (reader !== undefined) this.#options.onRead?.(reader, record.path, from, bytes);
-    };
-    const given = this.skipsCaches(record)
-      ? this.#passThrough(record, { offset, length }, onSent, controller)
-      : this.#stitch({ record, offset, length, onSent, ...(via && { via }) }, controller);
-    const pieces = new RangePieces(await given.next(), given, controller);
-    return { record, offset, length, body: new RangeBody(pieces), pieces };
+    const skipsCaches = this.skipsCaches(record);
+    const pieces = await this.#ranges.open({ file: record, range, skipsCaches, reader });
+    return { record, ...range, body: new RangeBody(pieces) };
+  }
+
+  /** A reader has found that the store lacks this version. @returns the error that it is to get */
+  explainLoss(file: FileRecord, error: WireError): Promise<WireError> {
+    if (error.code === 'ufs_changed') {
+      if (this.skipsCaches(file)) this.forgetHead(file.path);
+      else this.noteIncomplete({ ...file, path: livePathOf(file.path) });
+    }
+    return Promise.resolve(error);
   }
 
   /** Whether the bytes have to come from the store, by the rule of the path. */
@@ -160,46 +159,5 @@ export class FileReader extends FileFinder implements FileService {
       unanswered: members.filter((peer) => !held.has(peer)),
       ...(next < segmentCount && { next }),
     };
-  }
-
-  /** Reads from the under store, past all caches. */
-  async *#passThrough(
-    record: FileRecord,
-    { offset, length }: ByteRange,
-    onSent: NonNullable<ReadHints['onSent']>,
-    { signal }: AbortController,
-  ): Pieces {
-    if (length === 0) return;
-    const { path, version, sizeBytes } = record;
-    const range = { path, version, sizeBytes, offset, length };
-    let piece: Piece | undefined;
-    try {
-      piece = await storePiece(this.#options, range, signal);
-      const { failure, sentBytes } = yield piece;
-      this.#options.onPassedThrough?.(sentBytes);
-      onSent('ufs', sentBytes);
-      if (failure) throw failure;
-    } catch (thrown) {
-      if (toRingloadError(thrown).code === 'ufs_changed') this.forgetHead(path);
-      throw thrown;
-    } finally {
-      piece?.close();
-    }
-  }
-
-  async *#stitch(
-    range: Pick<StitchOptions, 'record' | 'offset' | 'length' | 'via' | 'onSent'>,
-    controller: AbortController,
-  ): Pieces {
-    const { sources, shared } = this.#options;
-    const release = shared?.reads.begin(range.record, range);
-    try {
-      yield* stitch({ ...range, sources, budget: this.#ahead }, controller);
-    } catch (thrown) {
-      if (toRingloadError(thrown).code === 'ufs_changed') this.noteIncomplete(range.record);
-      throw thrown;
-    } finally {
-      release?.();
-    }
   }
 }

@@ -10,7 +10,6 @@ import { partsOf, requireUse, type Principal } from '../rights/principal.ts';
 import type { ByteRange } from '../../base/http/byte-range.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
-import type { HeldReads } from '../../load/fill/pieces.ts';
 import { isOwnFile } from '../../stores/table.ts';
 import { keptPage } from '../../stores/browse.ts';
 import { comparePaths, isAmong } from '../../stores/path.ts';
@@ -154,8 +153,8 @@ export class PermittedFiles extends PermittedNames implements FileService {
   }
 
   /** The rights were checked when that version of the file was found. */
-  open(found: MarkedFile, range: ByteRange, via?: HeldReads): Promise<OpenRange> {
-    return this.#files.open(found, range, via, this.principal.name);
+  open(found: MarkedFile, range: ByteRange): Promise<OpenRange> {
+    return this.#files.open(found, range, this.principal.name);
   }
 
   async placement(path: string, from?: number): Promise<FilePlacement> {

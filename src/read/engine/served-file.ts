@@ -1,11 +1,13 @@
 /** One version of a file as a serving thread has it, and a range of it as the body of a response. */
 import type { ByteRange } from '../../base/http/byte-range.ts';
-import type { FileRecord } from '../../cache/file-catalog.ts';
+import type { DescribedFile, FileRecord } from '../../cache/file-catalog.ts';
 import { hashSegmentKey, type KeyHash } from '../../cache/index/key-hash.ts';
 import type { OpenReads } from '../../cache/index/open-reads.ts';
 import { segmentKeyOf, type SegmentKey } from '../../cache/segment-cache.ts';
-import type { FixedFields, LocalPart, PlannedBody, RangeOrder, RemotePart } from '../read-plan.ts';
-import type { KeptFields } from './door.ts';
+import type { PieceFlow } from '../../load/fill/pieces.ts';
+import type { FixedFields, LocalPart, PlannedBody, RemotePart } from '../read-plan.ts';
+import type { FileRequest, FileResponse, KeptFields } from './door.ts';
+import { staysWithin } from '../rights/link-rights.ts';
 
 /** A range of bytes that begins in that segment. */
 export interface Within {
@@ -37,13 +39,20 @@ export class ServedFile<Record extends FileRecord = FileRecord> implements KeptF
   }
 }
 
+/** @throws as `respond` does, and if a link may lead the file outside the paths of the principal */
+export function responseOf(file: ServedFile<DescribedFile>, request: FileRequest): FileResponse {
+  if (!staysWithin(request.principal, file.record))
+    throw new Error('the links have to be resolved');
+  return request.respond(file.record, file);
+}
+
 /** The sources that a serving thread may use for a body. */
 export interface BodySources {
-  /** The part of the range that is in its first segment. */
+  /** The part of the range that is in its first segment, from this cache or from an owner. */
   partAt(file: ServedFile, within: Within, reader: string): LocalPart | RemotePart | undefined;
   readonly reads: Pick<OpenReads, 'begin'> | undefined;
-  /** The main thread has found the record for this request, and need not look for it again. */
-  readonly isFound: boolean;
+  /** A range from any source. */
+  open(record: FileRecord, range: ByteRange, reader: string): Promise<PieceFlow>;
 }
 
 export class FileBody implements PlannedBody {
@@ -75,10 +84,8 @@ export class FileBody implements PlannedBody {
     return this.#sources.partAt(this.#file, within, this.#reader);
   }
 
-  rest(sentBytes: number): RangeOrder {
-    const { record } = this.#file;
+  rest(sentBytes: number): Promise<PieceFlow> {
     const range = { offset: this.#range.offset + sentBytes, length: this.length - sentBytes };
-    const found = this.#sources.isFound ? record : undefined;
-    return { path: record.path, version: record.version, found, range, reader: this.#reader };
+    return this.#sources.open(this.#file.record, range, this.#reader);
   }
 }

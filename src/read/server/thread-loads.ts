@@ -5,9 +5,13 @@
  * So a busy thread that has more than its share of active clients ends some of their connections with
  * the next response (`Connection: close`). They connect again, and mostly meet a thread that has time.
  */
+import type { OuterRoom } from '../../base/limits/byte-room.ts';
 
-/** What is counted for each thread. `guests`: connections that the main thread has handed to it. */
-const FIGURES = ['listening', 'open', 'active', 'guests'] as const;
+/**
+ * What is counted for each thread. `guests`: connections that the main thread has handed to it. `ahead`:
+ * bytes that it has ordered ahead of its readers.
+ */
+const FIGURES = ['listening', 'open', 'active', 'guests', 'ahead'] as const;
 type Figure = (typeof FIGURES)[number];
 
 /** Share of time in which the event loop of a thread does not wait: from then on it needs help. */
@@ -33,7 +37,7 @@ export class ThreadLoads {
     this.#words = new Int32Array(memory);
   }
 
-  add(thread: number, figure: Figure, change: 1 | -1): void {
+  add(thread: number, figure: Figure, change: number): void {
     Atomics.add(this.#words, wordOf(thread, figure), change);
   }
 
@@ -44,6 +48,14 @@ export class ThreadLoads {
       if (thread !== exceptThread) sum += Atomics.load(this.#words, wordOf(thread, figure));
     }
     return sum;
+  }
+
+  /** The room that this thread shares with the others for what they order ahead. */
+  aheadRoom(thread: number, maxBytes: number): OuterRoom {
+    return {
+      fits: (bytes) => this.sumOf('ahead') + bytes <= maxBytes,
+      take: (bytes) => this.add(thread, 'ahead', bytes),
+    };
   }
 
   /** Forgets a thread that has ended. */

@@ -11,8 +11,7 @@
  * that version, from a cache or from the store.
  */
 import { hashOfText } from '../../base/collections/change-marks.ts';
-import { RingloadError, toRingloadError } from '../../base/errors.ts';
-import type { ByteRange } from '../../base/http/byte-range.ts';
+import { RingloadError, toRingloadError, type WireError } from '../../base/errors.ts';
 import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import {
   asSeenFrom,
@@ -32,8 +31,7 @@ import {
   type SnapshotSet,
   type SnapshotState,
 } from '../../cluster/state/records/snapshot-record.ts';
-import type { HeldReads } from '../../load/fill/pieces.ts';
-import type { FilePage, LevelRequest, NameLevel, OpenRange } from '../engine/door.ts';
+import type { FilePage, LevelRequest, NameLevel } from '../engine/door.ts';
 import type { MarkedFile } from '../engine/records/file-finder.ts';
 import { FileReader, type FileReaderOptions } from '../engine/file-reader.ts';
 import { comparePaths, isAmong, isAtOrBelow } from '../../stores/path.ts';
@@ -88,27 +86,16 @@ export class SnapshotReader extends FileReader {
     return isPlain && super.isServed(record);
   }
 
-  override async open(
-    found: MarkedFile,
-    range: ByteRange,
-    via?: HeldReads,
-    reader?: string,
-  ): Promise<OpenRange> {
-    const { path, snapshot } = found;
-    if (snapshot === undefined) return super.open(found, range, via, reader);
-    try {
-      const opened = await super.open({ ...found, path: livePathOf(path) }, range, via, reader);
-      return { ...opened, record: { ...opened.record, path } };
-    } catch (cause) {
-      const { code } = toRingloadError(cause);
-      if (code !== 'ufs_changed' && code !== 'ufs_not_found') throw cause;
-      // After a step the door finds the file again, in the snapshot that is current then.
-      if ((await this.find(path)).snapshot !== snapshot) {
-        throw new RingloadError('ufs_changed', `${path} has another version`, { cause });
-      }
-      const message = `no reachable peer has all bytes of ${livePathOf(path)} in snapshot ${snapshot}, and the store does not have that version any more`;
-      throw new RingloadError('snapshot_lost', message, { cause });
+  override async explainLoss(file: FileRecord, error: WireError): Promise<WireError> {
+    const { path, snapshot } = file;
+    await super.explainLoss(file, error);
+    if (snapshot === undefined) return error;
+    // After a step the door finds the file again, in the snapshot that is current then.
+    if ((await this.find(path)).snapshot !== snapshot) {
+      return { code: 'ufs_changed', message: `${path} has another version` };
     }
+    const message = `no reachable peer has all bytes of ${livePathOf(path)} in snapshot ${snapshot}, and the store does not have that version any more`;
+    return { code: 'snapshot_lost', message };
   }
 
   override async attributesAtStore(found: MarkedFile): Promise<ObjectAttributes | undefined> {

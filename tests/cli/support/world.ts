@@ -37,7 +37,6 @@ import { fakeDoctor, fakeSupport } from '../../http/rest/fake-doctor.ts';
 import { fakeHistory } from '../../http/rest/fake-history.ts';
 import { FAKE_SETUP, fakeSchedules, NO_SNAPSHOTS } from '../../http/rest/fake-setup.ts';
 import { fakeMounts } from '../../http/rest/fake-mounts.ts';
-import { piecesOf } from '../../support/threads.ts';
 
 export const PEER_A = peerId('aaaaaaaa-0000-4000-8000-000000000001');
 export const PEER_B = peerId('bbbbbbbb-0000-4000-8000-000000000002');
@@ -304,7 +303,7 @@ export class World {
 
   #open(record: FileRecord, { offset, length }: ByteRange): OpenRange {
     const body = chunks(this.#file(record.path).bytes, offset, length);
-    return { record, offset, length, body, pieces: piecesOf(length, body) };
+    return { record, offset, length, body };
   }
 }
 

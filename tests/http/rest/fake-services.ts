@@ -42,7 +42,7 @@ import { FakeCache } from './fake-cache.ts';
 import { type FakeMounts, fakeMounts } from './fake-mounts.ts';
 import { FAKE_SETUP, fakeSchedules, NO_SNAPSHOTS } from './fake-setup.ts';
 import { systemClock } from '../../../src/node/system.ts';
-import { leaveFilesToThread, piecesOf } from '../../support/threads.ts';
+import { leaveFilesToThread } from '../../support/threads.ts';
 
 export const PEER_ID = '11111111-1111-4111-8111-111111111111';
 
@@ -238,7 +238,7 @@ export class FakeFiles implements FileService {
       throw new RingloadError('ufs_changed', `'${found.path}' has changed`);
     }
     const body = this.#chunks(file, offset, length);
-    return { record: found, offset, length, body, pieces: piecesOf(length, body) };
+    return { record: found, offset, length, body };
   }
 
   async *#chunks(file: FakeFile, offset: number, length: number): AsyncGenerator<Uint8Array> {

@@ -12,7 +12,8 @@ import {
   startSegmentServer,
   type SegmentServer,
 } from '../../../src/read/server/io/segment-server.ts';
-import { SELF, KnownObjectsWorld, TOKEN, type Others } from './known-objects-world.ts';
+import { SELF } from '../../support/ring-news.ts';
+import { KnownObjectsWorld, TOKEN, type Others } from './known-objects-world.ts';
 
 const HOME = peerId('home');
 const BOUNDS = { limit: Infinity, refuseFrom: Infinity, dropFrom: Infinity };
@@ -46,7 +47,7 @@ export class DistantWorld implements AsyncDisposable {
     return this.#parts.connectionCount;
   }
 
-  /** Undefined: it is whole. The main thread of the reader finds nobody while it is not. */
+  /** Undefined: it is whole. */
   break(wire: Wire | undefined): void {
     this.#parts.wire = wire;
   }
@@ -75,7 +76,7 @@ export class DistantWorld implements AsyncDisposable {
     parts.relay = await relayTo(server.port, parts);
     const { port } = parts.relay.address() as AddressInfo;
     const endpoint = `http://127.0.0.1:${port}`;
-    const others = { ...othersOf(home, endpoint, parts), shortMaxMs };
+    const others = { ...othersOf(home), shortMaxMs };
     const reader = await KnownObjectsWorld.open(undefined, others);
     reader.tellHome(endpoint);
     return new DistantWorld(home, reader, parts);
@@ -98,24 +99,17 @@ interface Parts {
   relay?: Server;
 }
 
-function othersOf(
-  home: KnownObjectsWorld,
-  endpoint: string,
-  parts: Parts,
-): Omit<Others, 'shortMaxMs'> {
+function othersOf(home: KnownObjectsWorld): Omit<Others, 'shortMaxMs'> {
   const nobody = (): never => {
     throw new RingloadError('peer_unreachable', 'nobody asks for that here');
   };
   return {
     under: home.under,
     network: {
-      ...{ listAt: nobody, isLoading: nobody },
+      ...{ listAt: nobody, isLoading: nobody, openSegment: nobody },
       recordAt: (_peer, path) => home.catalog.get(path),
       holds: (_peer, keys) => Promise.resolve(keys.map(() => false)),
-      openSegment: (_peer, request, signal, { via, ...watch } = {}) => {
-        if (parts.wire || !via || request.fill) return nobody();
-        return via.open(endpoint, request, signal, watch);
-      },
+      wasHeard: () => Promise.resolve(false),
     },
     placement: {
       ...{ self: SELF, members: [SELF, HOME] },

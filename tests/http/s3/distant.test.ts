@@ -141,7 +141,7 @@ for (const [what, wire] of WIRES) {
 
 const LONG_SIZE = 5 * SEGMENT + 77;
 
-test('distant: a long object is sent on by the thread; a missing segment by the main thread', async (t) => {
+test('distant: a long object is sent on without the main thread, which fills a missing segment', async (t) => {
   await using world = await DistantWorld.open();
   const { home, reader } = world;
   const bytes = versionBytes('long', 1, LONG_SIZE);
@@ -153,7 +153,8 @@ test('distant: a long object is sent on by the thread; a missing segment by the 
   t.is(reader.askedCount, asked);
   await home.cache.drop({ path, version, segmentSizeBytes: SEGMENT, index: 3 });
   t.true((await ask(reader, '/b/long')).body.equals(bytes));
-  t.is(reader.askedCount, asked + 1);
+  t.is(reader.askedCount, asked);
+  t.truthy(await reader.cache.lookup({ path, version, segmentSizeBytes: SEGMENT, index: 3 }));
 });
 
 for (const [what, wire, goodBytes] of [
@@ -176,7 +177,7 @@ for (const [what, wire, goodBytes] of [
     });
     const asked = world.reader.askedCount;
     t.true((await ask(world.reader, '/b/long')).body.equals(bytes));
-    t.is(world.reader.askedCount, asked + 1);
+    t.is(world.reader.askedCount, asked);
   });
 }
 

@@ -7,7 +7,6 @@ import { join } from 'node:path';
 import { fixedGrace } from '../../support/fixed-grace.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { RingloadError } from '../../../src/base/errors.ts';
-import { peerId } from '../../../src/base/ids.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import type { FileRecord } from '../../../src/cache/file-catalog.ts';
@@ -22,7 +21,12 @@ import type { CountedReads } from '../../../src/read/read-plan.ts';
 import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
 import type { OthersNews } from '../../../src/node/ports/engine-thread.ts';
 import { fileHandlers } from '../../../src/node/ports/file-calls.ts';
-import { openOrdered } from '../../../src/read/engine/door.ts';
+import { handleSources } from '../../../src/node/ports/source-calls.ts';
+import type { ThreadCalls } from '../../../src/load/fill/io/store-thread/thread-calls.ts';
+import { rangesOf } from '../../../src/load/fill/pieces.ts';
+import { handleRanges } from '../../../src/load/fill/io/store-thread/thread-ranges.ts';
+import { ownCacheOf } from '../../../src/read/engine/sources/own-cache.ts';
+import { ringNews, SELF } from '../../support/ring-news.ts';
 import { FileReader } from '../../../src/read/engine/file-reader.ts';
 import { ServedRecords } from '../../../src/read/engine/records/served-records.ts';
 import type { ReadNetwork, ReadPlacement } from '../../../src/read/engine/sources/read-network.ts';
@@ -40,7 +44,6 @@ import { KEY_ID, PATIENT_SERVER, SECRET, unheardWrites } from './support.ts';
 
 export const SEGMENT = 256 * 1024;
 const REGION = 4 * SEGMENT;
-export const SELF = peerId('me');
 /** What all peers know of the cluster. */
 export const VIEW = 'the same everywhere';
 /** Presented to other peers. */
@@ -79,6 +82,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
   /** Of the thread: more than the readers of a test ask for, less than all versions together. */
   readonly memory = hotMemory(4 * REGION);
   readonly #folder: TempFolder;
+  readonly #handleSources: (thread: ThreadCalls) => void;
   readonly #threadMaxCount: number;
   readonly #clock = new ManualClock();
   #server: ClientServer | undefined;
@@ -113,8 +117,17 @@ export class KnownObjectsWorld implements AsyncDisposable {
     const choice = new SourceChoice({ clock, random: new SeededRandom(1) });
     const sources = new SegmentSources({
       ...options,
-      ...{ cache, loader, choice, logger: silentLogger },
+      ...{ cache: ownCacheOf(cache, loader), choice, logger: silentLogger },
+      openStoreRange: rangesOf(stores),
     });
+    this.#handleSources = (thread) => {
+      handleSources(thread, { cache, loader, network, files: this.reader, watch: {} });
+      handleRanges(
+        thread,
+        () => Promise.resolve(stores),
+        () => undefined,
+      );
+    };
     this.reader = new FileReader({
       ...options,
       ...{ catalog, sources, shared, segmentSizeBytes: SEGMENT, statTimeoutMs: 60_000 },
@@ -184,8 +197,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
         this.forwardedCount++;
         return service.respond(request);
       },
-      openRange: (order, via) => openOrdered(reader, order, via),
-      peers: { ...PATIENT_SERVER.peers, token: () => TOKEN, socketMaxCount: 16, shortMaxMs },
+      peers: { ...PATIENT_SERVER.peers, socketMaxCount: 16, shortMaxMs },
       ...{ hot: this.memory, threadMaxCount: this.#threadMaxCount, busyShare: 0 },
       thread: {
         file: new URL('../../../src/node/ports/engine-thread.js', import.meta.url),
@@ -200,13 +212,17 @@ export class KnownObjectsWorld implements AsyncDisposable {
           return { data: { ...who, records: shared.shared, segments } };
         },
       },
-      handleCalls: fileHandlers(reader, (path) => Promise.resolve(path), this.#clock),
+      handleCalls: (thread) => {
+        fileHandlers(reader, (path) => Promise.resolve(path), this.#clock)(thread);
+        this.#handleSources(thread);
+      },
       onReport: (reads) => {
         this.reads.push(reads);
         cache.noteReads(reads.entries);
         for (const read of reads.distant) reader.noteRead(read);
       },
     });
+    this.#tell(ringNews([SELF]));
   }
 
   /** Whether each thread has sent something that it had in its memory. */
@@ -229,10 +245,11 @@ export class KnownObjectsWorld implements AsyncDisposable {
 
   /** All files have their first home at that endpoint. */
   tellHome(endpoint: string): void {
-    const table = { values: Uint32Array.of(0), owners: Uint16Array.of(0) };
-    const owners = { table, far: new Set<string>(), endpoints: [endpoint] };
-    const mounts = ['s3://b'];
-    const news: OthersNews = { mounts, owners, token: TOKEN, view: this.shared.view };
+    this.#tell(ringNews(['home'], { home: endpoint }));
+  }
+
+  #tell(ring: OthersNews['ring']): void {
+    const news: OthersNews = { mounts: ['s3://b'], ring, token: TOKEN, view: this.shared.view };
     this.#server?.notify(news);
   }
 
@@ -276,7 +293,7 @@ function nobodyElse(): Others {
     under: new MemoryUnderStore(),
     network: {
       ...{ recordAt: nobody, listAt: nobody, holds: nobody, isLoading: nobody },
-      openSegment: nobody,
+      ...{ openSegment: nobody, wasHeard: nobody },
     },
     placement: {
       ...{ self: SELF, members: [SELF] },

@@ -68,19 +68,19 @@ test('known objects: the first read is answered by the thread, unless what holds
   await expect('c', 1);
 });
 
-test('known objects: the main thread continues an answer at the byte that was reached, in the same version', async (t) => {
+test('known objects: an answer that lacks a segment goes on at the byte that was reached, in the same version', async (t) => {
   await using world = await KnownObjectsWorld.open();
   const bytes = versionBytes('a', 1, SIZE);
   const { path, version } = await world.load('a', bytes);
   const second = { path, version, segmentSizeBytes: SEGMENT, index: 1 };
   await world.cache.drop(second);
   for (const range of ['bytes=0-', `bytes=${SEGMENT - 70_000}-${SEGMENT + 70_000}`]) {
-    const { askedCount } = world;
+    const { readBytes } = world.under;
     const { status, body, headers } = await ask(world, '/b/a', { headers: { range } });
     const [begin, end] = headers['content-range']?.match(/\d+/g)?.map(Number) ?? [];
     t.is(status, 206);
     t.true(body.equals(bytes.subarray(begin, (end ?? 0) + 1)), range);
-    t.is(world.askedCount, askedCount + 1);
+    t.deepEqual([world.askedCount, world.under.readBytes], [0, readBytes + SIZE - SEGMENT]);
     await world.cache.drop(second);
   }
   world.under.put(path, versionBytes('a', 2, SIZE));
@@ -142,9 +142,8 @@ test('known objects: nothing that was replaced, dropped or forgotten is answered
   await expect(6);
   const key = { path: record.path, version: record.version, segmentSizeBytes: SEGMENT, index: 0 };
   await world.cache.drop(key);
-  const asked = world.askedCount;
   await expect(6);
-  t.is(world.askedCount, asked + 1, 'a segment that was dropped was served from its place');
+  t.true(world.under.readBytes > 0, 'a segment that was dropped was served from its place');
   await world.catalog.delete(record.path);
   world.under.delete(record.path);
   t.is((await ask(world, '/b/a', range)).status, 404);

@@ -10,8 +10,6 @@ import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import type { ObjectAttributes } from '../../../src/base/model/object-attributes.ts';
 import { type ClientServer, startClientServer } from '../../../src/read/server/io/client-server.ts';
-import { fileHandlers } from '../../../src/node/ports/file-calls.ts';
-import { openOrdered } from '../../../src/read/engine/door.ts';
 import { Authenticator, type S3Clients } from '../../../src/http/s3/authenticator.ts';
 import { newRunningSum } from '../../../src/http/s3/io/running-sums.ts';
 import { handleWrites, ThreadWrites } from '../../../src/http/s3/io/thread-writes.ts';
@@ -23,7 +21,7 @@ import { MountTable } from '../../../src/stores/mounts.ts';
 import type { ObjectPart, UfsObject, UnderStores } from '../../../src/stores/under-store.ts';
 import type { ClientThreadData } from '../../support/client-thread.ts';
 import { ReadWorld } from '../../read/engine/support.ts';
-import { clientThread } from '../../support/threads.ts';
+import { clientThread, filesForThread } from '../../support/threads.ts';
 
 export const KEY_ID = 'RINGLOADKEY';
 export const SECRET = 'canary-secret/with+signs';
@@ -69,7 +67,7 @@ export const PATIENT_SERVER = {
   bounds: { limit: Infinity, refuseFrom: Infinity, dropFrom: Infinity },
   openFileMaxCount: 4,
   peers: {
-    ...{ token: () => undefined, socketMaxCount: 1 },
+    ...{ socketMaxCount: 1 },
     ...{ headTimeoutMs: 60_000, stallTimeoutMs: 60_000 },
   },
   ...{ headersTimeoutMs: 60_000, requestTimeoutMs: 60_000 },
@@ -151,8 +149,7 @@ export class S3World implements AsyncDisposable {
       thread: clientThread({ s3: world.#door }),
       ...PATIENT_SERVER,
       respond: (request) => service.respond(request),
-      openRange: (order, via) => openOrdered(reads.reader, order, via),
-      handleCalls: fileHandlers(reads.reader, linkResolver(world.#stores, clock), clock),
+      handleCalls: filesForThread(reads.reader, linkResolver(world.#stores, clock)),
       ...(options.bodyStallMs !== undefined && { requestTimeoutMs: options.bodyStallMs }),
     });
     return world;

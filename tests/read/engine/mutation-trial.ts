@@ -5,7 +5,7 @@
 import { toRingloadError } from '../../../src/base/errors.ts';
 import { sleep } from '../../../src/base/clock.ts';
 import { randomInt, SeededRandom } from '../../../src/base/random.ts';
-import { readRange } from '../../../src/read/engine/door.ts';
+import { readRange } from '../../support/read-range.ts';
 import { settle } from '../../load/fill/support.ts';
 import { PATH, SEGMENT_BYTES, TrialWorld, type TrialPeer } from './trial-world.ts';
 

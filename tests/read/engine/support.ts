@@ -11,11 +11,12 @@ import type { MemorySegmentCache } from '../../support/memory/memory-segment-cac
 import type { SegmentKey } from '../../../src/cache/segment-cache.ts';
 import { Checksummer } from '../../../src/cache/io/checksums/checksummer.ts';
 import type { DataPlane } from '../../../src/load/fill/data-plane.ts';
-import { beginPiece, type HeldReads, type Piece } from '../../../src/load/fill/pieces.ts';
+import { beginPiece, rangesOf } from '../../../src/load/fill/pieces.ts';
 import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
 import { FileReader, type FileReaderOptions } from '../../../src/read/engine/file-reader.ts';
 import type { ReadNetwork } from '../../../src/read/engine/sources/read-network.ts';
 import { openSegment } from '../../../src/node/parts/open-segment.ts';
+import { ownCacheOf } from '../../../src/read/engine/sources/own-cache.ts';
 import { SegmentSources } from '../../../src/read/engine/sources/segment-sources.ts';
 import { SourceChoice } from '../../../src/read/engine/sources/source-choice.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
@@ -39,7 +40,6 @@ export class ReadWorld {
   readonly choice = new SourceChoice({
     clock: this.clock,
     random: new SeededRandom(1),
-    lastHeardMs: (peer) => this.lastHeardMs(peer),
   });
   readonly peers = new Map<PeerId, Peer>();
   /** Owners of every key, in order. */
@@ -90,9 +90,8 @@ export class ReadWorld {
     });
     const network = this.#network();
     this.sources = new SegmentSources({
-      cache: me.cache,
-      loader: this.loader,
-      stores,
+      cache: ownCacheOf(me.cache, this.loader),
+      openStoreRange: rangesOf(stores),
       network,
       placement,
       choice: this.choice,
@@ -151,7 +150,9 @@ export class ReadWorld {
         return found.map((segment) => segment !== undefined);
       },
       isLoading: async (id, key) => at(id).loader.isLoading(key),
-      openSegment: async (id, request, signal, { via, onAsked } = {}) => {
+      wasHeard: async (id, withinMs) =>
+        (this.lastHeardMs(id) ?? -Infinity) > this.clock.nowMs() - withinMs,
+      openSegment: async (id, request, signal, { onAsked } = {}) => {
         const { cache, loader } = at(id);
         onAsked?.();
         this.onSignal(signal);
@@ -160,8 +161,10 @@ export class ReadWorld {
         if (!reader) throw new RingloadError('not_found', 'not resident there');
         const { offset, length } = request;
         const chunks = reader.read(offset, length);
-        const opened = { key: request.key, length, chunks, close: () => reader.close() };
-        return this.#piece(id, opened, via);
+        return beginPiece(
+          length,
+          this.#stream(id, chunks, () => reader.close()),
+        );
       },
     };
   }
@@ -169,30 +172,6 @@ export class ReadWorld {
   async #ask(question: string): Promise<void> {
     this.asked.push(question);
     await this.onAsked(question);
-  }
-
-  /** Kept in a thread where one is named: then it has an id and no chunks. */
-  async #piece(
-    id: PeerId,
-    opened: {
-      key: SegmentKey;
-      length: number;
-      chunks: AsyncIterable<Uint8Array>;
-      close: () => void;
-    },
-    via: HeldReads | undefined,
-  ): Promise<Piece> {
-    const { key, length } = opened;
-    if (via) {
-      this.openSources += 1;
-      const close = (): void => {
-        this.openSources -= 1;
-        opened.close();
-      };
-      const held = { id: [...this.peers.keys()].indexOf(id), key, endpoint: id, token: undefined };
-      return { length, held, chunks: noChunks, close };
-    }
-    return beginPiece(length, this.#stream(id, opened.chunks, opened.close));
   }
 
   async *#stream(
@@ -213,10 +192,6 @@ export class ReadWorld {
       close();
     }
   }
-}
-
-function noChunks(): never {
-  throw new Error('the bytes are in another thread');
 }
 
 /** Fills from a memory under store into a store of segments. */

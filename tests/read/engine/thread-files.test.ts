@@ -7,7 +7,8 @@ import { encodeRecord } from '../../../src/cache/index/record-text.ts';
 import { RECORD_HEADER } from '../../../src/load/fill/peers/file-request.ts';
 import { SourceChoice } from '../../../src/read/engine/sources/source-choice.ts';
 import { ThreadFiles } from '../../../src/read/engine/thread-files.ts';
-import { otherOwnersOf } from '../../../src/cluster/membership/first-owners.ts';
+import { ThreadRing } from '../../../src/cluster/membership/thread-ring.ts';
+import { ringNews } from '../../support/ring-news.ts';
 import type { ChosenPeer, RemotePlan } from '../../../src/read/read-plan.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 
@@ -16,15 +17,18 @@ const RECORD = {
   ...{ segmentSizeBytes: MIB, segmented: true, replicaCount: 3 },
 };
 /** This peer, two more owners, and a member that is no owner. */
-const OWNERS = {
-  table: { values: Uint32Array.of(0, 1, 2, 3), owners: Uint16Array.of(0, 1, 2, 3) },
-  endpoints: [null, 'a', 'b', 'c'],
-};
+const RING = new ThreadRing(ringNews(['me', 'a', 'b', 'c'], { a: 'a', b: 'b', c: 'c' }));
 
 const unused = (): never => {
   throw new Error('the main thread was called');
 };
-const MAIN = { find: unused, attributesAtStore: unused, partAtStore: unused, resolveLinks: unused };
+const MAIN = {
+  find: unused,
+  skipsCaches: unused,
+  attributesAtStore: unused,
+  partAtStore: unused,
+  resolveLinks: unused,
+};
 
 /** @returns gives the peer that the thread asks for a range of this length */
 function chooser(length: number): () => ChosenPeer | undefined {
@@ -33,8 +37,9 @@ function chooser(length: number): () => ChosenPeer | undefined {
     findRecord: () => ({ record: RECORD, derived: undefined }),
     openSegment: () => undefined,
     main: MAIN,
+    ranges: { open: unused },
     ownersOf: (segment, count) => ({
-      endpoints: otherOwnersOf(OWNERS, segment, count),
+      endpoints: RING.otherOwnersOf(segment, count),
       token: undefined,
       view: '',
     }),
@@ -62,6 +67,7 @@ test('thread files: the home in this zone is asked first, unless the directory h
     findRecord: () => undefined,
     openSegment: () => undefined,
     main: MAIN,
+    ranges: { open: unused },
     ownersOf: (_segment, count) => ({
       ...{ endpoints: ['far', 'near'].slice(0, count), token: undefined, view: '', zoneCount: 2 },
     }),
@@ -102,7 +108,7 @@ for (const length of [1, MIB]) {
     t.is(chosen().length, 2);
   });
 
-  test(`thread files: for ${length} bytes a silent owner gives way to another, then to the main thread`, (t) => {
+  test(`thread files: for ${length} bytes a silent owner gives way to another, then to all sources`, (t) => {
     const choose = chooser(length);
     const first = choose();
     first?.onFailed('slow');

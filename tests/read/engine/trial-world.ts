@@ -13,11 +13,12 @@ import type { FileRecord } from '../../../src/cache/file-catalog.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
 import type { MemorySegmentCache } from '../../support/memory/memory-segment-cache.ts';
 import type { SegmentReader } from '../../../src/cache/segment-cache.ts';
-import { beginPiece } from '../../../src/load/fill/pieces.ts';
+import { rangesOf, beginPiece } from '../../../src/load/fill/pieces.ts';
 import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
 import { openSegment } from '../../../src/node/parts/open-segment.ts';
 import { FileReader } from '../../../src/read/engine/file-reader.ts';
 import type { ReadNetwork, ReadPlacement } from '../../../src/read/engine/sources/read-network.ts';
+import { ownCacheOf } from '../../../src/read/engine/sources/own-cache.ts';
 import { SegmentSources } from '../../../src/read/engine/sources/segment-sources.ts';
 import { SourceChoice } from '../../../src/read/engine/sources/source-choice.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
@@ -119,7 +120,9 @@ export class TrialWorld {
     const choice = new SourceChoice({ clock, random });
     const placement = (): ReadPlacement => this.#placement(this.#byId(id));
     const sources = new SegmentSources({
-      ...{ cache, loader, stores, network, choice, placement, clock },
+      ...{ network, choice, placement, clock },
+      cache: ownCacheOf(cache, loader),
+      openStoreRange: rangesOf(stores),
       logger: silentLogger,
     });
     const reader = new FileReader({
@@ -163,6 +166,7 @@ export class TrialWorld {
       return peer;
     };
     return {
+      wasHeard: () => Promise.resolve(false),
       recordAt: async (id, path) => (await to(id)).catalog.get(path),
       listAt: async (id, request) => (await to(id)).catalog.scan(request),
       isLoading: async (id, key) => (await to(id)).loader.isLoading(key),

@@ -3,7 +3,7 @@ import { toRingloadError, type ErrorCode } from '../../../src/base/errors.ts';
 import type { JobId } from '../../../src/base/ids.ts';
 import { newestJobOf } from '../../../src/cluster/state/cluster-state.ts';
 import { isActiveState, type JobRef } from '../../../src/cluster/state/records/job-record.ts';
-import { readRange } from '../../../src/read/engine/door.ts';
+import { readRange } from '../../support/read-range.ts';
 import { JOB_DEFAULTS, JOB_PRIORITIES, type JobSpec } from '../../../src/load/job/spec/spec.ts';
 import { comparePaths, isAtOrBelow } from '../../../src/stores/path.ts';
 import { CacheClients } from './cache-clients.ts';

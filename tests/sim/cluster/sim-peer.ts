@@ -41,6 +41,7 @@ import { DurableCatalog, SimCatalog } from './sim-catalog.ts';
 import { memoryChangeFiles, openSimChanges, type SimChanges } from './sim-changes.ts';
 import { openReading, openSimSnapshots, type Reading } from './sim-reader.ts';
 import type { World } from './world.ts';
+import { rangesOf } from '../../../src/load/fill/pieces.ts';
 import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
 
 /** A started process, as far as it has got. */
@@ -231,6 +232,7 @@ export class SimPeer {
       catalog,
       cache,
       stores,
+      openStoreRange: rangesOf(stores),
       client,
       silentPeers,
       loader,

@@ -13,6 +13,7 @@ import {
 } from '../../../src/node/parts/snapshot-parts.ts';
 import { RulesInForce } from '../../../src/cluster/state/rule-book.ts';
 import type { FileReader } from '../../../src/read/engine/file-reader.ts';
+import { ownCacheOf } from '../../../src/read/engine/sources/own-cache.ts';
 import { SegmentSources } from '../../../src/read/engine/sources/segment-sources.ts';
 import { SourceChoice } from '../../../src/read/engine/sources/source-choice.ts';
 import { NodeCacheService } from '../../../src/admin/services/cache-service.ts';
@@ -81,7 +82,7 @@ function openReader(
   rules: RulesInForce,
 ): FileReader {
   const { ring, frees } = cluster;
-  const { cache, loader, stores, clock } = local;
+  const { cache, loader, stores, openStoreRange, clock } = local;
   const placement = () => ring.readPlacement();
   const choice = new SourceChoice({ clock, random: local.random() });
   cluster.network.onLinkChange(({ peerId, connected }) => {
@@ -96,7 +97,8 @@ function openReader(
       }),
       stores,
       sources: new SegmentSources({
-        ...{ cache, loader, stores, network, placement, choice, clock },
+        ...{ openStoreRange, network, placement, choice, clock },
+        cache: ownCacheOf(cache, loader),
         logger: silentLogger,
       }),
       ...{ network, placement, clock },

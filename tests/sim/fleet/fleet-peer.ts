@@ -12,6 +12,7 @@ import type { Announcement } from '../../../src/cluster/state/records/member.ts'
 import { loadConfig } from '../../../src/admin/config/load.ts';
 import { DemandCount } from '../../../src/load/fill/limits/demand-count.ts';
 import { StreamDataPlane } from '../../../src/load/fill/io/stream-data-plane.ts';
+import { rangesOf } from '../../../src/load/fill/pieces.ts';
 import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
 import { SilentPeers } from '../../../src/load/fill/peers/silent-peers.ts';
 import { ReadLink } from '../../../src/read/engine/sources/read-link.ts';
@@ -219,6 +220,7 @@ export class FleetPeer {
       catalog,
       cache: cache as unknown as FileSegmentCache,
       stores,
+      openStoreRange: rangesOf(stores),
       client,
       silentPeers,
       loader,

@@ -6,7 +6,7 @@
 import { sleep } from '../../../src/base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../src/base/errors.ts';
 import { isActiveState } from '../../../src/cluster/state/records/job-record.ts';
-import { readRange } from '../../../src/read/engine/door.ts';
+import { readRange } from '../../support/read-range.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
 import type { PeerFault, Scene } from '../../history/rounds.ts';
 import type { Life } from '../cluster/life.ts';

@@ -7,16 +7,16 @@ import { mayUse, NOBODY, partsOf, type Principal } from '../../../read/rights/pr
 import { invalidArgument, RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { checkFilePath, jobPathOf, quoted } from '../../../load/job/spec/canonical-path.ts';
 import type { HttpContext, HttpDeps, PortRole } from '../../rest/context.ts';
-import { serveContent } from '../../rest/doors/send.ts';
+import { leaveToThread } from '../../rest/doors/send.ts';
 import type { Query } from '../../rest/query.ts';
 import { withoutClientPrefix } from '../load-request.ts';
 import { RefusedRequest } from '../../rest/problem.ts';
 import { replyJson } from '../../rest/reply.ts';
-import { foreignRoute, type Route } from '../../rest/route.ts';
+import { foreignRoute, type Route, type RouteName } from '../../rest/route.ts';
 import type { FileService } from '../../contract/services.ts';
 import { Directory, type UfsInfo, type WorkerServices } from './directory.ts';
 import { pathFromQuery, KnownIds } from './file-id.ts';
-import { countOf, edgeOf, pageError, pageOf, rangeOf, windowOf } from './windows.ts';
+import { countOf, windowOf } from './windows.ts';
 
 const WRITES = ['mkdir', 'touch', 'mv', 'copy', 'chunk'] as const;
 /** Shortest time between two warnings: a client with another page size reads on. */
@@ -47,6 +47,14 @@ export function workerRoutes(
         'of the client to the size of worker.pageSizeBytes',
     );
   };
+  const content = (name: RouteName): Route =>
+    foreignRoute(name, 'read', async (ctx) => {
+      const { query } = ctx.state;
+      const page = ctx.params['index'];
+      const window = windowOf(name.split('/')[2] ?? '', query, page, worker.pageSizeBytes);
+      if (!window) throw beyondPage(query);
+      leaveToThread(ctx, { path: await filePath(ctx), window, page });
+    });
 
   return [
     foreignRoute('GET /v1/node', 'read', (ctx) => {
@@ -78,35 +86,11 @@ export function workerRoutes(
       replyUfsInfo(ctx, infoFor(ctx.state.caller ?? NOBODY, await worker.ufsInfo()));
     }),
 
-    foreignRoute('GET /v1/chunk/:id', 'read', async (ctx) => {
-      await serveContent(ctx, await filePath(ctx), windowOf());
-    }),
-
-    foreignRoute('GET /v1/range/:id', 'read', async (ctx) => {
-      const window = windowOf(rangeOf(ctx.state.query));
-      await serveContent(ctx, await filePath(ctx), window);
-    }),
-
-    foreignRoute('GET /v1/file/:id/page/:index', 'read', async (ctx) => {
-      const index = param(ctx, 'index');
-      const page = pageOf(ctx.state.query, index, worker.pageSizeBytes);
-      if (!page) throw beyondPage(ctx.state.query);
-      const path = await filePath(ctx);
-      await serveContent(ctx, path, windowOf(page)).catch((thrown: unknown) => {
-        ctx.remove('Content-Range');
-        throw pageError(thrown, path, index);
-      });
-    }),
-
-    foreignRoute('GET /v1/head/:id', 'read', async (ctx) => {
-      const window = edgeOf(ctx.state.query, 'head');
-      await serveContent(ctx, await filePath(ctx), window);
-    }),
-
-    foreignRoute('GET /v1/tail/:id', 'read', async (ctx) => {
-      const window = edgeOf(ctx.state.query, 'tail');
-      await serveContent(ctx, await filePath(ctx), window);
-    }),
+    content('GET /v1/chunk/:id'),
+    content('GET /v1/range/:id'),
+    content('GET /v1/file/:id/page/:index'),
+    content('GET /v1/head/:id'),
+    content('GET /v1/tail/:id'),
 
     foreignRoute('POST /v1/rm/:id', 'load', async (ctx) => {
       const path = await filePath(ctx);

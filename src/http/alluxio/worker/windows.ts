@@ -10,35 +10,51 @@ import { resolveRange, type ByteRange, type RangeSpec } from '../../../base/http
 import { quoted } from '../../../load/job/spec/canonical-path.ts';
 import type { Query } from '../../rest/query.ts';
 
-type Window = (sizeBytes: number) => ByteRange | undefined;
-
-/** The bytes of the range that a file has. Default: the whole file, even if it is empty. */
-export function windowOf(range?: RangeSpec): Window {
-  return (sizeBytes) => {
-    if (!range) return { offset: 0, length: sizeBytes };
-    const resolved = resolveRange(range, sizeBytes);
-    return resolved?.length === 0 ? undefined : resolved;
-  };
+/** A range, the first or last bytes of a file, or else the whole file. Plain values. */
+export interface Window {
+  readonly range?: RangeSpec;
+  readonly edge?: { readonly side: 'head' | 'tail'; readonly maxBytes: number };
 }
 
-/** The first or last bytes of a file. There may be none. @throws invalid_argument */
-export function edgeOf(query: Query, edge: 'head' | 'tail'): Window {
-  const maxBytes = countOf(query, 'numOfBytes') ?? 1024;
-  return (sizeBytes) => {
-    const length = Math.min(maxBytes, sizeBytes);
-    return { offset: edge === 'head' ? 0 : sizeBytes - length, length };
-  };
+/**
+ * @param kind the word after `/v1/`
+ * @param page its index, for the kind `file`
+ * @returns undefined: the range goes beyond the page
+ * @throws invalid_argument; not_found if a range of a page is empty
+ */
+export function windowOf(
+  kind: string,
+  query: Query,
+  page: string | undefined,
+  pageSizeBytes: number,
+): Window | undefined {
+  if (kind === 'chunk') return {};
+  if (kind === 'head' || kind === 'tail') {
+    return { edge: { side: kind, maxBytes: countOf(query, 'numOfBytes') ?? 1024 } };
+  }
+  const range = page === undefined ? rangeOf(query) : pageOf(query, page, pageSizeBytes);
+  return range && { range };
+}
+
+/** Undefined: a file of that size has nothing of the range. An edge or a whole file may be empty. */
+export function rangeIn({ range, edge }: Window, sizeBytes: number): ByteRange | undefined {
+  if (range) {
+    const resolved = resolveRange(range, sizeBytes);
+    return resolved?.length === 0 ? undefined : resolved;
+  }
+  const length = Math.min(edge?.maxBytes ?? Infinity, sizeBytes);
+  return { offset: edge?.side === 'tail' ? sizeBytes - length : 0, length };
 }
 
 /** @throws invalid_argument */
-export function rangeOf(query: Query): RangeSpec {
+function rangeOf(query: Query): RangeSpec {
   const first = countOf(query, 'offset') ?? 0;
   const length = countOf(query, 'length');
   return { kind: 'from', first, ...(length !== undefined && { last: first + length - 1 }) };
 }
 
 /** Undefined: the range goes beyond the page. @throws invalid_argument; not_found if it is empty */
-export function pageOf(query: Query, index: string, pageSizeBytes: number): RangeSpec | undefined {
+function pageOf(query: Query, index: string, pageSizeBytes: number): RangeSpec | undefined {
   if (!/^\d{1,9}$/.test(index)) {
     throw invalidArgument(`page ${quoted(index)} must be a whole number`);
   }

@@ -7,7 +7,7 @@ import { parseBatchRequest } from '../../contract/batch-request.ts';
 import { FRAMES, TAR } from '../../contract/batch-formats.ts';
 import { minimalStat, prefersMinimal } from '../doors/content.ts';
 import { LIST_LIMIT_MAX } from '../doors/listings.ts';
-import { serveBatch, serveContent } from '../doors/send.ts';
+import { leaveToThread, serveBatch } from '../doors/send.ts';
 import { LINES_TYPE, streamLines } from '../reply.ts';
 import { boolean, json, raw, route, whole, type Route } from '../route.ts';
 import * as schemas from '../../contract/schemas/files.ts';
@@ -38,7 +38,10 @@ export const FILE_ROUTES = [
     },
     output: { 200: json(schemas.fileStat, 'metadata'), 206: bytes },
     run: async ({ path }, { services, ctx }) => {
-      if (ctx.method === 'GET' && parseRange(ctx.get('Range'))) return serveContent(ctx, path);
+      if (ctx.method === 'GET' && parseRange(ctx.get('Range'))) {
+        leaveToThread(ctx, { path });
+        return undefined;
+      }
       const { mark: _mark, ...stat } = await services.files.find(path);
       return prefersMinimal(ctx) ? minimalStat(stat, stat.source) : stat;
     },
@@ -55,7 +58,7 @@ export const FILE_ROUTES = [
       summary: 'Return size, ETag and date of a file as headers',
       output: { 200: raw('headers only'), 304: raw('not modified') },
     },
-    run: ({ path }, { ctx }) => serveContent(ctx, path),
+    run: ({ path }, { ctx }) => leaveToThread(ctx, { path }),
   }),
 
   route('POST /v1/files/batch', {

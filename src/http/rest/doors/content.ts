@@ -1,10 +1,9 @@
 /**
- * The response with the bytes of a file at the REST port and at the port for Alluxio's clients. Pure: the
- * serving threads and the routes both call it.
+ * The response with the bytes of a file at the REST port and at the port for Alluxio's clients. Pure.
  */
 import { copiesOf } from '../../../base/model/copies.ts';
 import { RingloadError } from '../../../base/errors.ts';
-import { parseRange, resolveRange, type ByteRange } from '../../../base/http/byte-range.ts';
+import { parseRange, resolveRange } from '../../../base/http/byte-range.ts';
 import {
   checkPreconditions,
   entityTagOf,
@@ -16,6 +15,7 @@ import type { FileRecord } from '../../../cache/file-catalog.ts';
 import type { FileResponse, KeptFields } from '../../../read/engine/door.ts';
 import type { FixedFields } from '../../../read/read-plan.ts';
 import { quoted } from '../../../load/job/spec/canonical-path.ts';
+import { rangeIn, type Window } from '../../alluxio/worker/windows.ts';
 import { RefusedRequest } from '../problem.ts';
 import type { FileStat } from '../../contract/services.ts';
 
@@ -23,11 +23,8 @@ export interface ContentRequest {
   readonly isHead: boolean;
   /** By lower-case name. Empty if absent. */
   readonly headers: { get(name: string): string };
-  /**
-   * The range that the URL names, for a file of that size; undefined if the file has none of it. Such a
-   * request has no conditions and no Range header, and its status is 200.
-   */
-  readonly window?: ((sizeBytes: number) => ByteRange | undefined) | undefined;
+  /** The range that the URL names. Such a request has no conditions and no Range header, and its status is 200. */
+  readonly window?: Window | undefined;
 }
 
 const RANGES: Field = ['Accept-Ranges', 'bytes'];
@@ -38,7 +35,7 @@ export function contentResponse(
   record: FileRecord,
   request: ContentRequest,
   kept?: KeptFields,
-): FileResponse & { readonly fixed: FixedFields } {
+): FileResponse {
   const { isHead, window } = request;
   const { sizeBytes } = record;
   const fixed = kept ? (kept.rest ??= fieldsOf(record)) : fieldsOf(record);
@@ -47,7 +44,11 @@ export function contentResponse(
   const mayBePartial = !window && !isHead && ifRangeHolds(record, request.headers.get('if-range'));
   const asked = mayBePartial ? parseRange(header) : undefined;
   const whole = { offset: 0, length: sizeBytes };
-  const range = window ? window(sizeBytes) : asked ? resolveRange(asked, sizeBytes) : whole;
+  const range = window
+    ? rangeIn(window, sizeBytes)
+    : asked
+      ? resolveRange(asked, sizeBytes)
+      : whole;
   if (!range) {
     const message = `range ${quoted(header)} lies outside a file of ${sizeBytes} bytes`;
     throw new RingloadError('range_not_satisfiable', message);

@@ -13,23 +13,30 @@ import type {
 import type { MarkedFile } from '../../../read/engine/records/file-finder.ts';
 import type { Principal } from '../../../read/rights/principal.ts';
 import { pageError } from '../../alluxio/worker/windows.ts';
+import { hubErrorFields, whileUnreachable } from '../../hub/errors.ts';
 import { NOSNIFF, requestIdOf } from '../middleware.ts';
 import { contentResponse, minimalStat, prefersMinimal, type ContentRequest } from './content.ts';
 import { jsonResponse, problemResponse } from './listings.ts';
 
-/** What a target asks for. */
+/** What a target asks for. Plain values. */
 export interface Named extends Pick<ContentRequest, 'window'> {
   /** For metrics. */
   readonly route: string;
   readonly path: string;
-  /** Default: that of the Range header. */
-  readonly range?: RangeSpec | undefined;
-  /** The window is no range that a home could be asked for. */
-  readonly isUnplaced?: true;
   /** The index of a page of Alluxio. */
   readonly page?: string | undefined;
-  /** The file has to be in this version, which belongs to this commit. */
-  readonly pinned?: { readonly version: string; readonly commit: string };
+  readonly hub?: HubFile;
+}
+
+/** A file of a repository at a commit. */
+interface HubFile {
+  readonly commit: string;
+  /** By the advice of a route: the file has to be in this version, or else the route has to find it. */
+  readonly version?: string;
+  /** As the route has found it. */
+  readonly found?: MarkedFile;
+  /** Its path in the repository's root, if the repository is of a hub and no directory. */
+  readonly mirroredPath?: string | undefined;
 }
 
 interface Asker {
@@ -47,6 +54,7 @@ export class RestFileRequest implements FileRequest, FoundResponder {
   readonly range: RangeSpec | undefined;
   readonly isHead: boolean;
   readonly needsMainThread: boolean;
+  readonly given: MarkedFile | undefined;
   readonly found: FoundResponder | undefined;
   readonly #named: Named;
   readonly #asker: Asker;
@@ -63,17 +71,19 @@ export class RestFileRequest implements FileRequest, FoundResponder {
     this.#requestId = requestIdOf(headers.get('x-request-id'));
     this.path = named.path;
     this.principal = asker.principal;
-    this.range = named.window ? named.range : parseRange(headers.get('range'));
+    this.range = named.window ? named.window.range : parseRange(headers.get('range'));
     this.#isStat = named.route === '/v1/files' && !this.range;
     this.isHead = asker.isHead || this.#isStat;
-    this.needsMainThread = named.isUnplaced === true;
-    // The hub's route knows where else a commit has its files, and the errors that its clients expect.
-    this.found = named.pinned ? undefined : this;
+    this.given = named.hub?.found;
+    // An edge is no range that a home could be asked for.
+    this.needsMainThread = named.window?.edge !== undefined || this.given !== undefined;
+    // The hub's route knows where else a commit has its files.
+    this.found = named.hub?.version === undefined ? this : undefined;
   }
 
   respond(record: DescribedFile, kept: KeptFields): FileResponse {
-    const { pinned } = this.#named;
-    if (pinned && pinned.version !== record.version) throw new Error('another commit');
+    const { hub } = this.#named;
+    if (hub && hub.version !== record.version) throw new Error('another commit');
     if (!this.#isStat) return this.#content(record, kept);
     return this.#sent(statResponse(record, prefersMinimal(this.#asker.headers)));
   }
@@ -86,15 +96,20 @@ export class RestFileRequest implements FileRequest, FoundResponder {
   }
 
   refuse(thrown: unknown): FileResponse {
-    const { path, page } = this.#named;
+    const { path, page, hub } = this.#named;
     const { principal: caller, isWorker: tellsMessage, logger } = this.#asker;
-    const error = page === undefined ? thrown : pageError(thrown, path, page);
+    const error =
+      page === undefined
+        ? whileUnreachable(thrown, hub?.mirroredPath)
+        : pageError(thrown, path, page);
     const requestId = this.#requestId;
     const response = problemResponse(error, { requestId, caller, tellsMessage }, logger);
+    const headers = [...(hub ? hubErrorFields(caller, error) : []), ...response.headers];
     const isOutside = toRingloadError(error).code === 'range_not_satisfiable';
-    if (!isOutside || this.#sizeBytes === undefined) return this.#sent(response);
-    const size: Field = ['Content-Range', `bytes */${this.#sizeBytes}`];
-    return this.#sent({ ...response, headers: [size, ...response.headers] });
+    if (isOutside && this.#sizeBytes !== undefined) {
+      headers.unshift(['Content-Range', `bytes */${this.#sizeBytes}`]);
+    }
+    return this.#sent({ ...response, headers });
   }
 
   onDone(): void {
@@ -109,9 +124,9 @@ export class RestFileRequest implements FileRequest, FoundResponder {
   }
 
   #sent({ status, headers, fixed, range, bytes }: FileResponse): FileResponse {
-    const { pinned } = this.#named;
+    const { hub } = this.#named;
     const all: Field[] = [['X-Request-Id', this.#requestId], NOSNIFF];
-    if (pinned) all.push(['X-Repo-Commit', pinned.commit]);
+    if (hub) all.push(['X-Repo-Commit', hub.commit]);
     all.push(...headers);
     this.#status = status;
     return { status, headers: all, fixed, range, bytes };

@@ -19,7 +19,7 @@ import type {
 } from '../../../read/read-plan.ts';
 import { tokenOf } from '../access/guard.ts';
 import { pathFromQuery } from '../../alluxio/worker/file-id.ts';
-import { edgeOf, pageOf, rangeOf, windowOf } from '../../alluxio/worker/windows.ts';
+import { windowOf } from '../../alluxio/worker/windows.ts';
 import { refuseForeignPage, NOSNIFF, requestIdOf } from '../middleware.ts';
 import { parseTarget, type RequestTarget } from '../query.ts';
 import { parseJsonObject } from '../../contract/strict-json.ts';
@@ -48,6 +48,11 @@ export interface RepositoryAdvice {
   readonly versions: ReadonlyMap<string, string>;
   /** Present for a branch or tag of the hub: it is at that commit while its index has this version. */
   readonly index?: { readonly path: string; readonly version: string } | undefined;
+}
+
+/** What a route gives back to the thread. Plain values. */
+export interface NamedByRoute extends Named {
+  readonly principal: Principal;
 }
 
 export interface DoorParts {
@@ -88,9 +93,7 @@ export class ThreadDoors {
   /** Undefined: it is no plain read of a file. @throws where the route would refuse the request */
   match(head: RequestHead, client: GuestClient): FileRequest | undefined {
     const { hosts, queryMaxBytes } = this.#settings;
-    const sinceMs = this.#nowMs();
-    const { method } = head;
-    const isHead = method === 'HEAD';
+    const isHead = head.method === 'HEAD';
     const headers = HeaderMap.ofFlat(head.headers);
     const principal = this.principalOf(headers.find('authorization') ?? '');
     if (!principal) return undefined;
@@ -100,7 +103,25 @@ export class ThreadDoors {
     const named = isWorker
       ? this.#page(target, head.target)
       : (fileOf(target, isHead) ?? (isHead ? undefined : this.#hubFile(target, principal)));
-    if (!named) return undefined;
+    return named && this.#request(named, principal, { method: head.method, headers, isWorker });
+  }
+
+  take(named: NamedByRoute, { method, headers }: RequestHead, client: GuestClient): FileRequest {
+    const asked = {
+      method,
+      headers: HeaderMap.ofFlat(headers),
+      isWorker: client.port === 'worker',
+    };
+    return this.#request(named, named.principal, asked);
+  }
+
+  #request(
+    named: Named,
+    principal: Principal,
+    { method, headers, isWorker }: { method: string; headers: HeaderMap; isWorker: boolean },
+  ): FileRequest {
+    const sinceMs = this.#nowMs();
+    const isHead = method === 'HEAD';
     const onDone = (status: number): void => {
       this.#count(named.route, method, status).push((this.#nowMs() - sinceMs) / 1000);
     };
@@ -210,24 +231,19 @@ export class ThreadDoors {
     const name = decodeURIComponent(encoded);
     const version = versions.get(name);
     if (version === undefined) return undefined;
-    return { route, path: `${root}/${name}`, pinned: { version, commit } };
+    return { route, path: `${root}/${name}`, hub: { version, commit } };
   }
 
   /** Clients that send only the id of a file, or a path of Alluxio, need the route. */
   #page({ path: urlPath, query }: RequestTarget, rawTarget: string): Named | undefined {
-    const [, kind, id, index] = BY_ID.exec(urlPath) ?? [];
-    if (id === undefined || (kind === 'file') !== (index !== undefined)) return undefined;
+    const [, kind = '', id, page] = BY_ID.exec(urlPath) ?? [];
+    if (id === undefined || (kind === 'file') !== (page !== undefined)) return undefined;
     const given = pathFromQuery(rawTarget.slice(urlPath.length + 1), 'ufsFullPath', id);
     if (given === undefined || given.startsWith('/')) return undefined;
     const path = checkFilePath(jobPathOf(given));
-    if (kind === 'chunk') return { route: '/v1/chunk/:id', path, window: windowOf() };
-    if (kind === 'head' || kind === 'tail') {
-      return { route: `/v1/${kind}/:id`, path, window: edgeOf(query, kind), isUnplaced: true };
-    }
-    const range =
-      index === undefined ? rangeOf(query) : pageOf(query, index, this.#settings.pageSizeBytes);
-    const route = index === undefined ? '/v1/range/:id' : '/v1/file/:id/page/:index';
-    return range && { route, path, range, window: windowOf(range), page: index };
+    const window = windowOf(kind, query, page, this.#settings.pageSizeBytes);
+    const route = `/v1/${kind}/:id${page === undefined ? '' : '/page/:index'}`;
+    return window && { route, path, window, page };
   }
 
   #count(route: string, method: string, status: number): number[] {

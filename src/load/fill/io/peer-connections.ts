@@ -6,6 +6,7 @@ import { RingloadError } from '../../../base/errors.ts';
 import { cancellation } from '../../../base/stop-signal.ts';
 import { peerEndpoint } from '../../../base/net/endpoint.ts';
 import { ConnectionPool } from '../../../base/net/io/connection-pool.ts';
+import { noChunks, type Piece } from '../pieces.ts';
 import { formatSegmentRequest, type SegmentRequest } from '../peers/segment-request.ts';
 import { ConnectionShare, type Lease } from './connection-share.ts';
 import {
@@ -102,6 +103,24 @@ export class PeerConnections {
     this.#reads.add(read);
     this.#watch();
     return read;
+  }
+
+  /** The response as a piece that sends itself. @throws as {@link open} */
+  async openPiece(order: PeerOrder, signal: AbortSignal, onAsked?: () => void): Promise<Piece> {
+    const read = await this.open(order, signal, onAsked);
+    const length = read.lengthBytes;
+    if (length !== order.request.length) {
+      read.drop();
+      const message = `${order.endpoint} sends ${length} bytes, not those that were asked for`;
+      throw new RingloadError('peer_unreachable', message);
+    }
+    const sendTo: Piece['sendTo'] = (outlet) =>
+      new Promise((resolve) => {
+        read.sendTo(outlet, (failure) => {
+          resolve({ sentBytes: read.sentBytes, ...(failure && { failure }) });
+        });
+      });
+    return { length, chunks: noChunks, sendTo, close: () => read.drop() };
   }
 
   /**

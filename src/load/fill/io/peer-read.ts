@@ -11,6 +11,7 @@
  */
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { ReadBudget } from '../../../cache/read-budget.ts';
+import type { Outlet } from '../pieces.ts';
 import type { Lease } from './connection-share.ts';
 import type { BodyTaker, HttpConnection } from '../../../base/net/io/http-connection.ts';
 
@@ -31,17 +32,6 @@ export interface Splicer<Bytes> {
   readonly isUsable: boolean;
   /** Calls `write` at once with what has arrived at the socket, if anything has. */
   splice(socketFd: number, maxBytes: number, write: (bytes: Bytes) => void): void;
-}
-
-/** Where bytes are sent to. */
-export interface Outlet {
-  /** Whether `write` also takes the pieces of the {@link Splicer}. */
-  readonly takesFiles?: boolean | undefined;
-  /**
-   * `done` is called when the bytes were taken; never, when the client is gone.
-   * @param room free memory right in front of the bytes, for a head
-   */
-  write(bytes: Buffer, done: (error?: Error | null) => void, room?: Buffer): void;
 }
 
 /** A response whose head was judged good. Of its body, only `first` was read. */

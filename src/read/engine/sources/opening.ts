@@ -23,9 +23,9 @@ export interface Way<Opened extends Closable> {
   readonly patienceMs?: number;
   /**
    * No response came within the patience. @returns true to go on waiting, because the peer is only
-   * slow
+   * slow. Never rejects.
    */
-  onSilent?(): boolean;
+  onSilent?(): Promise<boolean>;
   /** May be tried beside another way that is alike. */
   readonly isAlike?: boolean;
 }
@@ -134,14 +134,20 @@ export class Opening<Opened extends Closable> {
     const dueMs = clock.nowMs() + patienceMs;
     const timer = clock.setTimer(patienceMs, () => {
       // After a standstill of this process the response may have arrived unnoticed.
-      const isLate = clock.nowMs() - dueMs > LATE_MS;
-      if (isLate || way.onSilent?.() === true) this.#watch(way, attempt);
-      else {
-        attempt.isSilent = true;
-        this.#goOn();
-      }
+      if (clock.nowMs() - dueMs > LATE_MS) this.#watch(way, attempt);
+      else void this.#judge(way, attempt);
     });
     attempt.timers.push(timer);
+  }
+
+  async #judge(way: Way<Opened>, attempt: Try): Promise<void> {
+    const isOnlySlow = await way.onSilent?.();
+    if (this.#isOver || !this.#tries.has(attempt)) return;
+    if (isOnlySlow === true) this.#watch(way, attempt);
+    else {
+      attempt.isSilent = true;
+      this.#goOn();
+    }
   }
 
   #hedge(attempt: Try): void {

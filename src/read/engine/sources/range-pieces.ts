@@ -1,15 +1,9 @@
 /** A range of one file version, as the pieces of its segments in order. */
 import { isInPart } from '../../../base/model/part.ts';
-import { ByteRoom } from '../../../base/limits/byte-room.ts';
+import { ByteRoom, type OuterRoom } from '../../../base/limits/byte-room.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
-import type {
-  HeldReads,
-  Piece,
-  Pieces,
-  PieceFlow,
-  PieceReport,
-} from '../../../load/fill/pieces.ts';
+import type { Piece, Pieces, PieceFlow, PieceReport } from '../../../load/fill/pieces.ts';
 import { READER_MAX_BYTES, ReadAhead } from './read-ahead.ts';
 import { slicesOf, type SegmentSlice } from './segment-slice.ts';
 import type { SegmentSources } from './segment-sources.ts';
@@ -20,8 +14,7 @@ export interface StitchOptions extends Pick<ReadHints, 'onSent'> {
   readonly offset: number;
   readonly length: number;
   readonly sources: Pick<SegmentSources, 'pieces' | 'prepare'>;
-  readonly budget: ByteRoom;
-  readonly via?: HeldReads;
+  readonly budget: OuterRoom;
 }
 
 interface BegunSegment {
@@ -136,7 +129,7 @@ class PastAhead {
 }
 
 function begin(
-  { sources, via, onSent }: StitchOptions,
+  { sources, onSent }: StitchOptions,
   slice: SegmentSlice,
   signal: AbortSignal,
   isAhead = false,
@@ -144,7 +137,7 @@ function begin(
   const onMiss = (): void => {
     begun.wasMissed = true;
   };
-  const pieces = sources.pieces(slice, signal, { isAhead, ...(via && { via }), onMiss, onSent });
+  const pieces = sources.pieces(slice, signal, { isAhead, onMiss, onSent });
   const first = pieces.next();
   // A failure is thrown when the segment's turn comes. Without this handler Node would report it as
   // unhandled before that.
@@ -154,7 +147,7 @@ function begin(
 }
 
 /**
- * A range whose first piece has been opened, as pieces and as chunks.
+ * A range whose first piece has been opened.
  *
  * Leaving the range aborts its sources at once, even before the first step and during one. A
  * generator alone would do neither.
@@ -184,6 +177,7 @@ export class RangePieces implements PieceFlow {
   }
 }
 
+/** The same range as chunks. */
 export class RangeBody implements AsyncIterableIterator<Uint8Array> {
   readonly #pieces: PieceFlow;
   readonly #chunks: AsyncGenerator<Uint8Array>;

@@ -3,7 +3,7 @@
  * will meet more. With each miss one more segment is ordered ahead, up to a limit for the reader
  * and one for all readers of this peer. The segments go to caches on disk, not to memory.
  */
-import { ByteRoom } from '../../../base/limits/byte-room.ts';
+import { ByteRoom, type OuterRoom } from '../../../base/limits/byte-room.ts';
 import type { SegmentSlice } from './segment-slice.ts';
 
 export const READER_MAX_BYTES = 64 * 1024 * 1024;
@@ -14,7 +14,7 @@ export interface ReadAheadOptions {
   readonly slices: Iterator<SegmentSlice>;
   readonly prepare: (slice: SegmentSlice, signal: AbortSignal) => Promise<void>;
   /** Bytes that all readers of this peer have ordered ahead. */
-  readonly budget: ByteRoom;
+  readonly budget: OuterRoom;
   readonly readerMaxBytes?: number;
 }
 

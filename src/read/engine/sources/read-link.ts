@@ -1,14 +1,15 @@
 /** Reads from other peers: metadata over peer links, segment bytes from data endpoints. */
+import type { Clock } from '../../../base/clock.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { FileCatalog, FileRecord, ScanRequest } from '../../../cache/file-catalog.ts';
 import type { SegmentKey, SegmentCache } from '../../../cache/segment-cache.ts';
 import type { SilentPeers } from '../../../load/fill/peers/silent-peers.ts';
-import type { PeerSegments } from '../../../load/fill/peers/peer-segments.ts';
-import { beginPiece, type Piece, type PieceWatch } from '../../../load/fill/pieces.ts';
+import type { BodyWatch, PeerSegments } from '../../../load/fill/peers/peer-segments.ts';
+import { beginPiece, type Piece } from '../../../load/fill/pieces.ts';
 import type { SegmentLoader } from '../../../load/fill/segment-loader.ts';
 import type { SegmentRequest } from '../../../load/fill/peers/segment-request.ts';
-import type { ReadNetwork } from './read-network.ts';
+import type { ReadNetwork, SegmentNetwork } from './read-network.ts';
 import type { WrittenPaths } from '../records/written-paths.ts';
 import type { Call, LinkEvents } from '../../../base/calls/peer-call.ts';
 
@@ -16,7 +17,11 @@ const SCAN_MAX_COUNT = 1000;
 const HOLDS_MAX_COUNT = 1000;
 
 export interface ReadLinkOptions {
-  readonly network: LinkEvents & { touch(peer: PeerId): void };
+  readonly network: LinkEvents & {
+    touch(peer: PeerId): void;
+    linkTo(peer: PeerId): { readonly lastHeardMs?: number | undefined } | undefined;
+  };
+  readonly clock: Pick<Clock, 'nowMs'>;
   readonly calls: {
     readonly record: Call<{ path: string }, FileRecord | undefined>;
     readonly scan: Call<ScanRequest, readonly FileRecord[]>;
@@ -37,12 +42,47 @@ export interface ReadLinkOptions {
   readonly endpointOf: (peer: PeerId) => string | undefined;
 }
 
-export class ReadLink implements ReadNetwork {
+/** What is told of each request to a data endpoint. */
+export interface EndpointWatch {
+  readonly onAsking: (peer: PeerId) => void;
+  readonly onResponse: (endpoint: string) => void;
+}
+
+/** Opens segments at the data endpoints of peers. */
+export function segmentOpener(
+  endpointOf: ReadLinkOptions['endpointOf'],
+  watcher: EndpointWatch,
+  open: (
+    endpoint: string,
+    request: SegmentRequest,
+    signal: AbortSignal,
+    watch: BodyWatch,
+  ) => Promise<Piece>,
+): SegmentNetwork['openSegment'] {
+  return async (peer, request, signal, watch = {}) => {
+    const endpoint = endpointOf(peer);
+    if (endpoint === undefined)
+      throw new RingloadError('peer_unreachable', `peer ${peer} has no data endpoint`);
+    watcher.onAsking(peer);
+    // Why an endpoint is used even if it did not respond lately: a segment that only this peer holds
+    // would otherwise be read from the under store.
+    const piece = await open(endpoint, request, signal, watch);
+    watcher.onResponse(endpoint);
+    return piece;
+  };
+}
+
+export class ReadLink implements ReadNetwork, EndpointWatch {
+  readonly openSegment: SegmentNetwork['openSegment'];
   readonly #options: ReadLinkOptions;
 
   constructor(options: ReadLinkOptions) {
     const { network, calls, catalog, cache, loader, silentPeers, endpointOf } = options;
     this.#options = options;
+    this.openSegment = segmentOpener(endpointOf, this, async (...asked) => {
+      const { lengthBytes, body } = await options.client.open(...asked);
+      return beginPiece(lengthBytes, body);
+    });
     // The peer works again.
     network.onLinkChange(({ peerId, reachable, wasExpected }) => {
       const endpoint = endpointOf(peerId);
@@ -92,22 +132,18 @@ export class ReadLink implements ReadNetwork {
     return this.#options.calls.isLoading.ask(peer, key);
   }
 
-  async openSegment(
-    peer: PeerId,
-    request: SegmentRequest,
-    signal: AbortSignal,
-    { via, ...watch }: PieceWatch = {},
-  ): Promise<Piece> {
-    const endpoint = this.#options.endpointOf(peer);
-    if (endpoint === undefined)
-      throw new RingloadError('peer_unreachable', `peer ${peer} has no data endpoint`);
-    // The link tells a busy peer from a dead or cut-off one, if the data port is slow to respond.
+  wasHeard(peer: PeerId, withinMs: number): Promise<boolean> {
+    const { network, clock } = this.#options;
+    const heardMs = network.linkTo(peer)?.lastHeardMs ?? -Infinity;
+    return Promise.resolve(heardMs > clock.nowMs() - withinMs);
+  }
+
+  /** The link tells a busy peer from a dead or cut-off one, if the data port is slow to respond. */
+  onAsking(peer: PeerId): void {
     this.#options.network.touch(peer);
-    // Why an endpoint is used even if it did not respond lately: a segment that only this peer holds
-    // would otherwise be read from the under store.
-    const opened = await (via ?? this.#options.client).open(endpoint, request, signal, watch);
-    const piece = 'body' in opened ? await beginPiece(opened.lengthBytes, opened.body) : opened;
+  }
+
+  onResponse(endpoint: string): void {
     this.#options.silentPeers.responded(endpoint);
-    return piece;
   }
 }

@@ -4,28 +4,36 @@ import type { PeerId } from '../../../base/ids.ts';
 import { peersNear, type Owners } from '../../../base/model/placement.ts';
 import type { FileRecord, ScanRequest } from '../../../cache/file-catalog.ts';
 import type { SegmentKey } from '../../../cache/segment-cache.ts';
-import type { Piece, PieceWatch } from '../../../load/fill/pieces.ts';
+import type { BodyWatch } from '../../../load/fill/peers/peer-segments.ts';
+import type { Piece } from '../../../load/fill/pieces.ts';
 import type { SegmentRequest } from '../../../load/fill/peers/segment-request.ts';
 
-export interface ReadNetwork {
+export interface ReadNetwork extends SegmentNetwork {
   /** The record of a file at one of its homes. @throws peer_unreachable, deadline_exceeded */
   recordAt(peer: PeerId, path: string): Promise<FileRecord | undefined>;
   listAt(peer: PeerId, request: ScanRequest): Promise<readonly FileRecord[]>;
+}
+
+export interface SegmentNetwork {
+  /**
+   * Whether the peer was heard over its link within so many milliseconds: then its data port may be
+   * blocked, or the peer too busy to respond there.
+   */
+  wasHeard(peer: PeerId, withinMs: number): Promise<boolean>;
   /** Whether the peer is filling that segment. @throws peer_unreachable, deadline_exceeded */
   isLoading(peer: PeerId, key: SegmentKey): Promise<boolean>;
   /** For each of the segments, whether the peer holds it. */
   holds(peer: PeerId, keys: readonly SegmentKey[]): Promise<readonly boolean[]>;
   /**
    * Bytes `[offset, offset + length)` of a segment from that peer. With `fill` the peer first fills
-   * a missing segment from the under store. Resolves when the peer has begun to respond. With
-   * `watch.via` the bytes stay in the thread that will send them.
+   * a missing segment from the under store. Resolves when the peer has begun to respond.
    * @throws not_found, peer_unreachable, ufs_*
    */
   openSegment(
     peer: PeerId,
     request: SegmentRequest & { readonly length: number },
     signal: AbortSignal,
-    watch?: PieceWatch,
+    watch?: BodyWatch,
   ): Promise<Piece>;
 }
 

@@ -11,7 +11,7 @@ import { isInPart } from '../../../base/model/part.ts';
 import type { Piece, PieceReport, Pieces } from '../../../load/fill/pieces.ts';
 import { Opening, WayQueue } from './opening.ts';
 import type { ReadPlacement } from './read-network.ts';
-import { keyOf, type SegmentSlice } from './segment-slice.ts';
+import { fillOf, keyOf, type SegmentSlice } from './segment-slice.ts';
 import {
   SourceWays,
   type ReadProgress,
@@ -21,9 +21,12 @@ import {
   type WaysOptions,
 } from './source-ways.ts';
 
-export interface SourceOptions extends WaysOptions {
+export interface SourceOptions extends WaysOptions, SourceWatch {
   readonly placement: () => ReadPlacement;
   readonly logger: Logger;
+}
+
+export interface SourceWatch extends Pick<WaysOptions, 'onTrouble'> {
   /** Called for each range, for metrics: where its bytes came from. */
   readonly onServed?: (from: ServedFrom, bytes: number, slice: SegmentSlice, count: number) => void;
   /** Called with the bytes that were given out from another peer, for metrics. */
@@ -78,13 +81,14 @@ export class SegmentSources {
   async prepare(slice: SegmentSlice, signal: AbortSignal): Promise<void> {
     const placement = this.#options.placement();
     if (!isInPart(slice.record, slice.index)) return;
-    if (await this.#options.cache.lookup(keyOf(slice))) return;
+    if (await this.#options.cache.has(keyOf(slice))) return;
     const [filler] = this.#ways.fillersOf(slice, placement);
-    if (filler === undefined || filler === placement.self) await this.#ways.load(slice, signal);
+    if (filler === undefined || filler === placement.self)
+      await this.#options.cache.fill(fillOf(slice), signal);
     else await this.#ways.askToFill(filler, slice, signal);
   }
 
-  /** A serving thread has read `count` ranges of the segment from another peer by itself. */
+  /** A serving thread has read `count` ranges of the segment from another peer, at its first try. */
   noteRead(slice: SegmentSlice, count: number): void {
     this.#options.onServed?.('peer', slice.length, slice, count);
   }

@@ -1,5 +1,5 @@
 /**
- * Asks owners to fill segments, once for all readers of this peer. Only the reader that asked first
+ * Asks owners to fill segments, once for all readers of this thread. Only the reader that asked first
  * keeps a connection, and its bytes come with the response.
  *
  * A fill may take long for good reasons, so no time-out ends it. While the owner is silent, it is
@@ -12,7 +12,7 @@ import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { segmentName, type SegmentKey } from '../../../cache/segment-cache.ts';
 import { SingleFlight } from '../../../cache/single-flight.ts';
-import type { HeldReads, Piece } from '../../../load/fill/pieces.ts';
+import type { Piece } from '../../../load/fill/pieces.ts';
 import type { ReadNetwork } from './read-network.ts';
 import type { SourceChoice } from './source-choice.ts';
 
@@ -32,7 +32,6 @@ export interface FillRequest {
 export interface FilledRange {
   readonly offset: number;
   readonly length: number;
-  readonly via?: HeldReads | undefined;
 }
 
 /** One byte proves that the segment is filled. */
@@ -112,7 +111,7 @@ export class SharedFills {
   ): Promise<void> {
     const { choice, network } = this.#options;
     const { controller } = initiator;
-    const { via, offset, length } = initiator.range;
+    const { offset, length } = initiator.range;
     const leave = (): void => {
       controller.abort(signal.reason);
     };
@@ -121,7 +120,6 @@ export class SharedFills {
     try {
       const request = { key, offset, length, fill: { lengthBytes, fileSizeBytes } };
       const piece = await network.openSegment(peer, request, controller.signal, {
-        ...(via && { via }),
         bodyPatienceMs: choice.bodyPatienceMs(peer),
         onAsked: () => {
           watch.begin();

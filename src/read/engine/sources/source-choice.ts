@@ -1,7 +1,6 @@
 /**
  * Chooses the peer to read a segment from, decides when to ask a second peer as well, and how long
- * a peer may be silent. The main thread and each serving thread have one, which learns from the reads
- * of that thread. The main thread names peers by their ids, a serving thread by their data endpoints.
+ * a peer may be silent. It learns from the reads of one thread.
  *
  * Of two owners drawn at random, the one with fewer open requests is asked. This is nearly as good
  * as asking the least busy of all, and readers that choose at the same moment do not all choose the
@@ -12,7 +11,7 @@ import type { Clock } from '../../../base/clock.ts';
 import { toRingloadError, type ErrorCode } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { randomInt, type Random } from '../../../base/random.ts';
-import type { HeldReads, Piece } from '../../../load/fill/pieces.ts';
+import type { Piece } from '../../../load/fill/pieces.ts';
 import { SilentPeers } from '../../../load/fill/peers/silent-peers.ts';
 import type { ReadNetwork } from './read-network.ts';
 import { keyOf, type SegmentSlice } from './segment-slice.ts';
@@ -63,8 +62,6 @@ interface PeerFacts {
 export interface SourceChoiceOptions<Peer> {
   readonly clock: Clock;
   readonly random: Random;
-  /** When the peer last sent anything over its link. Default: never. */
-  readonly lastHeardMs?: (peer: Peer) => number | undefined;
   /** Whether the peer is in another zone. Default: none is. */
   readonly isFar?: (peer: Peer) => boolean;
   /** The pause of {@link SilentPeers}. */
@@ -75,24 +72,16 @@ export class SourceChoice<Peer extends string = PeerId> {
   readonly isFar: (peer: Peer) => boolean;
   readonly #clock: Clock;
   readonly #random: Random;
-  readonly #lastHeardMs: (peer: Peer) => number | undefined;
   readonly #facts = new Map<Peer, PeerFacts>();
   readonly #silent: SilentPeers;
   readonly #firstByteMs = new RecentTimes();
   #hedgeCredit = HEDGE_BURST_COUNT;
 
-  constructor({
-    clock,
-    random,
-    lastHeardMs = () => undefined,
-    isFar = () => false,
-    pauseMs,
-  }: SourceChoiceOptions<Peer>) {
+  constructor({ clock, random, isFar = () => false, pauseMs }: SourceChoiceOptions<Peer>) {
     this.#clock = clock;
     this.#random = random;
     this.isFar = isFar;
     this.#silent = new SilentPeers(clock, pauseMs);
-    this.#lastHeardMs = lastHeardMs;
   }
 
   /** The owners to ask for a segment, the best one first. Those that are passed over are left out. */
@@ -143,15 +132,11 @@ export class SourceChoice<Peer extends string = PeerId> {
    */
   isSilent(peer: Peer, sinceMs: number): boolean {
     this.#firstByteMs.add(this.#clock.nowMs() - sinceMs);
-    return !this.#silent.hasResponded(peer, sinceMs);
+    return !this.hasResponded(peer, sinceMs);
   }
 
-  /**
-   * Whether the peer was heard over its link since then: its data port may be blocked, or the peer
-   * too busy to respond there.
-   */
-  isLinked(peer: Peer, sinceMs: number): boolean {
-    return (this.#lastHeardMs(peer) ?? -Infinity) > sinceMs;
+  hasResponded(peer: Peer, sinceMs: number): boolean {
+    return this.#silent.hasResponded(peer, sinceMs);
   }
 
   /** The peer was silent for too long: it is quiet from now on. */
@@ -267,7 +252,6 @@ export interface PeerRead {
   readonly offset: number;
   readonly length: number;
   readonly signal: AbortSignal;
-  readonly via: HeldReads | undefined;
   readonly onAsked: () => void;
   /** Waits longer for the body: no other source is left. */
   readonly isPatient?: boolean;
@@ -291,10 +275,9 @@ export class PeerReads {
 
   /** @throws not_found, peer_unreachable, deadline_exceeded, … */
   async open(peer: PeerId, read: PeerRead): Promise<Piece> {
-    const { slice, offset, length, signal, via, isPatient, onAsked } = read;
+    const { slice, offset, length, signal, isPatient, onAsked } = read;
     let sent: PeerRequest | undefined;
     const watch = {
-      ...(via && { via }),
       ...(!isPatient && { bodyPatienceMs: this.#choice.bodyPatienceMs(peer) }),
       onAsked: () => {
         sent ??= this.#choice.begin(peer);

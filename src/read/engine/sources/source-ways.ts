@@ -15,17 +15,11 @@ import type { Clock } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { isInPart } from '../../../base/model/part.ts';
-import type { SegmentCache } from '../../../cache/segment-cache.ts';
-import {
-  storePiece,
-  type HeldReads,
-  type Piece,
-  type StoreRanges,
-} from '../../../load/fill/pieces.ts';
-import type { SegmentLoader } from '../../../load/fill/segment-loader.ts';
+import type { OpenStoreRange, Piece } from '../../../load/fill/pieces.ts';
 import type { Way } from './opening.ts';
+import type { OwnCache } from './own-cache.ts';
 import { PeerReads, type SourceChoice } from './source-choice.ts';
-import type { ReadNetwork, ReadPlacement } from './read-network.ts';
+import type { ReadPlacement, SegmentNetwork } from './read-network.ts';
 import { fillOf, keyOf, type SegmentSlice } from './segment-slice.ts';
 import { SharedFills } from './shared-fills.ts';
 
@@ -45,10 +39,10 @@ const FORMER_OWNER_COUNT = 2;
 const SELECTED_MAX_COUNT = 3;
 const MISSED_FILE_MAX_COUNT = 1000;
 
-export interface WaysOptions extends StoreRanges {
-  readonly cache: SegmentCache;
-  readonly loader: SegmentLoader;
-  readonly network: ReadNetwork;
+export interface WaysOptions {
+  readonly cache: OwnCache;
+  readonly network: SegmentNetwork;
+  readonly openStoreRange: OpenStoreRange;
   readonly choice: SourceChoice;
   readonly clock: Clock;
   /** Called for second requests, stalled sources and failed ones. */
@@ -58,8 +52,6 @@ export interface WaysOptions extends StoreRanges {
 export type ServedFrom = 'local' | 'peer' | 'ufs';
 
 export interface ReadHints {
-  /** The thread that reads from other peers for this client. */
-  readonly via?: HeldReads;
   /** Called when the segment is in no cache. */
   readonly onMiss?: () => void;
   /** The reader comes later: what is read past the caches is received into memory. */
@@ -170,31 +162,18 @@ export class SourceWays {
     return this.#fills.run(peer, fillOf(slice), signal);
   }
 
-  /** Fills the segment into this cache. @throws as {@link SegmentLoader} */
-  async load(slice: SegmentSlice, signal: AbortSignal): Promise<void> {
-    const request = { ...fillOf(slice), peerEndpoints: [], allowUfs: true };
-    await this.#options.loader.load(request, signal);
-  }
-
   /** The rest of the slice from this cache; undefined when the segment is not there. */
   async local(
     slice: SegmentSlice,
     done: number,
     from: ServedFrom,
   ): Promise<OpenSource | undefined> {
-    const reader = await this.#options.cache.open(keyOf(slice));
-    if (!reader) return undefined;
-    const offset = slice.offset + done;
-    const length = slice.length - done;
-    return {
-      from,
-      length,
-      chunks: () => reader.read(offset, length),
-      ...(reader.placed && { placed: { segment: reader.placed, from: offset } }),
-      close: () => {
-        reader.close();
-      },
-    };
+    const piece = await this.#options.cache.open(
+      keyOf(slice),
+      slice.offset + done,
+      slice.length - done,
+    );
+    return piece && { ...piece, from };
   }
 
   /** A segment of the file was found in a cache. */
@@ -220,17 +199,19 @@ export class SourceWays {
 
   /** A peer that serves other readers is busy, so it gets more time. */
   #patienceWith(peer: PeerId): Pick<SourceWay, 'patienceMs' | 'onSilent'> {
-    const { choice, clock, onTrouble } = this.#options;
+    const { choice, network, clock, onTrouble } = this.#options;
     let slowCount = 0;
     let waitedSinceMs = clock.nowMs();
-    const maxCountOf = (sinceMs: number): number => {
+    const maxCountOf = async (sinceMs: number): Promise<number> => {
       if (!choice.isSilent(peer, sinceMs)) return SLOW_MAX_COUNT;
-      return choice.isLinked(peer, sinceMs) ? LINKED_MAX_COUNT : 0;
+      const isLinked = await network.wasHeard(peer, clock.nowMs() - sinceMs);
+      if (choice.hasResponded(peer, sinceMs)) return SLOW_MAX_COUNT;
+      return isLinked ? LINKED_MAX_COUNT : 0;
     };
     return {
       patienceMs: choice.headPatienceMs,
-      onSilent: () => {
-        if (slowCount++ < maxCountOf(waitedSinceMs)) {
+      onSilent: async () => {
+        if (slowCount++ < (await maxCountOf(waitedSinceMs))) {
           waitedSinceMs = clock.nowMs();
           return true;
         }
@@ -293,7 +274,7 @@ export class SourceWays {
     return {
       open: async (signal) => {
         this.#missed(progress);
-        await this.load(progress.slice, signal);
+        await this.#options.cache.fill(fillOf(progress.slice), signal);
         const source = await this.local(progress.slice, progress.done, 'ufs');
         if (source) return source;
         throw new RingloadError('not_found', 'the segment was evicted right after its fill');
@@ -310,7 +291,7 @@ export class SourceWays {
         const start = slice.index * segmentSizeBytes + slice.offset + done;
         const length = slice.length - done;
         const range = { path, version, sizeBytes, offset: start, length };
-        const piece = await storePiece(this.#options, range, signal);
+        const piece = await this.#options.openStoreRange(range, signal);
         return { ...(progress.hints.isAhead ? await received(piece) : piece), from: 'ufs' };
       },
     };
@@ -337,8 +318,8 @@ async function received(piece: Piece): Promise<Piece> {
 }
 
 /** The part of the slice that was not given out yet. */
-function rest({ slice, done, hints: { via } }: ReadProgress) {
-  return { slice, offset: slice.offset + done, length: slice.length - done, via };
+function rest({ slice, done }: ReadProgress) {
+  return { slice, offset: slice.offset + done, length: slice.length - done };
 }
 
 /** The owners of the segment, and the next peers on the ring. */
@@ -357,7 +338,7 @@ function isOther(placement: ReadPlacement, peer: PeerId): boolean {
 
 /** The first of the peers that says that it holds the segment. @throws not_found when none does */
 async function firstHolder(
-  network: ReadNetwork,
+  network: SegmentNetwork,
   peers: readonly PeerId[],
   slice: SegmentSlice,
 ): Promise<PeerId> {

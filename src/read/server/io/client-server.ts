@@ -14,12 +14,7 @@ import type { GuestClient, PortRules, ThreadReport, ThreadResponse } from '../..
 import { SERVING_THREAD_MAX_COUNT, ThreadLoads } from '../thread-loads.ts';
 import { descriptorCopier } from './kernel.ts';
 import { relay, RelayedSocket } from './relayed-socket.ts';
-import {
-  ServingThread,
-  threadOptionsOf,
-  type OpenOrdered,
-  type PortOptions,
-} from './serving-thread.ts';
+import { ServingThread, threadOptionsOf, type PortOptions } from './serving-thread.ts';
 import type { ThreadExchange, ThreadRequest } from './thread-exchange.ts';
 import { TIMED_OUT } from './threads/http/plain-connection.ts';
 import { takesFiles } from './threads/sending/socket-files.ts';
@@ -42,7 +37,6 @@ export interface GuestPort {
 export interface ClientServerOptions extends PortOptions {
   /** For the requests at the threads' own port that they do not serve. Never rejects. */
   readonly respond: (request: ThreadRequest) => Promise<ThreadResponse>;
-  readonly openRange?: OpenOrdered | undefined;
   /** 0: any free port. Undefined: the threads only serve connections that are handed to them. */
   readonly port: number | undefined;
   /** For logs and errors: `S3 endpoint`. */
@@ -53,7 +47,7 @@ export interface ClientServerOptions extends PortOptions {
   readonly headTooLarge: ThreadResponse;
   /** The response to bytes that are not HTTP. */
   readonly notHttp: ThreadResponse;
-  readonly peers: PeerReadBounds & { readonly token: () => string | undefined };
+  readonly peers: PeerReadBounds;
   readonly headersTimeoutMs: number;
   /** A client is cut off when the body of its request stands still for this time while it is read. */
   readonly requestTimeoutMs: number;
@@ -175,8 +169,7 @@ export class ClientServer {
 
   #add(): ServingThread {
     const options = this.#options;
-    const { headersTimeoutMs, requestTimeoutMs, busyShare } = options;
-    const { token, ...peers } = options.peers;
+    const { headersTimeoutMs, requestTimeoutMs, busyShare, peers } = options;
     const number = this.#threads.length;
     const share = options.thread.share();
     const calls = new MessageCalls((call) => {
@@ -185,7 +178,6 @@ export class ClientServer {
     options.handleCalls?.(calls);
     const thread: ServingThread = new ServingThread({
       ...options,
-      token,
       workerData: (port): ClientThreadOptions => ({
         ...share.data,
         ...threadOptionsOf(options, options.port === undefined ? undefined : port),

@@ -199,7 +199,9 @@ class HandedResponse extends ServerResponse {
     });
     this.thread = {
       ...exchange.request,
-      send: (body) => exchange.sendRange(this.#head, body),
+      read: (named) => {
+        exchange.read(named);
+      },
       produce: (order) => exchange.produce(this.#head, order),
       advise: (advice) => {
         exchange.advise(advice);

@@ -114,7 +114,7 @@ async function respond(options: SegmentServerOptions, exchange: ThreadExchange):
     throw new RingloadError('range_not_satisfiable', message);
   }
   exchange.begin({ status: 200, headers: [[CRC_HEADER, String(segment.crc32c)]] }, length);
-  const { failure } = await exchange.sendPlaced({ segment, from }, length);
+  const failure = await exchange.sendPlaced(segment, from, length);
   if (failure) throw failure;
 }
 

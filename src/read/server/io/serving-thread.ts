@@ -1,21 +1,16 @@
 /**
- * A thread that listens on a port of its own, as the main thread sees it: the requests that it forwards,
- * and the reads from other peers that it does for them. A thread that breaks is started again on the same
- * port.
+ * A thread that listens on a port of its own, as the main thread sees it: the requests that it forwards.
+ * A thread that breaks is started again on the same port.
  */
 import { Worker } from 'node:worker_threads';
-import { fromWireError, RingloadError, toRingloadError } from '../../../base/errors.ts';
+import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { areFailpointsArmed, failpoint } from '../../../base/failpoint.ts';
 import { WRITE_STALL_MAX_MS, type Grace } from '../../../base/http/closing.ts';
 import { inGroups } from '../../../base/threads/in-groups.ts';
 import type { Logger } from '../../../base/logger.ts';
-import type { BodyWatch } from '../../../load/fill/peers/peer-segments.ts';
-import type { HeldReads, Piece, PieceFlow } from '../../../load/fill/pieces.ts';
-import type { SegmentRequest } from '../../../load/fill/peers/segment-request.ts';
 import { hotMemory, type HotMemory } from '../hot-memory.ts';
-import type { GuestClient, RangeOrder } from '../../read-plan.ts';
-import { PieceExchange, type ExchangeUses } from './piece-exchange.ts';
-import { ThreadExchange } from './thread-exchange.ts';
+import type { GuestClient } from '../../read-plan.ts';
+import { ThreadExchange, type ExchangeUses } from './thread-exchange.ts';
 import {
   portOf,
   type FromThread,
@@ -41,9 +36,6 @@ export interface PortOptions extends Omit<
   readonly logger: Logger;
 }
 
-/** Resolves when the first piece is open. @param via the thread that has ordered the range */
-export type OpenOrdered = (order: RangeOrder, via: HeldReads) => Promise<PieceFlow>;
-
 interface ThreadShare {
   /** Plain values. */
   readonly data: object;
@@ -63,12 +55,8 @@ interface ServingThreadOptions extends PortOptions {
   readonly what: string;
   /** The data of a thread that is to listen on that port. */
   readonly workerData: (port: number) => unknown;
-  /** Presented to the data endpoints of other peers. */
-  readonly token: () => string | undefined;
   /** @param guest absent at the thread's own port */
   readonly onRequest: (exchange: ThreadExchange, guest: GuestClient | undefined) => void;
-  /** Absent: the thread orders no ranges. */
-  readonly openRange?: OpenOrdered | undefined;
   /** Gets `listening`, and the messages that only one kind of thread sends. */
   readonly onMessage: (message: FromThread) => void;
   /** The thread has ended, and its requests with it. */
@@ -89,9 +77,8 @@ export class ServingThread {
   });
 
   readonly #options: ServingThreadOptions;
-  readonly #reads: ThreadReads;
   readonly #uses: ExchangeUses;
-  readonly #exchanges = new Map<number, PieceExchange>();
+  readonly #exchanges = new Map<number, ThreadExchange>();
   #worker: Worker | undefined;
   #listenerFd: number | undefined;
   #restart: NodeJS.Timeout | undefined;
@@ -101,8 +88,7 @@ export class ServingThread {
 
   constructor(options: ServingThreadOptions) {
     this.#options = options;
-    this.#reads = new ThreadReads(options.token, this.post);
-    this.#uses = { post: this.post, via: this.#reads, logger: options.logger };
+    this.#uses = { post: this.post, logger: options.logger };
   }
 
   /** Resolves with the port when it listens. @throws address_in_use */
@@ -172,19 +158,11 @@ export class ServingThread {
       case 'request':
         this.#take(message);
         break;
-      case 'range':
-        this.#openRange(message);
-        break;
       case 'ended':
         this.#exchanges.get(message.id)?.ended(message.end);
         break;
       case 'over':
         this.#over(message.id);
-        break;
-      case 'asked':
-      case 'opened':
-      case 'refused':
-        this.#reads.hear(message);
         break;
       case 'turned-away':
         this.#options.onRefused();
@@ -209,14 +187,6 @@ export class ServingThread {
     this.#options.onRequest(exchange, message.guest);
   }
 
-  #openRange({ id, order, isBegun }: Extract<FromThread, { kind: 'range' }>): void {
-    const exchange = new PieceExchange(id, this.#uses);
-    this.#exchanges.set(id, exchange);
-    const opening = this.#options.openRange?.(order, this.#reads);
-    if (opening) void exchange.sendOrdered(opening, order.range.length, isBegun);
-    else exchange.cut();
-  }
-
   #over(id: number): void {
     const exchange = this.#exchanges.get(id);
     this.#exchanges.delete(id);
@@ -226,7 +196,6 @@ export class ServingThread {
   #endRequests(): void {
     this.#options.onLost();
     for (const id of [...this.#exchanges.keys()]) this.#over(id);
-    this.#reads.lost();
   }
 
   /** @param port where it listened; 0: it never did. */
@@ -247,69 +216,4 @@ export class ServingThread {
       });
     }, RESTART_MS);
   }
-}
-
-interface Pending {
-  readonly resolve: (lengthBytes: number) => void;
-  readonly reject: (error: unknown) => void;
-  readonly onAsked: (() => void) | undefined;
-}
-
-/** Reads from other peers whose bytes stay in a serving thread: orders to it, and what it says. */
-class ThreadReads implements HeldReads {
-  readonly #token: () => string | undefined;
-  readonly #post: (message: ToThread) => void;
-  readonly #pending = new Map<number, Pending>();
-  #lastId = 0;
-
-  constructor(token: () => string | undefined, post: (message: ToThread) => void) {
-    this.#token = token;
-    this.#post = post;
-  }
-
-  async open(
-    endpoint: string,
-    request: SegmentRequest,
-    signal: AbortSignal,
-    { onAsked, bodyPatienceMs }: BodyWatch = {},
-  ): Promise<Piece> {
-    signal.throwIfAborted();
-    const heldId = ++this.#lastId;
-    const token = this.#token();
-    const drop = (): void => {
-      this.#post({ kind: 'drop', heldId });
-    };
-    const onAbort = (): void => {
-      drop();
-      this.#pending.get(heldId)?.reject(signal.reason);
-    };
-    signal.addEventListener('abort', onAbort, { once: true });
-    try {
-      const length = await new Promise<number>((resolve, reject) => {
-        this.#pending.set(heldId, { resolve, reject, onAsked });
-        this.#post({ kind: 'open', heldId, endpoint, request, token, bodyPatienceMs });
-      });
-      return { length, held: { id: heldId }, chunks: inThread, close: drop };
-    } finally {
-      signal.removeEventListener('abort', onAbort);
-      this.#pending.delete(heldId);
-    }
-  }
-
-  hear(message: Extract<FromThread, { kind: 'asked' | 'opened' | 'refused' }>): void {
-    const pending = this.#pending.get(message.heldId);
-    if (message.kind === 'asked') pending?.onAsked?.();
-    else if (message.kind === 'opened') pending?.resolve(message.lengthBytes);
-    else pending?.reject(fromWireError(message.error));
-  }
-
-  /** The thread is gone, with everything that it read. */
-  lost(): void {
-    for (const { reject } of this.#pending.values())
-      reject(new RingloadError('peer_unreachable', 'the thread that read from it broke'));
-  }
-}
-
-function inThread(): never {
-  throw new RingloadError('internal', 'the bytes are in another thread');
 }

@@ -3,7 +3,6 @@ import { createHash } from 'node:crypto';
 import { request } from 'node:http';
 import { connect } from 'node:net';
 import { eventually, TestServer, type FakeFile } from '../fake-services.ts';
-import { piecesOf } from '../../../support/threads.ts';
 
 const PATH = 's3://b/f';
 
@@ -170,16 +169,13 @@ test('content: a source of another length than promised never looks whole', asyn
     const open = files.open.bind(files);
     files.open = async (found, range) => ({
       ...(await open(found, range)),
-      pieces: piecesOf(
-        range.length,
-        (async function* () {
-          for (const step of yielded) {
-            await Promise.resolve();
-            if (step === 'throw') throw new Error('checksum of the end failed');
-            yield Buffer.alloc(step);
-          }
-        })(),
-      ),
+      body: (async function* () {
+        for (const step of yielded) {
+          await Promise.resolve();
+          if (step === 'throw') throw new Error('checksum of the end failed');
+          yield Buffer.alloc(step);
+        }
+      })(),
     });
     const outcome = await get(url).then(async (response) =>
       response.ok

@@ -4,7 +4,7 @@ import { RingloadError } from '../../../../src/base/errors.ts';
 import type { Freshness } from '../../../../src/base/model/path-rule.ts';
 import { randomInt, SeededRandom } from '../../../../src/base/random.ts';
 import type { FileRecord } from '../../../../src/cache/file-catalog.ts';
-import { readRange } from '../../../../src/read/engine/door.ts';
+import { readRange } from '../../../support/read-range.ts';
 import { sampleOf } from '../../../support/depth.ts';
 import { bytesOf, collect, PATH, ReadWorld } from '../support.ts';
 import { seeds } from '../../../support/seed.ts';

@@ -38,7 +38,7 @@ class Ways {
       isAlike: true,
       onSilent: () => {
         this.silent.push(name);
-        return false;
+        return Promise.resolve(false);
       },
       open: (signal, onAsked) => {
         this.asked.push(`${name} at ${this.clock.nowMs()}`);
@@ -198,7 +198,7 @@ test('opening: one that is slow, and not silent, is waited for', async (t) => {
   const ways = new Ways();
   ways.hedges = 0;
   let askedCount = 0;
-  const slow = ways.way('a', { ms: 5000, onSilent: () => ++askedCount < 10 });
+  const slow = ways.way('a', { ms: 5000, onSilent: () => Promise.resolve(++askedCount < 10) });
   t.is(await ways.open(slow, ways.way('b', { ms: 20 })), 'a at 5000');
   t.is(askedCount, 2);
   t.deepEqual(ways.asked, ['a at 0']);

@@ -1,14 +1,16 @@
 /** Ranges as a thread takes them: piece by piece, each with a word about how the last one ended. */
 import test from 'ava';
 import { RingloadError } from '../../../../src/base/errors.ts';
-import type { HeldReads, Piece, PieceFlow } from '../../../../src/load/fill/pieces.ts';
-
-import { readRange } from '../../../../src/read/engine/door.ts';
+import { ByteRoom } from '../../../../src/base/limits/byte-room.ts';
+import { rangesOf, type Piece, type PieceFlow } from '../../../../src/load/fill/pieces.ts';
+import { rangeOf, type WantedPart } from '../../../../src/read/engine/door.ts';
+import { RangeReader } from '../../../../src/read/engine/range-reader.ts';
+import type { OpenSource } from '../../../../src/read/engine/sources/source-ways.ts';
+import { readRange } from '../../../support/read-range.ts';
 import { settle } from '../../../load/fill/support.ts';
-import { bytesOf, PATH, ReadWorld, SEGMENT, segmentKey } from '../support.ts';
+import { bytesOf, collect, PATH, ReadWorld, SEGMENT, segmentKey } from '../support.ts';
 
 const SIZE = 35;
-const VIA = {} as HeldReads;
 const BROKEN = new RingloadError('peer_unreachable', 'the peer broke');
 
 async function nextOf(flow: PieceFlow, sentBytes?: number, failure?: RingloadError) {
@@ -17,14 +19,25 @@ async function nextOf(flow: PieceFlow, sentBytes?: number, failure?: RingloadErr
   return step.done ? undefined : step.value;
 }
 
-/** Which peer holds it, and how long it is. */
-function heldOf(world: ReadWorld, piece: Piece | undefined): string {
-  const peer = piece?.held === undefined ? 'here' : [...world.peers.keys()][piece.held.id];
-  return `${peer} ${piece?.length}`;
+async function openFlow(world: ReadWorld, part?: WantedPart): Promise<PieceFlow> {
+  const file = await world.reader.find(PATH);
+  const ranges = new RangeReader({
+    sources: world.sources,
+    openStoreRange: rangesOf({ storeOf: () => world.under }),
+    ahead: new ByteRoom(Infinity),
+    explainLoss: (lost, error) => world.reader.explainLoss(lost, error),
+  });
+  return ranges.open({ file, range: rangeOf(file, part), skipsCaches: false, reader: undefined });
 }
 
-/** Makes what is resident here look like segments in files. */
-function placeAll(world: ReadWorld, told: string[]): void {
+/** Where it comes from, and how long it is. */
+function heldOf(piece: Piece | undefined): string {
+  const { peer, from, length } = piece as OpenSource;
+  return `${peer ?? from} ${length}`;
+}
+
+/** Notes which segments of this cache are closed. */
+function watchCloses(world: ReadWorld, told: string[]): void {
   const { cache } = world.peer('me');
   const open = cache.open.bind(cache);
   cache.open = async (key) => {
@@ -34,49 +47,26 @@ function placeAll(world: ReadWorld, told: string[]): void {
       told.push(`closed ${key.index}`);
       reader.close();
     };
-    const placed = {
-      lengthBytes: reader.lengthBytes,
-      crc32c: reader.crc32c,
-      place: () => ({
-        path: `/region/${key.index}`,
-        generation: 1,
-        offset: 0,
-        blockCrc32c: new Uint32Array(1),
-      }),
-      damaged: () => new RingloadError('segment_corrupt', 'dropped'),
-      unread: () => new RingloadError('cache_io', 'cannot be read'),
-      close,
-    };
     const { lengthBytes, crc32c } = reader;
-    return {
-      ...{ key, lengthBytes, crc32c, placed, close },
-      read: (offset: number, length: number) => reader.read(offset, length),
-    };
+    return { key, lengthBytes, crc32c, close, read: (...range) => reader.read(...range) };
   };
 }
 
-test('pieces: a place here, an answer held elsewhere, chunks of the under store', async (t) => {
+test('pieces: from this cache, from another peer, and from the under store', async (t) => {
   const world = new ReadWorld(['me', 'p2']);
   const told: string[] = [];
-  placeAll(world, told);
+  watchCloses(world, told);
   const bytes = bytesOf(SIZE);
   const record = await world.file(bytes, ['me']);
   await world.hold('me', record, 0, bytes);
   await world.hold('p2', record, 1, bytes);
-  const { pieces } = await readRange(world.reader, PATH, { offset: 3, length: 22 }, VIA);
-  const first = await nextOf(pieces);
-  if (!first) return void t.fail();
-  t.is(first.length, 7);
-  t.is(first.placed?.from, 3);
-  t.is(first.placed?.segment.place().path, '/region/0');
+  const pieces = await openFlow(world, { offset: 3, length: 22 });
+  t.is(heldOf(await nextOf(pieces)), 'local 7');
   t.deepEqual(told, [], 'it stays in its place until it was sent');
   const second = await nextOf(pieces, 7);
   t.deepEqual(told, ['closed 0']);
-  t.is(heldOf(world, second), 'p2 10');
-  const third = await nextOf(pieces, 10);
-  if (!third) return void t.fail();
-  t.is(third.length, 5, 'read through');
-  t.is(third.placed?.from, 0);
+  t.is(heldOf(second), 'p2 10');
+  t.is(heldOf(await nextOf(pieces, 10)), 'ufs 5', 'read through');
   t.is(await nextOf(pieces, 5), undefined);
   t.deepEqual(world.served, ['local 7', 'peer 10', 'ufs 5']);
   t.is(world.openSources, 0);
@@ -84,16 +74,14 @@ test('pieces: a place here, an answer held elsewhere, chunks of the under store'
 
 test('pieces: what failed is continued by the next source at the byte that was reached', async (t) => {
   const world = new ReadWorld(['me', 'p2', 'p3']);
-  placeAll(world, []);
   const bytes = bytesOf(SEGMENT);
   const record = await world.file(bytes, ['me']);
   for (const name of ['me', 'p2', 'p3']) await world.hold(name, record, 0, bytes);
-  const { pieces } = await readRange(world.reader, PATH, undefined, VIA);
-  const local = await nextOf(pieces);
-  t.is(local?.placed?.from, 0);
-  const damaged = local?.placed?.segment.damaged();
-  t.is(heldOf(world, await nextOf(pieces, 4, damaged)), 'p2 6');
-  t.is(heldOf(world, await nextOf(pieces, 1, BROKEN)), 'p3 5');
+  const pieces = await openFlow(world);
+  t.is(heldOf(await nextOf(pieces)), 'local 10');
+  const damaged = new RingloadError('segment_corrupt', 'dropped');
+  t.is(heldOf(await nextOf(pieces, 4, damaged)), 'p2 6');
+  t.is(heldOf(await nextOf(pieces, 1, BROKEN)), 'p3 5');
   // It ends early, and says nothing about it.
   const last = await nextOf(pieces, 2);
   t.is(last?.length, 3, 'read through once more');
@@ -106,14 +94,14 @@ test('pieces: when the last source fails the range ends with its error', async (
   const bytes = bytesOf(SEGMENT);
   const record = await world.file(bytes, ['p2']);
   await world.hold('p2', record, 0, bytes);
-  const { pieces } = await readRange(world.reader, PATH, undefined, VIA);
-  t.is(heldOf(world, await nextOf(pieces)), 'p2 10');
+  const pieces = await openFlow(world);
+  t.is(heldOf(await nextOf(pieces)), 'p2 10');
   world.under.put(PATH, bytesOf(SEGMENT, 9));
   await t.throwsAsync(nextOf(pieces, 4, BROKEN), { code: 'ufs_changed' });
   t.is(world.openSources, 0);
-  const again = await readRange(world.reader, PATH, undefined, VIA);
+  const again = await readRange(world.reader, PATH);
   t.not(again.record.version, record.version, 'the next reader gets the version of the store');
-  await again.pieces.return();
+  await collect(again.body);
 });
 
 test('pieces: leaving closes what is given out and what was opened ahead', async (t) => {
@@ -122,7 +110,7 @@ test('pieces: leaving closes what is given out and what was opened ahead', async
     const bytes = bytesOf(SIZE);
     const record = await world.file(bytes, ['p2']);
     for (const index of [0, 1, 2, 3]) await world.hold('p2', record, index, bytes);
-    const { pieces } = await readRange(world.reader, PATH, undefined, VIA);
+    const pieces = await openFlow(world);
     if (steps > 0) await nextOf(pieces);
     t.true(world.openSources > 0);
     await pieces.return();
@@ -134,7 +122,6 @@ test('pieces: leaving closes what is given out and what was opened ahead', async
 
 test('pieces: a reader of chunks meets damage in a place and goes on elsewhere', async (t) => {
   const world = new ReadWorld(['me', 'p2']);
-  placeAll(world, []);
   const bytes = bytesOf(SEGMENT);
   const record = await world.file(bytes, ['me']);
   for (const name of ['me', 'p2']) await world.hold(name, record, 0, bytes);

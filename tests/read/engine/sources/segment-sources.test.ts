@@ -3,7 +3,7 @@ import test from 'ava';
 import { RingloadError, type ErrorCode } from '../../../../src/base/errors.ts';
 import { jobId, peerId, type PeerId } from '../../../../src/base/ids.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
-import { readRange } from '../../../../src/read/engine/door.ts';
+import { readRange } from '../../../support/read-range.ts';
 import { Gate, settle } from '../../../load/fill/support.ts';
 import type { SegmentSlice } from '../../../../src/read/engine/sources/segment-slice.ts';
 import { TrialWorld } from '../trial-world.ts';

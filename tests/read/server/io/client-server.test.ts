@@ -9,33 +9,24 @@ import { crc32c } from '@node-rs/crc32';
 import test, { type ExecutionContext } from 'ava';
 import { RingloadError } from '../../../../src/base/errors.ts';
 import { silentLogger } from '../../../../src/base/logger.ts';
-import type { PlacedSegment } from '../../../../src/cache/segment-cache.ts';
 import {
   type ClientServerOptions,
   startClientServer,
   type ClientServer,
 } from '../../../../src/read/server/io/client-server.ts';
 import { startSegmentServer } from '../../../../src/read/server/io/segment-server.ts';
-import {
-  beginPiece,
-  type HeldReads,
-  type Piece,
-  type Pieces,
-} from '../../../../src/load/fill/pieces.ts';
-import type { OpenOrdered } from '../../../../src/read/server/io/serving-thread.ts';
+import type { PlacedSegment, SegmentReader } from '../../../../src/cache/segment-cache.ts';
+import type { Source } from '../../../support/client-thread.ts';
 import type { ThreadRequest } from '../../../../src/read/server/io/thread-exchange.ts';
 import type { ThreadResponse } from '../../../../src/read/read-plan.ts';
 import { fixedGrace } from '../../../support/fixed-grace.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 import { BLOCK, OFFSET, segmentFile } from '../../../load/fill/io/segment-file.ts';
-import { keyOf } from '../../../load/fill/support.ts';
-import { clientThread, DATA_THREAD } from '../../../support/threads.ts';
+import { clientThread, DATA_THREAD, handleReads } from '../../../support/threads.ts';
 
 /** More than two sockets hold between them; the last block is a part of one. */
 const LENGTH = 256 * BLOCK + 1234;
 const TOKEN = 'secret';
-
-type Opener = (from: number, length: number, via: HeldReads) => Promise<Piece>;
 
 interface Stage {
   readonly port: number;
@@ -43,14 +34,15 @@ interface Stage {
   readonly path: string;
   readonly bytes: Buffer;
   readonly told: string[];
-  readonly segment: () => PlacedSegment;
+  /** The calls of the threads that have asked for sources. */
+  readonly threads: Set<unknown>;
   /** The data endpoint of a peer that holds the same. */
   readonly peer: string;
   heldCount: number;
   heldAtPeer: number;
   peerOpenings: number;
   answer: (request: ThreadRequest) => Promise<ThreadResponse>;
-  open: OpenOrdered;
+  sources: readonly Source[];
 }
 
 async function start(
@@ -95,27 +87,38 @@ async function start(
   });
   const stage: Omit<Stage, 'port' | 'server'> = {
     ...{ path, bytes, told, heldCount: 0, heldAtPeer: 0, peerOpenings: 0 },
-    segment: () => {
-      stage.heldCount++;
-      return segmentIn(path, () => stage.heldCount--);
-    },
+    threads: new Set(),
     peer: `http://127.0.0.1:${peerServer.port}`,
     answer: () => Promise.resolve({ status: 204, headers: [] }),
-    open: ranges(),
+    sources: [],
   };
   const server = await startClientServer({
-    thread: clientThread({ ordersRanges: true }),
+    thread: clientThread({ sendsRanges: true }),
     host: '127.0.0.1',
     port: 0,
     what: 'test endpoint',
     respond: (request) => stage.answer(request),
-    openRange: (order, via) => stage.open(order, via),
+    handleCalls: (thread) => {
+      thread.handle('sources', () => {
+        stage.threads.add(thread);
+        return stage.sources;
+      });
+      handleReads(
+        thread,
+        (range) => chunksOf(bytes, range),
+        () => {
+          stage.heldCount++;
+          const placed = segmentIn(path, () => stage.heldCount--);
+          return Promise.resolve({ placed } as SegmentReader);
+        },
+      );
+    },
     tooMany: { status: 503, headers: [['content-length', '4']], body: Buffer.from('full') },
     headTooLarge: { status: 400, headers: [] },
     notHttp: { status: 400, headers: [] },
     bounds,
     openFileMaxCount: 8,
-    peers: { token: () => TOKEN, socketMaxCount: 64, headTimeoutMs: 5000, stallTimeoutMs: 3000 },
+    peers: { socketMaxCount: 64, headTimeoutMs: 5000, stallTimeoutMs: 3000 },
     headersTimeoutMs: 5000,
     requestTimeoutMs: 60_000,
     onRefused: () => told.push('refused'),
@@ -132,76 +135,23 @@ async function start(
   return Object.assign(stage, { server, port: server.port });
 }
 
-/** Sources one after another, each from the byte that was reached, as production has them. */
-async function* piecesOf(
-  openers: readonly Opener[],
-  range: { from: number; length: number },
-  via: HeldReads,
-): Pieces {
-  let done = 0;
-  let failure: RingloadError | undefined;
-  for (const opener of openers) {
-    const piece = await opener(range.from + done, range.length - done, via);
-    try {
-      const report = yield piece;
-      done += report.sentBytes;
-      failure = report.failure;
-    } finally {
-      piece.close();
-    }
-    if (done === range.length && !failure) return;
+const at = (endpoint: string): Source => ({ endpoint, token: TOKEN });
+
+/** @param fails the store throws after the last byte */
+const inChunks = (sizeBytes: number, fails = false): Source => ({ path: `${sizeBytes} ${fails}` });
+
+async function* chunksOf(
+  bytes: Buffer,
+  { path, offset, length }: { path: string; offset: number; length: number },
+): AsyncGenerator<Uint8Array> {
+  const sizeBytes = Number.parseInt(path);
+  for (let done = 0; done < length; done += sizeBytes) {
+    yield bytes.subarray(offset + done, offset + Math.min(done + sizeBytes, length));
+    await delay(0);
   }
-  throw failure ?? new RingloadError('internal', 'all sources ended early');
-}
-
-/** Opens ranges at these sources. */
-function ranges(...openers: readonly Opener[]): OpenOrdered {
-  return ({ range: { offset: from, length } }, via) => {
-    const pieces = piecesOf(openers, { from, length }, via);
-    const flow = {
-      next: (report?: Parameters<Pieces['next']>[0]) => pieces.next(report ?? { sentBytes: 0 }),
-      return: async () => {
-        await pieces.return();
-      },
-    };
-    return Promise.resolve(flow);
-  };
-}
-
-const here =
-  (stage: Stage): Opener =>
-  (from, length) => {
-    const segment = stage.segment();
-    const close = (): void => {
-      segment.close();
-    };
-    return Promise.resolve({ length, placed: { segment, from }, chunks: notHere, close });
-  };
-
-const at =
-  (endpoint: string, signal = new AbortController().signal): Opener =>
-  (offset, length, via) =>
-    via.open(endpoint, { key: keyOf(), offset, length }, signal);
-
-/** @param fault thrown after the last byte */
-const inChunks =
-  (stage: Stage, sizeBytes: number, fault?: Error): Opener =>
-  (from, length) => {
-    async function* chunks(): AsyncGenerator<Uint8Array> {
-      for (let done = 0; done < length; done += sizeBytes) {
-        const start = from + done;
-        yield new Uint8Array(
-          stage.bytes.subarray(start, start + Math.min(sizeBytes, length - done)),
-        );
-        await delay(0);
-      }
-      if (fault) throw fault;
-    }
-    return beginPiece(length, chunks());
-  };
-
-function notHere(): never {
-  throw new Error('the thread has to read it');
+  if (path.endsWith('true')) {
+    throw new RingloadError('ufs_bad_response', 'a checksum of the whole does not match');
+  }
 }
 
 const get = ({ port }: Stage, from: number, length: number): Promise<Response> =>
@@ -234,8 +184,8 @@ test('answers: any range of a place, of a peer, and in chunks', async (t) => {
   const lengthBytes = 16 * BLOCK + 1234;
   const edges = [0, 1, BLOCK - 1, BLOCK, 9 * BLOCK - 7, lengthBytes - 1235, lengthBytes - 1];
   const stage = await start(t, {}, lengthBytes);
-  for (const opener of [here(stage), at(stage.peer), inChunks(stage, 50_000)]) {
-    stage.open = ranges(opener);
+  for (const opener of ['here', at(stage.peer), inChunks(50_000)] as const) {
+    stage.sources = [opener];
     for (const from of edges) {
       for (const length of [1, 100, BLOCK, 5 * BLOCK + 3, lengthBytes - from]) {
         if (from + length <= lengthBytes) await expectRange(t, stage, from, length);
@@ -282,7 +232,7 @@ test('answers: whole ones, heads as they are given, and requests as they came', 
 test('answers: damage before the first byte is another answer, later it cuts the connection', async (t) => {
   const stage = await start(t);
   await spoil(stage, 30 * BLOCK + 10);
-  stage.open = ranges(here(stage));
+  stage.sources = ['here'];
   const early = await get(stage, 30 * BLOCK, 10);
   t.is(early.status, 500);
   t.is(early.headers.get('x-code'), 'segment_corrupt');
@@ -296,7 +246,7 @@ test('answers: damage before the first byte is another answer, later it cuts the
 test('answers: damage here is continued by a peer at the byte that was reached', async (t) => {
   const stage = await start(t);
   await spoil(stage, 30 * BLOCK + 10);
-  stage.open = ranges(here(stage), at(stage.peer));
+  stage.sources = ['here', at(stage.peer)];
   await expectRange(t, stage, 30 * BLOCK, 10);
   await expectRange(t, stage, 5, LENGTH - 5);
   t.deepEqual(stage.told, ['damaged', 'damaged']);
@@ -335,10 +285,10 @@ async function badPeer(t: ExecutionContext, stage: Stage, does: 'breaks' | 'stal
 for (const does of ['breaks', 'stalls'] as const) {
   test(`answers: a peer that ${does} in a body is continued by the next source`, async (t) => {
     const stage = await start(t, {
-      peers: { token: () => TOKEN, socketMaxCount: 8, headTimeoutMs: 5000, stallTimeoutMs: 300 },
+      peers: { socketMaxCount: 8, headTimeoutMs: 5000, stallTimeoutMs: 300 },
     });
     const bad = await badPeer(t, stage, does);
-    stage.open = ranges(at(bad), here(stage));
+    stage.sources = [at(bad), 'here'];
     for (const [from, length] of [
       [0, LENGTH],
       [7, 300_000],
@@ -346,7 +296,7 @@ for (const does of ['breaks', 'stalls'] as const) {
     ] as const) {
       await expectRange(t, stage, from, length);
     }
-    stage.open = ranges(at(bad), at(bad), at(bad));
+    stage.sources = [at(bad), at(bad), at(bad)];
     const cut = await get(stage, 0, LENGTH);
     await t.throwsAsync(() => cut.arrayBuffer(), undefined, 'a body that has an end is whole');
     await allGivenBack(stage);
@@ -355,7 +305,7 @@ for (const does of ['breaks', 'stalls'] as const) {
 
 test('answers: what a peer sends beyond its promise reaches nobody', async (t) => {
   const stage = await start(t);
-  stage.open = ranges(at(await badPeer(t, stage, 'overdoes')), here(stage));
+  stage.sources = [at(await badPeer(t, stage, 'overdoes')), 'here'];
   for (const [from, length] of [
     [0, 100],
     [0, 3 * BLOCK],
@@ -375,17 +325,13 @@ test('answers: what a peer sends beyond its promise reaches nobody', async (t) =
 test('answers: a fill may take longer than an answer of what is there', async (t) => {
   const stage = await start(t, {
     peers: {
-      token: () => TOKEN,
       socketMaxCount: 8,
       headTimeoutMs: FILL_MS / 3,
       stallTimeoutMs: 10_000,
     },
   });
   const fill = { lengthBytes: LENGTH, fileSizeBytes: LENGTH };
-  const { signal } = new AbortController();
-  stage.open = ranges((offset, length, via) =>
-    via.open(stage.peer, { key: keyOf(), offset, length, fill }, signal),
-  );
+  stage.sources = [{ endpoint: stage.peer, token: TOKEN, fill }];
   await expectRange(t, stage, 7, 300_000);
   await allGivenBack(stage);
 });
@@ -393,19 +339,18 @@ test('answers: a fill may take longer than an answer of what is there', async (t
 test('answers: a peer that refuses, and one that is not there, are errors of the opening', async (t) => {
   const stage = await start(t);
   const errorAt = async (endpoint: string, from: number): Promise<string | null> => {
-    stage.open = ranges(at(endpoint));
+    stage.sources = [at(endpoint)];
     return (await get(stage, from, 10)).headers.get('x-code');
   };
   t.is(await errorAt(stage.peer, LENGTH), 'range_not_satisfiable');
   t.is(await errorAt('http://127.0.0.1:1', 0), 'peer_unreachable');
-  stage.open = ranges(at(stage.peer));
+  stage.sources = [at(stage.peer)];
   await expectRange(t, stage, 0, 100);
 });
 
 test('answers: chunks whose source fails after the last byte never look whole', async (t) => {
   const stage = await start(t);
-  const fault = new RingloadError('ufs_bad_response', 'a checksum of the whole does not match');
-  stage.open = ranges(inChunks(stage, 100_000, fault));
+  stage.sources = [inChunks(100_000, true)];
   const response = await get(stage, 0, 500_000);
   await t.throwsAsync(() => response.arrayBuffer());
   t.is((await get(stage, 0, 50_000)).status, 500, 'one chunk has not left');
@@ -423,12 +368,12 @@ async function stall({ port }: Stage): Promise<Socket> {
 
 test('answers: who takes nothing is cut off, who leaves gives back what it had', async (t) => {
   const stage = await start(t, { writeStallMs: 400 });
-  for (const opener of [here(stage), at(stage.peer), inChunks(stage, BLOCK)]) {
-    stage.open = ranges(opener);
+  for (const opener of ['here', at(stage.peer), inChunks(BLOCK)] as const) {
+    stage.sources = [opener];
     const stalled = await stall(stage);
     const closed = once(stalled, 'close');
     // What was received is to be read before the end is seen.
-    await waitFor(() => stage.heldCount + stage.heldAtPeer > 0 || opener !== here(stage), {
+    await waitFor(() => stage.heldCount + stage.heldAtPeer > 0 || opener !== 'here', {
       what: 'it to be served',
     });
     await delay(600);
@@ -446,9 +391,9 @@ test('answers: who takes nothing is cut off, who leaves gives back what it had',
 
 test('answers: slow readers of peers lend their connections to others', async (t) => {
   const stage = await start(t, {
-    peers: { token: () => TOKEN, socketMaxCount: 4, headTimeoutMs: 5000, stallTimeoutMs: 3000 },
+    peers: { socketMaxCount: 4, headTimeoutMs: 5000, stallTimeoutMs: 3000 },
   });
-  stage.open = ranges(at(stage.peer));
+  stage.sources = [at(stage.peer)];
   const slow = await Promise.all(
     Array.from({ length: 6 }, async () => {
       const response = await get(stage, 0, LENGTH);
@@ -555,7 +500,7 @@ test('answers: connections beyond the bounds are told so', async (t) => {
 
 test('answers: closing waits for what is under way', async (t) => {
   const stage = await start(t, { grace: fixedGrace(60_000) });
-  stage.open = ranges(here(stage));
+  stage.sources = ['here'];
   const response = await get(stage, 0, LENGTH);
   const closing = stage.server.close();
   const body = Buffer.from(await response.arrayBuffer());
@@ -582,7 +527,7 @@ test.serial(
   async (t) => {
     const workers = watchWorkers(t);
     const stage = await start(t);
-    stage.open = ranges(here(stage));
+    stage.sources = ['here'];
     const stalled = await stall(stage);
     await waitFor(() => stage.heldCount === 1, { what: 'a reader to be served' });
     await Promise.all([...workers].map((worker) => worker.terminate()));
@@ -594,7 +539,7 @@ test.serial(
       },
       { what: 'the thread to answer again' },
     );
-    stage.open = ranges(at(stage.peer));
+    stage.sources = [at(stage.peer)];
     await waitFor(async () => (await get(stage, 0, BLOCK).catch(() => undefined))?.status === 206, {
       what: 'peers to be read again',
     });
@@ -608,12 +553,8 @@ test.serial(
   async (t) => {
     const workers = watchWorkers(t);
     const stage = await start(t, { threadMaxCount: 2, busyShare: 0 });
-    const seen = new Set<HeldReads>();
-    const open = ranges(here(stage));
-    stage.open = (order, via) => {
-      seen.add(via);
-      return open(order, via);
-    };
+    const seen = stage.threads;
+    stage.sources = ['here'];
     let isOver = false;
     const agents = Array.from({ length: 6 }, () => new Agent({ keepAlive: true, maxSockets: 1 }));
     const readers = agents.map(async (own) => {

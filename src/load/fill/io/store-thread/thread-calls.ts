@@ -220,16 +220,17 @@ export class PortCalls extends ThreadCalls {
   }
 }
 
-/** Calls that travel among the other messages of two threads. They take no ports along. */
+/** Calls that travel among the other messages of two threads. */
 export class MessageCalls extends ThreadCalls {
-  readonly #send: (message: CallMessage) => void;
+  readonly #send: (message: CallMessage, port?: MessagePort) => void;
 
-  constructor(send: (message: CallMessage) => void) {
+  /** @param send gets the port that the message takes along: one at most */
+  constructor(send: (message: CallMessage, port?: MessagePort) => void) {
     super();
     this.#send = send;
   }
 
-  protected post(message: CallMessage): void {
-    this.#send(message);
+  protected post(message: CallMessage, transfer?: readonly Transferable[]): void {
+    this.#send(message, transfer?.[0] as MessagePort | undefined);
   }
 }

@@ -16,7 +16,7 @@ const READ: CallName<RangeRequest, void, true, MessagePort> = 'read';
 /** The event admits the bytes. The reply says that they have arrived. */
 const ADMIT: CallName<FillToLimit, void, BucketShare | undefined, true> = 'admit';
 
-/** The half of the main thread. Resolves when the first chunk has arrived. @throws ufs_*, cancelled */
+/** The half of the reader. Resolves when the first chunk has arrived. @throws ufs_*, cancelled */
 export async function openThreadRange(
   thread: ThreadCalls,
   range: RangeRequest,
@@ -26,7 +26,18 @@ export async function openThreadRange(
   const chunks = new RemoteChunks((port) => {
     if (!call.reply(port, [port])) port.close();
   }, INTERRUPTED);
-  return { length: range.length, chunks: () => chunks, remote: chunks, close: call.cancel };
+  return { length: range.length, chunks: () => chunks[Symbol.asyncIterator](), close: call.cancel };
+}
+
+/** For the main thread: connects the reads of a serving thread with the store thread. */
+export function relayRanges(reader: ThreadCalls, storeThread: ThreadCalls): void {
+  reader.handle(READ, async (range, { signal, emit, reply }) => {
+    const call = await storeThread.open(READ, range, { signal });
+    emit(true);
+    const port = await reply;
+    if (port && !call.reply(port, [port])) port.close();
+    await call.result;
+  });
 }
 
 /** The main thread's half of {@link admitOnMainThread}. */

@@ -2,10 +2,9 @@
  * What the main thread and a thread that serves clients or other peers say to each other. Plain values:
  * they are cloned.
  *
- * The thread speaks HTTP, reads, checks and sends. It forwards the requests that it does not serve, and
- * orders the ranges whose sources it does not know. The main thread names the pieces of a body one after
- * another, and the thread reports how each ended. Heads wait in the thread for the first bytes, so that
- * until then another response may take their place.
+ * The thread speaks HTTP, reads, checks and sends. It forwards the requests that it does not serve. The main
+ * thread gives it their bodies piece by piece, and the thread reports how each ended. Heads wait in the
+ * thread for the first bytes, so that until then another response may take their place.
  */
 import { parentPort, type MessagePort } from 'node:worker_threads';
 import type { GateBounds } from '../../../../base/limits/descriptors.ts';
@@ -19,17 +18,8 @@ import {
   type CallMessage,
 } from '../../../../load/fill/io/store-thread/thread-calls.ts';
 import type { HotMemory } from '../../hot-memory.ts';
-import type {
-  PeerConnectionsOptions,
-  PeerOrder,
-} from '../../../../load/fill/io/peer-connections.ts';
-import type {
-  GuestClient,
-  ThreadReport,
-  PortRules,
-  RangeOrder,
-  ServedRange,
-} from '../../../read-plan.ts';
+import type { PeerConnectionsOptions } from '../../../../load/fill/io/peer-connections.ts';
+import type { GuestClient, ThreadReport, PortRules, ServedRange } from '../../../read-plan.ts';
 import type { ThreadPlace } from '../../thread-loads.ts';
 import type { SendEnd } from './sending/sender.ts';
 
@@ -79,7 +69,7 @@ export interface HandedConnection {
 
 /** How this thread reads from other peers. */
 export interface PeerReadBounds extends PeerConnectionsOptions {
-  /** A short range that takes longer is left to the main thread. Default 300 ms. */
+  /** A short range that takes longer is asked for at all sources. Default 300 ms. */
   readonly shortMaxMs?: number;
 }
 
@@ -94,10 +84,6 @@ export interface WholeResponse {
 export type SentPiece =
   /** Of a resident segment: to be read from its file and checked. */
   | { readonly kind: 'place'; readonly range: ServedRange }
-  /** Another peer's response to `open` with this id. */
-  | { readonly kind: 'held'; readonly heldId: number }
-  /** Of another thread, see `chunk-port.ts`. */
-  | { readonly kind: 'remote'; readonly port: MessagePort }
   | { readonly kind: 'chunk'; readonly bytes: Uint8Array };
 
 export type ToThread =
@@ -129,21 +115,18 @@ export type ToThread =
       readonly head: WholeResponse;
       readonly order: unknown;
     }
-  /** No byte of an ordered range can be had, and none of its response has left. */
-  | { readonly kind: 'failed'; readonly id: number; readonly error: WireError }
+  /** The thread is to respond by itself, with the file that the route has named. */
+  | { readonly kind: 'read'; readonly id: number; readonly named: unknown }
   /** What was sent cannot be completed. */
   | { readonly kind: 'cut'; readonly id: number }
   /** The request's body goes into this port, see `chunk-port.ts`. */
   | { readonly kind: 'body'; readonly id: number; readonly port: MessagePort }
-  | ({ readonly kind: 'open'; readonly heldId: number } & PeerOrder)
   /** For the engine of the thread, see `ClientServer.tell`. */
   | { readonly kind: 'news'; readonly news: unknown }
   /** A port needs room for new connections. */
   | { readonly kind: 'close-idle' }
   | { readonly kind: 'call'; readonly call: CallMessage }
-  | { readonly kind: 'advice'; readonly advice: unknown }
-  /** The response of the peer is not needed any more. */
-  | { readonly kind: 'drop'; readonly heldId: number };
+  | { readonly kind: 'advice'; readonly advice: unknown };
 
 export type FromThread =
   | { readonly kind: 'listening'; readonly port: number; readonly fd?: number }
@@ -163,7 +146,7 @@ export type FromThread =
     }
   /** One more thread would help. */
   | { readonly kind: 'busy' }
-  | { readonly kind: 'call'; readonly call: CallMessage }
+  | { readonly kind: 'call'; readonly call: CallMessage; readonly port?: MessagePort | undefined }
   | { readonly kind: 'turned-away' }
   | { readonly kind: 'failpoint'; readonly name: Step }
   | {
@@ -177,21 +160,10 @@ export type FromThread =
       /** Absent at the thread's own port. */
       readonly guest?: GuestClient | undefined;
     }
-  /** The thread wants the pieces of a range. `isBegun`: earlier bytes of the response have left. */
-  | {
-      readonly kind: 'range';
-      readonly id: number;
-      readonly order: RangeOrder;
-      readonly isBegun: boolean;
-    }
   /** A piece has ended. */
   | { readonly kind: 'ended'; readonly id: number; readonly end: PieceEnd }
   /** The response was sent, or the client is gone. The last message about this request. */
   | { readonly kind: 'over'; readonly id: number }
-  /** The request goes out: until then it waited for a connection. */
-  | { readonly kind: 'asked'; readonly heldId: number }
-  | { readonly kind: 'opened'; readonly heldId: number; readonly lengthBytes: number }
-  | { readonly kind: 'refused'; readonly heldId: number; readonly error: WireError }
   /** Reads of other peers that the thread has served by itself: one entry of the index for each. */
   | { readonly kind: 'read'; readonly entries: Uint32Array }
   /** A block of a segment that the thread found by itself does not match its checksum. */
@@ -210,12 +182,9 @@ export interface PieceEnd {
 
 /** The port that a message takes along. Whoever drops the message has to close it. */
 export function portOf(message: ToThread | FromThread): MessagePort | undefined {
-  if (message.kind === 'body' || message.kind === 'relay') return message.port;
   if (message.kind === 'connection' && !('fd' in message.connection.via))
     return message.connection.via;
-  return message.kind === 'piece' && message.piece.kind === 'remote'
-    ? message.piece.port
-    : undefined;
+  return message.kind !== 'listening' && 'port' in message ? message.port : undefined;
 }
 
 export const postToMainThread = inGroups<FromThread>(setImmediate, (messages) =>
@@ -234,6 +203,6 @@ export function reportFailpoints({ hasFailpoints }: ThreadOptions): void {
 }
 
 /** The calls of this thread's engine. */
-export const mainThreadCalls = new MessageCalls((call) => {
-  postToMainThread({ kind: 'call', call });
+export const mainThreadCalls = new MessageCalls((call, port) => {
+  postToMainThread({ kind: 'call', call, port });
 });

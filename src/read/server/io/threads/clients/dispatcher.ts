@@ -5,11 +5,10 @@
  */
 import type { IncomingMessage } from 'node:http';
 import { parentPort } from 'node:worker_threads';
-import { toRingloadError, toWireError } from '../../../../../base/errors.ts';
+import type { Logger } from '../../../../../base/logger.ts';
 import { ReadBudget } from '../../../../../cache/read-budget.ts';
 import { SHORT_RANGE_TIMEOUT_MS } from '../../../../../load/fill/io/data-endpoint.ts';
 import { PeerConnections } from '../../../../../load/fill/io/peer-connections.ts';
-import type { PeerRead } from '../../../../../load/fill/io/peer-read.ts';
 import { NICENESS, lowerPriority } from '../../../../../load/fill/io/thread-priority.ts';
 import type {
   FileRead,
@@ -24,6 +23,7 @@ import { RelayPipe } from '../sending/relay-pipe.ts';
 import type { ClientResponse } from '../http/plain-response.ts';
 import { warmUp } from './warm-up.ts';
 import { SendBuffers } from '../sending/send-buffers.ts';
+import type { SenderParts } from '../sending/sender.ts';
 import type { SourceFiles } from '../sending/source-files.ts';
 import {
   mainThreadCalls,
@@ -40,7 +40,6 @@ import {
   type ForwardedRequest,
 } from './forwarded-exchange.ts';
 import { InnerWriter, recycleInner } from './inner-response.ts';
-import type { Exchange } from './piece-sender.ts';
 import { PostedOrders } from './posted-orders.ts';
 import { PlanRunner } from './plan-runner.ts';
 
@@ -53,17 +52,16 @@ const INNER_MAX_COUNT = 16;
 const nowMs = (): number => performance.now();
 
 export class Dispatcher {
+  /** For the sources of the engine. */
+  readonly peers: PeerConnections;
+  readonly senders: SenderParts;
   readonly #engine: ThreadEngine;
   readonly #ports: ClientPorts;
-  readonly #exchanges = new Map<number, Exchange>();
+  readonly #exchanges = new Map<number, ForwardedExchange>();
   /** Ids of exchanges that carry no file. They may last, so a thread that closes does not wait for them. */
   readonly #controls = new Set<number>();
   readonly #plans: PlanRunner;
   readonly #posted: PostedOrders;
-  /** Responses of peers, opened or being opened. */
-  readonly #held = new Map<number, PeerRead>();
-  readonly #opening = new Map<number, AbortController>();
-  readonly #peers: PeerConnections;
   readonly #parts: ExchangeParts;
   /** Requests that arrived in this turn of the event loop. */
   #taken: ClientRequest[] = [];
@@ -75,7 +73,7 @@ export class Dispatcher {
 
   constructor(
     options: ClientThreadOptions,
-    given: { readonly engine: ThreadEngine; readonly files: SourceFiles },
+    given: { readonly engine: ThreadEngine; readonly files: SourceFiles; readonly logger: Logger },
   ) {
     this.#engine = given.engine;
     if (options.news !== undefined) given.engine.onNews(options.news);
@@ -94,13 +92,16 @@ export class Dispatcher {
     const { loads } = this.#ports;
     const hot = new HotBlocks(options.hot, { number, threadCount: () => loads.sumOf('listening') });
     const common = { buffers: new SendBuffers(), room: new ReadBudget(), hot, nowMs };
-    this.#peers = new PeerConnections(options.peers, { ...common, splicer: new RelayPipe() });
+    this.senders = { ...common, files: given.files };
+    this.peers = new PeerConnections(options.peers, { ...common, splicer: new RelayPipe() });
     this.#parts = {
-      ...common,
-      files: given.files,
       writeStallMs: options.writeStallMs,
       bodyStallMs: options.requestTimeoutMs,
-      heldOf: (heldId: number) => this.#held.get(heldId),
+      read: (named, { head, guest, response }) => {
+        const cut = (): void => void response.destroy();
+        this.#warmUp?.abort();
+        if (guest) this.#plans.run(response, this.#engine.read(named, head, guest), cut);
+      },
       produce: (order) => this.#produce(order),
       exchanges: {
         add: (exchange) => {
@@ -116,7 +117,8 @@ export class Dispatcher {
       },
     };
     const { shortMaxMs = SHORT_RANGE_TIMEOUT_MS } = options.peers;
-    const parts = { ...this.#parts, nowMs, peers: this.#peers, shortMaxMs };
+    const { logger } = given;
+    const parts = { ...this.#parts, ...this.senders, nowMs, peers: this.peers, shortMaxMs, logger };
     const onOver = (): void => {
       this.#endIfDone();
     };
@@ -129,7 +131,7 @@ export class Dispatcher {
     lowerPriority(NICENESS.readers);
     this.#ports.listen();
     setInterval(() => {
-      this.#parts.hot.age();
+      this.senders.hot.age();
     }, HOT_AGE_MS).unref();
     parentPort?.on('message', (received: readonly ToThread[]) => {
       for (const message of received) this.#receive(message);
@@ -150,7 +152,7 @@ export class Dispatcher {
     this.#report();
     const running = (this.#warmUp = new AbortController());
     const { signal } = running;
-    const { hot } = this.#parts;
+    const { hot } = this.senders;
     hot.isPaused = true;
     signal.addEventListener('abort', () => {
       this.#warmUp = undefined;
@@ -280,14 +282,6 @@ export class Dispatcher {
       case 'close-idle':
         this.#ports.closeIdle();
         break;
-      case 'open':
-        void this.#open(message);
-        break;
-      case 'drop':
-        this.#opening.get(message.heldId)?.abort();
-        this.#held.get(message.heldId)?.drop();
-        this.#held.delete(message.heldId);
-        break;
       case 'news':
         this.#engine.onNews(message.news);
         break;
@@ -306,29 +300,6 @@ export class Dispatcher {
       default:
         if (!this.#exchanges.has(message.id)) portOf(message)?.close();
         this.#exchanges.get(message.id)?.hear(message);
-    }
-  }
-
-  async #open(order: Extract<ToThread, { kind: 'open' }>): Promise<void> {
-    const { heldId } = order;
-    this.#watch();
-    const gone = new AbortController();
-    this.#opening.set(heldId, gone);
-    try {
-      const read = await this.#peers.open(order, gone.signal, () => {
-        tell({ kind: 'asked', heldId });
-      });
-      if (gone.signal.aborted) {
-        read.drop();
-        return;
-      }
-      this.#held.set(heldId, read);
-      tell({ kind: 'opened', heldId, lengthBytes: read.lengthBytes });
-    } catch (thrown) {
-      if (gone.signal.aborted) return;
-      tell({ kind: 'refused', heldId, error: toWireError(toRingloadError(thrown)) });
-    } finally {
-      this.#opening.delete(heldId);
     }
   }
 

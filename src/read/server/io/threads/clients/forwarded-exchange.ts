@@ -3,11 +3,25 @@ import type { IncomingMessage } from 'node:http';
 import type { MessagePort } from 'node:worker_threads';
 import { ChunkSender, GONE } from '../../../../../load/fill/io/store-thread/chunk-port.ts';
 import type { GuestClient, ProducedBody, RequestHead } from '../../../../read-plan.ts';
-import { portOf, postToMainThread as tell, type WholeResponse } from '../thread-messages.ts';
+import {
+  portOf,
+  postToMainThread as tell,
+  type ToThread,
+  type WholeResponse,
+} from '../thread-messages.ts';
 import { BodyWriter, type ClientResponse } from '../http/plain-response.ts';
-import { PieceSender, type ExchangeMessage, type PieceParts } from './piece-sender.ts';
+import { PieceSender } from './piece-sender.ts';
 
-export interface ExchangeParts extends PieceParts {
+export interface ExchangeParts {
+  readonly writeStallMs: number;
+  readonly exchanges: {
+    /** @returns its id in the messages of both threads */
+    add(exchange: ForwardedExchange): number;
+    /** Also tells the main thread. */
+    end(id: number): void;
+  };
+  /** Responds with the file that the route has named. */
+  readonly read: (named: unknown, request: ForwardedRequest) => void;
   /** A client is cut off when the body of its request stands still for this time while it is read. */
   readonly bodyStallMs: number;
   readonly produce: (order: unknown) => ProducedBody;
@@ -34,6 +48,7 @@ const BLANK_INTERVAL_MS = 1_000;
 
 export class ForwardedExchange {
   readonly id: number;
+  readonly #request: ForwardedRequest;
   /** The request, where it has a body. */
   readonly #body: IncomingMessage | undefined;
   readonly #response: ClientResponse;
@@ -54,6 +69,7 @@ export class ForwardedExchange {
   constructor(exchange: ForwardedRequest, parts: ExchangeParts) {
     const id = (this.id = parts.exchanges.add(this));
     const { head, body, guest } = exchange;
+    this.#request = exchange;
     this.#body = body;
     this.#response = exchange.response;
     this.#parts = parts;
@@ -67,7 +83,7 @@ export class ForwardedExchange {
     if (body) this.#takeBody(body);
   }
 
-  hear(message: ExchangeMessage): void {
+  hear(message: Extract<ToThread, { readonly id: number }>): void {
     if (this.#leftBody) {
       if (message.kind === 'body') this.#sender = new ChunkSender(message.port, ignore);
       else portOf(message)?.close();
@@ -87,13 +103,20 @@ export class ForwardedExchange {
         break;
       case 'piece':
         if (message.head) this.#pieces = this.#senderOf(message.head, message.head.length);
-        this.#pieces?.send(message.piece);
+        void this.#pieces?.sendAll(() =>
+          message.piece.kind === 'chunk' ? [message.piece.bytes] : [],
+        );
         break;
       case 'produce':
         this.#pieces = this.#senderOf(message.head, Infinity);
         void this.#pieces.sendAll(() => this.#parts.produce(message.order));
         break;
-      case 'failed':
+      case 'read':
+        this.#hasResponded = this.#isOver = true;
+        this.#body?.resume();
+        this.#parts.read(message.named, this.#request);
+        this.#end();
+        break;
       case 'cut':
         this.#response.destroy();
         break;
@@ -104,7 +127,7 @@ export class ForwardedExchange {
 
   #senderOf(head: WholeResponse, length: number): PieceSender {
     const writer = new BodyWriter(this.#response, head, length, this.#parts.writeStallMs);
-    return new PieceSender(this.id, writer, this.#parts);
+    return new PieceSender(this.id, writer, this.#parts.writeStallMs);
   }
 
   /** The body waits until a reader is connected. */
@@ -201,6 +224,7 @@ export class ForwardedExchange {
 
   /** A request that has arrived whole is carried out, even if its client has left. */
   #over(): void {
+    if (this.#isOver) return;
     this.#isOver = true;
     if (this.#body?.complete === true && !this.#hasResponded && !this.#response.headersSent) {
       const body = this.#body.removeAllListeners('data').pause();

@@ -1,34 +1,8 @@
-/** Sends the pieces of a body that the main thread names, and reports how each of them ended. */
-import { RingloadError, toRingloadError, toWireError } from '../../../../../base/errors.ts';
-import type { PeerRead } from '../../../../../load/fill/io/peer-read.ts';
-import { ChunkReceiver, INTERRUPTED } from '../../../../../load/fill/io/store-thread/chunk-port.ts';
-import type { ProducedBody, ServedRange } from '../../../../read-plan.ts';
+/** Sends the chunks of a forwarded request's response, and reports how each of them ended. */
+import { toRingloadError, toWireError } from '../../../../../base/errors.ts';
+import type { ProducedBody } from '../../../../read-plan.ts';
 import type { BodyWriter } from '../http/plain-response.ts';
-import { RangeSender, type SenderParts } from '../sending/range-sender.ts';
-import {
-  postToMainThread as tell,
-  type PieceEnd,
-  type SentPiece,
-  type ToThread,
-} from '../thread-messages.ts';
-
-export type ExchangeMessage = Extract<ToThread, { readonly id: number }>;
-
-/** What has an id in the messages of both threads. */
-export interface Exchange {
-  hear(message: ExchangeMessage): void;
-}
-
-export interface PieceParts extends SenderParts {
-  readonly writeStallMs: number;
-  readonly heldOf: (heldId: number) => PeerRead | undefined;
-  readonly exchanges: {
-    /** @returns its id */
-    add(exchange: Exchange): number;
-    /** Also tells the main thread. */
-    end(id: number): void;
-  };
-}
+import { postToMainThread as tell, type PieceEnd } from '../thread-messages.ts';
 
 type Chunks = (Iterable<Uint8Array> | AsyncIterable<Uint8Array>) &
   Partial<Pick<ProducedBody, 'recycle'>>;
@@ -36,15 +10,15 @@ type Chunks = (Iterable<Uint8Array> | AsyncIterable<Uint8Array>) &
 export class PieceSender {
   readonly #id: number;
   readonly #writer: BodyWriter;
-  readonly #parts: PieceParts;
+  readonly #stallMs: number;
   /** Ends what is being sent. */
   #stop: (() => void) | undefined;
   #isOver = false;
 
-  constructor(id: number, writer: BodyWriter, parts: PieceParts) {
+  constructor(id: number, writer: BodyWriter, stallMs: number) {
     this.#id = id;
     this.#writer = writer;
-    this.#parts = parts;
+    this.#stallMs = stallMs;
     this.#time(0);
   }
 
@@ -52,33 +26,6 @@ export class PieceSender {
     this.#isOver = true;
     this.#stop?.();
     this.#stop = undefined;
-  }
-
-  send(piece: SentPiece): void {
-    this.#time(this.#parts.writeStallMs);
-    if (piece.kind === 'place') this.#sendPlace(piece.range);
-    else if (piece.kind === 'held') this.#sendHeld(piece.heldId);
-    else if (piece.kind === 'chunk') void this.sendAll(() => [piece.bytes]);
-    else void this.sendAll(() => new ChunkReceiver(piece.port, INTERRUPTED));
-  }
-
-  #sendPlace(range: ServedRange): void {
-    const sender = new RangeSender(this.#writer, { range }, this.#parts, (end) => {
-      const { sentBytes } = sender;
-      this.#ended(end.kind === 'sent' ? { sentBytes } : { sentBytes, fault: end });
-    });
-    this.#stop = () => sender.stop();
-    sender.start();
-  }
-
-  #sendHeld(heldId: number): void {
-    const held = this.#parts.heldOf(heldId);
-    this.#stop = () => held?.drop();
-    if (held) held.sendTo(this.#writer, (failure) => this.#ended(endOf(held.sentBytes, failure)));
-    else
-      this.#ended(
-        endOf(0, new RingloadError('peer_unreachable', 'the response of the peer is gone')),
-      );
   }
 
   /** Sends chunks as one piece. Never rejects. */
@@ -93,7 +40,8 @@ export class PieceSender {
       }
       this.#ended({ sentBytes });
     } catch (thrown) {
-      this.#ended(endOf(sentBytes, toRingloadError(thrown)));
+      const error = toWireError(toRingloadError(thrown));
+      this.#ended({ sentBytes, fault: { kind: 'broken', error } });
     }
   }
 
@@ -102,7 +50,7 @@ export class PieceSender {
     if (this.#isOver) return Promise.resolve(false);
     return new Promise((resolve) => {
       this.#stop = () => resolve(false);
-      this.#time(this.#parts.writeStallMs);
+      this.#time(this.#stallMs);
       this.#writer.write(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length), (error) => {
         if (!this.#writer.isComplete) this.#time(0);
         // The response closes next, and the main thread would take that for a client that has left.
@@ -123,8 +71,4 @@ export class PieceSender {
   #time(ms: number): void {
     this.#writer.response.socket?.setTimeout(ms);
   }
-}
-
-function endOf(sentBytes: number, failure: RingloadError | undefined): PieceEnd {
-  return { sentBytes, ...(failure && { fault: { kind: 'broken', error: toWireError(failure) } }) };
 }

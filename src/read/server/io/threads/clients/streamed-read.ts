@@ -1,35 +1,37 @@
 /**
  * Sends a planned response, segment by segment: from this cache or from the segment's owner. Where neither
- * has the bytes, the main thread names the sources of the rest: it knows all of them, and what to do about
- * damage.
+ * has the bytes at hand, the rest comes piece by piece from any source (`flow-sender.ts`).
  */
-import { fromWireError, toRingloadError, type RingloadError } from '../../../../../base/errors.ts';
+import { toRingloadError, type RingloadError } from '../../../../../base/errors.ts';
+import type { Logger } from '../../../../../base/logger.ts';
 import type { PeerConnections } from '../../../../../load/fill/io/peer-connections.ts';
 import type { PeerRead } from '../../../../../load/fill/io/peer-read.ts';
-import type {
-  StreamedPlan,
-  LocalPart,
-  RemotePart,
-  PeerFailure,
-  RangeOrder,
+import {
+  logCut,
+  type StreamedPlan,
+  type LocalPart,
+  type RemotePart,
+  type PeerFailure,
+  type PlannedBody,
 } from '../../../../read-plan.ts';
-import { RangeSender } from '../sending/range-sender.ts';
+import { FlowSender } from '../sending/flow-sender.ts';
+import { RangeSender, type SenderParts } from '../sending/range-sender.ts';
 import { BodyWriter, writeHead, type ClientResponse } from '../http/plain-response.ts';
-import { postToMainThread as tell } from '../thread-messages.ts';
-import { PieceSender, type PieceParts } from './piece-sender.ts';
 
-export interface StreamedReadParts extends PieceParts {
+export interface StreamedReadParts extends SenderParts {
+  readonly writeStallMs: number;
+  readonly logger: Logger;
   readonly peers: PeerConnections;
   /** Longest wait for the head of a peer's response, in milliseconds. */
   readonly shortMaxMs: number;
 }
 
-/** The least that the main thread waits for a body that stands still. */
+/** The least that any source may stand still in a body. */
 const BODY_PATIENCE_MS = 2000;
 
 /** The run of a plan calls exactly one of both, once. */
 export interface ReadEnds {
-  /** No byte has left. @param failure of the sources that the main thread has named */
+  /** No byte has left. @param failure of the last source */
   onFailed(failure?: RingloadError): void;
   /** The response is complete, or the client is gone. */
   onOver(): void;
@@ -68,7 +70,7 @@ export class StreamedRead extends BodyWriter {
     if (body) {
       this.#release = body.keep();
       if (body.first) this.#send(body.first);
-      else this.#order(body.rest(0));
+      else this.#sendRest(body);
       return;
     }
     writeHead(response, this.#plan);
@@ -82,25 +84,20 @@ export class StreamedRead extends BodyWriter {
     this.#release?.();
   }
 
-  #order(order: RangeOrder): void {
-    const { exchanges } = this.#parts;
-    const id = exchanges.add({
-      hear: (message) => {
-        if (message.kind === 'piece') pieces.send(message.piece);
-        else if (message.kind === 'failed') {
-          this.#end();
-          this.#uses.onFailed(fromWireError(message.error));
-        } else this.response.destroy();
-      },
+  #sendRest(body: PlannedBody): void {
+    const sender = new FlowSender(this, this.#parts.writeStallMs);
+    this.#sender = sender;
+    sender.send(body.rest(this.sentBytes)).catch((thrown: unknown) => {
+      if (this.#isOver) return;
+      const failure = toRingloadError(thrown);
+      if (this.sentBytes > 0) {
+        logCut(this.#parts.logger, failure);
+        this.response.destroy();
+        return;
+      }
+      this.#end();
+      this.#uses.onFailed(failure);
     });
-    const pieces = new PieceSender(id, this, this.#parts);
-    this.#sender = {
-      stop: () => {
-        pieces.stop();
-        exchanges.end(id);
-      },
-    };
-    tell({ kind: 'range', id, order, isBegun: this.sentBytes > 0 });
   }
 
   #send(part: LocalPart | RemotePart): void {
@@ -110,7 +107,7 @@ export class StreamedRead extends BodyWriter {
 
   /**
    * Sends the bytes of another peer on as they arrive. The peer has checked them. One that is slow to
-   * begin, or stands still, is given up soon: the main thread knows other sources. Never rejects.
+   * begin, or stands still, is given up soon: there are other sources. Never rejects.
    */
   async #relay({ peer, request, onSent }: RemotePart): Promise<void> {
     const { peers, shortMaxMs } = this.#parts;
@@ -169,6 +166,6 @@ export class StreamedRead extends BodyWriter {
     if (this.#isOver || !body || this.isComplete) return;
     const next = isWhole ? body.next(sentBytes) : undefined;
     if (next) this.#send(next);
-    else this.#order(body.rest(sentBytes));
+    else this.#sendRest(body);
   }
 }

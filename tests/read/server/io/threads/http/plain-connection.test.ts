@@ -50,7 +50,7 @@ async function start(
     notHttp: { status: 400, headers: [] },
     bounds: { limit: 1e6, refuseFrom: 1e6, dropFrom: 1e6 },
     openFileMaxCount: 1,
-    peers: { token: () => undefined, socketMaxCount: 1, headTimeoutMs: 5000, stallTimeoutMs: 5000 },
+    peers: { socketMaxCount: 1, headTimeoutMs: 5000, stallTimeoutMs: 5000 },
     ...{ headersTimeoutMs: 30_000, requestTimeoutMs: 60_000 },
     onRefused: () => undefined,
     ...options,

@@ -1,0 +1,24 @@
+/** Errors as the hub's clients expect them, from its routes and from the serving threads. */
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import type { Field } from '../../base/http/header-map.ts';
+import { errorFor, type Principal } from '../../read/rights/principal.ts';
+import { isUnreachable } from './patience.ts';
+
+export function hubErrorFields(caller: Principal, thrown: unknown): Field[] {
+  const { code, message } = toRingloadError(errorFor(caller, thrown));
+  const fields: Field[] = message.includes('GatedRepo') ? [['X-Error-Code', 'GatedRepo']] : [];
+  // A response to HEAD has no other place for it.
+  const text = message.replace(/[^ -~]/g, '?').slice(0, 1000);
+  return code === 'internal' ? fields : [...fields, ['X-Error-Message', text]];
+}
+
+/**
+ * Clients repeat a request for half a minute after 5xx, and take 404 for a file that is optional.
+ * @param path of a file of a hub. Undefined for any other file, whose error stays as it is.
+ */
+export function whileUnreachable(thrown: unknown, path: string | undefined): unknown {
+  const { code, message } = toRingloadError(thrown);
+  if (path === undefined || !isUnreachable(thrown) || code === 'ufs_throttled') return thrown;
+  const reason = `${path} is not cached (left out by its load, never read, or evicted), and the hub is unreachable: ${message}`;
+  return new RingloadError('conflict', reason, { cause: thrown });
+}

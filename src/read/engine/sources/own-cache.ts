@@ -1,0 +1,31 @@
+/** This peer's cache as a source of segments. */
+import type { SegmentCache, SegmentKey } from '../../../cache/segment-cache.ts';
+import type { Piece } from '../../../load/fill/pieces.ts';
+import type { SegmentLoader } from '../../../load/fill/segment-loader.ts';
+import type { FillRequest } from './shared-fills.ts';
+
+export interface OwnCache {
+  /** A range of a segment; undefined when the segment is not there. */
+  open(key: SegmentKey, offset: number, length: number): Promise<Piece | undefined>;
+  has(key: SegmentKey): Promise<boolean>;
+  /** Fills the segment from the under store. @throws as {@link SegmentLoader} */
+  fill(request: FillRequest, signal: AbortSignal): Promise<void>;
+}
+
+/** For the main thread. */
+export function ownCacheOf(
+  cache: Pick<SegmentCache, 'open' | 'lookup'>,
+  loader: Pick<SegmentLoader, 'load'>,
+): OwnCache {
+  return {
+    open: async (key, offset, length) => {
+      const reader = await cache.open(key);
+      const chunks = reader && (() => reader.read(offset, length));
+      return chunks && { length, chunks, close: () => reader.close() };
+    },
+    has: async (key) => (await cache.lookup(key)) !== undefined,
+    fill: async (request, signal) => {
+      await loader.load({ ...request, peerEndpoints: [], allowUfs: true }, signal);
+    },
+  };
+}
