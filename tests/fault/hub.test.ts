@@ -94,6 +94,18 @@ test.serial('hub: revisions are served by name and by commit, and share their fi
   t.is(hub.sentBytes - sentBytes, 14, 'only the two other configurations were fetched');
 });
 
+test.serial(
+  'hub: a file of a commit is served when its branch moves on before the read',
+  async (t) => {
+    const commit = hub.commit('org/moving', { 'config.json': 'old' });
+    const peer = nextPeer();
+    const head = await get('org/moving/resolve/main/config.json', 'HEAD', peer);
+    t.is(head.headers.get('x-repo-commit'), commit);
+    hub.commit('org/moving', { 'config.json': 'new' });
+    t.is(String(await bytesAt(`org/moving/resolve/${commit}/config.json`, peer)), 'old');
+  },
+);
+
 test.serial('hub: each load asks where its branch is, also one with a filter', async (t) => {
   hub.commit('org/filtered', { 'a.safetensors': 'old', 'b.bin': 'other' });
   await load('hf://org/filtered', { include: ['*.safetensors'] });

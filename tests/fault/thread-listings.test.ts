@@ -106,3 +106,24 @@ test.serial(
     }
   },
 );
+
+test.serial(
+  'thread listings: a file that its route names is sent and counted by the thread, once',
+  async (t) => {
+    const peer = stage.cluster.peers[0] as Peer;
+    const url = `${peer.restUrl}/v1/files/content/?path=s3://origin/ds/b%20c`;
+    for (const [range, status, sent] of [
+      ['bytes=1-9', 206, 'bytes 1-9/100'],
+      ['bytes=100-', 416, 'bytes */100'],
+    ] as const) {
+      const response = await fetch(url, { headers: { range } });
+      await response.arrayBuffer();
+      t.deepEqual([response.status, response.headers.get('content-range')], [status, sent]);
+    }
+    const counted = async (): Promise<string[]> =>
+      (await peer.api.metrics()).match(/(?<=requests_total.*\/content.*)status="(?:206|416)".*/g) ??
+      [];
+    await waitFor(async () => (await counted()).length === 2, { what: 'both to be counted' });
+    t.deepEqual(await counted(), ['status="206"} 1', 'status="416"} 1']);
+  },
+);

@@ -355,7 +355,7 @@ for (const [name, bytes, change] of [
   ['back-empty', '', `os.rename('y', 'x')`],
   ['back-large', 'x'.repeat(7 * 2 ** 20), `os.rename('y', 'x')`],
   ['taken', 'equal', `os.remove('y')`],
-  ['replaced', 'equal', `write('y', b'other')`],
+  ['overwritten', 'equal', `write('y', b'other')`],
 ] as const) {
   test(`a rename without an order keeps a source that is written again with the same bytes: ${name}`, async (t) => {
     const [one, other] = cluster.peers as [Peer, Peer];
@@ -370,7 +370,7 @@ for (const [name, bytes, change] of [
     };
     await using a = await mount(root, [], [await unordered(one, meddle)]);
     await python(a, `os.rename('x', 'y')`);
-    t.deepEqual(await keysBelow(name), name === 'replaced' ? ['x', 'y'] : ['x']);
+    t.deepEqual(await keysBelow(name), name === 'overwritten' ? ['x', 'y'] : ['x']);
     t.true((await textOf(`${name}/x`)) === bytes);
     await python(a, `same(len(read('x')), ${bytes.length})`);
   });

@@ -135,7 +135,9 @@ for (const [what, wire] of WIRES) {
     t.is(world.reader.askedCount, asked + 1);
     const { connectionCount } = world;
     await expectVersion(t, world, 1);
-    t.is(world.connectionCount, connectionCount, 'it was asked again at once');
+    // Where all sources are tried, a surplus is cut off: the home stays one of them, and nothing is filled.
+    const laterCount = wire === more ? 1 : 0;
+    t.is(world.connectionCount, connectionCount + laterCount, 'it had the first try again at once');
   });
 }
 
