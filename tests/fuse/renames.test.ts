@@ -376,6 +376,49 @@ for (const [name, bytes, change] of [
   });
 }
 
+/** A renames `x` to `y`. While its delete is under way, B removes `y` and writes `x` again. */
+async function renameDisturbed(
+  name: string,
+  source: string,
+  see: Intercept | undefined,
+  last?: () => Promise<unknown>,
+): Promise<void> {
+  const [one, other] = cluster.peers as [Peer, Peer];
+  await put(`${name}/x`, 'equal');
+  await using b = await mount(`${roots.S3}/${name}`, [], [await unordered(other)]);
+  await using a = await mount(`${roots.S3}/${name}`, [], [await unordered(one)]);
+  const held = hold('DELETE', `${name}/x`);
+  const renamed = python(a, source);
+  const release = await held;
+  intercept = undefined;
+  await python(b, `os.remove('y'); write('x', b'equal')`);
+  await last?.();
+  intercept = see;
+  release();
+  await renamed;
+  intercept = undefined;
+}
+
+test('a rename without an order keeps such a source if its delete has been carried out twice', async (t) => {
+  await renameDisturbed('twice', `os.rename('x', 'y')`, undefined, () =>
+    s3.deleteObject({ Bucket: 'demo', Key: 'twice/x' }),
+  );
+  t.is(await textOf('twice/x'), 'equal');
+});
+
+test('a rename without an order that cannot store such a source again fails, and leaves its bytes', async (t) => {
+  await renameDisturbed('refused', `fails(errno.EACCES, os.rename, 'x', 'y')`, ({ method }) =>
+    Promise.resolve(method === 'POST' ? 403 : undefined),
+  );
+  const name = { Bucket: 'demo', Key: 'refused/x' };
+  const { Uploads = [] } = await s3.listMultipartUploads({ Bucket: 'demo', Prefix: name.Key });
+  const upload = { ...name, UploadId: Uploads[0]?.UploadId };
+  const { Parts = [] } = await s3.listParts(upload);
+  const parts = Parts.map(({ PartNumber, ETag }) => ({ PartNumber, ETag }));
+  await s3.completeMultipartUpload({ ...upload, MultipartUpload: { Parts: parts } });
+  t.is(await textOf(name.Key), 'equal');
+});
+
 test('a rename without an order that nobody disturbs leaves no source and no open upload', async (t) => {
   await Promise.all([put('calm/x', 'bytes'), put('calm/empty', '')]);
   {

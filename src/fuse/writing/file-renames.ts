@@ -18,10 +18,11 @@ import type { Node } from '../nodes/node-table.ts';
 import { untilRenamed } from './directory-renames.ts';
 import type { Drafts, Place } from './drafts.ts';
 import type { WritingParts } from './parts.ts';
-import type { Reserve } from './uploads.ts';
+import { restoreIfLost } from './reserve.ts';
 
 /** `not_found`: the peer lacks the route. */
 const UNABLE: readonly ErrorCode[] = ['not_found', 'method_not_allowed'];
+const REFUSED: readonly ErrorCode[] = ['forbidden', 'ufs_forbidden'];
 /** An ETag of S3 that is made of hashes of the bytes. */
 const VERSION_OF_BYTES = /^[0-9a-f]{32}(?:-\d+)?$/i;
 
@@ -80,35 +81,38 @@ export class FileRenames {
   }
 
   async #byCopy(source: Node, to: Place): Promise<string> {
-    const { uploads } = this.#parts;
+    const { uploads, logger } = this.#parts;
+    const names = { path: source.path, target: to.path };
     const reserve = VERSION_OF_BYTES.test(source.version)
       ? await uploads.reserve(source)
       : undefined;
+    let mayBeLastCopy = false;
     try {
       const replaced = await this.#drafts.findStored(to);
       const etag = await uploads.copy(source, to.path, replaced && entityTagOf(replaced));
-      // A peer of an older version ignores the conditions of a delete and of an upload.
-      const isDeleted =
-        (await this.#drafts.findStored(source))?.version === source.version &&
-        (await uploads.delete(source.path, entityTagOf(source)));
-      if (isDeleted && reserve && !(await reserve.finds(to.path, etag))) {
-        if (!(await this.#drafts.findStored(source))) await this.#restore(reserve, source, to);
+      // A peer of an older version ignores the condition of a delete.
+      if ((await this.#drafts.findStored(source))?.version === source.version) {
+        reserve?.keep();
+        mayBeLastCopy = true;
+        await uploads.delete(source.path, entityTagOf(source)).catch((thrown: unknown) => {
+          const { code } = toRingloadError(thrown);
+          mayBeLastCopy = !REFUSED.includes(code);
+          if (code !== 'ufs_not_found') throw thrown;
+        });
+        // Also after a refused condition: a peer repeats a delete whose response is lost.
+        if (reserve && (await restoreIfLost(reserve, source, { path: to.path, etag }))) {
+          logger.warn('the source of a rename stays: another host has changed its target', names);
+        }
+        mayBeLastCopy = false;
       }
       return etag ?? entityTagOf(source);
     } finally {
-      reserve?.drop();
+      if (!mayBeLastCopy) reserve?.drop();
+      else if (reserve) {
+        const message = 'a rename has failed: an open upload keeps the bytes of its source';
+        logger.error(message, { ...names, upload: reserve.upload });
+      }
     }
-  }
-
-  async #restore(reserve: Reserve, { path }: Node, to: Place): Promise<void> {
-    try {
-      await reserve.restore();
-    } catch (thrown) {
-      if (toRingloadError(thrown).code === 'ufs_changed') return;
-      throw thrown;
-    }
-    const message = 'the source of a rename stays: another host has changed its target meanwhile';
-    this.#parts.logger.warn(message, { path, target: to.path });
   }
 }
 

@@ -8,6 +8,7 @@ import type { WriteOutcome } from '../../http/contract/services.ts';
 import type { Node } from '../nodes/node-table.ts';
 import type { Counters } from '../settings.ts';
 import { PART_MAX_COUNT, PartUpload, type SendPart } from './part-upload.ts';
+import type { Reserve, StoredFile } from './reserve.ts';
 import { PART_BYTES, type SpoolFile } from './spool.ts';
 import {
   type Query,
@@ -25,16 +26,6 @@ export type Source = Pick<SpoolFile, 'sizeBytes' | 'read' | 'confirm'>;
 
 /** What the store must have at a path for an upload to take its place. */
 export type Expected = 'anything' | 'nothing' | { readonly etag: string };
-
-/** The bytes of a file in an upload to its own name, which nobody sees unless it is completed. */
-export interface Reserve {
-  /** Whether the store itself has this version at the path. False also if it does not tell. */
-  finds(path: string, etag: string | undefined): Promise<boolean>;
-  /** Stores the file again. @throws ufs_changed if its name is taken */
-  restore(): Promise<unknown>;
-  /** Has to be called in the end. */
-  drop(): void;
-}
 
 type StepOf = (offset: number, length: number, query: Query) => Promise<Step>;
 
@@ -136,34 +127,24 @@ export class Uploads {
     const { path, sizeBytes } = file;
     const partBytes = partBytesOf(sizeBytes, COPY_PART_BYTES);
     const parts = this.#newUpload(path, partBytes);
-    const stepOf = copyStepsOf(file, entityTagOf(file));
-    const drop = (): void => this.drop(parts);
+    const drop = (): void => {
+      this.#ahead.delete(parts);
+      this.#abort(parts);
+    };
     this.#ahead.add(parts);
-    const send = this.#partsOf(path, sizeBytes, partBytes, stepOf);
-    const { upload } = await parts
+    const send = this.#partsOf(path, sizeBytes, partBytes, copyStepsOf(file, entityTagOf(file)));
+    const sent = await parts
       .finish(partCountOf(sizeBytes, partBytes), send)
       .catch((thrown: unknown) => {
         drop();
         throw thrown;
       });
     return {
-      // A look-up may be served from a cache. A copy of a part is not, and spoils the reserve only if it succeeds.
-      finds: (other, etag) =>
-        this.#partsOf(
-          path,
-          sizeBytes,
-          PROBE_BYTES,
-          copyStepsOf({ path: other, sizeBytes }, etag),
-        )(upload, 0).then(
-          () => true,
-          () => false,
-        ),
-      restore: () => {
-        this.#ahead.delete(parts);
-        return this.#track(
-          this.#inParts({ path, sizeBytes, expected: 'nothing' }, partBytes, stepOf, parts),
-        );
-      },
+      upload: sent.upload,
+      copyFrom: (other, etag) =>
+        this.#partsOf(path, sizeBytes, PROBE_BYTES, copyStepsOf(other, etag))(sent.upload, 0),
+      complete: () => this.#complete({ path, sizeBytes, expected: 'nothing' }, sent),
+      keep: () => void this.#ahead.delete(parts),
       drop,
     };
   }
@@ -173,17 +154,16 @@ export class Uploads {
     await this.#run(() => ({ method: 'PUT', route: '', query, bytes: Buffer.alloc(0) }));
   }
 
-  /** False: the store has another version than `etag`, which stays. */
-  async delete(path: string, etag?: string): Promise<boolean> {
+  /** Another version than `etag` stays. */
+  async delete(path: string, etag?: string): Promise<void> {
     const headers = etag === undefined ? {} : { 'if-match': etag };
     try {
       await this.#run(() => ({ method: 'DELETE', route: '', query: { path }, headers }));
     } catch (thrown) {
-      if (etag !== undefined && toRingloadError(thrown).code === 'ufs_changed') return false;
+      if (etag !== undefined && toRingloadError(thrown).code === 'ufs_changed') return;
       throw thrown;
     }
     this.takeLoad(path);
-    return true;
   }
 
   /** Submits a load of the path soon. */
@@ -291,13 +271,23 @@ export class Uploads {
     const { path, sizeBytes } = target;
     try {
       const send = this.#partsOf(path, sizeBytes, partBytes, stepOf);
-      const { upload, etags } = await parts.finish(partCountOf(sizeBytes, partBytes), send);
-      const rest = { query: { path, upload }, body: { etags }, workBytes: sizeBytes / 16 };
-      return await this.#commit(target, () => ({ method: 'POST', route: '/complete', ...rest }));
+      return await this.#complete(
+        target,
+        await parts.finish(partCountOf(sizeBytes, partBytes), send),
+      );
     } catch (thrown) {
       this.#abort(parts);
       throw thrown;
     }
+  }
+
+  #complete(
+    target: Target,
+    { upload, etags }: { upload: string; etags: string[] },
+  ): Promise<WriteOutcome> {
+    const { path, sizeBytes } = target;
+    const rest = { query: { path, upload }, body: { etags }, workBytes: sizeBytes / 16 };
+    return this.#commit(target, () => ({ method: 'POST', route: '/complete', ...rest }));
   }
 
   #partsOf(path: string, sizeBytes: number, partBytes: number, stepOf: StepOf): SendPart {
@@ -362,7 +352,7 @@ export class Uploads {
 }
 
 /** @param etag of the source; undefined: any version */
-function copyStepsOf(source: Pick<Node, 'path' | 'sizeBytes'>, etag: string | undefined): StepOf {
+function copyStepsOf(source: StoredFile, etag: string | undefined): StepOf {
   const from = { source: source.path, ...(etag !== undefined && { match: etag }) };
   return (offset, length, query) => {
     const range = length < source.sizeBytes && { range: `bytes=${offset}-${offset + length - 1}` };
