@@ -53,7 +53,7 @@ const nothing = (): undefined => undefined;
 const nowMs = (): number => performance.now();
 const ranges = threadRanges(mainThreadCalls, {
   ...{ clock: systemClock, logger: silentLogger, ahead: new ByteRoom(0) },
-  ...{ endpointOf: nothing, token: nothing, server: () => dispatcher },
+  ...{ endpointOf: nothing, token: nothing, lacks: () => true, server: () => dispatcher },
   placement: () => {
     throw new Error('every file skips the caches');
   },

@@ -94,6 +94,13 @@ export class SharedSegments {
     return this.#enter(hash, (found) => this.#checksumsOf(key, hash, found));
   }
 
+  /** False also if the index changes too fast to tell. */
+  lacks(key: SegmentKey): boolean {
+    const hash = hashSegmentKey(key);
+    const memory = this.#memory;
+    return memory.lock.read(() => memory.find(hash, CHAIN_MAX_COUNT))?.value === NO_ENTRY;
+  }
+
   /**
    * The segment whose key has this hash, to be read as a whole: its blocks have no checksums of
    * their own, unless there is one block only.

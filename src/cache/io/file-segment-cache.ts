@@ -435,6 +435,11 @@ export class FileSegmentCache implements SegmentCache {
    */
   readRest(): Promise<void> {
     this.#parts.reading.begin();
+    return this.whenRead();
+  }
+
+  /** As {@link readRest}, but does not begin the reading. */
+  whenRead(): Promise<void> {
     return this.#parts.reading.done;
   }
 

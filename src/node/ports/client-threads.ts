@@ -192,6 +192,7 @@ function notifyThreads(
     ...s3Clients(loaded, access.list),
   });
   let clients = clientsOf(0);
+  let isIndexRead = false;
   let reported: Pick<OthersNews, 'view' | 'ring'> | undefined;
   const send = (warmUpPaths?: readonly string[]): void => {
     const { view } = local.shared;
@@ -203,6 +204,7 @@ function notifyThreads(
       ...reported,
       token: local.peerReads.token(),
       clients,
+      isIndexRead,
       usagePaths: readBook.list,
     };
     server.notify({ ...news, warmUpPaths });
@@ -236,6 +238,10 @@ function notifyThreads(
   access.onChange(() => {
     clients = clientsOf(clients.number + 1);
     authenticator.replace(clients);
+    notify();
+  });
+  void local.cache.whenRead().then(() => {
+    isIndexRead = true;
     notify();
   });
   local.mounted.onChange(notify);

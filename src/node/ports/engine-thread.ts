@@ -74,6 +74,8 @@ export interface OthersNews extends Mounts {
   readonly view: string;
   /** Who may ask; `number` counts the changes of the access file. */
   readonly clients?: Clients;
+  /** Every segment on the disks is in the shared index. */
+  readonly isIndexRead?: boolean;
   readonly usagePaths?: UsagePathList;
   /** Small files with which the thread is to warm up. */
   readonly warmUpPaths?: readonly string[] | undefined;
@@ -127,6 +129,7 @@ const ranges = threadRanges(mainThreadCalls, {
   clock: systemClock,
   ahead: new ThreadLoads(data.place.loads).aheadRoom(data.place.number, AHEAD_MAX_BYTES),
   server: () => dispatcher,
+  lacks: (key) => others?.isIndexRead === true && segments.lacks(key),
   endpointOf: (peer) => ring?.endpoints.get(peer),
   token: () => others?.token,
 });

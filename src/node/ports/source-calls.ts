@@ -69,6 +69,8 @@ interface ThreadSources
     Pick<RangeReaderOptions, 'ahead'> {
   readonly clock: Clock;
   readonly server: () => Pick<Dispatcher, 'peers' | 'senders'>;
+  /** True if this cache is known to lack the segment. A call waits a whole turn of a busy thread. */
+  readonly lacks: (key: SegmentKey) => boolean;
   readonly endpointOf: (peer: PeerId) => string | undefined;
   /** Presented to data endpoints. */
   readonly token: () => string | undefined;
@@ -76,7 +78,7 @@ interface ThreadSources
 
 /** For a serving thread. */
 export function threadRanges(main: ThreadCalls, parts: ThreadSources): RangeReader {
-  const { server, endpointOf, token } = parts;
+  const { server, lacks, endpointOf, token } = parts;
   const told =
     (name: keyof ReadWatch) =>
     (...input: unknown[]): void => {
@@ -97,8 +99,9 @@ export function threadRanges(main: ThreadCalls, parts: ThreadSources): RangeRead
   const sources = new SegmentSources({
     ...common,
     cache: {
-      open: (...wanted) => openPlaced(main, server().senders, wanted),
-      has: (key) => main.call(HAS, key).result,
+      open: async (...wanted) =>
+        lacks(wanted[0]) ? undefined : openPlaced(main, server().senders, wanted),
+      has: async (key) => !lacks(key) && main.call(HAS, key).result,
       fill: (request, signal) => main.call(FILL, request, { signal }).result,
     },
     network: {
