@@ -24,8 +24,8 @@ requires(straceMissing())(
       // The call is not made: nothing lies where the first block of each second write should.
       await using injection = await inject({
         pid: victim.pid,
-        calls: 'pwrite64',
-        how: 'retval=4096:when=2+2',
+        calls: 'pwrite64,pwritev',
+        how: 'retval=4096:when=1+2',
         files: regions,
       });
       await (await stage.load(data, { replicas: 2 })).succeeds();
