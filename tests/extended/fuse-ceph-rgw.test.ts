@@ -1,5 +1,6 @@
 /** Writing through a folder into Ceph RGW, whose conditions and ETags differ from those of AWS. */
 import { Folder, NO_FUSE } from '../fuse/folder.ts';
+import { withoutOrder } from '../fuse/proxies.ts';
 import { Cluster, STEADY } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { cephRgwMissing, startCephRgw } from './support/ceph-rgw.ts';
@@ -7,7 +8,7 @@ import { Uploader } from './support/real-store.ts';
 
 const test = requires(NO_FUSE ?? cephRgwMissing());
 
-test('appends, and renames of equal files and of directories', async (t) => {
+test('appends, and renames of equal files, of directories and without an order', async (t) => {
   const server = await startCephRgw();
   t.teardown(() => server.stop());
   using uploader = new Uploader(server, 'folder');
@@ -29,4 +30,13 @@ test('appends, and renames of equal files and of directories', async (t) => {
     'cd "$M"; ls; cat e/log e/latest; tail -c 4 e/large; stat -c %s e/large',
   );
   t.is(found, `e\none\ntwo\nthree\nequal\nend\n${20 * 2 ** 20 + 4}\n`);
+
+  let meddling = 'true';
+  await using peer = await withoutOrder(cluster.peers[0]!, () => other.sh(`cd "$M"; ${meddling}`));
+  await using apart = await Folder.mount(peer.restUrl, 's3://folder', ['--write']);
+  await apart.sh('set -e; cd "$M"; echo same > w; mv w x; : > empty; mv empty z; mv e/large large');
+  meddling = 'rm y; echo same > x';
+  await apart.sh('cd "$M"; mv x y');
+  await using last = await mount();
+  t.is(await last.sh('cd "$M"; ls . e; cat x'), '.:\ne\nlarge\nx\nz\n\ne:\nlatest\nlog\nsame\n');
 });

@@ -1,8 +1,6 @@
 /** Renames of files and directories through a mount. S3 is SeaweedFS, behind a proxy that can hold requests. */
-import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, writeFile } from 'node:fs/promises';
-import { createServer, type IncomingMessage, request, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -19,6 +17,7 @@ import { startGcs } from '../support/stores/gcs.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { Folder, lacks, load, NO_FUSE } from './folder.ts';
+import { startProxy, withoutOrder, type Intercept } from './proxies.ts';
 
 const MISSING = NO_FUSE ?? lacks('python3') ?? seaweedFsMissing();
 const test = requires(MISSING);
@@ -46,32 +45,12 @@ let directory: string;
 let cluster: Cluster;
 let azure: FakeAzure;
 let s3: S3;
-/** Sees each request. It may hold it, and refuse it with a status. */
-type Intercept = (message: IncomingMessage) => Promise<number | undefined> | undefined;
 /** For the requests to S3. */
 let intercept: Intercept | undefined;
 
 function own<T extends AsyncDisposable>(part: T): T {
   parts.unshift(part);
   return part;
-}
-
-async function startProxy(endpoint: string, see: Intercept): Promise<Server> {
-  const server = createServer((message, response) => {
-    const pass = (status: number | undefined): void => {
-      if (status !== undefined) return void response.writeHead(status).end();
-      if (message.socket.destroyed) return;
-      const { method, headers, url: path } = message;
-      const sent = request(endpoint, { method, headers, path }, (answer) => {
-        answer.pipe(response.writeHead(answer.statusCode ?? 502, answer.headers));
-      });
-      message.pipe(sent.on('error', () => response.destroy()));
-    };
-    void Promise.resolve(see(message)).then(pass);
-  });
-  server.keepAliveTimeout = 120_000;
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  return server;
 }
 
 ava.before(async () => {
@@ -319,15 +298,8 @@ for (const [name, first, second, left] of [
   });
 }
 
-/** A peer as one without a quorum or of an older version, for a mount: it orders no rename. */
-async function unordered({ restUrl }: Peer, beforeDelete?: () => Promise<unknown>) {
-  const server = await startProxy(restUrl, async ({ method, url }) => {
-    if (method === 'DELETE' && url?.includes('upload=') !== true) await beforeDelete?.();
-    return url?.startsWith('/v1/writes/rename') ? 405 : undefined;
-  });
-  own(server);
-  return { restUrl: `http://127.0.0.1:${(server.address() as AddressInfo).port}` };
-}
+const unordered = async (peer: Peer, beforeDelete?: () => Promise<unknown>) =>
+  own(await withoutOrder(peer, beforeDelete));
 
 for (const [name, bytes, isSecondOrdered] of [
   ['apart', 'equal', false],

@@ -1,0 +1,37 @@
+/** Proxies that hold or refuse the requests of renames. */
+import { once } from 'node:events';
+import { createServer, type IncomingMessage, request, type Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import type { Peer } from '../support/peer-process.ts';
+
+/** Sees each request. It may hold it, and refuse it with a status. */
+export type Intercept = (message: IncomingMessage) => Promise<number | undefined> | undefined;
+
+export async function startProxy(endpoint: string, see: Intercept): Promise<Server> {
+  const server = createServer((message, response) => {
+    const pass = (status: number | undefined): void => {
+      if (status !== undefined) return void response.writeHead(status).end();
+      if (message.socket.destroyed) return;
+      const { method, headers, url: path } = message;
+      const sent = request(endpoint, { method, headers, path }, (answer) => {
+        answer.pipe(response.writeHead(answer.statusCode ?? 502, answer.headers));
+      });
+      message.pipe(sent.on('error', () => response.destroy()));
+    };
+    void Promise.resolve(see(message)).then(pass);
+  });
+  server.keepAliveTimeout = 120_000;
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return server;
+}
+
+/** A peer as one without a quorum or of an older version, for a mount: it orders no rename. */
+export async function withoutOrder({ restUrl }: Peer, beforeDelete?: () => Promise<unknown>) {
+  const server = await startProxy(restUrl, async ({ method, url }) => {
+    if (method === 'DELETE' && url?.includes('upload=') !== true) await beforeDelete?.();
+    return url?.startsWith('/v1/writes/rename') ? 405 : undefined;
+  });
+  return Object.assign(server, {
+    restUrl: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+  });
+}
