@@ -378,18 +378,25 @@ test('a rename without an order keeps such a source if its delete has been carri
   t.is(await textOf('twice/x'), 'equal');
 });
 
-test('a rename without an order that cannot store such a source again fails, and leaves its bytes', async (t) => {
-  await renameDisturbed('refused', `fails(errno.EACCES, os.rename, 'x', 'y')`, ({ method }) =>
-    Promise.resolve(method === 'POST' ? 403 : undefined),
-  );
-  const name = { Bucket: 'demo', Key: 'refused/x' };
-  const { Uploads = [] } = await s3.listMultipartUploads({ Bucket: 'demo', Prefix: name.Key });
-  const upload = { ...name, UploadId: Uploads[0]?.UploadId };
-  const { Parts = [] } = await s3.listParts(upload);
-  const parts = Parts.map(({ PartNumber, ETag }) => ({ PartNumber, ETag }));
-  await s3.completeMultipartUpload({ ...upload, MultipartUpload: { Parts: parts } });
-  t.is(await textOf(name.Key), 'equal');
-});
+for (const [status, errno] of [
+  [403, 'EACCES'],
+  [412, 'EIO'],
+] as const) {
+  test(`a rename without an order that cannot store such a source again fails, and leaves its bytes: ${status}`, async (t) => {
+    await renameDisturbed(
+      `refused-${status}`,
+      `fails(errno.${errno}, os.rename, 'x', 'y')`,
+      ({ method }) => Promise.resolve(method === 'POST' ? status : undefined),
+    );
+    const name = { Bucket: 'demo', Key: `refused-${status}/x` };
+    const { Uploads = [] } = await s3.listMultipartUploads({ Bucket: 'demo', Prefix: name.Key });
+    const upload = { ...name, UploadId: Uploads[0]?.UploadId };
+    const { Parts = [] } = await s3.listParts(upload);
+    const parts = Parts.map(({ PartNumber, ETag }) => ({ PartNumber, ETag }));
+    await s3.completeMultipartUpload({ ...upload, MultipartUpload: { Parts: parts } });
+    t.is(await textOf(name.Key), 'equal');
+  });
+}
 
 test('a rename without an order that nobody disturbs leaves no source and no open upload', async (t) => {
   await Promise.all([put('calm/x', 'bytes'), put('calm/empty', '')]);

@@ -4,7 +4,7 @@
  * A look-up may be served from a cache. So the store is asked for a name by a copy from it into this upload,
  * which spoils the upload only if it succeeds.
  */
-import { type ErrorCode, toRingloadError } from '../../base/errors.ts';
+import { type ErrorCode, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Node } from '../nodes/node-table.ts';
 
 export type StoredFile = Pick<Node, 'path' | 'sizeBytes'>;
@@ -34,9 +34,14 @@ export async function restoreIfLost(
 ): Promise<boolean> {
   const target = { path: copy.path, sizeBytes: source.sizeBytes };
   if (!(await refusalOf(reserve.copyFrom(target, copy.etag)))) return false;
+  const isTaken = async (): Promise<boolean> =>
+    (await refusalOf(reserve.copyFrom(source, NO_VERSION))) !== 'ufs_not_found';
   // A peer of an older version ignores the condition of an upload.
-  if ((await refusalOf(reserve.copyFrom(source, NO_VERSION))) !== 'ufs_not_found') return false;
-  return !(await refusalOf(reserve.complete(), ['ufs_changed']));
+  if (await isTaken()) return false;
+  if (!(await refusalOf(reserve.complete(), ['ufs_changed']))) return true;
+  // S3 also refuses the upload for a request to the same name that leaves no file.
+  if (await isTaken()) return false;
+  throw new RingloadError('ufs_unavailable', `the store has refused to take ${source.path} again`);
 }
 
 /** Undefined: the work has succeeded. @throws any other error than these */
