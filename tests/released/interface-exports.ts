@@ -13,7 +13,7 @@ export type ReleasedExports = [
   Takes<
     {
       peers: readonly string[];
-      token?: string;
+      token?: string | (() => string | undefined);
       ca?: string;
       timeoutMs: number;
       signal?: AbortSignal;
@@ -51,6 +51,7 @@ export type ReleasedExports = [
       not_found: object;
       method_not_allowed: object;
       conflict: object;
+      limit_exceeded: object;
       payload_too_large: object;
       range_not_satisfiable: object;
       overloaded: object;
@@ -65,6 +66,7 @@ export type ReleasedExports = [
       deadline_exceeded: object;
       cancelled: object;
       segment_corrupt: object;
+      snapshot_lost: object;
       cache_full: object;
       cache_io: object;
       ufs_not_found: object;
@@ -107,10 +109,15 @@ export type ReleasedExports = [
       linkTarget?: string;
       segmentSizeBytes: number;
       segmented: boolean;
+      part?: number;
       loadedBy?: string;
       afterFree?: number;
+      afterChange?: number;
+      isDoubted?: boolean;
       attributes?: readonly unknown[];
       comparison?: string;
+      space?: string;
+      snapshot?: string;
       replicaCount: number;
       on?: readonly unknown[];
     },
@@ -127,10 +134,15 @@ export type ReleasedExports = [
       linkTarget?: string;
       segmentSizeBytes: number;
       segmented: boolean;
+      part?: number;
       loadedBy?: string;
       afterFree?: number;
+      afterChange?: number;
+      isDoubted?: boolean;
       attributes?: readonly unknown[];
       comparison?: string;
+      space?: string;
+      snapshot?: string;
       replicaCount: number;
       on?: readonly unknown[];
     },
@@ -147,12 +159,14 @@ export type ReleasedExports = [
       queuePlace?: number;
       warning?: string;
       storeWaitMs?: number;
+      bottleneck?: string;
       caveats?: readonly unknown[];
       failure?: object;
       createdAtMs: number;
       endedAtMs?: number;
       elapsedMs: number;
       counters: object;
+      fit?: object;
       listingDone: boolean;
       pass: number;
       retryQueueLength: number;
@@ -201,8 +215,10 @@ export type ReleasedExports = [
   Gives<
     {
       schedules: object;
+      snapshots: object;
       setup: object;
       recovery: object;
+      renames: object;
       mounts: object;
       checkWrite: (...values: never) => unknown;
       submit: (...values: never) => unknown;
@@ -226,6 +242,7 @@ export type ReleasedExports = [
       stopFree: (...values: never) => unknown;
       freeStatus: (...values: never) => unknown;
       checkPath: (...values: never) => unknown;
+      usage: (...values: never) => unknown;
       rules: (...values: never) => unknown;
       setRule: (...values: never) => unknown;
       stat: (...values: never) => unknown;
@@ -285,6 +302,10 @@ export type ReleasedExports = [
       priority?: string;
       keepDeleted?: boolean;
       evenPinned?: boolean;
+      fit?: string | number | boolean;
+      snapshot?: boolean;
+      keepSnapshots?: number;
+      when?: string;
       bandwidth?: string | number;
       batchSize?: number;
     },

@@ -43,6 +43,16 @@ export const RELEASES: readonly Release[] = [
     clusterFormat: 5,
     parts: ['member/announcer', 'node/parts/form-cluster', 'member/replicated-state'],
   },
+  {
+    commit: 'b5c644eca6702d090b159777713ee351b4729309',
+    version: '0.3.0',
+    clusterFormat: 6,
+    parts: [
+      'cluster/membership/announcer',
+      'node/parts/cluster/form-cluster',
+      'cluster/membership/consensus/replicated-state',
+    ],
+  },
 ];
 
 /** The releases of 0.1.0, which know neither zones nor recovery, and keep a link to every member. */
