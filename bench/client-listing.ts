@@ -1,6 +1,6 @@
 /** `--files N` (100,000): a client lists so many names page by page, at the S3 port and at the REST port. */
 import { parseArgs } from 'node:util';
-import { Cluster, STEADY } from '../tests/support/cluster.ts';
+import { Cluster } from '../tests/support/cluster.ts';
 import { usageOf } from '../tests/support/store-transfers.ts';
 import { IMAGES_ROOT as ROOT, startImages } from './support/many-images.ts';
 import { hostLine, printTable } from './support/report.ts';
@@ -16,7 +16,7 @@ export async function run(args: readonly string[]): Promise<void> {
   const count = Number(files);
   await using store = await startImages(count, 0);
   const mounts = [store.mount];
-  await using cluster = await Cluster.start({ peers: 1, mounts, env: STEADY, ...program });
+  await using cluster = await Cluster.start({ timers: 'default', peers: 1, mounts, ...program });
   const { s3Url, restUrl, pid } = cluster.peers[0] ?? { pid: 0 };
   await cluster.waitForState(await cluster.submit({ path: ROOT, metadataOnly: true }), 'SUCCEEDED');
   const rows = [['', 'CPU of the main thread, ms', 'of all threads, ms']];

@@ -9,7 +9,6 @@ import { parseArgs } from 'node:util';
 import { Cluster } from '../tests/support/cluster.ts';
 import type { Peer } from '../tests/support/peer-process.ts';
 import { waitFor } from '../tests/support/wait-for.ts';
-import { DEFAULT_TIMERS } from './support/default-timers.ts';
 import { isNginxInstalled, type Nginx, startNginx } from './support/nginx.ts';
 import { type Origin, ORIGIN_BUCKET, startOrigin } from './support/origin.ts';
 import { hostLine, printTable } from './support/report.ts';
@@ -109,9 +108,10 @@ async function compare(
   await using origin = await startOrigin(objects);
   await using cache = await startNginx({ root: '/', sliceCacheOf: origin.endpoint });
   await using cluster = await Cluster.start({
+    timers: 'default',
     peers: options.peerCount,
     mounts: [origin.mount],
-    env: { ...DEFAULT_TIMERS, RINGLOAD_CACHE_REGION_SIZE_BYTES: '', RINGLOAD_LOG_LEVEL: 'warn' },
+    env: { RINGLOAD_CACHE_REGION_SIZE_BYTES: '', RINGLOAD_LOG_LEVEL: 'warn' },
     cacheCapacity: '4GiB',
   });
   const contenders = await contendersOf(origin, cache, cluster);

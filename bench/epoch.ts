@@ -17,7 +17,6 @@ import { parseArgs } from 'node:util';
 import { Cluster, DEFAULT_PROGRAM } from '../tests/support/cluster.ts';
 import type { Peer } from '../tests/support/peer-process.ts';
 import { waitFor } from '../tests/support/wait-for.ts';
-import { DEFAULT_TIMERS } from './support/default-timers.ts';
 import { fastFolder, isNginxInstalled, startNginx, WORKERS_AS_PEER } from './support/nginx.ts';
 import { type PassResult, readOnce } from './support/one-pass.ts';
 import { readNextFrom } from './support/page-cache.ts';
@@ -153,11 +152,11 @@ async function loadedCluster(
   { memory, profile: profileFolder }: { readonly memory: string; readonly profile?: string },
 ): Promise<Cluster> {
   const cluster = await Cluster.start({
+    timers: 'default',
     peers: 2,
     program,
     mounts: [`file://${root}`],
     env: {
-      ...DEFAULT_TIMERS,
       RINGLOAD_CACHE_REGION_SIZE_BYTES: '',
       RINGLOAD_CACHE_MEMORY_BYTES: memory,
       RINGLOAD_LOG_LEVEL: 'warn',

@@ -14,7 +14,6 @@ import type { JobStatus } from '../src/load/job/report/job-status.ts';
 import { metricOf } from '../tests/fault/expect.ts';
 import { Cluster } from '../tests/support/cluster.ts';
 import { Folder } from '../tests/fuse/folder.ts';
-import { DEFAULT_TIMERS } from './support/default-timers.ts';
 import { hostLine, printTable } from './support/report.ts';
 
 export const question = 'How much of an epoch hits when the data is larger than the caches?';
@@ -54,10 +53,10 @@ export async function run(args: readonly string[]): Promise<void> {
   try {
     await writeFiles(join(root, 'other'), otherCount);
     await using cluster = await Cluster.start({
+      timers: 'default',
       peers: PEER_COUNT,
       mounts: [`file://${root}`],
       env: {
-        ...DEFAULT_TIMERS,
         RINGLOAD_CACHE_REGION_SIZE_BYTES: String(REGION_BYTES),
         RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: String(FILE_BYTES),
       },

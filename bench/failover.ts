@@ -7,7 +7,6 @@ import { parseArgs } from 'node:util';
 import { NumberedObjects } from '../tests/support/sample-objects.ts';
 import { startSampleStore } from '../src/cli/sample/sample-store.ts';
 import { Cluster } from '../tests/support/cluster.ts';
-import { DEFAULT_TIMERS } from './support/default-timers.ts';
 import { median } from './support/pairs.ts';
 import { hostLine, printTable } from './support/report.ts';
 
@@ -58,9 +57,10 @@ async function killOnce(count: number, bytesPerSecond: number, killsOwner: boole
   const objects = new NumberedObjects({ prefix: 'o', count, sizeBytes: MIB });
   await using store = await startSampleStore({ bucket: BUCKET, objects, bytesPerSecond });
   await using cluster = await Cluster.start({
+    timers: 'default',
     mounts: [`s3://${BUCKET},endpoint=${store.endpoint},region=us-east-1,credentials=anonymous`],
     cacheCapacity: '4GiB',
-    env: { ...DEFAULT_TIMERS, RINGLOAD_CACHE_REGION_SIZE_BYTES: '64MiB' },
+    env: { RINGLOAD_CACHE_REGION_SIZE_BYTES: '64MiB' },
   });
   const leader = await cluster.waitForLeader();
   const id = await cluster.submit({ path: `s3://${BUCKET}`, replicas: 2 });

@@ -15,7 +15,6 @@ import { Namespaces } from '../tests/extended/support/namespaces.ts';
 import { Child } from '../tests/support/child.ts';
 import { Cluster } from '../tests/support/cluster.ts';
 import { waitFor } from '../tests/support/wait-for.ts';
-import { DEFAULT_TIMERS } from './support/default-timers.ts';
 import { median } from './support/pairs.ts';
 import { hostLine, printTable } from './support/report.ts';
 
@@ -119,13 +118,13 @@ async function measure(setting: Setting): Promise<string[][]> {
   const endpoint = await waitFor(() => /^http:\S+/m.exec(store.logs())?.[0], { what: 'the store' });
   await using cluster = contenders.includes('ringload')
     ? await Cluster.start({
+        timers: 'default',
         peers: 1,
         places: network.places,
         mounts: [`s3://data,endpoint=${endpoint}`],
         args: ['--insecure'],
         cacheCapacity: '4GiB',
         env: {
-          ...DEFAULT_TIMERS,
           RINGLOAD_CACHE_REGION_SIZE_BYTES: '64MiB',
           AWS_ACCESS_KEY_ID: 'sample',
           AWS_SECRET_ACCESS_KEY: 'sample',

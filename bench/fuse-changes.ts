@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
 import { Folder, load, ringload } from '../tests/fuse/folder.ts';
-import { Cluster, STEADY } from '../tests/support/cluster.ts';
+import { Cluster } from '../tests/support/cluster.ts';
 import { tempFolder } from '../tests/support/temp-folder.ts';
 import { hostLine, printTable } from './support/report.ts';
 
@@ -34,7 +34,7 @@ export async function run(args: readonly string[]): Promise<void> {
   }
   const path = `file://${disk.path}/data`;
   const mounts = [`file://${disk.path},writes=through,bucket=disk`];
-  await using cluster = await Cluster.start({ peers: 3, mounts, env: STEADY });
+  await using cluster = await Cluster.start({ timers: 'default', peers: 3, mounts });
   const [own, other] = cluster.peers;
   if (!own || !other) throw new Error('two peers are needed');
   await using folder = await Folder.mount(own.restUrl, path, ['--refresh', '1h']);

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { directoryFacts, NodeTable } from '../src/fuse/nodes/node-table.ts';
 import { Folder } from '../tests/fuse/folder.ts';
-import { Cluster, STEADY } from '../tests/support/cluster.ts';
+import { Cluster } from '../tests/support/cluster.ts';
 import { tempFolder } from '../tests/support/temp-folder.ts';
 import { imageKey, IMAGES_ROOT, startImages } from './support/many-images.ts';
 import { hostLine, printTable } from './support/report.ts';
@@ -33,7 +33,7 @@ function peakBytes(pid: number): number {
 
 async function throughMount(count: number): Promise<string[][]> {
   await using store = await startImages(count, 100);
-  await using cluster = await Cluster.start({ peers: 1, mounts: [store.mount], env: STEADY });
+  await using cluster = await Cluster.start({ timers: 'default', peers: 1, mounts: [store.mount] });
   await using folder = await Folder.mount(cluster.peers[0]?.restUrl ?? '', IMAGES_ROOT);
   const idle = await folder.status();
   const idleBytes = peakBytes(idle.daemonPid);

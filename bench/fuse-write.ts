@@ -11,7 +11,6 @@ import { parseArgs } from 'node:util';
 import { forEachAtOnce } from '../src/base/limits/work-limit.ts';
 import { Folder } from '../tests/fuse/folder.ts';
 import { Cluster } from '../tests/support/cluster.ts';
-import { DEFAULT_TIMERS } from './support/default-timers.ts';
 import { type Contender, median, runPairs } from './support/pairs.ts';
 import { printReport } from './support/report.ts';
 
@@ -37,11 +36,12 @@ export async function run(args: readonly string[]): Promise<void> {
   try {
     const endpoint = `http://127.0.0.1:${Number(String(await once(store.stdout, 'data')))}`;
     await using cluster = await Cluster.start({
+      timers: 'default',
       peers: 1,
       mounts: [
         `s3://bench,endpoint=${endpoint},region=local,writes=through,credentials=env:ID:KEY`,
       ],
-      env: { ...DEFAULT_TIMERS, ID: 'id', KEY: 'key' },
+      env: { ID: 'id', KEY: 'key' },
     });
     const [peer] = cluster.peers;
     await using folder = await Folder.mount(peer?.restUrl ?? '', 's3://bench', ['--write']);

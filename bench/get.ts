@@ -5,7 +5,6 @@ import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { Cluster, DEFAULT_PROGRAM } from '../tests/support/cluster.ts';
 import { tempFolder } from '../tests/support/temp-folder.ts';
-import { DEFAULT_TIMERS } from './support/default-timers.ts';
 import { runToEnd } from './support/fuse/data-set.ts';
 import { readNextFrom } from './support/page-cache.ts';
 import { median } from './support/pairs.ts';
@@ -44,9 +43,10 @@ export async function run(args: readonly string[]): Promise<void> {
   const path = `file://${source}`;
   const bytes = sets.reduce((sum, { count, sizeBytes }) => sum + count * sizeBytes, 0);
   const cluster = await Cluster.start({
+    timers: 'default',
     peers: Number(values.peers),
     mounts: [path],
-    env: { ...DEFAULT_TIMERS, RINGLOAD_CACHE_REGION_SIZE_BYTES: '' },
+    env: { RINGLOAD_CACHE_REGION_SIZE_BYTES: '' },
     cacheCapacity: String(Math.ceil(1.5 * bytes) + 2 ** 30),
   });
   const rows = [['', 'get -r: MiB/s', 's5cmd and sync', 'ratio', 's5cmd alone', 'ratio']];

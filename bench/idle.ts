@@ -4,7 +4,6 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { Cluster } from '../tests/support/cluster.ts';
 import type { Peer } from '../tests/support/peer-process.ts';
 import { metricOf } from '../tests/fault/expect.ts';
-import { DEFAULT_TIMERS } from './support/default-timers.ts';
 import { startOrigin, type Origin } from './support/origin.ts';
 import { median } from './support/pairs.ts';
 import { hostLine, printTable } from './support/report.ts';
@@ -36,11 +35,15 @@ export async function run(args: readonly string[]): Promise<void> {
   const count = Number(values.count);
   await using origin = await startOrigin({ count, sizeBytes: OBJECT_BYTES });
   const env = {
-    ...DEFAULT_TIMERS,
     ...(values.mesh && { RINGLOAD_LIVENESS_MESH_MAX_PEERS: peers }),
   };
   const startMs = performance.now();
-  await using cluster = await Cluster.start({ peers: 1, mounts: [origin.mount], env });
+  await using cluster = await Cluster.start({
+    timers: 'default',
+    peers: 1,
+    mounts: [origin.mount],
+    env,
+  });
   while (cluster.peers.length < peers) {
     await cluster.addPeers(Math.min(WAVE_COUNT, peers - cluster.peers.length));
   }

@@ -15,7 +15,6 @@ import { startSampleStore } from '../src/cli/sample/sample-store.ts';
 import { cleanEnvironment } from '../tests/support/child.ts';
 import { Cluster } from '../tests/support/cluster.ts';
 import { tempFolder } from '../tests/support/temp-folder.ts';
-import { DEFAULT_TIMERS } from './support/default-timers.ts';
 import { runPairs, type Contender } from './support/pairs.ts';
 import { printReport } from './support/report.ts';
 
@@ -73,10 +72,10 @@ export async function run(args: readonly string[]): Promise<void> {
   await mkdir(directory);
   for (const [name, size] of sizes) await writeFile(join(directory, name), Buffer.alloc(size, 1));
   await using cluster = await Cluster.start({
+    timers: 'default',
     peers: peerCount,
     mounts: [`s3://${BUCKET},endpoint=${store.endpoint},credentials=anonymous`],
     env: {
-      ...DEFAULT_TIMERS,
       RINGLOAD_CACHE_REGION_SIZE_BYTES: '',
       RINGLOAD_LOG_LEVEL: 'warn',
       ...(values.profile !== undefined && { BENCH_PROFILE_FOLDER: resolve(values.profile) }),

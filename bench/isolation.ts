@@ -9,7 +9,6 @@ import { parseArgs } from 'node:util';
 import { Cluster } from '../tests/support/cluster.ts';
 import type { Peer } from '../tests/support/peer-process.ts';
 import { waitFor } from '../tests/support/wait-for.ts';
-import { DEFAULT_TIMERS } from './support/default-timers.ts';
 import { type Origin, ORIGIN_BUCKET, startOrigin } from './support/origin.ts';
 import { hostLine, printTable } from './support/report.ts';
 import { isWrkInstalled, runWrk } from './support/wrk.ts';
@@ -104,10 +103,10 @@ async function measure(wanted: Wanted): Promise<Outcome> {
   const options = { count: Math.max(1, smallCount), sizeBytes: SMALL_BYTES, bucket: SMALL_BUCKET };
   await using small = await startOrigin(options);
   await using cluster = await Cluster.start({
+    timers: 'default',
     peers: peerCount,
     mounts: [origin.mount, small.mount],
     env: {
-      ...DEFAULT_TIMERS,
       RINGLOAD_CACHE_REGION_SIZE_BYTES: '',
       RINGLOAD_LOG_LEVEL: 'warn',
       ...env,

@@ -9,7 +9,6 @@ import type { JobStatus } from '../src/load/job/report/job-status.ts';
 import { placementKey } from '../src/ring/hash-points.ts';
 import { Ring } from '../src/ring/ring.ts';
 import { Cluster } from '../tests/support/cluster.ts';
-import { DEFAULT_TIMERS } from './support/default-timers.ts';
 import { type Origin, ORIGIN_BUCKET, startOrigin } from './support/origin.ts';
 import { median } from './support/pairs.ts';
 import { hostLine, printTable } from './support/report.ts';
@@ -21,7 +20,7 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 /** Keys that measure how often a peer is one of the first owners. */
 const SAMPLE_COUNT = 200_000;
-const SETTINGS = { ...DEFAULT_TIMERS, RINGLOAD_CACHE_REGION_SIZE_BYTES: '' };
+const SETTINGS = { RINGLOAD_CACHE_REGION_SIZE_BYTES: '' };
 
 interface Build {
   /** Folder of the build; the first one is this build. */
@@ -101,6 +100,7 @@ function subjectOf(profileFolder: string | undefined): Build {
 
 async function loadOnce(origin: Origin, plan: Plan): Promise<Sample> {
   await using cluster = await Cluster.start({
+    timers: 'default',
     program: plan.build.program,
     mounts: [origin.mount],
     cacheCapacity: `${Math.ceil((2 * origin.count * origin.sizeBytes) / MIB) + 1024}MiB`,

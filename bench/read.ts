@@ -16,7 +16,6 @@ import { Cluster, DEFAULT_PROGRAM } from '../tests/support/cluster.ts';
 import type { Peer } from '../tests/support/peer-process.ts';
 import { tempFolder } from '../tests/support/temp-folder.ts';
 import { waitFor } from '../tests/support/wait-for.ts';
-import { DEFAULT_TIMERS } from './support/default-timers.ts';
 import { isNginxInstalled, WORKERS_AS_PEER } from './support/nginx.ts';
 import { type Origin, ORIGIN_BUCKET, startOrigin } from './support/origin.ts';
 import { median } from './support/pairs.ts';
@@ -151,11 +150,11 @@ async function loadedCluster(
   profileFolder?: string,
 ): Promise<Cluster> {
   const cluster = await Cluster.start({
+    timers: 'default',
     peers: 2,
     program,
     mounts: [origin.mount, settings['RINGLOAD_HF_REPOSITORIES'] ?? ''],
     env: {
-      ...DEFAULT_TIMERS,
       ...settings,
       RINGLOAD_CACHE_REGION_SIZE_BYTES: '',
       RINGLOAD_LOG_LEVEL: 'warn',

@@ -11,7 +11,6 @@ import { cachedPath, fillCache } from '../tests/support/fill-cache.ts';
 import { freePort } from '../tests/support/free-port.ts';
 import { Peer } from '../tests/support/peer-process.ts';
 import { tempFolder } from '../tests/support/temp-folder.ts';
-import { DEFAULT_TIMERS } from './support/default-timers.ts';
 import { median } from './support/pairs.ts';
 import { hostLine, printTable } from './support/report.ts';
 import { cpuSeconds, residentBytes } from './support/usage.ts';
@@ -106,7 +105,7 @@ async function filledPeer(
     join: [],
     mounts: [`file://${store}`],
     args: ['--cache-dir', `${cache.path}=${cache.capacityBytes}`, '--log-level', 'warn'],
-    env: { ...DEFAULT_TIMERS, ...env },
+    env,
   });
   await peer.start();
   await peer.waitReady();

@@ -2,7 +2,6 @@
 import { parseArgs } from 'node:util';
 import { KIB } from '../src/base/units.ts';
 import { measureTransfers, type TransferCost } from '../tests/support/store-transfers.ts';
-import { DEFAULT_TIMERS } from './support/default-timers.ts';
 import { median } from './support/pairs.ts';
 import { hostLine, printTable } from './support/report.ts';
 
@@ -27,7 +26,7 @@ export async function run(args: readonly string[]): Promise<void> {
     objectCount,
     withLoad: true,
     roundCount: 1 + Number(values.rounds),
-    env: { ...DEFAULT_TIMERS, RINGLOAD_CACHE_REGION_SIZE_BYTES: '' },
+    env: { RINGLOAD_CACHE_REGION_SIZE_BYTES: '' },
     ...(program !== undefined && { program }),
   });
   const gb = (objectCount * sizeBytes) / 1e9;

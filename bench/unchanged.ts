@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { ScheduleStatus } from '../src/http/contract/setup-services.ts';
-import { Cluster, STEADY } from '../tests/support/cluster.ts';
+import { Cluster } from '../tests/support/cluster.ts';
 import { median } from './support/pairs.ts';
 import { startOrigin } from './support/origin.ts';
 import { hostLine, printTable } from './support/report.ts';
@@ -33,9 +33,9 @@ export async function run(args: readonly string[]): Promise<void> {
   const count = Number(values.objects);
   await using origin = await startOrigin({ count, sizeBytes: 64, isSampleStore: true });
   await using cluster = await Cluster.start({
+    timers: 'default',
     peers: Number(values.peers),
     mounts: [origin.mount],
-    env: STEADY,
     cacheCapacity: `${Math.ceil(1 + count / 100_000)}GiB`,
   });
   const { api } = await cluster.waitForLeader();

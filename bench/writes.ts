@@ -8,7 +8,6 @@ import type { AddressInfo } from 'node:net';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { Cluster, DEFAULT_PROGRAM } from '../tests/support/cluster.ts';
-import { DEFAULT_TIMERS } from './support/default-timers.ts';
 import { runPairs, type Contender } from './support/pairs.ts';
 import { printReport } from './support/report.ts';
 
@@ -60,8 +59,9 @@ async function startStore(delayMs: number): Promise<Server> {
 function startCluster(store: Server, program: string): Promise<Cluster> {
   const endpoint = `http://127.0.0.1:${(store.address() as AddressInfo).port}`;
   return Cluster.start({
+    timers: 'default',
     mounts: [`s3://bench,endpoint=${endpoint},region=local,writes=through,credentials=env:ID:KEY`],
-    env: { ...DEFAULT_TIMERS, ID: 'id', KEY: 'key' },
+    env: { ID: 'id', KEY: 'key' },
     program,
   });
 }

@@ -24,7 +24,7 @@ test.before(async () => {
   const principal = `- {name: person, role: admin, tokens: ["sha256:${hashOf(TOKEN)}"]}\n`;
   await writeFile(file, principal, { mode: 0o600 });
   stage = await Stage.open({
-    quick: true,
+    timers: 'quick',
     token: TOKEN,
     env: {
       RINGLOAD_ACCESS_FILE: file,

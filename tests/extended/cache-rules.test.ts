@@ -10,7 +10,7 @@ let stage: Stage;
 test.before(async () => {
   // 24 MiB a peer in regions of 1 MiB: small enough to be filled.
   stage = await Stage.open({
-    quick: true,
+    timers: 'quick',
     cacheCapacity: '24MiB',
     env: {
       RINGLOAD_CACHE_REGION_SIZE_BYTES: '1MiB',

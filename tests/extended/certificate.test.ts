@@ -13,7 +13,7 @@ import { Stage } from '../fault/stage.ts';
 
 let stage: Stage;
 test.before(async () => {
-  stage = await Stage.open({ quick: true });
+  stage = await Stage.open({ timers: 'quick' });
 });
 test.serial.beforeEach(async () => {
   await stage.restore();
@@ -237,7 +237,7 @@ test.serial('certificate: a job without one, and none at all, are refused', asyn
 });
 
 test.serial('certificate: it holds after a change of the ring, when repair is done', async (t) => {
-  await using own = await Stage.open({ quick: true });
+  await using own = await Stage.open({ timers: 'quick' });
   const data = own.addFiles({ count: 8 });
   const load = await own.load(data, { replicas: 2 });
   const before: JobStatus = await load.succeeds();

@@ -24,7 +24,7 @@ test.serial(
   'crowd: a thousand readers of a cold object of 1 GiB have it fetched once',
   async (t) => {
     await using stage = await Stage.open({
-      quick: true,
+      timers: 'quick',
       cacheCapacity: '1GiB',
       env: {
         RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: SEGMENT_BYTES,
@@ -123,7 +123,7 @@ for (const [how, strike] of [
 ] as const) {
   test.serial(`fail-over: an owner that ${how} in mid-read costs no reader a byte`, async (t) => {
     await using stage = await Stage.open({
-      quick: true,
+      timers: 'quick',
       env: { RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: MIB, RINGLOAD_LOAD_CONCURRENCY: 4 },
     });
     const data = stage.addFiles({ count: 1, sizeBytes: 48 * MIB });

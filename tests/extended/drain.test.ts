@@ -65,7 +65,7 @@ class Read {
 
 test('drain: SIGTERM with a thousand reads under way: whole or cut, the lead handed over, exit 0', async (t) => {
   await using stage = await Stage.open({
-    quick: true,
+    timers: 'quick',
     env: {
       RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: MIB,
       RINGLOAD_LOAD_CONCURRENCY: 4,

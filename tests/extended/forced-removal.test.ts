@@ -7,7 +7,7 @@ import { Stage } from '../fault/stage.ts';
 test.serial(
   'forced removal: two live voters of three at once, the third leads alone',
   async (t) => {
-    await using stage = await Stage.open({ quick: true, peers: 3 });
+    await using stage = await Stage.open({ timers: 'quick', peers: 3 });
     await waitForRoles(stage, ['voter', 'voter', 'voter']);
     const data = stage.addFiles({ count: 4 });
     await (await stage.load(data, { replicas: 3 })).succeeds();
@@ -33,7 +33,7 @@ test.serial(
 test.serial(
   'forced removal: the leader, asked for at itself, another one takes over',
   async (t) => {
-    await using stage = await Stage.open({ quick: true, peers: 3 });
+    await using stage = await Stage.open({ timers: 'quick', peers: 3 });
     await waitForRoles(stage, ['voter', 'voter', 'voter']);
     const leader = await stage.cluster.waitForLeader();
     await leader.api.removeMember(await memberIdOf(leader), true);
@@ -46,7 +46,7 @@ test.serial(
 );
 
 test.serial('forced removal: two dead voters of five, both replaced', async (t) => {
-  await using stage = await Stage.open({ quick: true, peers: 5 });
+  await using stage = await Stage.open({ timers: 'quick', peers: 5 });
   await waitForRoles(stage, ['voter', 'voter', 'voter', 'voter', 'voter']);
   const data = stage.addFiles({ count: 12 });
   await (await stage.load(data, { replicas: 3 })).succeeds();

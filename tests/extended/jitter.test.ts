@@ -15,7 +15,7 @@ const ASK_COUNT = 5;
 for (const role of ['follower', 'leader'] as const) {
   onLinux(`jitter: 200 ± 100 ms to and from the ${role}: no election, no byte twice`, async (t) => {
     await using stage = await Stage.open({
-      quick: true,
+      timers: 'quick',
       proxied: true,
       env: {
         // As a cluster has them by default: what is late is not to be taken for what is silent.

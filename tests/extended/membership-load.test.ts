@@ -21,7 +21,7 @@ import { PARALLEL_FETCHES, Stage } from '../fault/stage.ts';
 test.serial(
   'membership under load: two join and one leaves, a load runs, readers read',
   async (t) => {
-    await using stage = await Stage.open({ quick: true, peers: 3 });
+    await using stage = await Stage.open({ timers: 'quick', peers: 3 });
     const kept = stage.addFiles({ count: 16 });
     await (await stage.load(kept, { replicas: 2 })).succeeds();
     const before = stage.origin.getsBelow(kept.prefix).length;
@@ -55,7 +55,7 @@ test.serial(
 );
 
 test.serial('membership under load: a peer comes back with an empty cache', async (t) => {
-  await using stage = await Stage.open({ quick: true, peers: 3, env: PATIENT });
+  await using stage = await Stage.open({ timers: 'quick', peers: 3, env: PATIENT });
   const kept = stage.addFiles({ count: 16 });
   await (await stage.load(kept, { replicas: 2 })).succeeds();
   const before = stage.origin.getsBelow(kept.prefix).length;

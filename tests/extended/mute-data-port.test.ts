@@ -15,7 +15,7 @@ const WAIT_MS = 3_000;
 
 onLinux('mute data port: a load that asks peers first waits for it once', async (t) => {
   await using stage = await Stage.open({
-    quick: true,
+    timers: 'quick',
     proxied: true,
     env: { RINGLOAD_LIVENESS_DOWN_AFTER_MS: WAIT_MS },
   });

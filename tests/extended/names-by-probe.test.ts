@@ -38,7 +38,7 @@ requires(HostsFile.missing())(
     const hosts = await HostsFile.create(folder.path);
     for (const index of [0, 1, 2]) await hosts.set(nameOf(index), addressOf(index));
     await using stage = await Stage.open({
-      quick: true,
+      timers: 'quick',
       places: [hosts.place, hosts.place, hosts.place],
       advertiseHostOf: nameOf,
       env: { RINGLOAD_CLUSTER_SECRET: 'a-secret-of-names-by-probe' },

@@ -35,7 +35,7 @@ test.before(async () => {
   for (const index of [0, 1, 2]) await hosts.set(nameOf(index), `127.0.4.${index + 1}`);
   await hosts.set(STORE, '127.0.0.1');
   stage = await Stage.open({
-    quick: true,
+    timers: 'quick',
     places: [hosts.place, hosts.place, hosts.place],
     advertiseHostOf: nameOf,
     originAt: (endpoint) => `http://${STORE}:${new URL(endpoint).port}`,

@@ -63,7 +63,7 @@ test.before(async () => {
   if (missing !== undefined) return;
   net = await Namespaces.create(5);
   stage = await Stage.open({
-    quick: true,
+    timers: 'quick',
     peers: 5,
     places: net.places,
     originHost: net.originHost,

@@ -41,7 +41,7 @@ test.before(async () => {
   accessFile = join(folder.path, 'access.yaml');
   await allow('ops', 'guest');
   stage = await Stage.open({
-    quick: true,
+    timers: 'quick',
     places: net.places.map((place) => ({ ...place, listensOn: '0.0.0.0' })),
     originHost: net.originHost,
     foundedTogether: true,

@@ -14,7 +14,7 @@ const PEER_COUNT = 3;
 let stage: Stage;
 test.before(async () => {
   stage = await Stage.open({
-    quick: true,
+    timers: 'quick',
     peers: PEER_COUNT,
     // No more is ordered than runs at once: in flight is what peers and lanes make, however long
     // it takes until another leader asks for the results.

@@ -79,7 +79,7 @@ async function loaded(stage: Stage, sizeBytes: number, count = 1): Promise<reado
 
 test('s3 faults: kill in mid-download, garbage and silence beside readers, and a drain', async (t) => {
   await using stage = await Stage.open({
-    quick: true,
+    timers: 'quick',
     env: { RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: MIB, RINGLOAD_LIVENESS_DOWN_AFTER_MS: 60_000 },
   });
   const [first, second, third] = stage.cluster.peers;
@@ -156,7 +156,7 @@ async function expectUnhurtByGarbage(
 }
 
 test('s3 faults: at a limit of 256 files clients are told to slow down, and a load goes on', async (t) => {
-  await using stage = await Stage.open({ quick: true, places: [limitedTo(LIMIT)] });
+  await using stage = await Stage.open({ timers: 'quick', places: [limitedTo(LIMIT)] });
   const [limited] = stage.cluster.peers;
   if (!limited) throw new Error('a cluster has peers');
   const known = await loaded(stage, 100_000, 6);

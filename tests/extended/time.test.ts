@@ -29,7 +29,7 @@ test.before(async () => {
   if (fakeTimeMissing !== undefined) return;
   clocks = await Promise.all(PEERS.map((index) => FakeClock.open(folder.path, String(index))));
   stage = await Stage.open({
-    quick: true,
+    timers: 'quick',
     // Signed requests: their signatures carry the peer's date.
     mountsAt: (endpoint) => [`s3://origin/signed,endpoint=${endpoint},region=us-east-1`],
     env: { AWS_ACCESS_KEY_ID: 'AKIAOFTHETEST', AWS_SECRET_ACCESS_KEY: 'secret-of-the-test' },
@@ -118,7 +118,7 @@ test.serial(
   'time: with every processor busy, loads are slower, and one leads in a term',
   async (t) => {
     t.timeout(180_000);
-    await using starved = await Stage.open({ quick: true });
+    await using starved = await Stage.open({ timers: 'quick' });
     const data = starved.addFiles({ count: 4 });
     const busy = await Promise.all(
       Array.from({ length: 2 * availableParallelism() }, () =>

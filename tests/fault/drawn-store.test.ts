@@ -18,7 +18,7 @@ test('drawn stores: kill -9 of the leader while it lists loses no file', async (
   const prefixes = Array.from({ length: ROUNDS }, (_, round) => `drawn-${round}/`);
   const pathOf = (prefix: string): string => `s3://${FaultyOrigin.BUCKET}/${prefix.slice(0, -1)}`;
   await using stage = await Stage.open({
-    quick: true,
+    timers: 'quick',
     // Each mount learns the order of its store anew.
     mountsAt: (endpoint) =>
       prefixes.map((prefix) => `${pathOf(prefix)},endpoint=${endpoint},credentials=anonymous`),

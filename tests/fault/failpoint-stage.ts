@@ -5,7 +5,7 @@ import { SEGMENT_BYTES, type Stage, type StageOptions } from './stage.ts';
 /** Short batches, checkpoints, logs and regions: few bytes pass every point several times. */
 export const CRASH_STAGE = {
   failpoints: true,
-  quick: true,
+  timers: 'quick',
   // So large that nothing is evicted: what is not there was never there.
   cacheCapacity: '512MiB',
   env: {

@@ -17,7 +17,7 @@ const BLOCK_MS = 10_000;
 let stage: Stage;
 test.before(async () => {
   stage = await Stage.open({
-    quick: true,
+    timers: 'quick',
     failpoints: true,
     env: {
       // So long that a busy host causes no election: the stories act on the leader that they saw.

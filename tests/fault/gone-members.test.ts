@@ -7,7 +7,7 @@ import { Stage } from './stage.ts';
 
 test('gone members: they are removed and pruned, and end when they come back, also after a recovery', async (t) => {
   await using stage = await Stage.open({
-    quick: true,
+    timers: 'quick',
     peers: 4,
     env: { RINGLOAD_LIVENESS_REMOVE_AFTER_MS: 2000, RINGLOAD_LIVENESS_PRUNE_AFTER_MS: 1000 },
   });

@@ -3,11 +3,10 @@ import test from 'ava';
 import { ProcessScene } from '../history/process-scene.ts';
 import { Rounds } from '../history/rounds.ts';
 import { Tally } from '../history/tally.ts';
-import { STEADY } from '../support/cluster.ts';
 
 test('history: every result is within the guarantees while peers and the store fail', async (t) => {
   t.timeout(400_000);
-  await using scene = await ProcessScene.open(STEADY);
+  await using scene = await ProcessScene.open('steady');
   const tally = new Tally(1, (line) => t.log(line));
   const rounds = new Rounds(scene, tally);
   await rounds.begin();

@@ -8,7 +8,7 @@ import { PARALLEL_FETCHES, Stage } from './stage.ts';
 
 let stage: Stage;
 test.before(async () => {
-  stage = await Stage.open({ quick: true });
+  stage = await Stage.open({ timers: 'quick' });
 });
 test.serial.beforeEach(async () => {
   await stage.restore();

@@ -22,7 +22,7 @@ const SETTINGS = {
 
 onLinux('few links: they open on demand; a cut path, a dead peer and a dead leader', async (t) => {
   await using stage = await Stage.open({
-    quick: true,
+    timers: 'quick',
     peers: PEER_COUNT,
     proxied: true,
     env: SETTINGS,

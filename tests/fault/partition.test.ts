@@ -8,7 +8,7 @@ import { PARALLEL_FETCHES, Stage } from './stage.ts';
 const onLinux = requires(platform === 'linux' ? undefined : 'Linux (127.0.1.0/24 is loopback)');
 
 onLinux('partition: the leader cut off and healed, one outcome stands', async (t) => {
-  await using stage = await Stage.open({ quick: true, proxied: true });
+  await using stage = await Stage.open({ timers: 'quick', proxied: true });
   const data = stage.addFiles({ count: 24 });
   const release = stage.holdReadsAfter(3 * PARALLEL_FETCHES);
   const load = await stage.load(data, { replicas: 2 });
@@ -42,7 +42,7 @@ onLinux('partition: the leader cut off and healed, one outcome stands', async (t
 });
 
 onLinux('partition: one way, an owner that cannot answer does not hold the job up', async (t) => {
-  await using stage = await Stage.open({ quick: true, proxied: true });
+  await using stage = await Stage.open({ timers: 'quick', proxied: true });
   const data = stage.addFiles({ count: 12 });
   const release = stage.holdReadsAfter(3 * PARALLEL_FETCHES);
   const load = await stage.load(data, { replicas: 2 });

@@ -14,7 +14,7 @@
  * every peer back before the next one.
  */
 import { type FaultRule, FaultyOrigin } from '../support/faulty-origin.ts';
-import { Cluster, type ClusterOptions, STEADY } from '../support/cluster.ts';
+import { Cluster, type ClusterOptions } from '../support/cluster.ts';
 import { KIB } from '../../src/base/units.ts';
 import { Load, type LoadOptions } from './load.ts';
 
@@ -35,21 +35,10 @@ const STORY_SETTINGS = {
   RINGLOAD_UFS_RETRY_DELAY_MAX_MS: 200,
 } as const;
 
-/** Beside the short timers of {@link Cluster}: a dead leader is replaced within a second. */
-const QUICK = {
-  RINGLOAD_LIVENESS_SUSPECT_AFTER_MS: 1_200,
-  RINGLOAD_LIVENESS_DOWN_AFTER_MS: 3_000,
-} as const;
-
 /** Fetches that may be lost with each peer that dies: what it had in flight. */
 export const PARALLEL_FETCHES = 16;
 
 export interface StageOptions extends Omit<ClusterOptions, 'mounts'> {
-  /**
-   * For stories whose subject is how peers notice a silent one. On a busy host they may see further
-   * elections and suspicions. Default: the limits are {@link STEADY}.
-   */
-  readonly quick?: boolean;
   /** Further mounts; `s3://origin` is always there. */
   readonly moreMounts?: readonly string[];
   /** Further mounts as `--mount` takes them, given the origin's endpoint. */
@@ -82,7 +71,6 @@ export class Stage implements AsyncDisposable {
       moreMounts = [],
       mountsAt = () => [],
       env = {},
-      quick,
       originHost,
       originAt,
       ...rest
@@ -100,7 +88,7 @@ export class Stage implements AsyncDisposable {
         cacheCapacity: '128MiB',
         ...rest,
         mounts,
-        env: { ...STORY_SETTINGS, ...(quick ? QUICK : STEADY), ...env },
+        env: { ...STORY_SETTINGS, ...env },
       });
       return new Stage(origin, cluster);
     } catch (error) {

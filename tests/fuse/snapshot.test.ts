@@ -8,7 +8,7 @@ const test = requires(NO_FUSE);
 const KEYS = ['set/a', 'set/sub/b', 'set/sub/c', 'set/unread'];
 
 test('fuse: a folder stays on its snapshot, holds it, and fails when it is gone', async (t) => {
-  await using scene = await SnapshotStage.open({ quick: true });
+  await using scene = await SnapshotStage.open({ timers: 'quick' });
   const [root, peer] = [scene.pathOf('set'), scene.peers[0].restUrl];
   const holders = async (): Promise<number[]> =>
     (await scene.snapshots(root)).map((each) => each.holders.length);

@@ -21,7 +21,7 @@ if (!(minutes > 0) || !Number.isSafeInteger(seed)) {
 console.log(`history of ${minutes} minutes, seed ${seed}`);
 const tally = new Tally(seed, (line) => console.log(`${new Date().toISOString()} ${line}`));
 {
-  await using scene = await ProcessScene.open();
+  await using scene = await ProcessScene.open('quick');
   const rounds = new Rounds(scene, tally);
   const untilMs = scene.nowMs() + minutes * 60_000;
   await rounds.begin();

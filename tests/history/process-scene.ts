@@ -25,11 +25,11 @@ export class ProcessScene implements Scene, AsyncDisposable {
     this.#prefix = `${store.root.slice('gs://bucket/'.length)}/`;
   }
 
-  /** @param env further settings of all peers */
-  static async open(env: Readonly<Record<string, number>> = {}): Promise<ProcessScene> {
+  static async open(timers: 'steady' | 'quick'): Promise<ProcessScene> {
     const store = await startGcs();
     const cluster = await Cluster.start({
       proxied: true,
+      timers,
       cacheCapacity: '64MiB',
       mounts: [`${store.mount},writes=through`],
       env: {
@@ -38,7 +38,6 @@ export class ProcessScene implements Scene, AsyncDisposable {
         RINGLOAD_LOAD_RETRY_DELAY_MAX_MS: 500,
         RINGLOAD_UFS_RETRY_MAX_COUNT: 1,
         RINGLOAD_UFS_RETRY_DELAY_MS: 20,
-        ...env,
       },
     }).catch(async (error: unknown) => {
       await store.stop();

@@ -31,7 +31,7 @@ async function sha256Of(response: IncomingMessage): Promise<string> {
 test.serial(
   'limits: SIGTERM with many reads in flight, none is cut within the grace period, the lead is handed over',
   async (t) => {
-    await using stage = await Stage.open({ quick: true, peers: 3 });
+    await using stage = await Stage.open({ timers: 'quick', peers: 3 });
     const data = stage.addFiles({ count: 4, sizeBytes: 3 * MIB });
     await (await stage.load(data, { replicas: 2 })).succeeds();
     const leader = await stage.cluster.waitForLeader();

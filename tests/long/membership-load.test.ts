@@ -39,7 +39,7 @@ async function everyCopyIsMade(stage: Stage, load: Load): Promise<void> {
 
 test.serial('membership under load: one dies for good, another one takes its place', async (t) => {
   await using stage = await Stage.open({
-    quick: true,
+    timers: 'quick',
     peers: 3,
     env: { RINGLOAD_RAFT_REPLACE_VOTER_AFTER_MS: 4_000 },
   });
@@ -74,7 +74,7 @@ test.serial('membership under load: one dies for good, another one takes its pla
 });
 
 test.serial('membership under load: every peer restarts in turn', async (t) => {
-  await using stage = await Stage.open({ quick: true, peers: 3, env: PATIENT });
+  await using stage = await Stage.open({ timers: 'quick', peers: 3, env: PATIENT });
   const kept = stage.addFiles({ count: 16 });
   await (await stage.load(kept, { replicas: 2 })).succeeds();
   const before = stage.origin.getsBelow(kept.prefix).length;
@@ -103,7 +103,7 @@ test.serial('membership under load: every peer restarts in turn', async (t) => {
 test.serial(
   'membership under load: all end at once and come back, the first one alone',
   async (t) => {
-    await using stage = await Stage.open({ quick: true, peers: 3 });
+    await using stage = await Stage.open({ timers: 'quick', peers: 3 });
     const kept = stage.addFiles({ count: 8 });
     await (await stage.load(kept, { replicas: 3 })).succeeds();
     const data = stage.addFiles({ count: 24 });
@@ -138,7 +138,7 @@ test.serial(
 test.serial(
   'membership: a data directory that was cloned does not run beside the original',
   async (t) => {
-    await using stage = await Stage.open({ quick: true, peers: 3 });
+    await using stage = await Stage.open({ timers: 'quick', peers: 3 });
     const kept = stage.addFiles({ count: 8 });
     await (await stage.load(kept, { replicas: 2 })).succeeds();
     await using reader = readSteadily(stage, kept);
@@ -164,7 +164,7 @@ test.serial(
 test.serial(
   'membership: a peer that was removed while it heard nothing ends all the same',
   async (t) => {
-    await using stage = await Stage.open({ quick: true, peers: 3 });
+    await using stage = await Stage.open({ timers: 'quick', peers: 3 });
     await waitForRoles(stage, ['voter', 'voter', 'voter']);
     const removed = await followerOf(stage);
     const id = await memberIdOf(removed);

@@ -8,7 +8,7 @@ import type { Peer } from '../support/peer-process.ts';
 
 test('recovery: two learners take over from three lost voters, whose hosts run with new disks', async (t) => {
   const env = { ...PATIENT, RINGLOAD_RAFT_MAX_VOTERS: 3 };
-  await using stage = await Stage.open({ quick: true, peers: 5, foundedTogether: true, env });
+  await using stage = await Stage.open({ timers: 'quick', peers: 5, foundedTogether: true, env });
   const { cluster } = stage;
   const learners = await cluster.waitFor(async () => {
     const found = (await currentView(stage)).members.filter(({ role }) => role === 'learner');

@@ -36,7 +36,7 @@ export async function runSoak(options: SoakOptions): Promise<void> {
   const untilMs = performance.now() + minutes * 60_000;
   await reuse(options, performance.now() + minutes * 6_000);
   await using stage = await Stage.open({
-    quick: true,
+    timers: 'quick',
     peers: peerCount,
     proxied: true,
     cacheCapacity: '96MiB',

@@ -29,7 +29,7 @@ test('cluster: starts peers with settings of its own and ends them with the bloc
     folder = cluster.peers[0]!.dataDir;
     t.true(pids.every(isAlive));
     t.is(await cluster.waitForLeader(), cluster.peers[0]!);
-    await cluster.waitFor(() => /settings 50, profile none/.test(cluster.logs()), 'the log line');
+    await cluster.waitFor(() => /settings 100, profile none/.test(cluster.logs()), 'the log line');
     const added = await cluster.addPeer();
     t.is(added.index, 2);
     pids.push(added.pid);

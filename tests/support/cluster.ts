@@ -21,38 +21,22 @@ import { type Direction, type Faults, type ProxyConnection, TcpProxy } from './t
 import { suiteAccess } from './suite-token.ts';
 import { type TempFolder, tempFolder } from './temp-folder.ts';
 import { waitFor } from './wait-for.ts';
+import { TIMERS } from './timers.ts';
 
-/** Short timers, so that an election takes half a second; ratios as in the defaults. */
-const FAST_TIMERS = {
-  RINGLOAD_RAFT_TICK_MS: 50,
-  RINGLOAD_LIVENESS_PING_INTERVAL_MS: 200,
-  RINGLOAD_LIVENESS_LINK_TIMEOUT_MS: 1_000,
-  RINGLOAD_LIVENESS_SUSPECT_AFTER_MS: 1_500,
-  RINGLOAD_LIVENESS_DOWN_AFTER_MS: 4_000,
-  RINGLOAD_LOAD_CHECKPOINT_INTERVAL_MS: 300,
-  RINGLOAD_LOAD_RETRY_DELAY_MS: 100,
+const COMMON_SETTINGS = {
   RINGLOAD_CACHE_REGION_SIZE_BYTES: '8MiB',
   RINGLOAD_LOG_FORMAT: 'plain',
 } as const;
 
-/**
- * For stories whose subject is not a silent peer: a process may stand still for seconds, and nothing
- * follows from it. The links of a killed peer still end at once; a killed leader is replaced in 4 to 8 s.
- */
-export const STEADY = {
-  RINGLOAD_RAFT_TICK_MS: 100,
-  RINGLOAD_RAFT_ELECTION_TICKS: 40,
-  RINGLOAD_LIVENESS_PING_INTERVAL_MS: 500,
-  RINGLOAD_LIVENESS_LINK_TIMEOUT_MS: 8_000,
-  RINGLOAD_LIVENESS_SUSPECT_AFTER_MS: 8_000,
-  RINGLOAD_LIVENESS_DOWN_AFTER_MS: 12_000,
-} as const;
+export const STEADY = TIMERS.steady;
 
 export interface ClusterOptions {
   /** Default 3. */
   readonly peers?: number;
   /** As `--mount` takes them: `s3://bucket,endpoint=http://…`. */
   readonly mounts: readonly string[];
+  /** Default `steady`. */
+  readonly timers?: keyof typeof TIMERS;
   /** For every peer: credentials, and configuration as `RINGLOAD_SECTION_KEY`. */
   readonly env?: Readonly<Record<string, string | number | boolean>>;
   /** More of it for the peer with this index, 0 for the first. */
@@ -201,7 +185,8 @@ export class Cluster implements AsyncDisposable {
     const secure = WITH_TLS ? (this.#certificates ??= this.#certify()) : undefined;
     const access = await suiteAccess(this.#folder.path);
     const settings = {
-      ...FAST_TIMERS,
+      ...COMMON_SETTINGS,
+      ...TIMERS[this.#options.timers ?? 'steady'],
       ...armed,
       ...access,
       ...(await secure)?.env,

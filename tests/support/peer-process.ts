@@ -7,6 +7,7 @@ import { PeerApi } from './peer-api.ts';
 import type { PeerFailpoints } from './peer-failpoints.ts';
 import { sendTokenTo } from './suite-token.ts';
 import { waitFor } from './wait-for.ts';
+import { PATIENCE_SETTINGS } from './timers.ts';
 
 /** Where a peer runs, when not on this host's loopback. */
 export interface PeerPlace {
@@ -55,6 +56,9 @@ const PATH_SETTINGS = {
   ...(WITHOUT_LANES && { RINGLOAD_LANES_THREAD_COUNT: '0' }),
   ...(WITHOUT_SENDFILE && { RINGLOAD_CACHE_SENDFILE: 'off' }),
 };
+const UNKNOWN_TO_RELEASES = Object.fromEntries(
+  Object.keys(PATIENCE_SETTINGS).map((name) => [name, undefined]),
+);
 
 export class Peer {
   readonly index: number;
@@ -183,6 +187,7 @@ export class Peer {
         ...PATH_SETTINGS,
         RINGLOAD_S3_PORT: String(this.#options.s3Port ?? 0),
         ...env,
+        ...(this.program.includes('/.cache/released/') && UNKNOWN_TO_RELEASES),
         ...this.settings,
       }),
       cwd: join(this.dataDir, '..'),

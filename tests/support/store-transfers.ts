@@ -52,6 +52,7 @@ export async function measureTransfers(options: TransferOptions): Promise<Transf
   hub.commit('org/model', Object.fromEntries(rounds.map((round) => [round, bytes])));
   await using cluster = await Cluster.start({
     peers: 1,
+    timers: 'default',
     cacheCapacity: String(2 ** 28 + 4 * roundCount * objectCount * sizeBytes),
     mounts: [
       `file://${data},writes=through`,

@@ -20,6 +20,7 @@ import {
 } from '../../src/read/server/io/client-server.ts';
 import { Handover, httpReaderOf } from '../../src/read/server/io/handover.ts';
 import type { ClientThreadData } from './client-thread.ts';
+import { DEFAULT_TIMERS } from '../../src/base/short-timers.ts';
 
 const share = () => ({ data: {} });
 export const DATA_THREAD = { file: new URL('data-thread.js', import.meta.url), share };
@@ -72,7 +73,7 @@ export function filesForThread(
       },
     },
     resolveLinks,
-    systemClock,
+    { clock: systemClock, timers: DEFAULT_TIMERS },
   );
   return (thread) => {
     handleFiles(thread);

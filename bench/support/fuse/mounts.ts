@@ -8,7 +8,6 @@ import { Child, cleanEnvironment } from '../../../tests/support/child.ts';
 import { Cluster } from '../../../tests/support/cluster.ts';
 import { freePort } from '../../../tests/support/free-port.ts';
 import { waitFor } from '../../../tests/support/wait-for.ts';
-import { DEFAULT_TIMERS } from '../default-timers.ts';
 import { bytesOf, type DataSet, makeOnce, runToEnd, sourceOf } from './data-set.ts';
 
 export interface Mount extends AsyncDisposable {
@@ -54,10 +53,10 @@ async function startRingload(set: DataSet, peers: number, localSocket = 'auto'):
   await rm(home, { recursive: true, force: true });
   await mkdir(home);
   const cluster = await Cluster.start({
+    timers: 'default',
     peers,
     mounts: [path],
     env: {
-      ...DEFAULT_TIMERS,
       RINGLOAD_CACHE_REGION_SIZE_BYTES: '',
       RINGLOAD_CACHE_LOCAL_SOCKET: localSocket,
     },

@@ -22,9 +22,7 @@ import type {
 import { forceOut, checkLeave } from '../../cluster/membership/leaving.ts';
 import { COMMIT_DEADLINE_MS } from '../../cluster/membership/consensus/proposer.ts';
 import { changePlacement, expectedMoves } from './placement-change.ts';
-
-/** Short, because reports are only displayed: an unreachable member must not delay the response. */
-const REPORT_DEADLINE_MS = 500;
+import type { ShortTimers } from '../../base/short-timers.ts';
 
 export interface ClusterServiceOptions extends Pick<
   ClusterParts,
@@ -34,6 +32,7 @@ export interface ClusterServiceOptions extends Pick<
   readonly cache: SegmentCache;
   readonly catalog: FileCatalog;
   readonly clock: Clock;
+  readonly timers: ShortTimers;
 }
 
 export class NodeClusterService implements ClusterService {
@@ -67,8 +66,8 @@ export class NodeClusterService implements ClusterService {
     const present = [...current.members.values()].filter(isPresent);
     const ids = present.map(({ id }) => id);
     const [repair, { responses: facts }] = await Promise.all([
-      calls.repairStatus.askAll(ids, null, REPORT_DEADLINE_MS),
-      calls.facts.askAll(ids, { asksStores: false }, REPORT_DEADLINE_MS),
+      calls.repairStatus.askAll(ids, null, this.#options.timers.reportMs),
+      calls.facts.askAll(ids, { asksStores: false }, this.#options.timers.reportMs),
     ]);
     const reports = [...repair.responses];
     return {

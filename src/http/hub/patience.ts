@@ -2,9 +2,10 @@
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import type { Clock } from '../../base/clock.ts';
 import { toRingloadError, type ErrorCode, type RingloadError } from '../../base/errors.ts';
+import { DEFAULT_TIMERS, type ShortTimers } from '../../base/short-timers.ts';
 
 /** Below the 10 s that the hub's clients wait. */
-const PATIENCE_MS = 2_000;
+const PATIENCE_MAX_MS = 8_000;
 /** Where the caches have the same as the hub, and while the hub is known to fail. */
 const SHORT_PATIENCE_MS = 100;
 const FAILURE_KEPT_MS = 30_000;
@@ -17,13 +18,15 @@ export function isUnreachable(thrown: unknown): boolean {
 
 export class HubPatience {
   readonly #clock: Clock;
+  readonly #patienceMs: number;
   /** By repository. */
   readonly #failures = new BoundedMap<string, { atMs: number; error: RingloadError }>(
     FAILURE_MAX_COUNT,
   );
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, timers: ShortTimers = DEFAULT_TIMERS) {
     this.#clock = clock;
+    this.#patienceMs = Math.min(PATIENCE_MAX_MS, timers.metadataMs);
   }
 
   /**
@@ -55,10 +58,11 @@ export class HubPatience {
         });
         void reached.then(resolve).finally(() => timer.cancel());
       });
-    if (await within(failure || quality === 'same' ? SHORT_PATIENCE_MS : PATIENCE_MS)) return asked;
+    if (await within(failure || quality === 'same' ? SHORT_PATIENCE_MS : this.#patienceMs))
+      return asked;
     const known = await cached();
     if (known !== undefined) return known;
-    if (failure && (await within(PATIENCE_MS)) === undefined) throw failure.error;
+    if (failure && (await within(this.#patienceMs)) === undefined) throw failure.error;
     return asked;
   }
 }

@@ -29,6 +29,7 @@ import type { ApiResponse, UnderStores } from '../../stores/under-store.ts';
 import { HubPatience, isUnreachable } from './patience.ts';
 import { folderOf, isCommit, openFolder, pinnedPathOf } from './repository.ts';
 import type { OpenRepository, Reader, RepositoryName } from './repository.ts';
+import type { ShortTimers } from '../../base/short-timers.ts';
 
 /** Of all parsed indexes together. A larger one is kept alone. */
 const INDEX_KEPT_MAX_BYTES = 128 * 1024 * 1024;
@@ -48,6 +49,7 @@ export interface HubParts {
   >;
   readonly stores: UnderStores;
   readonly clock: Clock;
+  readonly timers?: ShortTimers;
 }
 
 export class HubRepositories {
@@ -66,7 +68,7 @@ export class HubRepositories {
   constructor(prefix: string, parts: HubParts) {
     this.#prefix = prefix;
     this.#parts = parts;
-    this.#patience = new HubPatience(parts.clock);
+    this.#patience = new HubPatience(parts.clock, parts.timers);
     this.#indexes = new SharedResults(
       parts.clock,
       INDEX_KEPT_MAX_BYTES,

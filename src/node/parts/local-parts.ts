@@ -51,10 +51,12 @@ import { openSegment } from './open-segment.ts';
 import { StallWatch } from '../../base/stall-watch.ts';
 import { processMs, processorTimes, systemClock, systemRandom } from '../system.ts';
 import { SegmentLoader } from '../../load/fill/segment-loader.ts';
+import { shortTimers, type ShortTimers } from '../../base/short-timers.ts';
 
 export interface LocalParts {
   readonly clock: Clock;
   readonly random: () => Random;
+  readonly timers: ShortTimers;
   /** Absent: this peer takes its host for calm. */
   readonly stalls?: StallWatch;
   readonly identity: Identity;
@@ -179,7 +181,11 @@ export async function openLocalParts(
     ...peers,
     socketMaxCount: Math.ceil(descriptors.readers / 4),
   });
-  const limits = { descriptors, bandwidth, control };
+  const timers = shortTimers({
+    peerMs: config.liveness.peerPatienceMs,
+    storeMs: config.ufs.patienceMs,
+  });
+  const limits = { descriptors, bandwidth, control, timers };
   const { plane, expectLoad, isDirect } = openDataPlane(options, {
     cache,
     stores,
@@ -241,6 +247,7 @@ export async function openLocalParts(
   return {
     clock: systemClock,
     random: systemRandom,
+    timers,
     stalls: closer.own('stall watch', new StallWatch(systemClock, processorTimes)),
     identity,
     catalog,

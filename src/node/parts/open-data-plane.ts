@@ -23,6 +23,7 @@ import type { DescriptorShares } from '../ports/descriptor-shares.ts';
 import type { NodeOptions } from '../node-options.ts';
 import { boundsOf } from '../limits.ts';
 import { busyShareMeter, systemClock } from '../system.ts';
+import type { ShortTimers } from '../../base/short-timers.ts';
 
 export interface DataPlaneParts {
   readonly cache: FileSegmentCache;
@@ -34,6 +35,7 @@ export interface DataPlaneParts {
   readonly bandwidth: Bandwidth;
   readonly demands: DemandCount;
   readonly control: RequestControl;
+  readonly timers: ShortTimers;
   readonly closer: Closer;
 }
 
@@ -123,6 +125,7 @@ export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): Open
     openFileMaxCount,
     bandwidth: bandwidth.memory,
     demands: parts.demands.memory,
+    timers: parts.timers,
     logger,
   });
   const plane = new LaneDataPlane({

@@ -167,6 +167,7 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
   const choice = new SourceChoice({
     clock: local.clock,
     random: local.random(),
+    timers: local.timers,
     isFar: (peer) => ring.isFar(peer),
   });
   cluster.network.onLinkChange(({ peerId, reachable, wasExpected }) => {
@@ -215,6 +216,7 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
       metadataMaxAgeMs: ufs.metadataMaxAgeMs,
       shared: local.shared,
       clock: local.clock,
+      timers: local.timers,
     },
     context.snapshots,
   );

@@ -76,11 +76,7 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
   const { descriptors } = local;
   const { token: _token, ...peerReads } = local.peerReads;
   const threadMaxCount = s3ThreadCount(config.s3, descriptors);
-  const handleFiles = fileHandlers(
-    context.files,
-    linkResolver(local.stores, local.clock),
-    local.clock,
-  );
+  const handleFiles = fileHandlers(context.files, linkResolver(local.stores, local.clock), local);
   const server = await startClientServer({
     host,
     port,
@@ -101,7 +97,11 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
     bounds: descriptors.clientGate,
     openFileMaxCount: Math.ceil(descriptors.servedFiles / (1 + threadMaxCount)),
     hot: local.hot.s3,
-    peers: { ...peerReads, socketMaxCount: Math.ceil(descriptors.readers / 2 / threadMaxCount) },
+    peers: {
+      ...peerReads,
+      timers: local.timers,
+      socketMaxCount: Math.ceil(descriptors.readers / 2 / threadMaxCount),
+    },
     headersTimeoutMs: config.http.headersTimeoutMs,
     requestTimeoutMs: config.http.requestTimeoutMs,
     onRefused: () => {

@@ -117,6 +117,7 @@ const choosing = {
   random: systemRandom(),
   isFar: (peer: string) => ring?.far.has(peer) === true,
   pauseMs: data.silentMs,
+  timers: data.peers.timers,
 };
 const choice = new SourceChoice<PeerId>(choosing);
 const ranges = threadRanges(mainThreadCalls, {

@@ -14,6 +14,7 @@ import type {
   StoreFacts,
 } from '../../read/engine/door.ts';
 import type { FileReader } from '../../read/engine/file-reader.ts';
+import type { ShortTimers } from '../../base/short-timers.ts';
 
 type CallOf<Name extends keyof MainThreadFiles> = CallName<
   Parameters<MainThreadFiles[Name]>,
@@ -33,11 +34,8 @@ const RESOLVE_LINKS: CallName<string, string | undefined> = 'resolve-links';
 /** Pages of the catalogues that are made at once for all threads; others wait. */
 const LIST_MAX_COUNT = 8;
 
-/** Other reads wait behind it. A record that takes longer is left to a request of its own. */
-const FIND_MAX_MS = 200;
-
 interface CalledFiles extends NameSource, MainThreadFiles {
-  /** Undefined in place of any error. */
+  /** Undefined in place of any error, and for a record that takes long. */
   readonly findSoon: (path: string) => Promise<FileRecord | undefined>;
 }
 
@@ -45,7 +43,7 @@ interface CalledFiles extends NameSource, MainThreadFiles {
 export function fileHandlers(
   files: NameSource & StoreFacts & Pick<FileReader, 'find' | 'skipsCaches'>,
   resolveLinks: ResolveLinks,
-  clock: Clock,
+  { clock, timers }: { readonly clock: Clock; readonly timers: ShortTimers },
 ): (thread: ThreadCalls) => void {
   const lists = new WorkLimit(clock, { runningMaxCount: LIST_MAX_COUNT });
   const textOf = (page: object | string): string =>
@@ -61,7 +59,7 @@ export function fileHandlers(
     thread.handle(ATTRIBUTES, (input) => files.attributesAtStore(...input));
     thread.handle(PART, (input) => files.partAtStore(...input));
     thread.handle(FIND_SOON, (path) =>
-      withTimeout(clock, FIND_MAX_MS, (signal) => unlessAborted(files.find(path), signal)).catch(
+      withTimeout(clock, timers.findMs, (signal) => unlessAborted(files.find(path), signal)).catch(
         () => undefined,
       ),
     );

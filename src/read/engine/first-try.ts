@@ -55,8 +55,6 @@ interface Counted extends RemoteReads {
   bytes: number;
 }
 
-/** A peer that responded to another request within this time is busy and not silent. */
-const BUSY_MS = 300;
 /** A peer that did not have the bytes is not asked for them again for this time. */
 const MISSED_MS = 500;
 const MISSED_MAX_COUNT = 10_000;
@@ -192,10 +190,12 @@ export class FirstTry {
     const [endpoint] = choice.among(endpoints);
     if (endpoint === undefined) return undefined;
     const onFailed = (why: PeerFailure): void => {
+      // A peer that has responded to another request meanwhile is busy and not silent.
+      const askedMs = nowMs() - choice.timers.shortRangeMs;
       if (why === 'refused') {
         choice.noteAlive(endpoint);
         this.#missed.set(name, nowMs() + MISSED_MS);
-      } else if (why === 'broken' || choice.isSilent(endpoint, nowMs() - BUSY_MS)) {
+      } else if (why === 'broken' || choice.isSilent(endpoint, askedMs)) {
         choice.noteSilence(endpoint);
       }
     };

@@ -18,6 +18,7 @@ import { hasLinks, kindOf } from '../../stores/table.ts';
 import { browseByList, isWithinLimit, keptPage, pagesOf } from '../../stores/browse.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import type { BrowsePage, BrowseRequest, ListPage, ListRequest } from '../../stores/under-store.ts';
+import { DEFAULT_TIMERS, type ShortTimers } from '../../base/short-timers.ts';
 
 export interface KnownNamesOptions {
   readonly state: () => Pick<ClusterState, 'jobs' | 'lastFree' | 'changes'>;
@@ -32,13 +33,12 @@ export interface KnownNamesOptions {
   /** Whether a cached response may be given for a path although the store cannot be asked. */
   readonly mayTell: (path: string) => boolean;
   readonly clock: Clock;
+  readonly timers?: ShortTimers;
   /** A page was made from the caches. */
   readonly onBrowse?: () => void;
 }
 
-/** How long a client waits for the store before the names are looked at. */
-const PATIENCE_MS = 700;
-/** The same after the store has failed. Cached files are found within this time. */
+/** How long a client waits for a store that has failed. Cached files are found within this time. */
 const SHORT_PATIENCE_MS = 50;
 /** A store that has failed is tried again after this time. */
 const AWAY_MS = 5_000;
@@ -58,6 +58,7 @@ interface Count {
 
 export class KnownNames {
   readonly #options: KnownNamesOptions;
+  readonly #patienceMs: number;
   readonly #counts = new Map<string, Count>();
   /** Mounts whose stores have failed, and when. */
   readonly #failedMs = new Map<string, number>();
@@ -70,6 +71,7 @@ export class KnownNames {
 
   constructor(options: KnownNamesOptions) {
     this.#options = options;
+    this.#patienceMs = (options.timers ?? DEFAULT_TIMERS).namesMs;
   }
 
   /** A link to the member has opened. */
@@ -101,7 +103,7 @@ export class KnownNames {
       if (isAway(end)) this.#failedMs.set(mount, clock.nowMs());
       else this.#failedMs.delete(mount);
     });
-    const first = await within(clock, PATIENCE_MS, asked);
+    const first = await within(clock, this.#patienceMs, asked);
     const cached = !first || isAway(first) ? await this.#ifKnown(path, known) : undefined;
     return outcomeOf(cached ?? (await asked));
   }
@@ -139,7 +141,7 @@ export class KnownNames {
     if (kindOf(path)?.listsPartly === true) return outcomeOf(await asked);
     const first = await within(
       this.#options.clock,
-      isGone ? SHORT_PATIENCE_MS : PATIENCE_MS,
+      isGone ? SHORT_PATIENCE_MS : this.#patienceMs,
       asked,
     );
     const has = () => this.#has(path);

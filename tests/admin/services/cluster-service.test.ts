@@ -22,6 +22,7 @@ import {
   pass,
   stateOf,
 } from '../../node/support/fakes.ts';
+import { DEFAULT_TIMERS } from '../../../src/base/short-timers.ts';
 
 const REPORT: RepairReport = {
   epoch: epoch(3),
@@ -56,6 +57,7 @@ async function world() {
     };
     const service = new NodeClusterService({
       self: id,
+      timers: DEFAULT_TIMERS,
       consensus,
       network,
       calls,

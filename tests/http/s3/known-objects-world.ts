@@ -41,6 +41,7 @@ import { memoryPlane } from '../../read/engine/support.ts';
 import { tempFolder, type TempFolder } from '../../support/temp-folder.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { KEY_ID, PATIENT_SERVER, SECRET, unheardWrites } from './support.ts';
+import { DEFAULT_TIMERS } from '../../../src/base/short-timers.ts';
 
 export const SEGMENT = 256 * 1024;
 const REGION = 4 * SEGMENT;
@@ -183,7 +184,9 @@ export class KnownObjectsWorld implements AsyncDisposable {
     return world;
   }
 
-  async #listen(shortMaxMs: number): Promise<void> {
+  async #listen(shortRangeMs: number): Promise<void> {
+    const sourceMinMs = Math.max(DEFAULT_TIMERS.sourceMinMs, shortRangeMs);
+    const timers = { ...DEFAULT_TIMERS, shortRangeMs, sourceMinMs };
     const { service, reader, cache, shared } = this;
     const find = reader.find.bind(reader);
     reader.find = (path) => {
@@ -197,7 +200,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
         this.forwardedCount++;
         return service.respond(request);
       },
-      peers: { ...PATIENT_SERVER.peers, socketMaxCount: 16, shortMaxMs },
+      peers: { ...PATIENT_SERVER.peers, socketMaxCount: 16, timers },
       ...{ hot: this.memory, threadMaxCount: this.#threadMaxCount, busyShare: 0 },
       thread: {
         file: new URL('../../../src/node/ports/engine-thread.js', import.meta.url),
@@ -213,7 +216,9 @@ export class KnownObjectsWorld implements AsyncDisposable {
         },
       },
       handleCalls: (thread) => {
-        fileHandlers(reader, (path) => Promise.resolve(path), this.#clock)(thread);
+        fileHandlers(reader, (path) => Promise.resolve(path), { clock: this.#clock, timers })(
+          thread,
+        );
         this.#handleSources(thread);
       },
       onReport: (reads) => {

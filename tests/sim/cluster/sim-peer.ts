@@ -43,6 +43,7 @@ import { openReading, openSimSnapshots, type Reading } from './sim-reader.ts';
 import type { World } from './world.ts';
 import { rangesOf } from '../../../src/load/fill/pieces.ts';
 import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
+import { DEFAULT_TIMERS } from '../../../src/base/short-timers.ts';
 
 /** A started process, as far as it has got. */
 export interface Running {
@@ -227,6 +228,7 @@ export class SimPeer {
     const opened: LocalParts = {
       hashSegment: () => Promise.reject(new Error('no object here has a hash')),
       clock,
+      timers: DEFAULT_TIMERS,
       random: () => this.#chance.random,
       identity: this.identity,
       catalog,
@@ -313,7 +315,7 @@ export class SimPeer {
         verifier: { verify: () => Promise.resolve(nothingToVerify()) },
         failureListOf: (job) => job,
       }),
-      admin: new NodeClusterService({ ...shared, cache, catalog }),
+      admin: new NodeClusterService({ ...shared, cache, catalog, timers: DEFAULT_TIMERS }),
       ...openReading({
         local,
         cluster,

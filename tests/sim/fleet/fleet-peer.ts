@@ -40,6 +40,7 @@ import { newIds } from '../cluster/sim-peer.ts';
 import { openSimSnapshots, openReading, type Reading } from '../cluster/sim-reader.ts';
 import type { World } from '../cluster/world.ts';
 import { Chance } from '../raft/chance.ts';
+import { DEFAULT_TIMERS } from '../../../src/base/short-timers.ts';
 
 export const { config: CONFIG } = await loadConfig({ searchPaths: [] });
 
@@ -215,6 +216,7 @@ export class FleetPeer {
     return {
       hashSegment: () => Promise.reject(new Error('no object here has a hash')),
       clock,
+      timers: DEFAULT_TIMERS,
       random: () => this.#chance.random,
       identity,
       catalog,

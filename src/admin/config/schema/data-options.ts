@@ -28,6 +28,7 @@ import {
 import { HUB } from '../../../stores/hub/kind.ts';
 import { anyOf } from '../../../stores/settings.ts';
 import { kindOf, STORE_KINDS } from '../../../stores/table.ts';
+import { DEFAULT_PATIENCE_MS } from '../../../base/short-timers.ts';
 
 const TIB = 1024 * GIB;
 
@@ -154,6 +155,14 @@ export const ufs = z.strictObject({
     default: 20 * SECOND_MS,
     min: 10,
     max: 10 * MINUTE_MS,
+    advanced: true,
+  }),
+  patienceMs: durationMs({
+    description:
+      'Time after which a request that gets nothing, while others do, goes on over another connection. The waits after which cached names and files are served without the store grow with it.',
+    default: DEFAULT_PATIENCE_MS,
+    min: 200,
+    max: MINUTE_MS,
     advanced: true,
   }),
   listTimeoutMs: durationMs({

@@ -19,6 +19,7 @@ import {
   text,
   toggle,
 } from './option.ts';
+import { DEFAULT_PATIENCE_MS } from '../../../base/short-timers.ts';
 
 /** Shortest cluster secret. Shorter secrets can be guessed offline from one recorded handshake. */
 const SECRET_MIN_LENGTH = 16;
@@ -301,6 +302,14 @@ export const liveness = z.strictObject({
     default: 30 * SECOND_MS,
     min: SECOND_MS,
     max: DAY_MS,
+  }),
+  peerPatienceMs: durationMs({
+    description:
+      'Least time for which a read waits for a silent peer before it takes another copy, or the under store. The shorter waits for peers grow with it. Raise it on hosts whose processes stand still for seconds.',
+    default: DEFAULT_PATIENCE_MS,
+    min: 200,
+    max: MINUTE_MS,
+    advanced: true,
   }),
   meshMaxPeers: integer({
     description:

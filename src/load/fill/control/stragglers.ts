@@ -3,7 +3,7 @@
  * another connection. Pure.
  *
  * - A body is behind if its rest would take several times as long as a new request for it, twice in a
- *   row. A request that gets nothing at all is behind after two seconds.
+ *   row. A request that gets nothing at all is behind after `ufs.patienceMs`.
  * - Its neighbours are the other bodies, and the requests that have just ended. So nobody is behind when
  *   the store is slow or the line is full. At the end of a load only slow connections are left: when all
  *   of them together get less than one request used to, they are compared with the earlier requests.
@@ -11,6 +11,7 @@
  * - Replacements have a budget, which ended requests refill by a tenth each. Whatever is misjudged, they
  *   add no more than that to the requests.
  */
+import { DEFAULT_TIMERS, type ShortTimers } from '../../../base/short-timers.ts';
 
 /** A request, as far as it has come. */
 export interface Progress {
@@ -52,10 +53,8 @@ interface Usual {
 
 const WINDOW_MS = 400;
 const BEHIND_FACTOR = 4;
-const GAIN_MIN_MS = 500;
 /** Checks that have found new bytes. With fewer, the endpoint as a whole may stand still. */
 const LIFE_MIN_COUNT = 3;
-const SILENT_MS = 2000;
 const SILENT_PER_HEAD = 10;
 const NEIGHBOUR_MIN_COUNT = 4;
 const NEIGHBOUR_MS = 2000;
@@ -65,6 +64,7 @@ const BUDGET_PER_PLACE = 1 / 4;
 const REFILL = 0.1;
 
 export class Stragglers<Request extends Progress> {
+  readonly #timers: ShortTimers;
   readonly #tracks = new Map<Request, Track>();
   readonly #ended: Ended[] = [];
   #endedCount = 0;
@@ -72,6 +72,10 @@ export class Stragglers<Request extends Progress> {
   #lifeCount = 0;
   #hasLife = false;
   #debt = 0;
+
+  constructor(timers: ShortTimers = DEFAULT_TIMERS) {
+    this.#timers = timers;
+  }
 
   /** A request has received all of its bytes, and has never rested. */
   succeeded(
@@ -163,13 +167,13 @@ export class Stragglers<Request extends Progress> {
   #isBehind(request: Request, usual: Usual, nowMs: number): boolean {
     const track = this.#tracks.get(request);
     if (!track || !request.mayBeReplaced) return false;
-    const silentMs = Math.max(SILENT_MS, SILENT_PER_HEAD * usual.headMs);
+    const silentMs = Math.max(this.#timers.silentRequestMs, SILENT_PER_HEAD * usual.headMs);
     if (usual.responds && nowMs - track.heardMs >= silentMs) return true;
     const { missingBytes } = request;
     const anewMs = usual.headMs + missingBytes / usual.rate;
     if (
       track.rate !== undefined &&
-      missingBytes / track.rate > BEHIND_FACTOR * anewMs + GAIN_MIN_MS
+      missingBytes / track.rate > BEHIND_FACTOR * anewMs + this.#timers.replacementGainMs
     ) {
       return ++track.behindCount >= 2 && this.#lifeCount - track.lifeCount >= LIFE_MIN_COUNT;
     }

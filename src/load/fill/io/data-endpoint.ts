@@ -39,11 +39,6 @@ export interface PeerAccess extends PeerTimeouts {
 const CONNECT_TIMEOUT_MS = 5000;
 /** A busy disk or network pauses a body for a second or two; 10 s without a byte is a failure. */
 const STALL_TIMEOUT_MS = 10_000;
-/**
- * A thread that serves clients waits so long for a short range, which a peer has at hand in a few
- * milliseconds. After that the main thread responds: it can ask other peers.
- */
-export const SHORT_RANGE_TIMEOUT_MS = 300;
 
 /** @param downAfterMs a member that is silent for so long is `down`: another peer has the copy. */
 export function peerTimeouts(downAfterMs: number): PeerTimeouts {

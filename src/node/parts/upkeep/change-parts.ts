@@ -43,7 +43,7 @@ export interface ChangeFiles {
 }
 
 interface Context {
-  readonly local: Pick<LocalParts, 'clock' | 'identity' | 'catalog' | 'stores'>;
+  readonly local: Pick<LocalParts, 'clock' | 'timers' | 'identity' | 'catalog' | 'stores'>;
   readonly cluster: ClusterParts;
   readonly files: ChangeFiles;
   readonly written: WrittenPaths;
@@ -101,6 +101,7 @@ export function openChangeParts(context: Context): ChangeParts {
       metrics.count('reads_without_lease_total', { source });
     },
     clock,
+    timers: local.timers,
   });
   closer.own('probes of silent stores', currency);
   closer.own('checks of records', new RecordChecks(parts));

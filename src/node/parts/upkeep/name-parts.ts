@@ -43,6 +43,7 @@ export function openNames(context: Context): KnownNames {
       await writtenNames.add([...responses.values()].flat());
     },
     clock: local.clock,
+    timers: local.timers,
     onBrowse: () => {
       metrics.count('s3_cached_listings_total', {});
     },

@@ -5,8 +5,8 @@
  */
 import { sleep, within, type Clock } from '../../../base/clock.ts';
 import { toRingloadError } from '../../../base/errors.ts';
+import { DEFAULT_TIMERS, type ShortTimers } from '../../../base/short-timers.ts';
 
-const PATIENCE_MS = 3000;
 const PROBE_PAUSE_MS = 250;
 
 export interface CurrencyOptions {
@@ -21,15 +21,18 @@ export interface CurrencyOptions {
   /** Called for each such read, with the source of its version. */
   readonly onRead: (source: 'store' | 'cache') => void;
   readonly clock: Clock;
+  readonly timers?: ShortTimers;
 }
 
 export class Currency {
   readonly #options: CurrencyOptions;
+  readonly #patienceMs: number;
   readonly #silentMounts = new Set<string>();
   readonly #closed = new AbortController();
 
   constructor(options: CurrencyOptions) {
     this.#options = options;
+    this.#patienceMs = (options.timers ?? DEFAULT_TIMERS).versionMs;
   }
 
   /** Whether this peer knows of all acknowledged changes of the path. */
@@ -50,7 +53,7 @@ export class Currency {
     let source: 'store' | 'cache' = 'cache';
     try {
       if (this.#silentMounts.has(mount)) return undefined;
-      const found = await within(clock, PATIENCE_MS, ask());
+      const found = await within(clock, this.#patienceMs, ask());
       if (found === undefined) void this.#watch(mount, path);
       else source = 'store';
       return found;
@@ -76,7 +79,7 @@ export class Currency {
     if (this.#silentMounts.has(mount)) return;
     this.#silentMounts.add(mount);
     while (!this.isCurrent(path) && !signal.aborted) {
-      const isSilent = await probe(path, PATIENCE_MS).then(
+      const isSilent = await probe(path, this.#patienceMs).then(
         () => false,
         (thrown: unknown) => toRingloadError(thrown).retryable,
       );

@@ -38,6 +38,7 @@ import {
   type ReadPlacement,
 } from '../sources/read-network.ts';
 import type { WrittenPaths } from './written-paths.ts';
+import { DEFAULT_TIMERS, type ShortTimers } from '../../../base/short-timers.ts';
 
 export interface FileFinderOptions {
   readonly catalog: Pick<FileCatalog, 'get'>;
@@ -53,6 +54,7 @@ export interface FileFinderOptions {
   readonly segmentSizeBytes: number;
   readonly statTimeoutMs: number;
   readonly clock: Clock;
+  readonly timers?: ShortTimers;
   /**
    * The freshness rule of a path. Undefined: a loaded file never changes, and the metadata of other
    * files is trusted for `metadataMaxAgeMs`.
@@ -89,7 +91,6 @@ export interface MarkedFile extends FoundFile {
 
 /** Most files in `#incomplete`. */
 const INCOMPLETE_MAX_COUNT = 10_000;
-const ATTRIBUTES_TIMEOUT_MS = 2_000;
 const ATTRIBUTES_PAUSE_MS = 10_000;
 
 export class FileFinder {
@@ -163,7 +164,8 @@ export class FileFinder {
     let object = this.#heads.peek(path);
     if (object?.version !== version && clock.nowMs() >= this.#attributesPausedUntilMs) {
       const asked = this.#heads.get(path, 0).catch(() => undefined);
-      object = await within(clock, ATTRIBUTES_TIMEOUT_MS, asked);
+      const { timers = DEFAULT_TIMERS } = this.#options;
+      object = await within(clock, timers.metadataMs, asked);
       if (!object) this.#attributesPausedUntilMs = clock.nowMs() + ATTRIBUTES_PAUSE_MS;
     }
     return object?.version === version ? (object.attributes ?? []) : undefined;

@@ -15,6 +15,7 @@ import type { Piece } from '../../../load/fill/pieces.ts';
 import { SilentPeers } from '../../../load/fill/peers/silent-peers.ts';
 import type { ReadNetwork } from './read-network.ts';
 import { keyOf, type SegmentSlice } from './segment-slice.ts';
+import { DEFAULT_TIMERS, type ShortTimers } from '../../../base/short-timers.ts';
 
 /** Second requests may be 5% of all requests, with a burst of 10. */
 const HEDGE_SHARE = 0.05;
@@ -23,8 +24,6 @@ const HEDGE_BURST_COUNT = 10;
 const HEDGE_MIN_MS = 10;
 /** Used until enough responses were measured. */
 const HEDGE_START_MS = 100;
-const PATIENCE_MIN_MS = 2000;
-const PATIENCE_MAX_MS = 10_000;
 /** A peer that needs so many times longer than usual counts as silent, not as slow. */
 const PATIENCE_FACTOR = 8;
 /** Bytes that have to arrive within the patience for a body. */
@@ -66,10 +65,12 @@ export interface SourceChoiceOptions<Peer> {
   readonly isFar?: (peer: Peer) => boolean;
   /** The pause of {@link SilentPeers}. */
   readonly pauseMs?: number | undefined;
+  readonly timers?: ShortTimers | undefined;
 }
 
 export class SourceChoice<Peer extends string = PeerId> {
   readonly isFar: (peer: Peer) => boolean;
+  readonly timers: ShortTimers;
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #facts = new Map<Peer, PeerFacts>();
@@ -77,7 +78,8 @@ export class SourceChoice<Peer extends string = PeerId> {
   readonly #firstByteMs = new RecentTimes();
   #hedgeCredit = HEDGE_BURST_COUNT;
 
-  constructor({ clock, random, isFar = () => false, pauseMs }: SourceChoiceOptions<Peer>) {
+  constructor({ clock, random, isFar = () => false, pauseMs, timers }: SourceChoiceOptions<Peer>) {
+    this.timers = timers ?? DEFAULT_TIMERS;
     this.#clock = clock;
     this.#random = random;
     this.isFar = isFar;
@@ -161,13 +163,13 @@ export class SourceChoice<Peer extends string = PeerId> {
 
   /** How long a peer may take until the first byte of a segment that it holds. */
   get headPatienceMs(): number {
-    return patience(this.#firstByteMs.quantile(0.95) ?? 0);
+    return this.#patience(this.#firstByteMs.quantile(0.95) ?? 0);
   }
 
   /** How long a body may stand still, judged by the peer's usual rate. */
   bodyPatienceMs(peer: Peer): number {
     const bytesPerMs = this.#facts.get(peer)?.bytesPerMs;
-    return patience(bytesPerMs === undefined ? 0 : STEP_BYTES / bytesPerMs);
+    return this.#patience(bytesPerMs === undefined ? 0 : STEP_BYTES / bytesPerMs);
   }
 
   /** A request is sent. */
@@ -195,6 +197,11 @@ export class SourceChoice<Peer extends string = PeerId> {
     };
   }
 
+  #patience(usualMs: number): number {
+    const { sourceMinMs, sourceMaxMs } = this.timers;
+    return Math.min(sourceMaxMs, Math.max(sourceMinMs, PATIENCE_FACTOR * usualMs));
+  }
+
   #betterOfTwo(peers: readonly Peer[]): Peer | undefined {
     if (peers.length < 2) return peers[0];
     const one = randomInt(this.#random, peers.length);
@@ -216,10 +223,6 @@ export class SourceChoice<Peer extends string = PeerId> {
     }
     return facts;
   }
-}
-
-function patience(usualMs: number): number {
-  return Math.min(PATIENCE_MAX_MS, Math.max(PATIENCE_MIN_MS, PATIENCE_FACTOR * usualMs));
 }
 
 /** The latest durations of an operation, and their quantiles. */

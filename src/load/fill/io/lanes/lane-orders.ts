@@ -5,6 +5,7 @@ import type { ResponseWatch, DirectRequest, ObjectSum } from '../../../../stores
 import type { ResponseHead } from '../../../../base/net/http-head.ts';
 import type { BucketShare } from '../../limits/bandwidth-buckets.ts';
 import type { Sample } from '../../control/request-meter.ts';
+import type { ShortTimers } from '../../../../base/short-timers.ts';
 
 /** Order to send one request and to receive its response into a part of a file. */
 export interface LaneOrder {
@@ -211,4 +212,5 @@ export interface LaneThreadOptions {
   readonly writeMaxCount: number;
   /** Most connections to all endpoints together. */
   readonly socketMaxCount: number;
+  readonly timers?: ShortTimers;
 }

@@ -13,6 +13,7 @@ import { Stragglers, type Progress } from '../../control/stragglers.ts';
 import { Exchange, type ExchangeParts } from './exchange.ts';
 import type { LaneOrder, LaneReport, LaneSample } from './lane-orders.ts';
 import { LARGE_BUFFER_BYTES } from './page-buffers.ts';
+import type { ShortTimers } from '../../../../base/short-timers.ts';
 
 /** While the system refuses new sockets, an order is tried again for so long. */
 const PATIENCE_MS = 30_000;
@@ -40,6 +41,7 @@ export interface LaneSetParts extends ExchangeParts {
   readonly pool: ConnectionPool;
   /** Most lanes to one endpoint, whatever its limit is. */
   readonly laneMaxCount: number;
+  readonly timers?: ShortTimers | undefined;
 }
 
 class Lane implements Progress {
@@ -80,7 +82,7 @@ export class LaneSet {
   readonly #endpoint: DirectEndpoint;
   readonly #parts: LaneSetParts;
   readonly #meter: RequestMeter;
-  readonly #stragglers = new Stragglers<Lane>();
+  readonly #stragglers: Stragglers<Lane>;
   readonly #waiting = new FairQueue<Waiting>();
   /** By id of the order. */
   readonly #busy = new Map<number, Lane>();
@@ -96,6 +98,7 @@ export class LaneSet {
     this.#name = name;
     this.#endpoint = endpoint;
     this.#meter = new RequestMeter(limit, parts.nowMs());
+    this.#stragglers = new Stragglers(parts.timers);
     this.#checkedMs = parts.nowMs();
     this.#parts = parts;
   }

@@ -61,6 +61,7 @@ const parts = {
   pause,
   pool,
   laneMaxCount: options.laneMaxCount,
+  timers: options.timers,
   nowMs: () => performance.now(),
   post,
 };

@@ -22,6 +22,7 @@ import type { PeerConnectionsOptions } from '../../../../load/fill/io/peer-conne
 import type { GuestClient, ThreadReport, PortRules, ServedRange } from '../../../read-plan.ts';
 import type { ThreadPlace } from '../../thread-loads.ts';
 import type { SendEnd } from './sending/sender.ts';
+import type { ShortTimers } from '../../../../base/short-timers.ts';
 
 /** What every thread that serves is started with. */
 export interface ThreadOptions {
@@ -69,8 +70,7 @@ export interface HandedConnection {
 
 /** How this thread reads from other peers. */
 export interface PeerReadBounds extends PeerConnectionsOptions {
-  /** A short range that takes longer is asked for at all sources. Default 300 ms. */
-  readonly shortMaxMs?: number;
+  readonly timers?: ShortTimers;
 }
 
 export interface WholeResponse {

@@ -7,7 +7,6 @@ import type { IncomingMessage } from 'node:http';
 import { parentPort } from 'node:worker_threads';
 import type { Logger } from '../../../../../base/logger.ts';
 import { ReadBudget } from '../../../../../cache/read-budget.ts';
-import { SHORT_RANGE_TIMEOUT_MS } from '../../../../../load/fill/io/data-endpoint.ts';
 import { PeerConnections } from '../../../../../load/fill/io/peer-connections.ts';
 import { NICENESS, lowerPriority } from '../../../../../load/fill/io/thread-priority.ts';
 import type {
@@ -42,6 +41,7 @@ import {
 import { InnerWriter, recycleInner } from './inner-response.ts';
 import { PostedOrders } from './posted-orders.ts';
 import { PlanRunner } from './plan-runner.ts';
+import { DEFAULT_TIMERS } from '../../../../../base/short-timers.ts';
 
 const CHECK_MS = 250;
 /** The main thread gets a report after so many checks. */
@@ -116,9 +116,9 @@ export class Dispatcher {
         },
       },
     };
-    const { shortMaxMs = SHORT_RANGE_TIMEOUT_MS } = options.peers;
+    const { timers = DEFAULT_TIMERS } = options.peers;
     const { logger } = given;
-    const parts = { ...this.#parts, ...this.senders, nowMs, peers: this.peers, shortMaxMs, logger };
+    const parts = { ...this.#parts, ...this.senders, nowMs, peers: this.peers, timers, logger };
     const onOver = (): void => {
       this.#endIfDone();
     };

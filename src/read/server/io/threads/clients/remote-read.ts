@@ -16,13 +16,14 @@ import type {
 } from '../../../../../load/fill/io/peer-connections.ts';
 import type { PlannedHead, ReadPlan, RemotePlan } from '../../../../read-plan.ts';
 import { writeHead, type ClientResponse } from '../http/plain-response.ts';
+import type { ShortTimers } from '../../../../../base/short-timers.ts';
 
 export interface RemoteReadParts {
   readonly peers: PeerConnections;
   readonly room: ReadBudget;
   readonly writeStallMs: number;
   /** Longest wait for the peer, in milliseconds. Then other sources are tried. */
-  readonly shortMaxMs: number;
+  readonly timers: ShortTimers;
   readonly nowMs: () => number;
 }
 
@@ -76,7 +77,8 @@ export class RemoteRead {
 
   /** To be called now and then. */
   check(nowMs: number): void {
-    if (this.#taken && nowMs - this.#sinceMs > this.#parts.shortMaxMs) this.#failed('slow');
+    if (this.#taken && nowMs - this.#sinceMs > this.#parts.timers.shortRangeMs)
+      this.#failed('slow');
   }
 
   #received({ head: { status, headers }, bodyBytes, rest }: HttpResponse): void {

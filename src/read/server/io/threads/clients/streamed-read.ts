@@ -17,17 +17,15 @@ import {
 import { FlowSender } from '../sending/flow-sender.ts';
 import { RangeSender, type SenderParts } from '../sending/range-sender.ts';
 import { BodyWriter, writeHead, type ClientResponse } from '../http/plain-response.ts';
+import type { ShortTimers } from '../../../../../base/short-timers.ts';
 
 export interface StreamedReadParts extends SenderParts {
   readonly writeStallMs: number;
   readonly logger: Logger;
   readonly peers: PeerConnections;
   /** Longest wait for the head of a peer's response, in milliseconds. */
-  readonly shortMaxMs: number;
+  readonly timers: ShortTimers;
 }
-
-/** The least that any source may stand still in a body. */
-const BODY_PATIENCE_MS = 2000;
 
 /** The run of a plan calls exactly one of both, once. */
 export interface ReadEnds {
@@ -110,7 +108,7 @@ export class StreamedRead extends BodyWriter {
    * begin, or stands still, is given up soon: there are other sources. Never rejects.
    */
   async #relay({ peer, request, onSent }: RemotePart): Promise<void> {
-    const { peers, shortMaxMs } = this.#parts;
+    const { peers, timers } = this.#parts;
     const gone = new AbortController();
     const asked = peer.begin();
     let read: PeerRead | undefined;
@@ -132,10 +130,10 @@ export class StreamedRead extends BodyWriter {
       this.#goOn(!failure);
     };
     this.#sender = { stop };
-    const late = setTimeout(() => end('slow'), shortMaxMs);
+    const late = setTimeout(() => end('slow'), timers.shortRangeMs);
     try {
       const { endpoint, token } = peer;
-      const bodyPatienceMs = Math.max(BODY_PATIENCE_MS, shortMaxMs);
+      const bodyPatienceMs = timers.sourceMinMs;
       read = await peers.open({ endpoint, token, request, bodyPatienceMs }, gone.signal);
     } catch (thrown) {
       end(toRingloadError(thrown).code === 'peer_unreachable' ? 'broken' : 'refused');
