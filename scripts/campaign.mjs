@@ -95,7 +95,7 @@ const others = readdirSync('tests/extended')
   .filter((name) => !named.has(name));
 
 const seedsOf = (count) => ['--seeds', `${seed}..${seed + count - 1}`];
-const faults = (...settings) => ['env', ...settings, ...npm('test:fault')];
+const faults = (env) => ({ ...suite('fault'), env });
 const clusterCount = Math.ceil(minutes * 10);
 const historyCount = Math.ceil(minutes / 2);
 const consensusCount = Math.ceil(minutes * 25);
@@ -104,14 +104,14 @@ const consensusCount = Math.ceil(minutes * 25);
 const ALONE = [
   // With the seed of `npm cit`, which has to find them.
   { name: 'planted defects', command: ['env', '-u', 'SEED', ...npm('planted')], seconds: 360 },
-  { name: 'random tests, all cases of this seed', command: suite('deep'), seconds: 400 },
+  { name: 'random tests, all cases of this seed', suite: suite('deep'), seconds: 400 },
   { name: 'crash points, every hit', command: npm('failpoints'), seconds: 500 },
-  { name: 'members, crowds and lines that fail', command: extended(...others), seconds: 500 },
-  { name: 'long stories', command: npm('test:long'), seconds: 460 },
-  { name: 'faults without lane threads', command: faults('FAULT_LANES=off'), seconds: 950 },
+  { name: 'members, crowds and lines that fail', suite: extended(...others), seconds: 500 },
+  { name: 'long stories', suite: suite('long'), seconds: 460 },
+  { name: 'faults without lane threads', suite: faults({ FAULT_LANES: 'off' }), seconds: 950 },
   {
     name: 'faults with tokens and TLS',
-    command: faults('FAULT_TOKENS=on', 'FAULT_TLS=on'),
+    suite: faults({ FAULT_TOKENS: 'on', FAULT_TLS: 'on' }),
     seconds: 1000,
   },
 ].map((part) => ({ ...part, isAlone: true }));
@@ -121,13 +121,13 @@ const WITH_PROGRAMS = [
   {
     name: 'every S3 client reads 5 GiB',
     programs: ['s3-clients', 'fuse'],
-    command: ['env', 'S3_CLIENTS_HUGE=all', ...extended('s3-clients')],
+    suite: { ...extended('s3-clients'), env: { S3_CLIENTS_HUGE: 'all' } },
     seconds: 400,
   },
   ...Object.entries(OTHER_PROGRAMS).map(([name, { files, ...part }]) => ({
     ...part,
     name,
-    command: extended(...files),
+    suite: extended(...files),
   })),
 ].sort((a, b) => b.seconds - a.seconds);
 

@@ -6,6 +6,7 @@
  * node_modules/.cache; eslint's knows a file's own content only, so a change of a type elsewhere
  * shows in a fresh clone (as in CI) and not always here.
  */
+import { readdirSync } from 'node:fs';
 import { isMain } from './is-main.mjs';
 import { addTally, close, emptyTally, FRUGAL_V8, runSteps } from './steps.mjs';
 
@@ -40,11 +41,16 @@ const LINT = {
   ],
 };
 
+/** Not `.`: the formatter would walk through every file that the installers have put into `.cache`. */
+const FORMATTED = readdirSync('.').filter(
+  (name) => !['.cache', '.git', 'node_modules'].includes(name),
+);
+
 const FORMAT = {
   name: 'check: format',
   command: [
     ...bin('prettier/bin/prettier.cjs'),
-    ...['--check', '.', '--cache', '--cache-strategy', 'content'],
+    ...['--check', ...FORMATTED, '--ignore-unknown', '--cache', '--cache-strategy', 'content'],
     ...['--cache-location', `${CACHE}/prettier/.cache`],
   ],
 };

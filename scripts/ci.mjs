@@ -9,103 +9,62 @@ import { runParts } from './parts.mjs';
 import { extended, npm, suite, withInstalls } from './part-commands.mjs';
 
 const LIMIT_S = 85 * 60;
-const FIRST = 'npm cit';
+const FIRST = { name: 'npm cit', command: ['npm', 'cit'], isAlone: true, maySkip: true };
 
-// The fault stories keep up to ten peers busy.
-const ALONE = [
-  { name: FIRST, command: ['npm', 'cit'], seconds: 260, maySkip: true },
-  { name: 'more fault stories', command: suite('fault-more'), seconds: 700 },
-  { name: 'stories of operation', command: suite('fault-operation'), seconds: 165 },
-].map((part) => ({ ...part, isAlone: true }));
+const CHECKS = { name: 'checks', command: npm('check'), isBackground: true, after: FIRST.name };
 
-// They compute, and no process of theirs has to be heard in time.
-const [CHECKS, ...SIMULATED] = [
-  { name: 'checks', command: npm('check'), seconds: 400 },
-  {
-    name: 'simulated clusters',
-    command: npm('sim', '--seeds', '1..60', '--workers', '1'),
-    seconds: 100,
-  },
-  { name: 'simulated histories', command: npm('sim:history', '--seeds', '1..6'), seconds: 100 },
-].map((part) => ({ ...part, isBackground: true, after: FIRST }));
-
-// Two at a time. The short ones are last, so that none is left to run alone for long.
+// First those whose files take turns, last those that are short or only compute: none is left to run
+// alone for long.
 const OTHERS = [
-  { name: 'beside the released builds', command: npm('test:released'), seconds: 350 },
   {
     name: 'network namespaces',
     programs: ['nftables'],
-    command: suite('netns', 'extended/netns-partition'),
-    seconds: 165,
+    suite: suite('netns'),
   },
-  { name: 'more unit tests', command: suite('unit-more'), seconds: 210 },
-  {
-    name: 'mounted folders',
-    programs: ['fuse', 'seaweedfs'],
-    command: suite('fuse'),
-    seconds: 365,
-  },
-  { name: 'installed as people install', command: npm('test:package'), seconds: 180 },
-  { name: 'reading without sendfile', command: suite('copying'), seconds: 150 },
+  { name: 'installed as people install', suite: suite('package') },
+  { name: 'beside the released builds', suite: suite('released') },
+  { name: 'mounted folders', programs: ['fuse', 'seaweedfs'], suite: suite('fuse') },
   {
     name: 'clients of the hub, and the Python package',
     programs: ['hub-clients', 'python-readers'],
-    command: extended('hub-clients', 'python-package', 'python-page'),
-    seconds: 105,
+    suite: extended('hub-clients', 'python-package', 'python-page'),
   },
   {
     name: 'foreign clients',
     programs: ['s3-clients', 'fuse', 'alluxio-clients'],
-    command: extended('s3-clients', 'alluxio-clients'),
-    seconds: 90,
+    suite: extended('s3-clients', 'alluxio-clients'),
   },
   {
     name: 'PyTorch on a folder',
     programs: ['hub-libraries', 'seaweedfs', 'fuse'],
-    command: extended('fuse-torch'),
-    seconds: 75,
+    suite: extended('fuse-torch'),
   },
-  {
-    name: 'the console in a browser',
-    programs: ['chromium'],
-    command: suite('console'),
-    seconds: 60,
-  },
-  {
-    name: 'trust between network namespaces',
-    programs: ['nftables'],
-    command: suite('netns', 'extended/netns-trust'),
-    seconds: 50,
-  },
+  { name: 'the console in a browser', programs: ['chromium'], suite: suite('console') },
+  { name: 'more fault stories', suite: suite('fault-more') },
+  { name: 'more unit tests', suite: suite('unit-more') },
+  { name: 'simulated clusters', command: npm('sim', '--seeds', '1..60', '--workers', '1') },
+  { name: 'simulated histories', command: npm('sim:history', '--seeds', '1..6') },
+  { name: 'reading without sendfile', suite: suite('copying') },
   {
     name: 'crash points, first hits',
     command: npm('failpoints', '--hits', 'first', '--only', 'job.batch'),
-    seconds: 35,
   },
-  { name: 'Azurite', programs: ['azurite'], command: extended('azurite'), seconds: 20 },
-  {
-    name: 'web servers as stores',
-    programs: ['nginx'],
-    command: extended('web-servers'),
-    seconds: 20,
-  },
+  { name: 'Azurite', programs: ['azurite'], suite: extended('azurite') },
+  { name: 'web servers as stores', programs: ['nginx'], suite: extended('web-servers') },
   {
     name: 'a peer and a folder on the newest Node',
     programs: ['newest-node'],
     command: [
       ...['env', `PATH=${resolve('.cache/newest-node')}:${process.env.PATH}`],
-      ...suite('fuse', 'fuse/first-mount'),
+      ...npm('test:fuse', '--', 'build/tests/fuse/first-mount.test.js'),
     ],
-    seconds: 10,
   },
   {
     name: 'what npm cit skips without other programs',
     programs: ['promtool', 'unit-tools'],
-    command: suite('unit', 'tooling/deploy', 'cache/io/preallocator'),
-    seconds: 5,
+    suite: suite('unit', 'tooling/deploy', 'cache/io/preallocator'),
   },
 ];
 
-// The checks precede the installers, since the formatter walks through every file of `.cache`.
-const PARTS = [...ALONE, CHECKS, ...withInstalls([...SIMULATED, ...OTHERS], 500)];
-await runParts(PARTS, { limitS: LIMIT_S, atOnceCount: 2, areAllNeeded: true });
+const PARTS = [FIRST, ...withInstalls(OTHERS), CHECKS];
+await runParts(PARTS, { limitS: LIMIT_S, atOnceCount: Infinity, areAllNeeded: true });

@@ -4,10 +4,10 @@
 export const npm = (script, ...args) => ['npm', 'run', '--silent', script, '--', ...args];
 
 /** A suite of `tests/configs`: all of it, or the files of those paths below `tests/`. */
-export const suite = (config, ...paths) => [
-  ...npm('test:suite', `tests/configs/${config}.js`),
-  ...(paths.length > 0 ? ['--', ...paths.map((path) => `build/tests/${path}.test.js`)] : []),
-];
+export const suite = (config, ...paths) => ({
+  config: `tests/configs/${config}.js`,
+  ...(paths.length > 0 && { files: paths.map((path) => `build/tests/${path}.test.js`) }),
+});
 
 /** Files of `tests/extended`. */
 export const extended = (...names) => suite('extended', ...names.map((name) => `extended/${name}`));
@@ -17,7 +17,7 @@ export const extended = (...names) => suite('extended', ...names.map((name) => `
  * that cannot do its work says SKIPPED, and the tests that need it are skipped by name.
  *
  * @param {readonly (import('./parts.mjs').Part & { programs?: string[] })[]} parts
- * @param {number} seconds that the installers take
+ * @param {number} [seconds] that the installers take
  */
 export function withInstalls(parts, seconds) {
   const name = 'installing other programs';

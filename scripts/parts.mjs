@@ -8,19 +8,23 @@
  * does not keep the next from running.
  *
  * First come the parts that run alone, then the others side by side, then those that take the rest of
- * the time. Beside all of them, the parts of the background run one after the other.
+ * the time. They all share one budget (`budget.mjs`), in which an earlier part goes first. Beside them,
+ * the parts of the background run one after the other, on the CPU time that is left.
  */
-import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
+import { Budget, CORES } from './budget.mjs';
+import { startGroup } from './process-group.mjs';
 import { addTally, close, emptyTally } from './steps.mjs';
 
 /**
  * @typedef {object} Part
  * @property {string} name
- * @property {string[]} command ends with the plain closing line `N passed, N failed`
- * @property {number} seconds on two quiet cores, beside the parts that run with it
+ * @property {string[]} [command] ends with the plain closing line `N passed, N failed`
+ * @property {import('./run-tests.mjs').Suite} [suite] in place of a command
+ * @property {number} [seconds] on two quiet cores, beside the parts that run with it. Not where all
+ *   parts are needed.
  * @property {boolean} [isAlone] has no part beside it but those of the background
- * @property {boolean} [isBackground] has no deadlines, and gets the processor time that others leave
+ * @property {boolean} [isBackground] has no deadlines, and gets the CPU time that others leave
  * @property {boolean} [takesRest] gets `--minutes`: its share of the time that the others have left.
  *   They leave it its `seconds` at least.
  * @property {string} [after] name of a part that has to end before this one begins
@@ -59,6 +63,7 @@ export async function runParts(
   const ends = new Map(parts.map(({ name }) => [name, newEnd()]));
   const takingRest = parts.filter(({ takesRest }) => takesRest);
   const backgroundOutputs = [];
+  const budget = new Budget();
   let statedS = 0;
   let takenS = 0;
 
@@ -70,16 +75,24 @@ export async function runParts(
       );
       return;
     }
-    const result = await runPart(part, { deadlineS, neededS, isShown });
+    const rank = parts.indexOf(part);
+    const untilMs = performance.now() + deadlineS * 1000;
+    const command = () => runCommand(part, { untilMs, neededS, isShown });
+    const cores = part.isAlone || part.takesRest ? Infinity : CORES.story;
+    const result = await (part.suite
+      ? runSuitePart(part, { budget, rank, untilMs })
+      : part.isBackground
+        ? command()
+        : budget.run({ cores, rank }, command));
     if (part.isBackground) backgroundOutputs.push(result.output);
     else {
-      if (!isShown) console.log(result.output);
-      statedS += part.seconds;
+      if (!isShown && result.output) console.log(result.output);
+      statedS += part.seconds ?? 0;
       takenS += result.seconds;
     }
     addTally(tally, areAllNeeded && !part.maySkip ? withoutSkips(result.tally) : result.tally);
     const where = part.isBackground ? ', in the background' : '';
-    lines.push(`${result.seconds.toFixed(0).padStart(5)} s  ${part.name}${where}`);
+    lines.push(`${passedS().toFixed(0).padStart(5)} s  ${part.name}${where}`);
   };
   const runInTurns = (list, laneCount) => {
     const waiting = list.values();
@@ -90,13 +103,13 @@ export async function runParts(
         const slowness = Math.max(1, statedS > 0 ? takenS / statedS : 1);
         await run(part, {
           deadlineS: Math.max(0, limitS - passedS() - keptS),
-          neededS: part.seconds * slowness * RESERVE,
+          neededS: (part.seconds ?? 0) * slowness * RESERVE,
           isShown: laneCount === 1 && !part.isBackground,
         });
         ends.get(part.name).resolve();
       }
     };
-    return Promise.all(Array.from({ length: laneCount }, lane));
+    return Promise.all(Array.from({ length: Math.min(laneCount, list.length) }, lane));
   };
   const runForeground = async () => {
     const fixed = parts.filter(({ isBackground, takesRest }) => !isBackground && !takesRest);
@@ -116,12 +129,10 @@ export async function runParts(
     }
   };
 
-  // An exit ends all parts that run.
-  for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(130));
   const background = parts.filter(({ isBackground }) => isBackground);
   await Promise.all([runForeground(), runInTurns(background, 1)]);
   for (const output of backgroundOutputs) console.log(output);
-  console.log(`\nParts, ${(passedS() / 60).toFixed(1)} minutes together:`);
+  console.log(`\nThe parts took ${(passedS() / 60).toFixed(1)} minutes together, and ended after:`);
   for (const line of lines) console.log(`  ${line}`);
   close(tally);
 }
@@ -140,16 +151,22 @@ function withoutSkips({ passed, failed, skipped, failures, skips }) {
   return { ...emptyTally(), passed, failed: failed + skipped, failures: [...failures, ...notRun] };
 }
 
-/** @param {{ isShown: boolean }} options whether the output is printed as it comes */
-async function runPart({ name, command, isBackground }, { deadlineS, neededS, isShown }) {
+async function runSuitePart({ suite }, run) {
   const startMs = performance.now();
+  // Not earlier: the first part of `.ci/run` installs the packages that the runner needs.
+  const { runSuite } = await import('./run-tests.mjs');
+  const tally = await runSuite(suite, run);
+  return { tally, seconds: (performance.now() - startMs) / 1000 };
+}
+
+/** @param {{ isShown: boolean }} options whether the output is printed as it comes */
+async function runCommand({ name, command, isBackground }, { untilMs, neededS, isShown }) {
+  const startMs = performance.now();
+  const deadlineS = Math.max(0, untilMs - startMs) / 1000;
   const title = `\n=== ${name}\n`;
   if (isShown) console.log(title.trimEnd());
-  const [program, ...args] = isBackground
-    ? ['nice', '-n', BACKGROUND_NICENESS, ...command]
-    : command;
-  // A group of its own, so that nothing of a part that is cut off lives on.
-  const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], detached: true });
+  const words = isBackground ? ['nice', '-n', BACKGROUND_NICENESS, ...command] : command;
+  const { child, ended } = startGroup(words, { deadlineMs: deadlineS * 1000 });
   if (isBackground) lowerSession(child.pid);
   let output = '';
   const take = (chunk) => {
@@ -158,25 +175,7 @@ async function runPart({ name, command, isBackground }, { deadlineS, neededS, is
   };
   child.stdout.setEncoding('utf8').on('data', take);
   child.stderr.setEncoding('utf8').on('data', take);
-  let isCutOff = false;
-  const endGroup = () => {
-    try {
-      process.kill(-child.pid, 'SIGKILL');
-    } catch {
-      // The group has ended.
-    }
-  };
-  const deadline = setTimeout(() => {
-    isCutOff = true;
-    endGroup();
-  }, deadlineS * 1000);
-  process.once('exit', endGroup);
-  const end = await new Promise((resolve) => {
-    child.on('error', (error) => resolve(String(error)));
-    child.on('close', (code, signal) => resolve(code ?? signal));
-  });
-  clearTimeout(deadline);
-  process.off('exit', endGroup);
+  const { end, isCutOff } = await ended;
   const seconds = (performance.now() - startMs) / 1000;
   const ran = { seconds, output: title + output.trimEnd() };
   if (isCutOff && seconds < STUCK_FACTOR * neededS) {

@@ -1,110 +1,149 @@
 /**
- * Runs ava for a list of configs and ends with the plain closing line.
+ * Runs the suites of a list of ava's configs, and ends with the plain closing line.
  *
  *   node scripts/run-tests.mjs CONFIG… [-- FILES AND AVA OPTIONS]
+ *
+ * Each file gets an ava of its own, within the run's budget (`budget.mjs`). So a file that hangs or
+ * crashes ends no other. A config may export `coresOf(file)`; its `concurrency` is an upper bound.
  *
  * Result lines of the TAP stream are counted, ava's own sums are not trusted: they leave out files
  * that crash. A missing plan, results short of the plan, no test at all, and a non-zero exit
  * without a failed line count as one failure.
  */
-import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { globby } from 'globby';
+import { Budget, CORES } from './budget.mjs';
 import { isMain } from './is-main.mjs';
-import { addTally, close, emptyTally, FRUGAL_V8 } from './steps.mjs';
+import { startGroup } from './process-group.mjs';
+import { addTally, close, closingLine, emptyTally, FRUGAL_V8 } from './steps.mjs';
 
-/** Longest time for one config; ava's own timeout only sees that nothing happens. */
-const SUITE_DEADLINE_MS = Number(process.env.TEST_SUITE_DEADLINE_MS ?? 45 * 60_000);
+/** Longest time for one file; ava's own timeout only sees that nothing happens. */
+const FILE_DEADLINE_MS = Number(process.env.TEST_FILE_DEADLINE_MS ?? 30 * 60_000);
 const REPAIR = new URL('repair-ava-tap.mjs', import.meta.url).href;
+const ONE_FILE = fileURLToPath(new URL('one-file.js', import.meta.url));
 const AVA = 'node_modules/ava/entrypoints/cli.mjs';
 const KEPT_STDERR_LINES = 200;
 
 /**
- * @param {string} config
- * @param {readonly string[]} [avaArgs]
- * @param {(text: string) => void} [print] for a suite that runs beside another one
+ * @typedef {object} Suite
+ * @property {string} config
+ * @property {readonly string[]} [files] only these of its files
+ * @property {readonly string[]} [avaArgs]
+ * @property {NodeJS.ProcessEnv} [env]
+ */
+
+/**
+ * Prints the result of each file when it has ended.
+ *
+ * @param {Suite} suite
+ * @param {object} run
+ * @param {Budget} run.budget
+ * @param {number} [run.rank] in the budget
+ * @param {number} [run.untilMs] by `performance.now()`: a file that has not ended then is skipped
  * @returns {Promise<import('./steps.mjs').Tally>}
  */
-export async function runSuite(config, avaArgs = [], print = console.log) {
-  print(`\n${config}`);
-  const startMs = performance.now();
-  const args = [...FRUGAL_V8, '--import', REPAIR, AVA, '--tap', '--config', config, ...avaArgs];
-  const ava = spawn(process.execPath, args, {
-    stdio: ['ignore', 'pipe', 'pipe'],
-    env: { ...process.env, FORCE_COLOR: '0' },
-  });
-  let timedOut = false;
-  const watchdog = setTimeout(() => {
-    timedOut = true;
-    ava.kill('SIGKILL');
-  }, SUITE_DEADLINE_MS);
-  let interruptedBy;
-  const stop = (signal) => {
-    interruptedBy = signal;
-    ava.kill(signal);
+export async function runSuite(suite, { budget, rank, untilMs = Infinity }) {
+  const { default: config, coresOf = () => CORES.story } = await import(
+    pathToFileURL(suite.config).href
+  );
+  const { sortTestFiles, concurrency = Infinity, ...settings } = config;
+  const all = await globby(config.files);
+  const chosen = suite.files && new Set(await globby(suite.files));
+  const files = all.filter((file) => chosen?.has(file) ?? true).sort(sortTestFiles);
+  const tally = emptyTally();
+  const missing = suite.files?.filter((file) => !/[*{]/.test(file) && !all.includes(file)) ?? [];
+  if (files.length === 0 || missing.length > 0) {
+    tally.failed++;
+    tally.failures.push(`${suite.config} has no file ${missing.join(', ')}`.trimEnd());
+  }
+  const waiting = files.values();
+  const lane = async () => {
+    for (const file of waiting) {
+      const work = () => runFile(file, { ...suite, settings, untilMs });
+      addTally(tally, await budget.run({ cores: coresOf(file), rank }, work));
+    }
   };
-  process.on('SIGINT', stop);
-  process.on('SIGTERM', stop);
+  await Promise.all(Array.from({ length: Math.min(concurrency, files.length) }, lane));
+  return tally;
+}
 
+async function runFile(file, { settings, avaArgs = [], env, untilMs }) {
+  const name = file.replace(/^build\/tests\/|(\.test)?\.m?js$/g, '');
+  const startMs = performance.now();
+  const timeIsOver = { ...emptyTally(), skipped: 1, skips: [`${name}: the time was over`] };
+  if (startMs >= untilMs) return timeIsOver;
+  const command = [process.execPath, ...FRUGAL_V8, '--import', REPAIR, AVA];
+  const { child, ended } = startGroup([...command, '--tap', '--config', ONE_FILE, ...avaArgs], {
+    deadlineMs: Math.min(FILE_DEADLINE_MS, untilMs - startMs),
+    env: {
+      ...process.env,
+      ...env,
+      FORCE_COLOR: '0',
+      AVA_ONE_FILE: JSON.stringify({ ...settings, files: [file] }),
+    },
+  });
   const stderr = [];
-  createInterface({ input: ava.stderr }).on('line', (line) => {
+  createInterface({ input: child.stderr }).on('line', (line) => {
     stderr.push(line);
     if (stderr.length > KEPT_STDERR_LINES) stderr.shift();
   });
-  const tap = new TapReader(config, print);
-  const lines = createInterface({ input: ava.stdout }).on('line', (line) => tap.line(line));
-  const ended = Promise.all([
+  const tap = new TapReader(name);
+  const lines = createInterface({ input: child.stdout }).on('line', (line) => tap.line(line));
+  const [{ end, isCutOff }] = await Promise.all([
+    ended,
     new Promise((resolve) => lines.on('close', resolve)),
-    new Promise((resolve) => ava.on('close', (code, signal) => resolve(code ?? signal))),
   ]);
-  const [, exit] = await ended;
-  clearTimeout(watchdog);
-  process.off('SIGINT', stop);
-  process.off('SIGTERM', stop);
-  if (interruptedBy !== undefined) process.kill(process.pid, interruptedBy);
-
-  const defect = timedOut ? `no end within ${SUITE_DEADLINE_MS} ms` : tap.defect(exit);
-  if (defect !== undefined) {
-    tap.fail(`${config}: ${defect}`);
-    print(stderr.join('\n').replace(/^/gm, '  '));
+  const { tally, shown, cpuS } = tap;
+  if (isCutOff && untilMs - startMs < FILE_DEADLINE_MS) addTally(tally, timeIsOver);
+  else {
+    const defect = isCutOff ? `no end within ${FILE_DEADLINE_MS} ms` : tap.defect(end);
+    if (defect !== undefined) {
+      tap.fail(`${name}: ${defect}`);
+      shown.push(...stderr.map((line) => `  ${line}`));
+    }
   }
-  tap.printFiles();
-  print(`  ${((performance.now() - startMs) / 1000).toFixed(1)} s`);
-  return tap.tally;
+  const seconds = ((performance.now() - startMs) / 1000).toFixed(0);
+  const cost = `${seconds} s${cpuS === undefined ? '' : `, ${cpuS} s of CPU`}`;
+  const result = `  ${tally.failed > 0 ? '✘' : '✔'} ${name}: ${closingLine(tally)} (${cost})`;
+  console.log([...shown, result].join('\n'));
+  return tally;
 }
 
-/** Counts the result lines of one TAP stream and prints each failure with all that belongs to it. */
+/** Counts the result lines of one TAP stream, and keeps each failure with all that belongs to it. */
 class TapReader {
   tally = emptyTally();
-  /** Results by file, in order of appearance. */
-  #files = new Map();
+  shown = [];
+  /** Of ava and all processes that it has waited for. */
+  cpuS = undefined;
   #plan = undefined;
   #results = 0;
-  #printing = false;
-  #config;
-  #print;
+  #isInFailure = false;
+  #name;
 
-  constructor(config, print) {
-    this.#config = config;
-    this.#print = print;
+  constructor(name) {
+    this.#name = name;
   }
 
   line(line) {
     const result = /^(not )?ok \d+ - (.*?)( # (?:SKIP|TODO).*)?$/.exec(line);
     if (result) {
       this.#results++;
-      this.#result({ ok: !result[1], title: result[2], directive: result[3] });
+      this.#result({ ok: !result[1], title: `${this.#name} › ${result[2]}`, directive: result[3] });
       return;
     }
     const plan = /^1\.\.(\d+)$/.exec(line);
     if (plan) this.#plan = Number(plan[1]);
-    if (plan || /^(TAP version|# (tests|pass|fail|skip) )/.test(line)) this.#printing = false;
-    else if (this.#printing && line !== '') this.#print(`  ${line}`);
+    this.cpuS ??= /^# cpu (\d+)$/.exec(line)?.[1];
+    if (plan || /^(TAP version|# (tests|pass|fail|skip|cpu) )/.test(line))
+      this.#isInFailure = false;
+    else if (this.#isInFailure && line !== '') this.shown.push(`  ${line}`);
   }
 
   fail(title) {
     this.tally.failed++;
     this.tally.failures.push(title);
-    this.#print(`  ✘ ${title}`);
+    this.shown.push(`  ✘ ${title}`);
   }
 
   /** Why the stream as a whole cannot be trusted; undefined when it can. */
@@ -121,23 +160,9 @@ class TapReader {
     return undefined;
   }
 
-  printFiles() {
-    for (const [file, { passed, failed, skipped }] of this.#files) {
-      const parts = [`${passed} passed`];
-      if (failed > 0) parts.push(`${failed} failed`);
-      if (skipped > 0) parts.push(`${skipped} skipped`);
-      this.#print(`  ${failed > 0 ? '✘' : '✔'} ${file}: ${parts.join(', ')}`);
-    }
-  }
-
   #result({ ok, title, directive }) {
     const kind = directive !== undefined ? 'skipped' : ok ? 'passed' : 'failed';
-    const cut = title.lastIndexOf(' › ');
-    const file = cut === -1 ? this.#config : title.slice(0, cut).replaceAll(' › ', '/');
-    const counts = this.#files.get(file) ?? { passed: 0, failed: 0, skipped: 0 };
-    this.#files.set(file, counts);
-    counts[kind]++;
-    this.#printing = kind === 'failed';
+    this.#isInFailure = kind === 'failed';
     if (kind === 'failed') return this.fail(title);
     this.tally[kind]++;
     if (kind === 'skipped') this.tally.skips.push(title);
@@ -147,9 +172,17 @@ class TapReader {
 if (isMain(import.meta.url)) {
   const args = process.argv.slice(2);
   const cut = args.includes('--') ? args.indexOf('--') : args.length;
+  const rest = args.slice(cut + 1);
+  const files = rest.filter((word) => /\.m?js$/.test(word));
+  const chosen = {
+    ...(files.length > 0 && { files }),
+    avaArgs: rest.filter((word) => !files.includes(word)),
+  };
+  const budget = new Budget();
   const tally = emptyTally();
-  for (const config of args.slice(0, cut)) {
-    addTally(tally, await runSuite(config, args.slice(cut + 1)));
-  }
+  const suites = args
+    .slice(0, cut)
+    .map((config, rank) => runSuite({ config, ...chosen }, { budget, rank }));
+  for (const suite of await Promise.all(suites)) addTally(tally, suite);
   close(tally);
 }

@@ -9,6 +9,5 @@ export default {
   require: ['./build/tests/support/without-kernel.js'],
   environmentVariables: { FAULT_SENDFILE: 'off' },
   timeout: '3m',
-  concurrency: 2,
   workerThreads: false,
 };

@@ -1,3 +1,5 @@
+export { coresOf } from './cores.js';
+
 /** Long stories with real processes. */
 export default {
   files: ['build/tests/long/**/*.test.js'],

@@ -1,3 +1,5 @@
+export { coresOf } from './cores.js';
+
 /** Peers in network namespaces of their own: needs root and nftables. */
 export default {
   files: ['build/tests/extended/netns-*.test.js'],

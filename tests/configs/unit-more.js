@@ -4,6 +4,5 @@ import { CI_ONLY } from './ci-only.js';
 export default {
   files: CI_ONLY.map((name) => `build/tests/${name}.test.js`),
   timeout: '5m',
-  concurrency: 2,
   workerThreads: true,
 };

@@ -1,5 +1,8 @@
+import { CORES } from '../../scripts/budget.mjs';
 import { longestFirst } from '../../scripts/longest-first.mjs';
 import { CI_ONLY } from './ci-only.js';
+
+export const coresOf = () => CORES.unit;
 
 export default {
   files: [
@@ -14,8 +17,6 @@ export default {
     ...CI_ONLY.map((name) => `!build/tests/${name}.test.js`),
   ],
   timeout: '60s',
-  // Twice the cores of a small machine: many files wait for deadlines most of the time.
-  concurrency: 4,
   sortTestFiles: longestFirst([
     'stores/s3/read-faults',
     'sim/',

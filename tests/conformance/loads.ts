@@ -8,7 +8,7 @@ import { GetObjectCommand, ListObjectsV2Command, S3Client } from '@aws-sdk/clien
 import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import type { LoadPlan } from '../../src/load/job/report/load-plan.ts';
 import { kindOf } from '../../src/stores/table.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { PeerAnswerError } from '../support/peer-api.ts';
 import type { StoreServer } from '../support/stores/store-server.ts';
 import { putAll, type ServerSuite } from './server-suite.ts';
@@ -31,7 +31,7 @@ export function testLoads(suite: ServerSuite): void {
     await using server = await suite.start();
     await using cluster = await Cluster.start({
       mounts: [`${server.mount},bucket=${BUCKET}`],
-      env: { ...STEADY, ...server.env },
+      env: server.env,
     });
     const story = { t, suite, server, cluster };
     const files = await firstLoad(story);

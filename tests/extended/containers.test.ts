@@ -12,7 +12,7 @@ import { KIB } from '../../src/base/units.ts';
 import { ObjectSet } from '../../src/cli/sample/object-set.ts';
 import { startSampleStore } from '../../src/cli/sample/sample-store.ts';
 import { CONTAINER, Kubelet, NO_NODE } from '../fuse/kubelet.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
@@ -138,7 +138,7 @@ requires(missing ?? NO_NODE)('chart: driver and mounter of the image serve a vol
   const path = `file://${folder!.path}/store`;
   await mkdir(join(folder!.path, 'store'));
   const mounts = [`${path},writes=through`];
-  await using cluster = await Cluster.start({ peers: 1, mounts, env: STEADY });
+  await using cluster = await Cluster.start({ peers: 1, mounts });
   await using node = await Kubelet.create();
   const csi = { enabled: true, write: true, kubeletDir: node.dir, readAhead: '1MiB' };
   const manifests = new Manifests(await rendered({ csi: { ...csi, spoolSize: '1MiB' } }));

@@ -1,7 +1,7 @@
 /** Writing through a folder into Ceph RGW, whose conditions and ETags differ from those of AWS. */
 import { Folder, NO_FUSE } from '../fuse/folder.ts';
 import { withoutOrder } from '../fuse/proxies.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { cephRgwMissing, startCephRgw } from './support/ceph-rgw.ts';
 import { Uploader } from './support/real-store.ts';
@@ -16,7 +16,7 @@ test('appends, and renames of equal files, of directories and without an order',
   await using cluster = await Cluster.start({
     peers: 1,
     mounts: [`s3://folder,endpoint=${server.endpoint},credentials=env:ID:SECRET,writes=through`],
-    env: { ...STEADY, ID: server.accessKeyId, SECRET: server.secretAccessKey },
+    env: { ID: server.accessKeyId, SECRET: server.secretAccessKey },
   });
   const mount = () => Folder.mount(cluster.peers[0]!.restUrl, 's3://folder', ['--write']);
   await using folder = await mount();

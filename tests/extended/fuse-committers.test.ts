@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Folder, NO_FUSE } from '../fuse/folder.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { seaweedFsMissing, startSeaweedFs } from '../support/seaweedfs.ts';
 import { tempFolder } from '../support/temp-folder.ts';
@@ -29,7 +29,7 @@ for (const [program, values] of Object.entries(VALUES)) {
       mounts: [`${s3},endpoint=${bucket.endpoint},credentials=env:ID:SECRET`, file].map(
         (mount) => `${mount},writes=through`,
       ),
-      env: { ...STEADY, ID: bucket.accessKeyId, SECRET: bucket.secretAccessKey },
+      env: { ID: bucket.accessKeyId, SECRET: bucket.secretAccessKey },
     });
     const [first = '', second = ''] = cluster.peers.map(({ restUrl }) => restUrl);
     await using toS3 = await Folder.mount(first, s3, ['--write']);

@@ -14,7 +14,7 @@ import { ObjectSet } from '../../src/cli/sample/object-set.ts';
 import { startSampleStore } from '../../src/cli/sample/sample-store.ts';
 import { lacks, load } from '../fuse/folder.ts';
 import { Child } from '../support/child.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
@@ -103,7 +103,7 @@ withGuest('x64')('guest: Linux 6.1 keeps working directories, and no program han
     return store.close();
   });
   const mounts = [`s3://bucket,endpoint=${store.endpoint},region=us-east-1,credentials=anonymous`];
-  await using cluster = await Cluster.start({ peers: 1, mounts, env: STEADY });
+  await using cluster = await Cluster.start({ peers: 1, mounts });
   const { seen, log } = await runGuest('x64', cluster, 's3://bucket/data', 'restarts');
   const expected = {
     host: '6.1 4',
@@ -122,7 +122,7 @@ withGuest('arm64')('guest: arm64 with pages of 16 KiB reads and writes whole fil
   await writeFile(join(store.path, 'model'), model);
   const root = `file://${store.path}`;
   const mounts = [`${root},writes=through`];
-  await using cluster = await Cluster.start({ peers: 1, mounts, env: STEADY });
+  await using cluster = await Cluster.start({ peers: 1, mounts });
   const { seen, log } = await runGuest('arm64', cluster, root, 'pages');
   const expected = {
     host: '6.12 16',

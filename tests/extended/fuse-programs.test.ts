@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { Folder, NO_FUSE } from '../fuse/folder.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { seaweedFsMissing, startSeaweedFs } from '../support/seaweedfs.ts';
 import { seedOf } from '../support/seed.ts';
@@ -20,7 +20,7 @@ const missing =
 
 async function compare(t: ExecutionContext, root: string, options: string, keys = {}) {
   const mounts = [`${root},${options}`];
-  await using cluster = await Cluster.start({ peers: 1, mounts, env: { ...STEADY, ...keys } });
+  await using cluster = await Cluster.start({ peers: 1, mounts, env: keys });
   const mount = () => Folder.mount(cluster.peers[0]!.restUrl, root, ['--write']);
   await using writer = await mount();
   await using reader = await mount();

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { join, relative, resolve } from 'node:path';
 import { Folder, load, NO_FUSE } from '../fuse/folder.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { seaweedFsMissing, startSeaweedFs } from '../support/seaweedfs.ts';
 import { startS3 } from '../support/stores/s3.ts';
@@ -33,7 +33,6 @@ requires(missing)('readers get what they get from a local copy', async (t) => {
   await using cluster = await Cluster.start({
     peers: 2,
     mounts: [store.mount, `hf://,endpoint=${hub.url}`],
-    env: STEADY,
   });
   const peer = cluster.peers[0]!.restUrl;
   await using data = await Folder.create();
@@ -75,7 +74,7 @@ requires(missing ?? seaweedFsMissing())(
     await using cluster = await Cluster.start({
       peers: 2,
       mounts: [`${root},endpoint=${store.endpoint},credentials=env:ID:SECRET,writes=through`],
-      env: { ...STEADY, ID: store.accessKeyId, SECRET: store.secretAccessKey },
+      env: { ID: store.accessKeyId, SECRET: store.secretAccessKey },
     });
     const [first = '', second = ''] = cluster.peers.map(({ restUrl }) => restUrl);
     await using writer = await Folder.mount(first, root, ['--write', '--keep-written']);

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { MIB } from '../../src/base/units.ts';
 import { comparePaths } from '../../src/stores/path.ts';
 import { codeOf, listAll, read } from '../conformance/under-store.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { LaneReader } from '../support/lane-reader.ts';
 import { requires } from '../support/requires.ts';
 import { HDFS_ODD_KEYS } from '../support/stores/hdfs.ts';
@@ -132,7 +132,7 @@ withHadoop('Hadoop with Kerberos: each form of a token, a cancelled one, and a l
   await using cluster = await Cluster.start({
     peers: 2,
     mounts: [mount],
-    env: { ...STEADY, ...env },
+    env: env,
   });
   const job = await cluster.waitForState(
     await cluster.submit({ path: root, segmentSize: MIB }),

@@ -1,6 +1,6 @@
 /** A data set of 500,000 files is listed once, loaded, and served without the hub. */
 import test from 'ava';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { TestHub } from '../support/test-hub.ts';
 
 const FILE_COUNT = 500_000;
@@ -17,7 +17,6 @@ test('hub: a data set of 500,000 files', async (t) => {
     peers: 1,
     mounts: [`hf://datasets/org,endpoint=${hub.url}`],
     cacheCapacity: '4GiB',
-    env: STEADY,
   });
   const jobId = await cluster.submit({ path: 'hf://datasets/org/large' });
   const { counters } = await cluster.waitForState(jobId, 'SUCCEEDED', 800_000);

@@ -8,7 +8,7 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { cleanEnvironment } from '../support/child.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
 import { tempFolder } from '../support/temp-folder.ts';
@@ -44,7 +44,6 @@ requires(existsSync(PYTHON) ? undefined : 'run tests/extended/install-hub-librar
     await using cluster = await Cluster.start({
       peers: 2,
       mounts: [`hf://,endpoint=${relay.url}`, `hf://datasets,endpoint=${hub.url}`],
-      env: STEADY,
     });
     for (const path of ['distilbert/distilgpt2', 'datasets/org/rows', 'datasets/org/rows@v1']) {
       const { counters } = await cluster.waitForState(

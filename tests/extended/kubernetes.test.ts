@@ -8,7 +8,7 @@ import { hashOf } from '../../src/http/auth/access-list.ts';
 import { ObjectSet } from '../../src/cli/sample/object-set.ts';
 import { startSampleStore } from '../../src/cli/sample/sample-store.ts';
 import { Kubelet, NO_NODE } from '../fuse/kubelet.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { startS3 } from '../support/stores/s3.ts';
 import { tempFolder } from '../support/temp-folder.ts';
@@ -48,7 +48,7 @@ async function startController(socket: string, path: string): Promise<Disposable
 needs(SANITY)('csi-sanity: the identity and node services pass', async (t) => {
   await using store = await startS3('d/');
   await store.put('file', Buffer.from('bytes'));
-  await using cluster = await Cluster.start({ peers: 1, mounts: [store.mount], env: STEADY });
+  await using cluster = await Cluster.start({ peers: 1, mounts: [store.mount] });
   await using node = await Kubelet.create();
   const peer = ['--peer', cluster.peers[0]!.restUrl];
   await Promise.all([node.startMounter(peer), node.startDriver(peer)]);
@@ -126,7 +126,7 @@ needs(join(KUBERNETES_BIN, 'kube-apiserver'))(
       peers: 1,
       mounts: [`s3://datasets,endpoint=${store.endpoint},region=us-east-1,credentials=anonymous`],
       token: 'token-of-trainer',
-      env: { ...STEADY, RINGLOAD_ACCESS_FILE: access },
+      env: { RINGLOAD_ACCESS_FILE: access },
     });
     await using node = await Kubelet.create();
     const peer = ['--peer', cluster.peers[0]!.restUrl];

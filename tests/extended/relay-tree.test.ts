@@ -4,14 +4,13 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { FreeEvent, FreeReport } from '../../src/upkeep/reports/cache-report.ts';
 import { metricOf } from '../fault/expect.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { tempFolder, type TempFolder } from '../support/temp-folder.ts';
 
 const PEER_COUNT = 20;
 /** No peer is suspected during a story, so only the tree can find that its relay has failed. */
 const PATIENT = {
-  ...STEADY,
   RINGLOAD_LIVENESS_LINK_TIMEOUT_MS: 60_000,
   RINGLOAD_LIVENESS_SUSPECT_AFTER_MS: 60_000,
   RINGLOAD_LIVENESS_DOWN_AFTER_MS: 120_000,

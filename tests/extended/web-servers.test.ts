@@ -10,7 +10,7 @@ import { comparePaths } from '../../src/stores/path.ts';
 import { codeOf, listAll, read } from '../conformance/under-store.ts';
 import { CertificateFiles } from '../support/certificate-files.ts';
 import { Child, cleanEnvironment } from '../support/child.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { freePort } from '../support/free-port.ts';
 import { LaneReader } from '../support/lane-reader.ts';
 import { ODD_KEYS } from '../support/odd-keys.ts';
@@ -161,7 +161,7 @@ withServers(
   'nginx without an index: peers load a list of URLs, and files of many segments without ranges',
   async (t) => {
     await using web = await serve(nginx('location /pub/whole/ { max_ranges 0; }'));
-    await using cluster = await Cluster.start({ mounts: [web.root], env: STEADY });
+    await using cluster = await Cluster.start({ mounts: [web.root] });
     const files = new Map<string, Buffer>();
     for (const name of ['my files/a.txt', 'grüße/100%.txt', '.hidden'])
       files.set(name, await web.put(name, randomBytes(MIB + 1)));

@@ -5,7 +5,7 @@ import test, { type ExecutionContext } from 'ava';
 import { MIB } from '../../src/base/units.ts';
 import { NumberedObjects } from '../support/sample-objects.ts';
 import { startSampleStore } from '../../src/cli/sample/sample-store.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 
 const LIMIT_BPS = 8 * MIB;
@@ -32,7 +32,7 @@ test.serial('bandwidth: three peers share the limit of their cluster', async (t)
   await using origin = await originOf(64);
   await using cluster = await Cluster.start({
     mounts: [mountOf(origin.endpoint)],
-    env: { ...STEADY, RINGLOAD_UFS_CLUSTER_BANDWIDTH_BPS: LIMIT_BPS },
+    env: { RINGLOAD_UFS_CLUSTER_BANDWIDTH_BPS: LIMIT_BPS },
   });
   await cluster.waitForLeader();
   const startedMs = performance.now();
@@ -60,7 +60,6 @@ for (const threadCount of [2, 0]) {
         peers: 1,
         mounts: [mountOf(origin.endpoint), `file://${files}`],
         env: {
-          ...STEADY,
           RINGLOAD_UFS_BANDWIDTH_BPS: LIMIT_BPS,
           RINGLOAD_LANES_THREAD_COUNT: threadCount,
         },

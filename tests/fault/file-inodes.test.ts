@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { ChildrenPage } from '../../src/http/contract/services.ts';
 import type { JobStatus } from '../../src/load/job/report/job-status.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 
@@ -30,7 +30,6 @@ onLinux(
       peers: 2,
       mounts: [own, same],
       folderOf: hostOf,
-      env: STEADY,
     });
     const [first, second] = cluster.peers;
 

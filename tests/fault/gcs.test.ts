@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { S3 } from '@aws-sdk/client-s3';
 import test from 'ava';
 import { runInside } from '../cli/support/run-inside.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { startGcs, type FakeGcs } from '../support/stores/gcs.ts';
 import { startGoogleIdentities } from '../support/stores/google-identities.ts';
 import type { GoogleIdentities } from '../support/stores/google-identities.ts';
@@ -31,7 +31,7 @@ test.before(async (t) => {
   cluster = await Cluster.start({
     peers: 2,
     mounts: [`gs://bucket,endpoint=${gcs.endpoint},billingProject=my-project,writes=through`],
-    env: { ...STEADY, GOOGLE_APPLICATION_CREDENTIALS: key, RINGLOAD_LOG_LEVEL: 'debug' },
+    env: { GOOGLE_APPLICATION_CREDENTIALS: key, RINGLOAD_LOG_LEVEL: 'debug' },
   });
   const credentials = { accessKeyId: 'any', secretAccessKey: 'any' };
   const options = { region: 'us-east-1', forcePathStyle: true, credentials, maxAttempts: 1 };

@@ -2,7 +2,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 
 test('SIGHUP: the log level changes, a broken file changes nothing, the peer goes on', async (t) => {
@@ -13,7 +13,6 @@ test('SIGHUP: the log level changes, a broken file changes nothing, the peer goe
     peers: 1,
     mounts: [],
     args: ['--config', file],
-    env: STEADY,
   });
   const [peer] = cluster.peers;
   if (!peer) throw new Error('a cluster has peers');

@@ -2,7 +2,7 @@
 import test from 'ava';
 import type { MountList } from '../../src/http/contract/services.ts';
 import { runInside } from '../cli/support/run-inside.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { TestHub } from '../support/test-hub.ts';
 import { waitFor } from '../support/wait-for.ts';
 
@@ -16,7 +16,7 @@ test('hub health: sound mounts are ok, and a wrong token, a wrong name and a dea
     mounts: ['hf://org', 'hf://one/model', 'hf://one/typo'].map(
       (path) => `${path},endpoint=${hub.url},credentials=anonymous`,
     ),
-    env: { ...STEADY, OLD_TOKEN: 'the-old-token', RINGLOAD_UFS_RETRY_MAX_COUNT: 0 },
+    env: { OLD_TOKEN: 'the-old-token', RINGLOAD_UFS_RETRY_MAX_COUNT: 0 },
   });
   const { api, restUrl, s3Url } = cluster.peers[0]!;
   const ringload = (...words: string[]) => runInside(words, { env: { RINGLOAD_PEER: restUrl } });

@@ -4,7 +4,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import test from 'ava';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { SUITE_TOKEN } from '../support/suite-token.ts';
 import { TestHub } from '../support/test-hub.ts';
@@ -25,7 +25,7 @@ test.before(async () => {
   hub.info = INFO;
   cluster = await Cluster.start({
     mounts: [`hf://,endpoint=${hub.url}`],
-    env: { ...STEADY, RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: SEGMENT_BYTES },
+    env: { RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: SEGMENT_BYTES },
   });
 });
 
@@ -210,7 +210,7 @@ test.serial('hub: another cluster has this one as its mirror', async (t) => {
   await using second = await Cluster.start({
     peers: 1,
     mounts: [`hf://org,endpoint=${nextPeer().restUrl}/hf`],
-    env: { ...STEADY, ...(SUITE_TOKEN && { HF_TOKEN: SUITE_TOKEN }) },
+    env: { ...(SUITE_TOKEN && { HF_TOKEN: SUITE_TOKEN }) },
   });
   const sentBytes = hub.sentBytes;
   const jobId = await second.submit({ path: 'hf://org/model@v1', segmentSize: SEGMENT_BYTES });

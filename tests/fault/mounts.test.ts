@@ -4,7 +4,7 @@
  */
 import test, { type ExecutionContext } from 'ava';
 import type { MountAnswer, MountList, RemovedMount } from '../../src/http/contract/services.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { FaultyOrigin, sha256 } from '../support/faulty-origin.ts';
 import { freePort } from '../support/free-port.ts';
 import { PeerAnswerError } from '../support/peer-api.ts';
@@ -27,7 +27,7 @@ test.before(async () => {
   cluster = await Cluster.start({
     mounts: [],
     cacheCapacity: '128MiB',
-    env: { ...STEADY, RINGLOAD_WORKER_ENABLED: true, RINGLOAD_LOAD_RETRY_DELAY_MAX_MS: 500 },
+    env: { RINGLOAD_WORKER_ENABLED: true, RINGLOAD_LOAD_RETRY_DELAY_MAX_MS: 500 },
     envOf: (index) => ({
       RINGLOAD_WORKER_PORT: String(workerPorts[index]),
       // The last peer has no keys, and another way to the store of the zone.

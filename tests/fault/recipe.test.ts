@@ -10,7 +10,7 @@ import { promisify } from 'node:util';
 import test from 'ava';
 import { hashOf } from '../../src/http/auth/access-list.ts';
 import { dataToken } from '../../src/load/fill/io/data-endpoint.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { freePort } from '../support/free-port.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { type Door, DOORS, keyOf, SEGMENT_BYTES } from './doors.ts';
@@ -91,7 +91,6 @@ test('recipe: the toy store is mounted, checked, loaded, and read at every door'
     ...{ program, peers: 1, token: 'admin', cacheCapacity: '64MiB' },
     mounts: [`toy://locked,${endpoint},credentials=env:WRONG_TOKEN`],
     env: {
-      ...STEADY,
       TOY_TOKEN: TOKEN,
       WRONG_TOKEN: 'not-the-token',
       RINGLOAD_ACCESS_FILE: accessFile,

@@ -4,7 +4,7 @@ import { WITHOUT_LANES } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
 import { KIB } from '../../src/base/units.ts';
 import { ObjectSet } from '../../src/cli/sample/object-set.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { FaultyOrigin } from '../support/faulty-origin.ts';
 
 /** A store whose responses begin late, and that refuses what comes beyond so many requests at once. */
@@ -33,7 +33,7 @@ async function loadFrom(
   await using cluster = await Cluster.start({
     peers: 1,
     mounts: [`s3://${FaultyOrigin.BUCKET},endpoint=${origin.endpoint},credentials=anonymous`],
-    env: { ...STEADY, ...env },
+    env: env,
   });
   await cluster.waitForLeader();
   const id = await cluster.submit({ path: `s3://${FaultyOrigin.BUCKET}/set` });
@@ -68,7 +68,6 @@ test.serial(
     await using cluster = await Cluster.start({
       peers: 1,
       mounts: [`s3://${FaultyOrigin.BUCKET},endpoint=${origin.endpoint},credentials=anonymous`],
-      env: STEADY,
     });
     await cluster.waitForLeader();
     const id = await cluster.submit({ path: `s3://${FaultyOrigin.BUCKET}/set` });

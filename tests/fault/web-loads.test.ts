@@ -2,7 +2,7 @@
 import test from 'ava';
 import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { runInside } from '../cli/support/run-inside.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { startWebServer } from '../support/stores/http.ts';
 
 test('a web server that errs costs the files that it errs about, and no cached byte', async (t) => {
@@ -21,7 +21,7 @@ test('a web server that errs costs the files that it errs about, and no cached b
   await using cluster = await Cluster.start({
     peers: 1,
     mounts: [server.mount],
-    env: { ...STEADY, RINGLOAD_UFS_RETRY_DELAY_MS: '5ms' },
+    env: { RINGLOAD_UFS_RETRY_DELAY_MS: '5ms' },
   });
   const load = async (state: JobStatus['state'], more: object = {}): Promise<JobStatus> =>
     cluster.waitForState(await cluster.submit({ path: server.root, replicas: 1, ...more }), state);
@@ -53,7 +53,7 @@ test('a response without a validator replaces no cached file that had one, until
       return response.writableEnded;
     },
   });
-  await using cluster = await Cluster.start({ peers: 1, mounts: [server.mount], env: STEADY });
+  await using cluster = await Cluster.start({ peers: 1, mounts: [server.mount] });
   const load = async (state: JobStatus['state']): Promise<JobStatus> =>
     cluster.waitForState(await cluster.submit({ path: server.root, replicas: 1 }), state);
   const textOf = async (name: string): Promise<string> =>

@@ -13,7 +13,7 @@ import { Agent, request } from 'undici';
 import { MIB } from '../../src/base/units.ts';
 import { fileIdOf } from '../../src/http/alluxio/worker/file-id.ts';
 import { CertificateFiles } from '../support/certificate-files.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { freePort } from '../support/free-port.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
@@ -50,7 +50,6 @@ test.before(async () => {
     mounts: [`file://${share},writes=through,bucket=share`],
     foundedTogether: true,
     env: {
-      ...STEADY,
       NODE_OPTIONS: `--import ${new URL('../support/without-koffi.js', import.meta.url).href}`,
       RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: 2 * MIB,
       RINGLOAD_HF_REPOSITORIES: `file://${share}`,

@@ -16,7 +16,7 @@ import { errorReply } from '../../src/cli/sample/s3-response.ts';
 import { type SampleStore, startSampleStore } from '../../src/cli/sample/sample-store.ts';
 import { CertificateAuthority } from '../support/certificates.ts';
 import type { Child } from '../support/child.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
@@ -133,7 +133,7 @@ ava.before(async () => {
         `s3://bucket,endpoint=${store.endpoint},region=us-east-1,credentials=anonymous`,
       ],
       token: OWN.RINGLOAD_TOKEN,
-      env: { ...STEADY, RINGLOAD_ACCESS_FILE: accessFile },
+      env: { RINGLOAD_ACCESS_FILE: accessFile },
     }),
     startApi(),
     Kubelet.create(),

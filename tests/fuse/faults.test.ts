@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { copyFile, mkdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Cluster, DEFAULT_PROGRAM, STEADY } from '../support/cluster.ts';
+import { Cluster, DEFAULT_PROGRAM } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { startS3 } from '../support/stores/s3.ts';
 import type { StoreServer } from '../support/stores/store-server.ts';
@@ -67,7 +67,7 @@ async function onePeer() {
     for (const part of parts) await part[Symbol.asyncDispose]();
   };
   try {
-    const env = { ...STEADY, RINGLOAD_CACHE_LOCAL_SOCKET: 'off' };
+    const env = { RINGLOAD_CACHE_LOCAL_SOCKET: 'off' };
     const options = { peers: 1, mounts: [store.mount], env };
     const cluster = await Cluster.start({ ...options, advertiseHostOf: () => '127.0.1.1' });
     parts.push(cluster);
@@ -204,7 +204,7 @@ withFuse(
 
 withFuse('readers go on while peers stand still or die, without store and leader', async (t) => {
   await using store = await startS3('d/');
-  await using cluster = await Cluster.start({ peers: 3, mounts: [store.mount], env: STEADY });
+  await using cluster = await Cluster.start({ peers: 3, mounts: [store.mount] });
   await using folder = await Folder.create();
   await fill(store, folder);
   await store.put('unloaded/file', Buffer.from('x'));
@@ -234,7 +234,7 @@ withFuse('a mount above a loaded directory finds it while the store is silent', 
   const [address = '', port = ''] = /127\.0\.0\.1:(\d+)/.exec(store.mount) ?? [];
   await using proxy = await TcpProxy.start({ target: { host: '127.0.0.1', port: Number(port) } });
   const mounts = [store.mount.replace(address, `127.0.0.1:${proxy.port}`)];
-  await using cluster = await Cluster.start({ peers: 1, mounts, env: STEADY });
+  await using cluster = await Cluster.start({ peers: 1, mounts });
   await store.put('above/data/file', Buffer.from('bytes'));
   await load(cluster, `${store.root}/above/data`);
   proxy.set('both', { silent: true });

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { FuseMountStatus } from '../../src/fuse/control.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { startS3 } from '../support/stores/s3.ts';
 import { waitFor } from '../support/wait-for.ts';
@@ -11,7 +11,7 @@ import { Folder, isRunning, load, NO_FUSE, ringload } from './folder.ts';
 
 requires(NO_FUSE)('a mount reads, shows a load, outlives its daemon, and ends', async (t) => {
   await using store = await startS3('data/');
-  await using cluster = await Cluster.start({ peers: 1, mounts: [store.mount], env: STEADY });
+  await using cluster = await Cluster.start({ peers: 1, mounts: [store.mount] });
   await using folder = await Folder.create();
   const put = async (key: string, size: number): Promise<void> => {
     const [bytes, copy] = [randomBytes(size), join(folder.scratch, 'copy', key)];

@@ -10,7 +10,7 @@ import { listFuseMounts, unmountDevice } from '../../src/fuse/kernel/system.ts';
 import { demoObjects } from '../../src/cli/sample/object-set.ts';
 import { readableBytes } from '../../src/cli/sample/readable.ts';
 import { startSampleStore } from '../../src/cli/sample/sample-store.ts';
-import { Cluster, DEFAULT_PROGRAM, STEADY } from '../support/cluster.ts';
+import { Cluster, DEFAULT_PROGRAM } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { TestHub } from '../support/test-hub.ts';
@@ -61,12 +61,11 @@ ava.before(async () => {
   await mkdir(checkpoints);
   // The sample store takes no writes, so another peer is the store of the checkpoints.
   const mounts = [`file://${checkpoints},writes=through`];
-  const store = kept(await Cluster.start({ peers: 1, mounts, env: STEADY }));
+  const store = kept(await Cluster.start({ peers: 1, mounts }));
   cluster = kept(
     await Cluster.start({
       mounts: [`s3://demo,endpoint=${demo.endpoint}`],
       env: {
-        ...STEADY,
         AWS_ENDPOINT_URL: store.peers[0]!.s3Url,
         AWS_ACCESS_KEY_ID: 'any',
         AWS_SECRET_ACCESS_KEY: 'any',

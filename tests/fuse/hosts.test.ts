@@ -5,7 +5,7 @@ import { hashOf } from '../../src/http/auth/access-list.ts';
 import { wordsOfFstab } from '../../src/cli/commands/fuse.ts';
 import { CertificateFiles } from '../support/certificate-files.ts';
 import { Child, cleanEnvironment } from '../support/child.ts';
-import { Cluster, DEFAULT_PROGRAM, STEADY } from '../support/cluster.ts';
+import { Cluster, DEFAULT_PROGRAM } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { startS3 } from '../support/stores/s3.ts';
 import { Folder, lacks, load, NO_FUSE, ringload, run } from './folder.ts';
@@ -17,7 +17,7 @@ const NOBODY = ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups'];
 
 asRoot('a mount is made by root, by a user and by a line of fstab', async (t) => {
   await using store = await startS3('a,b c/');
-  await using cluster = await Cluster.start({ peers: 1, mounts: [store.mount], env: STEADY });
+  await using cluster = await Cluster.start({ peers: 1, mounts: [store.mount] });
   await using folder = await Folder.create();
   const { scratch, path } = folder;
   const peer = cluster.peers[0]!.restUrl;
@@ -125,7 +125,7 @@ asRoot('a mount is made by root, by a user and by a line of fstab', async (t) =>
 // The kernel drops a response with attributes that a notification of a change has overtaken.
 withUsers('a new mount is open to users before the kernel has asked for its mode', async (t) => {
   await using store = await startS3('d/');
-  await using cluster = await Cluster.start({ peers: 1, mounts: [store.mount], env: STEADY });
+  await using cluster = await Cluster.start({ peers: 1, mounts: [store.mount] });
   await using folder = await Folder.create();
   await store.put('file', Buffer.from('bytes'));
   const flags = ['--peer', cluster.peers[0]!.restUrl, '--allow-other', '--foreground'];
@@ -154,7 +154,7 @@ requires(NO_FUSE)('a mount shows what its token may read, over TLS', async (t) =
     peers: 1,
     mounts: [store.mount],
     token: 'token-of-admin',
-    env: { ...STEADY, ...certificates.env, RINGLOAD_ACCESS_FILE: access },
+    env: { ...certificates.env, RINGLOAD_ACCESS_FILE: access },
   });
   const keys = ['top', 'sets/other/secret', ...[1, 2, 3, 4, 5, 6].map((n) => `sets/own/${n}`)];
   for (const key of keys) await store.put(key, Buffer.from(key.slice(-1)));

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { S3 } from '@aws-sdk/client-s3';
 import ava from 'ava';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { seaweedFsMissing, startSeaweedFs } from '../support/seaweedfs.ts';
 import { tempFolder } from '../support/temp-folder.ts';
@@ -53,7 +53,7 @@ ava.before(async () => {
       peers: 2,
       mounts: mounts.map((mount) => `${mount},writes=through`),
       cacheCapacity: '1GiB',
-      env: { ...STEADY, ID: accessKeyId, SECRET: secretAccessKey },
+      env: { ID: accessKeyId, SECRET: secretAccessKey },
     }),
   );
 });

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import ava from 'ava';
 import { ObjectSet } from '../../src/cli/sample/object-set.ts';
 import { type SampleStore, startSampleStore } from '../../src/cli/sample/sample-store.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
@@ -45,7 +45,7 @@ ava.before(async () => {
   });
   const s3 = `s3://bucket,endpoint=${store.endpoint},region=us-east-1,credentials=anonymous`;
   const mounts = [`file://${temp.path},writes=through`, s3];
-  cluster = await Cluster.start({ peers: 1, mounts, env: STEADY });
+  cluster = await Cluster.start({ peers: 1, mounts });
   peer = cluster.peers[0]!.restUrl;
 });
 

@@ -11,7 +11,7 @@ import { closeAll, PlaceLink } from '../../src/fuse/places/place-link.ts';
 import { RegionReader } from '../../src/fuse/places/region-reader.ts';
 import { Counters } from '../../src/fuse/settings.ts';
 import { type PlaceOffer, socketPathOf, type WantedPlace } from '../../src/base/net/places.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
@@ -31,7 +31,7 @@ async function stage(peers: number, files: Record<string, Buffer>, env: NodeJS.P
   const cluster = await Cluster.start({
     peers,
     mounts: [root],
-    env: { ...STEADY, RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: '1MiB', ...env },
+    env: { RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: '1MiB', ...env },
   });
   await load(cluster, root);
   const { restUrl, dataDir } = cluster.peers[0]!;

@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { randomInt, SeededRandom } from '../../src/base/random.ts';
 import { shownName } from '../../src/fuse/nodes/names.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { ODD_KEYS, S3_ONLY_ODD_KEYS } from '../support/odd-keys.ts';
 import { requires } from '../support/requires.ts';
 import { seedOf } from '../support/seed.ts';
@@ -34,7 +34,7 @@ if (NO_FUSE === undefined) {
       `hf://org,endpoint=${hub.url},credentials=anonymous`,
       `file://${disk.path},writes=through,bucket=disk`,
     ];
-    const env = { ...STEADY, RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: '2MiB' };
+    const env = { RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: '2MiB' };
     cluster = await Cluster.start({ peers: 2, mounts, env });
   });
   test.after.always(async () => {

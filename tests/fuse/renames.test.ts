@@ -8,7 +8,7 @@ import { S3 } from '@aws-sdk/client-s3';
 import ava from 'ava';
 import { hashOf } from '../../src/http/auth/access-list.ts';
 import { RENAME_MAX_COUNT } from '../../src/upkeep/changes/renames/directory-move.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
 import { seaweedFsMissing, startSeaweedFs } from '../support/seaweedfs.ts';
@@ -81,7 +81,7 @@ ava.before(async () => {
   cluster = own(
     await Cluster.start({
       mounts: mounts.map((mount) => `${mount},writes=through`),
-      env: { ...STEADY, ...keys, RINGLOAD_ACCESS_FILE: accessFile },
+      env: { ...keys, RINGLOAD_ACCESS_FILE: accessFile },
       token: 'token-of-admin',
     }),
   );

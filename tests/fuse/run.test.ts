@@ -6,9 +6,10 @@ import { join } from 'node:path';
 import { SEGMENT_PATH } from '../../src/load/fill/peers/segment-request.ts';
 import { listFuseMounts, unmountDevice } from '../../src/fuse/kernel/system.ts';
 import { Child, cleanEnvironment } from '../support/child.ts';
-import { DEFAULT_PROGRAM, STEADY } from '../support/cluster.ts';
+import { DEFAULT_PROGRAM } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { startS3 } from '../support/stores/s3.ts';
+import { TIMERS } from '../support/timers.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { NO_FUSE } from './folder.ts';
@@ -71,7 +72,9 @@ async function openSite() {
         ],
         cwd: temp.path,
         env: cleanEnvironment({
-          ...Object.fromEntries(Object.entries(STEADY).map(([name, ms]) => [name, String(ms)])),
+          ...Object.fromEntries(
+            Object.entries(TIMERS.steady).map(([name, ms]) => [name, String(ms)]),
+          ),
           ...{ TMPDIR: tmp, HOME: at('home'), M: `mnt-${folder}/data`, SLURM_STEP_ID: undefined },
           ...env,
         }),

@@ -9,7 +9,7 @@ import { createServer, request, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import ava from 'ava';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { seedOf } from '../support/seed.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
@@ -84,7 +84,7 @@ ava.before(async () => {
   if (MISSING !== undefined) return;
   disk = await kept(tempFolder('fuse-s3'));
   await mkdir(join(disk.path, 'bucket'));
-  const start = (mount: string) => kept(Cluster.start({ peers: 1, mounts: [mount], env: STEADY }));
+  const start = (mount: string) => kept(Cluster.start({ peers: 1, mounts: [mount] }));
   store = await start(`file://${disk.path}/bucket,writes=through`);
   const endpoint = `endpoint=${store.peers[0]!.s3Url},region=local,credentials=anonymous`;
   cluster = await start(`s3://bucket,${endpoint},writes=through`);

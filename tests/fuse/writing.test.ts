@@ -3,7 +3,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import ava from 'ava';
 import { hashOf } from '../../src/http/auth/access-list.ts';
-import { Cluster, STEADY } from '../support/cluster.ts';
+import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { startAzure } from '../support/stores/azure.ts';
 import { startGcs } from '../support/stores/gcs.ts';
@@ -40,7 +40,7 @@ ava.before(async () => {
   cluster = await Cluster.start({
     peers: 1,
     mounts: [`${rootOf('open')},writes=through`, rootOf('closed')],
-    env: { ...STEADY, RINGLOAD_ACCESS_FILE: accessFile },
+    env: { RINGLOAD_ACCESS_FILE: accessFile },
     token: 'token-of-admin',
   });
   folder = await mount('open', ['--spool-size', '100MiB']);
@@ -554,7 +554,7 @@ for (const [name, start] of Object.entries({
     await using peers = await Cluster.start({
       peers: 1,
       mounts: [`${server.mount},writes=through`],
-      env: { ...STEADY, ...server.env },
+      env: server.env,
     });
     const peer = peers.peers[0]!.restUrl;
     await using writer = await Folder.mount(peer, server.root, ['--write']);
@@ -583,7 +583,7 @@ test('without tokens, key pairs of the S3 port keep unsigned writers out', async
   await using guarded = await Cluster.start({
     peers: 1,
     mounts: [`${bucket.mount},writes=through`],
-    env: { ...STEADY, RINGLOAD_S3_ACCESS_KEYS_FILE: keysFile },
+    env: { RINGLOAD_S3_ACCESS_KEYS_FILE: keysFile },
   });
   const { stderr } = await refused.tryMount(guarded.peers[0]!.restUrl, bucket.root, ['--write']);
   t.regex(stderr, /needs a token/);

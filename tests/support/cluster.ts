@@ -28,8 +28,6 @@ const COMMON_SETTINGS = {
   RINGLOAD_LOG_FORMAT: 'plain',
 } as const;
 
-export const STEADY = TIMERS.steady;
-
 export interface ClusterOptions {
   /** Default 3. */
   readonly peers?: number;

@@ -51,7 +51,7 @@ test('runner: counts what passed and ends with the plain closing line', async (t
   });
   t.is(run.lastLine, '3 passed, 0 failed');
   t.is(run.code, 0);
-  t.regex(run.stdout, /✔ deep\/b: 2 passed/);
+  t.regex(run.stdout, /✔ t\/deep\/b: 2 passed/);
 });
 
 test('runner: shows a failure in full and exits with 1', async (t) => {
@@ -61,8 +61,8 @@ test('runner: shows a failure in full and exits with 1', async (t) => {
   });
   t.is(run.lastLine, '2 passed, 1 failed');
   t.is(run.code, 1);
-  t.regex(run.stdout, /✘ a › bad\n[^]*seed 42[^]*because[^]*a\.test\.js:\d+/);
-  t.regex(run.stdout, /Failed:\n {2}✘ a › bad\n/);
+  t.regex(run.stdout, /✘ t\/a › bad\n[^]*seed 42[^]*because[^]*a\.test\.js:\d+/);
+  t.regex(run.stdout, /Failed:\n {2}✘ t\/a › bad\n/);
 });
 
 test('runner: names what was skipped, and why', async (t) => {
@@ -81,11 +81,6 @@ for (const [what, body, expected] of [
     /late/,
   ],
   ['a file that calls process.exit', "test('x', () => { process.exit(0); });", /process\.exit/],
-  [
-    'a test that never ends',
-    "test('x', async () => { setInterval(() => {}, 1000); await new Promise(() => {}); });",
-    /no new tests completed/,
-  ],
   ['a file without tests', 'export {};', /No tests found/],
   [
     'a rejection that nobody handles',
@@ -94,10 +89,8 @@ for (const [what, body, expected] of [
   ],
 ] as const) {
   test(`runner: ${what} fails the run`, async (t) => {
-    // Long enough for a busy machine to have come to the test by then.
-    const timeout = what === 'a test that never ends' ? '15s' : '30s';
     const files = { 'a.test.js': PASSING, 'b.test.js': body };
-    const run = await runFiles(t, files, { timeout });
+    const run = await runFiles(t, files);
     t.regex(run.lastLine, /^\d+ passed, [1-9]\d* failed$/);
     t.is(run.code, 1);
     t.regex(run.stdout, expected);
@@ -110,15 +103,24 @@ test('runner: no test at all fails the run', async (t) => {
   t.is(run.code, 1);
 });
 
-test('runner: a suite over its deadline is ended and fails the run', async (t) => {
+test('runner: a file over its deadline is ended and fails the run', async (t) => {
   const run = await runFiles(
     t,
     {
       'a.test.js':
         "test('x', async (t) => { t.timeout(60_000); await new Promise((r) => setTimeout(r, 60_000)); t.pass(); });",
     },
-    { env: { TEST_SUITE_DEADLINE_MS: '2500' } },
+    { env: { TEST_FILE_DEADLINE_MS: '2500' } },
   );
   t.is(run.lastLine, '0 passed, 1 failed');
   t.regex(run.stdout, /no end within 2500 ms/);
+});
+
+test('runner: a file that hangs ends no other file', async (t) => {
+  const hangs =
+    "test('x', async () => { setInterval(() => {}, 1000); await new Promise(() => {}); });";
+  // Long enough for a busy machine to have come to the test by then.
+  const run = await runFiles(t, { 'a.test.js': hangs, 'b.test.js': PASSING }, { timeout: '15s' });
+  t.regex(run.stdout, /no new tests completed[^]*✘ t\/a: [^]*✔ t\/b: 1 passed/);
+  t.is(run.code, 1);
 });

@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { S3 } from '@aws-sdk/client-s3';
 import type { ExecutionContext } from 'ava';
-import { Cluster, STEADY } from '../../support/cluster.ts';
+import { Cluster } from '../../support/cluster.ts';
 import { CONTAINER, MOUNT } from '../../support/stores/azure-account.ts';
 import type { Entra } from '../../support/stores/entra.ts';
 import type { StoreServer } from '../../support/stores/store-server.ts';
@@ -27,7 +27,7 @@ export async function startPeers(server: StoreServer, entra: Entra): Promise<Clu
   return Cluster.start({
     peers: 2,
     mounts: [`${server.mount},writes=through`],
-    env: { ...STEADY, ...entra.env, ...entra.managedEnv, ...identity },
+    env: { ...entra.env, ...entra.managedEnv, ...identity },
   });
 }
 

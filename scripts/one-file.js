@@ -1,0 +1,2 @@
+/** The config with which `run-tests.mjs` gives ava one file of a suite. */
+export default JSON.parse(process.env.AVA_ONE_FILE);
