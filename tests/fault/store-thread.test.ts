@@ -6,7 +6,6 @@ import type { AddressInfo } from 'node:net';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import test from 'ava';
-import { DEFAULT_TIMERS } from '../../bench/support/default-timers.ts';
 import { MIB } from '../../src/base/units.ts';
 import { HUB_INDEX_FILE } from '../../src/stores/hub/kind.ts';
 import { Cluster } from '../support/cluster.ts';
@@ -29,7 +28,6 @@ onLinux('store thread: the main thread has a small share of every transfer', asy
     env: {
       RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: '32MiB',
       RINGLOAD_CACHE_REGION_SIZE_BYTES: '64MiB',
-      ...DEFAULT_TIMERS,
     },
   });
   for (const { name, mainSeconds, cpuSeconds } of rounds.flat()) {
