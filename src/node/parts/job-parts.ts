@@ -23,6 +23,7 @@ import { RunTimes } from '../../load/job/leader/progress/run-times.ts';
 import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
 import type { Metrics } from '../../admin/obs/metrics.ts';
 import type { Closer } from '../closer.ts';
+import { PinTimes } from '../../cluster/membership/consensus/command-times.ts';
 import { LeaderDuties } from '../../cluster/membership/leader/leader-duties.ts';
 import { Leadership } from '../../cluster/membership/leader/leadership.ts';
 import type { LocalParts } from './local-parts.ts';
@@ -135,8 +136,15 @@ export function openJobParts(context: Context): {
     logger,
   });
   link.attach(executor, coordinator);
+  const pinTimes = new PinTimes(clock);
+  state.onCommand((command) => {
+    // What the log has after the announcement of this start is no replay.
+    const isLive = state.current.members.get(self)?.generation === local.identity.generation;
+    if (isLive) pinTimes.take(command, state.current);
+  });
   const duties = new LeaderDuties({
     ...cluster,
+    pinTimes,
     state: () => state.current,
     commit,
     repairReport: context.repair.report,

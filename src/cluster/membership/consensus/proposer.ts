@@ -27,6 +27,7 @@ import { checkRoom } from '../../state/state-limits.ts';
 import type { Consensus } from '../../../raft/consensus.ts';
 import { JoinPace } from '../entering/join-pace.ts';
 import type { PeerCalls } from '../peer-calls.ts';
+import { redated } from './command-times.ts';
 
 const ADVICE = 'this version of Ringload is too old: install the one that the other peers run';
 const RETRY_DELAY_MS = 100;
@@ -59,8 +60,10 @@ export class Proposer {
   constructor(options: ProposerOptions) {
     this.#options = options;
     const { propose, proposeInFormat } = options.calls;
-    propose.handle((command) => this.#propose(command, FIRST_FORMAT));
-    proposeInFormat.handle(({ command, format }) => this.#propose(command, format));
+    const take = (command: Command, format: number): Promise<CommandResult> =>
+      this.#propose(redated(command, options.clock.wallMs()), format);
+    propose.handle((command) => take(command, FIRST_FORMAT));
+    proposeInFormat.handle(({ command, format }) => take(command, format));
   }
 
   /**

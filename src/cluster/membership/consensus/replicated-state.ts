@@ -7,7 +7,7 @@ import {
   serializeState,
   type ClusterState,
 } from '../../state/cluster-state.ts';
-import type { CommandResult } from '../../state/commands.ts';
+import type { Command, CommandResult } from '../../state/commands.ts';
 import type { StateMachine } from '../../../raft/consensus.ts';
 
 /** Where a new state comes from. */
@@ -24,6 +24,7 @@ export class ReplicatedState implements StateMachine {
   #state: ClusterState = EMPTY_STATE;
   #index = logIndex(0);
   readonly #listeners = new Set<Listener>();
+  readonly #commandListeners: ((command: Command) => void)[] = [];
 
   get current(): ClusterState {
     return this.#state;
@@ -34,9 +35,11 @@ export class ReplicatedState implements StateMachine {
     return this.#index;
   }
 
-  apply(command: string, index: LogIndex = this.#index): CommandResult {
-    const { state, result } = apply(this.#state, parseCommand(command));
+  apply(text: string, index: LogIndex = this.#index): CommandResult {
+    const command = parseCommand(text);
+    const { state, result } = apply(this.#state, command);
     this.#set(state, { index, isSnapshot: false });
+    if (result.ok) for (const listener of this.#commandListeners) listener(command);
     return result;
   }
 
@@ -52,6 +55,11 @@ export class ReplicatedState implements StateMachine {
   onChange(listener: Listener): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
+  }
+
+  /** Called after every command that was not refused, also if it has changed nothing. */
+  onCommand(listener: (command: Command) => void): void {
+    this.#commandListeners.push(listener);
   }
 
   #set(state: ClusterState, change: StateChange): void {

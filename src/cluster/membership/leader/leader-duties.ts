@@ -13,6 +13,7 @@ import type { PeerNetwork } from '../../peer-network.ts';
 import type { Consensus } from '../../../raft/consensus.ts';
 import { DEFAULT_TUNING } from '../../../raft/options.ts';
 import { planMembership, type MemberHealth } from '../../../raft/membership.ts';
+import type { PinTimes } from '../consensus/command-times.ts';
 import { ForcedRemovals, successorOf } from '../leaving.ts';
 import { LivenessJudge, type LivenessLimits } from './liveness-judge.ts';
 import { MemberPruning, type MemberLimits } from './member-pruning.ts';
@@ -32,6 +33,7 @@ export interface LeaderDutiesOptions {
   readonly calls: PeerCalls;
   readonly state: () => ClusterState;
   readonly commit: (command: Command) => Promise<void>;
+  readonly pinTimes: PinTimes;
   readonly limits: DutyLimits;
   readonly repairReport: () => RepairReport;
   readonly clock: Clock;
@@ -275,16 +277,8 @@ export class LeaderDuties {
 
   /** Loads pin what they loaded for a time. */
   async #endKeeping(): Promise<void> {
-    const { clock, state, commit } = this.#options;
-    const atMs = clock.wallMs();
-    const { rules, pins } = state();
-    const over = [
-      ...[...rules.values()].filter(({ keepUntilMs = Infinity }) => keepUntilMs <= atMs),
-      ...pins.filter(({ untilMs = Infinity }) => untilMs <= atMs),
-    ];
-    for (const path of new Set(over.map((each) => each.path))) {
-      await commit({ kind: 'rule.keep', path, untilMs: null, atMs });
-    }
+    const { pinTimes, state, commit } = this.#options;
+    for (const command of pinTimes.due(state())) await commit(command);
   }
 
   #lastHeard(): Map<PeerId, number | undefined> {

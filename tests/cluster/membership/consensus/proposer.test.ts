@@ -1,7 +1,8 @@
 import test from 'ava';
 import { sleep } from '../../../../src/base/clock.ts';
 import { RingloadError } from '../../../../src/base/errors.ts';
-import type { PeerId } from '../../../../src/base/ids.ts';
+import { jobId, type PeerId } from '../../../../src/base/ids.ts';
+import { CLUSTER_FORMAT } from '../../../../src/cluster/state/cluster-format.ts';
 import type { Command, CommandOf } from '../../../../src/cluster/state/commands.ts';
 import { apply } from '../../../../src/cluster/state/apply/apply.ts';
 import type { Member } from '../../../../src/cluster/state/records/member.ts';
@@ -48,13 +49,32 @@ test('commit: on the leader it is proposed here, elsewhere at the leader', async
   b.consensus.onPropose = () => Promise.resolve({ ok: true, value: 'from b' });
   t.is(await world.settle(a.proposer.commit(COMMAND, 5000)), 'from b');
   t.deepEqual(
-    b.consensus.proposed.map((text) => JSON.parse(text) as unknown),
+    b.consensus.proposed.map((text) => ({ ...(JSON.parse(text) as Command), atMs: 1 })),
     [COMMAND],
   );
   t.deepEqual(a.consensus.proposed, []);
   leader.id = idOf('a');
   a.consensus.onPropose = () => Promise.resolve({ ok: true, value: 'from a' });
   t.is(await world.settle(a.proposer.commit(COMMAND, 5000)), 'from a');
+  await world.close();
+});
+
+test('commit: the leader dates the pins of a peer with a wrong clock, and keeps their length', async (t) => {
+  const { world, a, b, shared } = await pair();
+  shared.state = { ...shared.state, format: CLUSTER_FORMAT };
+  b.consensus.onPropose = () => Promise.resolve({ ok: true, value: null });
+  const [beforeMs, atMs] = [world.clock.wallMs(), world.clock.wallMs() - 7_200_000];
+  const spec = { path: 's3://b/d', replicaCount: 1 };
+  const submit = { kind: 'job.submit', jobId: jobId('j'), spec, activeMaxCount: 1, atMs } as const;
+  for (const command of [
+    { kind: 'rule.keep', path: spec.path, untilMs: atMs + 5000, atMs } as const,
+    { ...submit, keepUntilMs: atMs + 5000 },
+  ]) {
+    await world.settle(a.proposer.commit(command, 5000));
+    const dated = JSON.parse(b.consensus.proposed.at(-1) ?? '') as Record<string, number>;
+    t.true(Number(dated['atMs']) >= beforeMs);
+    t.is(dated['untilMs'] ?? dated['keepUntilMs'], Number(dated['atMs']) + 5000);
+  }
   await world.close();
 });
 

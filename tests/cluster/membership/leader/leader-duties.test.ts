@@ -6,6 +6,7 @@ import { epoch, jobId, logIndex, raftId, term } from '../../../../src/base/ids.t
 import { apply } from '../../../../src/cluster/state/apply/apply.ts';
 import type { ClusterState } from '../../../../src/cluster/state/cluster-state.ts';
 import type { Command } from '../../../../src/cluster/state/commands.ts';
+import { PinTimes } from '../../../../src/cluster/membership/consensus/command-times.ts';
 import { LeaderDuties } from '../../../../src/cluster/membership/leader/leader-duties.ts';
 import {
   errorOf,
@@ -96,6 +97,7 @@ function world(state: ClusterState, limits = LIMITS) {
       committed.push(command);
       return w.onCommit(command);
     },
+    pinTimes: new PinTimes(clock),
     limits,
     repairReport,
     clock,
