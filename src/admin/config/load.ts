@@ -40,6 +40,7 @@ import { type ConfigSecrets, readSecrets } from './secrets.ts';
 import { advertisedHost, checkExposure, checkS3Exposure, mayOpenS3 } from './trust.ts';
 import { readYamlLayer } from './sources/yaml-source.ts';
 import { nearest } from './nearest.ts';
+import { sizesOfSmallCache } from './small-caches.ts';
 
 export interface ConfigSources {
   readonly flags?: Flags;
@@ -91,14 +92,15 @@ export async function loadConfig(sources: ConfigSources = {}): Promise<LoadedCon
   const { cache, peer } = parsed;
   cache.directories = await sizedDirectories({ ...cache, ...peer }, percentages);
   const secrets = await readSecrets(parsed);
-  const config = complete(parsed);
+  const isSet = (key: string): boolean => layers.slice(1).some((each) => each?.has(key));
+  const config = complete(parsed, isSet);
   check(config, secrets, merged);
   return {
     config: deepFreeze(config),
     secrets,
     preset,
     configPath: file?.path,
-    isSet: (key) => layers.slice(1).some((each) => each?.has(key)),
+    isSet,
     describeOrigins: () => describeOrigins(config, merged),
   };
 }
@@ -131,19 +133,22 @@ function parse(merged: Layer): ParsedConfig {
 }
 
 /** Sets the defaults that depend on other values, and removes the secrets. */
-function complete(parsed: ParsedConfig): RingloadConfig {
+function complete(parsed: ParsedConfig, isSet: (key: string) => boolean): RingloadConfig {
   const { secret: _secret, previousSecret: _previous, ...cluster } = parsed.cluster;
   const { dataDir } = parsed.peer;
   const path = `${dataDir.replace(/(?<=[^/])\/+$/, '')}/cache`;
   const { directories } = parsed.cache;
   const { accessKeys: _, ...s3 } = parsed.s3;
+  const { regionSizeBytes, segmentSizeBytes } = sizesOfSmallCache(parsed, isSet);
   return {
     ...parsed,
+    load: { ...parsed.load, segmentSizeBytes },
     s3: { ...s3, host: s3.host === '' ? parsed.peer.host : s3.host },
     peer: { ...parsed.peer, advertiseHost: advertisedHost(parsed.peer) },
     cluster,
     cache: {
       ...parsed.cache,
+      regionSizeBytes,
       directories:
         directories.length > 0 ? directories : [{ path, capacityBytes: DEFAULT_CACHE_BYTES }],
     },

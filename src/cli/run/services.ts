@@ -17,6 +17,7 @@ import { printable } from '../text/format.ts';
 import { Processes, type Started, textOf } from '../processes.ts';
 import { ProgressReporter } from '../progress/reporter.ts';
 import type { Terminal } from '../terminal.ts';
+import { regionSizeFor } from '../../admin/config/small-caches.ts';
 import { waitForJob } from '../wait.ts';
 import { type Cache, openCache } from './cache.ts';
 import { type Secrets, statusOf } from './meeting.ts';
@@ -27,7 +28,6 @@ import { TETHER } from './signals.ts';
 /** The settings that tune a peer. All others could open it, or are meant for a standing cluster. */
 const TUNING = /^RINGLOAD_(?:(?:CACHE|LANES|UFS|LOAD|RAFT|LIVENESS|FUSE)_|PRESET$)/;
 const REGION_MAX_BYTES = 256 * MIB;
-const REGION_MIN_COUNT = 8;
 const CALL_MAX_MS = 30_000;
 
 export interface ServiceOptions {
@@ -148,7 +148,7 @@ export class Services {
     const [dataDir, config] = [join(workspace, 'peer'), join(workspace, 'peer.yaml')];
     const [secretFile, accessFile] = [join(workspace, 'secret'), join(workspace, 'access.yaml')];
     const principal = { name: 'job', role: 'load', tokens: [`sha256:${hashOf(secrets.token)}`] };
-    const regionBytes = Math.floor(cache.capacityBytes / REGION_MIN_COUNT / MIB) * MIB;
+    const regionBytes = regionSizeFor(cache.capacityBytes);
     // With a file of its own, the peer reads none of a standing cluster on this host.
     const settings = {
       peer: {

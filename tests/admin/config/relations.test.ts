@@ -1,5 +1,6 @@
 import test from 'ava';
 import type { Flags } from '../../../src/admin/config/sources/text-sources.ts';
+import { MIB } from '../../../src/base/units.ts';
 import { load, refused } from './support.ts';
 
 const FOUR = ['a:1', 'b:1', 'c:1', 'd:1'];
@@ -29,10 +30,19 @@ const EDGES: readonly [key: string, bad: Flags, good: Flags][] = [
   ],
   [
     'cache.directories',
-    { cacheDir: '/a=127MiB', cacheRegionSizeBytes: '16MiB' },
-    { cacheDir: '/a=128MiB', cacheRegionSizeBytes: '16MiB' },
+    { cacheDir: ['/a=511MiB', '/b=1GiB'] },
+    { cacheDir: ['/a=512MiB', '/b=1GiB'] },
   ],
-  ['cache.directories', { cacheDir: '/a=511MiB' }, { cacheDir: '/a=512MiB' }],
+  [
+    'cache.directories',
+    { cacheDir: '/a=511MiB', cacheRegionSizeBytes: '256MiB' },
+    { cacheDir: '/a=512MiB', cacheRegionSizeBytes: '256MiB' },
+  ],
+  [
+    'cache.directories',
+    { cacheDir: '/a=127MiB', loadSegmentSizeBytes: '8MiB' },
+    { cacheDir: '/a=128MiB', loadSegmentSizeBytes: '8MiB' },
+  ],
   [
     'cache.directories',
     { cacheDir: ['/a=1GiB', '/a/=1GiB'] },
@@ -52,6 +62,23 @@ for (const [key, bad, good] of EDGES) {
     const message = await refused(t, { flags: bad });
     t.true(message.startsWith(`${key} `));
     await t.notThrowsAsync(load(t, { flags: good }));
+  });
+}
+
+for (const [flags, regionMiB, segmentMiB] of [
+  [{ cacheDir: '/a=16MiB' }, 2, 1],
+  [{ cacheDir: '/a=100MiB', preset: 'local' }, 12, 4],
+  [{ cacheDir: '/a=128MiB', preset: 'local' }, 64, 8],
+  [{ cacheDir: '/a=256MiB' }, 32, 8],
+  [{ cacheDir: ['/a=16MiB', '/b=256MiB'] }, 8, 8],
+  [{ cacheDir: '/a=512MiB' }, 256, 8],
+] satisfies [Flags, number, number][]) {
+  test(`relations: the default sizes fit ${JSON.stringify(flags)}`, async (t) => {
+    const { cache, load: loads } = (await load(t, { flags })).config;
+    t.deepEqual(
+      [cache.regionSizeBytes, loads.segmentSizeBytes],
+      [regionMiB * MIB, segmentMiB * MIB],
+    );
   });
 }
 

@@ -53,7 +53,7 @@ export const cache = z.strictObject({
   }),
   regionSizeBytes: bytes({
     description:
-      'Size of one region file. Segments are appended to a region, and its space is freed as a whole.',
+      'Size of one region file. Segments are appended to a region, and its space is freed as a whole. Each cache directory has to hold two regions. If none holds two of the default size, the default is an eighth of the smallest directory, and at least one segment.',
     default: 256 * MIB,
     min: 64 * KIB,
     max: GIB,
@@ -243,7 +243,8 @@ export const ufs = z.strictObject({
 
 export const load = z.strictObject({
   segmentSizeBytes: bytes({
-    description: 'Segment size of a load that does not set one.',
+    description:
+      'Segment size of a load that does not set one. The cache has to hold 16 segments, so below 128MiB of cache the default is halved until it does. If only some peers have so small a cache, set one size on all.',
     default: 8 * MIB,
     min: 64 * KIB,
     max: GIB,

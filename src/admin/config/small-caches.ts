@@ -1,0 +1,35 @@
+/** The sizes of regions and segments for caches that are too small for the defaults. */
+import { MIB } from '../../base/units.ts';
+import { CACHE_SEGMENT_MIN_COUNT, DIRECTORY_REGION_MIN_COUNT } from './schema/relations.ts';
+import type { ParsedConfig } from './schema/schema.ts';
+
+/** Eviction frees whole regions, so a few large ones would empty much of the cache at once. */
+const REGION_COUNT = 8;
+
+export function regionSizeFor(capacityBytes: number): number {
+  return Math.floor(capacityBytes / REGION_COUNT / MIB) * MIB;
+}
+
+/**
+ * The sizes that the directories have room for. A size that is set stays, and
+ * so does a default that fits any directory, because a directory is emptied when its regions change size.
+ */
+export function sizesOfSmallCache(
+  { cache, load }: Pick<ParsedConfig, 'cache' | 'load'>,
+  isSet: (key: string) => boolean,
+): { readonly regionSizeBytes: number; readonly segmentSizeBytes: number } {
+  const sizes = cache.directories.map(({ capacityBytes }) => capacityBytes);
+  let { regionSizeBytes } = cache;
+  let { segmentSizeBytes } = load;
+  if (sizes.length === 0) return { regionSizeBytes, segmentSizeBytes };
+  if (!isSet('load.segmentSizeBytes')) {
+    const maxBytes = sizes.reduce((sum, bytes) => sum + bytes) / CACHE_SEGMENT_MIN_COUNT;
+    while (segmentSizeBytes > Math.max(MIB, maxBytes)) segmentSizeBytes /= 2;
+  }
+  const isSmall = Math.max(...sizes) < regionSizeBytes * DIRECTORY_REGION_MIN_COUNT;
+  if (isSmall && !isSet('cache.regionSizeBytes')) {
+    const segmentBytes = Math.ceil(segmentSizeBytes / MIB) * MIB;
+    regionSizeBytes = Math.max(regionSizeFor(Math.min(...sizes)), segmentBytes);
+  }
+  return { regionSizeBytes, segmentSizeBytes };
+}
