@@ -12,6 +12,7 @@ import { invalidArgument, RingloadError, toRingloadError } from '../base/errors.
 import type { RingloadClient } from '../client/client.ts';
 import { discard, type PeerReply } from '../client/exchange.ts';
 import { addressOf } from '../client/peer-list.ts';
+import { entityTagOf } from '../http/contract/conditions.ts';
 import { systemWords } from './text/format.ts';
 
 export interface ByteRange {
@@ -35,13 +36,13 @@ export async function openContent(
   client: RingloadClient,
   path: string,
   range?: ByteRange,
-): Promise<AsyncIterable<Uint8Array>> {
+): Promise<AsyncIterable<Uint8Array> & { readonly entityTag: string | undefined }> {
   const reply = await client.openContent(
     path,
     range ? { range: `bytes=${range.firstByte}-${range.lastByte ?? ''}` } : {},
   );
   const first = range ? positionOfPart(reply, range) : positionOfWhole(reply);
-  return readThrough(client, path, reply, first);
+  return Object.assign(readThrough(client, path, reply, first), { entityTag: reply.headers.etag });
 }
 
 async function* readThrough(
@@ -153,11 +154,15 @@ function overrun(path: string, lengthBytes: number): RingloadError {
 /** Leaves room for the suffix of the temporary name within the limits of file systems. */
 const TMP_NAME_MAX_BYTES = 200;
 
-/** Resolves with the number of bytes written. */
+/**
+ * Resolves with the number of bytes written.
+ * @param listed the file gets the time of this version if that is what arrives
+ */
 export async function downloadFile(
   client: RingloadClient,
   path: string,
   file: string,
+  listed?: { readonly version: string; readonly mtimeMs: number },
 ): Promise<number> {
   const content = await openContent(client, path);
   const tmp = temporaryName(file);
@@ -168,6 +173,9 @@ export async function downloadFile(
     for await (const chunk of content) {
       await handle.writeFile(chunk);
       bytes += chunk.length;
+    }
+    if (listed && listed.mtimeMs > 0 && content.entityTag === entityTagOf(listed)) {
+      await handle.utimes(new Date(), listed.mtimeMs / 1000);
     }
     await handle.sync();
     await handle.close();

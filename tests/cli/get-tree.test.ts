@@ -1,14 +1,14 @@
 import test from 'ava';
 import { randomBytes } from 'node:crypto';
-import { mkdir, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../fuse/folder.ts';
 import { Cluster } from '../support/cluster.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from './support/patient-wait.ts';
 import { MAIN, runCli, RunningCli } from './support/run-cli.ts';
-import { TestPeer } from './support/test-peer.ts';
-import { World } from './support/world.ts';
+import { problem, TestPeer } from './support/test-peer.ts';
+import { CREATED_AT_MS, World } from './support/world.ts';
 
 const LARGE = randomBytes(9_000_001);
 const namesIn = async (path: string): Promise<string[]> =>
@@ -69,6 +69,23 @@ test.serial('get -r: of a cluster, with --sync, --delete, links and a dead owner
   } finally {
     await cluster.stop();
   }
+});
+
+test.serial('get -r: a file that is fetched alone has the time that --sync compares', async (t) => {
+  const world = new World();
+  for (const name of ['same', 'changed']) world.addFile(`s3://b/d/${name}`, 'old');
+  await using peer = await TestPeer.start(world);
+  peer.fault = ({ url }, response) => {
+    if (url?.startsWith('/v1/files/batch') !== true) return false;
+    world.addFile('s3://b/d/changed', 'new', { version: 'v2' });
+    return problem(response, 400, 'invalid_argument');
+  };
+  await using folder = await tempFolder('get-tree');
+  const result = await runCli(['get', '-r', 's3://b/d', folder.path, '--peer', peer.address]);
+  t.is(result.exitCode, 0, result.stderr);
+  t.is(peer.countOf('GET', '/v1/files/content'), 2);
+  t.is(Math.round((await stat(join(folder.path, 'same'))).mtimeMs), CREATED_AT_MS);
+  t.not(Math.round((await stat(join(folder.path, 'changed'))).mtimeMs), CREATED_AT_MS);
 });
 
 test.serial('get -r: files that change during the copy arrive in one version', async (t) => {

@@ -138,7 +138,7 @@ export class Copier {
 
   async #copyAlone({ node, file }: Copy): Promise<void> {
     const { client, onBytes, onSaved } = this.#options;
-    const sizeBytes = await downloadFile(client, node.path, file);
+    const sizeBytes = await downloadFile(client, node.path, file, node);
     onBytes(sizeBytes);
     onSaved(sizeBytes);
   }
