@@ -5,6 +5,8 @@ import { formatSize, MIB } from '../../base/units.ts';
 import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import type { CheckResult } from '../../http/contract/services.ts';
 import type { UfsObject, UnderStore, UnderStores } from '../../stores/under-store.ts';
+import { haveExpired } from '../../load/job/retry-policy.ts';
+import type { MountInForce } from '../mounts/live-mounts.ts';
 import { note, ok, timed, wrong } from './check.ts';
 import { settingNamesOf } from '../../stores/settings.ts';
 import { kindOf } from '../../stores/table.ts';
@@ -22,8 +24,8 @@ export interface MountOptions {
   readonly stores: UnderStores;
   /** Why the store of a mount could not be used lately; undefined if it could. */
   readonly knownReason: (mount: string) => string | undefined;
-  /** False for a mount of this peer's configuration, which `ringload mount` does not change. */
-  readonly isOfCluster: (mount: string) => boolean;
+  /** With their settings. `ringload mount` does not change those of this peer's configuration. */
+  readonly inForce: readonly MountInForce[];
   readonly clock: Clock;
 }
 
@@ -40,7 +42,7 @@ export async function checkMounts(options: MountOptions): Promise<readonly Check
 }
 
 async function checkMount(path: string, options: MountOptions): Promise<readonly CheckResult[]> {
-  const { stores, knownReason, isOfCluster, clock } = options;
+  const { stores, knownReason, inForce, clock } = options;
   const progress = { step: 'list' };
   try {
     return await withTimeout(clock, MOUNT_MAX_MS, async (signal) => {
@@ -55,7 +57,8 @@ async function checkMount(path: string, options: MountOptions): Promise<readonly
     const isLate = error.code === 'deadline_exceeded';
     const known = isLate ? knownReason(path) : undefined;
     const text = `${path}: cannot ${progress.step} it: ${known ?? error.message}`;
-    const remedy = remedyOf(error, { path, step: progress.step, isOfCluster: isOfCluster(path) });
+    const mount = inForce.find((each) => each.path === path) ?? { path, source: 'configuration' };
+    const remedy = remedyOf(error, mount, progress.step);
     const result = wrong(MOUNT, text, remedy);
     return [isLate && known === undefined ? timed(result) : result];
   }
@@ -128,11 +131,25 @@ async function readText(
   return `reads ${formatSize(bytes)} at ${formatSize(bytes / seconds)}/s`;
 }
 
-function remedyOf(
-  { code, message }: RingloadError,
-  mount: { readonly path: string; readonly step: string; readonly isOfCluster: boolean },
-): string {
-  const { path, step, isOfCluster } = mount;
+/** Undefined if the mount does not say where its secrets are, and the store has not called them expired. */
+function renewalOf(error: RingloadError, { credentials }: MountInForce): string | undefined {
+  if (error.code !== 'ufs_credentials') return undefined;
+  const { kind, ...named } = credentials ?? { kind: 'anonymous' };
+  const places = Object.values<string>(named).join(', ');
+  if (kind.startsWith('file')) {
+    return `write valid credentials into ${places} on every peer: they are read again without a restart`;
+  }
+  if (kind.startsWith('env'))
+    return `give every peer valid credentials in ${places}, and restart it`;
+  return haveExpired(error)
+    ? 'renew the credentials of every peer: files such as ~/.aws/credentials are read again, variables need a restart'
+    : undefined;
+}
+
+function remedyOf(error: RingloadError, mount: MountInForce, step: string): string {
+  const { code, message } = error;
+  const { path } = mount;
+  const isOfCluster = mount.source === 'cluster';
   const set = (setting: string): string =>
     isOfCluster
       ? `ringload mount set ${path} ${setting}`
@@ -141,7 +158,7 @@ function remedyOf(
     return 'the file changed during the check: run it again';
   }
   const kind = kindOf(path);
-  const advice = kind?.advice?.[code];
+  const advice = renewalOf(error, mount) ?? kind?.advice?.[code];
   if (advice !== undefined) return advice;
   if (!kind || kind.isDirectory)
     return 'check that its file system is mounted on this host and responds';

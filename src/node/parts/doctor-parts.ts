@@ -61,8 +61,7 @@ export function openDoctor({
             stores,
             clock,
             knownReason: (mount) => health.stateOf(mount)?.reason,
-            isOfCluster: (mount) =>
-              mounted.inForce.some(({ path, source }) => path === mount && source === 'cluster'),
+            inForce: mounted.inForce,
           }),
       ],
       ['access', () => Promise.resolve(checkExposure(loaded))],

@@ -36,7 +36,28 @@ for (const [path, source, code, pattern] of ADVICE) {
     const [check] = await checkMounts({
       stores: { mounts: [path], storeOf: () => store },
       knownReason: () => undefined,
-      isOfCluster: () => source === 'cluster',
+      inForce: [{ path, source }],
+      clock: systemClock,
+    });
+    t.regex(check?.remedy ?? '', pattern);
+  });
+}
+
+for (const [credentials, pattern] of [
+  [
+    { kind: 'file', accessKeyIdPath: '/id', secretAccessKeyPath: '/key' },
+    /^write .* into \/id, \/key .*without a restart/,
+  ],
+  [{ kind: 'env', accessKeyIdName: 'ID', secretAccessKeyName: 'KEY' }, /in ID, KEY, and restart/],
+  [undefined, /^renew the credentials/],
+] as const) {
+  test(`mount checks: expired keys from ${credentials?.kind ?? 'the chain'} are to be renewed there`, async (t) => {
+    const details = { s3Code: 'ExpiredToken' };
+    const store = refusingStore(() => new RingloadError('ufs_credentials', 'expired', { details }));
+    const [check] = await checkMounts({
+      stores: { mounts: ['s3://b'], storeOf: () => store },
+      knownReason: () => undefined,
+      inForce: [{ path: 's3://b', source: 'configuration', ...(credentials && { credentials }) }],
       clock: systemClock,
     });
     t.regex(check?.remedy ?? '', pattern);
