@@ -31,7 +31,7 @@ def test_load_shows_its_progress_and_tells_why_it_failed(
 ) -> None:
     ringload.load([f"{BUCKET}/small/1", "origin/small/2"], replicas=2).wait(progress=True)
     assert "100%" in capsys.readouterr().err
-    with pytest.raises(ringload.LoadError) as caught:
+    with pytest.raises(ringload.LoadError, match=f"for example {BUCKET}/none") as caught:
         ringload.load([f"{BUCKET}/none", PATHS[1]]).wait(progress=False)
     assert caught.value.status["state"] == "FAILED"
     with pytest.raises(FileNotFoundError):

@@ -10,7 +10,8 @@ import type { Schema, ValueOf } from '../http/contract/schemas/json-schema.ts';
 
 export class MalformedResponse extends Error {}
 
-export type SubmitAnswer = Required<ValueOf<typeof jobAccepted>>;
+export type SubmitAnswer = ValueOf<typeof jobAccepted> &
+  Required<Pick<ValueOf<typeof jobAccepted>, 'outcome'>>;
 
 /** A rule as the API sends it, with freshness as text. */
 export type RuleAnswer = ValueOf<typeof rule>;

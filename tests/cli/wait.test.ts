@@ -2,6 +2,7 @@ import test from 'ava';
 import { ZERO_COUNTERS } from '../../src/load/job/report/job-status.ts';
 import { waitFor } from './support/patient-wait.ts';
 import { runCli, RunningCli } from './support/run-cli.ts';
+import { runInside } from './support/run-inside.ts';
 import { problem, TestPeer } from './support/test-peer.ts';
 import { jobNumber, memberOf, PEER_A, PEER_B, specOf, statusOf, World } from './support/world.ts';
 
@@ -109,6 +110,58 @@ for (const [what, words, end, exitCode] of [
     );
   });
 }
+
+for (const [state, exitCode] of [
+  ['FAILED', 69],
+  ['STOPPED', 1],
+  ['SUCCEEDED', 0],
+] as const) {
+  test.serial(
+    `job status --wait: a job that is ${state} already gives exit ${exitCode}`,
+    async (t) => {
+      const world = new World();
+      const failed = state === 'FAILED' && { failure: PARTLY, failedFiles: [away('s3://b/p/1')] };
+      world.jobs = [statusOf(1, 's3://b/p', { state, ...failed })];
+      await using peer = await TestPeer.start(world);
+      // A list is brief, as that of a real peer.
+      peer.fault = ({ url }, response) => {
+        if (url?.startsWith('/v1/jobs?') !== true) return false;
+        const jobs = world.jobs.map((job) => ({ ...job, failedFiles: [] }));
+        response
+          .writeHead(200, { 'content-type': 'application/json' })
+          .end(JSON.stringify({ jobs }));
+        return true;
+      };
+      for (const [words, expected] of [
+        [[JOB, '--wait'], exitCode],
+        [['s3://b/p', '--wait', '--json'], exitCode],
+        [['s3://b/p'], 0],
+      ] as const) {
+        const result = await runInside(['job', 'status', ...words, '--peer', peer.address]);
+        t.is(result.exitCode, expected);
+        t.is(result.stdout.includes('s3://b/p/1'), state === 'FAILED');
+      }
+    },
+  );
+}
+
+test.serial('load: a job with a filter is not taken for the whole load', async (t) => {
+  const world = new World();
+  world.jobs = [statusOf(1, 's3://b/p', { spec: { ...specOf('s3://b/p'), include: ['*.a'] } })];
+  await using peer = await TestPeer.start(world);
+  const words = ['load', 's3://b/p', '--json', '--peer', peer.address];
+  const refused = await runInside([...words, '--no-wait']);
+  t.not(refused.exitCode, 0);
+  t.regex(refused.stdout + refused.stderr, /its filters leave out other files/);
+  const cli = new RunningCli(words);
+  await untilPolled(peer, cli);
+  world.update(JOB, DONE);
+  await waitFor(() => world.jobs.length === 2, { what: 'the whole load' });
+  world.update(jobNumber(2), DONE);
+  const { stdout, exitCode } = await cli.result;
+  t.is(exitCode, 0);
+  t.like(JSON.parse(stdout), { id: jobNumber(2) });
+});
 
 test.serial('load: ^C leaves the job running, says how to stop it, exit 130', async (t) => {
   const world = new World();

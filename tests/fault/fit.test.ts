@@ -31,8 +31,7 @@ test.after.always(async () => {
 let setCount = 0;
 
 /** Files of one size, so that the sums of bytes have no padding. */
-function filesOf(count: number, sizeBytes: number): FileSet {
-  const name = `fit-${++setCount}`;
+function filesOf(count: number, sizeBytes: number, name = `fit-${++setCount}`): FileSet {
   const keys = Array.from({ length: count }, (_, number) => `${name}/${number}`);
   for (const key of keys) stage.origin.objects.put(key, sizeBytes);
   return { path: pathOf(name), prefix: `${name}/`, keys };
@@ -120,7 +119,8 @@ test.serial(
   async (t) => {
     const files = filesOf(32, MIB);
     await load({ path: files.path });
-    await load({ path: files.path, fit: '2MiB' });
+    const { warning } = await load({ path: files.path, fit: '2MiB' });
+    t.regex(warning ?? '', /^100 % cached/);
     await expectResident(t, stage, files, 1);
     const { fit } = await load({ path: files.path, fit: '24MiB', replicas: 2 });
     t.false(fit?.evictsLoaded);
@@ -129,6 +129,20 @@ test.serial(
     t.is((await cli('cache', 'free', files.path)).exitCode, 0);
   },
 );
+
+test.serial('fit: what a pin keeps outside the part is reported as cached', async (t) => {
+  const { path, keys } = filesOf(8, MIB, 'fit-pinned');
+  await post('/v1/cache/rules', { path, pinned: true });
+  await load({ paths: keys.slice(0, 6).map((key) => pathOf(key)), replicas: 2 });
+  const request = { path, fit: 1, replicas: 2 };
+  const plan = await post<LoadPlan>('/v1/plan', request);
+  const { fit, warning } = await load(request);
+  t.like(fit, { bytes: 0, extraBytes: 6 * MIB });
+  t.deepEqual(plan.fit, fit);
+  t.regex(warning ?? '', /^75 % cached, as asked; each epoch reads 2\.00 MiB/);
+  await post('/v1/cache/rules', { path, pinned: null });
+  t.is((await cli('cache', 'free', path)).exitCode, 0);
+});
 
 test.serial('fit: a changed file outside the part is read past the caches', async (t) => {
   const { path, keys } = filesOf(20, 1000);

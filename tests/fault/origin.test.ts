@@ -2,13 +2,13 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { setTimeout as delay } from 'node:timers/promises';
 import test from 'ava';
 import type { ErrorCode } from '../../src/base/errors.ts';
 import { CredentialEndpoint } from '../support/credential-endpoints.ts';
 import type { FaultAction, FaultRule } from '../support/faulty-origin.ts';
 import { type HttpProxyServer, PROXY_SECRET, startHttpProxy } from '../support/http-proxy.ts';
 import type { Peer } from '../support/peer-process.ts';
+import { waitFor } from '../support/wait-for.ts';
 import {
   expectBytes,
   expectExactAccounting,
@@ -407,10 +407,13 @@ test.serial('origin: a load with expired credentials waits until a tool renews t
     action: { kind: 'status', status: 400, code: 'ExpiredToken' },
   });
   const load = await stage.load(data, { replicas: 2 });
-  await delay(500);
+  const isSaid = async (): Promise<boolean> =>
+    /refuses the credentials.*ExpiredToken/.test((await load.status()).warning ?? '') &&
+    /the job waits for new ones.*ExpiredToken/.test(stage.cluster.logs());
+  await waitFor(isSaid, { what: 'the cause in the status and in the log' });
   t.is((await load.status()).state, 'RUNNING');
   credentials.rotate();
-  await load.succeeds();
+  t.is((await load.succeeds()).warning, undefined);
   stage.calm();
   await expectLoaded(t, load);
 });
@@ -486,6 +489,9 @@ test.serial('origin: credentials that are refused fail the job with that reason'
   const status = await load.fails();
   t.is(status.failure?.code, 'ufs_credentials');
   t.is(status.counters.loadedBytes, 0);
+  await waitFor(() => /job failed.*ufs_credentials/.test(stage.cluster.logs()), {
+    what: 'the cause in the log',
+  });
   // Where the listing is refused already, the submitter hears of it.
   stage.script({ action: refused });
   const { path } = stage.addFiles({ count: 1 });

@@ -16,14 +16,18 @@ from ringload.progress import Progress
 #: How long a peer may wait for the end of a job before it answers.
 LOOK_MS = 500
 ENDED = frozenset({"SUCCEEDED", "FAILED", "STOPPED"})
+#: A route and its body.
+_Submit = tuple[str, dict[str, object]]
 
 
 class Job:
     """A load that the cluster has accepted. It goes on without this process."""
 
-    def __init__(self, peers: Peers, job_id: str) -> None:
+    def __init__(self, peers: Peers, job_id: str, rest: _Submit | None = None) -> None:
         self.id = job_id
         self._peers = peers
+        # The submit, while the job is one that was joined and does less than that.
+        self._rest = rest
 
     def status(self, wait_ms: int = 0) -> dict[str, Any]:
         """State and counters: JobStatus in docs/reference/rest.md."""
@@ -33,6 +37,9 @@ class Job:
 
     def wait(self, timeout: float | None = None, progress: bool | None = None) -> dict[str, Any]:
         """Waits for the end and returns the status.
+
+        If the load has joined a job that does less, such as one with a filter, it is submitted
+        again after that job, and ``id`` changes.
 
         :param timeout: seconds; the load goes on after it
         :param progress: whether to show a bar on stderr; default: in terminals and notebooks
@@ -45,7 +52,9 @@ class Job:
                 status = self.status(LOOK_MS)
                 bar.show(status)
                 if status["state"] in ENDED:
-                    break
+                    if self._rest is None:
+                        break
+                    self.id, self._rest = _submit(self._peers, *self._rest)
                 if deadline is not None and time.monotonic() > deadline:
                     raise TimeoutError(f"job {self.id} has not ended after {timeout} s")
         if status["state"] != "SUCCEEDED":
@@ -114,7 +123,13 @@ def load(
     if every is not None:
         request["every"] = every
     target = "/v1/jobs" if every is None else "/v1/schedules"
-    return Job(peers, peers.call("POST", target, body=request)["jobId"])
+    return Job(peers, *_submit(peers, target, request))
+
+
+def _submit(peers: Peers, target: str, request: dict[str, object]) -> tuple[str, _Submit | None]:
+    """The id of the job, and the submit if that job does not do all of it."""
+    accepted = peers.call("POST", target, body=request)
+    return accepted["jobId"], (target, request) if "shortfall" in accepted else None
 
 
 class Schedule:
@@ -168,4 +183,6 @@ def _failure_of(status: Mapping[str, Any]) -> LoadError:
         text += f", {count} files failed"
     if failure:
         text += f": {failure.get('path', '')} {failure['message']}".replace(":  ", ": ")
+    if failed and failure is not failed[0]:
+        text += f" (for example {failed[0]['path']}: {failed[0]['message']})"
     return LoadError(text, code, status)

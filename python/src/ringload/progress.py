@@ -46,21 +46,24 @@ class Progress:
 def line_of(status: Mapping[str, Any], seconds: float) -> str:
     """``s3://b/d ━━━━────  42% 1.2 GiB/2.9 GiB, 120/300 files, 310.0 MiB/s``"""
     counters = status["counters"]
-    done = counters["loadedBytes"] + counters["skippedBytes"] + counters["failedBytes"]
+    done = counters["loadedBytes"] + counters["skippedBytes"]
     total = counters["listedBytes"]
-    has_ended = status["state"] in ("SUCCEEDED", "FAILED", "STOPPED")
-    share = min(done / total, 0.99) if total else 0.0
-    if status["state"] == "SUCCEEDED":
+    has_succeeded = status["state"] == "SUCCEEDED"
+    # A job that ends early counts only its first files, so its total is unknown.
+    is_cut_short = status["state"] in ("FAILED", "STOPPED") and not status["listingDone"]
+    share = min(done / total, 0.99) if total and not is_cut_short else 0.0
+    if has_succeeded:
         share = 1.0
     files = sum(counters[name] for name in ("loadedFiles", "skippedFiles", "failedFiles"))
     listed = counters["listedFiles"] - counters["filteredFiles"]
     # The store is still being listed: there may be more.
-    more = "" if status["listingDone"] or has_ended else "+"
+    more = "" if status["listingDone"] or has_succeeded else "+"
     filled = round(share * BAR_WIDTH)
     bar = "━" * filled + "─" * (BAR_WIDTH - filled)
+    percent = "   ?" if is_cut_short else f"{share:4.0%}"
     rate = counters["loadedBytes"] / seconds if seconds > 0 else 0.0
     return (
-        f"{status['spec']['path']} {bar} {share:4.0%} {size_of(done)}/{size_of(total)}{more}, "
+        f"{status['spec']['path']} {bar} {percent} {size_of(done)}/{size_of(total)}{more}, "
         f"{files}/{listed}{more} files, {size_of(rate)}/s {status['state']}"
     )
 

@@ -10,12 +10,18 @@ import type { Call } from '../../base/calls/peer-call.ts';
 import { jobOf, type ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { SubmitResult } from '../../cluster/state/commands.ts';
 import { refText, type JobRecord, isActiveState } from '../../cluster/state/records/job-record.ts';
-import type { JobRef, JobService, JobWaitService } from '../../http/contract/services.ts';
+import type {
+  JobRef,
+  JobService,
+  JobWaitService,
+  Submitted,
+} from '../../http/contract/services.ts';
 import type { Coordinator } from '../../load/job/leader/coordinator.ts';
 import { viewJob } from '../../load/job/leader/progress/job-view.ts';
 import type { RunTimes } from '../../load/job/leader/progress/run-times.ts';
 import { JobPreflight, type PreflightOptions } from '../../load/job/listing/job-preflight.ts';
 import type { JobState, JobStatus } from '../../load/job/report/job-status.ts';
+import { shortfallOf } from '../../load/job/spec/shortfall.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
 import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
 import { COMMIT_DEADLINE_MS } from '../../cluster/membership/consensus/proposer.ts';
@@ -58,7 +64,7 @@ export class NodeJobService implements JobService {
     );
   }
 
-  async submit(spec: JobSpec, mayLoad?: (path: string) => void): Promise<SubmitResult> {
+  async submit(spec: JobSpec, mayLoad?: (path: string) => void): Promise<Submitted> {
     this.#options.expectLoad?.();
     const checked = await this.#preflight.check(spec);
     if (mayLoad) await this.#preflight.checkIndex(checked, mayLoad);
@@ -81,7 +87,11 @@ export class NodeJobService implements JobService {
     } as const;
     const result = (await proposer.commit(command)) as SubmitResult;
     failpoint('job.submit.committed');
-    return result;
+    if (result.outcome !== 'already-running') return result;
+    // From the leader, because this peer may not know the job yet.
+    const joined = await this.status({ id: result.jobId });
+    const shortfall = joined && shortfallOf(joined.spec, submitted);
+    return shortfall === undefined ? result : { ...result, shortfall };
   }
 
   async #keep(paths: readonly string[], keepMs: number): Promise<void> {
@@ -214,6 +224,7 @@ export class NodeJobService implements JobService {
       stale,
       brief,
       storeWaitMs: driver?.storeWaitMs,
+      refusal: driver?.refusal,
       bottlenecks: driver?.bottlenecks,
       queuePlace: places.get(job.id),
       failuresSavedTo: this.#options.failureListOf(job.id),

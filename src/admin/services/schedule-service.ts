@@ -11,6 +11,7 @@ import type {
 import { Scheduler, type SchedulerOptions } from '../../load/job/leader/schedules/scheduler.ts';
 import { JobPreflight, type PreflightOptions } from '../../load/job/listing/job-preflight.ts';
 import { hiddenWarnings } from '../../load/job/report/warnings.ts';
+import { shortfallOf } from '../../load/job/spec/shortfall.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
 import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
 import { catchUp, type CatchUpOptions } from './catch-up.ts';
@@ -54,7 +55,9 @@ export class NodeScheduleService implements ScheduleService {
       atMs: clock.wallMs(),
     })) as Required<ScheduleResult>;
     onJob?.(spec);
-    return { schedule: this.#statusOf(schedule), ...job };
+    const joined = job.outcome === 'already-running' && this.#options.state().jobs.get(job.jobId);
+    const shortfall = joined && shortfallOf(joined.spec as JobSpec, spec);
+    return { schedule: this.#statusOf(schedule), ...job, ...(shortfall && { shortfall }) };
   }
 
   async list(): ReturnType<ScheduleService['list']> {

@@ -99,7 +99,7 @@ export class FileCacheRoom {
         if (!contents) continue;
         if (this.#isKept(id)) contents.keptBytes += space;
         else if (step !== undefined) add(contents.ownBytes, step, space);
-        else if (table.isKept(id, EVICTABLE.sparing)) contents.loadedBytes += space;
+        else if (this.#isLoaded(id)) contents.loadedBytes += space;
       }
     }
     const sets = directories.filter(({ state }) => state === 'ok').map(({ set }) => set);
@@ -126,10 +126,28 @@ export class FileCacheRoom {
     demand: PartDemand,
     part: number,
   ): Promise<void> {
-    const { table } = this.#parts;
-    await this.#dropOutside(part, isOwn, (id) => table.isKept(id, EVICTABLE.sparing));
+    await this.#dropOutside(part, isOwn, (id) => this.#isLoaded(id));
     const staying = stayingPart(await this.#contents(paths, isOwn), demand, part);
     if (staying < WHOLE_PART) await this.#dropOutside(staying, isOwn, (id) => this.#isKept(id));
+  }
+
+  /** What {@link trim} leaves of the load's files outside the part, as bytes by step. @throws cache_io */
+  async extraSteps(
+    paths: readonly string[],
+    isOwn: IsOwn,
+    demand: PartDemand,
+    part: number,
+  ): Promise<PartDemand['steps']> {
+    const staying = stayingPart(await this.#contents(paths, isOwn), demand, part);
+    const steps = new Map<number, number>();
+    for await (const { id, indexRecord } of listEntries(this.#parts)) {
+      const { path, index } = decodeBody(indexRecord).key;
+      const step = stepOf(path, index);
+      if (step < part || !isOwn(path)) continue;
+      const stays = step < staying ? this.#isLoaded(id) : this.#isKept(id);
+      if (stays) add(steps, step, indexRecord.lengthBytes);
+    }
+    return [...steps];
   }
 
   async #dropOutside(part: number, isOwn: IsOwn, stays: (id: EntryId) => boolean): Promise<void> {
@@ -145,6 +163,11 @@ export class FileCacheRoom {
 
   #isKept(id: EntryId): boolean {
     return this.#parts.table.isKept(id, EVICTABLE.wanted);
+  }
+
+  /** Also true for what is kept. */
+  #isLoaded(id: EntryId): boolean {
+    return this.#parts.table.isKept(id, EVICTABLE.sparing);
   }
 
   #quotasOf(path: string): readonly Quota[] {

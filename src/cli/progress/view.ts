@@ -11,7 +11,7 @@ import {
 
 export interface ProgressView {
   readonly state: string;
-  /** 0 to 1; undefined while the listing is not complete and the total is unknown. */
+  /** The share that is cached, 0 to 1; undefined while the listing is not complete and the total is unknown. */
   readonly fraction: number | undefined;
   readonly bytes: string;
   readonly files: string;
@@ -39,18 +39,18 @@ const SETTLED_MS = 30_000;
 
 export function progressView(status: JobStatus, rates: ProgressRates, note = ''): ProgressView {
   const { counters, spec } = status;
-  const doneBytes = counters.loadedBytes + counters.skippedBytes + counters.failedBytes;
+  const cachedBytes = counters.loadedBytes + counters.skippedBytes;
   const doneFiles =
     counters.loadedFiles + counters.skippedFiles + counters.failedFiles + counters.filteredFiles;
   const countsBytes = !spec.metadataOnly && counters.listedBytes > 0;
-  const done = countsBytes ? doneBytes : doneFiles;
+  const done = countsBytes ? cachedBytes + counters.failedBytes : doneFiles;
   const total = countsBytes ? counters.listedBytes : counters.listedFiles;
   const perSecond = countsBytes ? rates.bytesPerSecond : rates.filesPerSecond;
   const atLeast = status.listingDone ? '' : '≥';
   return {
     state: status.state,
-    fraction: fractionOf(status, done, total),
-    bytes: `${formatSize(doneBytes)}/${atLeast}${formatSize(counters.listedBytes)}`,
+    fraction: fractionOf(status),
+    bytes: `${formatSize(cachedBytes)}/${atLeast}${formatSize(counters.listedBytes)}`,
     files: `${formatCount(doneFiles)}/${atLeast}${formatCount(counters.listedFiles)} files`,
     rate: rateOf(spec.metadataOnly, rates),
     eta: etaOf(status, total - done, perSecond),
@@ -70,12 +70,21 @@ export function averageRates({ counters, elapsedMs }: JobStatus): ProgressRates 
   };
 }
 
-/** Returns 1 only when the job has succeeded, so that rounding never shows 100% too early. */
-function fractionOf(status: JobStatus, done: number, total: number): number | undefined {
-  if (status.state === 'SUCCEEDED') return 1;
-  if (!status.listingDone && isActive(status.state)) return undefined;
-  if (total <= 0) return 0;
-  return Math.max(0, Math.min(0.99, done / total));
+/**
+ * The share of a job that is cached. It is 1 only when the job has succeeded, so that rounding never shows
+ * 100% too early. Undefined while the total is unknown: a job that ends early counts only its first files.
+ */
+function fractionOf({ state, listingDone, spec, counters }: JobStatus): number | undefined {
+  if (state === 'SUCCEEDED') return 1;
+  if (!listingDone) return undefined;
+  const [cached, total] =
+    !spec.metadataOnly && counters.listedBytes > 0
+      ? [counters.loadedBytes + counters.skippedBytes, counters.listedBytes]
+      : [
+          counters.loadedFiles + counters.skippedFiles,
+          counters.listedFiles - counters.filteredFiles,
+        ];
+  return total > 0 ? Math.max(0, Math.min(0.99, cached / total)) : 0;
 }
 
 function missedText(missed: readonly string[] = []): string {

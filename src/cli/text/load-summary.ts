@@ -1,6 +1,7 @@
 /** The end of a load that succeeded, for a terminal: what is there, how long it took, how to read it. */
 import { hasSeveralCopies } from '../../base/model/copies.ts';
 import type { JobStatus } from '../../load/job/report/job-status.ts';
+import { cachedBytesOf } from '../../load/job/report/warnings.ts';
 import { bucketsOf } from '../../http/contract/buckets.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import {
@@ -44,9 +45,9 @@ export async function loadSummaryLines(
 
 function headline({ spec, counters, fit }: JobStatus, files: number): string {
   const name = printable(loadedText(spec));
+  if (fit && cachedBytesOf(fit) > 0 && fit.bytes < fit.totalBytes)
+    return `A part of ${name} is cached: ${formatSize(cachedBytesOf(fit))} of ${formatSize(fit.totalBytes)}`;
   if (files === 0) return `Nothing was loaded from ${name}`;
-  if (fit && fit.bytes < fit.totalBytes)
-    return `A part of ${name} is cached: ${formatSize(fit.bytes)} of ${formatSize(fit.totalBytes)}`;
   if (spec.metadataOnly) return `The metadata of ${name} is cached: ${plural(files, 'file')}`;
   const size = formatSize(counters.loadedBytes + counters.skippedBytes);
   const copies = hasSeveralCopies(spec) ? `, ${formatCopies(spec)}` : '';

@@ -113,6 +113,10 @@ export const PEER_CALLS = {
     'room.parts',
     WHOLE_CACHE_MS,
   ),
+  roomExtra: call<{ spec: JobSpec; demand: PartDemand; part: number }, PartDemand['steps']>(
+    'room.extra',
+    WHOLE_CACHE_MS,
+  ),
   roomTrim: call<{ spec: JobSpec; demand: PartDemand; part: number }>('room.trim', WHOLE_CACHE_MS),
   planDrop: message<{ id: string }>('plan.drop'),
   /** Asks the leader whether every segment lies on its owners. */

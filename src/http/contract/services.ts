@@ -35,13 +35,18 @@ export type { JobRef, MountRecord };
 
 export type SubmitOutcome = SubmitResult['outcome'];
 
+export interface Submitted extends SubmitResult {
+  /** What the active job that was joined does not do of this load. */
+  readonly shortfall?: string;
+}
+
 export interface JobService {
   /**
    * Resolves when the job is committed. If an active job loads the same, returns that job.
    * @param mayLoad throws for a path that the caller may not load. Called for the lines of an index file.
    * @throws invalid_argument, overloaded, path_not_mounted, no_leader, deadline_exceeded
    */
-  submit(spec: JobSpec, mayLoad?: (path: string) => void): Promise<SubmitResult>;
+  submit(spec: JobSpec, mayLoad?: (path: string) => void): Promise<Submitted>;
   /** Undefined if the job does not exist. */
   status(ref: JobRef): Promise<JobStatus | undefined>;
   list(filter: { readonly states?: readonly JobState[] }): Promise<readonly JobStatus[]>;

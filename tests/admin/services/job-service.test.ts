@@ -34,7 +34,7 @@ async function world() {
     const consensus = new FakeConsensus();
     const own: { state: ClusterState } = { state: stateOf(members) };
     const committed: Command[] = [];
-    const answers: { value: unknown } = { value: undefined };
+    const answers: { value: unknown } = { value: { jobId: 'new', outcome: 'created' } };
     const proposer: Pick<Proposer, 'commit'> = {
       commit: (command) => {
         committed.push(command);
@@ -90,6 +90,36 @@ test('submit: what exists is committed', async (t) => {
   a.answers.value = { jobId: 'j', outcome: 'created' };
   t.deepEqual(await a.service.submit(SPEC), { jobId: jobId('j'), outcome: 'created' });
   t.like(a.committed[0], { kind: 'job.submit', spec: SPEC, activeMaxCount: 10 });
+  await net.close();
+});
+
+test('submit: tells what the job that it joins does not do', async (t) => {
+  const { net, a, b, members } = await world();
+  a.answers.value = { jobId: 'j', outcome: 'already-running' };
+  const shortfall = async (running: Partial<JobSpec>, asked: Partial<JobSpec>): Promise<string> => {
+    const spec = { ...SPEC, ...running };
+    b.own.state = stateOf(members, { jobs: [{ ...job('j', SPEC.path), spec }] });
+    return (await net.settle(a.service.submit({ ...SPEC, ...asked }))).shortfall ?? '';
+  };
+  for (const [less, more] of [
+    [{ include: ['*.a'] }, {}],
+    [{ include: ['*.a'] }, { include: ['*.a', '*.b'] }],
+    [{ exclude: ['*.a'] }, {}],
+    [{ fileFilterRegex: 'a' }, {}],
+    [{ minSizeBytes: 2 }, { minSizeBytes: 1 }],
+    [{ maxSizeBytes: 1 }, {}],
+    [{ modifiedAfterMs: 2 }, { modifiedAfterMs: 1 }],
+    [{ modifiedBeforeMs: 1 }, {}],
+    [{ metadataOnly: true }, {}],
+    [{ replicaCount: 1 }, { replicaCount: 2 }],
+    [{ on: ['a=b'] }, { on: ['*'] }],
+    [{}, { reload: true }],
+    [{}, { verify: true }],
+  ] satisfies [Partial<JobSpec>, Partial<JobSpec>][]) {
+    t.not(await shortfall(less, more), '', JSON.stringify(less));
+    t.is(await shortfall(more, less), '', JSON.stringify(less));
+    t.is(await shortfall(less, less), '', JSON.stringify(less));
+  }
   await net.close();
 });
 

@@ -6,6 +6,7 @@ import { Readable } from 'node:stream';
 import type { ByteRange } from '../../../src/base/http/byte-range.ts';
 import type { OpenRange } from '../../../src/read/engine/door.ts';
 import { ReplicatedState } from '../../../src/cluster/membership/consensus/replicated-state.ts';
+import { shortfallOf } from '../../../src/load/job/spec/shortfall.ts';
 import { EventBook } from '../../../src/admin/services/event-book.ts';
 import { isMeant } from '../../../src/cluster/state/records/job-record.ts';
 import { RingloadError } from '../../../src/base/errors.ts';
@@ -211,7 +212,12 @@ export class World {
     this.submitted.push(spec);
     const newest = this.#find({ path: spec.path });
     if (newest && isActive(newest.state)) {
-      return { jobId: newest.id, outcome: 'already-running' as const };
+      const shortfall = shortfallOf(newest.spec, spec);
+      return {
+        jobId: newest.id,
+        outcome: 'already-running' as const,
+        ...(shortfall !== undefined && { shortfall }),
+      };
     }
     if (newest?.state === 'STOPPED') {
       this.update(newest.id, { state: 'RUNNING' });

@@ -26,11 +26,11 @@ import {
   ownedTableLines,
   tableLines,
   formatDuration,
-  formatPercent,
 } from '../../text/format.ts';
 import { type CommandInput, withoutSlash } from '../../input.ts';
 import type { CliContext } from '../../context.ts';
 import { jobReportLines, loadedText } from '../../text/job-report.ts';
+import { averageRates, percentOf, progressView } from '../../progress/view.ts';
 import { didYouMean } from '../../../admin/config/nearest.ts';
 import { waitAndReport } from './load-run.ts';
 import { scheduleLines, schedulesNamed } from './schedule.ts';
@@ -58,9 +58,7 @@ export async function runJobList(context: CliContext, input: CommandInput): Prom
 export async function runJobStatus(context: CliContext, input: CommandInput): Promise<number> {
   const client = await context.connect();
   const status = await findJob(client, input.argument(0));
-  if (input.flag('wait') && isActive(status.state)) {
-    return waitAndReport(context, client, status.id);
-  }
+  if (input.flag('wait')) return waitAndReport(context, client, status.id);
   await context.print(status, () => jobReportLines(status));
   return 0;
 }
@@ -120,7 +118,8 @@ export async function findJob(client: RingloadClient, name: string): Promise<Job
   for (const filter of isAlias ? [{ alias: name }] : [{ path }, { index: path }]) {
     const jobs = await client.jobs(filter);
     const job = jobs.find((candidate) => isActive(candidate.state)) ?? jobs[0];
-    if (job) return job;
+    // A list leaves out the failed files and the peers.
+    if (job) return client.job(job.id);
   }
   throw new RingloadError(
     'not_found',
@@ -162,13 +161,10 @@ const LIST_COLUMNS = [
 
 function listRow(job: JobStatus): string[] {
   const { counters } = job;
-  const doneFiles =
-    counters.loadedFiles + counters.skippedFiles + counters.failedFiles + counters.filteredFiles;
-  const done = job.listingDone ? formatPercent(doneFiles, counters.listedFiles) : '-';
   return [
     job.id,
     job.queuePlace === undefined ? job.state : `${job.state} (${job.queuePlace})`,
-    job.state === 'SUCCEEDED' ? '100%' : done,
+    percentOf(progressView(job, averageRates(job))) || '-',
     formatCount(counters.listedFiles),
     formatSize(counters.listedBytes),
     formatCount(counters.failedFiles),

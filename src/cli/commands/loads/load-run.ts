@@ -69,7 +69,8 @@ export async function runOwnLoad(context: CliContext, request: LoadRequest): Pro
   warnOfList(context, request);
   const client = await context.connect();
   if (request.isPlan) return printPlan(context, client, request);
-  const response = await submitAfterWait(context, client, request);
+  const send = (): ReturnType<typeof submitAfterWait> => submitAfterWait(context, client, request);
+  const { response, waitMaxMs } = await submitWhole(context, client, request, send);
   const path = printable(request.path);
   if (response.schedule) {
     const { id, everyMs } = response.schedule;
@@ -81,8 +82,33 @@ export async function runOwnLoad(context: CliContext, request: LoadRequest): Pro
     return 0;
   }
   context.terminal.message(`${OUTCOME_WORDS[response.outcome]} ${path}, job ${response.jobId}`);
-  const { waitMaxMs, hasDetails = false } = request;
+  const { hasDetails = false } = request;
   return waitAndReport(context, client, response.jobId, { waitMaxMs, mayBeShort: !hasDetails });
+}
+
+/**
+ * A submit joins the active job of its path. If that job does less than was asked for, this waits for its
+ * end and submits again.
+ * @returns also what is left of `--max-wait` @throws conflict if the command does not wait
+ */
+async function submitWhole<Response extends SubmitAnswer>(
+  context: CliContext,
+  client: RingloadClient,
+  { path, wait, waitMaxMs = Infinity }: LoadRequest,
+  send: () => Promise<Response>,
+): Promise<{ response: Response; waitMaxMs: number }> {
+  const untilMs = performance.now() + waitMaxMs;
+  for (let leftMs = waitMaxMs; ; leftMs = untilMs - performance.now()) {
+    const response = await send();
+    const { jobId, shortfall } = response;
+    if (shortfall === undefined) return { response, waitMaxMs: leftMs };
+    const text = printable(`job ${jobId} is loading ${path}, but ${shortfall}`);
+    if (!wait) {
+      throw new RingloadError('conflict', `${text}; wait until that job has ended, or stop it`);
+    }
+    context.terminal.message(`${text}: this load follows it`);
+    await follow(context, client, jobId, leftMs);
+  }
 }
 
 /** A submit needs the version of its index file. If the store announces a wait, it is sent once more. */
@@ -135,7 +161,11 @@ async function submit(
   client: RingloadClient,
   request: LoadRequest,
 ): Promise<number> {
-  const response = await client.submit(request.submit);
+  const send = (): Promise<SubmitAnswer> => client.submit(request.submit);
+  // Alluxio's submit succeeds whatever the options of the job that runs.
+  const { response, waitMaxMs } = request.wait
+    ? await submitWhole(context, client, request, send)
+    : { response: await send(), waitMaxMs: undefined };
   const path = printable(request.path);
   if (context.json) {
     if (!request.wait) await context.terminal.writeJson({ path: request.path, ...response });
@@ -147,9 +177,7 @@ async function submit(
     );
   }
   if (!request.wait) return 0;
-  const exitCode = await waitAndReport(context, client, response.jobId, {
-    waitMaxMs: request.waitMaxMs,
-  });
+  const exitCode = await waitAndReport(context, client, response.jobId, { waitMaxMs });
   return exitCode === 0 ? 0 : ALLUXIO_FAILURE_EXIT_CODE;
 }
 
@@ -219,21 +247,7 @@ export async function waitAndReport(
   jobId: string,
   { waitMaxMs, mayBeShort = false }: ReportOptions = {},
 ): Promise<number> {
-  const reporter = new ProgressReporter(context.terminal);
-  let status: JobStatus;
-  try {
-    status = await waitForJob(client, jobId, {
-      reporter,
-      outageMaxMs: context.outageMaxMs(),
-      waitMaxMs,
-      signal: context.interrupt(),
-    });
-  } catch (thrown) {
-    reporter.clear();
-    const hint = `the job continues; see it with 'ringload job status ${jobId}${context.peerFlag}', stop it with 'ringload job stop ${jobId}${context.peerFlag}'`;
-    throw new WaitEnded(toRingloadError(thrown), hint);
-  }
-  reporter.clear();
+  const status = await follow(context, client, jobId, waitMaxMs);
   const exitCode = jobExitCode(status);
   const isShort = mayBeShort && exitCode === 0 && context.terminal.isStdoutScreen && !context.json;
   const lines = isShort
@@ -245,6 +259,29 @@ export async function waitAndReport(
     context.terminal.error(`ringload: ${failureLine(status)}`);
   }
   return exitCode;
+}
+
+/** Shows progress until the job has ended. */
+async function follow(
+  context: CliContext,
+  client: RingloadClient,
+  jobId: string,
+  waitMaxMs: number | undefined,
+): Promise<JobStatus> {
+  const reporter = new ProgressReporter(context.terminal);
+  try {
+    return await waitForJob(client, jobId, {
+      reporter,
+      outageMaxMs: context.outageMaxMs(),
+      waitMaxMs,
+      signal: context.interrupt(),
+    });
+  } catch (thrown) {
+    const hint = `the job continues; see it with 'ringload job status ${jobId}${context.peerFlag}', stop it with 'ringload job stop ${jobId}${context.peerFlag}'`;
+    throw new WaitEnded(toRingloadError(thrown), hint);
+  } finally {
+    reporter.clear();
+  }
 }
 
 /** The wait ended before the job. The message tells the user how to see or stop the job. */
@@ -270,10 +307,14 @@ function jobExitCode(status: JobStatus): number {
 export function failureLine(status: JobStatus): string {
   const { id, state, failure, counters, failedFiles } = status;
   const [first] = failedFiles;
-  const reason = first
-    ? `${plural(counters.failedFiles, 'file', 'files')} of ${formatCount(counters.listedFiles)} failed, for example ${printable(first.path)}: ${first.code}: ${printable(first.message)}`
-    : failure && `${failure.code}: ${printable(failure.message)}`;
-  return `job ${id} is ${state}${reason === undefined ? '' : `: ${reason}`}`;
+  const reasons = [
+    failure &&
+      !(first && failure.code === 'partially_failed') &&
+      `${failure.code}: ${failure.message}`,
+    first &&
+      `${plural(counters.failedFiles, 'file', 'files')} of ${formatCount(counters.listedFiles)} failed, for example ${first.path}: ${first.code}: ${first.message}`,
+  ].filter((reason) => typeof reason === 'string');
+  return `job ${id} is ${state}${reasons.length > 0 ? `: ${printable(reasons.join('; '))}` : ''}`;
 }
 
 export function commonCause({ failure, failedFiles, counters }: JobStatus): ErrorCode | undefined {

@@ -99,6 +99,8 @@ export interface Fit {
   /** Of one copy of the part, and of all files, when the part was chosen. */
   readonly bytes: number;
   readonly totalBytes: number;
+  /** Of one copy of what stays cached outside the part: it is pinned, or was loaded before. Default 0. */
+  readonly extraBytes?: number;
   /** The size that was asked for needs the room of other loaded data. */
   readonly evictsLoaded: boolean;
 }

@@ -144,9 +144,15 @@ export const jobName = named(
 
 export const outcome = choice(['created', 'already-running', 'resumed']);
 
+export const shortfall = optional(
+  text,
+  'what the active job does not do of this load: submit again when it has ended',
+);
+
 export const jobAccepted = named('JobAccepted', {
   jobId,
   outcome: optional(outcome),
+  shortfall,
 });
 
 export const stopped = named('Stopped', {
@@ -224,6 +230,10 @@ const fit = optional(
     part: described(count, 'ten-thousandths of the segments'),
     bytes: described(count, 'one copy of the part'),
     totalBytes: described(count, 'all files'),
+    extraBytes: optional(
+      count,
+      'what stays cached outside the part, because it is pinned or was loaded before',
+    ),
     evictsLoaded: described(
       flag,
       'the size that was asked for needs the room of other loaded data',

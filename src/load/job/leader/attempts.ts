@@ -17,6 +17,8 @@ export interface AttemptsOptions {
 export class Attempts {
   readonly #options: AttemptsOptions;
   #waitEndMs = -Infinity;
+  /** Why the store has refused the credentials, while a call waits for new ones. */
+  refusal: RingloadError | undefined;
 
   constructor(options: AttemptsOptions) {
     this.#options = options;
@@ -42,7 +44,9 @@ export class Attempts {
     let refusedSinceMs: number | undefined;
     for (let attempt = 1; ; attempt += 1) {
       try {
-        return await this.obeyWaits(ask, signal);
+        const value = await this.obeyWaits(ask, signal);
+        if (refusedSinceMs !== undefined) this.refusal = undefined;
+        return value;
       } catch (thrown) {
         const error = toRingloadError(thrown);
         if (signal.aborted) throw error;
@@ -51,6 +55,9 @@ export class Attempts {
           classify(error) === 'renew'
             ? clock.nowMs() - (refusedSinceMs ??= clock.nowMs()) < renewalPatienceMs(limits)
             : error.retryable && attempt < ATTEMPT_MAX_COUNT;
+        if (refusedSinceMs !== undefined) {
+          this.refusal = isWorthwhile && classify(error) === 'renew' ? error : undefined;
+        }
         if (!isWorthwhile) throw error;
         await this.rest(attempt, signal);
       }

@@ -74,6 +74,7 @@ export interface DriverOptions {
 }
 
 const TICK_MS = 100;
+const REFUSAL_LOG_INTERVAL_MS = 60_000;
 
 export class JobDriver {
   readonly #options: DriverOptions;
@@ -87,6 +88,7 @@ export class JobDriver {
   #roomCheck: RoomCheck | undefined;
   #isListing = false;
   #lastFree: number;
+  #refusalLoggedMs = -Infinity;
   #timer: Timer | undefined;
 
   constructor(options: DriverOptions) {
@@ -116,6 +118,11 @@ export class JobDriver {
   /** What is left of the longest wait that a store has announced to this run; 0 if none. */
   get storeWaitMs(): number {
     return Math.max(this.#attempts.waitMs, this.#run.pausedUntilMs - this.#options.clock.nowMs());
+  }
+
+  /** Why the store refuses the credentials, while the run waits for new ones. */
+  get refusal(): WireError | undefined {
+    return this.#run.refusal ?? this.#attempts.refusal;
   }
 
   get bottlenecks(): Bottlenecks {
@@ -173,11 +180,21 @@ export class JobDriver {
   #tick(): void {
     this.#dispatch({ kind: 'tick' });
     if (this.#signals.isAborted) return;
+    this.#logRefusal();
     const awaitsStore = this.#isListing || this.storeWaitMs > 0;
     this.#bottlenecks.update(this.#run, awaitsStore, this.#options.clock.nowMs());
     this.#timer = this.#options.clock.setTimer(TICK_MS, () => {
       this.#tick();
     });
+  }
+
+  #logRefusal(): void {
+    const { refusal } = this;
+    const { clock, logger } = this.#options;
+    if (!refusal || clock.nowMs() - this.#refusalLoggedMs < REFUSAL_LOG_INTERVAL_MS) return;
+    this.#refusalLoggedMs = clock.nowMs();
+    const fields = { code: refusal.code, reason: refusal.message };
+    logger.warn('the store refuses the credentials, and the job waits for new ones', fields);
   }
 
   #dispatch(event: RunEvent): void {
@@ -483,6 +500,18 @@ export class JobDriver {
     this.#dispatch({ kind: 'checkpointed' });
   }
 
+  #logFailure({ failure, checkpoint }: Extract<RunEffect, { kind: 'finish' }>): void {
+    if (!failure) return;
+    const file = checkpoint.failures.at(-1);
+    this.#options.logger.warn('job failed', {
+      path: this.#options.start.spec.path,
+      code: failure.code,
+      reason: failure.message,
+      failedFiles: checkpoint.counters['failedFiles'] ?? 0,
+      ...(file && { example: `${file.path}: ${file.code}: ${file.message}` }),
+    });
+  }
+
   /** Commits the verdict. Retries until the commit succeeds or this driver is deposed. */
   async #finish(
     effect: Extract<RunEffect, { kind: 'finish' }>,
@@ -497,6 +526,7 @@ export class JobDriver {
         const atMs = this.#options.clock.wallMs();
         await this.#options.commit({ kind: 'job.finish', jobId, run, term, atMs, ...verdict });
         failpoint('job.verdict.committed');
+        this.#logFailure(effect);
         this.stop();
         return;
       } catch (thrown) {

@@ -2,6 +2,7 @@
  * The warnings that a status and a plan share: filters that leave out every file, what a store cannot
  * promise or makes a load wait for, and deleted files that stay in the caches.
  */
+import type { WireError } from '../../../base/errors.ts';
 import { formatSize } from '../../../base/units.ts';
 import type { Fit, KeptFiles } from '../../../cluster/state/records/job-record.ts';
 import { kindOf } from '../../../stores/table.ts';
@@ -81,15 +82,32 @@ export function caveatsOf(
   return [...new Set((index ? listed : paths).flatMap((root) => kindOf(root)?.caveats ?? []))];
 }
 
-/** Undefined if the part is everything. Rounds down, so that a part is never 100 %. */
+/** Of one copy of the part, and of what stays cached outside it. */
+export function cachedBytesOf({ bytes, extraBytes = 0 }: Fit): number {
+  return bytes + extraBytes;
+}
+
+/** Undefined if the part is everything. Rounds down, so that 100 % means all. */
 export function partWarning(fit: Fit | undefined, verb = 'cached'): string | undefined {
   if (!fit || fit.bytes >= fit.totalBytes) return undefined;
-  const percent = Math.floor((100 * fit.bytes) / fit.totalBytes);
-  return `${percent} % ${verb}, as asked; each epoch reads ${formatSize(fit.totalBytes - fit.bytes)} from the store`;
+  const percent = Math.floor((100 * cachedBytesOf(fit)) / fit.totalBytes);
+  const extra = fit.extraBytes
+    ? `; ${formatSize(fit.extraBytes)} of what is cached is outside the part of this load: it is pinned, or was loaded before`
+    : '';
+  return `${percent} % ${verb}, as asked; each epoch reads ${formatSize(fit.totalBytes - cachedBytesOf(fit))} from the store${extra}`;
 }
 
 export function storeWaitWarning(waitMs: number): string {
   return `the store limits requests, and has asked to wait: the load goes on in ${Math.ceil(waitMs / 1000)} s`;
+}
+
+export function refusalWarning({ message }: WireError): string {
+  return `the store refuses the credentials, and the load waits for new ones: ${message}`;
+}
+
+/** @param cursor the last file that the counters cover */
+export function earlyEndWarning(cursor: string): string {
+  return `the load has ended early: files after ${cursor} are in no count, and may not be cached`;
 }
 
 export function unversionedWarning(path: string): string {

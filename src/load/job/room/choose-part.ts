@@ -2,6 +2,7 @@
  * Chooses the part that a load with `fit` caches: lists everything, adds up for each owner the bytes of each
  * step (`base/model/part.ts`), and takes the largest part for which every owner has room.
  */
+import { ifUnknown } from '../../../base/calls/peer-call.ts';
 import { ownersOfCopies } from '../../../base/model/copies.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
@@ -19,7 +20,7 @@ import type { RoomCalls } from './rooms.ts';
 export interface PartOptions {
   readonly spec: JobSpec;
   readonly placement: Placement;
-  readonly calls: Pick<RoomCalls, 'roomParts'>;
+  readonly calls: Pick<RoomCalls, 'roomParts' | 'roomExtra'>;
   readonly list: (after: string | undefined, limit: number) => Promise<ListPage>;
   /** Lets other work run. */
   readonly rest: () => Promise<void>;
@@ -75,13 +76,43 @@ export async function choosePart(
           ...parts.map((each) => each.wanted),
         )
       : sparing;
+  const owners = reachable.map(([peer, demand]): [PeerId, PartDemand] => [peer, demand.toJSON()]);
+  const askExtra = ([peer, demand]: [PeerId, PartDemand]): Promise<PartDemand['steps']> =>
+    insist(() =>
+      calls.roomExtra.ask(peer, { spec, demand, part }).catch(ifUnknown(() => Promise.resolve([]))),
+    );
+  const extras = part < WHOLE_PART ? await Promise.all(owners.map(askExtra)) : [];
+  const extraBytes = oneCopyOf(extras, one.steps, all.steps);
   const fit = {
     part,
     bytes: bytesBelow(one.steps, part),
     totalBytes: bytesBelow(one.steps, WHOLE_PART),
+    ...(extraBytes > 0 && { extraBytes }),
     evictsLoaded: part > sparing,
   };
-  return { fit, owners: reachable.map(([peer, demand]) => [peer, demand.toJSON()]) };
+  return { fit, owners };
+}
+
+/**
+ * The least that the owners hold without counting a copy twice.
+ * @param one the bytes of each step @param all the same for all copies
+ */
+function oneCopyOf(
+  held: readonly PartDemand['steps'][],
+  one: ReadonlyMap<number, number>,
+  all: ReadonlyMap<number, number>,
+): number {
+  const steps = new Map<number, { sum: number; most: number }>();
+  for (const [step, bytes] of held.flat()) {
+    const { sum, most } = steps.get(step) ?? { sum: 0, most: 0 };
+    steps.set(step, { sum: sum + bytes, most: Math.max(most, bytes) });
+  }
+  let total = 0;
+  for (const [step, { sum, most }] of steps) {
+    const bytes = one.get(step) ?? 0;
+    total += Math.min(bytes, Math.max(most, Math.floor(sum * (bytes / (all.get(step) ?? 1)))));
+  }
+  return total;
 }
 
 /** Of one copy, of all copies, and of each owner. */

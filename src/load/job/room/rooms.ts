@@ -20,6 +20,10 @@ export interface RoomLimit {
 export interface RoomCalls {
   readonly roomLimit: Call<{ paths: readonly string[] }, RoomLimit>;
   readonly roomParts: Call<{ spec: JobSpec; demand: PartDemand }, LargestParts>;
+  readonly roomExtra: Call<
+    { spec: JobSpec; demand: PartDemand; part: number },
+    PartDemand['steps']
+  >;
   readonly roomTrim: Call<{ spec: JobSpec; demand: PartDemand; part: number }>;
 }
 
@@ -29,6 +33,12 @@ type IsOwn = (path: string) => boolean;
 interface CacheRoom {
   limit(paths: readonly string[], mayBeOwn: IsOwn, isLasting: (lease: JobId) => boolean): RoomLimit;
   largestParts(paths: readonly string[], isOwn: IsOwn, demand: PartDemand): Promise<LargestParts>;
+  extraSteps(
+    paths: readonly string[],
+    isOwn: IsOwn,
+    demand: PartDemand,
+    part: number,
+  ): Promise<PartDemand['steps']>;
   trim(paths: readonly string[], isOwn: IsOwn, demand: PartDemand, part: number): Promise<void>;
 }
 
@@ -60,6 +70,10 @@ export class Rooms {
     calls.roomParts.handle(async ({ spec, demand }) => {
       const { paths, isOwn } = await this.#filesOf(spec);
       return cache.room().largestParts(paths, isOwn, demand);
+    });
+    calls.roomExtra.handle(async ({ spec, demand, part }) => {
+      const { paths, isOwn } = await this.#filesOf(spec);
+      return cache.room().extraSteps(paths, isOwn, demand, part);
     });
     calls.roomTrim.handle(async ({ spec, demand, part }) => {
       const { paths, isOwn } = await this.#filesOf(spec);

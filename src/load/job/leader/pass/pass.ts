@@ -175,6 +175,9 @@ export class Pass {
     return this.#assigner.openUnitCount;
   }
   /** The end of the longest wait that the under store has announced to tasks. */
+  get refusal(): WireError | undefined {
+    return this.#failures.refusal;
+  }
   get pausedUntilMs(): number {
     return this.#failures.pausedUntilMs;
   }

@@ -1,4 +1,5 @@
 /** Builds the status of a job from its record and, on the leader, from its live run. */
+import type { WireError } from '../../../../base/errors.ts';
 import type { PeerId, Term } from '../../../../base/ids.ts';
 import type { ClusterState } from '../../../../cluster/state/cluster-state.ts';
 import {
@@ -18,11 +19,13 @@ import type {
 } from '../../report/job-status.ts';
 import {
   caveatsOf,
+  earlyEndWarning,
   FREE_ADVICE,
   hiddenWarnings,
   keptFileWarnings,
   noMatchWarning,
   partWarning,
+  refusalWarning,
   storeWaitWarning,
 } from '../../report/warnings.ts';
 import type { JobSpec } from '../../spec/spec.ts';
@@ -43,6 +46,8 @@ export interface ViewContext {
   readonly queuePlace?: number | undefined;
   /** What is left of a wait that a store has announced to the live run. Default 0. */
   readonly storeWaitMs?: number | undefined;
+  /** Why the store refuses the credentials of the live run. */
+  readonly refusal?: WireError | undefined;
   /** Of the live run. */
   readonly bottlenecks?: Bottlenecks | undefined;
 }
@@ -57,16 +62,20 @@ export function viewJob(job: JobRecord, run: RunView | undefined, context: ViewC
   const noMatch =
     job.state === 'SUCCEEDED' ? noMatchWarning(job.spec as JobSpec, counters) : undefined;
   const storeWaitMs = isActiveState(job.state) ? Math.ceil(context.storeWaitMs ?? 0) : 0;
-  const bottlenecks = run && isActiveState(job.state) ? context.bottlenecks : undefined;
+  const refusal = isActiveState(job.state) ? context.refusal : undefined;
+  // A load that stands still has no bottleneck.
+  const bottlenecks = run && isActiveState(job.state) && !refusal ? context.bottlenecks : undefined;
   const bottleneck = storeWaitMs > 0 ? 'store' : bottlenecks?.ofJob;
   const caveats = job.checkpoint?.caveats ?? caveatsOf(job.spec as JobSpec);
   const fit = run?.fit ?? job.checkpoint?.fit;
   const warnings = [
     partWarning(fit, job.state === 'SUCCEEDED' ? 'cached' : 'to be cached') ?? [],
     storeWaitMs > 0 ? storeWaitWarning(storeWaitMs) : [],
+    refusal ? refusalWarning(refusal) : [],
     noMatch ?? warningOf(counters, failures) ?? [],
     job.checkpoint?.listWarning ?? [],
     removalWarnings(job, context.state),
+    earlyEndWarnings(job),
     hiddenWarnings(job.spec as JobSpec, context.state),
     run && counters.listedFiles === 0 ? markerWarnings(job) : [],
   ].flat();
@@ -146,6 +155,11 @@ function warningOf(
   const missing = failures.filter(({ code }) => code === 'ufs_not_found').length;
   if (missing < WARNED_SHARE * failures.length) return undefined;
   return `nearly all paths do not exist: ${failedFiles} of ${listedFiles}`;
+}
+
+function earlyEndWarnings({ state, checkpoint }: JobRecord): string[] {
+  if ((state !== 'FAILED' && state !== 'STOPPED') || checkpoint?.cursor === undefined) return [];
+  return checkpoint.listingDone || checkpoint.pass > 1 ? [] : [earlyEndWarning(checkpoint.cursor)];
 }
 
 function markerWarnings({ spec, state }: JobRecord): string[] {

@@ -135,6 +135,9 @@ export class JobRun implements RunView {
   get retryingTasks(): readonly TaskIncident[] {
     return this.#incidents.retryingTasks;
   }
+  get refusal(): WireError | undefined {
+    return this.#pass.refusal;
+  }
   get pausedUntilMs(): number {
     return this.#pass.pausedUntilMs;
   }

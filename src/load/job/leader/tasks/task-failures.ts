@@ -25,6 +25,8 @@ export class TaskFailures {
   readonly #options: TaskFailuresOptions;
   /** No task is sent before this time, because the under store has asked for that. */
   pausedUntilMs = -Infinity;
+  /** Why the store has refused the credentials since the last successful fetch. */
+  refusal: WireError | undefined;
   /** The first announced wait since the last successful fetch. */
   #pausedSinceMs: number | undefined;
 
@@ -65,6 +67,7 @@ export class TaskFailures {
   /** The under store has sent a segment: a load that gets on between its waits has patience again. */
   takeProgress(): void {
     this.#pausedSinceMs = undefined;
+    this.refusal = undefined;
   }
 
   /** The owner of the task fell silent. */
@@ -127,6 +130,7 @@ export class TaskFailures {
   #waitForRenewal(task: PassTask, error: WireError, nowMs: number): void {
     const { assigner, failJob, limits } = this.#options;
     const { unit } = task;
+    this.refusal = error;
     unit.refusedSinceMs ??= nowMs;
     if (nowMs - unit.refusedSinceMs >= renewalPatienceMs(limits)) {
       failJob(error);

@@ -1,6 +1,7 @@
 import test from 'ava';
 import type { PeerId } from '../../../../../src/base/ids.ts';
 import { epoch, term } from '../../../../../src/base/ids.ts';
+import { averageRates, progressView } from '../../../../../src/cli/progress/view.ts';
 import { jobReportLines } from '../../../../../src/cli/text/job-report.ts';
 import type {
   ExpectedInventory,
@@ -106,4 +107,25 @@ test('job view: the status and its report say what limits a running job and each
   t.regex(report, /LIMITED BY\n.* disk$/m);
   t.is(view('RUNNING', 500).bottleneck, 'store');
   t.notRegex(jobReportLines(view('STOPPED')).join('\n'), /limited by/i);
+});
+
+test('job view: a job that ends early says which files it has not counted, and shows no percentage', (t) => {
+  const counters = { listedFiles: 2, loadedFiles: 2, listedBytes: 20, loadedBytes: 20 };
+  const early = { pass: 1, epoch: 1, cursor: 's3://b/d/2', listingDone: false, counters };
+  const statusOf = (given: object) => {
+    const checkpoint = { ...early, tallies: {}, expected: {}, failures: [], ...given };
+    return viewJob(jobOf('j', { state: 'FAILED', checkpoint }), undefined, {
+      ...{ state: stateOf([]), term: term(1), leaderId: undefined, elapsedMs: 1, stale: false },
+      failuresSavedTo: undefined,
+    });
+  };
+  const cut = statusOf({});
+  t.regex(cut.warning ?? '', /ended early: files after s3:\/\/b\/d\/2 /);
+  t.is(progressView(cut, averageRates(cut)).fraction, undefined);
+  const whole = statusOf({
+    listingDone: true,
+    counters: { ...counters, listedBytes: 80, failedBytes: 60 },
+  });
+  t.is(whole.warning, undefined);
+  t.is(progressView(whole, averageRates(whole)).fraction, 0.25);
 });
