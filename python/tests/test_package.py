@@ -41,6 +41,18 @@ def test_load_shows_its_progress_and_tells_why_it_failed(
         ringload.load(f"{BUCKET}/small", skipp=True)
 
 
+def test_wait_does_not_take_a_job_with_a_filter_for_the_whole_load(work: str) -> None:
+    for name in ("slow.a", "other.b"):
+        put(f"{work}/{name}", bytes(1 << 20))
+    # At this rate it runs until it is stopped.
+    part = ringload.load(work, include=["*.a"], bandwidth=1024)
+    whole = ringload.load(work)
+    assert whole.id == part.id
+    assert part.stop()
+    counters = whole.wait(timeout=60, progress=False)["counters"]
+    assert counters["loadedFiles"] + counters["skippedFiles"] == 2
+
+
 def test_fit_loads_a_part(work: str) -> None:
     for number in range(20):
         put(f"{work}/{number}", b"x" * 1000)
