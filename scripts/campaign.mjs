@@ -95,7 +95,7 @@ const others = readdirSync('tests/extended')
   .filter((name) => !named.has(name));
 
 const seedsOf = (count) => ['--seeds', `${seed}..${seed + count - 1}`];
-const faults = (env) => ({ ...suite('fault'), env });
+const inFull = (config, env) => ({ ...suite(config), env: { TEST_DEPTH: 'all', ...env } });
 const clusterCount = Math.ceil(minutes * 10);
 const historyCount = Math.ceil(minutes / 2);
 const consensusCount = Math.ceil(minutes * 25);
@@ -107,11 +107,17 @@ const ALONE = [
   { name: 'random tests, all cases of this seed', suite: suite('deep'), seconds: 400 },
   { name: 'crash points, every hit', command: npm('failpoints'), seconds: 500 },
   { name: 'members, crowds and lines that fail', suite: extended(...others), seconds: 500 },
+  { name: 'every kind of partition', programs: ['nftables'], suite: inFull('netns'), seconds: 220 },
+  { name: 'reading without sendfile, all stories', suite: inFull('copying'), seconds: 150 },
   { name: 'long stories', suite: suite('long'), seconds: 460 },
-  { name: 'faults without lane threads', suite: faults({ FAULT_LANES: 'off' }), seconds: 950 },
+  {
+    name: 'faults without lane threads',
+    suite: inFull('fault', { FAULT_LANES: 'off' }),
+    seconds: 950,
+  },
   {
     name: 'faults with tokens and TLS',
-    suite: faults({ FAULT_TOKENS: 'on', FAULT_TLS: 'on' }),
+    suite: inFull('fault', { FAULT_TOKENS: 'on', FAULT_TLS: 'on' }),
     seconds: 1000,
   },
 ].map((part) => ({ ...part, isAlone: true }));

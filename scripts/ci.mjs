@@ -45,10 +45,6 @@ const OTHERS = [
   { name: 'simulated clusters', command: npm('sim', '--seeds', '1..60', '--workers', '1') },
   { name: 'simulated histories', command: npm('sim:history', '--seeds', '1..6') },
   { name: 'reading without sendfile', suite: suite('copying') },
-  {
-    name: 'crash points, first hits',
-    command: npm('failpoints', '--hits', 'first', '--only', 'job.batch'),
-  },
   { name: 'Azurite', programs: ['azurite'], suite: extended('azurite') },
   { name: 'web servers as stores', programs: ['nginx'], suite: extended('web-servers') },
   {

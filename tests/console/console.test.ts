@@ -1,7 +1,6 @@
 /** People use the console: a load by hand, a leader that dies while they watch, errors, names with markup. */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import test from 'ava';
 import type { Page, Route } from 'playwright-core';
 import { hashOf } from '../../src/http/auth/access-list.ts';
 import { runInside } from '../cli/support/run-inside.ts';
@@ -10,6 +9,7 @@ import { requires } from '../support/requires.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
 import { TestHub } from '../support/test-hub.ts';
 import { waitFor } from '../support/wait-for.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { ConsoleBrowser, noBrowser } from './browser.ts';
 
 const TOKEN = 'the-token-of-a-person';
@@ -17,29 +17,31 @@ const TOKEN = 'the-token-of-a-person';
 let folder: TempFolder;
 let stage: Stage;
 let browser: ConsoleBrowser;
-test.before(async () => {
-  if (noBrowser !== undefined) return;
-  folder = await tempFolder('console');
-  const file = join(folder.path, 'access.yaml');
-  const principal = `- {name: person, role: admin, tokens: ["sha256:${hashOf(TOKEN)}"]}\n`;
-  await writeFile(file, principal, { mode: 0o600 });
-  stage = await Stage.open({
-    timers: 'quick',
-    token: TOKEN,
-    env: {
-      RINGLOAD_ACCESS_FILE: file,
-      RINGLOAD_PEER_ZONE: 'west',
-      RINGLOAD_PEER_LABELS: 'gpu=h100',
-    },
-  });
-  browser = await ConsoleBrowser.open();
-});
-test.after.always(async () => {
-  if (noBrowser !== undefined) return;
-  await browser[Symbol.asyncDispose]();
-  await stage[Symbol.asyncDispose]();
-  await folder[Symbol.asyncDispose]();
-});
+sharedByTests(
+  async () => {
+    if (noBrowser !== undefined) return;
+    folder = await tempFolder('console');
+    const file = join(folder.path, 'access.yaml');
+    const principal = `- {name: person, role: admin, tokens: ["sha256:${hashOf(TOKEN)}"]}\n`;
+    await writeFile(file, principal, { mode: 0o600 });
+    stage = await Stage.open({
+      timers: 'quick',
+      token: TOKEN,
+      env: {
+        RINGLOAD_ACCESS_FILE: file,
+        RINGLOAD_PEER_ZONE: 'west',
+        RINGLOAD_PEER_LABELS: 'gpu=h100',
+      },
+    });
+    browser = await ConsoleBrowser.open();
+  },
+  async () => {
+    if (noBrowser !== undefined) return;
+    await browser[Symbol.asyncDispose]();
+    await stage[Symbol.asyncDispose]();
+    await folder[Symbol.asyncDispose]();
+  },
+);
 
 /** Enters with the token, as a person does. */
 async function enter(url: string): Promise<Page> {

@@ -5,25 +5,28 @@ import type { CheckReport, FreeReport } from '../../src/upkeep/reports/cache-rep
 import type { Peer } from '../support/peer-process.ts';
 import { expectBytes, expectBytesFromCache, expectLoaded, pathOf } from '../fault/expect.ts';
 import { SEGMENT_BYTES, Stage, type FileSet } from '../fault/stage.ts';
+import { sharedByTests } from '../support/shared.ts';
 
 let stage: Stage;
-test.before(async () => {
-  // 24 MiB a peer in regions of 1 MiB: small enough to be filled.
-  stage = await Stage.open({
-    timers: 'quick',
-    cacheCapacity: '24MiB',
-    env: {
-      RINGLOAD_CACHE_REGION_SIZE_BYTES: '1MiB',
-      RINGLOAD_CACHE_HOT_COPIES_BYTES: '1MiB',
-      RINGLOAD_LOAD_CONCURRENCY: 4,
-    },
-  });
-});
+sharedByTests(
+  async () => {
+    // 24 MiB a peer in regions of 1 MiB: small enough to be filled.
+    stage = await Stage.open({
+      timers: 'quick',
+      cacheCapacity: '24MiB',
+      env: {
+        RINGLOAD_CACHE_REGION_SIZE_BYTES: '1MiB',
+        RINGLOAD_CACHE_HOT_COPIES_BYTES: '1MiB',
+        RINGLOAD_LOAD_CONCURRENCY: 4,
+      },
+    });
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+  },
+);
 test.serial.beforeEach(async () => {
   await stage.restore();
-});
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
 });
 
 const peerAt = (index: number): Peer => {

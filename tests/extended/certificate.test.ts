@@ -10,16 +10,19 @@ import { flipBit, flipRecords } from '../fault/damage.ts';
 import { expectBytesFromCache, pathOf, segmentCountOf } from '../fault/expect.ts';
 import type { Load } from '../fault/load.ts';
 import { Stage } from '../fault/stage.ts';
+import { sharedByTests } from '../support/shared.ts';
 
 let stage: Stage;
-test.before(async () => {
-  stage = await Stage.open({ timers: 'quick' });
-});
+sharedByTests(
+  async () => {
+    stage = await Stage.open({ timers: 'quick' });
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+  },
+);
 test.serial.beforeEach(async () => {
   await stage.restore();
-});
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
 });
 
 interface Verification {

@@ -4,17 +4,20 @@ import { COMBINABLE_SUMS } from '../../src/base/checksums/crc-combine.ts';
 import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { expectBytes, expectLoaded, pathOf } from '../fault/expect.ts';
 import { SEGMENT_BYTES, Stage } from '../fault/stage.ts';
+import { sharedByTests } from '../support/shared.ts';
 
 let stage: Stage;
-test.before(async () => {
-  stage = await Stage.open();
-});
+sharedByTests(
+  async () => {
+    stage = await Stage.open();
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+  },
+);
 test.serial.beforeEach(async () => {
   stage.origin.checksums = undefined;
   await stage.restore();
-});
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
 });
 
 function expectChecks(

@@ -7,7 +7,6 @@ import { existsSync } from 'node:fs';
 import { chown, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import test from 'ava';
 import { KIB } from '../../src/base/units.ts';
 import { ObjectSet } from '../../src/cli/sample/object-set.ts';
 import { startSampleStore } from '../../src/cli/sample/sample-store.ts';
@@ -16,6 +15,7 @@ import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { ContainerImage } from './support/container-image.ts';
 import type { ImageSettings } from './support/dockerfile.ts';
 import { commandLine, Manifests, type PodSpec, probe, volumeLines } from './support/pods.ts';
@@ -35,21 +35,22 @@ const missing = [`${DEBIAN}/.complete`, HELM, VALIDATE].every(existsSync)
 let folder: TempFolder | undefined;
 let image: ContainerImage;
 
-test.before(async () => {
-  if (missing !== undefined) return;
-  folder = await tempFolder('containers');
-  const context = join(folder.path, 'context');
-  await mkdir(context);
-  // The suite has built the program. To build it again would change files that other tests read.
-  await run('npm', ['pack', '--silent', '--ignore-scripts', '--pack-destination', context]);
-  image = await ContainerImage.build('deploy/container/Dockerfile', {
-    context,
-    bases: { 'debian:13-slim': DEBIAN },
-    folder: folder.path,
-  });
-});
-
-test.after.always(() => folder?.[Symbol.asyncDispose]());
+sharedByTests(
+  async () => {
+    if (missing !== undefined) return;
+    folder = await tempFolder('containers');
+    const context = join(folder.path, 'context');
+    await mkdir(context);
+    // The suite has built the program. To build it again would change files that other tests read.
+    await run('npm', ['pack', '--silent', '--ignore-scripts', '--pack-destination', context]);
+    image = await ContainerImage.build('deploy/container/Dockerfile', {
+      context,
+      bases: { 'debian:13-slim': DEBIAN },
+      folder: folder.path,
+    });
+  },
+  () => folder?.[Symbol.asyncDispose](),
+);
 
 requires(missing)('image: it serves and loads, read-only and without root', async (t) => {
   t.timeout(300_000);

@@ -1,7 +1,6 @@
 /** Names of peers and of the under store that move, are unknown for a while, or lead elsewhere. */
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
-import test from 'ava';
 import { expectBytes, expectBytesFromCache, expectLoaded, pathOf } from '../fault/expect.ts';
 import { Stage } from '../fault/stage.ts';
 import { Cluster } from '../support/cluster.ts';
@@ -10,6 +9,7 @@ import type { Peer } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
 import { TcpProxy } from '../support/tcp-proxy.ts';
 import { tempFolder, type TempFolder } from '../support/temp-folder.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { HostsFile } from './support/hosts-file.ts';
 
 const missing = HostsFile.missing();
@@ -28,27 +28,29 @@ let folder: TempFolder;
 let hosts: HostsFile;
 let stage: Stage;
 
-test.before(async () => {
-  if (missing !== undefined) return;
-  folder = await tempFolder('names');
-  hosts = await HostsFile.create(folder.path);
-  for (const index of [0, 1, 2]) await hosts.set(nameOf(index), `127.0.4.${index + 1}`);
-  await hosts.set(STORE, '127.0.0.1');
-  stage = await Stage.open({
-    timers: 'quick',
-    places: [hosts.place, hosts.place, hosts.place],
-    advertiseHostOf: nameOf,
-    originAt: (endpoint) => `http://${STORE}:${new URL(endpoint).port}`,
-    mountsAt: (endpoint) => [
-      `s3://origin/late,endpoint=http://${LATE_STORE}:${new URL(endpoint).port},credentials=anonymous`,
-    ],
-    env: { RINGLOAD_CLUSTER_SECRET: SECRET, RINGLOAD_LIVENESS_DOWN_AFTER_MS: 60_000 },
-  });
-});
-test.after.always(async () => {
-  await stage?.[Symbol.asyncDispose]();
-  await folder?.[Symbol.asyncDispose]();
-});
+sharedByTests(
+  async () => {
+    if (missing !== undefined) return;
+    folder = await tempFolder('names');
+    hosts = await HostsFile.create(folder.path);
+    for (const index of [0, 1, 2]) await hosts.set(nameOf(index), `127.0.4.${index + 1}`);
+    await hosts.set(STORE, '127.0.0.1');
+    stage = await Stage.open({
+      timers: 'quick',
+      places: [hosts.place, hosts.place, hosts.place],
+      advertiseHostOf: nameOf,
+      originAt: (endpoint) => `http://${STORE}:${new URL(endpoint).port}`,
+      mountsAt: (endpoint) => [
+        `s3://origin/late,endpoint=http://${LATE_STORE}:${new URL(endpoint).port},credentials=anonymous`,
+      ],
+      env: { RINGLOAD_CLUSTER_SECRET: SECRET, RINGLOAD_LIVENESS_DOWN_AFTER_MS: 60_000 },
+    });
+  },
+  async () => {
+    await stage?.[Symbol.asyncDispose]();
+    await folder?.[Symbol.asyncDispose]();
+  },
+);
 
 function peers(): [Peer, Peer, Peer] {
   return stage.cluster.peers as [Peer, Peer, Peer];

@@ -5,7 +5,7 @@
  */
 import { readdirSync, readlinkSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { KIB, MIB } from '../../src/base/units.ts';
 import { expectLoaded, pathOf } from '../fault/expect.ts';
 import { LeaderWatch } from '../fault/leader-watch.ts';
@@ -15,6 +15,8 @@ import { sha256 } from '../support/faulty-origin.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
 import { waitFor } from '../support/wait-for.ts';
+import { sharedByTests } from '../support/shared.ts';
+import { sampled } from '../support/depth.ts';
 import { Namespaces } from './support/namespaces.ts';
 
 /** Ten of the longest: ten ticks of 50 ms, doubled by chance at most. */
@@ -59,30 +61,32 @@ let cached: FileSet | undefined;
 /** Of each peer before the first story. */
 let sockets: ReadonlyMap<number, number> | undefined;
 
-test.before(async () => {
-  if (missing !== undefined) return;
-  net = await Namespaces.create(5);
-  stage = await Stage.open({
-    timers: 'quick',
-    peers: 5,
-    places: net.places,
-    originHost: net.originHost,
-    env: {
-      RINGLOAD_CLUSTER_SECRET: 'a-secret-of-the-namespaces',
-      RINGLOAD_LOAD_SLOW_AFTER_MS: 1_000,
-      // As a cluster has it by default: a slow line delays a heartbeat for a second or two.
-      RINGLOAD_LIVENESS_SUSPECT_AFTER_MS: 3_000,
-      RINGLOAD_LIVENESS_DOWN_AFTER_MS: 6_000,
-    },
-  });
-  cached = stage.addFiles({ count: 30, sizeBytes: 20 * KIB });
-  await (await stage.load(cached, { replicas: 2 })).succeeds();
-});
-
-test.after.always(async () => {
-  await stage?.[Symbol.asyncDispose]();
-  await net?.[Symbol.asyncDispose]();
-});
+sharedByTests(
+  async () => {
+    if (missing !== undefined) return;
+    net = await Namespaces.create(5);
+    stage = await Stage.open({
+      timers: 'quick',
+      peers: 5,
+      places: net.places,
+      originHost: net.originHost,
+      env: {
+        RINGLOAD_CLUSTER_SECRET: 'a-secret-of-the-namespaces',
+        RINGLOAD_LOAD_SLOW_AFTER_MS: 1_000,
+        // As a cluster has it by default: a slow line delays a heartbeat for a second or two.
+        RINGLOAD_LIVENESS_SUSPECT_AFTER_MS: 3_000,
+        RINGLOAD_LIVENESS_DOWN_AFTER_MS: 6_000,
+      },
+    });
+    sockets = undefined;
+    cached = stage.addFiles({ count: 30, sizeBytes: 20 * KIB });
+    await (await stage.load(cached, { replicas: 2 })).succeeds();
+  },
+  async () => {
+    await stage?.[Symbol.asyncDispose]();
+    await net?.[Symbol.asyncDispose]();
+  },
+);
 
 function story(title: string, { act, termsMaxCount, drops = true, fileCount = 24 }: Story): void {
   inNamespaces(`namespaces: ${title}`, async (t) => {
@@ -113,6 +117,11 @@ function story(title: string, { act, termsMaxCount, drops = true, fileCount = 24
   });
 }
 
+/** Of a kind that another story has, and that the simulator draws: only the campaign runs it. */
+function furtherStory(title: string, further: Story): void {
+  for (const each of sampled([], [further])) story(title, each);
+}
+
 story('the leader alone', {
   act: async (t, { net, leader, others, stage }) => {
     net.partition([leader], others);
@@ -125,7 +134,7 @@ story('the leader alone', {
   termsMaxCount: 5,
 });
 
-story('a minority with the leader', {
+furtherStory('a minority with the leader', {
   act: async (t, { net, leader, others, stage }) => {
     net.partition([leader, others[0]], others.slice(1));
     await net.apply();
@@ -146,7 +155,7 @@ story('the leader can send and not receive', {
   termsMaxCount: 6,
 });
 
-story('the leader can receive and not send', {
+furtherStory('the leader can receive and not send', {
   act: async (_t, { net, leader, others, stage }) => {
     for (const other of others) net.cut(leader, other);
     await net.apply();
@@ -166,7 +175,7 @@ story('not transitive: the leader and one follower reach all but each other', {
   termsMaxCount: 6,
 });
 
-story('not transitive: two pairs of followers that cannot reach each other', {
+furtherStory('not transitive: two pairs of followers that cannot reach each other', {
   act: async (t, { net, others, stage }) => {
     net.partition([others[0], others[1]], [others[2], others[3]]);
     await net.apply();
@@ -176,7 +185,7 @@ story('not transitive: two pairs of followers that cannot reach each other', {
   termsMaxCount: 6,
 });
 
-story('the leader is cut off and back every 100 ms', {
+furtherStory('the leader is cut off and back every 100 ms', {
   act: async (t, { net, leader }) => {
     const untilMs = performance.now() + CUT_MS;
     let flapCount = 0;
@@ -220,12 +229,14 @@ story('data ports are open and links of one owner are down', {
   termsMaxCount: 5,
 });
 
-for (const { percent, termsMaxCount } of [
-  // Links live through what TCP repairs in time.
-  { percent: 5, termsMaxCount: 3 },
-  { percent: 30, termsMaxCount: 20 },
-  { percent: 50, termsMaxCount: 20 },
-]) {
+for (const { percent, termsMaxCount } of sampled(
+  [{ percent: 30, termsMaxCount: 20 }],
+  [
+    // Links live through what TCP repairs in time.
+    { percent: 5, termsMaxCount: 3 },
+    { percent: 50, termsMaxCount: 20 },
+  ],
+)) {
   story(`${percent} % of all packets are lost`, {
     act: async (_t, { net }) => {
       net.lose(percent);

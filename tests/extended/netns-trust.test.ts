@@ -5,7 +5,7 @@
  */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { hashOf } from '../../src/http/auth/access-list.ts';
 import type { MountAnswer, MountList } from '../../src/http/contract/services.ts';
 import { runInside } from '../cli/support/run-inside.ts';
@@ -18,6 +18,7 @@ import { PeerAnswerError, PeerApi } from '../support/peer-api.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
 import { tempFolder, type TempFolder } from '../support/temp-folder.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { Balancer } from './support/balancer.ts';
 import { Namespaces } from './support/namespaces.ts';
 
@@ -32,34 +33,36 @@ let files: CertificateFiles;
 let accessFile: string;
 let stage: Stage;
 
-test.before(async () => {
-  if (missing !== undefined) return;
-  net = await Namespaces.create(3);
-  folder = await tempFolder('trust');
-  const names = net.places.map(({ host }) => host);
-  files = await CertificateFiles.write(folder.path, { names });
-  accessFile = join(folder.path, 'access.yaml');
-  await allow('ops', 'guest');
-  stage = await Stage.open({
-    timers: 'quick',
-    places: net.places.map((place) => ({ ...place, listensOn: '0.0.0.0' })),
-    originHost: net.originHost,
-    foundedTogether: true,
-    token: 'ops',
-    env: {
-      ...files.env,
-      RINGLOAD_TLS_REQUIRED: true,
-      RINGLOAD_CLUSTER_SECRET: 'a-secret-of-the-namespaces',
-      RINGLOAD_ACCESS_FILE: accessFile,
-      RINGLOAD_PEER_DRAIN_MS: DRAIN_MS,
-    },
-  });
-});
-test.after.always(async () => {
-  await stage?.[Symbol.asyncDispose]();
-  await folder?.[Symbol.asyncDispose]();
-  await net?.[Symbol.asyncDispose]();
-});
+sharedByTests(
+  async () => {
+    if (missing !== undefined) return;
+    net = await Namespaces.create(3);
+    folder = await tempFolder('trust');
+    const names = net.places.map(({ host }) => host);
+    files = await CertificateFiles.write(folder.path, { names });
+    accessFile = join(folder.path, 'access.yaml');
+    await allow('ops', 'guest');
+    stage = await Stage.open({
+      timers: 'quick',
+      places: net.places.map((place) => ({ ...place, listensOn: '0.0.0.0' })),
+      originHost: net.originHost,
+      foundedTogether: true,
+      token: 'ops',
+      env: {
+        ...files.env,
+        RINGLOAD_TLS_REQUIRED: true,
+        RINGLOAD_CLUSTER_SECRET: 'a-secret-of-the-namespaces',
+        RINGLOAD_ACCESS_FILE: accessFile,
+        RINGLOAD_PEER_DRAIN_MS: DRAIN_MS,
+      },
+    });
+  },
+  async () => {
+    await stage?.[Symbol.asyncDispose]();
+    await folder?.[Symbol.asyncDispose]();
+    await net?.[Symbol.asyncDispose]();
+  },
+);
 
 /** These may do everything; the token of each is its name. */
 async function allow(...names: readonly string[]): Promise<void> {

@@ -7,6 +7,7 @@ import { metricOf } from '../fault/expect.ts';
 import { Cluster } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { tempFolder, type TempFolder } from '../support/temp-folder.ts';
+import { sharedByTests } from '../support/shared.ts';
 
 const PEER_COUNT = 20;
 /** No peer is suspected during a story, so only the tree can find that its relay has failed. */
@@ -22,32 +23,34 @@ let cluster: Cluster;
 let origin: Peer, relay: Peer, behind: Peer;
 const ids = new Map<Peer, string>();
 
-test.before(async () => {
-  folder = await tempFolder('tree');
-  const mounts = [`file://${folder.path},bucket=data,writes=through`];
-  cluster = await Cluster.start({
-    peers: PEER_COUNT,
-    mounts,
-    env: PATIENT,
-    cacheCapacity: '128MiB',
-  });
-  for (const peer of cluster.peers) ids.set(peer, (await peer.api.self()).id);
-  const leader = await cluster.waitFor(async () => {
-    const { leaderId } = await cluster.peers[0]!.api.cluster();
-    return cluster.peers.find((peer) => ids.get(peer) === leaderId);
-  }, 'a leader');
-  const byId = [...cluster.peers].sort((a, b) => (ids.get(a)! < ids.get(b)! ? -1 : 1));
-  const after = (peer: Peer): Peer => byId[(byId.indexOf(peer) + 1) % PEER_COUNT]!;
-  // A late joiner, to which few links have been opened.
-  origin = cluster.peers.findLast((peer) => after(peer) !== leader)!;
-  relay = after(origin);
-  behind = after(relay);
-  await untilAllRespond();
-});
-test.after.always(async () => {
-  await cluster?.stop();
-  await folder?.[Symbol.asyncDispose]();
-});
+sharedByTests(
+  async () => {
+    folder = await tempFolder('tree');
+    const mounts = [`file://${folder.path},bucket=data,writes=through`];
+    cluster = await Cluster.start({
+      peers: PEER_COUNT,
+      mounts,
+      env: PATIENT,
+      cacheCapacity: '128MiB',
+    });
+    for (const peer of cluster.peers) ids.set(peer, (await peer.api.self()).id);
+    const leader = await cluster.waitFor(async () => {
+      const { leaderId } = await cluster.peers[0]!.api.cluster();
+      return cluster.peers.find((peer) => ids.get(peer) === leaderId);
+    }, 'a leader');
+    const byId = [...cluster.peers].sort((a, b) => (ids.get(a)! < ids.get(b)! ? -1 : 1));
+    const after = (peer: Peer): Peer => byId[(byId.indexOf(peer) + 1) % PEER_COUNT]!;
+    // A late joiner, to which few links have been opened.
+    origin = cluster.peers.findLast((peer) => after(peer) !== leader)!;
+    relay = after(origin);
+    behind = after(relay);
+    await untilAllRespond();
+  },
+  async () => {
+    await cluster?.stop();
+    await folder?.[Symbol.asyncDispose]();
+  },
+);
 
 /** The members that have not reported their facts. */
 async function silentInStatus(): Promise<string[]> {

@@ -6,29 +6,32 @@ import test from 'ava';
 import { type Asserts, expectLoaded, segmentCountOf } from '../fault/expect.ts';
 import type { Load } from '../fault/load.ts';
 import { type FileSet, PARALLEL_FETCHES, Stage } from '../fault/stage.ts';
+import { sharedByTests } from '../support/shared.ts';
 
 /** As the test clusters have it. */
 const CHECKPOINT_INTERVAL_MS = 300;
 const PEER_COUNT = 3;
 
 let stage: Stage;
-test.before(async () => {
-  stage = await Stage.open({
-    timers: 'quick',
-    peers: PEER_COUNT,
-    // No more is ordered than runs at once: in flight is what peers and lanes make, however long
-    // it takes until another leader asks for the results.
-    env: {
-      RINGLOAD_LOAD_WINDOW_TASKS: PARALLEL_FETCHES,
-      RINGLOAD_LOAD_BATCH_SIZE: PARALLEL_FETCHES,
-    },
-  });
-});
+sharedByTests(
+  async () => {
+    stage = await Stage.open({
+      timers: 'quick',
+      peers: PEER_COUNT,
+      // No more is ordered than runs at once: in flight is what peers and lanes make, however long
+      // it takes until another leader asks for the results.
+      env: {
+        RINGLOAD_LOAD_WINDOW_TASKS: PARALLEL_FETCHES,
+        RINGLOAD_LOAD_BATCH_SIZE: PARALLEL_FETCHES,
+      },
+    });
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+  },
+);
 test.serial.beforeEach(async () => {
   await stage.restore();
-});
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
 });
 
 /** Kills the leader, brings it back at once (it may lead again), and tells when it died. */

@@ -8,8 +8,9 @@ import { existsSync } from 'node:fs';
 import { open, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { requires } from '../support/requires.ts';
+import { sharedByTests } from '../support/shared.ts';
 import {
   BUCKET,
   CLIENTS_HOME,
@@ -29,12 +30,14 @@ const SCRIPTS = resolve('tests/extended/support');
 const LIBRARIES_PYTHON = join(CLIENTS_HOME, 'libraries/bin/python');
 
 let stage: ClientStage;
-test.before(async () => {
-  stage = await ClientStage.open();
-});
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
-});
+sharedByTests(
+  async () => {
+    stage = await ClientStage.open();
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+  },
+);
 
 /** Up to a minute each: the quickest is enough, unless `S3_CLIENTS_HUGE=all`. */
 const readsHuge = (name: string): boolean =>

@@ -10,6 +10,7 @@ import { SlowReaders } from '../fault/slow-readers.ts';
 import { Stage } from '../fault/stage.ts';
 import { SteadyReader } from '../fault/steady-reader.ts';
 import { StormClient } from '../fault/storm.ts';
+import { sharedByTests } from '../support/shared.ts';
 
 const SEGMENT_BYTES = MIB;
 const BIG_BYTES = 64 * MIB;
@@ -21,29 +22,31 @@ const PATIENCE_MS = 5_000;
 const FEW = 512;
 
 let stage: Stage;
-test.before(async () => {
-  stage = await Stage.open({
-    places: [{ host: '127.0.0.1', prefix: [] }, limitedTo(FEW)],
-    cacheCapacity: '256MiB',
-    env: {
-      RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: SEGMENT_BYTES,
-      RINGLOAD_LOAD_CONCURRENCY: 4,
-      // Slow readers are to be met by what they are, not by members that are too busy to be heard.
-      RINGLOAD_LIVENESS_DOWN_AFTER_MS: 60_000,
-    },
-    // A read that gets no answer from a peer for so long asks the store.
-    envOf: (index): Record<string, string> =>
-      index === 1
-        ? {
-            RINGLOAD_LIVENESS_SUSPECT_AFTER_MS: String(PATIENCE_MS - 1),
-            RINGLOAD_LIVENESS_DOWN_AFTER_MS: String(PATIENCE_MS),
-          }
-        : {},
-  });
-});
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
-});
+sharedByTests(
+  async () => {
+    stage = await Stage.open({
+      places: [{ host: '127.0.0.1', prefix: [] }, limitedTo(FEW)],
+      cacheCapacity: '256MiB',
+      env: {
+        RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: SEGMENT_BYTES,
+        RINGLOAD_LOAD_CONCURRENCY: 4,
+        // Slow readers are to be met by what they are, not by members that are too busy to be heard.
+        RINGLOAD_LIVENESS_DOWN_AFTER_MS: 60_000,
+      },
+      // A read that gets no answer from a peer for so long asks the store.
+      envOf: (index): Record<string, string> =>
+        index === 1
+          ? {
+              RINGLOAD_LIVENESS_SUSPECT_AFTER_MS: String(PATIENCE_MS - 1),
+              RINGLOAD_LIVENESS_DOWN_AFTER_MS: String(PATIENCE_MS),
+            }
+          : {},
+    });
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+  },
+);
 
 function peerAt(index: number): Peer {
   const peer = stage.cluster.peers[index];

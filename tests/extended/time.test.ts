@@ -12,6 +12,7 @@ import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
 import { expectLoaded } from '../fault/expect.ts';
 import type { Load } from '../fault/load.ts';
 import { PARALLEL_FETCHES, Stage } from '../fault/stage.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { FakeClock, fakeTimeMissing } from './support/fake-time.ts';
 
 const PEERS = [0, 1, 2];
@@ -24,22 +25,24 @@ let folder: TempFolder;
 let stage: Stage;
 let clocks: readonly FakeClock[];
 
-test.before(async () => {
-  folder = await tempFolder('time');
-  if (fakeTimeMissing !== undefined) return;
-  clocks = await Promise.all(PEERS.map((index) => FakeClock.open(folder.path, String(index))));
-  stage = await Stage.open({
-    timers: 'quick',
-    // Signed requests: their signatures carry the peer's date.
-    mountsAt: (endpoint) => [`s3://origin/signed,endpoint=${endpoint},region=us-east-1`],
-    env: { AWS_ACCESS_KEY_ID: 'AKIAOFTHETEST', AWS_SECRET_ACCESS_KEY: 'secret-of-the-test' },
-    envOf: (index) => clocks[index]?.env ?? {},
-  });
-});
-test.after.always(async () => {
-  await stage?.[Symbol.asyncDispose]();
-  await folder?.[Symbol.asyncDispose]();
-});
+sharedByTests(
+  async () => {
+    folder = await tempFolder('time');
+    if (fakeTimeMissing !== undefined) return;
+    clocks = await Promise.all(PEERS.map((index) => FakeClock.open(folder.path, String(index))));
+    stage = await Stage.open({
+      timers: 'quick',
+      // Signed requests: their signatures carry the peer's date.
+      mountsAt: (endpoint) => [`s3://origin/signed,endpoint=${endpoint},region=us-east-1`],
+      env: { AWS_ACCESS_KEY_ID: 'AKIAOFTHETEST', AWS_SECRET_ACCESS_KEY: 'secret-of-the-test' },
+      envOf: (index) => clocks[index]?.env ?? {},
+    });
+  },
+  async () => {
+    await stage?.[Symbol.asyncDispose]();
+    await folder?.[Symbol.asyncDispose]();
+  },
+);
 
 const setAll = (time: string): Promise<unknown> =>
   Promise.all(clocks.map((clock) => clock.set(time)));

@@ -13,6 +13,7 @@ import { sha256 } from '../support/faulty-origin.ts';
 import { PeerAnswerError, PeerApi } from '../support/peer-api.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { expectLoaded } from './expect.ts';
 import { Stage } from './stage.ts';
 
@@ -38,30 +39,32 @@ async function writeAccess(...principals: readonly string[]): Promise<void> {
   await rename(`${file}.new`, file);
 }
 
-test.before(async () => {
-  folder = await tempFolder('access');
-  file = join(folder.path, 'access.yaml');
-  const lists = join(folder.path, 'lists');
-  await mkdir(lists);
-  trainer = principal(
-    'trainer',
-    'role: load',
-    `paths: [s3://origin/train, "file://${lists}"]`,
-    `keys: ["${S3_KEY.keyId}:${S3_KEY.secret}"]`,
-  );
-  await writeAccess(ops, viewer, trainer);
-  stage = await Stage.open({
-    token: 'ops',
-    env: { RINGLOAD_ACCESS_FILE: file, RINGLOAD_S3_ANONYMOUS: 'auto' },
-    mountsAt: () => [`file://${lists}`],
-  });
-});
+sharedByTests(
+  async () => {
+    folder = await tempFolder('access');
+    file = join(folder.path, 'access.yaml');
+    const lists = join(folder.path, 'lists');
+    await mkdir(lists);
+    trainer = principal(
+      'trainer',
+      'role: load',
+      `paths: [s3://origin/train, "file://${lists}"]`,
+      `keys: ["${S3_KEY.keyId}:${S3_KEY.secret}"]`,
+    );
+    await writeAccess(ops, viewer, trainer);
+    stage = await Stage.open({
+      token: 'ops',
+      env: { RINGLOAD_ACCESS_FILE: file, RINGLOAD_S3_ANONYMOUS: 'auto' },
+      mountsAt: () => [`file://${lists}`],
+    });
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+    await folder[Symbol.asyncDispose]();
+  },
+);
 test.serial.beforeEach(async () => {
   await stage.restore();
-});
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
-  await folder[Symbol.asyncDispose]();
 });
 
 function as(name: string, peer: Peer | undefined): PeerApi {

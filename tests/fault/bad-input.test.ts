@@ -9,19 +9,22 @@ import fc from 'fast-check';
 import test, { type ExecutionContext } from 'ava';
 import { faultOf, type OpenApi, requestsOf, send } from '../http/rest/request-arbitrary.ts';
 import { Child, cleanEnvironment } from '../support/child.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { Stage } from './stage.ts';
 import { SUITE_LINES } from '../support/suite-token.ts';
 import { seedOf } from '../support/seed.ts';
 
 let stage: Stage;
 let path: string;
-test.before(async () => {
-  stage = await Stage.open({ peers: 2, moreMounts: ['nowhere'] });
-  path = stage.addFiles({ count: 2 }).path;
-});
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
-});
+sharedByTests(
+  async () => {
+    stage = await Stage.open({ peers: 2, moreMounts: ['nowhere'] });
+    path = stage.addFiles({ count: 2 }).path;
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+  },
+);
 
 interface BadRequest {
   readonly title: string;

@@ -1,6 +1,7 @@
 /** The disk lies, and the disk is full. */
 import test from 'ava';
 import type { Peer } from '../support/peer-process.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { flipBit } from './damage.ts';
 import {
   expectBytes,
@@ -14,25 +15,27 @@ import { expectResident } from './held.ts';
 import { SEGMENT_BYTES, Stage } from './stage.ts';
 
 let stage: Stage;
-test.before(async () => {
-  // 16 MiB a peer in regions of 1 MiB: small enough to be filled.
-  stage = await Stage.open({
-    cacheCapacity: '16MiB',
-    env: {
-      RINGLOAD_CACHE_REGION_SIZE_BYTES: '1MiB',
-      RINGLOAD_LOAD_CONCURRENCY: 4,
-      // No peer dies here. One that is only slow stays a source, so reads do not ask the origin.
-      RINGLOAD_LIVENESS_LINK_TIMEOUT_MS: 30_000,
-      RINGLOAD_LIVENESS_SUSPECT_AFTER_MS: 30_000,
-      RINGLOAD_LIVENESS_DOWN_AFTER_MS: 60_000,
-    },
-  });
-});
+sharedByTests(
+  async () => {
+    // 16 MiB a peer in regions of 1 MiB: small enough to be filled.
+    stage = await Stage.open({
+      cacheCapacity: '16MiB',
+      env: {
+        RINGLOAD_CACHE_REGION_SIZE_BYTES: '1MiB',
+        RINGLOAD_LOAD_CONCURRENCY: 4,
+        // No peer dies here. One that is only slow stays a source, so reads do not ask the origin.
+        RINGLOAD_LIVENESS_LINK_TIMEOUT_MS: 30_000,
+        RINGLOAD_LIVENESS_SUSPECT_AFTER_MS: 30_000,
+        RINGLOAD_LIVENESS_DOWN_AFTER_MS: 60_000,
+      },
+    });
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+  },
+);
 test.serial.beforeEach(async () => {
   await stage.restore();
-});
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
 });
 
 async function corruptCount(): Promise<number> {

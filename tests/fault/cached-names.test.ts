@@ -2,24 +2,29 @@
 import test, { type ExecutionContext } from 'ava';
 import { runInside } from '../cli/support/run-inside.ts';
 import type { Peer } from '../support/peer-process.ts';
+import { sharedByTests } from '../support/shared.ts';
+import { DEFAULT_PATIENCE } from '../support/timers.ts';
 import { metricOf } from './expect.ts';
 import { Stage } from './stage.ts';
 
 let stage: Stage;
 
-test.before(async () => {
-  stage = await Stage.open({
-    mountsAt: (endpoint) => [
-      `s3://origin/ck,endpoint=${endpoint},credentials=anonymous,writes=through`,
-    ],
-    env: {
-      RINGLOAD_UFS_RETRY_MAX_COUNT: 0,
-      RINGLOAD_UFS_REQUEST_TIMEOUT_MS: 3_000,
-      RINGLOAD_UFS_LIST_TIMEOUT_MS: 3_000,
-    },
-  });
-});
-test.after.always(() => stage?.[Symbol.asyncDispose]());
+sharedByTests(
+  async () => {
+    stage = await Stage.open({
+      mountsAt: (endpoint) => [
+        `s3://origin/ck,endpoint=${endpoint},credentials=anonymous,writes=through`,
+      ],
+      env: {
+        ...DEFAULT_PATIENCE,
+        RINGLOAD_UFS_RETRY_MAX_COUNT: 0,
+        RINGLOAD_UFS_REQUEST_TIMEOUT_MS: 3_000,
+        RINGLOAD_UFS_LIST_TIMEOUT_MS: 3_000,
+      },
+    });
+  },
+  () => stage?.[Symbol.asyncDispose](),
+);
 
 async function list(
   peer: Peer,

@@ -2,6 +2,7 @@
 import test from 'ava';
 import { type Peer, WITHOUT_LANES } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { Chain, CHAINED_BYTES } from './chain.ts';
 import { metricOf } from './expect.ts';
 import { PATIENT } from './members.ts';
@@ -10,15 +11,16 @@ import { Stage } from './stage.ts';
 const withLanes = requires(WITHOUT_LANES ? 'lanes, since nobody can follow a stream' : undefined);
 let stage: Stage;
 
-test.before(async () => {
-  // A process has to stand still for three seconds before a copy is moved.
-  const env = { ...PATIENT, RINGLOAD_LOAD_SLOW_AFTER_MS: 9_000 };
-  stage = await Stage.open({ peers: 5, proxied: true, env });
-});
-
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
-});
+sharedByTests(
+  async () => {
+    // A process has to stand still for three seconds before a copy is moved.
+    const env = { ...PATIENT, RINGLOAD_LOAD_SLOW_AFTER_MS: 9_000 };
+    stage = await Stage.open({ peers: 5, proxied: true, env });
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+  },
+);
 
 test.beforeEach(async () => {
   await stage.restore();

@@ -3,6 +3,7 @@ import test from 'ava';
 import { mkdir, rename, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { tempFolder, type TempFolder } from '../support/temp-folder.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { Stage } from './stage.ts';
 import { GONE, read, writableMount, write } from './written-files.ts';
 
@@ -10,16 +11,18 @@ let folder: TempFolder;
 let stage: Stage;
 let mount: string;
 
-test.before(async () => {
-  folder = await tempFolder('changes-reach');
-  mount = join(folder.path, 'data');
-  await mkdir(mount);
-  stage = await Stage.open({ mountsAt: () => [writableMount(mount)] });
-});
-test.after.always(async () => {
-  await stage?.[Symbol.asyncDispose]();
-  await folder?.[Symbol.asyncDispose]();
-});
+sharedByTests(
+  async () => {
+    folder = await tempFolder('changes-reach');
+    mount = join(folder.path, 'data');
+    await mkdir(mount);
+    stage = await Stage.open({ mountsAt: () => [writableMount(mount)] });
+  },
+  async () => {
+    await stage?.[Symbol.asyncDispose]();
+    await folder?.[Symbol.asyncDispose]();
+  },
+);
 
 /** The files `real/f` and `real/other`, and links to them. */
 async function linkedFiles(name: string): Promise<void> {

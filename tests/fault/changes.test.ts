@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Peer } from '../support/peer-process.ts';
 import { tempFolder, type TempFolder } from '../support/temp-folder.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { inTurns, metricOf } from './expect.ts';
 import { Stage } from './stage.ts';
 import { GONE, oldFiles, textsAt, writableMount, write } from './written-files.ts';
@@ -11,16 +12,18 @@ import { GONE, oldFiles, textsAt, writableMount, write } from './written-files.t
 let folder: TempFolder;
 let stage: Stage;
 
-test.before(async () => {
-  folder = await tempFolder('changes');
-  stage = await Stage.open({ mountsAt: () => [writableMount(folder.path)] });
-});
+sharedByTests(
+  async () => {
+    folder = await tempFolder('changes');
+    stage = await Stage.open({ mountsAt: () => [writableMount(folder.path)] });
+  },
+  async () => {
+    await stage?.[Symbol.asyncDispose]();
+    await folder?.[Symbol.asyncDispose]();
+  },
+);
 test.serial.beforeEach(async () => {
   await stage.restore();
-});
-test.after.always(async () => {
-  await stage?.[Symbol.asyncDispose]();
-  await folder?.[Symbol.asyncDispose]();
 });
 
 async function load(name: string, replicas: number): Promise<void> {

@@ -7,25 +7,28 @@ import type { LoadPlan } from '../../src/load/job/report/load-plan.ts';
 import { runInside } from '../cli/support/run-inside.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { tempFolder, type TempFolder } from '../support/temp-folder.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { SEGMENT_BYTES, Stage } from './stage.ts';
 
 const ORIGIN = 's3://origin/';
 let stage: Stage;
 let folder: TempFolder;
 
-test.before(async () => {
-  folder = await tempFolder('deleted');
-  stage = await Stage.open({
-    mountsAt: () => [`file://${folder.path}`],
-    env: { RINGLOAD_UFS_RETRY_MAX_COUNT: 0 },
-  });
-});
+sharedByTests(
+  async () => {
+    folder = await tempFolder('deleted');
+    stage = await Stage.open({
+      mountsAt: () => [`file://${folder.path}`],
+      env: { RINGLOAD_UFS_RETRY_MAX_COUNT: 0 },
+    });
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+    await folder[Symbol.asyncDispose]();
+  },
+);
 test.serial.beforeEach(async () => {
   await stage.restore();
-});
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
-  await folder[Symbol.asyncDispose]();
 });
 
 const somePeer = (): Peer => stage.cluster.runningPeers[0] as Peer;

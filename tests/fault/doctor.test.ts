@@ -10,6 +10,7 @@ import { runInside } from '../cli/support/run-inside.ts';
 import { signed } from '../http/s3/support.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { currentView } from './members.ts';
 import { Stage } from './stage.ts';
 
@@ -43,40 +44,42 @@ let folder: TempFolder;
 let stage: Stage;
 const place = (name: string): string => join(folder.path, name);
 
-test.before(async () => {
-  folder = await tempFolder('doctor');
-  const mode = 0o600;
-  const keys = `keys: ['${SECRETS.principalId}:${SECRETS.principal}']`;
-  const principal = `{name: ops, role: admin, tokens: ['sha256:${hashOf(TOKEN)}'], ${keys}}`;
-  await writeFile(place('access.yaml'), `- ${principal}\n`, { mode });
-  await writeFile(place('id'), `${SECRETS.fileId}\n`, { mode });
-  await writeFile(place('secret'), `${SECRETS.file}\n`, { mode });
-  await writeFile(place('clients'), `${SECRETS.clientId}:${SECRETS.client}\n`, { mode });
-  stage = await Stage.open({
-    token: TOKEN,
-    env: {
-      RINGLOAD_ACCESS_FILE: place('access.yaml'),
-      RINGLOAD_CLUSTER_SECRET: SECRETS.cluster,
-      RINGLOAD_CLUSTER_PREVIOUS_SECRET: SECRETS.formerCluster,
-      RINGLOAD_S3_ACCESS_KEYS_FILE: place('clients'),
-      RINGLOAD_LOG_LEVEL: 'debug',
-      // A secret in a place where none belongs.
-      RINGLOAD_HTTP_HOSTS: SECRETS.store,
-      STORE_ID: SECRETS.storeId,
-      STORE_SECRET: SECRETS.store,
-      AWS_ACCESS_KEY_ID: SECRETS.awsId,
-      AWS_SECRET_ACCESS_KEY: SECRETS.aws,
-    },
-    mountsAt: (endpoint) => [
-      `s3://origin/by-variables,endpoint=${endpoint},credentials=env:STORE_ID:STORE_SECRET`,
-      `s3://origin/by-files,endpoint=${endpoint},credentials=file:${place('id')}:${place('secret')}`,
-    ],
-  });
-});
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
-  await folder[Symbol.asyncDispose]();
-});
+sharedByTests(
+  async () => {
+    folder = await tempFolder('doctor');
+    const mode = 0o600;
+    const keys = `keys: ['${SECRETS.principalId}:${SECRETS.principal}']`;
+    const principal = `{name: ops, role: admin, tokens: ['sha256:${hashOf(TOKEN)}'], ${keys}}`;
+    await writeFile(place('access.yaml'), `- ${principal}\n`, { mode });
+    await writeFile(place('id'), `${SECRETS.fileId}\n`, { mode });
+    await writeFile(place('secret'), `${SECRETS.file}\n`, { mode });
+    await writeFile(place('clients'), `${SECRETS.clientId}:${SECRETS.client}\n`, { mode });
+    stage = await Stage.open({
+      token: TOKEN,
+      env: {
+        RINGLOAD_ACCESS_FILE: place('access.yaml'),
+        RINGLOAD_CLUSTER_SECRET: SECRETS.cluster,
+        RINGLOAD_CLUSTER_PREVIOUS_SECRET: SECRETS.formerCluster,
+        RINGLOAD_S3_ACCESS_KEYS_FILE: place('clients'),
+        RINGLOAD_LOG_LEVEL: 'debug',
+        // A secret in a place where none belongs.
+        RINGLOAD_HTTP_HOSTS: SECRETS.store,
+        STORE_ID: SECRETS.storeId,
+        STORE_SECRET: SECRETS.store,
+        AWS_ACCESS_KEY_ID: SECRETS.awsId,
+        AWS_SECRET_ACCESS_KEY: SECRETS.aws,
+      },
+      mountsAt: (endpoint) => [
+        `s3://origin/by-variables,endpoint=${endpoint},credentials=env:STORE_ID:STORE_SECRET`,
+        `s3://origin/by-files,endpoint=${endpoint},credentials=file:${place('id')}:${place('secret')}`,
+      ],
+    });
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+    await folder[Symbol.asyncDispose]();
+  },
+);
 
 const peers = (): [Peer, Peer, Peer] => stage.cluster.peers as [Peer, Peer, Peer];
 const env = (): NodeJS.ProcessEnv => ({

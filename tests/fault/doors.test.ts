@@ -10,6 +10,7 @@ import test, { type ExecutionContext } from 'ava';
 import { LARGE_SEGMENT_MIN_BYTES } from '../../src/cache/regions/layout.ts';
 import { DOORS as PRODUCT_DOORS } from '../../src/read/engine/door.ts';
 import type { Peer } from '../support/peer-process.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { flipCopies } from './damage.ts';
 import { openDoorStage, type StoredFile } from './door-stage.ts';
 import {
@@ -41,15 +42,17 @@ const AWAY_STATUS: Record<DoorName, number> = {
 
 let stage: Awaited<ReturnType<typeof openDoorStage>>;
 let peers: [Peer, Peer, Peer];
-test.before(async () => {
-  stage = await openDoorStage();
-  peers = stage.cluster.peers as typeof peers;
-});
+sharedByTests(
+  async () => {
+    stage = await openDoorStage();
+    peers = stage.cluster.peers as typeof peers;
+  },
+  async () => {
+    await stage.close();
+  },
+);
 test.serial.beforeEach(() => {
   for (const store of Object.values(stage.stores)) store.setAway(false);
-});
-test.after.always(async () => {
-  await stage.close();
 });
 
 /** The cells of one case. */

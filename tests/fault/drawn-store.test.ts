@@ -7,18 +7,19 @@ import { SeededRandom } from '../../src/base/random.ts';
 import { drawKeys, drawOrder } from '../support/drawn-store.ts';
 import { FaultyOrigin } from '../support/faulty-origin.ts';
 import { listingsIn } from '../support/own-order.ts';
+import { sampleOf } from '../support/depth.ts';
 import { expectLoaded } from './expect.ts';
 import { Stage } from './stage.ts';
 import { seedOf } from '../support/seed.ts';
 
-const ROUNDS = 3;
+const ROUNDS = sampleOf(4);
 
 test('drawn stores: kill -9 of the leader while it lists loses no file', async (t) => {
   const random = new SeededRandom(seedOf(t));
   const prefixes = Array.from({ length: ROUNDS }, (_, round) => `drawn-${round}/`);
   const pathOf = (prefix: string): string => `s3://${FaultyOrigin.BUCKET}/${prefix.slice(0, -1)}`;
   await using stage = await Stage.open({
-    timers: 'quick',
+    env: { RINGLOAD_RAFT_ELECTION_TICKS: 20 },
     // Each mount learns the order of its store anew.
     mountsAt: (endpoint) =>
       prefixes.map((prefix) => `${pathOf(prefix)},endpoint=${endpoint},credentials=anonymous`),

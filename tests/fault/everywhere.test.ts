@@ -1,11 +1,12 @@
-/** Copies on every peer, and on every peer with a label. The stories follow each other on one stage. */
+/** Copies on every peer, and on every peer with a label. */
 import { execFile } from 'node:child_process';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import type { ScheduleStatus } from '../../src/http/contract/setup-services.ts';
 import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { DEFAULT_PROGRAM } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { SUITE_CLIENT } from '../support/suite-token.ts';
+import { inSteps, sharedByTests } from '../support/shared.ts';
 import { expectBytes, pathOf, segmentCountOf } from './expect.ts';
 import { memberIdOf, waitUntilInOrder } from './members.ts';
 import { type FileSet, SEGMENT_BYTES, Stage } from './stage.ts';
@@ -21,16 +22,17 @@ interface Loaded extends FileSet {
   readonly status: JobStatus;
 }
 
-test.before(async () => {
-  stage = await Stage.open({
-    cacheCapacity: '64MiB',
-    env: { RINGLOAD_LIVENESS_DOWN_AFTER_MS: 120_000 },
-    envOf: (index) => ({ RINGLOAD_PEER_LABELS: LABELS[index] ?? '' }),
-  });
-  await labelsAre(LABELS.slice(0, 3).map((labels) => labels.split(',').sort().join(',')));
-});
-
-test.after.always(() => stage?.[Symbol.asyncDispose]());
+sharedByTests(
+  async () => {
+    stage = await Stage.open({
+      cacheCapacity: '64MiB',
+      env: { RINGLOAD_LIVENESS_DOWN_AFTER_MS: 120_000 },
+      envOf: (index) => ({ RINGLOAD_PEER_LABELS: LABELS[index] ?? '' }),
+    });
+    await labelsAre(LABELS.slice(0, 3).map((labels) => labels.split(',').sort().join(',')));
+  },
+  () => stage?.[Symbol.asyncDispose](),
+);
 
 const peer = (index: number): Peer => stage.cluster.peers[index]!;
 
@@ -93,7 +95,9 @@ async function expectVerified(t: ExecutionContext, { status }: Loaded): Promise<
   t.is(code, 0, text);
 }
 
-test.serial('everywhere: all peers get a copy, and the store is read once', async (t) => {
+const step = inSteps('everywhere: copies follow loads, labels, joins, frees and deaths');
+
+step('everywhere: all peers get a copy, and the store is read once', async (t) => {
   shared = await load(stage.addFiles({ count: 4 }), { replicas: 'all' });
   const { spec, counters, certificate } = shared.status;
   t.like(spec, { replicaCount: 1, on: ['*'] });
@@ -107,7 +111,7 @@ test.serial('everywhere: all peers get a copy, and the store is read once', asyn
   t.deepEqual(await fullHolders(shared), [0, 1, 2]);
 });
 
-test.serial('everywhere: a label selects peers, and later loads only add copies', async (t) => {
+step('everywhere: a label selects peers, and later loads only add copies', async (t) => {
   const files = stage.addFiles({ count: 4 });
   const first = await ringload('load', files.path, '--on', 'team=a,gpu=yes');
   t.regex(first.text, /on every peer with gpu=yes,team=a/);
@@ -127,7 +131,7 @@ test.serial('everywhere: a label selects peers, and later loads only add copies'
   t.regex((await ringload('cluster', 'status')).text, /LABELS[^]* gpu=yes,team=a\n/);
 });
 
-test.serial('everywhere: a schedule needs no job while nothing changes', async (t) => {
+step('everywhere: a schedule needs no job while nothing changes', async (t) => {
   const { api } = peer(0);
   const request = { path: ofTeam.path, on: 'team=a', every: '1s' };
   const { jobId } = await api.json<{ jobId: string }>('POST', '/v1/schedules', request);
@@ -140,7 +144,7 @@ test.serial('everywhere: a schedule needs no job while nothing changes', async (
   await api.json('DELETE', `/v1/schedules/${schedule.id}`);
 });
 
-test.serial('everywhere: an unknown label and too much data are refused', async (t) => {
+step('everywhere: an unknown label and too much data are refused', async (t) => {
   const large = stage.addFiles({ count: 1, sizeBytes: 1100 * SEGMENT_BYTES });
   await t.throwsAsync(peer(0).api.submit({ path: large.path, on: 'team=b' }), {
     message: /on team=b: no live peer has this label; the peers have gpu=yes, team=a/,
@@ -152,21 +156,18 @@ test.serial('everywhere: an unknown label and too much data are refused', async 
   t.regex((await stage.cluster.waitForState(id, 'FAILED')).failure?.message ?? '', tooSmall);
 });
 
-test.serial(
-  'everywhere: a peer that joins later gets its copies while the store is away',
-  async (t) => {
-    const readCount = storeAway();
-    await stage.cluster.addPeer();
-    await heldBy(shared, [0, 1, 2, 3]);
-    await heldBy(ofTeam, [1, 2, 3]);
-    await waitUntilInOrder(stage);
-    t.is(readCount(), 0);
-    stage.calm();
-    await expectVerified(t, shared);
-  },
-);
+step('everywhere: a peer that joins later gets its copies while the store is away', async (t) => {
+  const readCount = storeAway();
+  await stage.cluster.addPeer();
+  await heldBy(shared, [0, 1, 2, 3]);
+  await heldBy(ofTeam, [1, 2, 3]);
+  await waitUntilInOrder(stage);
+  t.is(readCount(), 0);
+  stage.calm();
+  await expectVerified(t, shared);
+});
 
-test.serial(
+step(
   'everywhere: a peer that gains the label gets copies, one that loses it does not count',
   async (t) => {
     const readCount = storeAway();
@@ -192,19 +193,16 @@ test.serial(
   },
 );
 
-test.serial(
-  'everywhere: a load with fewer copies leaves no old version on selected peers',
-  async (t) => {
-    const key = ofTeam.keys[0]!;
-    stage.origin.objects.put(key, SEGMENT_BYTES + 1);
-    await load(ofTeam, {});
-    await waitUntilInOrder(stage);
-    await expectBytes(t, stage, [key]);
-    t.is((await peer(1).api.placement(pathOf(key))).record.on, undefined);
-  },
-);
+step('everywhere: a load with fewer copies leaves no old version on selected peers', async (t) => {
+  const key = ofTeam.keys[0]!;
+  stage.origin.objects.put(key, SEGMENT_BYTES + 1);
+  await load(ofTeam, {});
+  await waitUntilInOrder(stage);
+  await expectBytes(t, stage, [key]);
+  t.is((await peer(1).api.placement(pathOf(key))).record.on, undefined);
+});
 
-test.serial('everywhere: a free removes all copies, and a restart brings none back', async (t) => {
+step('everywhere: a free removes all copies, and a restart brings none back', async (t) => {
   t.is((await ringload('cache', 'free', ofTeam.path)).code, 0);
   await peer(2).restart('stop');
   await stage.restore();
@@ -216,7 +214,7 @@ test.serial('everywhere: a free removes all copies, and a restart brings none ba
   });
 });
 
-test.serial('everywhere: a load goes on without a selected peer that is killed', async (t) => {
+step('everywhere: a load goes on without a selected peer that is killed', async (t) => {
   const leader = await stage.cluster.waitForLeader();
   const victim = [peer(1), peer(2)].find((each) => each !== leader)!;
   const files = stage.addFiles({ count: 4 });
@@ -237,11 +235,8 @@ test.serial('everywhere: a load goes on without a selected peer that is killed',
   t.is(readCount(), 0);
 });
 
-test.serial(
-  'everywhere: a peer reads its copies with all other peers and the store away',
-  async (t) => {
-    storeAway();
-    for (const index of [0, 1, 2]) await peer(index).kill();
-    await expectBytes(t, stage, shared.keys, [peer(3)]);
-  },
-);
+step('everywhere: a peer reads its copies with all other peers and the store away', async (t) => {
+  storeAway();
+  for (const index of [0, 1, 2]) await peer(index).kill();
+  await expectBytes(t, stage, shared.keys, [peer(3)]);
+});

@@ -68,7 +68,9 @@ export function expectExactAccounting(
 }
 
 /**
- * Right bytes from every peer in turn, and not one request to the origin for them.
+ * Right bytes from every peer in turn, and not one request to the origin for them. Without steady
+ * timers a reader may give up on a peer that the host holds up. It has to count that as a stall, and may
+ * then fetch a segment once.
  * @param prefix of the requests that count, where a load of other files runs
  */
 export async function expectBytesFromCache(
@@ -81,9 +83,27 @@ export async function expectBytesFromCache(
   const gets = (): readonly string[] =>
     stage.origin.getsBelow(prefix).map(({ key, headers }) => `${key} ${headers.range}`);
   const before = gets().length;
+  const { cluster } = stage;
+  const stallsBefore = cluster.isSteady ? 0 : await stallCountOf(readers ?? cluster.runningPeers);
   await expectBytes(t, stage, keys, readers);
+  const asked = gets().slice(before);
   const what = 'reads of what is loaded asked the origin';
-  t.deepEqual(gets().slice(before), [], `${what}\n${stage.cluster.logs()}`);
+  if (cluster.isSteady || asked.length === 0) {
+    t.deepEqual(asked, [], `${what}\n${cluster.logs()}`);
+    return;
+  }
+  await cluster.waitFor(
+    async () => (await stallCountOf(readers ?? cluster.runningPeers)) > stallsBefore,
+    `a stall, since ${what}: ${asked.join(', ')}`,
+    10_000,
+  );
+  t.deepEqual(asked, [...new Set(asked)], `${what} twice\n${cluster.logs()}`);
+}
+
+/** How often reads of these peers have given up on a source that stood still. */
+export async function stallCountOf(peers: readonly Peer[]): Promise<number> {
+  const name = 'ringload_read_troubles_total{kind="stall"}';
+  return sum(await Promise.all(peers.map((peer) => metricOf(peer, name))));
 }
 
 /** Right bytes from every peer in turn, wherever they come from. */

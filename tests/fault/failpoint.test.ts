@@ -2,18 +2,21 @@
  * A handful of the crash points that `npm run failpoints` plays all of: one of each kind of step.
  */
 import test from 'ava';
+import { sharedByTests } from '../support/shared.ts';
 import { type CrashRow, LEADER_ROWS, OWNER_ROWS, uncovered } from './failpoint-rows.ts';
 import { CRASH_STAGE } from './failpoint-stage.ts';
 import { play } from './failpoint-story.ts';
 import { Stage } from './stage.ts';
 
 let stage: Stage;
-test.before(async () => {
-  stage = await Stage.open(CRASH_STAGE);
-});
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
-});
+sharedByTests(
+  async () => {
+    stage = await Stage.open(CRASH_STAGE);
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+  },
+);
 
 test('failpoints: every one has its row', (t) => {
   t.deepEqual(uncovered(), []);

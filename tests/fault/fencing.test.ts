@@ -4,6 +4,7 @@
  */
 import test from 'ava';
 import type { Peer } from '../support/peer-process.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { type Asserts, expectLoaded, metricOf } from './expect.ts';
 import { LeaderWatch } from './leader-watch.ts';
 import type { Load } from './load.ts';
@@ -15,27 +16,29 @@ const HELD_ORDERS = 'job.batch.assigned=pause:300; job.checkpoint.made=pause:300
 const BLOCK_MS = 10_000;
 
 let stage: Stage;
-test.before(async () => {
-  stage = await Stage.open({
-    timers: 'quick',
-    failpoints: true,
-    env: {
-      // So long that a busy host causes no election: the stories act on the leader that they saw.
-      RINGLOAD_RAFT_TICK_MS: 100,
-      // So long that the links outlive the sleep, and what was held back is delivered.
-      RINGLOAD_LIVENESS_LINK_TIMEOUT_MS: 60_000,
-      // So short that there is always another order to give.
-      RINGLOAD_LOAD_WINDOW_TASKS: 8,
-      RINGLOAD_LOAD_BATCH_SIZE: 4,
-    },
-  });
-});
+sharedByTests(
+  async () => {
+    stage = await Stage.open({
+      timers: 'quick',
+      failpoints: true,
+      env: {
+        // So long that a busy host causes no election: the stories act on the leader that they saw.
+        RINGLOAD_RAFT_TICK_MS: 100,
+        // So long that the links outlive the sleep, and what was held back is delivered.
+        RINGLOAD_LIVENESS_LINK_TIMEOUT_MS: 60_000,
+        // So short that there is always another order to give.
+        RINGLOAD_LOAD_WINDOW_TASKS: 8,
+        RINGLOAD_LOAD_BATCH_SIZE: 4,
+      },
+    });
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+  },
+);
 test.serial.beforeEach(async () => {
   for (const { failpoints } of stage.cluster.peers) failpoints.disarm();
   await stage.restore();
-});
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
 });
 
 /** Batches that these peers refused, since their leader was deposed. */

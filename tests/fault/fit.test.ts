@@ -3,6 +3,7 @@ import test from 'ava';
 import type { LoadPlan } from '../../src/load/job/report/load-plan.ts';
 import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { runInside } from '../cli/support/run-inside.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { expectBytes, expectBytesFromCache, metricOf, pathOf } from './expect.ts';
 import { expectResident } from './held.ts';
 import { followerOf, memberIdOf, waitUntilInOrder } from './members.ts';
@@ -15,18 +16,20 @@ const CAPACITY_BYTES = 48 * MIB;
 let stage: Stage;
 let other: FileSet;
 let big: typeof other;
-test.before(async () => {
-  stage = await Stage.open({
-    cacheCapacity: '16896KiB',
-    env: { RINGLOAD_CACHE_REGION_SIZE_BYTES: '512KiB' },
-  });
-  other = filesOf(12, MIB / 4);
-  big = filesOf(64, MIB);
-  await (await stage.load(other)).succeeds();
-});
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
-});
+sharedByTests(
+  async () => {
+    stage = await Stage.open({
+      cacheCapacity: '16896KiB',
+      env: { RINGLOAD_CACHE_REGION_SIZE_BYTES: '512KiB' },
+    });
+    other = filesOf(12, MIB / 4);
+    big = filesOf(64, MIB);
+    await (await stage.load(other)).succeeds();
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+  },
+);
 
 let setCount = 0;
 

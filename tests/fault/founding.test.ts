@@ -2,6 +2,7 @@
 import test, { type ExecutionContext } from 'ava';
 import type { ClusterId } from '../../src/base/ids.ts';
 import type { Peer } from '../support/peer-process.ts';
+import { sampled } from '../support/depth.ts';
 import { expectBytesFromCache } from './expect.ts';
 import { currentView, memberIdOf, waitForRoles } from './members.ts';
 import { Stage } from './stage.ts';
@@ -42,10 +43,10 @@ test.serial(
   },
 );
 
-for (const [who, foundedTogether] of [
-  ['the founder, which names no other peer,', false],
-  ['a peer that names all', true],
-] as const) {
+for (const [who, foundedTogether] of sampled<[string, boolean]>(
+  [['the founder, which names no other peer,', false]],
+  [['a peer that names all', true]],
+)) {
   test.serial(`founding: ${who} loses its disk and joins its cluster again`, async (t) => {
     await using stage = await Stage.open({ foundedTogether });
     await waitForRoles(stage, ['voter', 'voter', 'voter']);

@@ -10,6 +10,7 @@ import { startGcs, type FakeGcs } from '../support/stores/gcs.ts';
 import { startGoogleIdentities } from '../support/stores/google-identities.ts';
 import type { GoogleIdentities } from '../support/stores/google-identities.ts';
 import { tempFolder, type TempFolder } from '../support/temp-folder.ts';
+import { sharedByTests } from '../support/shared.ts';
 
 const Bucket = 'bucket';
 const PART_BYTES = 5 * 1024 * 1024;
@@ -20,30 +21,32 @@ let cluster: Cluster;
 let one: S3;
 let two: S3;
 
-test.before(async (t) => {
-  t.timeout(120_000);
-  folder = await tempFolder('gcs');
-  gcs = await startGcs();
-  gcs.payer = 'my-project';
-  google = await startGoogleIdentities(gcs);
-  const key = join(folder.path, 'key.json');
-  await writeFile(key, JSON.stringify(google.key));
-  cluster = await Cluster.start({
-    peers: 2,
-    mounts: [`gs://bucket,endpoint=${gcs.endpoint},billingProject=my-project,writes=through`],
-    env: { GOOGLE_APPLICATION_CREDENTIALS: key, RINGLOAD_LOG_LEVEL: 'debug' },
-  });
-  const credentials = { accessKeyId: 'any', secretAccessKey: 'any' };
-  const options = { region: 'us-east-1', forcePathStyle: true, credentials, maxAttempts: 1 };
-  [one, two] = cluster.peers.map(({ s3Url }) => new S3({ ...options, endpoint: s3Url })) as [
-    S3,
-    S3,
-  ];
-});
-test.after.always(async () => {
-  for (const client of [one, two]) client.destroy();
-  for (const part of [cluster, google, gcs, folder]) await part[Symbol.asyncDispose]();
-});
+sharedByTests(
+  async (t) => {
+    t.timeout(120_000);
+    folder = await tempFolder('gcs');
+    gcs = await startGcs();
+    gcs.payer = 'my-project';
+    google = await startGoogleIdentities(gcs);
+    const key = join(folder.path, 'key.json');
+    await writeFile(key, JSON.stringify(google.key));
+    cluster = await Cluster.start({
+      peers: 2,
+      mounts: [`gs://bucket,endpoint=${gcs.endpoint},billingProject=my-project,writes=through`],
+      env: { GOOGLE_APPLICATION_CREDENTIALS: key, RINGLOAD_LOG_LEVEL: 'debug' },
+    });
+    const credentials = { accessKeyId: 'any', secretAccessKey: 'any' };
+    const options = { region: 'us-east-1', forcePathStyle: true, credentials, maxAttempts: 1 };
+    [one, two] = cluster.peers.map(({ s3Url }) => new S3({ ...options, endpoint: s3Url })) as [
+      S3,
+      S3,
+    ];
+  },
+  async () => {
+    for (const client of [one, two]) client.destroy();
+    for (const part of [cluster, google, gcs, folder]) await part[Symbol.asyncDispose]();
+  },
+);
 
 async function get(Key: string) {
   const { Body, ...head } = await two.getObject({ Bucket, Key });

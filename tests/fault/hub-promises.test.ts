@@ -3,16 +3,19 @@ import { randomBytes } from 'node:crypto';
 import test from 'ava';
 import type { LoadPlan } from '../../src/load/job/report/load-plan.ts';
 import { signed } from '../http/s3/support.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { openDoorStage } from './door-stage.ts';
 import { DOORS, keyOf, SEGMENT_BYTES } from './doors.ts';
 
 let stage: Awaited<ReturnType<typeof openDoorStage>>;
-test.before(async () => {
-  stage = await openDoorStage();
-});
-test.after.always(async () => {
-  await stage.close();
-});
+sharedByTests(
+  async () => {
+    stage = await openDoorStage();
+  },
+  async () => {
+    await stage.close();
+  },
+);
 
 const SIZE_BYTES = 3 * SEGMENT_BYTES + 17;
 

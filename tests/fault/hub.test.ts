@@ -3,11 +3,11 @@
  * without it and after a restart of all peers.
  */
 import { randomBytes } from 'node:crypto';
-import test from 'ava';
 import { Cluster } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { SUITE_TOKEN } from '../support/suite-token.ts';
 import { TestHub } from '../support/test-hub.ts';
+import { inSteps, sharedByTests } from '../support/shared.ts';
 
 const SEGMENT_BYTES = 256 * 1024;
 const WEIGHTS = randomBytes(16 * SEGMENT_BYTES + 5);
@@ -20,19 +20,20 @@ let turn = 0;
 const promised = new Map<string, Buffer>();
 const commits: Record<string, string> = {};
 
-test.before(async () => {
-  hub = await TestHub.start();
-  hub.info = INFO;
-  cluster = await Cluster.start({
-    mounts: [`hf://,endpoint=${hub.url}`],
-    env: { RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: SEGMENT_BYTES },
-  });
-});
-
-test.after.always(async () => {
-  await cluster.stop();
-  await hub[Symbol.asyncDispose]();
-});
+sharedByTests(
+  async () => {
+    hub = await TestHub.start();
+    hub.info = INFO;
+    cluster = await Cluster.start({
+      mounts: [`hf://,endpoint=${hub.url}`],
+      env: { RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: SEGMENT_BYTES },
+    });
+  },
+  async () => {
+    await cluster.stop();
+    await hub[Symbol.asyncDispose]();
+  },
+);
 
 const nextPeer = (): Peer => cluster.peers[turn++ % cluster.peers.length]!;
 const get = (target: string, method = 'GET', peer = nextPeer()): Promise<Response> =>
@@ -72,7 +73,9 @@ async function promise(
   return isServed;
 }
 
-test.serial('hub: revisions are served by name and by commit, and share their files', async (t) => {
+const step = inSteps('hub: its protocol is served with the hub, and then without it');
+
+step('hub: revisions are served by name and by commit, and share their files', async (t) => {
   const [one, two, three] = [1, 2, 3].map((n) => ({
     'config.json': `{"v":${n}}`,
     'vocab.txt': 'a b',
@@ -94,19 +97,16 @@ test.serial('hub: revisions are served by name and by commit, and share their fi
   t.is(hub.sentBytes - sentBytes, 14, 'only the two other configurations were fetched');
 });
 
-test.serial(
-  'hub: a file of a commit is served when its branch moves on before the read',
-  async (t) => {
-    const commit = hub.commit('org/moving', { 'config.json': 'old' });
-    const peer = nextPeer();
-    const head = await get('org/moving/resolve/main/config.json', 'HEAD', peer);
-    t.is(head.headers.get('x-repo-commit'), commit);
-    hub.commit('org/moving', { 'config.json': 'new' });
-    t.is(String(await bytesAt(`org/moving/resolve/${commit}/config.json`, peer)), 'old');
-  },
-);
+step('hub: a file of a commit is served when its branch moves on before the read', async (t) => {
+  const commit = hub.commit('org/moving', { 'config.json': 'old' });
+  const peer = nextPeer();
+  const head = await get('org/moving/resolve/main/config.json', 'HEAD', peer);
+  t.is(head.headers.get('x-repo-commit'), commit);
+  hub.commit('org/moving', { 'config.json': 'new' });
+  t.is(String(await bytesAt(`org/moving/resolve/${commit}/config.json`, peer)), 'old');
+});
 
-test.serial('hub: each load asks where its branch is, also one with a filter', async (t) => {
+step('hub: each load asks where its branch is, also one with a filter', async (t) => {
   hub.commit('org/filtered', { 'a.safetensors': 'old', 'b.bin': 'other' });
   await load('hf://org/filtered', { include: ['*.safetensors'] });
   const commit = hub.commit('org/filtered', { 'a.safetensors': 'new', 'b.bin': 'other' });
@@ -117,31 +117,28 @@ test.serial('hub: each load asks where its branch is, also one with a filter', a
   t.true(await promise('org/filtered', ['main', commit], { 'a.safetensors': 'new' }));
 });
 
-test.serial(
-  'hub: a repository that is read through, or loaded in part, has its index',
-  async (t) => {
-    const files = { 'config.json': 'read', weights: WEIGHTS.subarray(7), unread: 'x' };
-    const commit = hub.commit('datasets/org/read', files);
-    const { unread: _, ...read } = files;
-    const sentBytes = hub.sentBytes;
-    t.true(await promise('datasets/org/read', ['main', commit], read));
-    t.is(hub.sentBytes - sentBytes, WEIGHTS.length - 3);
+step('hub: a repository that is read through, or loaded in part, has its index', async (t) => {
+  const files = { 'config.json': 'read', weights: WEIGHTS.subarray(7), unread: 'x' };
+  const commit = hub.commit('datasets/org/read', files);
+  const { unread: _, ...read } = files;
+  const sentBytes = hub.sentBytes;
+  t.true(await promise('datasets/org/read', ['main', commit], read));
+  t.is(hub.sentBytes - sentBytes, WEIGHTS.length - 3);
 
-    hub.commit('org/part', { 'onnx/a': 'in', other: 'out' });
-    await load('hf://org/part/onnx');
-    await cluster.waitFor(async () => {
-      const target = '/v1/files/list?root=hf://org/part';
-      return JSON.stringify(await nextPeer().api.json('GET', target)).includes('.seen');
-    }, 'the note of the index');
-    promised.set('org/part/resolve/main/onnx/a', Buffer.from('in'));
+  hub.commit('org/part', { 'onnx/a': 'in', other: 'out' });
+  await load('hf://org/part/onnx');
+  await cluster.waitFor(async () => {
+    const target = '/v1/files/list?root=hf://org/part';
+    return JSON.stringify(await nextPeer().api.json('GET', target)).includes('.seen');
+  }, 'the note of the index');
+  promised.set('org/part/resolve/main/onnx/a', Buffer.from('in'));
 
-    hub.commit('org/later', { file: 'first read, then loaded' });
-    await bytesAt('org/later/resolve/main/file');
-    t.like((await load('hf://org/later')).counters, { removedFiles: 0 });
-  },
-);
+  hub.commit('org/later', { file: 'first read, then loaded' });
+  await bytesAt('org/later/resolve/main/file');
+  t.like((await load('hf://org/later')).counters, { removedFiles: 0 });
+});
 
-test.serial('hub: short and former names lead to the loaded repository', async (t) => {
+step('hub: short and former names lead to the loaded repository', async (t) => {
   hub.renamed
     .set('short', 'org/model')
     .set('former/name', 'org/model')
@@ -156,7 +153,7 @@ test.serial('hub: short and former names lead to the loaded repository', async (
   t.regex(await errorAt('none/resolve/main/config.json'), /^404 RepoNotFound .*org\/name/);
 });
 
-test.serial('hub: clients get the description, the refs and the history', async (t) => {
+step('hub: clients get the description, the refs and the history', async (t) => {
   const newer = hub.commit('org/model', { 'config.json': 'not loaded' });
   const branch = hub.commit('org/model', {}, 'branch');
   t.like(await json('api/models/org/model?blobs=true'), {
@@ -182,7 +179,7 @@ test.serial('hub: clients get the description, the refs and the history', async 
   t.is((await bytesAt(`org/model/resolve/${newer}/config.json`)).toString(), 'not loaded');
 });
 
-test.serial('hub: what is gated or missing is told as the hub tells it', async (t) => {
+step('hub: what is gated or missing is told as the hub tells it', async (t) => {
   hub.commit('org/gated', { 'config.json': '{}', weights: WEIGHTS });
   hub.gated.set('org/gated', 'granted');
   const { failedFiles } = await cluster.waitForState(
@@ -206,7 +203,7 @@ test.serial('hub: what is gated or missing is told as the hub tells it', async (
   }
 });
 
-test.serial('hub: another cluster has this one as its mirror', async (t) => {
+step('hub: another cluster has this one as its mirror', async (t) => {
   await using second = await Cluster.start({
     peers: 1,
     mounts: [`hf://org,endpoint=${nextPeer().restUrl}/hf`],
@@ -225,7 +222,7 @@ test.serial('hub: another cluster has this one as its mirror', async (t) => {
   t.is(hub.sentBytes, sentBytes);
 });
 
-test.serial('hub: all of it is served without the hub, after a restart', async (t) => {
+step('hub: all of it is served without the hub, after a restart', async (t) => {
   t.timeout(180_000);
   await hub[Symbol.asyncDispose]();
   await Promise.all(cluster.peers.map((peer) => peer.stop()));

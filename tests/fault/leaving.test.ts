@@ -1,5 +1,7 @@
 /** One of four peers dies or leaves: its copies go to the others, and readers notice nothing. */
 import test from 'ava';
+import { sharedByTests } from '../support/shared.ts';
+import { sampled } from '../support/depth.ts';
 import { expectBytesFromCache } from './expect.ts';
 import { expectResident } from './held.ts';
 import {
@@ -12,18 +14,23 @@ import {
 } from './members.ts';
 import { Stage } from './stage.ts';
 
+/** A leader that leaves hands over its office, and then leaves as a follower does. */
+const LEAVERS = sampled(['the leader'], ['a follower']);
+
 let stage: Stage;
-test.before(async () => {
-  stage = await Stage.open({ peers: 4 });
-});
+sharedByTests(
+  async () => {
+    stage = await Stage.open({ peers: 4 });
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+  },
+);
 test.serial.beforeEach(async () => {
   if (stage.cluster.peers.length < 4) await stage.cluster.addPeer();
   await stage.restore();
   await waitForRoles(stage, ['voter', 'voter', 'voter', 'learner']);
   await waitUntilInOrder(stage);
-});
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
 });
 
 test.serial(
@@ -49,7 +56,7 @@ test.serial(
   },
 );
 
-for (const who of ['a follower', 'the leader'] as const) {
+for (const who of LEAVERS) {
   test.serial(
     `leaving: ${who} leaves, of one copy and of two nothing is fetched again and no read fails`,
     async (t) => {

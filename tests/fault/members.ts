@@ -8,16 +8,6 @@ import type { FileSet, Stage } from './stage.ts';
 /** Settings under which who is away for a short while keeps its place on the ring. */
 export const PATIENT = { RINGLOAD_LIVENESS_DOWN_AFTER_MS: 60_000 };
 
-/** The timeouts of a peer without settings. */
-export const DEFAULT_TIMERS = {
-  RINGLOAD_RAFT_TICK_MS: 100,
-  RINGLOAD_RAFT_ELECTION_TICKS: 10,
-  RINGLOAD_LIVENESS_PING_INTERVAL_MS: 500,
-  RINGLOAD_LIVENESS_LINK_TIMEOUT_MS: 2_500,
-  RINGLOAD_LIVENESS_SUSPECT_AFTER_MS: 3_000,
-  RINGLOAD_LIVENESS_DOWN_AFTER_MS: 30_000,
-};
-
 /** Settings under which a small cluster keeps as few links as a large one. */
 export const FEW_LINKS = {
   RINGLOAD_LIVENESS_MESH_MAX_PEERS: '3',

@@ -5,40 +5,35 @@ import { currentView, memberIdOf, waitForRoles } from './members.ts';
 import { Stage } from './stage.ts';
 
 test.serial(
-  'membership: a peer joins as a learner and gets a vote when it makes sense',
+  'membership: a peer joins as a learner, and gets the vote of a voter that stays dead',
   async (t) => {
-    await using stage = await Stage.open({ peers: 1 });
-    await waitForRoles(stage, ['voter']);
-    await stage.cluster.addPeer();
-    await waitForRoles(stage, ['voter', 'learner']);
-    await stage.cluster.addPeer();
-    await waitForRoles(stage, ['voter', 'voter', 'voter']);
-    await stage.cluster.addPeer();
-    await waitForRoles(stage, ['voter', 'voter', 'voter', 'learner']);
+    await using stage = await Stage.open({
+      peers: 1,
+      env: { RINGLOAD_RAFT_REPLACE_VOTER_AFTER_MS: 4_000 },
+    });
+    for (const roles of [
+      ['voter', 'learner'],
+      ['voter', 'voter', 'voter'],
+      ['voter', 'voter', 'voter', 'learner'],
+    ] as const) {
+      await stage.cluster.addPeer();
+      await waitForRoles(stage, roles);
+    }
+    const leader = await stage.cluster.waitForLeader();
+    const dead = stage.cluster.peers.slice(0, 3).find((peer) => peer !== leader);
+    if (dead === undefined) throw new Error('no voter');
+    await dead.kill();
+    const wanted = stage.cluster.peers.map((peer) => (peer === dead ? 'learner' : 'voter'));
+    await waitForRoles(stage, wanted);
+    await dead.start();
+    await dead.waitReady();
     await stage.cluster.addPeer();
     await waitForRoles(stage, ['voter', 'voter', 'voter', 'voter', 'voter']);
     t.is((await currentView(stage)).members.length, 5);
+    const data = stage.addFiles({ count: 4 });
+    await (await stage.load(data, { replicas: 2 })).succeeds();
   },
 );
-
-test.serial('membership: a voter that stays dead loses its vote to a learner', async (t) => {
-  await using stage = await Stage.open({
-    peers: 4,
-    env: { RINGLOAD_RAFT_REPLACE_VOTER_AFTER_MS: 4_000 },
-  });
-  await waitForRoles(stage, ['voter', 'voter', 'voter', 'learner']);
-  const leader = await stage.cluster.waitForLeader();
-  const dead = stage.cluster.peers.slice(0, 3).find((peer) => peer !== leader);
-  if (dead === undefined) throw new Error('no voter');
-  await dead.kill();
-  const wanted = stage.cluster.peers.map((peer) => (peer === dead ? 'learner' : 'voter'));
-  await waitForRoles(stage, wanted);
-  await dead.start();
-  await dead.waitReady();
-  t.is((await currentView(stage)).members.length, 4);
-  const data = stage.addFiles({ count: 4 });
-  await (await stage.load(data, { replicas: 2 })).succeeds();
-});
 
 test.serial(
   'membership: what would break the cluster is refused, unless it is forced',

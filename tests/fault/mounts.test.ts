@@ -2,7 +2,7 @@
  * Mounts that belong to the cluster: in force on all peers at once, kept over restarts, and stores that
  * only some peers can use or that differ from peer to peer.
  */
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import type { MountAnswer, MountList, RemovedMount } from '../../src/http/contract/services.ts';
 import { Cluster } from '../support/cluster.ts';
 import { FaultyOrigin, sha256 } from '../support/faulty-origin.ts';
@@ -10,6 +10,7 @@ import { freePort } from '../support/free-port.ts';
 import { PeerAnswerError } from '../support/peer-api.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { SUITE_HEADERS } from '../support/suite-token.ts';
+import { inSteps, sharedByTests } from '../support/shared.ts';
 
 const ZONE = 's3://origin/zone';
 const DIFFERENT = /two peers are told different versions of this object/;
@@ -19,29 +20,31 @@ let west: FaultyOrigin;
 let cluster: Cluster;
 let workerPorts: readonly number[];
 
-test.before(async () => {
-  east = await FaultyOrigin.start();
-  west = await FaultyOrigin.start();
-  workerPorts = [await freePort(), await freePort(), await freePort()];
-  const keys = { TEAM_ID: 'id', TEAM_SECRET: 'secret' };
-  cluster = await Cluster.start({
-    mounts: [],
-    cacheCapacity: '128MiB',
-    env: { RINGLOAD_WORKER_ENABLED: true, RINGLOAD_LOAD_RETRY_DELAY_MAX_MS: 500 },
-    envOf: (index) => ({
-      RINGLOAD_WORKER_PORT: String(workerPorts[index]),
-      // The last peer has no keys, and another way to the store of the zone.
-      ...(index < 2
-        ? keys
-        : { RINGLOAD_UFS_MOUNTS: `${ZONE},endpoint=${west.endpoint},credentials=anonymous` }),
-    }),
-  });
-});
-test.after.always(async () => {
-  await cluster?.stop();
-  await east?.[Symbol.asyncDispose]();
-  await west?.[Symbol.asyncDispose]();
-});
+sharedByTests(
+  async () => {
+    east = await FaultyOrigin.start();
+    west = await FaultyOrigin.start();
+    workerPorts = [await freePort(), await freePort(), await freePort()];
+    const keys = { TEAM_ID: 'id', TEAM_SECRET: 'secret' };
+    cluster = await Cluster.start({
+      mounts: [],
+      cacheCapacity: '128MiB',
+      env: { RINGLOAD_WORKER_ENABLED: true, RINGLOAD_LOAD_RETRY_DELAY_MAX_MS: 500 },
+      envOf: (index) => ({
+        RINGLOAD_WORKER_PORT: String(workerPorts[index]),
+        // The last peer has no keys, and another way to the store of the zone.
+        ...(index < 2
+          ? keys
+          : { RINGLOAD_UFS_MOUNTS: `${ZONE},endpoint=${west.endpoint},credentials=anonymous` }),
+      }),
+    });
+  },
+  async () => {
+    await cluster?.stop();
+    await east?.[Symbol.asyncDispose]();
+    await west?.[Symbol.asyncDispose]();
+  },
+);
 
 function peers(): [Peer, Peer, Peer] {
   return cluster.peers as [Peer, Peer, Peer];
@@ -72,7 +75,9 @@ async function expectServed(t: ExecutionContext, key: string, origin = east): Pr
   }
 }
 
-test.serial('mounts: one that is added at a peer is in force on all of them', async (t) => {
+const step = inSteps('mounts: they are added, kept, compared and removed');
+
+step('mounts: one that is added at a peer is in force on all of them', async (t) => {
   const [first, second] = peers();
   east.objects.put('data/file', 300_000);
   t.regex(await refusal(t, first, 's3://origin/data/file'), /path_not_mounted/);
@@ -89,24 +94,21 @@ test.serial('mounts: one that is added at a peer is in force on all of them', as
   await cluster.waitForState(jobId, 'SUCCEEDED');
 });
 
-test.serial(
-  'mounts: they are kept over restarts, also by a peer that comes back alone',
-  async (t) => {
-    const [first, ...others] = peers();
-    for (const peer of peers()) await peer.kill();
-    await first.start();
-    const path = 's3://origin/data/file';
-    const bytes = await cluster.waitFor(() => first.api.readFile(path), 'a read without a quorum');
-    t.is(sha256(bytes), east.expectedSha256('data/file'));
-    for (const peer of others) await peer.start();
-    for (const peer of peers()) await peer.waitReady();
-    const { mounts } = await first.api.json<MountList>('GET', '/v1/mounts');
-    t.is(mounts.find((mount) => mount.path === 's3://origin/data')?.source, 'cluster');
-    await expectServed(t, 'data/file');
-  },
-);
+step('mounts: they are kept over restarts, also by a peer that comes back alone', async (t) => {
+  const [first, ...others] = peers();
+  for (const peer of peers()) await peer.kill();
+  await first.start();
+  const path = 's3://origin/data/file';
+  const bytes = await cluster.waitFor(() => first.api.readFile(path), 'a read without a quorum');
+  t.is(sha256(bytes), east.expectedSha256('data/file'));
+  for (const peer of others) await peer.start();
+  for (const peer of peers()) await peer.waitReady();
+  const { mounts } = await first.api.json<MountList>('GET', '/v1/mounts');
+  t.is(mounts.find((mount) => mount.path === 's3://origin/data')?.source, 'cluster');
+  await expectServed(t, 'data/file');
+});
 
-test.serial('mounts: a peer that lacks the keys of one names what is missing', async (t) => {
+step('mounts: a peer that lacks the keys of one names what is missing', async (t) => {
   const [first, second, third] = peers();
   const credentials = {
     kind: 'env',
@@ -128,58 +130,52 @@ test.serial('mounts: a peer that lacks the keys of one names what is missing', a
   t.regex(await first.api.metrics(), /mount_reachable\{mount="s3:\/\/origin\/team"\} 1/);
 });
 
-test.serial(
-  'mounts: a zone may have its own way to the same data, and no other data',
-  async (t) => {
-    const [first, , third] = peers();
-    for (const origin of [east, west]) origin.objects.put('zone/same', 200_000);
-    east.objects.put('zone/other', 200_000);
-    west.objects.put('zone/other', 300_000);
-    await add(first, ZONE);
-    await cluster.waitFor(
-      () => /another peer reaches the store of a mount at another endpoint/.test(first.logs()),
-      'the log to tell the difference',
-    );
-    const { differences = [] } = await first.api.cluster();
-    const endpoints = differences.find(({ setting }) => setting === `endpoint of ${ZONE}`);
-    t.deepEqual(
-      endpoints?.values.map(({ value, peers: users }) => [value, users.length]),
-      [
-        [east.endpoint, 2],
-        [west.endpoint, 1],
-      ],
-    );
-    await expectServed(t, 'zone/same');
-    for (const peer of [first, third]) {
-      t.regex(await refusal(t, peer, `${ZONE}/other`), DIFFERENT);
-    }
-    const same = await first.api.submit({ path: `${ZONE}/same`, replicas: 3 });
-    await cluster.waitForState(same.jobId, 'SUCCEEDED');
-    const other = await first.api.submit({ path: `${ZONE}/other`, replicas: 3 });
-    await cluster.waitForState(other.jobId, 'FAILED');
-    const { failedFiles, failure } = await first.api.job(other.jobId);
-    t.regex(failedFiles[0]?.message ?? '', DIFFERENT, JSON.stringify(failure));
-  },
-);
+step('mounts: a zone may have its own way to the same data, and no other data', async (t) => {
+  const [first, , third] = peers();
+  for (const origin of [east, west]) origin.objects.put('zone/same', 200_000);
+  east.objects.put('zone/other', 200_000);
+  west.objects.put('zone/other', 300_000);
+  await add(first, ZONE);
+  await cluster.waitFor(
+    () => /another peer reaches the store of a mount at another endpoint/.test(first.logs()),
+    'the log to tell the difference',
+  );
+  const { differences = [] } = await first.api.cluster();
+  const endpoints = differences.find(({ setting }) => setting === `endpoint of ${ZONE}`);
+  t.deepEqual(
+    endpoints?.values.map(({ value, peers: users }) => [value, users.length]),
+    [
+      [east.endpoint, 2],
+      [west.endpoint, 1],
+    ],
+  );
+  await expectServed(t, 'zone/same');
+  for (const peer of [first, third]) {
+    t.regex(await refusal(t, peer, `${ZONE}/other`), DIFFERENT);
+  }
+  const same = await first.api.submit({ path: `${ZONE}/same`, replicas: 3 });
+  await cluster.waitForState(same.jobId, 'SUCCEEDED');
+  const other = await first.api.submit({ path: `${ZONE}/other`, replicas: 3 });
+  await cluster.waitForState(other.jobId, 'FAILED');
+  const { failedFiles, failure } = await first.api.job(other.jobId);
+  t.regex(failedFiles[0]?.message ?? '', DIFFERENT, JSON.stringify(failure));
+});
 
-test.serial(
-  'mounts: nothing of a removed one is taken for the store that comes next',
-  async (t) => {
-    const [first, second] = peers();
-    west.objects.put('data/file', 150_000);
-    const slow = { operation: 'get', action: { kind: 'delay', delayMs: 500 } } as const;
-    east.script(slow);
-    for (let number = 0; number < 40; number += 1) east.objects.put(`data/late-${number}`, 100_000);
-    const { jobId } = await first.api.submit({ path: 's3://origin/data' });
-    t.deepEqual(await remove(second, 's3://origin/data'), { removed: true, waitingFor: [] });
-    east.script();
-    const { failure } = await cluster.waitForState(jobId, 'FAILED');
-    t.is(failure?.code, 'path_not_mounted');
-    for (const peer of peers()) {
-      t.regex(await refusal(t, peer, 's3://origin/data/file'), /path_not_mounted/);
-      t.is((await fetch(`${peer.s3Url}/origin/data/file`)).status, 403);
-    }
-    await add(first, 's3://origin/data', { endpoint: west.endpoint });
-    await expectServed(t, 'data/file', west);
-  },
-);
+step('mounts: nothing of a removed one is taken for the store that comes next', async (t) => {
+  const [first, second] = peers();
+  west.objects.put('data/file', 150_000);
+  const slow = { operation: 'get', action: { kind: 'delay', delayMs: 500 } } as const;
+  east.script(slow);
+  for (let number = 0; number < 40; number += 1) east.objects.put(`data/late-${number}`, 100_000);
+  const { jobId } = await first.api.submit({ path: 's3://origin/data' });
+  t.deepEqual(await remove(second, 's3://origin/data'), { removed: true, waitingFor: [] });
+  east.script();
+  const { failure } = await cluster.waitForState(jobId, 'FAILED');
+  t.is(failure?.code, 'path_not_mounted');
+  for (const peer of peers()) {
+    t.regex(await refusal(t, peer, 's3://origin/data/file'), /path_not_mounted/);
+    t.is((await fetch(`${peer.s3Url}/origin/data/file`)).status, 403);
+  }
+  await add(first, 's3://origin/data', { endpoint: west.endpoint });
+  await expectServed(t, 'data/file', west);
+});

@@ -10,6 +10,7 @@ import { comparePaths } from '../../src/stores/path.ts';
 import { runInside } from '../cli/support/run-inside.ts';
 import { ODD_KEYS, S3_ONLY_ODD_KEYS } from '../support/odd-keys.ts';
 import { tempFolder } from '../support/temp-folder.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { expectLoaded, pathOf } from './expect.ts';
 import { SEGMENT_BYTES, Stage, type FileSet } from './stage.ts';
 
@@ -18,14 +19,16 @@ const KEY_MAX_BYTES = 1_024;
 const SIZES = [0, 1, 77, SEGMENT_BYTES - 1, SEGMENT_BYTES, SEGMENT_BYTES + 1];
 
 let stage: Stage;
-test.before(async () => {
-  // Each run of the program in this process listens for signals, as a process of its own would.
-  process.setMaxListeners(0);
-  stage = await Stage.open({ peers: 2 });
-});
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
-});
+sharedByTests(
+  async () => {
+    // Each run of the program in this process listens for signals, as a process of its own would.
+    process.setMaxListeners(0);
+    stage = await Stage.open({ peers: 2 });
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+  },
+);
 
 /** The keys below a prefix, each with its content at the origin. */
 function put(prefix: string, names: readonly string[]): FileSet {

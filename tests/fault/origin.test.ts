@@ -9,6 +9,8 @@ import type { FaultAction, FaultRule } from '../support/faulty-origin.ts';
 import { type HttpProxyServer, PROXY_SECRET, startHttpProxy } from '../support/http-proxy.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { waitFor } from '../support/wait-for.ts';
+import { sharedByTests } from '../support/shared.ts';
+import { sampled } from '../support/depth.ts';
 import {
   expectBytes,
   expectExactAccounting,
@@ -27,24 +29,26 @@ const FAR = 'far/';
 let stage: Stage;
 let proxy: HttpProxyServer;
 let credentials: CredentialEndpoint;
-test.before(async () => {
-  credentials = await CredentialEndpoint.start();
-  proxy = await startHttpProxy();
-  stage = await Stage.open({
-    mountsAt: (endpoint) => [
-      `${pathOf(SIGNED)},endpoint=${endpoint},region=us-east-1`,
-      `${pathOf(FAR)},endpoint=${endpoint.replace('127.0.0.1', 'store.test')}`,
-    ],
-    env: { ...credentials.environment('container'), HTTP_PROXY: proxy.url },
-  });
-});
+sharedByTests(
+  async () => {
+    credentials = await CredentialEndpoint.start();
+    proxy = await startHttpProxy();
+    stage = await Stage.open({
+      mountsAt: (endpoint) => [
+        `${pathOf(SIGNED)},endpoint=${endpoint},region=us-east-1`,
+        `${pathOf(FAR)},endpoint=${endpoint.replace('127.0.0.1', 'store.test')}`,
+      ],
+      env: { ...credentials.environment('container'), HTTP_PROXY: proxy.url },
+    });
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+    await credentials[Symbol.asyncDispose]();
+    await proxy[Symbol.asyncDispose]();
+  },
+);
 test.serial.beforeEach(async () => {
   await stage.restore();
-});
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
-  await credentials[Symbol.asyncDispose]();
-  await proxy[Symbol.asyncDispose]();
 });
 
 const below = ({ prefix }: FileSet): RegExp => new RegExp(`^${prefix}`);
@@ -82,7 +86,13 @@ const PASSING: readonly [title: string, rule: Omit<FaultRule, 'operation' | 'key
   ['the whole object in place of a range', { times: 10, action: { kind: 'whole' } }],
 ];
 
-for (const [title, rule] of PASSING) {
+// Single reads meet each of these faults in `stores/s3/read-faults.test.ts`.
+const isOfAKind = ([title]: (typeof PASSING)[number]): boolean =>
+  /burst|reset|another range/.test(title);
+for (const [title, rule] of sampled(
+  PASSING.filter(isOfAKind),
+  PASSING.filter((each) => !isOfAKind(each)),
+)) {
   test.serial(`origin: ${title} does not fail a load`, async (t) => {
     const data = stage.addFiles({ count: 8, sizeBytes: 4 * SEGMENT_BYTES });
     stage.script(gets(data, rule));

@@ -1,18 +1,23 @@
 /** Two loads of paths that lie in each other, at once and one after the other. */
 import test from 'ava';
+import { sharedByTests } from '../support/shared.ts';
 import { expectBytesFromCache, expectExactAccounting } from './expect.ts';
 import { expectHeld } from './held.ts';
 import type { Load } from './load.ts';
 import { SEGMENT_BYTES, Stage } from './stage.ts';
 
+let stage: Stage;
+sharedByTests(
+  async () => {
+    // Each load judges the pace of owners by its own work; here nobody is slow.
+    stage = await Stage.open({ env: { RINGLOAD_LOAD_SLOW_AFTER_MS: 60_000 } });
+  },
+  () => stage[Symbol.asyncDispose](),
+);
+
 test.serial(
   'overlap: loads that cut the same files alike run at once, each ends true',
   async (t) => {
-    await using stage = await Stage.open({
-      peers: 3,
-      // Each load judges the pace of owners by its own work; here nobody is slow.
-      env: { RINGLOAD_LOAD_SLOW_AFTER_MS: 60_000 },
-    });
     const outer = stage.addFiles({ count: 40 });
     const inner = { ...outer, path: `${outer.path}/dir`, keys: outer.keys.slice(0, 40) };
     stage.slowReads(60);
@@ -49,7 +54,6 @@ test.serial(
 );
 
 test.serial('overlap: a load that cuts files of an ended one anew takes its place', async (t) => {
-  await using stage = await Stage.open({ peers: 3 });
   const outer = stage.addFiles({ count: 12 });
   const inner = { ...outer, path: `${outer.path}/dir`, keys: outer.keys.slice(0, 12) };
   await (await stage.load(outer, { replicas: 2 })).succeeds();

@@ -1,5 +1,6 @@
 /** Owners die, come back, and join while a job is under way. */
 import test from 'ava';
+import { sharedByTests } from '../support/shared.ts';
 import {
   expectBytes,
   expectBytesFromCache,
@@ -11,15 +12,17 @@ import { expectResident } from './held.ts';
 import { PARALLEL_FETCHES, SEGMENT_BYTES, Stage } from './stage.ts';
 
 let stage: Stage;
-test.before(async () => {
-  // No load may need a new ring: a dead owner keeps its place for longer than the stories last.
-  stage = await Stage.open({ env: { RINGLOAD_LIVENESS_DOWN_AFTER_MS: 600_000 } });
-});
+sharedByTests(
+  async () => {
+    // No load may need a new ring: a dead owner keeps its place for longer than the stories last.
+    stage = await Stage.open({ env: { RINGLOAD_LIVENESS_DOWN_AFTER_MS: 600_000 } });
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+  },
+);
 test.serial.beforeEach(async () => {
   await stage.restore();
-});
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
 });
 
 test.serial('owner: kill -9 in the middle of its segments moves its work', async (t) => {

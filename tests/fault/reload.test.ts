@@ -10,29 +10,32 @@ import { runInside } from '../cli/support/run-inside.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { SUITE_HEADERS } from '../support/suite-token.ts';
 import { tempFolder, type TempFolder } from '../support/temp-folder.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { expectBytesFromCache, pathOf } from './expect.ts';
 import { SEGMENT_BYTES, Stage, type FileSet } from './stage.ts';
 
 let stage: Stage;
 let folder: TempFolder;
 
-test.before(async () => {
-  folder = await tempFolder('reload');
-  await mkdir(`${folder.path}/share`);
-  stage = await Stage.open({
-    cacheCapacity: '32MiB',
-    env: { RINGLOAD_CACHE_REGION_SIZE_BYTES: '1MiB', RINGLOAD_RAFT_ELECTION_TICKS: 20 },
-    mountsAt: () => [`file://${folder.path}/share,writes=through,bucket=share`],
-  });
-});
+sharedByTests(
+  async () => {
+    folder = await tempFolder('reload');
+    await mkdir(`${folder.path}/share`);
+    stage = await Stage.open({
+      cacheCapacity: '32MiB',
+      env: { RINGLOAD_CACHE_REGION_SIZE_BYTES: '1MiB', RINGLOAD_RAFT_ELECTION_TICKS: 20 },
+      mountsAt: () => [`file://${folder.path}/share,writes=through,bucket=share`],
+    });
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+    await folder[Symbol.asyncDispose]();
+  },
+);
 test.serial.beforeEach(async () => {
   await stage.restore();
   for (const path of ['s3://origin', `file://${folder.path}/share`])
     await cli('cache', 'free', path, '--even-pinned');
-});
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
-  await folder[Symbol.asyncDispose]();
 });
 
 const somePeer = (): Peer => stage.cluster.runningPeers[0] as Peer;

@@ -33,7 +33,7 @@ async function loadFrom(
   await using cluster = await Cluster.start({
     peers: 1,
     mounts: [`s3://${FaultyOrigin.BUCKET},endpoint=${origin.endpoint},credentials=anonymous`],
-    env: env,
+    env,
   });
   await cluster.waitForLeader();
   const id = await cluster.submit({ path: `s3://${FaultyOrigin.BUCKET}/set` });

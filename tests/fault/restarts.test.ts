@@ -1,20 +1,59 @@
 /** Peers of one cluster stop and come back: they end in order, and nothing is lost or fetched again. */
+import { setTimeout as delay } from 'node:timers/promises';
 import test from 'ava';
-import { expectBytes, expectBytesFromCache } from './expect.ts';
+import { DEFAULT_PATIENCE_MS } from '../../src/base/short-timers.ts';
+import type { Peer } from '../support/peer-process.ts';
+import { DEFAULT_PATIENCE } from '../support/timers.ts';
+import { sharedByTests } from '../support/shared.ts';
+import { expectBytes, expectBytesFromCache, stallCountOf } from './expect.ts';
 import { expectResident } from './held.ts';
 import { currentView, readSteadily, waitUntilResident } from './members.ts';
 import { Stage } from './stage.ts';
 
 let stage: Stage;
-test.before(async () => {
-  stage = await Stage.open({ peers: 3 });
-});
+sharedByTests(
+  async () => {
+    stage = await Stage.open({ peers: 3 });
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+  },
+);
 test.serial.beforeEach(async () => {
   await stage.restore();
 });
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
-});
+
+test.serial(
+  'patience: a peer that stands still costs requests only once its time is over',
+  async (t) => {
+    const { cluster, origin } = stage;
+    const data = stage.addFiles({ count: 12 });
+    await (await stage.load(data)).succeeds();
+    const leader = await cluster.waitForLeader();
+    const [reader, still] = cluster.peers.filter((peer) => peer !== leader) as [Peer, Peer];
+    still.pause();
+    await Promise.all([
+      expectBytesFromCache(t, stage, data.keys, [reader]),
+      delay(1.5 * DEFAULT_PATIENCE_MS).then(() => still.resume()),
+    ]);
+    t.is(await stallCountOf([reader]), 0);
+
+    reader.settings = DEFAULT_PATIENCE;
+    t.teardown(() => void (reader.settings = {}));
+    await reader.restart();
+    await stage.restore();
+    const before = origin.countOf('get');
+    still.pause();
+    await expectBytes(t, stage, data.keys, [reader]);
+    t.true(origin.countOf('get') > before);
+    await cluster.waitFor(
+      async () => (await stallCountOf([reader])) > 0,
+      'the stall to be counted',
+    );
+    still.resume();
+    await reader.kill();
+  },
+);
 
 test.serial('restarts: one restart after the other, nothing is fetched again', async (t) => {
   const data = stage.addFiles({ count: 12 });

@@ -6,21 +6,24 @@ import type { ScheduleStatus } from '../../src/http/contract/setup-services.ts';
 import { runInside } from '../cli/support/run-inside.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { tempFolder, type TempFolder } from '../support/temp-folder.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { SEGMENT_BYTES, Stage } from './stage.ts';
 
 let stage: Stage;
 let folder: TempFolder;
 
-test.before(async () => {
-  folder = await tempFolder('schedules');
-  stage = await Stage.open({ env: { RINGLOAD_RAFT_ELECTION_TICKS: 20 } });
-});
+sharedByTests(
+  async () => {
+    folder = await tempFolder('schedules');
+    stage = await Stage.open({ env: { RINGLOAD_RAFT_ELECTION_TICKS: 20 } });
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+    await folder[Symbol.asyncDispose]();
+  },
+);
 test.serial.beforeEach(async () => {
   await stage.restore();
-});
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
-  await folder[Symbol.asyncDispose]();
 });
 
 const somePeer = (): Peer => stage.cluster.runningPeers[0] as Peer;

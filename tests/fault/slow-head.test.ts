@@ -3,6 +3,7 @@ import { connect } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import test from 'ava';
 import { sha256 } from '../support/faulty-origin.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { pathOf } from './expect.ts';
 import { openCount } from './limited.ts';
 import { SEGMENT_BYTES, Stage } from './stage.ts';
@@ -34,18 +35,20 @@ const SLOW: readonly SlowRequest[] = [
 ];
 
 let stage: Stage;
-test.before(async () => {
-  stage = await Stage.open({
-    peers: 2,
-    env: {
-      RINGLOAD_HTTP_HEADERS_TIMEOUT_MS: HEADERS_TIMEOUT_MS,
-      RINGLOAD_HTTP_REQUEST_TIMEOUT_MS: REQUEST_TIMEOUT_MS,
-    },
-  });
-});
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
-});
+sharedByTests(
+  async () => {
+    stage = await Stage.open({
+      peers: 2,
+      env: {
+        RINGLOAD_HTTP_HEADERS_TIMEOUT_MS: HEADERS_TIMEOUT_MS,
+        RINGLOAD_HTTP_REQUEST_TIMEOUT_MS: REQUEST_TIMEOUT_MS,
+      },
+    });
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+  },
+);
 
 /** What comes until the peer closes the connection; `open` when it does not. */
 async function exchange(port: number, { text, more }: SlowRequest): Promise<string> {

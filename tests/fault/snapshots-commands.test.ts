@@ -2,14 +2,17 @@
 import { readFile, rm } from 'node:fs/promises';
 import test from 'ava';
 import { MIB } from '../../src/base/units.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { SnapshotStage } from './snapshot-stage.ts';
 
 let world: SnapshotStage;
 
-test.before(async () => {
-  world = await SnapshotStage.open({ peers: 2 });
-});
-test.after.always(() => world?.[Symbol.asyncDispose]());
+sharedByTests(
+  async () => {
+    world = await SnapshotStage.open({ peers: 2 });
+  },
+  () => world?.[Symbol.asyncDispose](),
+);
 
 test.serial('snapshots: a load without a file fails, and changes nothing', async (t) => {
   const root = world.pathOf('empty');

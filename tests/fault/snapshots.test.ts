@@ -5,22 +5,25 @@ import test from 'ava';
 import { LEASE_MS } from '../../src/upkeep/changes/writes/read-lease.ts';
 import type { ScheduleStatus } from '../../src/http/contract/setup-services.ts';
 import { sha256 } from '../support/faulty-origin.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { followerOf } from './members.ts';
 import { numbered, SnapshotStage } from './snapshot-stage.ts';
 import { SEGMENT_BYTES } from './stage.ts';
 
 let world: SnapshotStage;
 
-test.before(async () => {
-  world = await SnapshotStage.open({
-    proxied: true,
-    env: { RINGLOAD_LIVENESS_DOWN_AFTER_MS: 600_000 },
-  });
-});
+sharedByTests(
+  async () => {
+    world = await SnapshotStage.open({
+      proxied: true,
+      env: { RINGLOAD_LIVENESS_DOWN_AFTER_MS: 600_000 },
+    });
+  },
+  () => world?.[Symbol.asyncDispose](),
+);
 test.serial.beforeEach(async () => {
   await world.stage.restore();
 });
-test.after.always(() => world?.[Symbol.asyncDispose]());
 
 test.serial(
   'snapshots: who has got the new index gets the new shards from every peer',

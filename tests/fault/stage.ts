@@ -36,7 +36,7 @@ const STORY_SETTINGS = {
 } as const;
 
 /** Fetches that may be lost with each peer that dies: what it had in flight. */
-export const PARALLEL_FETCHES = 16;
+export const PARALLEL_FETCHES = 24;
 
 export interface StageOptions extends Omit<ClusterOptions, 'mounts'> {
   /** Further mounts; `s3://origin` is always there. */

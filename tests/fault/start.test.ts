@@ -7,6 +7,7 @@ import { freePort } from '../support/free-port.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { Stage } from './stage.ts';
 
 const PROGRAM = join(process.cwd(), 'build/program/cli/main.js');
@@ -14,14 +15,16 @@ const START_DEADLINE_MS = 60_000;
 
 let stage: Stage;
 let folder: TempFolder;
-test.before(async () => {
-  stage = await Stage.open({ peers: 1 });
-  folder = await tempFolder('start');
-});
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
-  await folder[Symbol.asyncDispose]();
-});
+sharedByTests(
+  async () => {
+    stage = await Stage.open({ peers: 1 });
+    folder = await tempFolder('start');
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+    await folder[Symbol.asyncDispose]();
+  },
+);
 
 interface Attempt {
   readonly exit: ChildExit | undefined;

@@ -1,6 +1,7 @@
 /** One job however often it is submitted; a stop that is final; a resume that goes on. */
 import test from 'ava';
 import type { Peer } from '../support/peer-process.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { expectLoaded, metricOf, segmentCountOf } from './expect.ts';
 import { PARALLEL_FETCHES, Stage } from './stage.ts';
 
@@ -10,14 +11,16 @@ const STOP_GRACE_MS = 2_000;
 const WATCH_MS = 1_500;
 
 let stage: Stage;
-test.before(async () => {
-  stage = await Stage.open();
-});
+sharedByTests(
+  async () => {
+    stage = await Stage.open();
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+  },
+);
 test.serial.beforeEach(async () => {
   await stage.restore();
-});
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
 });
 
 test.serial('submit: the same path on all peers at once makes one job', async (t) => {

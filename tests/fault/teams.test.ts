@@ -8,6 +8,7 @@ import { runInside } from '../cli/support/run-inside.ts';
 import { PeerAnswerError, PeerApi } from '../support/peer-api.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { type FileSet, Stage } from './stage.ts';
 
 const FILE_BYTES = 256 * KIB;
@@ -17,40 +18,42 @@ let folder: TempFolder;
 let stage: Stage;
 const tokens = new Map<string, string>();
 
-test.before(async () => {
-  folder = await tempFolder('teams');
-  const file = join(folder.path, 'access.yaml');
-  const principals = {
-    ops: '--role admin',
-    greedy: '--role load --path s3://origin/g --max-kept 4MiB --max-jobs 3 --max-schedules 2',
-    calm: '--role load --path s3://origin/c',
-    modest: '--role load --path s3://origin/m --max-kept 4MiB',
-  };
-  for (const [name, flags] of Object.entries(principals)) {
-    const { stdout } = await runInside([
-      'access',
-      'token',
-      name,
-      ...flags.split(' '),
-      '--file',
-      file,
-    ]);
-    tokens.set(name, stdout.trim());
-  }
-  stage = await Stage.open({
-    cacheCapacity: '16MiB',
-    token: tokens.get('ops') ?? '',
-    env: {
-      RINGLOAD_ACCESS_FILE: file,
-      RINGLOAD_CACHE_REGION_SIZE_BYTES: '512KiB',
-      RINGLOAD_LOAD_MAX_RUNNING_JOBS: PLACE_COUNT,
-    },
-  });
-});
-test.after.always(async () => {
-  await stage[Symbol.asyncDispose]();
-  await folder[Symbol.asyncDispose]();
-});
+sharedByTests(
+  async () => {
+    folder = await tempFolder('teams');
+    const file = join(folder.path, 'access.yaml');
+    const principals = {
+      ops: '--role admin',
+      greedy: '--role load --path s3://origin/g --max-kept 4MiB --max-jobs 3 --max-schedules 2',
+      calm: '--role load --path s3://origin/c',
+      modest: '--role load --path s3://origin/m --max-kept 4MiB',
+    };
+    for (const [name, flags] of Object.entries(principals)) {
+      const { stdout } = await runInside([
+        'access',
+        'token',
+        name,
+        ...flags.split(' '),
+        '--file',
+        file,
+      ]);
+      tokens.set(name, stdout.trim());
+    }
+    stage = await Stage.open({
+      cacheCapacity: '16MiB',
+      token: tokens.get('ops') ?? '',
+      env: {
+        RINGLOAD_ACCESS_FILE: file,
+        RINGLOAD_CACHE_REGION_SIZE_BYTES: '512KiB',
+        RINGLOAD_LOAD_MAX_RUNNING_JOBS: PLACE_COUNT,
+      },
+    });
+  },
+  async () => {
+    await stage[Symbol.asyncDispose]();
+    await folder[Symbol.asyncDispose]();
+  },
+);
 
 /** At each of the running peers in turn. */
 function as(name: string, at = 0): PeerApi {

@@ -5,18 +5,21 @@ import test from 'ava';
 import type { Peer } from '../support/peer-process.ts';
 import { SUITE_HEADERS } from '../support/suite-token.ts';
 import { waitFor } from '../support/wait-for.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { Stage } from './stage.ts';
 
 let stage: Stage;
 let lastId = 0;
 
-test.before(async () => {
-  stage = await Stage.open({ env: { RINGLOAD_LOG_LEVEL: 'debug' } });
-  for (const key of ['ds/a', 'ds/b c', 'ds/sub/d']) stage.origin.objects.put(key, 100);
-  const id = await stage.cluster.submit({ path: 's3://origin/ds', replicas: 1 });
-  await stage.cluster.waitForState(id, 'SUCCEEDED');
-});
-test.after.always(() => stage?.[Symbol.asyncDispose]());
+sharedByTests(
+  async () => {
+    stage = await Stage.open({ env: { RINGLOAD_LOG_LEVEL: 'debug' } });
+    for (const key of ['ds/a', 'ds/b c', 'ds/sub/d']) stage.origin.objects.put(key, 100);
+    const id = await stage.cluster.submit({ path: 's3://origin/ds', replicas: 1 });
+    await stage.cluster.waitForState(id, 'SUCCEEDED');
+  },
+  () => stage?.[Symbol.asyncDispose](),
+);
 
 /** @param hasBody no serving thread responds to a request with a body by itself */
 function get({ restUrl }: Peer, target: string, hasBody = false) {

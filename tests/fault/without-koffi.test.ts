@@ -8,7 +8,7 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { Agent, request } from 'undici';
 import { MIB } from '../../src/base/units.ts';
 import { fileIdOf } from '../../src/http/alluxio/worker/file-id.ts';
@@ -20,6 +20,7 @@ import { requires } from '../support/requires.ts';
 import { SUITE_HEADERS, SUITE_LINES } from '../support/suite-token.ts';
 import { tempFolder, type TempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
+import { sharedByTests } from '../support/shared.ts';
 
 const NEED = process.platform === 'linux' ? undefined : 'Linux';
 const onLinux = requires(NEED);
@@ -35,39 +36,40 @@ let ca = '';
 let root = '';
 const workerPorts: number[] = [];
 
-test.before(async () => {
-  if (NEED) return;
-  folder = await tempFolder('without-koffi');
-  const share = join(folder.path, 'share');
-  root = `file://${share}/org/model`;
-  await mkdir(join(share, 'org/model'), { recursive: true });
-  await writeFile(join(share, 'org/model/file'), FILE);
-  const certificates = await CertificateFiles.write(folder.path);
-  ca = certificates.authority.cert;
-  dispatcher = new Agent({ connect: { ca } });
-  while (workerPorts.length < 3) workerPorts.push(await freePort());
-  cluster = await Cluster.start({
-    mounts: [`file://${share},writes=through,bucket=share`],
-    foundedTogether: true,
-    env: {
-      NODE_OPTIONS: `--import ${new URL('../support/without-koffi.js', import.meta.url).href}`,
-      RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: 2 * MIB,
-      RINGLOAD_HF_REPOSITORIES: `file://${share}`,
-      RINGLOAD_WORKER_ENABLED: true,
-    },
-    envOf: (index) => ({
-      ...(index < 2 && certificates.env),
-      RINGLOAD_WORKER_PORT: String(workerPorts[index]),
-    }),
-  });
-  await load();
-});
-
-test.after.always(async () => {
-  await (dispatcher as Agent | undefined)?.destroy();
-  for (const each of [cluster, folder])
-    await (each as typeof each | undefined)?.[Symbol.asyncDispose]();
-});
+sharedByTests(
+  async () => {
+    if (NEED) return;
+    folder = await tempFolder('without-koffi');
+    const share = join(folder.path, 'share');
+    root = `file://${share}/org/model`;
+    await mkdir(join(share, 'org/model'), { recursive: true });
+    await writeFile(join(share, 'org/model/file'), FILE);
+    const certificates = await CertificateFiles.write(folder.path);
+    ca = certificates.authority.cert;
+    dispatcher = new Agent({ connect: { ca } });
+    while (workerPorts.length < 3) workerPorts.push(await freePort());
+    cluster = await Cluster.start({
+      mounts: [`file://${share},writes=through,bucket=share`],
+      foundedTogether: true,
+      env: {
+        NODE_OPTIONS: `--import ${new URL('../support/without-koffi.js', import.meta.url).href}`,
+        RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: 2 * MIB,
+        RINGLOAD_HF_REPOSITORIES: `file://${share}`,
+        RINGLOAD_WORKER_ENABLED: true,
+      },
+      envOf: (index) => ({
+        ...(index < 2 && certificates.env),
+        RINGLOAD_WORKER_PORT: String(workerPorts[index]),
+      }),
+    });
+    await load();
+  },
+  async () => {
+    await (dispatcher as Agent | undefined)?.destroy();
+    for (const each of [cluster, folder])
+      await (each as typeof each | undefined)?.[Symbol.asyncDispose]();
+  },
+);
 
 async function load(): Promise<void> {
   await cluster.waitForState(await cluster.submit({ path: root, replicas: 1 }), 'SUCCEEDED');

@@ -4,6 +4,7 @@ import type { PlacementChange } from '../../src/http/contract/services.ts';
 import type { LoadPlan } from '../../src/load/job/report/load-plan.ts';
 import { runInside } from '../cli/support/run-inside.ts';
 import type { Peer } from '../support/peer-process.ts';
+import { inSteps, sharedByTests } from '../support/shared.ts';
 import { expectBytes, metricOf, pathOf } from './expect.ts';
 import { currentView, waitUntilInOrder } from './members.ts';
 import { type FileSet, SEGMENT_BYTES, Stage } from './stage.ts';
@@ -11,19 +12,21 @@ import { type FileSet, SEGMENT_BYTES, Stage } from './stage.ts';
 const ZONES = ['a', 'a', 'b', 'b'];
 let stage: Stage;
 
-test.before(async () => {
-  stage = await Stage.open({
-    peers: ZONES.length,
-    env: {
-      RINGLOAD_LIVENESS_DOWN_AFTER_MS: 600_000,
-      RINGLOAD_UFS_RETRY_MAX_COUNT: 0,
-      RINGLOAD_CACHE_HOT_COPIES_BYTES: 0,
-    },
-    envOf: (index) => ({ RINGLOAD_PEER_ZONE: ZONES[index]! }),
-  });
-  await stage.restore();
-});
-test.after.always(() => stage?.[Symbol.asyncDispose]());
+sharedByTests(
+  async () => {
+    stage = await Stage.open({
+      peers: ZONES.length,
+      env: {
+        RINGLOAD_LIVENESS_DOWN_AFTER_MS: 600_000,
+        RINGLOAD_UFS_RETRY_MAX_COUNT: 0,
+        RINGLOAD_CACHE_HOT_COPIES_BYTES: 0,
+      },
+      envOf: (index) => ({ RINGLOAD_PEER_ZONE: ZONES[index]! }),
+    });
+    await stage.restore();
+  },
+  () => stage?.[Symbol.asyncDispose](),
+);
 
 async function cli(...args: string[]): Promise<string> {
   const env = { RINGLOAD_PEER: new URL(stage.cluster.peers[1]!.restUrl).host };
@@ -112,9 +115,11 @@ test.serial('zones: a new cluster keeps a copy in each zone, and reads stay ther
   t.is(await crossed('copy'), bytesOf(files) + bytesOf(many));
 });
 
+const step = inSteps('zones: a changeover, and then the loss of a zone');
+
 let changedOver: FileSet;
 
-test.serial('zones: a cluster changes over from peer to peer, with the store away', async (t) => {
+step('zones: a cluster changes over from peer to peer, with the store away', async (t) => {
   t.regex(await cli('cluster', 'placement', 'racks'), /must be zones or ring/);
   t.regex(await cli('cluster', 'placement', 'ring'), /changed from zones to ring/);
   await waitUntilInOrder(stage);
@@ -148,7 +153,7 @@ test.serial('zones: a cluster changes over from peer to peer, with the store awa
   t.regex(await cli('cluster', 'audit'), /placement +zones/);
 });
 
-test.serial('zones: reads and listings go on without a zone, the store and a quorum', async (t) => {
+step('zones: reads and listings go on without a zone, the store and a quorum', async (t) => {
   const files = changedOver;
   const { members } = await currentView(stage);
   const votes = members.filter(({ zone, role }) => zone === 'a' && role !== 'learner').length;

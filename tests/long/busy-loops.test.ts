@@ -4,7 +4,7 @@ import { availableParallelism } from 'node:os';
 import test from 'ava';
 import type { ClusterChecks } from '../../src/http/contract/services.ts';
 import { expectFewFetches, expectLoaded } from '../fault/expect.ts';
-import { currentView, DEFAULT_TIMERS, suspicionsOf, waitForRoles } from '../fault/members.ts';
+import { currentView, suspicionsOf, waitForRoles } from '../fault/members.ts';
 import { Stage } from '../fault/stage.ts';
 
 const LOOP_COUNT = 30;
@@ -23,7 +23,8 @@ function startBusyLoops(): Disposable {
 
 test('busy loops: three peers beside thirty keep their leader through a load', async (t) => {
   await using stage = await Stage.open({
-    env: { ...DEFAULT_TIMERS, RINGLOAD_LOAD_CONCURRENCY: 8 },
+    timers: 'default',
+    env: { RINGLOAD_LOAD_CONCURRENCY: 8 },
   });
   await waitForRoles(stage, ['voter', 'voter', 'voter']);
   const leader = await stage.cluster.waitForLeader();

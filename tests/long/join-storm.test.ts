@@ -1,13 +1,13 @@
 /** More peers start at once than the leader lets join at a time. */
 import test from 'ava';
 import { expectBytesFromCache } from '../fault/expect.ts';
-import { currentView, DEFAULT_TIMERS, waitForRoles, waitUntilInOrder } from '../fault/members.ts';
+import { currentView, waitForRoles, waitUntilInOrder } from '../fault/members.ts';
 import { Stage } from '../fault/stage.ts';
 
 const JOINER_COUNT = 20;
 
 test('join storm: all come up under one leader, and the data moves without the store', async (t) => {
-  await using stage = await Stage.open({ env: DEFAULT_TIMERS });
+  await using stage = await Stage.open({ timers: 'default' });
   await waitForRoles(stage, ['voter', 'voter', 'voter']);
   const data = stage.addFiles({ count: 4 });
   await (await stage.load(data, { replicas: 2 })).succeeds();

@@ -9,6 +9,7 @@ import { SECRET, signed } from '../http/s3/support.ts';
 import { PeerApi } from '../support/peer-api.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
+import { sharedByTests } from '../support/shared.ts';
 import { ready, startNode, type TestNode } from './support/test-node.ts';
 
 /** In the names and the bytes of all that only B may see. */
@@ -22,54 +23,55 @@ let share = '';
 let root = '';
 const peers: TestNode[] = [];
 
-test.before(async () => {
-  folder = await tempFolder('link-rights');
-  share = join(folder.path, 'share');
-  root = `file://${share}`;
-  for (const name of ['A', 'B/salary-bands', 'C'])
-    await mkdir(join(share, name), { recursive: true });
-  for (const number of NUMBERS) await writeFile(join(share, `B/salaries-${number}`), 'SALARY');
-  await writeFile(join(share, 'B/salary-bands/x'), 'SALARY');
-  await writeFile(join(share, 'A/own'), 'own');
-  await writeFile(join(share, 'C/common'), 'common');
-  await symlink('../B', join(share, 'A/link'));
-  await symlink('../B/salaries-0', join(share, 'A/file'));
-  await symlink('../C/common', join(share, 'A/to-c'));
-  await symlink('C', join(share, 'current'));
-  const principal = (name: string, role: string, ...paths: string[]): object => ({
-    ...{ name, role, tokens: [`sha256:${hashOf(name)}`], keys: [`KEY${name}:${SECRET}`] },
-    ...(paths.length > 0 && { paths: paths.map((path) => `${root}/${path}`) }),
-  });
-  const principals = [
-    principal('ops', 'admin'),
-    principal('a', 'load', 'A', 'C'),
-    principal('c', 'read', 'current'),
-  ];
-  const file = join(folder.path, 'access.yaml');
-  await writeFile(file, JSON.stringify(principals), { mode: 0o600 });
-  const env = {
-    RINGLOAD_ACCESS_FILE: file,
-    RINGLOAD_UFS_MOUNTS: `${root},writes=through`,
-    RINGLOAD_WORKER_ENABLED: 'true',
-    RINGLOAD_WORKER_PORT: '0',
-  };
-  for (const name of ['one', 'two']) {
-    const members = peers.map(({ node }) => node.restAddress);
-    const peer = await startNode({
-      dataDir: join(folder.path, name),
-      mount: share,
-      join: members,
-      env,
+sharedByTests(
+  async () => {
+    folder = await tempFolder('link-rights');
+    share = join(folder.path, 'share');
+    root = `file://${share}`;
+    for (const name of ['A', 'B/salary-bands', 'C'])
+      await mkdir(join(share, name), { recursive: true });
+    for (const number of NUMBERS) await writeFile(join(share, `B/salaries-${number}`), 'SALARY');
+    await writeFile(join(share, 'B/salary-bands/x'), 'SALARY');
+    await writeFile(join(share, 'A/own'), 'own');
+    await writeFile(join(share, 'C/common'), 'common');
+    await symlink('../B', join(share, 'A/link'));
+    await symlink('../B/salaries-0', join(share, 'A/file'));
+    await symlink('../C/common', join(share, 'A/to-c'));
+    await symlink('C', join(share, 'current'));
+    const principal = (name: string, role: string, ...paths: string[]): object => ({
+      ...{ name, role, tokens: [`sha256:${hashOf(name)}`], keys: [`KEY${name}:${SECRET}`] },
+      ...(paths.length > 0 && { paths: paths.map((path) => `${root}/${path}`) }),
     });
-    peers.push(peer);
-    await ready(peer);
-  }
-});
-
-test.after.always(async () => {
-  for (const peer of peers) await peer[Symbol.asyncDispose]();
-  await folder[Symbol.asyncDispose]();
-});
+    const principals = [
+      principal('ops', 'admin'),
+      principal('a', 'load', 'A', 'C'),
+      principal('c', 'read', 'current'),
+    ];
+    const file = join(folder.path, 'access.yaml');
+    await writeFile(file, JSON.stringify(principals), { mode: 0o600 });
+    const env = {
+      RINGLOAD_ACCESS_FILE: file,
+      RINGLOAD_UFS_MOUNTS: `${root},writes=through`,
+      RINGLOAD_WORKER_ENABLED: 'true',
+      RINGLOAD_WORKER_PORT: '0',
+    };
+    for (const name of ['one', 'two']) {
+      const members = peers.map(({ node }) => node.restAddress);
+      const peer = await startNode({
+        dataDir: join(folder.path, name),
+        mount: share,
+        join: members,
+        env,
+      });
+      peers.push(peer);
+      await ready(peer);
+    }
+  },
+  async () => {
+    for (const peer of peers) await peer[Symbol.asyncDispose]();
+    await folder[Symbol.asyncDispose]();
+  },
+);
 
 interface Reply {
   readonly status: number;

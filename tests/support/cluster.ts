@@ -236,6 +236,11 @@ export class Cluster implements AsyncDisposable {
     this.peers.splice(this.peers.indexOf(peer), 1);
   }
 
+  /** Whether a stall of the host leaves the counts of requests exact. */
+  get isSteady(): boolean {
+    return (this.#options.timers ?? 'steady') === 'steady';
+  }
+
   /** Peers that can answer: those that are paused are left out. */
   get runningPeers(): readonly Peer[] {
     return this.peers.filter((peer) => peer.running && !peer.paused);

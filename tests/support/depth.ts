@@ -19,3 +19,8 @@ export function sampleOf(count: number): number {
 export function sampleStep(step: number): number {
   return stride * step;
 }
+
+/** One case of each kind, and in the campaign the further ones. */
+export function sampled<T>(cases: readonly T[], further: readonly T[]): readonly T[] {
+  return name === 'all' ? [...cases, ...further] : cases;
+}

@@ -6,7 +6,7 @@ export interface WaitOptions {
   readonly what: string;
   /** Default 30,000. */
   readonly deadlineMs?: number;
-  /** Default: a tenth of the time waited so far, from 50 to 200. */
+  /** Default: a quarter of the time waited so far, from 50 to 400. */
   readonly intervalMs?: number;
   /** More about the situation, asked for only when the deadline has passed. */
   readonly context?: () => string;
@@ -36,7 +36,7 @@ export async function waitFor<T>(
       const situation = context === undefined ? '' : `\n${context()}`;
       throw new Error(`waited ${deadlineMs} ms in vain for ${what}${because}${situation}`);
     }
-    await delay(intervalMs ?? Math.min(200, Math.max(50, waitedMs / 10)));
+    await delay(intervalMs ?? Math.min(400, Math.max(50, waitedMs / 4)));
   }
 }
 

@@ -21,6 +21,7 @@ import { WITHOUT_SENDFILE } from '../../support/peer-process.ts';
 import { tempFolder, type TempFolder } from '../../support/temp-folder.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { ready, startNode, type TestNode } from '../support/test-node.ts';
+import { sharedByTests } from '../../support/shared.ts';
 
 /** Of one segment and of several; enough of them for each peer to be the home of some. */
 const FILES = new Map(
@@ -38,45 +39,46 @@ let other: TestNode;
 let writeAccess: (...names: string[]) => Promise<void>;
 const accepted: Socket[] = [];
 
-test.before(async () => {
-  subscribe('net.server.socket', (event) => accepted.push((event as { socket: Socket }).socket));
-  folder = await tempFolder('handover');
-  const mount = join(folder.path, 'share');
-  repository = join(mount, 'org/model');
-  root = `file://${repository}`;
-  await mkdir(repository, { recursive: true });
-  for (const [name, bytes] of FILES) await writeFile(join(repository, name), bytes);
-  const file = join(folder.path, 'access.yaml');
-  writeAccess = (...names) => {
-    const all = names.map((name) => ({
-      ...{ name, tokens: [`sha256:${hashOf(name)}`] },
-      ...(name === 'ops' ? { role: 'admin' } : { role: 'read', paths: [`${root}/f 1`] }),
-    }));
-    return writeFile(file, JSON.stringify(all), { mode: 0o600 });
-  };
-  await writeAccess('ops', 'guest');
-  const certificates = await CertificateFiles.write(folder.path);
-  ca = certificates.authority.cert;
-  const env = {
-    ...certificates.env,
-    RINGLOAD_ACCESS_FILE: file,
-    RINGLOAD_CACHE_SENDFILE: WITHOUT_SENDFILE ? 'off' : 'auto',
-    RINGLOAD_HF_REPOSITORIES: `file://${mount}`,
-    RINGLOAD_WORKER_ENABLED: 'true',
-    RINGLOAD_WORKER_PORT: '0',
-  };
-  peer = await startNode({ dataDir: join(folder.path, 'one'), mount, env });
-  await ready(peer);
-  const members = [peer.node.restAddress];
-  other = await startNode({ dataDir: join(folder.path, 'two'), mount, env, join: members });
-  await ready(other);
-  await load();
-});
-
-test.after.always(async () => {
-  for (const each of [other, peer, folder])
-    await (each as typeof each | undefined)?.[Symbol.asyncDispose]();
-});
+sharedByTests(
+  async () => {
+    subscribe('net.server.socket', (event) => accepted.push((event as { socket: Socket }).socket));
+    folder = await tempFolder('handover');
+    const mount = join(folder.path, 'share');
+    repository = join(mount, 'org/model');
+    root = `file://${repository}`;
+    await mkdir(repository, { recursive: true });
+    for (const [name, bytes] of FILES) await writeFile(join(repository, name), bytes);
+    const file = join(folder.path, 'access.yaml');
+    writeAccess = (...names) => {
+      const all = names.map((name) => ({
+        ...{ name, tokens: [`sha256:${hashOf(name)}`] },
+        ...(name === 'ops' ? { role: 'admin' } : { role: 'read', paths: [`${root}/f 1`] }),
+      }));
+      return writeFile(file, JSON.stringify(all), { mode: 0o600 });
+    };
+    await writeAccess('ops', 'guest');
+    const certificates = await CertificateFiles.write(folder.path);
+    ca = certificates.authority.cert;
+    const env = {
+      ...certificates.env,
+      RINGLOAD_ACCESS_FILE: file,
+      RINGLOAD_CACHE_SENDFILE: WITHOUT_SENDFILE ? 'off' : 'auto',
+      RINGLOAD_HF_REPOSITORIES: `file://${mount}`,
+      RINGLOAD_WORKER_ENABLED: 'true',
+      RINGLOAD_WORKER_PORT: '0',
+    };
+    peer = await startNode({ dataDir: join(folder.path, 'one'), mount, env });
+    await ready(peer);
+    const members = [peer.node.restAddress];
+    other = await startNode({ dataDir: join(folder.path, 'two'), mount, env, join: members });
+    await ready(other);
+    await load();
+  },
+  async () => {
+    for (const each of [other, peer, folder])
+      await (each as typeof each | undefined)?.[Symbol.asyncDispose]();
+  },
+);
 
 async function load(): Promise<void> {
   const api = new PeerApi(`http://${peer.node.restAddress}`, 'ops');
