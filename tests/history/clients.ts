@@ -62,6 +62,15 @@ export class Clients {
     }
   }
 
+  /**
+   * Writes to each directory, and reads each file at every peer once its write is acknowledged. The first
+   * write meets the fault and the last one its outcome, and no schedule repairs what these two leave.
+   */
+  async writeEach(peer: number): Promise<void> {
+    const keys = [LOADED, SCHEDULED, VERSIONED, LOADED].map((name, at) => keysIn(name)[at]!);
+    for (const key of keys) await this.#write(peer, key).catch(() => undefined);
+  }
+
   get openCount(): number {
     return this.#open.size;
   }
@@ -82,21 +91,13 @@ export class Clients {
   }
 
   #draw(peer: number): [kind: string, request: Promise<unknown>] {
-    const { target, checker, contents, random } = this.#options;
+    const { target, checker, random } = this.#options;
     const anyKey = (): string => KEYS[randomInt(random, KEYS.length)]!;
     const key = anyKey();
-    const changed = async (request: () => Promise<void>, acknowledged: () => void) => {
-      await request();
-      acknowledged();
-      // The likeliest moment for an old state.
-      for (let at = 0; at < target.peerCount; at++) this.#read(at, key).catch(() => undefined);
-    };
+    const changed = (request: () => Promise<void>, acknowledged: () => void) =>
+      this.#change(key, request, acknowledged);
     const lot = random.next();
-    if (lot < 0.1) {
-      const value = contents.next();
-      const put = () => target.put(peer, key, contents.bytesOf(value));
-      return ['writes', changed(put, checker.write(peer, key, value))];
-    }
+    if (lot < 0.1) return ['writes', this.#write(peer, key)];
     if (lot < 0.13)
       return ['deletes', changed(() => target.delete(peer, key), checker.write(peer, key, ABSENT))];
     const source = anyKey();
@@ -107,6 +108,25 @@ export class Clients {
     if (lot < 0.21 && target.list) return ['listings', this.#list(peer, key.split('/')[0]!)];
     if (lot > 0.7) return ['reads.published', this.#options.readPublished(peer)];
     return ['reads', this.#read(peer, key)];
+  }
+
+  #write(peer: number, key: string): Promise<void> {
+    const { target, checker, contents } = this.#options;
+    const value = contents.next();
+    const put = () => target.put(peer, key, contents.bytesOf(value));
+    return this.#change(key, put, checker.write(peer, key, value));
+  }
+
+  async #change(
+    key: string,
+    request: () => Promise<void>,
+    acknowledged: () => void,
+  ): Promise<void> {
+    const { peerCount } = this.#options.target;
+    await request();
+    acknowledged();
+    // The likeliest moment for an old state.
+    for (let at = 0; at < peerCount; at++) this.#read(at, key).catch(() => undefined);
   }
 
   async #read(peer: number, key: string): Promise<number> {

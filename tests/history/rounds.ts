@@ -2,6 +2,7 @@
  * A history is made of rounds. Each loads the files, lets the clients work during one drawn fault or two,
  * ends the faults, and waits until every peer shows what the store has.
  */
+import { backoff } from '../../src/base/clock.ts';
 import { randomInt, type Random } from '../../src/base/random.ts';
 import { Checker, type Verdict, type Weather } from './checker.ts';
 import { Clients, KEYS, LOADED, SCHEDULED, VERSIONED } from './clients.ts';
@@ -38,6 +39,13 @@ export interface Round {
   /** `other` is a second peer, so that no quorum of three is left. */
   readonly faults: readonly (readonly [PeerFault, 'leader' | 'follower' | 'other'] | 'store')[];
   readonly forMs: number;
+}
+
+/** A round without a crowd of clients, whose later writes could hide what one write has left behind. */
+export interface DirectedRound {
+  /** What happens to a follower. */
+  readonly strike: (peer: number) => Undo;
+  readonly writer: 'leader' | 'follower';
 }
 
 const PEER_FAULTS = ['kill', 'pause', 'cut'] as const;
@@ -143,6 +151,24 @@ export class Rounds implements Weather {
     count('rounds');
   }
 
+  /** Every peer has every file cached. Then come a rollback, the fault, and a few writes. */
+  async playDirected({ strike, writer }: DirectedRound): Promise<void> {
+    const scene = this.#scene;
+    await scene.load(LOADED, scene.peerCount);
+    await this.#agree();
+    await this.#publisher.rollBack();
+    const leader = await scene.leadingPeer();
+    const follower = (leader + 1) % scene.peerCount;
+    this.#struck.peers.add(follower);
+    const undo = strike(follower);
+    await this.#clients.writeEach({ leader, follower }[writer]);
+    await scene.sleep(AFTER_MS);
+    await undo();
+    await scene.calm();
+    await this.#agree();
+    this.#struck = { peers: new Set(), hasLeader: false, isStoreAway: false };
+  }
+
   #watchLeader(peer: number): () => boolean {
     const [struck, hadQuorum] = [this.#struck, this.watchQuorum(peer)];
     return () => hadQuorum() && !struck.hasLeader;
@@ -157,8 +183,9 @@ export class Rounds implements Weather {
     const scene = this.#scene;
     const untilMs = scene.nowMs() + AGREE_MAX_MS;
     let left: string[];
+    let attempt = 0;
     do {
-      await scene.sleep(100);
+      await scene.sleep(backoff(++attempt, 100, 10_000));
       left =
         this.#clients.openCount > 0 ? ['a request is open'] : await this.#clients.differences();
     } while (left.length > 0 && scene.nowMs() < untilMs);

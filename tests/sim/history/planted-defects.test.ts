@@ -1,33 +1,35 @@
-/** The checker of histories has to find each of these defects. */
+/**
+ * The checker of histories has to find each of these defects, in a round that is directed at it and with
+ * every seed: no change of timing makes it miss one.
+ */
 import test from 'ava';
 import { ChangeQueue } from '../../../src/upkeep/changes/writes/change-queue.ts';
 import { ChangesInForce } from '../../../src/cluster/state/changes-in-force.ts';
 import { Currency } from '../../../src/read/engine/records/currency.ts';
 import { LaterWrites } from '../../../src/read/snapshots/later-writes.ts';
 import { StepLease } from '../../../src/read/snapshots/snapshot-steps.ts';
-import type { PeerFault } from '../../history/rounds.ts';
+import { sampleOf } from '../../support/depth.ts';
+import { seeds } from '../../support/seed.ts';
 import { replaced } from '../cluster/planted-bugs.ts';
-import { runHistory } from './run-history.ts';
+import { DIRECTED_ROUNDS, runHistory, type Directed } from './run-history.ts';
 
-const SEARCHED_COUNT = 30;
+const SEEDS = seeds(sampleOf(4));
 
 interface Defect {
   readonly name: string;
-  readonly fault: PeerFault;
-  /** A seed that met it. */
-  readonly firstSeed?: number;
+  readonly directed: Directed;
   readonly plant: () => () => void;
 }
 
 const DEFECTS: readonly Defect[] = [
   {
     name: 'a peer without a lease takes itself for current',
-    fault: 'cut',
+    directed: 'a follower is cut off, and the leader writes',
     plant: replaced(Currency.prototype, 'isCurrent', () => () => true),
   },
   {
     name: 'a write is acknowledged before it is ordered',
-    fault: 'cut',
+    directed: 'a follower is cut off, and the leader writes',
     plant: replaced(ChangeQueue.prototype, 'add', (original) => {
       return function (this: ChangeQueue, steps) {
         void original.call(this, steps);
@@ -37,8 +39,7 @@ const DEFECTS: readonly Defect[] = [
   },
   {
     name: 'the store is touched without an intent',
-    fault: 'kill',
-    firstSeed: 69,
+    directed: 'a follower dies in its write',
     plant: replaced(ChangeQueue.prototype, 'add', (original) => {
       return function (this: ChangeQueue, steps) {
         return steps[0]?.kind === 'begun' ? Promise.resolve(true) : original.call(this, steps);
@@ -47,41 +48,42 @@ const DEFECTS: readonly Defect[] = [
   },
   {
     name: 'writes without a quorum are never ordered',
-    fault: 'cut',
-    firstSeed: 21,
+    directed: 'a follower is cut off, and writes',
     plant: replaced(ChangeQueue.prototype, 'addPatiently', () => () => Promise.resolve()),
   },
   {
     name: 'no record is doubted',
-    fault: 'cut',
+    directed: 'a follower is cut off, and the leader writes',
     plant: replaced(ChangesInForce.prototype, 'doubts', () => () => false),
   },
   {
     name: 'a peer serves a root without catching up',
-    fault: 'pause',
+    directed: 'a follower is cut off, and the leader writes',
     plant: replaced(StepLease.prototype, 'ensure', () => () => Promise.resolve()),
   },
   {
     name: 'a snapshot hides later writes',
-    fault: 'cut',
+    directed: 'a follower is cut off, and the leader writes',
     plant: replaced(LaterWrites.prototype, 'has', () => () => Promise.resolve(false)),
   },
 ];
 
-for (const { name, fault, firstSeed = 1, plant } of DEFECTS) {
+for (const directed of Object.keys(DIRECTED_ROUNDS) as Directed[]) {
+  test.serial(`histories: all promises hold when ${directed}`, async (t) => {
+    t.timeout(600_000);
+    for (const seed of SEEDS)
+      t.deepEqual((await runHistory(seed, { directed })).failures, [], `seed ${seed}`);
+  });
+}
+
+for (const { name, directed, plant } of DEFECTS) {
   test.serial(`histories: the checker finds that ${name}`, async (t) => {
     t.timeout(600_000);
     t.teardown(plant());
-    for (let seed = firstSeed; seed < firstSeed + SEARCHED_COUNT; seed++) {
-      const [failure] = (
-        await runHistory(seed, { round: { faults: [[fault, 'follower']], forMs: 6_000 } })
-      ).failures;
-      if (failure === undefined) continue;
-      t.log(`seed ${seed}: ${failure}`);
-      t.regex(failure, /^(?:no older state|all agree|one step)/);
-      return;
+    for (const seed of SEEDS) {
+      const [failure = 'nothing'] = (await runHistory(seed, { directed })).failures;
+      t.regex(failure, /^(?:no older state|all agree|one step)/, `seed ${seed}`);
     }
-    t.fail(`not found in ${SEARCHED_COUNT} seeds`);
   });
 }
 

@@ -1,34 +1,49 @@
 /** One history in the simulator. All follows from the seed. */
-import { drawRound, Rounds, type Round } from '../../history/rounds.ts';
+import { drawRound, Rounds, type DirectedRound } from '../../history/rounds.ts';
 import { Tally } from '../../history/tally.ts';
 import { SimScene } from './sim-scene.ts';
 
 const ROUND_COUNT = 2;
 
-/** @param options.round in place of the drawn rounds */
+export const DIRECTED_ROUNDS = {
+  'a follower is cut off, and the leader writes': (scene) => ({
+    strike: (peer) => scene.strike('cut', peer),
+    writer: 'leader',
+  }),
+  'a follower is cut off, and writes': (scene) => ({
+    strike: (peer) => scene.strike('cut', peer),
+    writer: 'follower',
+  }),
+  'a follower dies in its write': (scene) => ({
+    strike: (peer) => scene.doom(peer),
+    writer: 'follower',
+  }),
+} satisfies Record<string, (scene: SimScene) => DirectedRound>;
+
+export type Directed = keyof typeof DIRECTED_ROUNDS;
+
+/** @param options.directed in place of the drawn rounds */
 export async function runHistory(
   seed: number,
-  { log, round }: { readonly log?: (line: string) => void; readonly round?: Round } = {},
+  { log, directed }: { readonly log?: (line: string) => void; readonly directed?: Directed } = {},
 ): Promise<Tally> {
   const scene = new SimScene(seed, log);
   const { world } = scene;
   const tally = new Tally(seed, (line) => world.say(line));
   await scene.formed();
   const run = { isOver: false };
-  void play(new Rounds(scene, tally), round ? [round] : drawn(tally))
+  const drawn = Array.from({ length: ROUND_COUNT }, () => drawRound(tally.random));
+  const rounds = new Rounds(scene, tally);
+  const play = async (): Promise<void> => {
+    await rounds.begin();
+    if (directed) await rounds.playDirected(DIRECTED_ROUNDS[directed](scene));
+    else for (const round of drawn) await rounds.play(round);
+  };
+  void play()
     .catch((error: unknown) => tally.failures.push(String(error)))
     .finally(() => (run.isOver = true));
   while (!run.isOver && !world.violation && tally.failures.length === 0) await scene.advance(50);
   if (world.violation) tally.failures.push(world.violation.message);
   for (const peer of scene.peers) peer.running?.life.end();
   return tally;
-}
-
-function drawn({ random }: Tally): Round[] {
-  return Array.from({ length: ROUND_COUNT }, () => drawRound(random));
-}
-
-async function play(rounds: Rounds, planned: readonly Round[]): Promise<void> {
-  await rounds.begin();
-  for (const round of planned) await rounds.play(round);
 }

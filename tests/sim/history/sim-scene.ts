@@ -12,7 +12,7 @@ import type { PeerFault, Scene } from '../../history/rounds.ts';
 import type { Life } from '../cluster/life.ts';
 import { SimCluster } from '../cluster/sim-cluster.ts';
 import { SEGMENT_BYTES } from '../cluster/sim-config.ts';
-import type { Services } from '../cluster/sim-peer.ts';
+import type { Services, SimPeer } from '../cluster/sim-peer.ts';
 import { MOUNT } from '../cluster/sim-ufs.ts';
 import { Chance } from '../raft/chance.ts';
 
@@ -21,6 +21,11 @@ const SNAPSHOT = { snapshot: true, keepSnapshots: 4, owner: '' } as const;
 const WAIT_MAX_MS = 120_000;
 
 const pathOf = (key: string): string => `${MOUNT}/${key}`;
+
+function restart(peer: SimPeer): void {
+  peer.crash(false);
+  peer.start();
+}
 
 export class SimScene extends SimCluster implements Scene {
   readonly peerCount: number;
@@ -106,13 +111,10 @@ export class SimScene extends SimCluster implements Scene {
     const peer = this.peers[index]!;
     const { life } = peer.running!;
     if (fault === 'kill') {
-      if (this.#chance.hit(0.4)) this.#doomed.add(life);
-      else if (this.#chance.hit(0.5)) life.lightFuse(this.#chance.whole(1, 20));
+      if (this.#chance.hit(0.4)) return this.doom(index);
+      if (this.#chance.hit(0.5)) life.lightFuse(this.#chance.whole(1, 20));
       else peer.crash(this.#chance.hit(0.5));
-      return () => {
-        peer.crash(false);
-        peer.start();
-      };
+      return () => restart(peer);
     }
     if (fault === 'pause') {
       life.pause();
@@ -129,6 +131,13 @@ export class SimScene extends SimCluster implements Scene {
     return () => {
       for (const [from, to] of lines) network.mend(from, to);
     };
+  }
+
+  /** The peer dies right after its next change of the store. */
+  doom(index: number): () => void {
+    const peer = this.peers[index]!;
+    this.#doomed.add(peer.running!.life);
+    return () => restart(peer);
   }
 
   takeStoreAway(): () => void {
