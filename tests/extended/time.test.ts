@@ -93,6 +93,30 @@ withFakeTime(
   },
 );
 
+withFakeTime('time: a pin lasts its time, whatever the clock of any peer says', async (t) => {
+  const [ahead, right, behind] = clocks as [FakeClock, FakeClock, FakeClock];
+  await Promise.all([ahead.set('+1h'), right.set('+0'), behind.set('-1h')]);
+  const pinned = async (): Promise<string[]> => {
+    const { api } = await stage.cluster.waitForLeader();
+    const { rules } = await api.json<{ rules: { path: string }[] }>('GET', '/v1/cache/rules');
+    return rules.map(({ path }) => path).sort();
+  };
+  const pin = async ({ api }: Peer, keep: string): Promise<string> => {
+    const { path } = stage.addFiles({ count: 1 });
+    const { jobId } = await api.json<{ jobId: string }>('POST', '/v1/jobs', { path, keep });
+    await stage.cluster.waitForState(jobId, 'SUCCEEDED');
+    return path;
+  };
+  const paths = await Promise.all(stage.cluster.peers.map((peer) => pin(peer, '30m')));
+  const leader = await stage.cluster.waitForLeader();
+  await setAll('+3652d');
+  await stage.cluster.waitFor(async () => /^203\d$/.test(await yearOf(leader)), 'the jump');
+  const short = await pin(leader, '1s');
+  await stage.cluster.waitFor(async () => !(await pinned()).includes(short), 'the end of a pin');
+  t.deepEqual(await pinned(), paths.sort());
+  await setAll('+0');
+});
+
 withFakeTime('time: peers whose clocks differ by two hours elect, load and agree', async (t) => {
   t.timeout(120_000);
   const [ahead, right, behind] = clocks as [FakeClock, FakeClock, FakeClock];
