@@ -59,6 +59,8 @@ export class TestHub implements AsyncDisposable {
   /** More fields of each repository's description. */
   info: object = {};
   pageEntries = 3;
+  /** A tree ends with its first page. */
+  dropsLinks = false;
   /** Addresses with another signature have expired. */
   signature = 1;
   /** Where the links to further pages lead, if not to the hub. */
@@ -199,7 +201,7 @@ export class TestHub implements AsyncDisposable {
   #page(url: URL, { files, paths }: Commit, isMasked: boolean, response: ServerResponse): object[] {
     const from = Number(url.searchParams.get('cursor') ?? 0);
     const to = from + this.pageEntries;
-    if (to < paths.length) {
+    if (to < paths.length && !this.dropsLinks) {
       url.searchParams.set('cursor', String(to));
       const next = `${this.linkOrigin ?? url.origin}${url.pathname}${url.search}`;
       response.setHeader('Link', `<${next}>; rel="next"`);

@@ -8,7 +8,7 @@ import { isObject, isText, jsonOf, listOf, memberOf, membersOf } from '../kit/js
 const DEPTH_MAX = 100;
 
 const GitId = z.string().regex(/^[0-9a-f]{40,64}$/);
-const Revision = z.looseObject({ sha: GitId });
+const Revision = z.looseObject({ sha: GitId, siblings: z.unknown().optional() });
 const Entry = z.object({
   type: z.string(),
   path: z.string().min(1).refine(isText),
@@ -26,6 +26,12 @@ interface Response {
 
 export function revisionIn(response: Response): z.infer<typeof Revision> {
   return checked(Revision, valueIn(response), []);
+}
+
+/** The files that a description names. It may name none, and does not name all of a large repository. */
+export function siblingsOf({ siblings }: z.infer<typeof Revision>): string[] {
+  const all: unknown[] = Array.isArray(siblings) ? siblings : [];
+  return all.map((each) => membersOf(each)['rfilename']).filter(isText);
 }
 
 /** One at a time, because zod would keep a report of each wrong entry. */

@@ -70,6 +70,7 @@ export class HubUnderStore extends HttpStore {
   async list(request: ListRequest, signal: AbortSignal): Promise<ListPage> {
     const { after, limit } = request;
     const view = await this.#until(signal, () => this.#viewFor(request));
+    this.#snapshots.requireWhole(view);
     const { root, file: folder, snapshot } = view;
     const prefix = folder === '' ? '' : `${folder}/`;
     const behind = after?.startsWith(`${root}/${prefix}`) ? after.slice(root.length + 1) : prefix;
@@ -89,6 +90,7 @@ export class HubUnderStore extends HttpStore {
     return this.#until(signal, async () => {
       const view = await this.#view(parseHubPath(path), BRANCH_KEPT_MS);
       const found = this.#objectAt(view, view.file);
+      if (!found || view.file === HUB_INDEX_FILE) this.#snapshots.requireWhole(view);
       if (!found) throw missing(`stat ${path}`);
       const { hash: _hash, refusal: _refusal, ...object } = found;
       // Only the hub knows which files of a gated repository are open to all.
@@ -162,7 +164,7 @@ export class HubUnderStore extends HttpStore {
     const heads = this.#loads.get(listing) ?? new Map<string, Head>();
     this.#loads.set(listing, heads);
     const view = await this.#view(place, 0, heads.get(place.root));
-    heads.set(place.root, { commit: view.commit, info: view.info });
+    heads.set(place.root, { commit: view.commit, info: view.info, siblings: view.siblings });
     return view;
   }
 
@@ -200,7 +202,9 @@ export class HubUnderStore extends HttpStore {
     const { path, isInParts, refused } = wanted;
     const place = parseHubPath(path);
     if (refused !== undefined) this.#snapshots.forget(place, refused);
-    const { snapshot } = await this.#view(place, maxAgeMs);
+    const view = await this.#view(place, maxAgeMs);
+    const { snapshot } = view;
+    if (!fileIn(snapshot.files, place.file)) this.#snapshots.requireWhole(view);
     try {
       const request = this.#requestFor(place, snapshot, wanted);
       if (!request)

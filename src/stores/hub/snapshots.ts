@@ -10,20 +10,22 @@ import type { Clock } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import { SharedResults } from '../../base/collections/shared-results.ts';
 import { comparePaths } from '../path.ts';
-import { essentialsOf, nextLinkIn } from '../repository-index.ts';
+import { essentialsOf, fileIn, nextLinkIn } from '../repository-index.ts';
 import type { HubFile, HubIndex, HubInfo } from '../repository-index.ts';
+import { unusable } from '../kit/failures.ts';
 import type { HttpStore } from '../kit/http-store.ts';
 import { TokenChain } from '../kit/listing-order.ts';
 import type { StoreRequest } from '../kit/protocol.ts';
-import { entriesIn, revisionIn, type Entry } from './documents.ts';
+import { entriesIn, revisionIn, siblingsOf, type Entry } from './documents.ts';
 import type { HubProtocol } from './hub-protocol.ts';
 import { HUB_INDEX_FILE, HUB_NOTE_FILE, type HubPlace } from './kind.ts';
 
 /** So long the hub is not asked again where a branch is, except by a load. */
 export const BRANCH_KEPT_MS = 30_000;
-const NAME_MAX_COUNT = 10_000;
 /** Of all snapshots together, about 300 MB. A larger repository is kept alone. */
 const FILE_MAX_COUNT = 1_000_000;
+/** What a head or a snapshot counts besides its files. */
+const BASE_COUNT = 100;
 const PARTIAL_MAX_COUNT = 4;
 const INDEX_PART_FILES = 1_000;
 
@@ -31,6 +33,8 @@ const INDEX_PART_FILES = 1_000;
 export interface Head {
   readonly commit: string;
   readonly info: HubInfo;
+  /** Files that the commit is known to have. */
+  readonly siblings: readonly string[];
 }
 
 export interface Snapshot extends HubIndex {
@@ -54,12 +58,18 @@ export class Snapshots {
   readonly #heads: SharedResults<Head>;
   readonly #kept: SharedResults<Snapshot>;
   readonly #partial = new BoundedMap<string, Listing>(PARTIAL_MAX_COUNT);
+  /** By the siblings of a head: the snapshot that was found to have them all. */
+  readonly #whole = new WeakMap<readonly string[], WeakRef<Snapshot>>();
 
   constructor(store: HttpStore, protocol: HubProtocol, clock: Clock) {
     this.#store = store;
     this.#protocol = protocol;
-    this.#heads = new SharedResults(clock, NAME_MAX_COUNT);
-    this.#kept = new SharedResults(clock, FILE_MAX_COUNT, ({ files }) => files.length + 100);
+    this.#heads = new SharedResults(
+      clock,
+      FILE_MAX_COUNT,
+      ({ siblings }) => siblings.length + BASE_COUNT,
+    );
+    this.#kept = new SharedResults(clock, FILE_MAX_COUNT, ({ files }) => files.length + BASE_COUNT);
   }
 
   /** What is known without a request, however old it is. */
@@ -84,8 +94,30 @@ export class Snapshots {
       const reported = await this.#store.document(action, request, this.#store.closing, revisionIn);
       // The token may have got access since.
       this.#kept.dropIf(`${name} ${reported.sha}`, ({ isMasked }) => isMasked);
-      return { commit: reported.sha, info: essentialsOf(reported) };
+      const siblings = siblingsOf(reported).filter((path) => !isReserved(path));
+      return { commit: reported.sha, info: essentialsOf(reported), siblings };
     });
+  }
+
+  /**
+   * Call it before the snapshot tells what the commit lacks. Only a `Link` shows that a tree has another
+   * page, and a mirror may drop it. @throws ufs_bad_response; the next request lists the commit anew
+   */
+  requireWhole({
+    root,
+    name,
+    siblings,
+    snapshot,
+  }: HubPlace & Head & { readonly snapshot: Snapshot }): void {
+    if (this.#whole.get(siblings)?.deref() === snapshot) return;
+    const lacking = siblings.filter((path) => !fileIn(snapshot.files, path));
+    if (lacking.length === 0) {
+      this.#whole.set(siblings, new WeakRef(snapshot));
+      return;
+    }
+    this.#kept.dropIf(`${name} ${snapshot.commit}`, (kept) => kept === snapshot);
+    const finding = `the tree of commit ${snapshot.commit} lacks ${lacking.length} of the ${siblings.length} files that the commit names, such as ${lacking[0] ?? ''}`;
+    throw unusable(`list ${root}`, finding);
   }
 
   at({ root, name, id }: HubPlace, commit: string): Promise<Snapshot> {
@@ -164,9 +196,13 @@ function indexPart({ id, commit, files }: HubIndex, part: number): Buffer {
   return Buffer.from(part === 0 ? body : body.slice(body.indexOf('[\n') + 1));
 }
 
+function isReserved(path: string): boolean {
+  return path === HUB_INDEX_FILE || path === HUB_NOTE_FILE;
+}
+
 function addFile(listing: Listing, entry: Entry): void {
   const { type, path, oid, lfs } = entry;
-  if (type !== 'file' || path === HUB_INDEX_FILE || path === HUB_NOTE_FILE) return;
+  if (type !== 'file' || isReserved(path)) return;
   const isMasked = lfs?.oid.includes('*') === true;
   listing.isMasked ||= isMasked;
   const { size } = lfs ?? entry;

@@ -262,3 +262,24 @@ test('hub: a gated repository names the token that is missing, until it has acce
   t.is(await read(member, weights!), WEIGHTS.toString());
   await Promise.all([stranger.close(), member.close()]);
 });
+
+test('hub: a tree that lacks files of its commit is no listing, and proves no absence', async (t) => {
+  await using hub = await TestHub.start();
+  hub.commit('org/model', FILES);
+  hub.dropsLinks = true;
+  const store = openStore(hub);
+  t.teardown(() => store.close());
+  t.is(await read(store, await store.stat(`${ROOT}/config.json`, SIGNAL)), FILES['config.json']);
+  const short = { code: 'ufs_bad_response', message: /lacks 1 of the 4 files .* vocab\.txt/ };
+  await t.throwsAsync(listed(store, ROOT, 10), short);
+  const absence = { root: `${ROOT}/vocab.txt`, limit: 1, provesAbsence: true };
+  await t.throwsAsync(store.list(absence, SIGNAL), short);
+  for (const name of ['vocab.txt', HUB_INDEX_FILE])
+    await t.throwsAsync(store.stat(`${ROOT}/${name}`, SIGNAL), short);
+
+  hub.dropsLinks = false;
+  t.is((await listed(store, ROOT, 10)).length, 5);
+  // The hub does not name all files of a large repository.
+  hub.info = { siblings: [{ rfilename: 'vocab.txt' }] };
+  t.is((await listed(store, ROOT, 10)).length, 5);
+});
