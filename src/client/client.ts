@@ -325,14 +325,21 @@ export class RingloadClient implements AsyncDisposable {
     return { ...known, segments, unanswered: [...unanswered], ...rest };
   }
 
-  async listFiles(request: { root: string; after?: string | undefined; limit: number }): Promise<{
+  async listFiles(request: {
+    root: string;
+    after?: string | undefined;
+    limit: number;
+    check?: true;
+  }): Promise<{
     readonly files: readonly FileRecord[];
     readonly next?: string;
     readonly unanswered?: readonly PeerId[];
+    readonly isComplete?: true;
   }> {
     const { root, after, limit } = request;
+    const check = request.check && { check: 'true' };
     return this.#value(
-      call('GET /v1/files/list', files.fileList, { root, after, limit: String(limit) }),
+      call('GET /v1/files/list', files.fileList, { root, after, limit: String(limit), ...check }),
     );
   }
 

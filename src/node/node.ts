@@ -133,6 +133,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
       readThroughBelow: (root) => files.readThroughBelow(root),
     },
     mayTrustCaches: (path) => files.mayTrustCaches(path),
+    isPublished: (path) => files.isPublished(path),
     writes: order.writes,
     repair,
     config,

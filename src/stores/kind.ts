@@ -109,7 +109,7 @@ export interface StoreKind<Own extends Settings = Settings> {
   readonly isDirectory?: boolean;
   /** Promises of a load that the store's protocol cannot keep. A report repeats these sentences. */
   readonly caveats?: readonly string[];
-  /** True if a listing may leave out files that exist, so that it proves no deletion. */
+  /** True if a listing may leave out files that exist, so that a load has not seen all names. */
   readonly listsPartly?: boolean;
   /** True if a mount is sound although its listing is refused, as by a policy that allows only reads. */
   readonly mayRefuseListing?: boolean;

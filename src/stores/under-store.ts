@@ -61,7 +61,21 @@ export interface LinkLimit {
   readonly linksWithin?: readonly string[] | undefined;
 }
 
-export interface ListRequest extends LinkLimit {
+/** A place where a listing may lack files. `absence.ts` says what follows from it. */
+export interface ListingGap {
+  /** A file, or a directory without a slash at its end. */
+  readonly path: string;
+  readonly reason: string;
+  /** True if the store tells by name whether a file exists there. Absent: it cannot tell. */
+  readonly needsLookup?: true;
+}
+
+interface GapRequest {
+  /** True: the page names its gaps, and may end early because it has many. */
+  readonly namesGaps?: boolean;
+}
+
+export interface ListRequest extends LinkLimit, GapRequest {
   /** A file or a directory: lists the object `root` itself, if it exists, and all below `root/`. */
   readonly root: string;
   /** Only objects whose path is greater than this (UTF-8 bytes). Absent: from the start. */
@@ -80,7 +94,7 @@ export interface ListRequest extends LinkLimit {
   readonly namesUnlisted?: boolean;
   /**
    * True: an empty page is taken as proof that the root was deleted. A store that has reason to doubt
-   * this names the root as unlisted.
+   * this names the root as a gap.
    */
   readonly provesAbsence?: boolean;
   /**
@@ -120,6 +134,8 @@ export interface ListPage {
   readonly cursor?: string;
   /** In order; each has its place between the objects by its path. */
   readonly unlisted?: readonly UnlistedPath[];
+  /** Each is named no later than the first object behind it, and may be named again. */
+  readonly gaps?: readonly ListingGap[];
   /**
    * True if the store does not list in the order of paths. Then `after` means the place of that path in
    * the store's order. If the object with that path is gone, objects may be listed twice. A listing may
@@ -129,7 +145,7 @@ export interface ListPage {
 }
 
 /** Asks for one level of the objects whose paths begin with a prefix. */
-export interface BrowseRequest extends LinkLimit {
+export interface BrowseRequest extends LinkLimit, GapRequest {
   /** May end within a name: `s3://bucket/phot`, `file:///data/`. */
   readonly prefix: string;
   /**
@@ -155,6 +171,8 @@ export interface BrowsePage {
   readonly objects: readonly BrowsedObject[];
   /** In order. Each ends with the delimiter. */
   readonly groups: readonly string[];
+  /** As in {@link ListPage}. Only a listing without a delimiter has all of them. */
+  readonly gaps?: readonly ListingGap[];
   /** True if this is the last page. */
   readonly done: boolean;
   /**

@@ -48,6 +48,11 @@ test('hub health: sound mounts are ok, and a wrong token, a wrong name and a dea
   const listing = await (await fetch(`${s3Url}/model?list-type=2`)).text();
   t.deepEqual(listing.match(/(?<=<Key>)[^<]+/g), ['config.json']);
   t.is(await (await fetch(`${s3Url}/model/config.json`)).text(), '{}');
+  // Above its repositories a hub has no listing, which is not an empty one.
+  for (const query of ['', 'prefix=model', 'delimiter=/']) {
+    const above = await fetch(`${s3Url}/org?list-type=2&${query}`);
+    t.regex(`${above.status} ${await above.text()}`, /^400 .*has to name a repository/s);
+  }
 
   const asked = hub.count('/api/models/one/model');
   hub.failure = 500;

@@ -36,6 +36,23 @@ test.serial('snapshots: a load without a file fails, and changes nothing', async
   t.deepEqual(await world.snapshots('s3://origin'), []);
 });
 
+test.serial('snapshots: none is made without files whose deletion is not proved', async (t) => {
+  const root = world.pathOf('gap');
+  const [kept, away] = ['gap/a.bin', 'gap/volume/b.bin'];
+  await world.put([kept, away], 'one');
+  await world.publish(root);
+  await rm(world.fileOf(away));
+  const refused = await world.run(['load', root, '--snapshot']);
+  t.not(refused.exitCode, 0);
+  t.regex(refused.stdout + refused.stderr, /no snapshot of .*volume\/b\.bin, which is not listed/);
+  t.deepEqual(await world.readAll([kept, away]), ['one']);
+
+  const freed = await world.run(['cache', 'free', world.pathOf('gap/volume')]);
+  t.regex(freed.stdout, /snapshots need them/);
+  await world.publish(root);
+  t.deepEqual(await world.readAll([away]), [404]);
+});
+
 test.serial('snapshots: their end brings back no file that they have hidden', async (t) => {
   const root = world.pathOf('end');
   const [kept, last, filtered] = ['end/a.bin', 'end/sub/last.bin', 'end/b.txt'];

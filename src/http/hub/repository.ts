@@ -5,6 +5,7 @@ import { RingloadError } from '../../base/errors.ts';
 import type { FileSource } from '../../read/engine/door.ts';
 import type { MarkedFile } from '../../read/engine/records/file-finder.ts';
 import { DEFAULT_REVISION } from '../../stores/hub/kind.ts';
+import { isWhole } from '../../read/engine/permitted-files.ts';
 import { pagesOf } from '../../stores/browse.ts';
 import type { HubFile, HubIndex, HubInfo } from '../../stores/repository-index.ts';
 import type { FileService } from '../contract/services.ts';
@@ -39,7 +40,7 @@ export interface OpenRepository extends HubIndex {
 
 /**
  * A directory has one revision: its commit is made from the names and versions of its cached files.
- * Undefined if it has none.
+ * Undefined if it has none. @throws peer_unreachable if files of it may be missing
  */
 export async function openFolder(
   { files }: Reader,
@@ -48,7 +49,10 @@ export async function openFolder(
 ): Promise<OpenRepository | undefined> {
   const found: HubFile[] = [];
   const hash = createHash('sha1');
-  for await (const page of pagesOf((after) => files.list({ root, limit: PAGE_MAX_COUNT, after }))) {
+  let isPartial = false;
+  const read = (after?: string) => files.list({ root, limit: PAGE_MAX_COUNT, after, check: true });
+  for await (const page of pagesOf(read)) {
+    isPartial ||= !isWhole(page);
     for (const { path, version, sizeBytes } of page.files) {
       const name = path.slice(root.length + 1);
       if (name === '' || name.endsWith('/')) continue;
@@ -58,6 +62,10 @@ export async function openFolder(
     }
   }
   if (found.length === 0) return undefined;
+  if (isPartial) {
+    const message = `repository ${id}: members do not respond, and may have further files of ${root}`;
+    throw new RingloadError('peer_unreachable', message);
+  }
   const commit = hash.digest('hex');
   if (revision === DEFAULT_REVISION || revision === commit)
     return { id, commit, files: found, root };

@@ -9,7 +9,7 @@ import type { Field } from '../../base/http/header-map.ts';
 import type { LevelRequest, NameLevel } from '../../read/engine/door.ts';
 import { cursorOf, type PermittedNames } from '../../read/engine/permitted-files.ts';
 import { entityTagOf } from '../contract/conditions.ts';
-import { isOwnFile } from '../../stores/table.ts';
+import { isOwnFile, kindOf } from '../../stores/table.ts';
 import { groupOf } from '../../stores/browse.ts';
 import { comparePaths } from '../../stores/path.ts';
 import type { BrowsedObject } from '../../stores/under-store.ts';
@@ -120,7 +120,7 @@ async function addFrom(names: Names, mount: BucketMount, ask: Ask, page: Page): 
     page.objects.push(...found.objects);
     page.groups.push(...found.groups.map((path) => path.slice(base.length)));
     page.isTruncated = !found.done;
-    if (count > 0) page.last = cursorOf(found).slice(base.length);
+    if (count > 0 || found.cursor !== undefined) page.last = cursorOf(found).slice(base.length);
   }
 }
 
@@ -130,6 +130,12 @@ async function keysOf(names: Names, request: LevelRequest): Promise<NameLevel> {
     return await names.browse(request);
   } catch (thrown) {
     const { code } = toRingloadError(thrown);
+    const directory = request.prefix.slice(0, request.prefix.lastIndexOf('/'));
+    const isListable = kindOf(directory)?.hasNoListing?.(directory) !== true;
+    if (code === 'invalid_argument' && !isListable) {
+      const message = `the store cannot list ${directory}: the prefix has to name a repository, with a slash at its end`;
+      throw new S3Error('InvalidArgument', message, { cause: thrown });
+    }
     // The store cannot have such keys, so there is nothing to list.
     if (code === 'invalid_argument') return { objects: [], groups: [], done: true };
     if (code === 'ufs_not_found') throw new S3Error('NoSuchBucket', undefined, { cause: thrown });

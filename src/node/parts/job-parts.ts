@@ -60,6 +60,8 @@ interface Context {
   readonly readers?: RemovalLinkOptions['readers'];
   /** As `FileFinder` has it. Default false. */
   readonly mayTrustCaches?: (path: string) => boolean;
+  /** As `SnapshotReader` has it. Default false. */
+  readonly isPublished?: (path: string) => Promise<boolean>;
   /** Orders the removals. Absent: only the peers in reach learn of them. */
   readonly writes?: RemovalLinkOptions['writes'];
   /** Absent: the peers are not asked for their room. */
@@ -121,6 +123,7 @@ export function openJobParts(context: Context): {
     stores: local.stores,
     ...(context.names && { cached: context.names }),
     ...(caches && { caches }),
+    isPublished: context.isPublished,
     owners: link,
     rooms: context.rooms,
     commit,

@@ -7,7 +7,6 @@ import type { KnownNames } from '../../upkeep/changes/known-names.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { RulesInForce } from '../../cluster/state/rule-book.ts';
 import type { ThreadCalls } from '../../load/fill/io/store-thread/thread-calls.ts';
-import type { FileReader } from '../../read/engine/file-reader.ts';
 import { HotCopies } from '../../read/engine/sources/hot-copies.ts';
 import type { BrowserOptions } from '../../read/engine/records/names.ts';
 import type { ReadLink } from '../../read/engine/sources/read-link.ts';
@@ -42,7 +41,7 @@ interface Context extends Wiring {
 }
 
 export interface ReadParts {
-  readonly files: FileReader;
+  readonly files: SnapshotReader;
   readonly sources: MainSources;
   readonly served: ServedRecords;
   readonly readBook: ReadBook;
@@ -187,7 +186,7 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
     logger,
   });
   const { load, ufs } = loaded.config;
-  const files: FileReader = new SnapshotReader(
+  const files: SnapshotReader = new SnapshotReader(
     {
       names,
       renames: context.renames.gate,

@@ -117,6 +117,13 @@ export interface FilePage {
   readonly next?: string;
   /** Members that did not respond. Files that only they know are missing in the page. */
   readonly unanswered?: readonly PeerId[];
+  /** True if the page lacks nothing although members did not respond. Only after `check`. */
+  readonly isComplete?: true;
+}
+
+export interface FilesRequest extends ScanRequest {
+  /** True: if members do not respond, find out whether the others know all files. That reads all records of the load. */
+  readonly check?: boolean;
 }
 
 export interface LevelRequest extends BrowseRequest {
@@ -132,7 +139,7 @@ export interface NameLevel extends BrowsePage {
 /** Pages of names, before any rights are applied: see `names.ts`. */
 export interface NameSource {
   /** Cached files of the whole cluster at or below `root`, in order of UTF-8 bytes. */
-  list(request: ScanRequest): Promise<FilePage>;
+  list(request: FilesRequest): Promise<FilePage>;
   /** A text is the page as JSON, which threads pass on without parsing it. @throws ufs_* */
   browse(request: LevelRequest): Promise<NameLevel | string>;
 }

@@ -12,7 +12,14 @@ import type { FileCatalog, FileRecord, ScanRequest } from '../../cache/file-cata
 import { segmentKeyOf, segmentLengthOf } from '../../cache/segment-cache.ts';
 import { livePathOf } from '../../base/model/snapshot-path.ts';
 import { rangesOf, type OpenStoreRange } from '../../load/fill/pieces.ts';
-import type { FilePage, FilePlacement, FileService, LevelRequest, OpenRange } from './door.ts';
+import type {
+  FilePage,
+  FilePlacement,
+  FileService,
+  FilesRequest,
+  LevelRequest,
+  OpenRange,
+} from './door.ts';
 import { FileFinder, type FileFinderOptions, type MarkedFile } from './records/file-finder.ts';
 import { RangeReader, type RangeWatch } from './range-reader.ts';
 import { RangeBody } from './sources/range-pieces.ts';
@@ -111,7 +118,16 @@ export class FileReader extends FileFinder implements FileService {
   }
 
   /** Cached files of the cluster at or below `root`, in order of UTF-8 bytes, 1,000 at most. */
-  list(asked: ScanRequest): Promise<FilePage> {
+  async list({ check, ...asked }: FilesRequest): Promise<FilePage> {
+    const read = (): Promise<FilePage> => this.listShown(asked);
+    const page = await read();
+    if (!check || !page.unanswered) return page;
+    const known = await this.#options.names?.ifKnown(asked.root, read);
+    return known ? { ...known, isComplete: true } : page;
+  }
+
+  /** The records that readers see. */
+  protected listShown(asked: ScanRequest): Promise<FilePage> {
     return this.listRecords(asked);
   }
 

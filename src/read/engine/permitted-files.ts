@@ -9,16 +9,17 @@ import { LinkRights, type ResolveLinks } from '../rights/link-rights.ts';
 import { partsOf, requireUse, type Principal } from '../rights/principal.ts';
 import type { ByteRange } from '../../base/http/byte-range.ts';
 import type { PeerId } from '../../base/ids.ts';
-import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
+import type { FileRecord } from '../../cache/file-catalog.ts';
 import { isOwnFile } from '../../stores/table.ts';
 import { keptPage } from '../../stores/browse.ts';
 import { comparePaths, isAmong } from '../../stores/path.ts';
-import type { UfsObject } from '../../stores/under-store.ts';
+import type { ListingGap, UfsObject } from '../../stores/under-store.ts';
 import type {
   FilePage,
   FilePlacement,
   FileResponse,
   FileService,
+  FilesRequest,
   LevelRequest,
   NameLevel,
   NameSource,
@@ -40,6 +41,8 @@ export interface ChildrenPage {
   readonly files: readonly Pick<UfsObject, 'path' | 'sizeBytes' | 'mtimeMs' | 'version'>[];
   /** The page has that object, so the directory exists even if it is empty. */
   readonly hasMarker?: true;
+  /** Only of a recursive listing: where it may lack files. */
+  readonly gaps?: readonly ListingGap[];
   /** Absent on the last page. */
   readonly next?: string;
 }
@@ -65,14 +68,17 @@ export class PermittedNames {
   }
 
   /** The cached files at and below `root` that are the principal's. @throws forbidden if none can be */
-  async list({ root, limit, after }: ScanRequest): Promise<FilePage> {
+  async list(request: FilesRequest): Promise<FilePage> {
+    const { root, limit } = request;
     const parts = partsOf(this.principal, root);
     if (parts.length === 0) requireUse(this.principal, root);
     const files: FileRecord[] = [];
     const unanswered = new Set<PeerId>();
     let next: string | undefined;
+    let isComplete = true;
     for (const part of parts) {
-      const page = await this.#listPart(part, limit - files.length, after);
+      const page = await this.#listPart({ ...request, root: part, limit: limit - files.length });
+      isComplete &&= isWhole(page);
       files.push(...page.files);
       for (const peer of page.unanswered ?? []) unanswered.add(peer);
       const isFull = files.length >= limit && part !== parts.at(-1);
@@ -82,7 +88,10 @@ export class PermittedNames {
     return {
       files,
       ...(next !== undefined && { next }),
-      ...(unanswered.size > 0 && { unanswered: [...unanswered] }),
+      ...(unanswered.size > 0 && {
+        unanswered: [...unanswered],
+        ...(isComplete && { isComplete }),
+      }),
     };
   }
 
@@ -114,23 +123,31 @@ export class PermittedNames {
       const names = parts.map((part) => part.slice(prefix.length).split('/', 1)[0] ?? '');
       return { directories: [...new Set(names)].map((name) => prefix + name), files: [] };
     }
-    const page = await this.browse({ prefix, delimiter: isRecursive ? '' : '/', limit, after });
+    const depth = isRecursive ? { delimiter: '', namesGaps: true } : { delimiter: '/' };
+    const page = await this.browse({ prefix, ...depth, limit, after });
     return {
       directories: page.groups.map((group) => group.slice(0, -1)),
       files: page.objects
         .filter((object) => (withMarker || object.path !== prefix) && !isOwnFile(object.path))
         .map(({ path, sizeBytes, mtimeMs, version }) => ({ path, sizeBytes, mtimeMs, version })),
       ...(page.objects.some((object) => object.path === prefix) && { hasMarker: true }),
+      ...(page.gaps && { gaps: page.gaps }),
       ...(!page.done && { next: cursorOf(page) }),
     };
   }
 
-  #listPart(root: string, limit: number, after: string | undefined): Promise<FilePage> {
+  #listPart(request: FilesRequest): Promise<FilePage> {
+    const { root, after } = request;
     const read = (from: string | undefined): Promise<FilePage> =>
-      this.#source.list({ root, limit, after: from });
+      this.#source.list({ ...request, after: from });
     if (!this.links.concern(root)) return read(after);
     return keptPage(read, after, (files: FilePage['files']) => this.links.among(files));
   }
+}
+
+/** Whether no file is missing because a member did not respond. */
+export function isWhole({ unanswered, isComplete }: FilePage): boolean {
+  return unanswered === undefined || isComplete === true;
 }
 
 /** The object or group after which the next page begins. */

@@ -35,6 +35,7 @@ import type { FilePage, LevelRequest, NameLevel } from '../engine/door.ts';
 import type { MarkedFile } from '../engine/records/file-finder.ts';
 import { FileReader, type FileReaderOptions } from '../engine/file-reader.ts';
 import { comparePaths, isAmong, isAtOrBelow } from '../../stores/path.ts';
+import type { ListingGap } from '../../stores/under-store.ts';
 import type { LaterWrites } from './later-writes.ts';
 import {
   isInOrder,
@@ -106,10 +107,19 @@ export class SnapshotReader extends FileReader {
     return attributes;
   }
 
-  override list(request: ScanRequest): Promise<FilePage> {
+  /** Whether readers get the file from a current snapshot. True also if that cannot tell its names. */
+  async isPublished(path: string): Promise<boolean> {
+    if (!snapshotSetAt(this.#parts.state(), path)) return false;
+    return this.listShown({ root: path, limit: 1 }).then(
+      ({ files: [file] }) => file?.path === path && file.snapshot !== undefined,
+      () => true,
+    );
+  }
+
+  protected override listShown(request: ScanRequest): Promise<FilePage> {
     const { root } = request;
     const isPlain = !snapshotPlaceOf(root) && setsAround(this.#parts.state(), root).length === 0;
-    return isPlain ? super.list(request) : this.#steadily(root, () => this.#list(request));
+    return isPlain ? super.listShown(request) : this.#steadily(root, () => this.#list(request));
   }
 
   override browse(request: LevelRequest): Promise<NameLevel | string> {
@@ -301,13 +311,16 @@ export class SnapshotReader extends FileReader {
         if (toRingloadError(thrown).code === 'ufs_not_found') return undefined;
         throw thrown;
       });
+    const gaps: ListingGap[] = [];
     for (let next = request; ;) {
       const page = isAmong(roots, directory) ? NOTHING : parsed(await super.browse(next));
       if (!isInOrder(page, next)) return withOwnOrder(page, next, roots);
+      gaps.push(...(page.gaps ?? []).filter(({ path }) => !isAmong(roots, path)));
       const runs = sets.map((set) => levelRunOf((scan) => this.#liveRun(set, scan, inStore), next));
       const ids = sets.map((set) => idsOf(set, next));
       const run = mergeRuns([storeRunOf(page, roots), ...(await Promise.all(runs)), ...ids], limit);
-      if (run.items.length > 0 || run.end === undefined) return levelOf(run);
+      if (run.items.length > 0 || run.end === undefined)
+        return { ...levelOf(run), ...(gaps.length > 0 && { gaps }) };
       next = { ...request, after: run.end };
     }
   }

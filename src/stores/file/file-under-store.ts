@@ -17,6 +17,7 @@ import {
   type BrowsePage,
   type BrowseRequest,
   type LinkLimit,
+  type ListingGap,
   type ListPage,
   type ListRequest,
   type RangeRequest,
@@ -37,7 +38,7 @@ import {
   unlessMissing,
   type Place,
 } from './folder.ts';
-import { describeOne, failureOf, leftOut, LeftOutLinks } from './found-files.ts';
+import { describeOne, failureOf, gapsAmong, leftOut, LeftOutLinks } from './found-files.ts';
 import { KeptWalks } from '../kit/trees/kept-walks.ts';
 import { FileWalk, PAST_ALL, type Found, type WalkOptions } from './walk.ts';
 import { latin1, textOf } from './names.ts';
@@ -47,7 +48,7 @@ import type { FileMount } from './kind.ts';
 /** Each chunk passes the thread pool, and often another thread: smaller ones cost more for each byte. */
 const CHUNK_BYTES = 1024 * 1024;
 const STAT_CONCURRENCY = 16;
-/** A page without objects ends once it names this many links that are left out. */
+/** A page without objects ends once it names this many links that are left out, or gaps. */
 const UNLISTED_MAX_COUNT = 1_000;
 /** The type that `statfs` reports for NFS, whose server numbers the inodes. */
 const NFS = 0x6969;
@@ -249,9 +250,8 @@ export class FileUnderStore implements UnderStore {
     const place = await this.#findRoot(root, request, scope);
     const stats = place && (await statsAt(place, scope));
     if (!place || !stats) {
-      const isDoubted = request.provesAbsence === true && !(await this.#folder.lacks(root, scope));
-      const error = { code: 'ufs_not_found', message: 'its directory may not be mounted' } as const;
-      return { objects: [], done: true, ...(isDoubted && { unlisted: [{ path: root, error }] }) };
+      const isAsked = request.provesAbsence === true || request.namesGaps === true;
+      return { objects: [], done: true, ...(isAsked && (await this.#gapAtMissing(root, scope))) };
     }
     if (stats.isFile()) {
       const isPassed = after !== undefined && comparePaths(after, root) >= 0;
@@ -265,16 +265,20 @@ export class FileUnderStore implements UnderStore {
     const walk = kept ?? (await this.#newWalk(request, place, scope));
     const objects: UfsObject[] = [];
     const unlisted: UnlistedPath[] = [];
+    const gaps: ListingGap[] = [];
     let cursor = after;
     let done = false;
     let failed: UnlistedPath | undefined;
     // A page without objects would look like an empty directory to a request for one object.
-    while (!done && objects.length === 0 && !failed && unlisted.length < UNLISTED_MAX_COUNT) {
+    const isFull = (): boolean => Math.max(unlisted.length, gaps.length) >= UNLISTED_MAX_COUNT;
+    while (!done && objects.length === 0 && !failed && !isFull()) {
       const found = await scope.race(walk.take(limit, scope.signal));
       const last = found.at(-1);
       if (last) cursor = `${root}/${textOf(last.key)}`;
       done = found.length < limit;
-      for (const one of await this.#describe({ ...request, root }, place, found, scope)) {
+      const described = await this.#describe({ ...request, root }, place, found, scope);
+      if (request.namesGaps) gaps.push(...gapsAmong(root, found, described));
+      for (const one of described) {
         if ('error' in one) unlisted.push(one);
         else objects.push(one);
       }
@@ -293,29 +297,37 @@ export class FileUnderStore implements UnderStore {
       done,
       ...(cursor !== undefined && { cursor }),
       ...(namesUnlisted && unlisted.length > 0 && { unlisted }),
+      ...(gaps.length > 0 && { gaps }),
     };
   }
 
+  /** For a root that does not exist. */
+  async #gapAtMissing(root: string, scope: Scope): Promise<Pick<ListPage, 'gaps'>> {
+    if (await this.#folder.lacks(root, scope)) return {};
+    return { gaps: [{ path: root, reason: 'its file system may not be mounted' }] };
+  }
+
   async #newWalk(request: ListRequest, place: Place, scope: Scope): Promise<FileWalk> {
-    const { root, after } = request;
+    const { root, after, namesGaps: namesEmpty } = request;
     const mayEnter = this.#mayEnter(request, place);
     const way = await this.#folder.wayTo(root, place, scope);
     const isPast = after !== undefined && comparePaths(after, `${root}/`) > 0;
-    if (!isPast) return new FileWalk({ way, mayEnter });
+    if (!isPast) return new FileWalk({ way, mayEnter, namesEmpty });
     // `after` sorts after `root/` but is not below it, so it sorts after everything below the root.
     const relative = after.startsWith(`${root}/`) ? after.slice(root.length + 1) : '\u{10ffff}';
     // Only a directory that could not be read is a cursor with a slash at its end: it is over.
     const rest = relative.endsWith('/') ? PAST_ALL : '';
-    return new FileWalk({ way, mayEnter, after: latin1(relative) + rest });
+    return new FileWalk({ way, mayEnter, namesEmpty, after: latin1(relative) + rest });
   }
 
   /** With a delimiter, every directory is a group, even an empty one: its contents are not read. */
   async #browse(request: BrowseRequest, scope: Scope): Promise<BrowsePage> {
-    const { prefix, delimiter, after = '', limit } = request;
+    const { prefix, delimiter, after = '', limit, namesGaps } = request;
     const root = prefix.slice(0, prefix.lastIndexOf('/'));
     const nothing = { objects: [], groups: [], done: true };
     const place = await this.#findRoot(root, request, scope);
     const stats = place && (await statsAt(place, scope));
+    if (!stats && namesGaps) return { ...nothing, ...(await this.#gapAtMissing(root, scope)) };
     if (!place || !stats?.isDirectory()) return nothing;
     const isBelow = after.startsWith(`${root}/`);
     if (!isBelow && comparePaths(after, `${root}/`) > 0) return nothing;
@@ -332,11 +344,19 @@ export class FileUnderStore implements UnderStore {
         after: marker >= wanted ? marker : wanted.slice(0, -1),
         mayEnter: this.#mayEnter(request, place),
         isFlat: delimiter !== '',
+        namesEmpty: namesGaps,
         wallMs: () => this.#dependencies.clock.wallMs(),
       });
     }
     const objects: UfsObject[] = [];
     const groups: string[] = [];
+    const gaps: ListingGap[] = [];
+    const page = (done: boolean): BrowsePage => ({
+      objects,
+      groups,
+      done,
+      ...(gaps.length > 0 && { gaps }),
+    });
     for (;;) {
       const leftCount = limit - objects.length - groups.length;
       const taken = await scope.race(walk.take(Math.max(1, leftCount), scope.signal));
@@ -350,16 +370,23 @@ export class FileUnderStore implements UnderStore {
           walk.giveBack(next);
           this.#browsed.keep(listing, last, walk);
         }
-        return { objects, groups, done: next === undefined };
+        return page(next === undefined);
       }
       for (const { kind, key } of found) {
         if (kind === 'directory') groups.push(`${root}/${textOf(key)}`);
       }
-      for (const one of await this.#describe({ ...request, root }, place, found, scope)) {
+      const described = await this.#describe({ ...request, root }, place, found, scope);
+      if (namesGaps) gaps.push(...gapsAmong(root, found, described));
+      for (const one of described) {
         if (!('error' in one)) objects.push(one);
         else if (!one.isExcluded) throw failureOf(one);
       }
-      if (isOver || isPast) return { objects, groups, done: true };
+      if (isOver || isPast) return page(true);
+      if (gaps.length >= UNLISTED_MAX_COUNT) {
+        const cursor = `${root}/${textOf(found.at(-1)?.key ?? '')}`;
+        this.#browsed.keep(listing, cursor, walk);
+        return { ...page(false), cursor };
+      }
     }
   }
 
@@ -392,7 +419,7 @@ async function statsAt({ location }: Place, scope: Scope): Promise<BigIntStats |
   return scope.race(lstat(bytesOf(location), { bigint: true })).catch(unlessMissing);
 }
 
-/** The name under which a walk is kept. A walk serves only requests with its own limit. */
-function listingOf(name: string, { linksWithin }: LinkLimit): string {
-  return linksWithin ? JSON.stringify([name, linksWithin]) : name;
+/** The name under which a walk is kept. A walk serves only requests with its own options. */
+function listingOf(name: string, { linksWithin, namesGaps }: ListRequest | BrowseRequest): string {
+  return JSON.stringify([name, linksWithin, namesGaps]);
 }

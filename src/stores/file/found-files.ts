@@ -3,8 +3,9 @@ import { lstat } from 'node:fs/promises';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { UfsObject, UnlistedPath } from '../under-store.ts';
+import type { ListingGap, UfsObject, UnlistedPath } from '../under-store.ts';
 import { bytesOf, targetOf, unlessMissing } from './folder.ts';
+import { textOf } from './names.ts';
 import { describe } from './versions.ts';
 import { UNREADABLE, type Found } from './walk.ts';
 
@@ -38,6 +39,7 @@ export async function describeOne(
     case 'unreadable':
       return unreadable(path, found.errno);
     case 'directory':
+    case 'empty':
       return undefined;
   }
 }
@@ -49,6 +51,28 @@ export function leftOut(path: string, reason: string): UnlistedPath {
 function unreadable(path: string, errno: string): UnlistedPath {
   const reason = errno === 'ENAMETOOLONG' ? 'its path is longer than the system allows' : errno;
   return { path, error: { code: 'ufs_forbidden', message: `cannot read it: ${reason}` } };
+}
+
+/**
+ * The gaps among some finds below a root. An empty directory, or a link to nothing, is what remains of a
+ * file system that is not mounted. All links have one reason, which does not reveal whether a target exists.
+ */
+export function gapsAmong(
+  root: string,
+  found: readonly Found[],
+  described: readonly (UfsObject | UnlistedPath)[],
+): ListingGap[] {
+  const empty = found.flatMap(({ kind, key }) =>
+    kind === 'empty' ? `${root}/${textOf(key)}`.slice(0, -1) : [],
+  );
+  const links = described.flatMap((one) => ('isExcluded' in one ? one.path : []));
+  return [
+    ...empty.map((path) => ({
+      path,
+      reason: 'it is empty, like a file system that is not mounted',
+    })),
+    ...links.map((path) => ({ path, reason: 'it is a symbolic link that is not followed' })),
+  ];
 }
 
 /** For callers that need all files or an error. */

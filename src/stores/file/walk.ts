@@ -8,7 +8,7 @@
  * directory is read again for each further chunk.
  *
  * The walk follows symbolic links as `folder.ts` says, and names those that it leaves out. It also
- * names directories that cannot be read. Sockets, devices and pipes are no files and are skipped.
+ * names directories that cannot be read, and on request the empty ones. Sockets, devices and pipes are no files and are skipped.
  */
 import type { Dirent } from 'node:fs';
 import { lstat, opendir } from 'node:fs/promises';
@@ -35,6 +35,8 @@ export type Found =
     }
   /** A symbolic link that is not followed. */
   | { readonly kind: 'left-out'; readonly key: string; readonly reason: string }
+  /** A directory without any entry. */
+  | { readonly kind: 'empty'; readonly key: string }
   /** A directory that cannot be read. */
   | { readonly kind: 'unreadable'; readonly key: string; readonly errno: string };
 
@@ -45,6 +47,8 @@ export interface WalkOptions {
   readonly after?: string;
   /** Returns each directory and does not enter it. */
   readonly isFlat?: boolean;
+  /** Returns each empty directory that it enters. */
+  readonly namesEmpty?: boolean | undefined;
   /** Whether a link may lead to the directory at this location. Default: to any in the mount. */
   readonly mayEnter?: ((location: string) => boolean) | undefined;
   /** The wall clock. Given if {@link FileWalk.isCurrent} will be asked. */
@@ -68,6 +72,8 @@ interface Chunk {
   readonly links: ReadonlyMap<string, Link>;
   /** True if the directory has more names after the last of `names`. */
   readonly isTruncated: boolean;
+  /** True if the directory has no entry of any kind. */
+  readonly isEmpty?: boolean;
   /** Mtime of the directory before it was read. Undefined if it does not tell of later changes. */
   readonly mtimeNs?: bigint | undefined;
 }
@@ -150,8 +156,8 @@ export class FileWalk {
       const frame = this.#frames.at(-1);
       const name = frame?.chunk.names[frame.next];
       if (this.#pending) {
-        const unreadable = await this.#enter(this.#pending);
-        if (unreadable) return unreadable;
+        const found = await this.#enter(this.#pending);
+        if (found) return found;
       } else if (!frame) return undefined;
       else if (name === undefined) await this.#refillOrLeave(frame);
       else {
@@ -194,7 +200,7 @@ export class FileWalk {
     }
     this.#pending = undefined;
     this.#frames.push({ ...place, chunk, next: 0 });
-    return unreadable;
+    return chunk.isEmpty && this.#options.namesEmpty ? { kind: 'empty', key: prefix } : unreadable;
   }
 
   async #refillOrLeave(frame: Frame): Promise<void> {
@@ -234,7 +240,9 @@ export class FileWalk {
       unresolved = [];
       cut();
     };
+    let isEmpty = true;
     for await (const entry of await openDirectory(location)) {
+      isEmpty = false;
       if (entry.name.startsWith(UNFINISHED_PREFIX)) continue;
       const name = keyOfName(entry.name);
       if (entry.isFile()) add(name);
@@ -248,7 +256,7 @@ export class FileWalk {
     if (unresolved.length > 0) await resolve();
     names.sort(byteOrder);
     if (names.length > this.#chunkMaxCount) isTruncated = true;
-    return { names: names.slice(0, this.#chunkMaxCount), links, isTruncated, mtimeNs };
+    return { names: names.slice(0, this.#chunkMaxCount), links, isTruncated, isEmpty, mtimeNs };
   }
 
   /** Undefined if a later change could leave the mtime as it is, or if the walk is not watched. */

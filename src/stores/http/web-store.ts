@@ -18,6 +18,8 @@ import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import { Scope } from '../cancel.ts';
 import {
   checkRange,
+  type BrowsePage,
+  type BrowseRequest,
   type DirectReads,
   type ListPage,
   type ListRequest,
@@ -87,10 +89,15 @@ export class WebStore extends TreeStore {
   override async list(request: ListRequest, signal: AbortSignal): Promise<ListPage> {
     const { root, provesAbsence } = request;
     const page = await super.list(request, signal);
+    if (request.namesGaps) return withHidden(page, root);
     if (provesAbsence !== true || page.objects.length > 0) return page;
     const isNamed = await new Scope(`list ${root}`, [signal]).last(this.#isNamed(root));
-    const error = { code: 'ufs_not_found', message: 'an index still names it' } as const;
-    return isNamed ? { ...page, unlisted: [{ path: root, error }] } : page;
+    return isNamed ? { ...page, gaps: [{ path: root, reason: 'an index still names it' }] } : page;
+  }
+
+  override async browse(request: BrowseRequest, signal: AbortSignal): Promise<BrowsePage> {
+    const page = await super.browse(request, signal);
+    return request.namesGaps ? withHidden(page, directoryOf(request.prefix)) : page;
   }
 
   async #isNamed(path: string): Promise<boolean> {
@@ -296,6 +303,12 @@ export class WebStore extends TreeStore {
     const object = await this.stat(path, signal).catch(() => undefined);
     return VERSION_RULES.find((rule) => rule(facts) === object?.version);
   }
+}
+
+/** An index need not name all files: nginx hides those whose names begin with a dot. */
+function withHidden<Page extends ListPage | BrowsePage>(page: Page, path: string): Page {
+  const gap = { path, reason: 'an index may leave out files', needsLookup: true } as const;
+  return { ...page, gaps: [gap, ...(page.gaps ?? [])] };
 }
 
 /** The connection is kept unless a whole file would follow. */

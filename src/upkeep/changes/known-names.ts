@@ -123,6 +123,12 @@ export class KnownNames {
     return undefined;
   }
 
+  /** What `read` gives while all names at `path` are known, else undefined. @throws as `read` */
+  async ifKnown<T>(path: string, read: () => Promise<T>): Promise<T | undefined> {
+    const end = await this.#ifKnown(path, read);
+    return end && outcomeOf(end);
+  }
+
   /** The newest free, and the members that are asked. A change elsewhere may outdate a symbolic link. */
   #view(path: string): string {
     const { lastFree, changes } = this.#options.state();

@@ -78,7 +78,7 @@ export interface FreeStatus {
  * `loaded`: as the last load stored it. `outdated`: the under store has another version than the
  * loaded one. `not-loaded`: no load has stored it, but parts may have been read through. `gone`:
  * loaded, but not in the under store any more. `unchecked`: loaded, but the under store was not
- * asked.
+ * asked, or cannot tell.
  */
 export type FileState = 'loaded' | 'outdated' | 'not-loaded' | 'gone' | 'unchecked';
 

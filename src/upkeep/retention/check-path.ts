@@ -14,8 +14,9 @@ import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import { segmentKeyOf, segmentLengthOf, type SegmentKey } from '../../cache/segment-cache.ts';
 import type { FileService } from '../../read/engine/door.ts';
+import { Gaps, lookUp } from '../../stores/absence.ts';
 import { pagesOf, sortedObjects } from '../../stores/browse.ts';
-import type { LinkLimit, UfsObject, UnderStore } from '../../stores/under-store.ts';
+import type { LinkLimit, ListRequest, UfsObject, UnderStore } from '../../stores/under-store.ts';
 import {
   MergedCatalogue,
   type KnownFile,
@@ -115,12 +116,21 @@ async function* foundFiles(
   const known = catalogue.files();
   let next = await known.next();
   let isListed = options.store !== undefined;
-  const rest = function* (): Generator<FoundFile> {
+  const gaps = new Gaps();
+  const isGone = async (path: string): Promise<boolean> => {
+    const gap = gaps.around(path);
+    if (gap?.needsLookup !== true) return !gap;
+    const list = async (request: ListRequest) =>
+      options.store?.list(request, signal).catch(() => undefined);
+    return (await lookUp(list, path)) === 'absent';
+  };
+  const rest = async function* (): AsyncGenerator<FoundFile> {
     const found = recordOf(options, next.value as KnownFile | undefined);
-    if (found) yield { record: found, state: isListed ? 'gone' : 'unchecked' };
+    if (found)
+      yield { record: found, state: isListed && (await isGone(found.path)) ? 'gone' : 'unchecked' };
   };
   try {
-    for await (const object of listedObjects(options, signal)) {
+    for await (const object of listedObjects(options, gaps, signal)) {
       for (; !next.done && compareUtf8(next.value.path, object.path) < 0; next = await known.next())
         yield* rest();
       const isKnown = !next.done && next.value.path === object.path;
@@ -139,14 +149,15 @@ async function* foundFiles(
 
 function listedObjects(
   { store, path, linksWithin }: CheckOptions,
+  gaps: Gaps,
   signal: AbortSignal,
 ): AsyncIterable<UfsObject> {
-  const request = { root: path, limit: PAGE_MAX_COUNT, linksWithin };
-  return sortedObjects((after) =>
-    store
-      ? store.list(after === undefined ? request : { ...request, after }, signal)
-      : Promise.resolve({ objects: [], done: true }),
-  );
+  const request = { root: path, limit: PAGE_MAX_COUNT, linksWithin, namesGaps: true };
+  return sortedObjects(async (after) => {
+    const page = await store?.list(after === undefined ? request : { ...request, after }, signal);
+    gaps.add(page?.gaps);
+    return page ?? { objects: [], done: true };
+  });
 }
 
 function recordOf({ newestOf }: CheckOptions, file: KnownFile | undefined): FileRecord | undefined {

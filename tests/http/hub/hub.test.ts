@@ -1,5 +1,6 @@
 /** The hub's protocol over directories of a mount; `extended/hub-clients` has real clients. */
 import test from 'ava';
+import { peerId } from '../../../src/base/ids.ts';
 import { callersWith } from '../rest/access/callers.ts';
 import { fakeRepositories } from './fake-repositories.ts';
 import { TestServer } from '../rest/fake-services.ts';
@@ -62,6 +63,24 @@ test('hub: a token that is limited to a directory reads its own models, and no o
     statuses.push((await fetch(url, { headers: { authorization: 'Bearer own' } })).status);
   }
   t.deepEqual(statuses, [200, 403]);
+});
+
+test('hub: a directory is no repository while silent members may have files of it', async (t) => {
+  await using server = await TestServer.start({ repositories: fakeRepositories('s3://b/models') });
+  const { files } = server.services;
+  files.files.set('s3://b/models/org/name/config.json', { bytes: Buffer.from('{}'), version: '1' });
+  const list = files.list.bind(files);
+  for (const [proof, status] of [
+    [{}, 502],
+    [{ isComplete: true }, 200],
+  ] as const) {
+    files.list = async (request) => ({
+      ...(await list(request)),
+      unanswered: [peerId('p')],
+      ...proof,
+    });
+    t.is((await fetch(`${server.url}/hf/api/models/org/name`)).status, status);
+  }
 });
 
 test('hub: a long tree has pages, with each file and folder once', async (t) => {

@@ -151,3 +151,34 @@ test('file walk: a directory larger than a chunk is walked in order, from any pl
   t.deepEqual(await walked('a/b'), names.slice(names.indexOf('a/b/c')));
   t.deepEqual(await walked('zz'), []);
 });
+
+test('file store: empty directories and dead links are gaps, in pages of any size', async (t) => {
+  await using folder = await Folder.open();
+  const { store, root, mount } = folder;
+  const empty = ['a', 'b/inner', ...Array.from({ length: 1_100 }, (_, n) => `many/${n}`), 'z'];
+  await Promise.all(empty.map((name) => mkdir(join(mount, name), { recursive: true })));
+  for (const name of ['b/file', 'c']) await writeFile(join(mount, name), '');
+  await symlink('nothing', join(mount, 'link'));
+  for (const limit of [1, 1_000]) {
+    const asked = { limit, namesGaps: true };
+    for (const next of [
+      (after?: string) => store.list({ root, ...asked, ...(after && { after }) }, never),
+      (after?: string) =>
+        store.browse({ prefix: `${root}/`, delimiter: '', after, ...asked }, never),
+    ]) {
+      const [files, gaps]: [string[], string[]] = [[], []];
+      for (let after: string | undefined, done = false; !done;) {
+        const page = await next(after);
+        files.push(...page.objects.map(({ path }) => path.slice(root.length + 1)));
+        gaps.push(...(page.gaps ?? []).map(({ path }) => path.slice(root.length + 1)));
+        [after, done] = [page.cursor ?? page.objects.at(-1)?.path, page.done];
+      }
+      t.deepEqual(files, ['b/file', 'c']);
+      t.deepEqual([...new Set(gaps)].sort(), [...empty, 'link'].sort());
+    }
+  }
+  for (const [name, count] of Object.entries({ a: 1, 'a/below': 1, link: 1, 'b/gone': 0 })) {
+    const request = { prefix: `${root}/${name}/`, delimiter: '', limit: 1, namesGaps: true };
+    t.is((await store.browse(request, never)).gaps?.length ?? 0, count, name);
+  }
+});

@@ -1,7 +1,8 @@
 /** Web servers whose word is wrong or incomplete. */
 import type { OutgoingHttpHeaders } from 'node:http';
 import test from 'ava';
-import type { UfsObject } from '../../../src/stores/under-store.ts';
+import { lookUp } from '../../../src/stores/absence.ts';
+import type { ListRequest, UfsObject } from '../../../src/stores/under-store.ts';
 import { codeOf, read } from '../../conformance/under-store.ts';
 import { startWebServer } from '../../support/stores/http.ts';
 import { openMount } from '../../support/stores/open-mount.ts';
@@ -172,8 +173,34 @@ test('web: a 404 proves a deletion only if no index names the file or its direct
       namesUnlisted: true,
       provesAbsence: true,
     };
-    t.is('unlisted' in (await web.store.list(request, never)), isDoubted, key);
+    t.is('gaps' in (await web.store.list(request, never)), isDoubted, key);
   }
+});
+
+test('web: of a file that the index hides, only a lookup by name proves the deletion', async (t) => {
+  await using web = await open(['.hidden', 'shown'], (key) =>
+    key === '' ? indexOf(['shown']) : key === 'refused' ? [403] : undefined,
+  );
+  const list = (request: ListRequest) => web.store.list(request, never).catch(() => undefined);
+  const page = await list({ root: web.root, limit: 10, namesGaps: true });
+  t.like(page, { gaps: [{ path: web.root, needsLookup: true }] });
+  const asked = ['.hidden', 'gone', 'refused'].map((key) => lookUp(list, `${web.root}/${key}`));
+  t.deepEqual(await Promise.all(asked), ['present', 'absent', 'unproved']);
+});
+
+test('web: a denied file is listed with the others, and is not taken for empty', async (t) => {
+  await using web = await open(['a.bin', 'b.bin', 'c.bin', 'd.bin'], (key) =>
+    key === 'b.bin' ? [403] : key === 'd.bin' ? [404] : undefined,
+  );
+  for (const delimiter of ['', '/', '-']) {
+    const request = { prefix: `${web.root}/`, delimiter, limit: 10 };
+    const { objects = [] } = (await web.store.browse?.(request, never)) ?? {};
+    const names = objects.map(({ path }) => path.slice(web.root.length + 1));
+    t.deepEqual(names, ['a.bin', 'b.bin', 'c.bin']);
+    const denied = objects[1]!;
+    t.is(await codeOf(read(web.store, denied, 0, denied.sizeBytes)), 'ufs_forbidden');
+  }
+  t.deepEqual(await web.listed(), ['a.bin', 'b.bin!', 'c.bin', 'd.bin!']);
 });
 
 test('web: links that lead back are left out, and a tree with the same names at each level is not', async (t) => {

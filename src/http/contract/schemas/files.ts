@@ -61,12 +61,26 @@ export const fileList = named('FileList', {
   files: listOf(fileRecord),
   next: optional(text),
   unanswered: optional(listOf(peerId)),
+  isComplete: optional(
+    flag,
+    'after `check`: the page lacks nothing, although members did not respond',
+  ),
 });
 
 export const children = named('Children', {
   directories: listOf(path),
   files: listOf(object({ path, ...counts('sizeBytes', 'mtimeMs'), version: text })),
   hasMarker: optional(flag, 'the store has an object with the name of the directory and a slash'),
+  gaps: optional(
+    listOf(
+      object({
+        path,
+        reason: text,
+        needsLookup: optional(flag, 'the store tells by name whether a file exists there'),
+      }),
+    ),
+    'only with `recursive`: at and below these paths the listing may lack files, so an absence is no deletion',
+  ),
   next: optional(text),
 });
 

@@ -79,10 +79,22 @@ export const FILE_ROUTES = [
   route('GET /v1/files/list', {
     role: 'read',
     summary: 'List the cached files of the cluster in the order of their UTF-8 bytes',
-    input: { root: directory.describe('file or directory to list'), after, limit },
+    input: {
+      root: directory.describe('file or directory to list'),
+      after,
+      limit,
+      check: boolean(false).describe(
+        '`true`: if members do not respond, find out whether the others know all files',
+      ),
+    },
     output: { 200: json(schemas.fileList, 'a page') },
-    run: ({ root, after, limit }, { services }) =>
-      services.files.list({ root, limit, ...(after !== '' && { after: checkFilePath(after) }) }),
+    run: ({ root, after, limit, check }, { services }) =>
+      services.files.list({
+        root,
+        limit,
+        ...(check && { check }),
+        ...(after !== '' && { after: checkFilePath(after) }),
+      }),
   }),
 
   route('GET /v1/files/children', {

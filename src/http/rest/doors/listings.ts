@@ -22,7 +22,7 @@ export function listingOf({
   if (route !== '/v1/files/list' && route !== '/v1/files/children') return undefined;
   const limitText = query.get('limit') ?? String(LIST_LIMIT_MAX);
   const limit = /^[1-9]\d*$/.test(limitText) ? Number(limitText) : Infinity;
-  if (limit > LIST_LIMIT_MAX) return undefined;
+  if (limit > LIST_LIMIT_MAX || query.get('check') !== undefined) return undefined;
   const after = query.get('after') || undefined;
   if (route === '/v1/files/list') {
     const root = checkFilePath(

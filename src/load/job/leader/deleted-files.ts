@@ -8,8 +8,7 @@
  * passed its name, and so does one that a faulty or partial listing lacks.
  *
  * A missing file also stays, and is counted, if a filter of the load leaves it out, if an admin has
- * pinned it, or if the store's word is weak evidence: the root is empty, the store doubts the absence,
- * or it fails.
+ * pinned it, or if its absence is not proved (`stores/absence.ts`).
  *
  * Memory is bounded: one batch of candidates, and one page of each catalogue.
  */
@@ -19,15 +18,10 @@ import type { Logger } from '../../../base/logger.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import type { KeptFiles } from '../../../cluster/state/records/job-record.ts';
 import type { RuleBook } from '../../../cluster/state/rule-book.ts';
-import { kindOf } from '../../../stores/table.ts';
+import { Absences } from '../../../stores/absence.ts';
 import { isOwnFile } from '../../../stores/table.ts';
 import { comparePaths } from '../../../stores/path.ts';
-import type {
-  ListPage,
-  ListRequest,
-  UnderStore,
-  UnderStores,
-} from '../../../stores/under-store.ts';
+import type { ListPage, ListRequest, UnderStores } from '../../../stores/under-store.ts';
 import { Fifo } from '../fifo.ts';
 import { directoriesOf, rootOf } from '../listing/roots.ts';
 import { compileFilters, type FileFilter } from '../spec/file-filter.ts';
@@ -66,13 +60,13 @@ export interface DeletedFilesOptions {
   /** The pass that has confirmed files. Absent: a plan, which only counts. */
   readonly holder?: JobId;
   readonly onRemoved: (count: number) => void;
+  /** Called with a file of the load that is missing, and may not be deleted. Its failure ends the work. */
+  readonly onUnproved?: (path: string) => Promise<void>;
   readonly attempts: Attempts;
   /** Their abort ends the work. */
   readonly signals: TaskSignals;
   readonly logger: Logger;
 }
-
-type Evidence = 'present' | 'absent' | 'weak';
 
 const BATCH_MAX_COUNT = 256;
 const PARALLEL_COUNT = 16;
@@ -90,7 +84,7 @@ export class DeletedFiles {
   readonly #unreached = new Set<PeerId>();
   /** Candidates that no page has cleared. */
   #batch: CachedFile[] = [];
-  #lastRoot: { readonly path: string; readonly hasFiles: Promise<boolean> } | undefined;
+  readonly #absences = new Absences((request) => this.#list(request));
   #storeFailure: RingloadError | undefined;
 
   constructor(options: DeletedFilesOptions) {
@@ -159,77 +153,51 @@ export class DeletedFiles {
   }
 
   async #settleBatch(): Promise<void> {
-    const { caches, holder, onRemoved, signals } = this.#options;
+    const { caches, holder, onRemoved, roots, signals } = this.#options;
     const waiting = this.#batch.values();
     this.#batch = [];
     const deleted: CachedFile[] = [];
+    const unproved: string[] = [];
     const work = async (): Promise<void> => {
       for (const file of waiting) {
-        const evidence = await this.#evidenceOf(file.path);
+        const evidence = await this.#absences.evidenceOf(
+          file.path,
+          rootOf(roots, file.path) ?? file.path,
+        );
         if (evidence === 'present') continue;
-        const reason = evidence === 'weak' ? 'unsure' : this.#reasonToKeep(file);
+        if (evidence === 'unproved' && this.#isWanted(file)) unproved.push(file.path);
+        const reason = evidence === 'unproved' ? 'unsure' : this.#reasonToKeep(file);
         if (!reason) deleted.push(file);
         else if (this.#kept[reason]++ === 0) this.#examples[reason] = file.path;
       }
     };
     await Promise.all(Array.from({ length: PARALLEL_COUNT }, work));
     signals.throwIfAborted();
+    for (const path of unproved) await this.#options.onUnproved?.(path);
     if (deleted.length === 0) return;
     if (holder !== undefined) await caches.remove(deleted.flatMap(versionsOf), this.#unreached);
     onRemoved(deleted.filter(({ path }) => !isOwnFile(path)).length);
   }
 
-  #reasonToKeep({ path, records }: CachedFile): 'filtered' | 'pinned' | undefined {
+  #isWanted({ records }: CachedFile): boolean {
+    return [...records.values()].every(this.#accepts);
+  }
+
+  #reasonToKeep(file: CachedFile): 'filtered' | 'pinned' | undefined {
     const { spec, caches } = this.#options;
-    if (![...records.values()].every(this.#accepts)) return 'filtered';
-    const isPinned = spec.evenPinned !== true && caches.adminPins().effective(path).pinned === true;
+    if (!this.#isWanted(file)) return 'filtered';
+    const isPinned =
+      spec.evenPinned !== true && caches.adminPins().effective(file.path).pinned === true;
     return isPinned ? 'pinned' : undefined;
   }
 
-  async #evidenceOf(path: string): Promise<Evidence> {
-    const evidence = await this.#lookUp(path);
-    if (evidence !== 'absent') return evidence;
-    const root = rootOf(this.#options.roots, path) ?? path;
-    if (this.#lastRoot?.path !== root) {
-      const first = this.#list({ root, limit: 1, namesUnlisted: true });
-      const hasFiles = first.then((found) => !!found && (found.objects.length > 0 || !found.done));
-      this.#lastRoot = { path: root, hasFiles };
-    }
-    return (await this.#lastRoot.hasFiles) ? 'absent' : 'weak';
-  }
-
-  /**
-   * By a listing, because S3 refuses the HEAD of a missing key where a policy names prefixes. Where a
-   * listing may leave out files, the name has to be missing too.
-   */
-  async #lookUp(path: string): Promise<Evidence> {
-    if (kindOf(path)?.listsPartly === true) {
-      const found = await this.#ask(path, (store, signal) =>
-        store.stat(path, signal).then(() => 'present' as const, absentIfNotFound),
-      );
-      if (found !== 'absent') return found ?? 'weak';
-    }
-    const request = { root: path, limit: 1, namesUnlisted: true, provesAbsence: true };
-    const page = await this.#list(request);
-    if (page?.objects[0]?.path === path) return 'present';
-    const isOpen = !page || (page.objects.length === 0 && !page.done);
-    return isOpen || page.unlisted?.some((each) => each.path === path) ? 'weak' : 'absent';
-  }
-
-  #list(request: ListRequest): Promise<ListPage | undefined> {
-    return this.#ask(request.root, (store, signal) => store.list(request, signal));
-  }
-
   /** Undefined if the store refuses the request, or fails. */
-  async #ask<T>(
-    path: string,
-    ask: (store: UnderStore, signal: AbortSignal) => Promise<T>,
-  ): Promise<T | undefined> {
+  async #list(request: ListRequest): Promise<ListPage | undefined> {
     const { stores, attempts, signals } = this.#options;
     let attemptCount = 0;
-    const attempt = async (signal: AbortSignal): Promise<T | undefined> => {
+    const attempt = async (signal: AbortSignal): Promise<ListPage | undefined> => {
       attemptCount += 1;
-      return this.#storeFailure ? undefined : ask(stores.storeOf(path), signal);
+      return this.#storeFailure ? undefined : stores.storeOf(request.root).list(request, signal);
     };
     try {
       return await signals.runAbortable((signal) => attempts.insist(() => attempt(signal), signal));
@@ -248,11 +216,6 @@ export class DeletedFiles {
     const { code, message } = (this.#storeFailure = toRingloadError(thrown));
     logger.warn('deleted files are not removed: the store failed', { code, reason: message });
   }
-}
-
-function absentIfNotFound(thrown: unknown): Evidence {
-  if (toRingloadError(thrown).code !== 'ufs_not_found') throw thrown;
-  return 'absent';
 }
 
 /** One record for each version and segment size that a peer has of the file. */

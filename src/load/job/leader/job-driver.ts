@@ -38,7 +38,7 @@ import type { RunEffect, RunEvent } from './run/run-events.ts';
 import type { RunListing } from './schedules/run-listing.ts';
 import { partOf } from './tasks/unit.ts';
 import { TaskSignals } from '../task-signals.ts';
-import { listAgain, untilMarker } from './settled-listing.ts';
+import { listAgain, unprovedError, untilMarker } from './settled-listing.ts';
 
 /** Stores all failed files of a job. The run only appends to it and never reads it. */
 export interface FailureSink {
@@ -63,6 +63,8 @@ export interface DriverOptions {
   readonly listing?: RunListing | undefined;
   /** Where files that the store has deleted are removed. Absent: they stay. */
   readonly caches?: Caches;
+  /** Whether a current snapshot has the file. Absent: none has. */
+  readonly isPublished?: ((path: string) => Promise<boolean>) | undefined;
   /** Absent: only the sum of all caches limits a load, and `fit` loads everything. */
   readonly rooms?: Rooms | undefined;
   /** Gives what makes the claim for a page, if the job has to claim what it keeps. */
@@ -376,7 +378,7 @@ export class JobDriver {
   }
 
   async #removeDeleted(): Promise<void> {
-    const { caches, start, stores, logger } = this.#options;
+    const { caches, start, stores, isPublished, logger } = this.#options;
     invariant(caches !== undefined, 'a run that removes deleted files has caches');
     try {
       const deleted = new DeletedFiles({
@@ -387,6 +389,11 @@ export class JobDriver {
         holder: leaseOf(this.#run.passRef),
         onRemoved: (count) => {
           this.#dispatch({ kind: 'removed', count });
+        },
+        onUnproved: async (path) => {
+          // With failed files no snapshot is made anyway.
+          const publishes = start.spec.snapshot && this.#run.counters.failedFiles === 0;
+          if (publishes && (await isPublished?.(path))) throw unprovedError(start.spec, path);
         },
         attempts: this.#attempts,
         signals: this.#signals,

@@ -6,7 +6,7 @@
  * Such an instant may still be in the middle of a publisher's work. A marker tells that it is not.
  */
 import { sleep, type Clock } from '../../../base/clock.ts';
-import { toRingloadError, type WireError } from '../../../base/errors.ts';
+import { RingloadError, toRingloadError, type WireError } from '../../../base/errors.ts';
 import { DigestSum, recordDigestText } from '../../../cache/digest.ts';
 import { wholeCopyAmong, type JobCheckpoint } from '../../../cluster/state/records/job-record.ts';
 import type { SnapshotRecord } from '../../../cluster/state/records/snapshot-record.ts';
@@ -38,6 +38,12 @@ const PAGE_MAX_COUNT = 1000;
 export function changingError({ path }: JobSpec): WireError {
   const message = `no snapshot of ${path} was made: its files changed during each of ${String(CHANGED_PASS_MAX_COUNT)} passes; load it when its writer has finished, or wait for a marker with --when`;
   return { code: 'ufs_changed', message };
+}
+
+/** A snapshot deletes for its readers whatever it lacks, so that has to be deleted in the store. */
+export function unprovedError({ path }: JobSpec, file: string): RingloadError {
+  const message = `no snapshot of ${path} was made: the current one has ${file}, which is not listed and may still exist; mount its file system, or run 'ringload cache free' on what was deleted`;
+  return new RingloadError('conflict', message);
 }
 
 /** @throws RingloadError when the store fails for good */

@@ -33,6 +33,8 @@ export interface BrowserOptions {
       ask: () => Promise<T>,
       known: () => Promise<T>,
     ): Promise<T>;
+    /** What `read` gives, if the members that respond know all names at `path` until it has ended. */
+    ifKnown<T>(path: string, read: () => Promise<T>): Promise<T | undefined>;
     orMissing<T>(path: string, find: () => Promise<T>): Promise<T>;
     browse(request: BrowseRequest): Promise<BrowsePage>;
   };

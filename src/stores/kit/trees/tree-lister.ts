@@ -5,11 +5,12 @@
  * own timeout. A page that takes long, or is throttled, ends early with what it has.
  */
 import type { Clock } from '../../../base/clock.ts';
-import { fromWireError, RingloadError } from '../../../base/errors.ts';
+import { fromWireError, RingloadError, type ErrorCode } from '../../../base/errors.ts';
+import { gapOf } from '../../absence.ts';
 import { browseByList } from '../../browse.ts';
 import { comparePaths } from '../../path.ts';
 import type { BrowsePage, BrowseRequest, ListPage, ListRequest } from '../../under-store.ts';
-import type { UnlistedPath } from '../../under-store.ts';
+import type { UfsObject, UnlistedPath } from '../../under-store.ts';
 import { unlessMissing } from '../failures.ts';
 import { HttpStore } from '../http-store.ts';
 import { KeptWalks } from './kept-walks.ts';
@@ -18,6 +19,9 @@ import type { TreePage, TreeSource } from './tree-walk.ts';
 
 /** Of the entries of one directory. */
 const HELD_MAX_COUNT = 400_000;
+const DENIALS: readonly ErrorCode[] = ['ufs_forbidden', 'ufs_credentials'];
+/** Of a denied file. Clients would take one of 0 bytes for empty, without a request that can fail. */
+const UNKNOWN = { sizeBytes: 1, version: 'denied', mtimeMs: 0 };
 
 export interface TreeOptions {
   readonly clock: Clock;
@@ -68,15 +72,11 @@ export class TreeLister {
       if (object) return { objects: [object], done: true, cursor: root };
     }
     const extent = { prefix: `${root}/`, after, isFlat: false };
-    const { objects, unlisted, done, cursor } = await this.#page(
-      extent,
-      limit,
-      this.#listed,
-      signal,
-    );
-    if (!namesUnlisted) throwIfFailed(unlisted);
-    const isNamed = namesUnlisted && unlisted.length > 0;
-    return { objects, done, ...(cursor !== '' && { cursor }), ...(isNamed && { unlisted }) };
+    const page = await this.#page(extent, limit, this.#listed, signal);
+    const { objects, unlisted, done, cursor } = page;
+    const rest = { done, ...(cursor !== '' && { cursor }) };
+    if (!namesUnlisted) return { ...forClients(page, request), ...rest };
+    return { objects, ...rest, ...(unlisted.length > 0 && { unlisted }) };
   }
 
   /** With a delimiter, every directory is a group, even an empty one: its contents are not read. */
@@ -87,9 +87,8 @@ export class TreeLister {
     }
     const extent = { prefix, after, isFlat: delimiter === '/' };
     const page = await this.#page(extent, limit, this.#browsed, signal);
-    const { objects, groups, done, cursor } = page;
-    throwIfFailed(page.unlisted);
-    return { objects, groups, done, ...(cursor !== '' && { cursor }) };
+    const { groups, done, cursor } = page;
+    return { ...forClients(page, request), groups, done, ...(cursor !== '' && { cursor }) };
   }
 
   async #page(
@@ -117,11 +116,32 @@ export class TreeLister {
   }
 }
 
-/** A client's listing has no place for failures. It does without a name behind which there is nothing. */
-function throwIfFailed(unlisted: readonly UnlistedPath[]): void {
-  const failed = unlisted.find(
-    ({ error, isExcluded }) =>
-      !isExcluded && (error.code !== 'ufs_not_found' || error.details?.['directory'] === true),
-  );
-  if (failed) throw fromWireError(failed.error);
+/**
+ * A client's listing has no place for failures. A denied file is listed, and fails when it is read. A name
+ * behind which there is nothing, or that a rule excludes, is a gap. @throws any other failure
+ */
+function forClients(
+  { objects, unlisted }: TreePage,
+  { namesGaps }: ListRequest | BrowseRequest,
+): Pick<ListPage, 'objects' | 'gaps'> {
+  const denied: UfsObject[] = [];
+  const leftOut: UnlistedPath[] = [];
+  for (const each of unlisted) {
+    const { path, error } = each;
+    const isMissing = error.code === 'ufs_not_found' && error.details?.['directory'] !== true;
+    if (each.isExcluded || isMissing) leftOut.push(each);
+    else if (each.isFile && DENIALS.includes(error.code))
+      denied.push({ path, ...UNKNOWN, refusal: error });
+    // That code would blame the request, and say that no key can have its prefix.
+    else if (error.code === 'invalid_argument')
+      throw new RingloadError('ufs_forbidden', error.message);
+    else throw fromWireError(error);
+  }
+  return {
+    objects:
+      denied.length > 0
+        ? [...objects, ...denied].sort((a, b) => comparePaths(a.path, b.path))
+        : objects,
+    ...(namesGaps && leftOut.length > 0 && { gaps: leftOut.map(gapOf) }),
+  };
 }

@@ -10,7 +10,6 @@ import { DeletedFiles } from '../../../../src/load/job/leader/deleted-files.ts';
 import { PathList } from '../../../../src/load/job/spec/path-list.ts';
 import { JOB_DEFAULTS } from '../../../../src/load/job/spec/spec.ts';
 import { TaskSignals } from '../../../../src/load/job/task-signals.ts';
-import { STORE_KINDS } from '../../../../src/stores/table.ts';
 import type { UnderStore } from '../../../../src/stores/under-store.ts';
 import { overriding } from '../../../../src/stores/wrap-stores.ts';
 import { pass } from '../../../node/support/fakes.ts';
@@ -48,22 +47,20 @@ function check(store: UnderStore, root: string, names: readonly string[]) {
   return { clock, removed, kept: deleted.finish() };
 }
 
-test('deleted files: where listings are partial, only a lookup by name proves a deletion', async (t) => {
-  const root = `${STORE_KINDS.find(({ listsPartly }) => listsPartly)!.schemes[0]!}://host/d`;
+test('deleted files: a file stays if its lookup finds it, is refused or names a gap', async (t) => {
+  const root = 's3://b/d';
   const memory = new MemoryUnderStore();
-  for (const name of ['.hidden', 'shown']) memory.put(`${root}/${name}`, new Uint8Array(1));
-  memory.onCall = ({ operation, path }) => {
-    if (operation === 'stat' && path.endsWith('/refused'))
-      throw new RingloadError('ufs_forbidden', 'no');
-  };
+  memory.put(`${root}/there`, new Uint8Array(1));
   const store = overriding<UnderStore>(memory, (inner) => ({
     list: async (request, signal) => {
-      const { objects } = await inner.list({ ...request, limit: 10 }, signal);
-      return { objects: objects.filter(({ path }) => !path.includes('/.')), done: true };
+      const { root: path } = request;
+      if (path.endsWith('/refused')) throw new RingloadError('ufs_forbidden', 'no');
+      const gaps = path.endsWith('/doubted') ? [{ path, reason: 'unknown' }] : [];
+      return { ...(await inner.list(request, signal)), gaps };
     },
   }));
-  const { removed, kept } = check(store, root, ['.hidden', 'gone', 'refused']);
-  t.like(await kept, { unsure: 1, examples: { unsure: `${root}/refused` } });
+  const { removed, kept } = check(store, root, ['doubted', 'gone', 'refused', 'there']);
+  t.like(await kept, { unsure: 2 });
   t.deepEqual(removed, [`${root}/gone`]);
 });
 
