@@ -1,9 +1,11 @@
 import test from 'ava';
 import { randomBytes } from 'node:crypto';
-import { mkdir, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { mkdir, readdir, readFile, rename, rm, stat, symlink, writeFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
 import { run } from '../fuse/folder.ts';
+import { runInside } from './support/run-inside.ts';
 import { Cluster } from '../support/cluster.ts';
+import { startWebServer } from '../support/stores/http.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from './support/patient-wait.ts';
 import { MAIN, runCli, RunningCli } from './support/run-cli.ts';
@@ -22,7 +24,18 @@ test.serial('get -r: of a cluster, with --sync, --delete, links and a dead owner
   await writeFile(at('store/d/large'), LARGE);
   for (let n = 0; n < 20; n++) await writeFile(at(`store/d/sub/${n}`), 'x'.repeat(n));
   const mount = `file://${at('store')}`;
-  const cluster = await Cluster.start({ peers: 3, mounts: [mount] });
+  const web = await startWebServer({
+    intercept: ({ url = '' }, response) => {
+      if (url.endsWith('/denied.bin')) response.writeHead(403).end();
+      else if (url.endsWith('/')) {
+        const index = '<html><a href="shown.bin">a</a><a href="denied.bin">b</a></html>';
+        response.writeHead(200, { 'content-type': 'text/html' }).end(index);
+      }
+      return response.writableEnded;
+    },
+  });
+  t.teardown(() => web.stop());
+  const cluster = await Cluster.start({ peers: 3, mounts: [mount, web.mount] });
   try {
     await cluster.waitForState(
       await cluster.submit({ path: `${mount}/d`, replicas: 2 }),
@@ -34,8 +47,9 @@ test.serial('get -r: of a cluster, with --sync, --delete, links and a dead owner
       to: string,
       ...flags: string[]
     ): Promise<Record<string, unknown>> => {
-      const words = ['get', '-r', `${mount}/${from}`, at(to), '--json', ...flags];
-      const { exitCode, stdout } = await runCli(words, { env });
+      const root = from.includes('://') ? from : `${mount}/${from}`;
+      const words = ['get', '-r', root, at(to), '--json', ...flags];
+      const { exitCode, stdout } = await runInside(words, { env });
       return { exitCode, ...(JSON.parse(stdout || '{}') as object) };
     };
     await writeFile(at('store/d/new'), 'not cached');
@@ -61,11 +75,80 @@ test.serial('get -r: of a cluster, with --sync, --delete, links and a dead owner
     t.deepEqual(await namesIn(at('outside')), ['kept']);
     t.deepEqual(await namesIn(at('copy')), await namesIn(at('store/d')));
 
+    const failedIn = (report: Record<string, unknown>): string[] =>
+      (report['failed'] as { path: string }[]).map(({ path }) => basename(path)).sort();
+    const load = async (path: string): Promise<unknown> =>
+      cluster.waitForState(await cluster.submit({ path, replicas: 1 }), 'SUCCEEDED');
+
+    // Two file systems that are not mounted, and a file that is deleted.
+    for (const name of ['store/m/point', 'store/volume'])
+      await mkdir(at(name), { recursive: true });
+    await symlink('../volume', at('store/m/link'));
+    for (const name of ['kept', 'gone', 'point/p', 'link/l'])
+      await writeFile(at(`store/m/${name}`), name);
+    await load(`${mount}/m`);
+    await writeFile(at('store/m/point/uncached'), '');
+    t.like(await get('m', 'm', '--sync'), { exitCode: 0, files: 5 });
+    for (const name of ['gone', 'point/p', 'point/uncached']) await rm(at(`store/m/${name}`));
+    await rename(at('store/volume'), at('volume'));
+    const unmounted = await get('m', 'm', '--sync', '--delete');
+    t.like(unmounted, { exitCode: 1, deleted: 1 });
+    t.deepEqual(failedIn(unmounted), ['l', 'p', 'uncached']);
+    t.deepEqual(await namesIn(at('m')), [
+      'kept',
+      'link',
+      'link/l',
+      'point',
+      'point/p',
+      'point/uncached',
+    ]);
+    t.deepEqual(failedIn(await get('m', 'fresh', '--sync')), ['l', 'p']);
+    const checked = await runInside(['cache', 'check', `${mount}/m`, '--json'], { env });
+    t.like(JSON.parse(checked.stdout), {
+      report: { states: { loaded: 1, gone: 1, unchecked: 2 } },
+    });
+
+    // An index hides two files, of which the server has deleted one, and names one that is denied.
+    await mkdir(at('web'));
+    for (const name of ['shown.bin', '.hidden']) await web.put(name, Buffer.from(name));
+    for (const name of ['.hidden', '.gone', 'denied.bin'])
+      await writeFile(at(`web/${name}`), 'old');
+    const ofWeb = await get(web.root, 'web', '--sync', '--delete');
+    t.like(ofWeb, { exitCode: 1, files: 1, deleted: 1 });
+    t.deepEqual(failedIn(ofWeb), ['denied.bin']);
+    t.deepEqual(await namesIn(at('web')), ['.hidden', 'denied.bin', 'shown.bin']);
+    t.is(await readFile(at('web/denied.bin'), 'utf8'), 'old');
+
+    // So many that each peer has some.
+    const single = Array.from({ length: 60 }, (_, n) => `f${n}`).sort();
+    await mkdir(at('store/single'));
+    for (const name of single) await writeFile(at(`store/single/${name}`), name);
+    await load(`${mount}/single`);
+
     await cluster.peers[2]?.kill();
     await waitFor(async () => (await get('d', 'again'))['exitCode'] === 0, {
       what: 'a listing without the dead peer',
     });
     t.true(LARGE.equals(await readFile(at('again/large'))));
+    t.is((await runInside(['ls', `${mount}/d`], { env })).exitCode, 0);
+
+    const partial = await get('single', 'single');
+    t.like(partial, { exitCode: 75, unanswered: { length: 1 } });
+    t.deepEqual([...(await namesIn(at('single'))), ...failedIn(partial)].sort(), single);
+    for (const words of [
+      ['ls', `${mount}/single`],
+      ['cache', 'usage'],
+      ['cluster', 'audit'],
+    ]) {
+      const { exitCode, stdout, stderr } = await runInside([...words, '--json'], { env });
+      t.like({ exitCode, ...JSON.parse(stdout) }, { exitCode: 75, unanswered: { length: 1 } });
+      t.regex(stderr, /"peer_unreachable".*127\.0\.0\.1:\d+ could not be asked/);
+    }
+    // Without the store's listing, a check counts only the files of the living.
+    const check = ['cache', 'check', `${mount}/single`];
+    t.is((await runInside([...check, '--cached-only'], { env })).exitCode, 1);
+    await rename(at('store'), at('away'));
+    t.is((await runInside(check, { env })).exitCode, 1);
   } finally {
     await cluster.stop();
   }

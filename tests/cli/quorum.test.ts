@@ -1,5 +1,6 @@
 import test from 'ava';
 import { runCli } from './support/run-cli.ts';
+import { runInside } from './support/run-inside.ts';
 import { TestPeer } from './support/test-peer.ts';
 import { memberOf, PEER_A, PEER_B, PEER_C, World } from './support/world.ts';
 
@@ -34,4 +35,19 @@ test('cluster status: without a quorum it tells who can be reached, not who was 
   const other = await runCli(['cluster', 'status', '--peer', peer.address]);
   t.regex(other.stdout, /^note +no quorum confirms this at the moment$/m);
   t.regex(other.stdout, /3 up/);
+});
+
+test('cluster export, snapshot list: what only one peer knows is printed, and is no success', async (t) => {
+  const world = new World();
+  await using peer = await TestPeer.start(world);
+  for (const command of ['cluster export', 'snapshot list']) {
+    const words = [...command.split(' '), '--json', '--peer', peer.address];
+    world.stale = false;
+    t.is((await runInside(words)).exitCode, 0);
+    world.stale = true;
+    const { exitCode, stdout, stderr } = await runInside(words);
+    t.is(exitCode, 4);
+    t.truthy(JSON.parse(stdout));
+    t.like(JSON.parse(stderr), { error: { code: 'no_leader' } });
+  }
 });

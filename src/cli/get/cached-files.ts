@@ -1,22 +1,33 @@
 /** The records of the cached files below a path, page by page. */
+import { toRingloadError } from '../../base/errors.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { RingloadClient } from '../../client/client.ts';
 
 export const PAGE_SIZE = 1_000;
 
-/** @param silent receives the members that could not be asked. */
+/** @param silent receives the members that could not be asked, unless the others know all files. */
 export async function* cachedFiles(
   client: RingloadClient,
   root: string,
-  silent: Set<string> = new Set(),
+  silent?: Set<string>,
 ): AsyncGenerator<FileRecord, undefined> {
   let after: string | undefined;
   do {
-    const page = await client.listFiles({ root, after, limit: PAGE_SIZE });
-    for (const peer of page.unanswered ?? []) silent.add(peer);
+    const request = { root, after, limit: PAGE_SIZE };
+    let page = await client.listFiles(request);
+    if (page.unanswered && silent?.size === 0) {
+      page = (await client.listFiles({ ...request, check: true }).catch(ifUnknown)) ?? page;
+    }
+    if (page.isComplete !== true) for (const peer of page.unanswered ?? []) silent?.add(peer);
     yield* page.files;
     // Why: if the cursor does not advance, the same page would be listed forever.
     if (page.next === after) return;
     after = page.next;
   } while (after !== undefined);
+}
+
+/** Peers of 0.3.0 refuse `check`. */
+function ifUnknown(thrown: unknown): undefined {
+  if (toRingloadError(thrown).code !== 'invalid_argument') throw thrown;
+  return undefined;
 }

@@ -2,13 +2,14 @@
 import { dirname } from 'node:path';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { silentLogger } from '../../base/logger.ts';
+import { Gaps } from '../../stores/absence.ts';
 import { localPathOf } from '../content.ts';
 import { Peers } from '../../client/peers.ts';
 import { authoritiesIn, type CliContext } from '../context.ts';
+import { requireAllMembers } from '../partial.ts';
 import { formatCount, formatSize, plural, printable } from '../text/format.ts';
-import { cachedFiles } from './cached-files.ts';
 import { Copier, type Copy } from './copier.ts';
-import { allFiles, placed, ringOf } from './listing.ts';
+import { allFiles, isDeleted, knownFiles, placed, ringOf, type ListingNotes } from './listing.ts';
 import { CopyProgress } from './progress.ts';
 import { Target } from './target.ts';
 
@@ -37,9 +38,17 @@ export async function getTree(context: CliContext, request: TreeRequest): Promis
   };
 
   // The listing comes first: the bar needs its sums, and nothing may be deleted before it is whole.
-  const silent = new Set<string>();
+  const missing = new Set<string>();
+  const notes: ListingNotes = {
+    gaps: new Gaps(),
+    silent: new Set(),
+    onMissing(path, reason) {
+      if (!missing.has(path)) fail(path, new RingloadError('not_found', reason));
+      missing.add(path);
+    },
+  };
   const [files, folders]: [Copy[], Copy[]] = [[], []];
-  for await (const listed of syncs ? allFiles(client, root) : cachedFiles(client, root, silent)) {
+  for await (const listed of (syncs ? allFiles : knownFiles)(client, root, notes)) {
     // S3 consoles make such objects for empty folders.
     const isFolder = listed.sizeBytes === 0 && listed.path.endsWith('/');
     const path = isFolder ? listed.path.slice(0, -1) : listed.path;
@@ -57,7 +66,8 @@ export async function getTree(context: CliContext, request: TreeRequest): Promis
     throw new RingloadError('conflict', `${root} lists no file: --delete has removed nothing`);
   }
   const names = (copies: Copy[]): string[] => copies.map(({ file }) => file);
-  const deleted = deletes ? await target.keepOnly(names(files), names(folders)) : 0;
+  const mayRemove = (key: string): Promise<boolean> => isDeleted(client, `${root}/${key}`, notes);
+  const deleted = deletes ? await target.keepOnly(names(files), names(folders), mayRemove) : 0;
 
   const ring = await ringOf(client, root);
   client.learnAddresses(ring.map(({ address }) => address));
@@ -107,12 +117,19 @@ export async function getTree(context: CliContext, request: TreeRequest): Promis
 
   const { saved, failedCount } = progress;
   terminal.draw('');
-  if (silent.size > 0) {
-    terminal.message(`${formatCount(silent.size)} peers could not be asked: files may be missing`);
-  }
+  const unanswered = [...notes.silent];
   if (context.json) {
     const synced = syncs && { unchanged, deleted };
-    await terminal.writeJson({ root, directory, ...saved, failed, failedCount, ...synced });
+    const partial = unanswered.length > 0 && { unanswered };
+    await terminal.writeJson({
+      root,
+      directory,
+      ...saved,
+      failed,
+      failedCount,
+      ...synced,
+      ...partial,
+    });
   } else {
     const rest = syncs
       ? `; ${formatCount(unchanged)} unchanged, ${formatCount(deleted)} deleted`
@@ -121,10 +138,11 @@ export async function getTree(context: CliContext, request: TreeRequest): Promis
     terminal.message(
       `saved ${plural(saved.files, 'file')} (${formatSize(saved.bytes)}) in ${printable(directory)}${rest}${failures}`,
     );
-    if (!syncs && files.length + failedCount === 0) {
+    if (!syncs && files.length + failedCount + unanswered.length === 0) {
       terminal.message(`no file of ${printable(root)} is cached: load it, or use --sync`);
     }
   }
+  await requireAllMembers(client, unanswered, `files of ${root} may be missing`);
   return failedCount === 0 ? 0 : 1;
 }
 

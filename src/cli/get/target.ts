@@ -5,7 +5,7 @@
 import { isUtf8 } from 'node:buffer';
 import * as fs from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
-import { dirname, resolve, sep } from 'node:path';
+import { dirname, relative, resolve, sep } from 'node:path';
 import { promisify } from 'node:util';
 import { RingloadError } from '../../base/errors.ts';
 import { localError, temporaryName } from '../content.ts';
@@ -51,13 +51,21 @@ export class Target {
     return facts.size === sizeBytes && Math.abs(facts.mtimeMs - mtimeMs) < 1;
   }
 
-  /** Removes all but these files and folders, and the folders above them. Resolves with the count. */
-  async keepOnly(files: readonly string[], folders: readonly string[]): Promise<number> {
+  /**
+   * Removes all but these files and folders, and the folders above them. Resolves with the count.
+   * @param mayRemove is asked for each other file, by its key below the directory
+   */
+  async keepOnly(
+    files: readonly string[],
+    folders: readonly string[],
+    mayRemove: (key: string) => Promise<boolean>,
+  ): Promise<number> {
     const keptFiles = new Set(files);
     const keptFolders = new Set([this.path]);
-    for (let folder of [...folders, ...files.map((file) => dirname(file))]) {
-      for (; !keptFolders.has(folder); folder = dirname(folder)) keptFolders.add(folder);
-    }
+    const keepFolder = (folder: string): void => {
+      for (let each = folder; !keptFolders.has(each); each = dirname(each)) keptFolders.add(each);
+    };
+    for (const folder of [...folders, ...files.map((file) => dirname(file))]) keepFolder(folder);
     let count = 0;
     // A local name need not be text.
     const prune = async (folder: Buffer): Promise<void> => {
@@ -65,7 +73,16 @@ export class Target {
         const path = Buffer.concat([folder, Buffer.from(sep), entry.name]);
         if (entry.isDirectory()) await prune(path);
         const kept = entry.isDirectory() ? keptFolders : keptFiles;
-        if (isUtf8(path) && kept.has(resolve(path.toString()))) continue;
+        const name = isUtf8(path) ? resolve(path.toString()) : undefined;
+        if (name !== undefined && kept.has(name)) continue;
+        if (
+          name !== undefined &&
+          !entry.isDirectory() &&
+          !(await mayRemove(relative(this.path, name)))
+        ) {
+          keepFolder(dirname(name));
+          continue;
+        }
         await rm(path, { recursive: true, force: true });
         if (!entry.isDirectory()) count++;
       }

@@ -152,8 +152,11 @@ export class World {
     };
     return {
       schedules: fakeSchedules(),
-      snapshots: NO_SNAPSHOTS,
-      setup: FAKE_SETUP,
+      snapshots: { ...NO_SNAPSHOTS, list: async () => ({ snapshots: [], stale: this.stale }) },
+      setup: {
+        ...FAKE_SETUP,
+        export: async () => ({ ...(await FAKE_SETUP.export()), stale: this.stale }),
+      },
       jobs: {
         submit: async (spec) => respond(() => this.#submit(spec)),
         status: async (ref) => respond(() => this.#find(ref)),

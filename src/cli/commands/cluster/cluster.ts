@@ -18,6 +18,7 @@ import {
 } from '../../text/format.ts';
 import type { CommandInput } from '../../input.ts';
 import type { CliContext } from '../../context.ts';
+import { requireAllMembers } from '../../partial.ts';
 import { didYouMean } from '../../../admin/config/nearest.ts';
 import { lostLines, lostSnapshots } from '../data/snapshot.ts';
 
@@ -285,10 +286,7 @@ export async function runClusterAudit(context: CliContext): Promise<number> {
       ]),
     ),
   );
-  if (view.unanswered.length > 0) {
-    const missing = plural(view.unanswered.length, 'member');
-    context.terminal.message(`ringload: ${missing} did not answer: their entries are missing`);
-  }
+  await requireAllMembers(client, view.unanswered, 'their entries are missing');
   return 0;
 }
 

@@ -5,17 +5,15 @@ import { invalidArgument, toRingloadError } from '../../../base/errors.ts';
 import { formatSetupFile, SetupFile } from '../../../admin/config/sources/setup-file.ts';
 import type { SetupChange } from '../../../http/contract/setup-services.ts';
 import type { CliContext } from '../../context.ts';
+import { requireCurrent } from '../../partial.ts';
 import { plural, printable, systemWords } from '../../text/format.ts';
 import type { CommandInput } from '../../input.ts';
 
 export async function runClusterExport(context: CliContext): Promise<number> {
   const { setup, stale } = await (await context.connect()).setup.export();
-  if (stale) {
-    const warning = 'no leader could be asked: this is what one peer knows, and may lack changes';
-    context.terminal.error(`ringload: warning: ${warning}`);
-  }
   if (context.json) await context.terminal.writeJson(setup);
   else await context.terminal.write(formatSetupFile(setup));
+  requireCurrent(stale);
   return 0;
 }
 

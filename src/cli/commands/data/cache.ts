@@ -1,5 +1,5 @@
 /** `cache free|check|pin|unpin|rule|rules`, and the same commands with Alluxio's names. */
-import { invalidArgument, toRingloadError } from '../../../base/errors.ts';
+import { invalidArgument } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type {
   Amount,
@@ -8,9 +8,9 @@ import type {
   FreeReport,
 } from '../../../upkeep/reports/cache-report.ts';
 import type { RuleAnswer, RuleRequest } from '../../../client/responses.ts';
-import type { RingloadClient } from '../../../client/client.ts';
 import { type CommandInput, withoutSlash } from '../../input.ts';
 import type { CliContext } from '../../context.ts';
+import { namesOf } from '../../partial.ts';
 import {
   type Field,
   fieldLines,
@@ -20,7 +20,6 @@ import {
   formatSize,
   formatTime,
   type NameOf,
-  peerNames,
   plural,
   printable,
   tableLines,
@@ -95,7 +94,7 @@ function freeLines(report: FreeReport, nameOf: NameOf): string[] {
   ];
 }
 
-/** Exit code 0 when the whole path is cached, else 1. */
+/** Exit code 0 when the whole path is known to be cached, else 1. */
 export async function runCacheCheck(context: CliContext, input: CommandInput): Promise<number> {
   const path = pathOf(input);
   const showsFiles = input.flag('files');
@@ -115,7 +114,11 @@ export async function runCacheCheck(context: CliContext, input: CommandInput): P
   });
   if (context.json) await terminal.write(`],\n"report":${JSON.stringify(report)}}\n`);
   else for (const line of checkLines(report, await namesOf(client))) await terminal.writeLine(line);
-  return report.residentFiles === report.files && report.files > 0 ? 0 : 1;
+  // Without the store's listing, the files that only silent members know are in no count.
+  const lacksNames = input.flag('cachedOnly')
+    ? report.unanswered.length > 0
+    : report.storeError !== undefined;
+  return report.residentFiles === report.files && report.files > 0 && !lacksNames ? 0 : 1;
 }
 
 const COPIES_SHOWN_COUNT = 4;
@@ -253,14 +256,4 @@ function pathOf(input: CommandInput): string {
   const path = input.text('path') ?? input.args[0];
   if (path === undefined) throw invalidArgument('the path is missing');
   return withoutSlash(path);
-}
-
-/** Peers are named by their ids when the cluster does not respond. */
-async function namesOf(client: RingloadClient): Promise<NameOf> {
-  try {
-    return peerNames(await client.cluster());
-  } catch (thrown) {
-    if (toRingloadError(thrown).code === 'cancelled') throw thrown;
-    return (id) => id;
-  }
 }

@@ -11,6 +11,7 @@ import type { RingloadClient } from '../../../client/client.ts';
 import { type ByteRange, downloadFile, lastComponent, openContent } from '../../content.ts';
 import { type CommandInput, withoutSlash } from '../../input.ts';
 import type { CliContext } from '../../context.ts';
+import { requireAllMembers } from '../../partial.ts';
 import { explainFile } from '../../text/explain.ts';
 import {
   type Field,
@@ -41,10 +42,10 @@ export async function runLs(context: CliContext, input: CommandInput): Promise<n
     else await terminal.writeLine(input.flag('l') ? longLine(file) : printable(file.path));
     count++;
   }
-  if (context.json) await terminal.write(`${count === 0 ? '' : '\n'}]}\n`);
+  const unanswered = silent.size > 0 ? `,"unanswered":${JSON.stringify([...silent])}` : '';
+  if (context.json) await terminal.write(`${count === 0 ? '' : '\n'}]${unanswered}}\n`);
+  await requireAllMembers(client, [...silent], `files of ${root} may be missing`);
   if (count === 0) terminal.message(`nothing is cached at ${printable(root)}`);
-  if (silent.size > 0)
-    terminal.message(`${formatCount(silent.size)} peers could not be asked: files may be missing`);
   return 0;
 }
 

@@ -12,6 +12,7 @@ import {
   tableLines,
 } from '../../text/format.ts';
 import type { CommandInput } from '../../input.ts';
+import { requireCurrent } from '../../partial.ts';
 
 export async function runSnapshotList(context: CliContext, input: CommandInput): Promise<number> {
   const [path] = input.args;
@@ -33,9 +34,10 @@ export async function runSnapshotList(context: CliContext, input: CommandInput):
       ? tableLines(['ID', 'TIME', '>FILES', '>BYTES', 'MAKER', 'HOLDERS', 'PATH'], rows)
       : ["no snapshots: 'ringload load PATH --snapshot' makes one"]),
     ...lostLines(lost),
-    ...(stale ? ['no leader could be asked, so the list may be old'] : []),
   ]);
-  return lost.length > 0 ? 1 : 0;
+  if (lost.length > 0) return 1;
+  requireCurrent(stale);
+  return 0;
 }
 
 export async function runSnapshotRollback(

@@ -1,16 +1,19 @@
 /** `cache usage`: who uses the caches, by path and by owner. */
 import type { Usage } from '../../../http/contract/schemas/usage.ts';
 import type { CliContext } from '../../context.ts';
+import { requireAllMembers } from '../../partial.ts';
 import { formatSize, formatTime, printable, tableLines } from '../../text/format.ts';
 import { figuresOf, limitsOf, pinnedText } from '../../text/usage-text.ts';
 
 export async function runUsage(context: CliContext): Promise<number> {
-  const usage = await (await context.connect()).usage();
+  const client = await context.connect();
+  const usage = await client.usage();
   await context.print(usage, () => usageLines(usage));
+  await requireAllMembers(client, usage.unanswered, 'their figures are missing');
   return 0;
 }
 
-function usageLines({ paths, owners, unanswered }: Usage): string[] {
+function usageLines({ paths, owners }: Usage): string[] {
   const reads = ['LAST READ', '>HITS', '>FROM STORE'];
   const readsOf = (row: Usage['paths' | 'owners'][number]): string[] => [
     row.lastReadAtMs === undefined ? '-' : formatTime(row.lastReadAtMs).replace(/\.\d+Z$/, 'Z'),
@@ -37,6 +40,5 @@ function usageLines({ paths, owners, unanswered }: Usage): string[] {
       ? tableLines(['>CACHED', '>PINNED', '>QUOTA', ...reads, 'OWNER', 'PATH'], byPath)
       : ['nothing is cached']),
     ...(byOwner.length > 0 ? ['', ...tableLines(ownerColumns, byOwner)] : []),
-    ...unanswered.map((peer) => `${printable(peer)} could not be asked: its figures are missing`),
   ];
 }
