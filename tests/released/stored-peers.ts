@@ -8,14 +8,15 @@
  * PROGRAM is the `cli/main.js` of a build. The last line on stdout is JSON: {@link Written} or
  * {@link Answers}.
  */
-import { execFileSync } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isDeepStrictEqual } from 'node:util';
+import { isDeepStrictEqual, promisify } from 'node:util';
 import {
   DeleteObjectCommand,
+  DeleteObjectsCommand,
   GetObjectCommand,
   ListObjectsV2Command,
   S3Client,
@@ -57,6 +58,17 @@ export interface Answers {
     /** The status of a listing at the S3 port: a note of a write forbids one from the caches. */
     readonly listings: Readonly<Record<string, number>>;
   };
+  /** From 0.3.0 on. */
+  readonly snapshots?: unknown;
+  /** From 0.3.0 on: what a job does on the `--cache-dir` of an earlier one. */
+  readonly run?: RunOutcome;
+}
+
+interface RunOutcome {
+  readonly peerId: string;
+  readonly digest: string;
+  /** Requests for bytes that the store got. */
+  readonly fetchCount: number;
 }
 
 /** Lies beside the data of the peers, if they have an access file. */
@@ -88,6 +100,7 @@ const ROOT = `s3://${FaultyOrigin.BUCKET}`;
 const MOUNTED = `${ROOT}/mounted`;
 /** Its name at the S3 port. */
 const MOUNTED_BUCKET = 'second';
+const SNAPSHOTS = `${ROOT}/snapshots`;
 const FIRST_PORT = 19_999;
 const PEER_COUNT = 3;
 const DEADLINE_MS = 120_000;
@@ -106,6 +119,7 @@ const [task, program = '', folder = ''] = process.argv.slice(2);
 const ACCESS_FILE = join(folder, 'access.yaml');
 const NOTES_FILE = join(folder, 'notes.json');
 const SETUP_FILE = join(folder, 'cluster.yaml');
+const RUN_CACHE = join(folder, 'run');
 if (task === 'write') await writeAccessFile();
 const notes = existsSync(NOTES_FILE)
   ? (JSON.parse(await readFile(NOTES_FILE, 'utf8')) as Notes)
@@ -210,7 +224,13 @@ async function write(): Promise<Written> {
     const run = await waitFor(() => first.api.newestJobOf(scheduled.path), { what: 'a run' });
     await ends(first, run.id, 'SUCCEEDED');
 
-    for (const name of ['noted', 'unsent']) {
+    for (const name of ['first', 'second']) {
+      put(`snapshots/${name}`, 4_000);
+      const made = await first.api.submit({ path: SNAPSHOTS, replicas: 2, snapshot: true });
+      await ends(first, made.jobId, 'SUCCEEDED');
+    }
+
+    for (const name of ['noted', 'unsent', 'unordered']) {
       for (const key of [`mounted/${name}/stays`, `mounted/${name}/goes`]) {
         written[`${ROOT}/${key}`] = sha256Of(other.objects.put(key, 2_000));
       }
@@ -224,6 +244,15 @@ async function write(): Promise<Written> {
       withS3(first, notes?.adminKeys, (s3) =>
         s3.send(new DeleteObjectCommand({ Bucket: MOUNTED_BUCKET, Key })),
       );
+    // A peer stores how far it has swept after so many changes.
+    const Objects = Array.from({ length: 1000 }, (_, at) => ({ Key: `mounted/many/${at}` }));
+    await withS3(first, notes?.adminKeys, (s3) =>
+      s3.send(new DeleteObjectsCommand({ Bucket: MOUNTED_BUCKET, Delete: { Objects } })),
+    );
+    await waitFor(() => existsSync(join(first.dataDir, 'swept-changes.json')), {
+      what: 'the sweep',
+      deadlineMs: DEADLINE_MS,
+    });
     await remove('mounted/noted/goes');
     await writeFile(SETUP_FILE, command(first, 'cluster', 'export'));
 
@@ -233,10 +262,33 @@ async function write(): Promise<Written> {
     await last.stop();
     await free(first, `${ROOT}/freed`);
     await remove('mounted/unsent/goes');
+    // Without a quorum only the journal of the writing peer has this one.
+    await second.stop();
+    await remove('mounted/unordered/goes');
+    await runJob();
     return written;
   } finally {
     await Promise.all(peers.map((peer) => peer.stop()));
   }
+}
+
+/** Runs a job of `ringload run` that reads one file. Its store has the same file each time. */
+async function runJob(): Promise<RunOutcome> {
+  await using origin = await FaultyOrigin.start();
+  origin.objects.put('job/file', 100_000);
+  const script = `"$0" "$1" cat ${ROOT}/job/file | sha256sum`;
+  const words = [
+    ...[program, 'run', '--cache-dir', RUN_CACHE, '--cache-size', '128MiB'],
+    ...['--load', `${ROOT}/job,endpoint=${origin.endpoint},credentials=anonymous`],
+    ...['--', 'sh', '-c', script, process.execPath, program],
+  ];
+  const env = { ...process.env, ...SETTINGS };
+  const { stdout } = await promisify(execFile)(process.execPath, words, { env });
+  return {
+    peerId: await readFile(join(RUN_CACHE, 'cache-1/peer-id'), 'utf8'),
+    digest: stdout.slice(0, 64),
+    fetchCount: origin.requests.filter(({ operation }) => operation === 'get').length,
+  };
 }
 
 /** What the command prints. */
@@ -310,6 +362,10 @@ async function read(): Promise<Answers> {
       summaries,
       ...(notes && { access: await accessOf(peers[0]!, notes) }),
       ...(existsSync(SETUP_FILE) && { setup: await setupOf(peers[0]!) }),
+      ...(existsSync(RUN_CACHE) && {
+        snapshots: await peers[0]!.api.json('GET', `/v1/snapshots?path=${SNAPSHOTS}`),
+        run: await runJob(),
+      }),
     };
   } finally {
     await Promise.all(peers.map((peer) => peer.stop()));
@@ -359,7 +415,7 @@ async function setupOf(peer: Peer): Promise<NonNullable<Answers['setup']>> {
   return { schedules, applied: JSON.parse(applied), listings };
 }
 
-type Settled = Omit<Answers, 'summaries' | 'access' | 'setup'>;
+type Settled = Omit<Answers, 'summaries' | 'access' | 'setup' | 'snapshots' | 'run'>;
 
 /** When all members are up and have put their copies in order, and answers no longer change. */
 async function settledAnswers(peers: readonly Peer[]): Promise<Settled> {
