@@ -22,7 +22,11 @@ const OTHERS = [
     suite: suite('netns'),
   },
   { name: 'installed as people install', suite: suite('package') },
-  { name: 'beside the released builds', suite: suite('released') },
+  {
+    name: 'beside the released builds',
+    programs: ['python-readers', 'fuse'],
+    suite: suite('released'),
+  },
   { name: 'mounted folders', programs: ['fuse', 'seaweedfs'], suite: suite('fuse') },
   {
     name: 'clients of the hub, and the Python package',

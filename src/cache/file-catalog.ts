@@ -74,8 +74,7 @@ export function isCorrupt(record: FileRecord | undefined): boolean {
 export interface DescribedFile extends FileRecord {
   readonly attributes: ObjectAttributes;
   /**
-   * Present if this is the whole record of the catalogue: whether that has the attributes too. Absent in
-   * what older peers send.
+   * Present if this is the whole record of the catalogue: whether that has the attributes too.
    */
   readonly hasOwnAttributes?: boolean;
 }

@@ -41,6 +41,8 @@ export interface LinkStatus {
   readonly generation: number | undefined;
   /** Identifies the process at the other end; undefined without an open link. */
   readonly instance: string | undefined;
+  /** The release of that process, if its handshake told it. */
+  readonly version?: string;
   /** Whether this peer and that one take TLS from each other, as their last link showed. */
   readonly usesTls?: boolean;
   /** Why the peer at that address refused the last dial; absent when it did not. */
@@ -57,6 +59,8 @@ export interface PeerIdentity {
   readonly id: PeerId;
   /** Grows with every start of the peer's process. */
   readonly generation: number;
+  /** The release that it runs. */
+  readonly version?: string;
 }
 
 export interface PeerNetwork extends CallTransport {

@@ -15,7 +15,7 @@ interface RefusalTraits {
 
 export const REFUSALS = {
   malformed_handshake: r(400, true, 'the handshake is not one of this protocol'),
-  protocol_version: r(426, true, 'the protocol majors differ'),
+  protocol_version: r(426, true, 'the releases of the two peers are too far apart'),
   browser_origin: r(403, true, 'links from browsers are not allowed'),
   not_a_peer: r(404, true, 'the program at that address is not a Ringload peer'),
   other_cluster: r(403, true, 'the cluster ids differ'),

@@ -11,7 +11,6 @@ import { RingloadError } from '../base/errors.ts';
 import type { ClusterId, PeerId } from '../base/ids.ts';
 import { openChangeFiles, openNotesFile } from '../upkeep/changes/writes/io/write-files.ts';
 import { WrittenNames } from '../upkeep/changes/written-names.ts';
-import { knowsBatches } from '../cluster/state/cluster-format.ts';
 import { isRestOpen } from '../admin/config/trust.ts';
 import { FailureFile } from '../load/job/leader/io/failure-file.ts';
 import { WrittenPaths } from '../read/engine/records/written-paths.ts';
@@ -195,7 +194,6 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   obstacle.text = undefined;
   const { announcement, state, membership, consensus } = cluster;
   shareDemands(local.demands, local.clock, cluster);
-  local.batches.areKnownAt = (endpoint) => knowsBatches(cluster.state.current, endpoint);
   const leases = new BandwidthLeases({
     ...cluster,
     state: () => state.current,
@@ -217,7 +215,12 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     dataEndpoint: announcement.dataEndpoint,
     ...(s3.endpoint !== undefined && { s3Endpoint: s3.endpoint }),
     ...(workerAddress !== undefined && { workerAddress }),
-    failed: Promise.race([consensus.failed, announcer.overtaken, cluster.duplicateId.found]),
+    failed: Promise.race([
+      consensus.failed,
+      announcer.overtaken,
+      cluster.duplicateId.found,
+      cluster.oldPeers.barred,
+    ]),
     removed: Promise.race([removalOf(local.identity.peerId, state), cluster.duplicateId.left]),
     strayed: cluster.second.givenUp,
     leaveCluster: async () => {

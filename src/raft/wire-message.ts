@@ -70,11 +70,6 @@ export function encodeMessage(
   ]);
 }
 
-/** Puts the state back into a snapshot message that was encoded without it. */
-export function withSnapshotData(message: string, data: string): string {
-  return `${message.slice(0, -'null]'.length)}${JSON.stringify(data)}]`;
-}
-
 /**
  * Decodes a message. Undefined when no member of this version could have sent `text`.
  * @param snapshotData the state that travelled beside the message

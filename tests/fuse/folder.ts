@@ -26,6 +26,8 @@ export interface RunOptions {
   /** Runs the command, such as `setpriv …`. */
   readonly prefix?: readonly string[];
   readonly deadlineS?: number;
+  /** The `cli/main.js` of another build. */
+  readonly program?: string;
 }
 
 /** What this host lacks for a mount; undefined if nothing. */
@@ -59,7 +61,7 @@ export function run(words: readonly string[], options: RunOptions = {}): Promise
 }
 
 export function ringload(words: readonly string[], options?: RunOptions): Promise<Result> {
-  return run([process.execPath, DEFAULT_PROGRAM, ...words], options);
+  return run([process.execPath, options?.program ?? DEFAULT_PROGRAM, ...words], options);
 }
 
 export async function load(cluster: Cluster, path: string, replicas = 1): Promise<void> {

@@ -3,13 +3,12 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { requires } from '../support/requires.ts';
 import { differences, type Facts } from './interface.ts';
-import { folderOf, missingFor, nameOf, RELEASES } from './releases.ts';
+import { folderOf, missingFor, nameOf, releasesFrom } from './releases.ts';
 
 const PACKAGE = 'python/src/ringload';
 const missingPython = spawnSync('python3', ['--version']).status === 0 ? undefined : 'python3';
 
-// The first release has no Python package.
-for (const release of RELEASES.slice(1)) {
+for (const release of releasesFrom('2cd6583')) {
   requires(missingPython ?? missingFor(release))(
     `released interface: functions, classes and parameters of the Python package of ${nameOf(release)}`,
     (t) => {

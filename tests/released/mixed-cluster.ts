@@ -1,5 +1,5 @@
 /**
- * Peers of a release and of this build in one process, on virtual time: the state, the log and the
+ * Peers of the previous release and of this build in one process, on virtual time: the state, the log and the
  * announcements of each are those of its version. Links and clock are shared.
  */
 import type { ClusterParts } from '../../src/cluster/membership/cluster-parts.ts';
@@ -8,7 +8,7 @@ import { ManualClock } from '../support/memory/manual-clock.ts';
 import { peerId, type RaftId } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/base/logger.ts';
 import { SeededRandom } from '../../src/base/random.ts';
-import { CLUSTER_FORMAT, FIRST_FORMAT } from '../../src/cluster/state/cluster-format.ts';
+import { CLUSTER_FORMAT, PREVIOUS_RELEASE } from '../../src/cluster/state/cluster-format.ts';
 import type { ClusterState } from '../../src/cluster/state/cluster-state.ts';
 import type { Announcement } from '../../src/cluster/state/records/member.ts';
 import { Announcer } from '../../src/cluster/membership/announcer.ts';
@@ -24,14 +24,12 @@ export interface PeerParts {
   readonly Announcer: typeof Announcer;
   readonly formCluster: typeof formCluster;
   readonly ReplicatedState: typeof ReplicatedState;
-  readonly clusterFormat: number;
 }
 
 export const CURRENT: PeerParts = {
   Announcer,
   formCluster,
   ReplicatedState,
-  clusterFormat: CLUSTER_FORMAT,
 };
 
 const { config } = simConfig({ electionTicks: 10 }, { areFetchesFollowed: false });
@@ -43,8 +41,6 @@ export class MixedCluster {
   readonly clock = new ManualClock();
   readonly hub = new MemoryPeerHub({ clock: this.clock, random: new SeededRandom(1) });
   readonly peers: MixedPeer[] = [];
-  /** By the name of the peer. */
-  readonly zones = new Map<string, string>();
 
   /** Starts a peer that is new to the cluster; the first one founds it. */
   async add(name: string, parts: PeerParts): Promise<MixedPeer> {
@@ -57,8 +53,13 @@ export class MixedCluster {
     } else {
       const { clusterId } = peer.cluster.membership;
       const founder = peer.cluster.announcement;
-      const known = parts === CURRENT ? ({ placement: 'new' } as const) : {};
-      const create = { kind: 'cluster.create', clusterId, founder, ...known, atMs: 0 } as const;
+      const create = {
+        kind: 'cluster.create',
+        clusterId,
+        founder,
+        placement: 'new',
+        atMs: 0,
+      } as const;
       await this.leader();
       await this.settle(peer.cluster.proposer.commit(create, PATIENCE_MS));
     }
@@ -111,10 +112,6 @@ export class MixedPeer {
   #identity: Identity;
   #cluster: ClusterParts | undefined;
   #closer = new Closer(silentLogger);
-  /** Why Raft stopped in the current process. */
-  failure: Error | undefined;
-  /** What it announces from its next start on. */
-  labels: readonly string[] | undefined;
 
   constructor(world: MixedCluster, name: string) {
     this.#world = world;
@@ -144,18 +141,14 @@ export class MixedPeer {
     const { clock, hub } = this.#world;
     const generation = this.#identity.generation + 1;
     this.#identity = { ...this.#identity, generation };
-    this.failure = undefined;
     const closer = new Closer(silentLogger);
     this.#closer = closer;
     const address = this.name;
     const identity = this.#identity;
     const announcement: Announcement = {
       ...{ id: this.id, address, dataEndpoint: `http://${address}`, weight: 1 },
-      ...{ zone: this.#world.zones.get(this.name) ?? '', capacityBytes: 1, generation },
-      ...(this.labels && { labels: this.labels }),
-      ...(parts.clusterFormat > FIRST_FORMAT && {
-        reads: { format: parts.clusterFormat, generation },
-      }),
+      ...{ zone: '', capacityBytes: 1, generation },
+      reads: { format: parts === CURRENT ? CLUSTER_FORMAT : PREVIOUS_RELEASE.format, generation },
     };
     const forming = parts.formCluster({
       config: CONFIG,
@@ -194,9 +187,6 @@ export class MixedPeer {
       await this.stop();
       throw error;
     }
-    void this.#cluster.consensus.failed.then((error) => {
-      this.failure = error;
-    });
     const announcer = new parts.Announcer({ ...this.#cluster, clock, logger: silentLogger });
     closer.add('announcer', () => announcer.close());
     announcer.start();
@@ -205,10 +195,5 @@ export class MixedPeer {
   async stop(): Promise<void> {
     this.#cluster = undefined;
     await this.#world.settle(this.#closer.close());
-  }
-
-  async restart(parts: PeerParts): Promise<void> {
-    await this.stop();
-    await this.start(parts);
   }
 }

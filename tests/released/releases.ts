@@ -17,10 +17,6 @@ export interface Release {
   readonly commit: string;
   /** What the build calls itself. */
   readonly version: string;
-  /** The newest cluster format that it reads. */
-  readonly clusterFormat: number;
-  /** The modules below its `src` that export the {@link PeerParts}. */
-  readonly parts: readonly string[];
 }
 
 /** The oldest is first. */
@@ -28,35 +24,35 @@ export const RELEASES: readonly Release[] = [
   {
     commit: '07978d1325fb5bec6a4849fe4b23ff48ebdc827b',
     version: '0.1.0',
-    clusterFormat: 1,
-    parts: ['node/announcer', 'node/form-cluster', 'node/replicated-state'],
   },
   {
     commit: '2cd6583a605730d75dfca0c956d19d84a88c541c',
     version: '0.1.0',
-    clusterFormat: 2,
-    parts: ['member/announcer', 'node/parts/form-cluster', 'member/replicated-state'],
   },
   {
     commit: '7894ce92664fc2cd8bb45f8db87c38d52aaf3eeb',
     version: '0.2.0',
-    clusterFormat: 5,
-    parts: ['member/announcer', 'node/parts/form-cluster', 'member/replicated-state'],
   },
   {
     commit: 'b5c644eca6702d090b159777713ee351b4729309',
     version: '0.3.0',
-    clusterFormat: 6,
-    parts: [
-      'cluster/membership/announcer',
-      'node/parts/cluster/form-cluster',
-      'cluster/membership/consensus/replicated-state',
-    ],
   },
 ];
 
-/** The releases of 0.1.0, which know neither zones nor recovery, and keep a link to every member. */
-export const EARLY_RELEASES = RELEASES.filter(({ version }) => version === '0.1.0');
+/** The only release whose peers run in one cluster with those of this build. */
+export const PREVIOUS = RELEASES.at(-1)!;
+
+/** The modules below the `src` of {@link PREVIOUS} that export the {@link PeerParts}. */
+const PARTS = [
+  'cluster/membership/announcer',
+  'node/parts/cluster/form-cluster',
+  'cluster/membership/consensus/replicated-state',
+];
+
+/** The releases from the one of that name on. */
+export function releasesFrom(name: string): readonly Release[] {
+  return RELEASES.slice(RELEASES.findIndex((release) => nameOf(release) === name));
+}
 
 export function nameOf({ commit }: Release): string {
   return commit.slice(0, 7);
@@ -114,14 +110,14 @@ function installPackages(folder: string): void {
   else execFileSync('npm', ['ci'], { cwd: folder });
 }
 
-/** What a peer of the release is made of but for sockets, disks and data; loaded into this process. */
-export async function releasedParts(release: Release): Promise<PeerParts> {
-  const outfile = join(folderOf(release), 'parts.mjs');
+/** What a peer of {@link PREVIOUS} is made of but for sockets, disks and data; loaded into this process. */
+export async function previousParts(): Promise<PeerParts> {
+  const outfile = join(folderOf(PREVIOUS), 'parts.mjs');
   const errors = new URL('../../src/base/errors.js', import.meta.url).href;
   await build({
     stdin: {
-      contents: release.parts.map((name) => `export * from './src/${name}.ts';`).join('\n'),
-      resolveDir: folderOf(release),
+      contents: PARTS.map((name) => `export * from './src/${name}.ts';`).join('\n'),
+      resolveDir: folderOf(PREVIOUS),
     },
     outfile,
     bundle: true,
@@ -148,8 +144,7 @@ export async function releasedParts(release: Release): Promise<PeerParts> {
       },
     ],
   });
-  const parts = (await import(pathToFileURL(outfile).href)) as PeerParts;
-  return { ...parts, clusterFormat: release.clusterFormat };
+  return (await import(pathToFileURL(outfile).href)) as PeerParts;
 }
 
 /** Module that node runs to start a peer of the release. */

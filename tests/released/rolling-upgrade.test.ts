@@ -1,98 +1,101 @@
-/** Peers of a release and of this build form one cluster while one replaces the other. */
+/** Peers of the previous release and of this build form one cluster while one replaces the other. */
 import type { ExecutionContext } from 'ava';
-import type { MountAnswer } from '../../src/http/contract/services.ts';
-import { expectLoaded } from '../fault/expect.ts';
+import { expectLoaded, metricOf } from '../fault/expect.ts';
 import { currentView, PATIENT, readSteadily } from '../fault/members.ts';
 import { Stage } from '../fault/stage.ts';
 import { DEFAULT_PROGRAM } from '../support/cluster.ts';
-import { PeerAnswerError } from '../support/peer-api.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
-import { missingFor, nameOf, releasedProgram, RELEASES } from './releases.ts';
+import { missingFor, PREVIOUS, releasedProgram } from './releases.ts';
+import { GONE, sizeAt, writableMounts, WRITABLE, write } from './writes.ts';
 
-/** The cluster format that mounts of the cluster need. */
-const MOUNT_FORMAT = 2;
+const test = requires(missingFor(PREVIOUS));
 
-for (const release of RELEASES) {
-  requires(missingFor(release))(
-    `rolling upgrade from ${nameOf(release)}: with a secret no read and no load fails, also when one peer goes back in between`,
-    async (t) => {
-      const released = releasedProgram(release);
-      const env = {
-        ...PATIENT,
-        RINGLOAD_RAFT_SNAPSHOT_EVERY_ENTRIES: 20,
-        RINGLOAD_CLUSTER_SECRET: 'a-secret-of-the-cluster',
-      };
-      await using stage = await Stage.open({ peers: 3, program: released, env });
-      const cached = stage.addFiles({ count: 12 });
-      await (await stage.load(cached, { replicas: 2 })).succeeds();
-      await using reader = readSteadily(stage, cached);
-      const steps = [
-        [0, DEFAULT_PROGRAM],
-        [1, DEFAULT_PROGRAM],
-        [1, released],
-        [1, DEFAULT_PROGRAM],
-        [2, DEFAULT_PROGRAM],
-      ] as const;
-      for (const [step, [index, program]] of steps.entries()) {
-        const peer = stage.cluster.peers[index];
-        if (peer === undefined) throw new Error(`no peer ${index}`);
-        stage.slowReads(100);
-        const load = await stage.load(stage.addFiles({ count: 16 }), { replicas: 2 });
-        await load.isUnderWay();
-        t.deepEqual(await peer.stop(), { code: 0, signal: null }, peer.logs());
-        peer.program = program;
-        await peer.start();
-        await peer.waitReady();
-        stage.calm();
-        await expectMountsWait(
-          t,
-          stage,
-          step,
-          release.clusterFormat < MOUNT_FORMAT ? released : undefined,
-        );
-        await load.succeeds();
-        await expectLoaded(t, load);
-        t.deepEqual(
-          stage.cluster.peers.map(({ running }) => running),
-          [true, true, true],
-          stage.cluster.logs(),
-        );
-      }
-      await reader.expectUnhurt(t);
-      t.is((await currentView(stage)).members.length, 3);
-    },
-  );
+async function replace(t: ExecutionContext, peer: Peer, program: string): Promise<void> {
+  t.deepEqual(await peer.stop(60_000), { code: 0, signal: null }, peer.logs());
+  peer.program = program;
+  await peer.start();
+  await peer.waitReady();
 }
 
-/**
- * Mounts of the cluster are refused by name of the older peers, and work as soon as there is none. The
- * version of a peer that was started again is known when it has announced itself.
- *
- * @param tooOld the program that does not know mounts of the cluster
- */
-async function expectMountsWait(
-  t: ExecutionContext,
+/** Loads files of one byte into every cache. */
+async function cacheEverywhere(
   { cluster, origin }: Stage,
-  step: number,
-  tooOld: string | undefined,
+  names: readonly string[],
 ): Promise<void> {
-  const [peer] = cluster.peers as [Peer];
-  const older = cluster.peers.filter(({ program }) => program === tooOld);
-  const add = (): Promise<MountAnswer> =>
-    peer.api.json('POST', '/v1/mounts', {
-      path: `s3://origin/later-${String(step)}`,
-      endpoint: origin.endpoint,
-      credentials: { kind: 'anonymous' },
-    });
-  if (older.length === 0) {
-    const { waitingFor } = await cluster.waitFor(add, 'the mount to be accepted');
-    t.deepEqual(waitingFor, []);
-    return;
-  }
-  await cluster.waitFor(async () => {
-    const error = await t.throwsAsync(add(), { instanceOf: PeerAnswerError });
-    t.is(error?.status, 409, error?.body);
-    return older.every(({ advertisedAddress }) => error?.body.includes(advertisedAddress));
-  }, 'the refusal to name the older peers');
+  for (const name of names) origin.objects.put(`${WRITABLE}/${name}`, 1);
+  const id = await cluster.submit({ path: `s3://origin/${WRITABLE}`, replicas: 3 });
+  await cluster.waitForState(id, 'SUCCEEDED');
 }
+
+test('rolling upgrade: with a secret no read, load or write fails, also when one peer goes back in between', async (t) => {
+  const released = releasedProgram(PREVIOUS);
+  const env = {
+    ...PATIENT,
+    RINGLOAD_RAFT_SNAPSHOT_EVERY_ENTRIES: 20,
+    RINGLOAD_CLUSTER_SECRET: 'a-secret-of-the-cluster',
+  };
+  await using stage = await Stage.open({ program: released, env, mountsAt: writableMounts });
+  const { peers } = stage.cluster;
+  const cached = stage.addFiles({ count: 12 });
+  await (await stage.load(cached, { replicas: 2 })).succeeds();
+  await using reader = readSteadily(stage, cached);
+  const steps = [
+    [0, DEFAULT_PROGRAM],
+    [1, DEFAULT_PROGRAM],
+    [1, released],
+    [2, DEFAULT_PROGRAM],
+    [1, DEFAULT_PROGRAM],
+  ] as const;
+  for (const [step, [index, program]] of steps.entries()) {
+    const letGo = stage.holdReadsAfter(16);
+    const load = await stage.load(stage.addFiles({ count: 8 }), { replicas: 2 });
+    await load.isUnderWay();
+    await replace(t, peers[index]!, program);
+    letGo();
+    await load.succeeds();
+    await expectLoaded(t, load);
+
+    // The first of these writes takes the mixed cluster from format 1 to that of ordered changes.
+    const names = peers.map(({ index: at }) => `${String(step)}-${String(at)}`);
+    await cacheEverywhere(stage, names);
+    for (const [at, name] of names.entries()) {
+      const size = at === step % peers.length ? GONE : 2;
+      await write(stage, peers[at]!, name, size);
+      for (const peer of peers) t.is(await sizeAt(peer, name), size, `${name} at ${peer.s3Url}`);
+    }
+  }
+  await reader.expectUnhurt(t);
+  t.is((await currentView(stage)).members.length, 3);
+  t.notRegex(stage.cluster.logs(), /too old|protocol_version/);
+});
+
+test('rolling upgrade: without a quorum, peers of both versions tell each other of their writes', async (t) => {
+  await using stage = await Stage.open({
+    program: releasedProgram(PREVIOUS),
+    env: { ...PATIENT, RINGLOAD_RAFT_MAX_VOTERS: 1 },
+    mountsAt: writableMounts,
+  });
+  const [voter, released, upgraded] = stage.cluster.peers as [Peer, Peer, Peer];
+  await replace(t, upgraded, DEFAULT_PROGRAM);
+  await stage.restore();
+  const writes = [
+    ['by-released', released, upgraded],
+    ['by-upgraded', upgraded, released],
+  ] as const;
+  await cacheEverywhere(stage, ['by-released', 'by-upgraded']);
+  await voter.kill();
+  for (const [name, writer, other] of writes) {
+    await write(stage, writer, name, 2);
+    t.is(await metricOf(writer, 'ringload_writes_unordered_total'), 1);
+    t.is(await sizeAt(other, name), 2);
+  }
+  await voter.start();
+  await voter.waitReady();
+  for (const [name] of writes) {
+    await stage.cluster.waitFor(
+      async () => (await sizeAt(voter, name)) === 2,
+      `${name} in the log`,
+    );
+  }
+});

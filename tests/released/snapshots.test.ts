@@ -1,17 +1,13 @@
-/** Snapshots between peers of this version and of a release; the first release reads only whole ones. */
+/** Snapshots between peers of this version and of the previous release. */
 import { requires } from '../support/requires.ts';
 import { CURRENT, MixedCluster } from './mixed-cluster.ts';
-import { missingFor, nameOf, releasedParts, RELEASES } from './releases.ts';
+import { missingFor, PREVIOUS, previousParts } from './releases.ts';
 
-const CASES = RELEASES.flatMap((release) =>
-  ['this version', 'the release'].map((leads) => ({ release, leads })),
-);
-
-for (const { release, leads } of CASES) {
-  requires(missingFor(release))(
-    `snapshots beside ${nameOf(release)}: where ${leads} leads, peers of both versions join`,
+for (const leads of ['this version', 'the release']) {
+  requires(missingFor(PREVIOUS))(
+    `snapshots beside the previous release: where ${leads} leads, peers of both versions join`,
     async (t) => {
-      const released = await releasedParts(release);
+      const released = await previousParts();
       const world = new MixedCluster();
       const leader = await world.add('a', leads === 'the release' ? released : CURRENT);
       for (let count = 0; count < 20; count++) {

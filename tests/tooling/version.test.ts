@@ -4,8 +4,9 @@ import { cp, readFile, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import test from 'ava';
 import { parse } from 'yaml';
+import { PREVIOUS_RELEASE } from '../../src/cluster/state/cluster-format.ts';
 import { writtenPages } from '../docs/written-pages.ts';
-import { nameOf, RELEASES } from '../released/releases.ts';
+import { nameOf, PREVIOUS, RELEASES } from '../released/releases.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 
 const CHART = 'deploy/kubernetes/ringload/Chart.yaml';
@@ -25,6 +26,10 @@ test('version: the chart and Python have that of package.json, and no released b
   t.deepEqual(await copiesIn('.'), [version, version, version], 'run `npm run version`');
   t.regex(await readFile('python/pyproject.toml', 'utf8'), /^dynamic = \["version"\]$/m);
   t.false(RELEASES.some((release) => release.version === version));
+});
+
+test('version: the release that runs beside this one is the newest', (t) => {
+  t.is<string, string>(PREVIOUS_RELEASE.version, PREVIOUS.version);
 });
 
 test('version: a new one is copied into the chart and Python', async (t) => {

@@ -12,6 +12,7 @@ import { allowsAnonymousS3, isLoopback, isRestOpen, mayOpenS3 } from '../config/
 import type { CheckResult } from '../../http/contract/services.ts';
 import { REFUSALS, type RefusalReason } from '../../cluster/refusal.ts';
 import type { LinkStatus, PeerNetwork } from '../../cluster/peer-network.ts';
+import { TOO_OLD_REMEDY } from '../../cluster/membership/old-peers.ts';
 import { BUSY_REMEDY, ok, startOrRemove, timed, wrong, note } from './check.ts';
 
 const NETWORK = 'network';
@@ -44,7 +45,7 @@ const REFUSAL_REMEDIES: Partial<Record<RefusalReason, string>> = {
   not_a_peer: ADDRESS_REMEDY,
   wrong_target: ADDRESS_REMEDY,
   other_cluster: ADDRESS_REMEDY,
-  protocol_version: 'finish the upgrade, see docs/operate/upgrade.md',
+  protocol_version: TOO_OLD_REMEDY,
 };
 
 /**

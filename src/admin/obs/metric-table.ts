@@ -254,7 +254,7 @@ export const METRIC_TABLE = {
   },
   writes_unordered_total: {
     type: 'counter',
-    help: 'Writes through this peer that ended before they were ordered: without a quorum, or beside members of older versions.',
+    help: 'Writes through this peer that ended before they were ordered, for lack of a quorum.',
   },
   connections_refused_total: {
     type: 'counter',

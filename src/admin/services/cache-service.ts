@@ -147,9 +147,8 @@ export class NodeCacheService implements CacheService {
   }
 
   async setRule(path: string, changes: RuleChanges, owner?: string): Promise<PathRule | null> {
-    const { proposer, stores } = this.#options;
-    stores.storeOf(path);
-    const isOwned = changes.pinned === true && owner !== undefined && proposer.mayOwnPins(owner);
+    this.#options.stores.storeOf(path);
+    const isOwned = changes.pinned === true && owner !== undefined;
     return this.#changeRule({ kind: 'rule.set', path, changes, ...(isOwned && { owner }) });
   }
 

@@ -16,7 +16,7 @@ export interface HealthOptions {
   /** Other troubles with which the peer still works. */
   readonly troubles?: () => readonly string[];
   /** Why the cluster of this peer should take no loads. Undefined if it should. */
-  readonly secondCluster?: () => string | undefined;
+  readonly clusterObstacle?: () => string | undefined;
 }
 
 export class NodeHealthService implements HealthService {
@@ -27,7 +27,7 @@ export class NodeHealthService implements HealthService {
   }
 
   notReadyReasons(purpose: 'loads' | 'reads'): readonly string[] {
-    const { self, state, leader, cache, obstacle, secondCluster } = this.#options;
+    const { self, state, leader, cache, obstacle, clusterObstacle } = this.#options;
     const reasons: string[] = [];
     const found = obstacle?.();
     if (found !== undefined) reasons.push(found);
@@ -35,8 +35,8 @@ export class NodeHealthService implements HealthService {
       reasons.push('no cache directory is in service');
     }
     if (purpose === 'reads') return reasons;
-    const isSecond = secondCluster?.();
-    if (isSecond !== undefined) reasons.push(isSecond);
+    const ofCluster = clusterObstacle?.();
+    if (ofCluster !== undefined) reasons.push(ofCluster);
     if (leader() === undefined) reasons.push('no leader is elected');
     const memberState = state().members.get(self)?.state;
     if (memberState === undefined) reasons.push('this peer is not a member yet');

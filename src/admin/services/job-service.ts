@@ -73,8 +73,7 @@ export class NodeJobService implements JobService {
     const { proposer, clock, activeMaxCount, newJobId } = this.#options;
     const { keepMs, ...submitted } = checked;
     if (keepMs !== undefined) await this.#options.refuseOversized?.(submitted);
-    const isOwned =
-      keepMs !== undefined && spec.owner !== undefined && proposer.mayOwnPins(spec.owner);
+    const isOwned = keepMs !== undefined && spec.owner !== undefined;
     // Before the load, so that nothing of it is evicted while it runs.
     if (keepMs !== undefined && !isOwned) await this.#keep(checked.paths ?? [checked.path], keepMs);
     const command = {

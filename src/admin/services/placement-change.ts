@@ -5,7 +5,6 @@
  */
 import type { Clock } from '../../base/clock.ts';
 import type { FileCatalog } from '../../cache/file-catalog.ts';
-import { formatNeededBy } from '../../cluster/state/cluster-format.ts';
 import type { PlacementKind } from '../../base/model/placement.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { isOnRing } from '../../cluster/state/records/member.ts';
@@ -20,14 +19,13 @@ type Options = Pick<ClusterParts, 'self' | 'calls' | 'proposer' | 'ring'> & {
   readonly clock: Clock;
 };
 
-/** @throws conflict while some member is too old; no_leader */
+/** @throws no_leader */
 export async function changePlacement(
   { state, calls, proposer }: Options,
   placement: PlacementKind,
   dryRun: boolean,
 ): Promise<PlacementChange> {
   const command = { kind: 'cluster.place', placement } as const;
-  proposer.requireFormat(formatNeededBy(command));
   const before = state().placement === 'zones' ? 'zones' : 'ring';
   const owners = [...state().members.values()].filter(isOnRing);
   const asked = before === placement ? [] : owners.map(({ id }) => id);

@@ -4,7 +4,7 @@
  *
  * - Payloads are JSON values. A response of `undefined` travels as `null`.
  * - A peer that calls itself runs its handler directly: nothing is copied, and no deadline applies.
- * - A peer of an older version ignores a message that it does not know, and responds to such a call
+ * - A peer of the previous release ignores a message that it does not know, and responds to such a call
  *   with `method_not_allowed`: see {@link ifUnknown}.
  * - The same request to many peers travels through a tree, see `relay-tree.ts`. Its handler has to
  *   be safe to run twice.

@@ -8,9 +8,8 @@
  *   whoever the origin is, and all peers relay equally often.
  * - A request may take minutes, so a relay is not judged by the request's deadline but by probes. If it
  *   fails or misses a probe, its caller splits the rest of its group itself.
- * - The origin asks directly each peer for which the tree brought no outcome, and each peer of a
- *   version without relays. So a peer responds whenever the origin can reach it, and **a handler may
- *   run twice, or late**.
+ * - The origin asks directly each peer for which the tree brought no outcome. So a peer responds
+ *   whenever the origin can reach it, and **a handler may run twice, or late**.
  * - Peers that count as unreachable are not asked.
  * - Up to `FAN_OUT` other peers are all asked directly, whatever they count as.
  */
@@ -33,8 +32,6 @@ const OUTCOMES_MAX_CHARS = 2 ** 21;
 export interface TreeOptions {
   readonly clock: Clock;
   readonly isReachable: (peer: PeerId) => boolean;
-  /** Whether the peer's version takes part in trees. */
-  readonly canRelay: (peer: PeerId) => boolean;
 }
 
 interface Transport {
@@ -80,7 +77,7 @@ export class RelayTree {
    * @returns the response of each peer; it rejects as a direct request does
    */
   spread(peers: readonly PeerId[], call: Omit<Order, 'origin'>): Map<PeerId, Promise<unknown>> {
-    const { isReachable, canRelay } = this.#options;
+    const { isReachable } = this.#options;
     const direct = (peer: PeerId): Promise<unknown> =>
       this.#transport.request(peer, call.name, call.request, call.deadlineMs);
     if (peers.length <= FAN_OUT) return new Map(peers.map((peer) => [peer, direct(peer)]));
@@ -91,7 +88,7 @@ export class RelayTree {
     };
     const order = { origin: this.#self, ...call };
     const responses = new Map<PeerId, Promise<unknown>>();
-    const sorted = peers.filter((peer) => isReachable(peer) && canRelay(peer)).sort();
+    const sorted = peers.filter((peer) => isReachable(peer)).sort();
     const before = sorted.filter((peer) => peer < this.#self);
     for (const group of split([...sorted.slice(before.length), ...before])) {
       const outcomes = this.#askGroup(order, group).then(

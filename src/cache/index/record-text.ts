@@ -11,7 +11,7 @@ type Encoded = readonly [
   replicaCount: number,
   attributes: ObjectAttributes,
   linkTarget?: string | null,
-  // Older peers neither send nor read the rest.
+  // Only a whole record has the rest.
   hasOwnAttributes?: 0 | 1,
   otherFields?: object,
 ];

@@ -312,6 +312,11 @@ export class PeerLinks implements PeerNetwork, Admission {
     return slot && this.#links.statusOf(slot);
   }
 
+  /** Closes the links to that process of the peer, and gives it no other. */
+  refuseAsTooOld(peer: PeerId, instance: string): void {
+    this.#links.refuseAsTooOld(peer, instance);
+  }
+
   diagnose(): readonly LinkDiagnosis[] {
     return this.#links.slots().map(diagnosisOf);
   }

@@ -3,7 +3,6 @@ import { sleep, withTimeout, type Clock } from '../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { PeerId, RaftId } from '../../base/ids.ts';
 import { unlessAborted } from '../../base/stop-signal.ts';
-import { PRUNE_FORMAT } from '../state/cluster-format.ts';
 import type { ClusterState } from '../state/cluster-state.ts';
 import { isOnRing, isPresent, type Member } from '../state/records/member.ts';
 import type { PeerNetwork } from '../peer-network.ts';
@@ -41,16 +40,16 @@ export function checkLeave(
 /**
  * Whether the peer was a member and is none any more. A peer that the state lacks although its Raft id
  * is used up was pruned, or had joined in a part of the log that a recovery has lost.
- * @param raftId undefined: the peer's version does not tell it, and reads no format with pruning
+ * @param raftId undefined: the peer does not tell it
  */
 export function hasLeft(
-  { members, nextRaftId, format }: ClusterState,
+  { members, nextRaftId }: ClusterState,
   id: PeerId,
   raftId?: RaftId,
 ): boolean {
   const member = members.get(id);
   if (member) return !isPresent(member);
-  return raftId === undefined ? format >= PRUNE_FORMAT : raftId < nextRaftId;
+  return raftId !== undefined && raftId < nextRaftId;
 }
 
 /** The highest number of copies that any known load asked for; at least 1. */

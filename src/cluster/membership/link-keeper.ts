@@ -4,7 +4,7 @@
  * | this peer | keeps links to |
  * |---|---|
  * | in a small cluster, or the leader | all members |
- * | any other | the leader, its two neighbours in the order of ids, and members of older versions |
+ * | any other | the leader, and its two neighbours in the order of ids |
  * | a voter | the other voters too, so that an election needs no dial |
  * | without a leader | the voters too: the next leader is one of them |
  * | long without a leader | suspected members too, because nobody corrects the verdicts on them |
@@ -15,15 +15,12 @@
  */
 import { repeat, type Clock, type Timer } from '../../base/clock.ts';
 import type { PeerId, RaftId } from '../../base/ids.ts';
-import { readsFormat } from '../state/cluster-format.ts';
 import { isPresent, type Member } from '../state/records/member.ts';
 import type { LinkTarget, PeerAddress, PeerNetwork } from '../peer-network.ts';
 import type { Consensus } from '../../raft/consensus.ts';
 import type { AddressBook } from './member-search.ts';
 import type { ReplicatedState } from './consensus/replicated-state.ts';
 
-/** Peers that read this cluster format open links on demand; older ones expect all links. */
-const ON_DEMAND_FORMAT = 5;
 /** Links of a joiner that has no cluster state yet, unless the cluster is small. */
 const JOINER_LINK_COUNT = 3;
 const CHECK_MS = 1000;
@@ -55,11 +52,7 @@ export function linkTargets(situation: LinkSituation): LinkTarget[] {
     .filter(({ id }) => id !== self)
     .map((member): LinkTarget => {
       const { id, address, generation } = member;
-      const isKept =
-        keepsAll ||
-        kept.has(id) ||
-        !readsFormat(member, ON_DEMAND_FORMAT) ||
-        (areVerdictsOutdated && isSuspected(member));
+      const isKept = keepsAll || kept.has(id) || (areVerdictsOutdated && isSuspected(member));
       const target = {
         id,
         address,

@@ -57,7 +57,7 @@ export class MemberSearch {
         try {
           this.#note(await calls.places.askAt(address, this.#places()));
         } catch (thrown) {
-          // Else no member is there, or one of an older version: the next search asks again.
+          // Else no member is there: the next search asks again.
           if (toRingloadError(thrown).code === 'forbidden') await onRefused?.(address);
         }
       }),

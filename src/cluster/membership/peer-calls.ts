@@ -1,6 +1,6 @@
 /**
  * Everything that peers ask and send each other over their links: name on the wire, payloads, and
- * deadline. Peers of released versions use the same names and payloads, so a row never changes its
+ * deadline. Peers of the previous release use the same names and payloads, so a row never changes its
  * meaning; CONTRIBUTING.md tells what those peers do with a new row or field.
  */
 import type { AuditEntry } from '../../base/model/audit.ts';
@@ -54,14 +54,9 @@ export const PEER_CALLS = {
   // Raft
   raft: message<RaftFrame>('raft'),
   snapshotPiece: call<SnapshotPiece, { next: number }>('raft.snapshotPiece', 10_000),
-  /** The whole snapshot in one request: the only form that the first release reads. */
-  snapshot: call<{ from: number; message: string }>('raft.snapshot', 30_000),
   /** The deadline is short, so that the proposer has time left for another leader. */
   propose: call<Command, CommandResult>('cluster.propose', 3000),
-  /**
-   * For commands of a newer format than the first. A leader of the first release would append them
-   * to its log, and so stop every peer of its version.
-   */
+  /** For commands of a newer format than the first, which the leader may not know. */
   proposeInFormat: call<{ command: Command; format: number }, CommandResult>(
     'cluster.proposeInFormat',
     3000,
@@ -77,10 +72,9 @@ export const PEER_CALLS = {
   meet: call<Proposal | null, MeetReply>('cluster.meet', 2000),
   join: call<Announcement, JoinReply>('cluster.join', 5000),
   belong: call<Home>('cluster.belong', 2000),
-  /** The request has the caller's Raft id; older peers send null. */
+  /** The request has the caller's Raft id, or is null where the caller only wants a response. */
   alive: call<{ raftId: RaftId } | null, AliveReply>('cluster.alive', 1000),
   places: call<readonly Place[], readonly Place[]>('cluster.places', 2000),
-  announceAgain: call<null>('cluster.announceAgain', 2000),
   forceOut: call<{ id: PeerId }>('cluster.forceOut', 5000),
   logReport: call<null, LogReport>('cluster.logReport', 3000),
   /** Without `lost` it changes nothing. */
@@ -206,9 +200,6 @@ export const OPEN_CALLS: readonly string[] = (['join', 'alive', 'meet', 'belong'
 
 export type PeerCalls = BoundCalls<typeof PEER_CALLS>;
 
-/** The first cluster format whose peers relay calls. */
-export const RELAY_FORMAT = 5;
-
 export function peerCalls(self: PeerId, network: CallTransport, tree?: TreeOptions): PeerCalls {
   return bindCalls(PEER_CALLS, self, network, tree);
 }
@@ -280,9 +271,9 @@ export interface RecoveryPlan {
 export interface RepairReport extends RepairStatus {
   /** Index of the last log entry that the peer had applied when it reported. */
   readonly appliedIndex: number;
-  /** Cache directories whose disk is too full for their configured size. Absent from older peers. */
+  /** Cache directories whose disk is too full for their configured size. */
   readonly fullDisks?: readonly ({ readonly path: string } & DiskShortage)[];
-  /** Whether everybody on another machine may use the peer's REST port. Absent from older peers. */
+  /** Whether everybody on another machine may use the peer's REST port. */
   readonly isRestOpen?: boolean;
 }
 
@@ -293,7 +284,7 @@ export interface MountFacts {
   readonly endpoint?: string;
   readonly reachable?: boolean;
   readonly reason?: string;
-  /** Its place at the S3 port, see `stores/bucket-names.ts`. Absent from older peers. */
+  /** Its place at the S3 port, see `stores/bucket-names.ts`. */
   readonly bucket?: string;
   readonly base?: string;
   readonly whyNoBucket?: string;
@@ -307,9 +298,8 @@ export interface PeerFacts {
   /** Settings that are meant to be the same on all peers, as text by their keys. */
   readonly settings: Readonly<Record<string, string>>;
   readonly mounts: readonly MountFacts[];
-  /** Absent from older peers. */
   readonly cache?: Pick<CacheUsage, 'capacityBytes' | 'usedBytes'>;
-  /** Where clients reach the peer. Absent from older peers. */
+  /** Where clients reach the peer. */
   readonly endpoints?: { restEndpoint: string; s3Endpoint?: string; s3Anonymous?: boolean };
   /** Directories that fail or have no room, each with a phrase that says so. */
   readonly troubles: readonly string[];
@@ -318,7 +308,7 @@ export interface PeerFacts {
 export interface DoctorReport {
   /** The peer's wall clock at the end of the checks. */
   readonly atMs: number;
-  /** From the arrival of the request to the response. Absent from older peers. */
+  /** From the arrival of the request to the response. */
   readonly heldMs?: number;
   readonly checks: readonly {
     level: 'wrong' | 'note' | 'ok';

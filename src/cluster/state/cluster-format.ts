@@ -7,6 +7,9 @@
  * a peer proposes a command that needs a newer one and every member reads it. From then on the
  * state holds the new format: the cluster refuses members that do not read it.
  *
+ * A peer runs only beside its own release and the one before it, so every member counts as reading the
+ * format of that release, whatever an earlier start of it announced.
+ *
  * Why one number and not a list of features: each member has to read the whole log, so it either
  * reads what the others write or it cannot be a member. A list would allow combinations of features
  * that no test covers.
@@ -29,11 +32,11 @@ export const FIRST_FORMAT = 1;
 /** The newest format that this version reads and writes. */
 export const CLUSTER_FORMAT = 6;
 
+/** The oldest release that runs in one cluster with this version, and the newest format that it reads. */
+export const PREVIOUS_RELEASE = { version: '0.3.0', format: 6 } as const;
+
 /** The first format with labels of members, and with copies on selected peers. */
 export const COPIES_FORMAT = 5;
-
-/** The format in which members that have left are dropped from the state. */
-export const PRUNE_FORMAT = 5;
 
 /** The format in which a kind of command was added; kinds that are not listed are in the first one. */
 const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
@@ -48,7 +51,7 @@ const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
   'rename.claim': RENAMES_FORMAT,
   'rename.end': RENAMES_FORMAT,
   'cluster.place': 5,
-  'member.prune': PRUNE_FORMAT,
+  'member.prune': 5,
   'job.claim': OWNERS_FORMAT,
   'pin.end': OWNERS_FORMAT,
   'pin.measure': OWNERS_FORMAT,
@@ -121,47 +124,27 @@ interface State {
 
 type Announcing = Pick<Announcement, 'generation' | 'reads'>;
 
-/**
- * The newest format that the peer reads, as its current process announced it. Undefined: that
- * process did not announce one, or the announcement was lost in a snapshot of an older version.
- */
+/** The newest format that this start of the peer reads. The first release announces none. */
 export function announcedFormat({ generation, reads }: Announcing): number | undefined {
   // Why the generation is compared: a peer of the first release keeps this field of a member from a
   // snapshot, even after the member was started again with an older version.
   return reads?.generation === generation ? reads.format : undefined;
 }
 
-/** Whether the peer may be sent what was added in that format. */
+/** Whether the start of the peer that made the announcement reads that format. */
 export function readsFormat(peer: Announcing, format: number): boolean {
   return (announcedFormat(peer) ?? FIRST_FORMAT) >= format;
 }
 
-/** Whether everything that was added in that format may be used now. */
-export function mayUseFormat(state: State, format: number): boolean {
-  return state.format >= format || membersWithout(state, format).length === 0;
-}
-
 /** Members that keep the cluster from using the format; those that are down count as well. */
-export function membersWithout({ members }: State, format: number): Member[] {
-  return [...members.values()].filter((each) => isPresent(each) && !readsFormat(each, format));
+export function membersWithout(state: State, format: number): Member[] {
+  if (format <= Math.max(state.format, PREVIOUS_RELEASE.format)) return [];
+  return [...state.members.values()].filter(
+    (each) => isPresent(each) && !readsFormat(each, format),
+  );
 }
 
 /** The start generation of each member: it changes whenever a member may have another version. */
 export function startsOf({ members }: State): [PeerId, number][] {
   return [...members.values()].filter(isPresent).map(({ id, generation }) => [id, generation]);
-}
-
-/** The first cluster format whose peers know the request. */
-const BATCH_FORMAT = 2;
-
-/**
- * Whether the peer responds to requests for many small segments, see `load/fill/peers/batch-request.ts`.
- * @param endpoint the data endpoint of the peer, with `http:` or `https:`
- */
-export function knowsBatches({ members }: State, endpoint: string): boolean {
-  const announced = endpoint.replace(/^https:/, 'http:');
-  for (const member of members.values()) {
-    if (member.dataEndpoint === announced) return readsFormat(member, BATCH_FORMAT);
-  }
-  return false;
 }

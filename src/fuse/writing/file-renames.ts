@@ -2,7 +2,7 @@
  * Renames a stored file. The cluster does it, so that the renames of all hosts have one order.
  *
  * Where it cannot, this mount copies the file, and deletes the version that it has copied: without a
- * quorum, beside older members, and between two stores. Another host may then be about to delete the target
+ * quorum, and between two stores. Another host may then be about to delete the target
  * as the source of its own rename, so the copy has to change the version of the target.
  *
  * Where a version follows from the bytes, the delete also takes a source that was written again with the same

@@ -1,6 +1,5 @@
 /** Carries tasks and results between the leader and the owners, which may be the same peer. */
-import type { PeerId } from '../../base/ids.ts';
-import { ifUnknown, type Call, type Message } from '../../base/calls/peer-call.ts';
+import { type Call, type Message } from '../../base/calls/peer-call.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { Coordinator } from './leader/coordinator.ts';
 import type { Executor } from './owner/executor.ts';
@@ -43,7 +42,6 @@ export interface OwnerLink extends OwnerTransport, LeaderTransport {
 export function ownerLink(
   calls: TaskCalls,
   lastFree: () => number,
-  self: PeerId,
   spaceOf?: (pass: PassRef) => string | undefined,
 ): OwnerLink {
   const stamped = (record: FileRecord): FileRecord =>
@@ -56,13 +54,9 @@ export function ownerLink(
       calls.taskInventory.ask(to, { ...request, space: spaceOf?.(request) }),
     discard: (to, file) =>
       calls.taskDiscard.ask(to, file.mark ? { ...file, mark: stamped(file.mark) } : file),
-    // The leader hashes in place of an older peer, and such a peer records no comparison.
-    hash: (to, request) =>
-      calls.taskHash.ask(to, request).catch(ifUnknown(() => calls.taskHash.ask(self, request))),
+    hash: calls.taskHash.ask,
     record: (to, compared) =>
-      calls.taskRecord
-        .ask(to, { ...compared, record: stamped(compared.record) })
-        .catch(ifUnknown(() => Promise.resolve())),
+      calls.taskRecord.ask(to, { ...compared, record: stamped(compared.record) }),
     cancel: calls.taskCancel.send,
     recall: calls.taskRecall.send,
     attach: (executor, coordinator) => {

@@ -107,7 +107,7 @@ export interface TaskOptions extends Copies {
    * Absent: no fetch is followed.
    */
   readonly followMinBytes?: number;
-  /** The leader switches records: see {@link TaskResult.isReplacing}. Absent from older leaders. */
+  /** The leader switches records: see {@link TaskResult.isReplacing}. Owners of 0.3.0 need it. */
   readonly switchesRecords?: true;
   /** No loaded data may be evicted for these segments. */
   readonly isSparing?: true;
@@ -151,7 +151,7 @@ export interface RunningUpdate {
   /** Tasks whose bytes arrive now, so that other owners can follow. */
   readonly begun?: readonly number[];
   readonly progress?: readonly (readonly [taskId: number, receivedBytes: number])[];
-  /** The window from now on. Absent in frames of earlier builds. */
+  /** The window from now on. */
   readonly window?: BatchAck;
   /** What keeps the owner from doing the job's tasks faster. Absent: it does not know. */
   readonly bottleneck?: Bottleneck;
@@ -188,7 +188,7 @@ export interface TaskRecall extends PassRef {
   readonly taskIds: readonly number[];
   /** False: running tasks are completed, so that their fetched bytes are not wasted. */
   readonly alsoRunning: boolean;
-  /** Running copies go on from these peers instead. Peers of earlier builds give them back. */
+  /** Running copies go on from these peers instead. */
   readonly sources?: readonly PeerId[];
 }
 

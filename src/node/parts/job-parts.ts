@@ -106,7 +106,6 @@ export function openJobParts(context: Context): {
   const link = ownerLink(
     calls,
     () => cluster.frees.lastFree,
-    self,
     ({ jobId, run, pass }) => {
       const job = state.current.jobs.get(jobId);
       return job?.run === run ? spaceOfPass(job, pass) : undefined;

@@ -96,11 +96,6 @@ export interface OpenedLocalParts extends LocalParts {
   /** Options for reading from other peers. */
   readonly peerReads: PeerAccess;
   readonly bandwidth: Bandwidth;
-  /**
-   * `areKnownAt` tells whether the peer with that data endpoint knows requests for many segments. It
-   * is replaced when there are other members.
-   */
-  readonly batches: { areKnownAt: (endpoint: string) => boolean };
   /** Records for which serving threads respond by themselves. */
   readonly shared: SharedRecords;
   /** `tell` is called for records that were stored. It is replaced when readers can be served. */
@@ -175,7 +170,6 @@ export async function openLocalParts(
   });
   const cluster: LocalParts['cluster'] = { id: identity.membership?.clusterId };
   const token = tokenOf(options, cluster);
-  const batches: OpenedLocalParts['batches'] = { areKnownAt: () => false };
   const peers = { token, ...peerLimits };
   const client = new SegmentClient({
     ...peers,
@@ -191,7 +185,7 @@ export async function openLocalParts(
     stores,
     storeThread,
     client,
-    peers: { ...peers, knowsBatches: (endpoint) => batches.areKnownAt(endpoint) },
+    peers,
     demands,
     closer,
     ...limits,
@@ -272,7 +266,6 @@ export async function openLocalParts(
     bandwidth,
     control,
     expectLoad,
-    batches,
     shared,
     stored,
     hot,

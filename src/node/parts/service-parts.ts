@@ -136,7 +136,7 @@ export function openServices(context: Context): Services {
   const clusterService = new NodeClusterService(parts);
   const health = new NodeHealthService({
     ...parts,
-    secondCluster: () => cluster.second.obstacle(),
+    clusterObstacle: () => cluster.second.obstacle() ?? cluster.oldPeers.obstacle(),
   });
   const jobs = new NodeJobService({
     ...parts,

@@ -72,7 +72,7 @@ export class ThreadFiles {
     this.#others = new FirstTry(options, this.tally, (file, request) =>
       this.#fromRecord(file, request),
     );
-    const { reads, ranges, main } = options;
+    const { reads, ranges } = options;
     const local: BodySources['partAt'] = (file, within, reader) =>
       this.#localPart(file, within, reader);
     const any: BodySources['partAt'] = (file, within, reader) =>
@@ -82,10 +82,8 @@ export class ThreadFiles {
       (file, range, reader) =>
         ranges.open({ file, range, reader, skipsCaches });
     const open = opener(false);
-    const openShared: BodySources['open'] = async (file, ...rest) =>
-      open(await wholeRecordOf(file, main), ...rest);
     this.#sources = {
-      all: { partAt: any, reads, open: openShared },
+      all: { partAt: any, reads, open },
       local: { partAt: local, reads, open },
       none: { partAt: () => undefined, reads, open: opener(true) },
     };
@@ -232,15 +230,4 @@ async function findFor(
   const links = new LinkRights(principal, main.resolveLinks);
   await links.found(path, async () => (await finding).found);
   return finding;
-}
-
-/** An older home sends a record without the fields that tell where else its segments are. */
-async function wholeRecordOf(
-  record: Pick<DescribedFile, 'hasOwnAttributes'> & FileRecord,
-  main: MainThreadFiles,
-): Promise<FileRecord> {
-  if (record.hasOwnAttributes !== undefined) return record;
-  const { found } = await main.find(record.path);
-  if (found.version === record.version) return found;
-  throw new RingloadError('ufs_changed', 'the file has changed since the response began');
 }

@@ -1,13 +1,12 @@
 /** Finds and removes deleted files on all members for a load, and does this peer's part of that. */
 import type { JobId, PeerId } from '../../base/ids.ts';
-import { gather, ifUnknown, type Call } from '../../base/calls/peer-call.ts';
+import { gather, type Call } from '../../base/calls/peer-call.ts';
 import type { FileCatalog, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import { segmentKeyOf, type SegmentCache } from '../../cache/segment-cache.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { adminPinsOf, type RuleBook } from '../../cluster/state/rule-book.ts';
 import type { CachedFile, Caches } from '../../load/job/leader/deleted-files.ts';
 import type { FileReader } from '../../read/engine/file-reader.ts';
-import type { DiscardedFile } from '../../load/job/protocol.ts';
 import { comparePaths } from '../../stores/path.ts';
 import { MergedCatalogue, type CataloguePlacement } from '../verify/merged-catalogue.ts';
 
@@ -18,8 +17,6 @@ export interface RemovalLinkOptions {
   readonly calls: {
     readonly deletedCandidates: Call<ScanRequest, readonly FileRecord[]>;
     readonly deletedRemove: Call<readonly FileRecord[]>;
-    readonly scan: Call<ScanRequest, readonly FileRecord[]>;
-    readonly taskDiscard: Call<DiscardedFile>;
   };
   readonly ring: { readPlacement(): CataloguePlacement };
   readonly state: { readonly current: ClusterState };
@@ -46,11 +43,11 @@ export class RemovalLink implements Caches {
     { notHeldBy, unreached }: { notHeldBy: JobId | undefined; unreached: Set<PeerId> },
   ): AsyncGenerator<CachedFile> {
     const { calls, ring } = this.#options;
-    // Peers of version 0.1.0 know only the slower calls, here and in `remove`.
     const scan = (peer: PeerId, request: ScanRequest): Promise<readonly FileRecord[]> =>
-      calls.deletedCandidates
-        .askTogether(peer, { ...request, ...(notHeldBy !== undefined && { notHeldBy }) })
-        .catch(ifUnknown(() => calls.scan.ask(peer, request)));
+      calls.deletedCandidates.askTogether(peer, {
+        ...request,
+        ...(notHeldBy !== undefined && { notHeldBy }),
+      });
     const merged = new MergedCatalogue(roots, { scan }, ring.readPlacement());
     yield* merged.files();
     for (const peer of merged.unread) unreached.add(peer);
@@ -58,19 +55,12 @@ export class RemovalLink implements Caches {
 
   async remove(records: readonly FileRecord[], unreached: Set<PeerId>): Promise<void> {
     const { calls, ring } = this.#options;
-    const removeAt = (peer: PeerId): Promise<void> =>
-      calls.deletedRemove.askTogether(peer, records).catch(
-        ifUnknown(async () => {
-          for (const record of records) await calls.taskDiscard.ask(peer, record);
-        }),
-      );
-    // Twice, because a quick peer of an earlier build may have got a record back from a slow one.
-    for (let round = 0; round < 2; round += 1) {
-      const { members, isReachable } = ring.readPlacement();
-      for (const peer of members) if (!isReachable(peer)) unreached.add(peer);
-      const { failed } = await gather(members.filter(isReachable), removeAt);
-      for (const peer of failed) unreached.add(peer);
-    }
+    const { members, isReachable } = ring.readPlacement();
+    for (const peer of members) if (!isReachable(peer)) unreached.add(peer);
+    const { failed } = await gather(members.filter(isReachable), (peer) =>
+      calls.deletedRemove.askTogether(peer, records),
+    );
+    for (const peer of failed) unreached.add(peer);
     await this.#options.writes?.removed([...new Set(records.map(({ path }) => path))]);
   }
 

@@ -21,7 +21,7 @@ export interface WriteBegin {
   /** Id of the write. */
   readonly write: string;
   readonly paths: readonly string[];
-  /** The write counts as ended unless the request is repeated in this time. Absent from older peers. */
+  /** The write counts as ended unless the request is repeated in this time. Absent in its end. */
   readonly leaseMs?: number;
 }
 

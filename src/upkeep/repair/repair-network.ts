@@ -15,10 +15,7 @@ export interface CopyOrder {
   readonly isFurther?: boolean;
 }
 
-/**
- * The number of the order's segments that the peer holds now. Released peers know only the number, and
- * order no further copies.
- */
+/** The number of the order's segments that the peer holds now, and of further copies without room. */
 export type CopyResult = number | { readonly copiedCount: number; readonly leftOutCount: number };
 
 export interface RepairNetwork {

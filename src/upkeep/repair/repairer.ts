@@ -35,7 +35,7 @@ export interface RepairStatus extends RepairWork {
   readonly requestCount: number;
   /** Segments that no peer held in the last walk. They come back when they are read. */
   readonly missingSegmentCount: number;
-  /** Further copies that owners have no room for. Absent from older peers. */
+  /** Further copies that owners have no room for. */
   readonly leftOutCopyCount?: number;
   readonly handedOverFileCount: number;
 }

@@ -26,7 +26,6 @@ class World {
   readonly dead = new Set<PeerId>();
   readonly stalled = new Set<PeerId>();
   readonly unreachable = new Set<PeerId>();
-  readonly released = new Set<PeerId>();
   isCut: (from: PeerId, to: PeerId) => boolean = () => false;
   readonly #handlers = new Map<string, RequestHandler>();
 
@@ -40,7 +39,6 @@ class World {
       const calls = bindCalls(TABLE, id, transport, {
         clock: this.clock,
         isReachable: (peer) => !this.unreachable.has(peer),
-        canRelay: (peer) => !this.released.has(peer),
       });
       calls.echo.handle((text, from) => (this.runs.push(id), `${text} ${from} ${id}`));
       this.calls.set(id, calls);
@@ -76,7 +74,6 @@ class World {
   async #request(from: PeerId, to: PeerId, type: string, payload: unknown, ms: number) {
     this.asked.get(from)!.add(to);
     if (this.dead.has(to) || this.isCut(from, to)) throw new RingloadError('peer_unreachable', to);
-    if (this.released.has(to) && type !== 'test.echo') throw new Error('a released peer relays');
     const work = this.stalled.has(to)
       ? new Promise<never>(() => undefined)
       : this.#handlers.get(`${to} ${type}`)!(from, structuredClone(payload));
@@ -141,14 +138,13 @@ test('relay tree: a peer that only the origin reaches responds', async (t) => {
   t.deepEqual((await world.askAll()).failed, []);
 });
 
-test('relay tree: released peers are asked directly, unreachable ones not at all', async (t) => {
+test('relay tree: unreachable peers are not asked', async (t) => {
   const world = new World(100);
-  const [old, gone] = [world.ids[1]!, world.ids[2]!];
-  world.released.add(old);
+  const gone = world.ids[2]!;
   world.unreachable.add(gone);
   t.deepEqual((await world.askAll()).failed, [gone]);
   const askers = (id: PeerId) => world.ids.filter((from) => world.asked.get(from)!.has(id));
-  t.deepEqual([askers(old), askers(gone)], [[world.ids[0]], []]);
+  t.deepEqual(askers(gone), []);
 });
 
 test('relay tree: errors, empty and large responses arrive as from a direct request', async (t) => {

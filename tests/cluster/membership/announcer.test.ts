@@ -1,5 +1,4 @@
 import test from 'ava';
-import { peerCalls } from '../../../src/cluster/membership/peer-calls.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { RingloadError } from '../../../src/base/errors.ts';
 import type { Command } from '../../../src/cluster/state/commands.ts';
@@ -11,7 +10,6 @@ import { ReplicatedState } from '../../../src/cluster/membership/consensus/repli
 import {
   announcementOf,
   FakeNetwork,
-  idOf,
   memberOf,
   pass,
   RecordingLogger,
@@ -40,7 +38,6 @@ function world(known?: Partial<Member>, own: Partial<Announcement> = {}) {
   const network = new FakeNetwork();
   const announcer = new Announcer({
     network,
-    calls: peerCalls(announcement.id, network),
     announcement,
     proposer: proposer as Proposer,
     state,
@@ -141,59 +138,4 @@ test('announce: closed, it says nothing any more', async (t) => {
   announcer.close();
   await pass(clock, 5000);
   t.deepEqual(proposed, []);
-});
-
-const reads = { format: 2, generation: 3 };
-
-test('announce: again, when a snapshot of an older version left out the format', async (t) => {
-  const { clock, announcer, proposed, know } = world({ ...current, reads }, { reads });
-  announcer.start();
-  await pass(clock, 1000);
-  t.is(proposed.length, 0);
-  know(current);
-  await pass(clock, 5000);
-  t.is(proposed.length, 1);
-  t.like(proposed[0], { kind: 'member.announce', member: { reads } });
-  announcer.close();
-});
-
-test('announce: again, when another peer asks, but not while this peer is down', async (t) => {
-  const { clock, announcer, proposed, network, know } = world(
-    { ...current, reads, state: 'down' },
-    { reads },
-  );
-  announcer.start();
-  await Promise.all(['b', 'c'].map((name) => network.ask(name, 'cluster.announceAgain', null)));
-  await pass(clock, 5000);
-  t.is(proposed.length, 0);
-  know({ ...current, reads });
-  await pass(clock, 5000);
-  t.is(proposed.length, 1, 'one for both');
-  announcer.close();
-});
-
-test('announce: members are asked for the format that this peer does not know of', async (t) => {
-  const { clock, announcer, network, state } = world({ ...current, reads }, { reads });
-  const others = [
-    memberOf('b', { reads: { format: 1, generation: 1 } }),
-    memberOf('c'),
-    // Went back to an older version, and a snapshot kept what it had announced before.
-    memberOf('d', { generation: 2, reads: { format: 2, generation: 1 } }),
-    memberOf('e'),
-    memberOf('f', { state: 'left' }),
-  ];
-  const asked = (): string[] => network.requests.splice(0).map(({ to }) => to);
-  network.answer = (to) => {
-    if (to === idOf('c')) return null;
-    const code = to === idOf('d') ? 'method_not_allowed' : 'peer_unreachable';
-    throw new RingloadError(code, 'no');
-  };
-  announcer.start();
-  state.restore(serializeState(stateOf([memberOf('a', { ...current, reads }), ...others])));
-  await pass(clock, 5000);
-  t.deepEqual(asked(), ['c', 'd', 'e'].map(idOf));
-  network.hear('e', 0);
-  await pass(clock, 5000);
-  t.deepEqual(asked(), ['c', 'e'].map(idOf), 'an older version is asked once');
-  announcer.close();
 });

@@ -17,7 +17,6 @@ function keptBy(
     memberOf('a', {
       id: idAt(at),
       raftId: raftId(at + 1),
-      reads: { format: 5, generation: 1 },
       ...changes[at],
     }),
   );
@@ -45,13 +44,12 @@ test('kept links: the leader has all, and voters have each other', (t) => {
   t.deepEqual(keptBy(4, 1000), [0, 1, 2, 3, 5]);
 });
 
-test('kept links: members of older versions get theirs, and only members that are up are neighbours', (t) => {
+test('kept links: only members that are up are neighbours', (t) => {
   const changes = {
-    20: { reads: { format: 4, generation: 1 } },
     49: { state: 'joining' },
     51: { state: 'suspect' },
   } as const;
-  t.deepEqual(keptBy(50, 100, {}, changes), [0, 20, 48, 52]);
+  t.deepEqual(keptBy(50, 100, {}, changes), [0, 48, 52]);
 });
 
 test('kept links: without a leader the voters, and later the suspected members', (t) => {

@@ -6,21 +6,22 @@ import { isFrameType } from '../../../src/cluster/links/frames/frame.ts';
 import { errorOf, FakeNetwork } from '../../node/support/fakes.ts';
 import { allLinked, idOf, MemoryWorld, mesh } from '../links/support/world.ts';
 
-/** What the builds 07978d1, 2cd6583 and 7894ce9 send. */
+/** What peers of 0.3.0 need. */
 const RELEASED_CALLS = `audit.entries bandwidth.lease cache.freeStatus cache.freed catalog.get
-  catalog.scan cluster.alive cluster.announceAgain cluster.belong cluster.forceOut cluster.hello
+  catalog.scan cluster.alive cluster.belong cluster.forceOut cluster.hello
   cluster.join cluster.meet cluster.places cluster.propose cluster.proposeInFormat cluster.readIndex
   cluster.transfer doctor.checks history.view job.list job.status mounts.inForce mounts.page
-  mounts.version object.told peer.facts plan.end plan.order plan.tasks raft.snapshot
+  mounts.version object.told peer.facts plan.end plan.order plan.tasks
   raft.snapshotPiece repair.copy repair.handOver repair.look repair.status segments.held
   segments.loading support.report task.batch task.discard task.inventory task.results verify.check
   verify.record verify.restore write.begin write.end cluster.logReport cluster.recover task.hash
   task.record deleted.candidates deleted.remove write.notes repair.moves
-  mounts.inodes`;
+  mounts.inodes catalog.getAll changes.applied changes.lease changes.order repair.keep room.limit
+  room.parts room.trim task.inherit task.releaseRecords task.releaseSegments usage.spaceByRule
+  usage.view versions.read versions.replaced write.kept`;
 const RELEASED_MESSAGES =
   'mounts.endpoints mounts.otherEndpoints plan.drop raft read.waits task.cancel task.recall';
-/** Released peers still send it, and this version ignores it. */
-const RETIRED_MESSAGE = 'ufs.slow-down';
+const RETIRED_NAMES = ['cluster.announceAgain', 'raft.snapshot', 'ufs.slow-down'];
 
 test('peer calls: each name is used once, and fits into a frame', (t) => {
   const names = Object.values(PEER_CALLS).map(({ name }) => name);
@@ -38,7 +39,7 @@ test('peer calls: the released names are there, as calls and messages as they we
   );
   for (const name of RELEASED_CALLS.split(/\s+/)) t.is(kinds.get(name), 'call', name);
   for (const name of RELEASED_MESSAGES.split(' ')) t.is(kinds.get(name), 'message', name);
-  t.false(kinds.has(RETIRED_MESSAGE), 'a released name gets no other meaning');
+  for (const name of RETIRED_NAMES) t.false(kinds.has(name), `${name} gets no other meaning`);
 });
 
 const TABLE = {

@@ -3,8 +3,8 @@ import { RingloadError } from '../../../src/base/errors.ts';
 import { peerId } from '../../../src/base/ids.ts';
 import {
   CLUSTER_FORMAT,
-  mayUseFormat,
   membersWithout,
+  PREVIOUS_RELEASE,
   startsOf,
 } from '../../../src/cluster/state/cluster-format.ts';
 import { parseState, serializeState } from '../../../src/cluster/state/cluster-state.ts';
@@ -25,42 +25,25 @@ const useFormat = (w: World, format = 2): Command => ({
   advice: '',
 });
 
-const lacking = (w: World): string[] => membersWithout(w.state, 2).map(({ id }) => id);
-
-test('format: may be used when every member has announced it, also one that is down', (t) => {
-  const w = new World().found('a', 'b', 'c');
-  t.true(mayUseFormat(w.state, 1));
-  t.deepEqual(lacking(w), ['a', 'b', 'c']);
-  w.announce('a', current(2));
-  w.announce('b', current(2));
-  w.value(w.judge('c', 'down'));
-  t.deepEqual(lacking(w), ['c']);
-  t.false(mayUseFormat(w.state, 2));
-  w.value({ kind: 'member.remove', id: peerId('c'), atMs: 0 });
-  t.true(mayUseFormat(w.state, 2));
-});
-
-test('format: a member that goes back to an older version closes it, and opens it again', (t) => {
+test('format: what members once announced keeps no format of the previous release from use', (t) => {
   const w = new World().found('a', 'b');
   w.announce('a', current(2));
-  w.announce('b', current(2));
-  t.true(mayUseFormat(w.state, 2));
-  t.true(w.announce('b', { generation: 3 }).ok);
-  t.false(mayUseFormat(w.state, 2));
-  t.true(w.announce('b', current(4)).ok);
-  t.true(mayUseFormat(w.state, 2));
+  w.value(w.judge('b', 'down'));
+  t.deepEqual(membersWithout(w.state, PREVIOUS_RELEASE.format), []);
 });
 
-test('format: what an older version keeps of an earlier start does not count', (t) => {
-  const w = new World().found('a');
-  w.announce('a', current(2));
-  // As the first release writes it: it copies fields that it does not know, and never drops them.
-  const written = serializeState(w.state).replace(
-    '"generation":2,"reads"',
-    '"generation":3,"reads"',
-  );
-  t.deepEqual(parseState(written).members.get(peerId('a'))?.reads, { format: 2, generation: 2 });
-  t.false(mayUseFormat(parseState(written), 2));
+test('format: a later one waits for the latest start of every member, also of one that is down', (t) => {
+  const w = new World().found('a', 'b', 'c');
+  const format = PREVIOUS_RELEASE.format + 1;
+  const lacking = (): string[] => membersWithout(w.state, format).map(({ id }) => id);
+  for (const name of ['a', 'b'])
+    w.announce(name, { generation: 2, reads: { format, generation: 2 } });
+  w.value(w.judge('c', 'down'));
+  t.deepEqual(lacking(), ['c']);
+  w.value({ kind: 'member.remove', id: peerId('c'), atMs: 0 });
+  t.deepEqual(lacking(), []);
+  w.announce('b', { generation: 3, reads: { format: PREVIOUS_RELEASE.format, generation: 3 } });
+  t.deepEqual(lacking(), ['b']);
 });
 
 test('format: from its first use on, older versions are refused', (t) => {

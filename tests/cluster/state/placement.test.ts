@@ -20,11 +20,11 @@ test('placement: a change of it, and under it a change of zone, make a new epoch
   t.is(growth(place('ring')), 1);
 });
 
-test('placement: only a new cluster changes by itself, when all have a zone and read the format', (t) => {
-  const isDue = (placement: 'new' | 'ring', zones: readonly string[], format = 5): boolean => {
+test('placement: only a new cluster changes by itself, when all have a zone', (t) => {
+  const isDue = (placement: 'new' | 'ring', zones: readonly string[]): boolean => {
     const w = new World().found(...zones.map((_, at) => `p${at}`));
     for (const [at, zone] of zones.entries()) {
-      w.announce(`p${at}`, { zone, reads: { format: at === 0 ? format : 5, generation: 1 } });
+      w.announce(`p${at}`, { zone });
     }
     return areZonesDue({ ...w.state, placement });
   };
@@ -32,5 +32,4 @@ test('placement: only a new cluster changes by itself, when all have a zone and 
   t.false(isDue('ring', ['a', 'b']));
   t.false(isDue('new', ['a', 'a']));
   t.false(isDue('new', ['a', 'b', '']));
-  t.false(isDue('new', ['a', 'b'], 4));
 });

@@ -17,6 +17,8 @@ export interface RemotePeer {
    * Random for each process: distinguishes the peer from a process on a copy of its data directory.
    */
   readonly instance: string;
+  /** Its release, which no proof covers. Absent: 0.3.0 or older. */
+  readonly version?: string | undefined;
 }
 
 /** `link`: the lasting link of two peers. `call`: for one request to an address. */

@@ -21,6 +21,7 @@ const HEADER = {
   id: 'x-ringload-peer',
   generation: 'x-ringload-generation',
   instance: 'x-ringload-instance',
+  version: 'x-ringload-version',
   dialNumber: 'x-ringload-dial',
   cluster: 'x-ringload-cluster',
   target: 'x-ringload-target',
@@ -43,7 +44,7 @@ export type HeaderValues = Readonly<Record<string, string>>;
 export interface UpgradeRequest {
   readonly hello: Hello;
   readonly nonce: string;
-  /** Whether the caller can respond to a challenge. Peers of earlier versions do not say it. */
+  /** Whether the caller can respond to a challenge. */
   readonly knowsSecret?: boolean;
   /** Undefined in the first of the two upgrade requests. */
   readonly challengeResponse:
@@ -74,6 +75,7 @@ export function upgradeRequestHeaders({
     [HEADER.id]: hello.id,
     [HEADER.generation]: String(hello.generation),
     [HEADER.instance]: hello.instance,
+    ...(hello.version !== undefined && { [HEADER.version]: hello.version }),
     [HEADER.dialNumber]: String(hello.dialNumber),
     [HEADER.nonce]: nonce,
     ...(knowsSecret === true && { [HEADER.secret]: SECRET_KNOWN }),
@@ -137,6 +139,7 @@ export function welcomeHeaders({ remote, clusterId: cluster, proof }: Welcome): 
     [HEADER.id]: remote.id,
     [HEADER.generation]: String(remote.generation),
     [HEADER.instance]: remote.instance,
+    ...(remote.version !== undefined && { [HEADER.version]: remote.version }),
     [HEADER.cluster]: cluster,
     ...(proof === undefined ? {} : { [HEADER.proof]: proof }),
   };
@@ -155,7 +158,8 @@ function readRemote(headers: HeaderMap): RemotePeer | undefined {
   const instance = readName(headers, HEADER.instance);
   const generation = readCount(headers, HEADER.generation);
   if (id === undefined || instance === undefined || generation === undefined) return undefined;
-  return { id: peerId(id), generation, instance };
+  const version = readName(headers, HEADER.version);
+  return { id: peerId(id), generation, instance, ...(version !== undefined && { version }) };
 }
 
 function readProofs(headers: HeaderMap): readonly string[] | undefined {

@@ -38,12 +38,16 @@ export interface LinkTableOptions {
   readonly onCallEnded: (session: LinkSession) => void;
 }
 
+const TOO_OLD: LinkChoice = { kind: 'refuse', reason: 'protocol_version' };
+
 export class LinkTable {
   readonly #options: LinkTableOptions;
   readonly #self: PeerId;
   readonly #counters: PeerCounters;
   readonly #heartbeat: Heartbeat;
   readonly #slots = new Map<PeerId, PeerSlot>();
+  /** By peer, the process that gets no link because its release is too old. */
+  readonly #tooOld = new Map<PeerId, string>();
   readonly #listeners = new Set<(status: LinkChange) => void>();
 
   constructor(options: LinkTableOptions) {
@@ -84,8 +88,21 @@ export class LinkTable {
     return () => this.#listeners.delete(listener);
   }
 
+  /** Closes the links to that process of the peer, and gives it no other. */
+  refuseAsTooOld(id: PeerId, instance: string): void {
+    this.#tooOld.set(id, instance);
+    for (const session of this.#heartbeat.sessions()) {
+      if (session.purpose === 'link' && this.#isTooOld(session.remote)) session.close('closed');
+    }
+  }
+
+  #isTooOld({ id, instance }: RemotePeer): boolean {
+    return this.#tooOld.get(id) === instance;
+  }
+
   /** The reason why a caller gets no link; undefined when it may have one. */
   refusalOf(caller: Hello): RefusalReason | undefined {
+    if (this.#isTooOld(caller)) return 'protocol_version';
     const slot = this.#slots.get(caller.id);
     const facts = { remote: caller, dialledBySelf: false, dialNumber: caller.dialNumber };
     for (const known of [slot?.unconfirmed, slot?.current]) {
@@ -116,7 +133,7 @@ export class LinkTable {
     dialNumber: number,
   ): RefusalReason | undefined {
     const dialled = { dialledBySelf: true, dialNumber };
-    const choice = this.#choose(slot, { ...dialled, remote });
+    const choice = this.#isTooOld(remote) ? TOO_OLD : this.#choose(slot, { ...dialled, remote });
     const refusal =
       remote.id !== slot.id ? 'wrong_target' : choice.kind === 'refuse' ? choice.reason : undefined;
     if (refusal !== undefined) {
@@ -244,13 +261,13 @@ export class LinkTable {
   }
 
   startSession(
-    { id, generation, instance }: RemotePeer,
+    { id, generation, instance, version }: RemotePeer,
     wire: Wire,
     role: SessionRole,
   ): LinkSession {
     const session = new LinkSession({
       ...role,
-      remote: { id, generation, instance },
+      remote: { id, generation, instance, version },
       wire,
       context: this.#options.context,
       onFirstFrame: (heard) => {

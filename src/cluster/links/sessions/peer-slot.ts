@@ -126,6 +126,7 @@ export function lastHeardMsOf({ lastHeardMs, current, draining, relayed }: PeerS
 export function statusOf(slot: PeerSlot): LinkStatus {
   const heardMs = lastHeardMsOf(slot);
   const refusal = slot.lastFailure && refusalOf(slot.lastFailure);
+  const version = slot.current?.remote.version;
   return {
     peerId: slot.id,
     connected: slot.current !== undefined,
@@ -133,6 +134,7 @@ export function statusOf(slot: PeerSlot): LinkStatus {
     lastHeardMs: heardMs === -Infinity ? undefined : heardMs,
     generation: slot.current?.remote.generation ?? slot.generation,
     instance: slot.current?.remote.instance,
+    ...(version !== undefined && { version }),
     usesTls: slot.usesTls,
     ...(refusal !== undefined && { refusal }),
   };

@@ -14,7 +14,6 @@ import { areZonesDue } from '../../state/apply/apply-member.ts';
 import {
   FIRST_FORMAT,
   formatNeededBy,
-  mayUseFormat,
   membersWithout,
   startsOf,
 } from '../../state/cluster-format.ts';
@@ -26,6 +25,7 @@ import { OWNERS_FORMAT } from '../../state/records/pin-record.ts';
 import { checkRoom } from '../../state/state-limits.ts';
 import type { Consensus } from '../../../raft/consensus.ts';
 import { JoinPace } from '../entering/join-pace.ts';
+import { refuseOldAnnouncement } from '../old-peers.ts';
 import type { PeerCalls } from '../peer-calls.ts';
 import { redated } from './command-times.ts';
 
@@ -33,7 +33,7 @@ const ADVICE = 'this version of Ringload is too old: install the one that the ot
 const RETRY_DELAY_MS = 100;
 /** How long the leader of a large cluster collects the peers that have carried out a free. */
 const FREED_WAIT_MS = 200;
-/** Up to this size a free changes no cluster format, so that peers can go back to an older version. */
+/** Up to this size each member reports a free in an entry of its own, without that wait. */
 const FREED_ALONE_MAX_COUNT = 50;
 /** Deadline of a change that a client asks for. */
 export const COMMIT_DEADLINE_MS = 15_000;
@@ -72,6 +72,7 @@ export class Proposer {
    *   more commands for the moment; conflict when some member is too old for it
    */
   async commit(given: Command, deadlineMs = COMMIT_DEADLINE_MS): Promise<unknown> {
+    refuseOldAnnouncement(given);
     const command = this.#limited(given);
     const { clock } = this.#options;
     const untilMs = clock.nowMs() + deadlineMs;
@@ -82,8 +83,6 @@ export class Proposer {
         return unwrap(await this.#attempt(command, leftMs));
       } catch (thrown) {
         const error = toRingloadError(thrown);
-        // The leader itself is too old.
-        if (error.code === 'method_not_allowed') throw this.#tooOld(formatNeededBy(command));
         if (!isWorthRepeating(error)) throw error;
         if (clock.nowMs() + RETRY_DELAY_MS >= untilMs) {
           throw new RingloadError(
@@ -107,16 +106,13 @@ export class Proposer {
 
   /** @throws conflict while some member is too old for commands of that format */
   requireFormat(format: number): void {
-    if (!mayUseFormat(this.#options.state(), format)) throw this.#tooOld(format);
+    const addresses = membersWithout(this.#options.state(), format).map(({ address }) => address);
+    if (addresses.length === 0) return;
+    const message = `this needs a newer version of Ringload on ${addresses.join(', ')}`;
+    throw new RingloadError('conflict', message, { details: { format } });
   }
 
   readonly limitsOf: LimitsOf = (name) => this.#options.limitsOf?.(name);
-
-  /** Beside older members a pin has no owner. @throws conflict then, if the principal has limits */
-  mayOwnPins(owner: string): boolean {
-    if (this.limitsOf(owner)) this.requireFormat(OWNERS_FORMAT);
-    return mayUseFormat(this.#options.state(), OWNERS_FORMAT);
-  }
 
   #limited(command: Command): Command {
     const owner = command.limits ? undefined : accountOf(this.#options.state(), command);
@@ -143,6 +139,7 @@ export class Proposer {
     deadlineMs = this.#options.calls.propose.deadlineMs,
   ): Promise<CommandResult> {
     const { state } = this.#options;
+    refuseOldAnnouncement(given);
     const command = this.#limited(given);
     // First, so that no peer of a second zone comes up, and no load begins, under the old placement.
     if (areZonesDue(state())) await this.#placeByZone();
@@ -174,10 +171,7 @@ export class Proposer {
     const others: PeerId[] = [];
     const shared = { ...command, others };
     const format = formatNeededBy(shared);
-    if (
-      presentIds(state().members).length <= FREED_ALONE_MAX_COUNT ||
-      !mayUseFormat(state(), format)
-    ) {
+    if (presentIds(state().members).length <= FREED_ALONE_MAX_COUNT) {
       return this.#append(command, deadlineMs);
     }
     const result = sleep(clock, FREED_WAIT_MS).then(async () => {
@@ -198,13 +192,6 @@ export class Proposer {
       const starts = startsOf(state());
       await this.#append({ kind: 'cluster.useFormat', format, starts, advice: ADVICE }, deadlineMs);
     }
-  }
-
-  #tooOld(format: number): RingloadError {
-    const addresses = membersWithout(this.#options.state(), format).map(({ address }) => address);
-    const peers = addresses.length === 0 ? 'the leader' : addresses.join(', ');
-    const message = `this needs a newer version of Ringload on ${peers}`;
-    return new RingloadError('conflict', message, { details: { format } });
   }
 
   async #append(command: Command, deadlineMs: number): Promise<CommandResult> {
@@ -231,6 +218,8 @@ function isWorthRepeating(error: RingloadError): boolean {
   return (
     error.code === 'no_leader' ||
     error.code === 'not_leader' ||
+    // The leader is still starting.
+    error.code === 'method_not_allowed' ||
     error.code === 'peer_unreachable' ||
     error.code === 'deadline_exceeded'
   );

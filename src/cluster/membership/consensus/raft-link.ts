@@ -9,10 +9,8 @@ import type { Clock, Timer } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { raftId as asRaftId, type PeerId, type RaftId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
-import { ifUnknown } from '../../../base/calls/peer-call.ts';
 import type { ClusterState } from '../../state/cluster-state.ts';
 import type { Consensus, RaftTransport, SnapshotSend } from '../../../raft/consensus.ts';
-import { withSnapshotData } from '../../../raft/wire-message.ts';
 import type { PeerCalls, RaftFrame, SnapshotPiece } from '../peer-calls.ts';
 
 export interface RaftLinkOptions {
@@ -109,8 +107,8 @@ export interface SnapshotLinkOptions {
   readonly calls: PeerCalls;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Takes a Raft message and, if it came in pieces, the state that belongs to it. @throws while this peer cannot take it */
-  readonly receive: (from: PeerId, raftId: number, message: string, data?: string) => void;
+  /** Takes a Raft message and the state that belongs to it. @throws while this peer cannot take it */
+  readonly receive: (from: PeerId, raftId: number, message: string, data: string) => void;
   /** Characters of the state in one request. Default 512 Ki. */
   readonly pieceMaxChars?: number;
 }
@@ -134,12 +132,11 @@ export class SnapshotLink {
   #isClosed = false;
 
   constructor(options: SnapshotLinkOptions) {
-    const { calls, clock, receive, pieceMaxChars = PIECE_MAX_CHARS } = options;
+    const { calls, clock, pieceMaxChars = PIECE_MAX_CHARS } = options;
     this.#options = options;
     this.#pieceMaxChars = pieceMaxChars;
     this.#unfinished = new UnfinishedSnapshot(clock);
     calls.snapshotPiece.handle((piece, from) => this.#take(from, piece));
-    calls.snapshot.handle((whole, from) => receive(from, whole.from, whole.message));
   }
 
   /** Never throws; the outcome is reported to `snapshot`. */
@@ -149,7 +146,7 @@ export class SnapshotLink {
       if (this.#latest.get(to) === snapshot) this.#latest.delete(to);
       snapshot.onOutcome(delivered);
     };
-    this.#deliver(to, message, snapshot).then(
+    this.#sendPieces(to, message, snapshot).then(
       () => {
         this.#logged.delete(to);
         end(true);
@@ -165,13 +162,6 @@ export class SnapshotLink {
   close(): void {
     this.#isClosed = true;
     this.#unfinished.clear();
-  }
-
-  #deliver(to: PeerId, message: string, snapshot: SnapshotSend): Promise<void> {
-    const { self: from, calls } = this.#options;
-    const sendWhole = (): Promise<void> =>
-      calls.snapshot.ask(to, { from, message: withSnapshotData(message, snapshot.data) });
-    return this.#sendPieces(to, message, snapshot).catch(ifUnknown(sendWhole));
   }
 
   async #sendPieces(to: PeerId, message: string, snapshot: SnapshotSend): Promise<void> {

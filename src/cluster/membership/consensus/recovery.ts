@@ -164,7 +164,7 @@ export class Recovery {
     } catch (thrown) {
       const { code, message } = toRingloadError(thrown);
       if (code === 'method_not_allowed') {
-        refuse(`peer ${address} is starting, or its version is too old: wait, upgrade or stop it`);
+        refuse(`peer ${address} is starting: wait, or stop it`);
       }
       if (code === 'forbidden') refuse(`peer ${address} runs, but does not know this one: stop it`);
       return { member, reason: message };

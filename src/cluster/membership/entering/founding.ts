@@ -40,8 +40,6 @@ export type ProbeResult =
   | { readonly kind: 'self' }
   | { readonly kind: 'empty'; readonly id: PeerId; readonly agreed: Founding | undefined }
   | { readonly kind: 'member' }
-  /** An empty peer of a version that founds no cluster with others. */
-  | { readonly kind: 'old' }
   | { readonly kind: 'silent' }
   /** A peer that refuses this one until a person changes some setting. */
   | { readonly kind: 'refused'; readonly error: RingloadError };

@@ -48,10 +48,7 @@ export class HomeCalls {
     const addresses = [own, ...rest.map(({ address }) => address)].slice(0, REPORTED_MAX_COUNT);
     const home: Home = { clusterId, addresses };
     await Promise.all(
-      strays.map(({ address }) =>
-        // A peer of an older version does not know the request, and nothing helps it.
-        calls.belong.askOutside(address, home).catch(() => undefined),
-      ),
+      strays.map(({ address }) => calls.belong.askOutside(address, home).catch(() => undefined)),
     );
   }
 }

@@ -93,11 +93,8 @@ export class Prober {
 function probeResultOf(error: RingloadError): ProbeResult {
   const refusal = refusalOf(error);
   if (refusal === 'own_id') return { kind: 'self' };
-  // A member of an older version does not know the question.
-  if (error.code === 'forbidden' || error.code === 'method_not_allowed') {
-    return { kind: 'member' };
-  }
-  if (refusal === 'no_cluster_yet') return { kind: 'old' };
+  // A member that does not know the question is too old, which shows once this peer has a link to it.
+  if (error.code === 'forbidden') return { kind: 'member' };
   return isLastingRefusal(error) ? { kind: 'refused', error } : { kind: 'silent' };
 }
 
@@ -143,7 +140,6 @@ function describeMissing(probeResults: ReadonlyMap<string, ProbeResult>): string
   const groups = [
     ['no answer from', addressesOf('silent')],
     ['refused by', addressesOf('refused')],
-    ['an older version, which founds no cluster with others, runs at', addressesOf('old')],
   ] as const;
   return groups.map(([what, list]) => (list === '' ? '' : `; ${what} ${list}`)).join('');
 }

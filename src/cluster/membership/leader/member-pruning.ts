@@ -6,7 +6,6 @@
  * It measures with the monotonic clock of the leader. Each leader begins to count anew.
  */
 import type { PeerId } from '../../../base/ids.ts';
-import { mayUseFormat, PRUNE_FORMAT } from '../../state/cluster-format.ts';
 import type { ClusterState } from '../../state/cluster-state.ts';
 import type { Member } from '../../state/records/member.ts';
 import type { RaftStatus } from '../../../raft/consensus.ts';
@@ -54,10 +53,6 @@ export class MemberPruning {
   toPrune(state: ClusterState, { voters, learners }: RaftStatus, nowMs: number): PeerId[] {
     const left = this.#follow(state.members, nowMs).filter(({ member }) => member.state === 'left');
     const overCount = left.length - LEFT_MAX_COUNT;
-    // A newer format ends the way back to an older version. A few old members are not worth that.
-    const mayPrune =
-      state.format >= PRUNE_FORMAT || (overCount > 0 && mayUseFormat(state, PRUNE_FORMAT));
-    if (!mayPrune) return [];
     return left
       .filter(({ sinceMs }, at) => at < overCount || nowMs - sinceMs >= this.#limits.pruneAfterMs)
       .filter(({ member: { raftId } }) => !voters.includes(raftId) && !learners.includes(raftId))

@@ -152,7 +152,7 @@ interface Parts {
 
 /**
  * Peers on one host share its disk, line and processors. So they tell each other when a reader waits
- * for a fill, and their loads give way as for a reader of their own. Older peers ignore the message.
+ * for a fill, and their loads give way as for a reader of their own.
  */
 export function shareDemands(
   demands: DemandCount,

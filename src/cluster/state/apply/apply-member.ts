@@ -9,8 +9,6 @@ import {
   CLUSTER_FORMAT,
   COPIES_FORMAT,
   FIRST_FORMAT,
-  formatNeededBy,
-  mayUseFormat,
   newerFormat,
   readsFormat,
   startsOf,
@@ -42,21 +40,19 @@ export function place(state: ClusterState, { placement }: CommandOf<'cluster.pla
 }
 
 /**
- * Whether a new cluster has to change to placement by zone now. It waits for two zones, so that peers of
- * older versions can join a cluster that has no use for the newer format. It also waits until every
+ * Whether a new cluster has to change to placement by zone now. It waits for two zones, and until every
  * member has a zone: the first peers that get one would be given a copy of almost everything.
  */
 export function areZonesDue(state: ClusterState): boolean {
   if (state.placement !== 'new') return false;
   const zones = new Set([...state.members.values()].filter(isPresent).map(({ zone }) => zone));
-  const format = formatNeededBy({ kind: 'cluster.place', placement: 'zones' });
-  return zones.size > 1 && !zones.has('') && mayUseFormat(state, format);
+  return zones.size > 1 && !zones.has('');
 }
 
 export function useFormat(state: ClusterState, command: CommandOf<'cluster.useFormat'>): Applied {
   const { format, starts } = command;
   if (state.format >= format) return done(state, null);
-  // Why not `mayUseFormat`: what members announced may be missing in the state of some peers, and all
+  // Why not `membersWithout`: what members announced may be missing in the state of some peers, and all
   // peers have to come to the same result. Start generations are the same in every state.
   if (JSON.stringify(starts) !== JSON.stringify(startsOf(state))) {
     return refuse(state, 'conflict', `use cluster format ${String(format)}: the members changed`);

@@ -60,8 +60,7 @@ export const CLUSTER_ROUTES = [
 
   route('POST /v1/cluster/placement', {
     role: 'admin',
-    summary:
-      'Spread copies over zones, or stop doing so. Data moves from peer to peer. Fails with `conflict` while a member is too old',
+    summary: 'Spread copies over zones, or stop doing so. Data moves from peer to peer',
     body: fields(schemas.placementRequest, {
       placement: z.enum(PLACEMENTS, `must be ${PLACEMENTS.join(' or ')}`),
       dryRun: z.boolean('must be true or false').default(false),

@@ -26,8 +26,6 @@ export interface PeerTimeouts {
 }
 
 export interface PeerAccess extends PeerTimeouts {
-  /** Whether the peer there knows the request of `batch-request.ts`. Absent: none does. */
-  readonly knowsBatches?: (endpoint: string) => boolean;
   /**
    * Bearer token of the cluster; undefined: peers do not authenticate each other. While the secret
    * changes, the token of the previous one follows after a comma.

@@ -1,7 +1,6 @@
 /**
  * How a peer asks a home of a file for its record and for bytes of it at once: `/file?p=…`. The home
  * responds only if it holds all of the bytes in one segment; otherwise its refusal has the record.
- * Peers of earlier builds refuse it.
  */
 import { parseRange, type RangeSpec } from '../../../base/http/byte-range.ts';
 

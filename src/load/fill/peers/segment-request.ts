@@ -45,14 +45,10 @@ export function formatSegmentRequest(request: SegmentRequest): string {
   return parts.join('&');
 }
 
-/**
- * @throws invalid_argument for anything that {@link formatSegmentRequest} does not write; conflict for
- *   a request that depends on a mark: peers of earlier builds have it from this peer's earlier build.
- */
+/** @throws invalid_argument for anything that {@link formatSegmentRequest} does not write */
 export function parseSegmentRequest(url: string): SegmentRequest {
   const query = new URLSearchParams(url.slice(url.indexOf('?') + 1));
   const length = query.get('l');
-  if (query.has('m')) throw new RingloadError('conflict', 'the record may have changed');
   const fill = query.get('f')?.split('.');
   return {
     key: parseKey(query.get('k') ?? ''),

@@ -61,10 +61,7 @@ export class ChainedTasks {
     });
   }
 
-  /**
-   * The attributes of an object whose first segment was followed a moment ago. Peers of earlier builds
-   * ask the peer that they followed, also if that is not the fetcher.
-   */
+  /** The attributes of an object whose first segment was followed a moment ago. */
   async attributesOf(key: SegmentKey): Promise<ObjectAttributes | undefined> {
     const { loader, attributesAt } = this.#options;
     const reported = loader.reported(key);

@@ -56,12 +56,12 @@ export interface PeerSum {
 }
 
 /**
- * Asks the owners what they would do with their tasks, and adds the responses up by peer. A peer of an
- * older version only tells what it holds; what it would evict is unknown.
+ * Asks the owners what they would do with their tasks, and adds the responses up by peer. A peer that
+ * makes no plan is asked what it holds; what it would evict is unknown.
  */
 export class PlannedOwners {
   readonly sums = new Map<PeerId, PeerSum>();
-  /** Peers that did not respond, or do not know plans: their caches count as empty or unlimited. */
+  /** Peers that did not respond: their caches count as empty or unlimited. */
   readonly silent = new Set<PeerId>();
   /** Bytes and segments that the store is asked for. */
   readBytes = 0;

@@ -78,7 +78,7 @@ export class RoomCheck {
     }
   }
 
-  /** A peer that does not tell, such as one of an older version, has no limit. */
+  /** A peer that does not tell has no limit. */
   async #ask(placement: Placement): Promise<Map<PeerId, RoomLimit | undefined>> {
     const { calls, members } = this.#rooms;
     const request = { paths: await this.#paths() };

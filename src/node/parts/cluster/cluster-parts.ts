@@ -2,6 +2,7 @@
  * Connects this peer to its cluster in production: opens the REST port and the links, and the files
  * for the Raft log and the identity.
  */
+import { invariant } from '../../../base/invariant.ts';
 import { sortedSet } from '../../../base/model/copies.ts';
 import type { AccessWatch } from '../../../http/auth/io/access-watch.ts';
 import { CLUSTER_FORMAT } from '../../../cluster/state/cluster-format.ts';
@@ -16,6 +17,7 @@ import { raftFolder, writeIdentity } from '../../../cluster/membership/io/identi
 import type { LocalParts, OpenedLocalParts } from '../local-parts.ts';
 import type { NodeOptions } from '../../node-options.ts';
 import { SecondCluster } from '../../../cluster/membership/entering/home-calls.ts';
+import { OldPeers } from '../../../cluster/membership/old-peers.ts';
 import { ReplicatedState } from '../../../cluster/membership/consensus/replicated-state.ts';
 import { httpPortOf, type HttpPort } from '../../ports/http-port.ts';
 
@@ -24,7 +26,11 @@ type Context = NodeOptions & {
   readonly closer: Closer;
 };
 
-type OpenedCluster = ClusterParts & { readonly rest: HttpPort; readonly second: SecondCluster };
+type OpenedCluster = ClusterParts & {
+  readonly rest: HttpPort;
+  readonly second: SecondCluster;
+  readonly oldPeers: OldPeers;
+};
 
 /** What every part gets that is opened after the cluster. */
 export interface Wiring extends Context {
@@ -38,9 +44,10 @@ export async function openClusterParts(context: Context): Promise<OpenedCluster>
   const { dataDir, join: joinAddresses } = config.peer;
   const { closer } = context;
   const rest = httpPortOf('rest', context);
+  let links: WsPeerNetwork | undefined;
   const ground = {
     openLinks: async (rules: LinkRules) => {
-      const network = openLinks(context, rules);
+      const network = (links = openLinks(context, rules));
       network.attach(rest.server);
       await rest.listen(config.peer.host, config.peer.restPort);
       closer.add('serving threads', () => rest.closeThreads());
@@ -73,15 +80,25 @@ export async function openClusterParts(context: Context): Promise<OpenedCluster>
   parts.homes.onHome = (home) => {
     second.called(home);
   };
-  return { ...parts, rest, second };
+  invariant(links !== undefined, 'a cluster is formed over links');
+  const { clock } = context.local;
+  const oldPeers = new OldPeers({
+    ...parts,
+    network: links,
+    state: () => state.current,
+    clock,
+    logger: context.logger,
+  });
+  closer.own('refusal of old peers', oldPeers);
+  return { ...parts, rest, second, oldPeers };
 }
 
 function openLinks(context: Context, rules: LinkRules): WsPeerNetwork {
-  const { local, loaded, logger, closer } = context;
+  const { local, loaded, logger, closer, version } = context;
   const { secrets, config } = loaded;
   const network = createPeerNetwork({
     ...rules,
-    identity: { id: local.identity.peerId, generation: local.identity.generation },
+    identity: { id: local.identity.peerId, generation: local.identity.generation, version },
     secrets: secrets.clusterSecrets,
     isSecretOptional: config.cluster.secretOptional,
     tls: tlsOf(config),

@@ -4,7 +4,6 @@
  */
 import type { ClusterId, PeerId } from '../../../base/ids.ts';
 import { ChangesInForce } from '../../../cluster/state/changes-in-force.ts';
-import { readsFormat } from '../../../cluster/state/cluster-format.ts';
 import { isPresent, type Announcement, presentIds } from '../../../cluster/state/records/member.ts';
 import type { RingloadConfig } from '../../../admin/config/schema/schema.ts';
 import { admitJoiners } from '../../../cluster/membership/entering/entrance.ts';
@@ -24,7 +23,7 @@ import {
 } from '../../../cluster/membership/membership.ts';
 import { respondAsMember, enterCluster, type EnterOptions } from './enter-cluster.ts';
 import type { LocalParts } from '../local-parts.ts';
-import { OPEN_CALLS, peerCalls, RELAY_FORMAT } from '../../../cluster/membership/peer-calls.ts';
+import { OPEN_CALLS, peerCalls } from '../../../cluster/membership/peer-calls.ts';
 import { HomeListener, HomeCalls } from '../../../cluster/membership/entering/home-calls.ts';
 import { LinkKeeper } from '../../../cluster/membership/link-keeper.ts';
 import { Proposer } from '../../../cluster/membership/consensus/proposer.ts';
@@ -82,10 +81,6 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
   const calls = peerCalls(self, network, {
     clock,
     isReachable: (peer) => ring.readPlacement().isReachable(peer),
-    canRelay: (peer) => {
-      const member = state.current.members.get(peer);
-      return member !== undefined && readsFormat(member, RELAY_FORMAT);
-    },
   });
   const homes = new HomeListener(calls);
   const { linkTimeoutMs } = config.liveness;

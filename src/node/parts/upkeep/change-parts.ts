@@ -8,18 +8,18 @@ import { toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { ChangeQueue } from '../../../upkeep/changes/writes/change-queue.ts';
-import type { Journal } from '../../../upkeep/changes/writes/journal.ts';
 import { LeaderLine } from '../../../upkeep/changes/writes/leader-line.ts';
 import { LeaseGrants } from '../../../upkeep/changes/writes/lease-grants.ts';
 import { ReadLease } from '../../../upkeep/changes/writes/read-lease.ts';
 import { RecordChecks } from '../../../upkeep/changes/writes/record-checks.ts';
 import { RecordSweep } from '../../../upkeep/changes/writes/record-sweep.ts';
 import { SweptCatalog } from '../../../upkeep/changes/writes/swept-catalog.ts';
-import { WriteNotifier } from '../../../upkeep/changes/writes/write-notifier.ts';
+import {
+  WriteNotifier,
+  type UnsentJournal,
+} from '../../../upkeep/changes/writes/write-notifier.ts';
 import { WriteOrder, type UnorderedJournal } from '../../../upkeep/changes/writes/write-order.ts';
 import type { WrittenNames } from '../../../upkeep/changes/written-names.ts';
-import { CHANGES_FORMAT } from '../../../cluster/state/records/changes.ts';
-import { mayUseFormat } from '../../../cluster/state/cluster-format.ts';
 import { isActiveState, type JobRecord } from '../../../cluster/state/records/job-record.ts';
 import { RootSet } from '../../../cluster/state/root-set.ts';
 import { Currency } from '../../../read/engine/records/currency.ts';
@@ -38,7 +38,7 @@ const STAT_TIMEOUT_MS = 20_000;
 /** What a peer keeps of changes across its restarts, beside its catalogue and its log. */
 export interface ChangeFiles {
   readonly unordered: UnorderedJournal;
-  readonly unsent: Journal<PeerId>;
+  readonly unsent: UnsentJournal;
   readonly swept: { readonly stored: number; readonly save: (swept: number) => Promise<void> };
 }
 
@@ -69,7 +69,6 @@ export function openChangeParts(context: Context): ChangeParts {
   const { self, ring, state, changes, consensus } = cluster;
   const members = () => ring.readPlacement().members;
   const isReachable = (peer: PeerId): boolean => ring.readPlacement().isReachable(peer);
-  const mayOrder = (): boolean => mayUseFormat(state.current, CHANGES_FORMAT);
   const catalog = new SweptCatalog(local.catalog, changes, files.swept.stored);
   const parts = {
     ...cluster,
@@ -111,7 +110,6 @@ export function openChangeParts(context: Context): ChangeParts {
     written,
     names: context.writtenNames,
     journal: files.unsent,
-    isOrderedLater: mayOrder,
     isReachable,
     generationOf: (peer) => state.current.members.get(peer)?.generation ?? 0,
   });
@@ -133,7 +131,6 @@ export function openChangeParts(context: Context): ChangeParts {
     queue: closer.own('order of changes', new ChangeQueue({ ...parts, reachesMajority })),
     notifier,
     journal: files.unordered,
-    mayOrder,
     mountOf: (path) => lease.mountOf(path),
     targetsOf: async (paths) => {
       const targets = await Promise.all(paths.filter(hasLinks).map(targetOf));

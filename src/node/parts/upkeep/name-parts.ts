@@ -38,7 +38,6 @@ export function openNames(context: Context): KnownNames {
       mayHaveMissedWrites(path),
     askForWrites: async () => {
       const others = reachable().filter((peer) => peer !== self);
-      // Peers of version 0.1.0 have no notes, and refuse the request.
       const { responses } = await calls.writeNotes.askAll(others, null);
       await writtenNames.add([...responses.values()].flat());
     },

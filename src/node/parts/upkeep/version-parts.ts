@@ -6,7 +6,6 @@ import type { Logger } from '../../../base/logger.ts';
 import { OpenReads } from '../../../cache/index/open-reads.ts';
 import { DeadVersions } from '../../../upkeep/retention/versions/dead-versions.ts';
 import { VersionJudge } from '../../../upkeep/retention/versions/version-judge.ts';
-import { readsFormat } from '../../../cluster/state/cluster-format.ts';
 import { isActiveState } from '../../../cluster/state/records/job-record.ts';
 import { isPresent } from '../../../cluster/state/records/member.ts';
 import { RulesInForce } from '../../../cluster/state/rule-book.ts';
@@ -20,8 +19,6 @@ import { segmentKeyOf } from '../../../cache/segment-cache.ts';
 
 const NO_MOUNTS: readonly never[] = [];
 const STAT_TIMEOUT_MS = 5000;
-/** The first cluster format whose peers take reports of replaced versions. */
-const REPORT_FORMAT = 6;
 
 interface Context {
   readonly local: Pick<LocalParts, 'clock' | 'identity' | 'cache' | 'catalog' | 'stores'> &
@@ -66,10 +63,6 @@ export function openDeadVersions({
     cache,
     placement,
     isPinned,
-    takesReports: (peer) => {
-      const member = state.current.members.get(peer);
-      return member !== undefined && readsFormat(member, REPORT_FORMAT);
-    },
     clock,
     logger,
   });

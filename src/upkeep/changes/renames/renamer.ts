@@ -15,7 +15,6 @@ import {
   toWireError,
 } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
-import { mayUseFormat } from '../../../cluster/state/cluster-format.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import { isOnRing } from '../../../cluster/state/records/member.ts';
 import {
@@ -24,7 +23,6 @@ import {
   openRename,
   overlapping,
   recordOf,
-  RENAMES_FORMAT,
   type Runner,
   type Rename,
   type RenameCommand,
@@ -87,9 +85,6 @@ export class Renamer {
    * @throws no_leader, method_not_allowed unless a rename can begin now
    */
   async ready(mayWait = true): Promise<void> {
-    if (!mayUseFormat(this.#options.state.current, RENAMES_FORMAT)) {
-      throw unable('some member has an older version of Ringload');
-    }
     if (mayWait) await this.#catchUp();
     else if (!(await this.#options.catchUp())) throw unable('this peer has no quorum');
   }

@@ -8,7 +8,7 @@
  */
 import { sleep, type Clock } from '../../../base/clock.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import { ifUnknown, type Call } from '../../../base/calls/peer-call.ts';
+import { type Call } from '../../../base/calls/peer-call.ts';
 import type { ChangesInForce } from '../../../cluster/state/changes-in-force.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import type { LeaderLine } from './leader-line.ts';
@@ -98,10 +98,7 @@ export class ReadLease {
   async #renew(leader: PeerId): Promise<boolean> {
     const { calls, clock } = this.#options;
     const untilMs = clock.nowMs() + LEASE_MS;
-    // Under a leader of an older version no change is ordered.
-    const revision = await calls.changesLease
-      .ask(leader, null)
-      .catch(ifUnknown(() => Promise.resolve(0)));
+    const revision = await calls.changesLease.ask(leader, null);
     // A peer that lags asks for no further lease: each one would make writes wait for it.
     if (!(await this.#applied(revision, CATCH_UP_MAX_MS))) return false;
     this.#untilMs = Math.max(this.#untilMs, untilMs);

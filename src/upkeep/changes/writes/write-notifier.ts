@@ -1,11 +1,11 @@
 /**
- * Tells the peers in reach about writes that cannot be ordered: without a quorum, and while members of
- * older versions are there. Peers are told before the under store changes, in case the writing peer dies,
- * and again after the write. Released versions send and take the same calls.
+ * Tells the peers in reach about writes that cannot be ordered yet, for lack of a quorum. Peers are told
+ * before the under store changes, in case the writing peer dies, and again after the write. The log brings
+ * these writes to the other members later.
  *
- * Beside older members, a member that cannot be reached is told when it counts as reachable again. Then
- * all other peers forget the written paths once more, because the member may have sent them old records.
- * The waiting messages outlive a restart of the writing peer.
+ * A data directory of 0.2.0 or 0.3.0 may have writes that no log will bring, with the members that missed
+ * them. Such a member is told when it counts as reachable. Then all other peers forget the written paths
+ * once more, because the member may have sent them old records.
  *
  * Most peers have no link to the writing peer. They take an open write as ended, and its files as
  * changed, when the writer counts as unreachable, has started again, or has let the lease of the write
@@ -36,6 +36,8 @@ const SETTLED_MAX_COUNT = 200;
 /** Used as the id of a write, for all open writes of the sender to the paths. */
 const ALL_WRITES = '';
 
+export type UnsentJournal = Omit<Journal<PeerId>, 'append'>;
+
 export interface WriteNotifierOptions {
   readonly self: PeerId;
   /** Start generation of this process. */
@@ -48,9 +50,7 @@ export interface WriteNotifierOptions {
   readonly generationOf: (peer: PeerId) => number;
   readonly written: WrittenPaths;
   readonly names: Pick<WrittenNames, 'written'>;
-  readonly journal: Journal<PeerId>;
-  /** Whether the log is going to bring writes to the members that have missed them. */
-  readonly isOrderedLater: () => boolean;
+  readonly journal: UnsentJournal;
   readonly catalog: Pick<FileCatalog, 'getAll' | 'deleteAll'>;
   /** Whether a running job may load the file; its records then stay until the job has ended. */
   readonly isInUse: (path: string) => boolean;
@@ -85,9 +85,9 @@ export class WriteNotifier {
   #isClosed = false;
 
   constructor(options: WriteNotifierOptions) {
-    const { network, calls, logger } = options;
+    const { network, calls } = options;
     this.#options = options;
-    this.#untold = new UnsentWrites(options.journal, logger);
+    this.#untold = new UnsentWrites(options.journal);
     calls.writeBegin.handle((begun, from) => this.#begunBy(from, begun));
     calls.writeEnd.handle((ended, from) => this.#endedBy(from, ended));
     network.onLinkChange(({ peerId, reachable }) => {
@@ -114,11 +114,11 @@ export class WriteNotifier {
     const begun = { write, paths, leaseMs: LEASE_MS };
     this.#begun(begun);
     this.#ownWrites.add(begun);
-    const untold = await this.#notifyAll(calls.writeBegin, begun);
+    await this.#notifyAll(calls.writeBegin, begun);
     return {
       end: (mayHaveChanged) => {
         this.#ownWrites.delete(begun);
-        return this.#end({ write, paths, mayHaveChanged }, untold);
+        return this.#end({ write, paths, mayHaveChanged });
       },
     };
   }
@@ -136,30 +136,22 @@ export class WriteNotifier {
     for (const timer of [this.#sweep, this.#renewal, this.#watch]) timer?.cancel();
   }
 
-  /** @param untold members that were not told of the start of the write. */
-  async #end(ended: WriteEnd, untold: readonly PeerId[] = []): Promise<void> {
-    const here = this.#endedOrWarn(ended);
-    const missed = await this.#notifyAll(this.#options.calls.writeEnd, ended);
-    await here;
-    if (this.#options.isOrderedLater()) return;
-    const waiting = missed.filter((peer) => ended.mayHaveChanged || !untold.includes(peer));
-    await Promise.all(waiting.map((peer) => this.#untold.add(peer, ended.paths)));
-    this.#watchSoon();
+  async #end(ended: WriteEnd): Promise<void> {
+    await Promise.all([
+      this.#endedOrWarn(ended),
+      this.#notifyAll(this.#options.calls.writeEnd, ended),
+    ]);
   }
 
-  /** @returns the members that did not respond */
-  async #notifyAll<News extends WriteBegin>(
-    call: Call<News>,
-    news: News,
-  ): Promise<readonly PeerId[]> {
+  async #notifyAll<News extends WriteBegin>(call: Call<News>, news: News): Promise<void> {
     const { self, members } = this.#options;
     const others = members().filter((peer) => peer !== self);
-    const parts: Promise<{ readonly failed: readonly PeerId[] }>[] = [];
+    const parts: Promise<unknown>[] = [];
     for (let at = 0; at < news.paths.length; at += PATHS_MAX_COUNT) {
       const paths = news.paths.slice(at, at + PATHS_MAX_COUNT);
       parts.push(call.askAll(others, { ...news, paths }));
     }
-    return [...new Set((await Promise.all(parts)).flatMap(({ failed }) => failed))];
+    await Promise.all(parts);
   }
 
   #begunBy(writer: PeerId, begun: WriteBegin): void {
@@ -288,36 +280,24 @@ export class WriteNotifier {
   }
 }
 
-/** Most paths stored for one member; each takes a few hundred bytes. */
-const UNSENT_MAX_COUNT = 100_000;
-
-/**
- * Stores the paths that were written while a member could not be reached, until the member is told.
- */
+/** The stored paths that were written while a member could not be reached, until the member is told. */
 class UnsentWrites {
-  readonly #journal: Journal<PeerId>;
-  readonly #logger: Logger;
-  /** By member: each path with the number of its newest write. */
-  readonly #paths = new Map<PeerId, Map<string, number>>();
-  readonly #full = new Set<PeerId>();
+  readonly #journal: UnsentJournal;
+  readonly #paths = new Map<PeerId, Set<string>>();
   readonly #sending = new Set<PeerId>();
-  #count = 0;
 
-  constructor(journal: Journal<PeerId>, logger: Logger) {
+  constructor(journal: UnsentJournal) {
     this.#journal = journal;
-    this.#logger = logger;
-    for (const [peer, paths] of journal.stored) this.#remember(peer, paths);
+    for (const [peer, paths] of journal.stored) {
+      const waiting = this.#paths.get(peer) ?? new Set();
+      for (const path of paths) waiting.add(path);
+      this.#paths.set(peer, waiting);
+    }
   }
 
   /** The members for which paths wait. */
   get peers(): readonly PeerId[] {
     return [...this.#paths.keys()];
-  }
-
-  /** Resolves when a restart would not lose the paths. */
-  async add(peer: PeerId, paths: readonly string[]): Promise<void> {
-    const news = this.#remember(peer, paths);
-    if (news.length > 0) await this.#journal.append([peer, news]);
   }
 
   /**
@@ -334,10 +314,10 @@ class UnsentWrites {
     this.#sending.add(peer);
     try {
       while (waiting.size > 0) {
-        const part: (readonly [string, number])[] = [];
-        for (const entry of waiting) if (part.push(entry) === partMaxCount) break;
-        await send(part.map(([path]) => path));
-        for (const [path, number] of part) if (waiting.get(path) === number) waiting.delete(path);
+        const part: string[] = [];
+        for (const path of waiting) if (part.push(path) === partMaxCount) break;
+        await send(part);
+        for (const path of part) waiting.delete(path);
       }
       await this.#forget(peer);
     } catch {
@@ -354,32 +334,6 @@ class UnsentWrites {
 
   #forget(peer: PeerId): Promise<void> {
     this.#paths.delete(peer);
-    this.#full.delete(peer);
-    return this.#journal.replace([...this.#paths].map(([id, paths]) => [id, [...paths.keys()]]));
-  }
-
-  /** @returns the paths that were not stored yet */
-  #remember(member: PeerId, paths: readonly string[]): string[] {
-    const waiting = this.#paths.get(member) ?? new Map<string, number>();
-    if (waiting.size === 0) {
-      const message =
-        'a member cannot be told of writes: until it can be reached, it may serve old versions';
-      this.#logger.warn(message, { member });
-    }
-    this.#paths.set(member, waiting);
-    const news: string[] = [];
-    for (const path of paths) {
-      const isKnown = waiting.has(path);
-      if (isKnown || waiting.size < UNSENT_MAX_COUNT) {
-        waiting.set(path, ++this.#count);
-        if (!isKnown) news.push(path);
-      } else if (!this.#full.has(member)) {
-        this.#full.add(member);
-        const message =
-          'too many writes wait for a member: it may serve old versions even after it is reached';
-        this.#logger.error(message, { member });
-      }
-    }
-    return news;
+    return this.#journal.replace([...this.#paths].map(([id, paths]) => [id, [...paths]]));
   }
 }

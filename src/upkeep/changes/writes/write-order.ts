@@ -3,8 +3,7 @@
  * end before the client gets the response.
  *
  * Without a quorum the journal of this peer stands in for the log, and the peers in reach are told
- * directly. The journal is ordered when a quorum returns, also after a restart. While members of older
- * versions are there, nothing can be ordered, and peers are only told.
+ * directly. The journal is ordered when a quorum returns, also after a restart.
  */
 import type { Journal } from './journal.ts';
 import { inSteps, type ChangeQueue, type Step } from './change-queue.ts';
@@ -24,8 +23,6 @@ export interface WriteOrderOptions {
   /** Tells the peers in reach. */
   readonly notifier: { begin(paths: readonly string[]): Promise<Notice> };
   readonly journal: UnorderedJournal;
-  /** Whether all members know ordered changes. */
-  readonly mayOrder: () => boolean;
   readonly mountOf: (path: string) => string | undefined;
   /** Where those of the paths lead that are symbolic links. */
   readonly targetsOf: (paths: readonly string[]) => Promise<readonly string[]>;
@@ -60,32 +57,21 @@ export class WriteOrder {
 
   /** Resolves when the store may be touched. */
   async begin(paths: readonly string[]): Promise<Notice> {
-    const { queue, mayOrder, targetsOf } = this.#options;
+    const { queue, targetsOf } = this.#options;
     const notice = await this.#begin(paths);
     const targets = await targetsOf(paths);
     if (targets.length === 0) return notice;
     return {
       // Links that led through a replaced link know only its target. A mark has them compared.
       end: async (mayHaveChanged) => {
-        const marks = mayHaveChanged && mayOrder() ? inSteps('trees', targets) : [];
+        const marks = mayHaveChanged ? inSteps('trees', targets) : [];
         await Promise.all([queue.add(marks), notice.end(mayHaveChanged)]);
       },
     };
   }
 
   async #begin(paths: readonly string[]): Promise<Notice> {
-    const { queue, notifier, mayOrder, onUnordered } = this.#options;
-    if (!mayOrder()) {
-      const notice = await notifier.begin(paths);
-      return {
-        end: async (mayHaveChanged) => {
-          await notice.end(mayHaveChanged);
-          // The last older member may have been upgraded meanwhile.
-          if (mayOrder()) await this.#end(paths, inSteps('written', paths), mayHaveChanged);
-          else onUnordered(paths);
-        },
-      };
-    }
+    const { queue } = this.#options;
     const intents = queue.isCutOff
       ? []
       : inSteps('begun', paths).map((step) => ({ ...step, id: ++this.#intentCount }));
@@ -101,8 +87,7 @@ export class WriteOrder {
 
   /** A load has removed these files, which the store no longer has. */
   async removed(paths: readonly string[]): Promise<void> {
-    const { queue, mayOrder } = this.#options;
-    if (mayOrder()) await queue.add(inSteps('removed', paths));
+    await this.#options.queue.add(inSteps('removed', paths));
   }
 
   /** @param steps of the write in the queue or the log. Undefined: it began while this peer was cut off. */

@@ -35,8 +35,6 @@ export interface DeadVersionsOptions {
   readonly judge: Pick<VersionJudge, 'verdictsOn'>;
   readonly cache: Pick<SegmentCache, 'lookup' | 'free' | 'segments'>;
   readonly placement: () => Pick<Owners, 'members' | 'isReachable'>;
-  /** Whether the peer knows reports. */
-  readonly takesReports: (peer: PeerId) => boolean;
   readonly isPinned: (path: string) => boolean;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -145,14 +143,13 @@ export class DeadVersions {
   }
 
   async #report(): Promise<void> {
-    const { calls, placement, takesReports } = this.#options;
+    const { calls, placement } = this.#options;
     for (const all = this.#unreported.splice(0); all.length > 0 && !this.#isClosed;) {
       const { members, isReachable } = placement();
-      const asked = members.filter((peer) => takesReports(peer) && isReachable(peer));
+      const asked = members.filter(isReachable);
       const report = all.splice(0, BATCH_MAX_COUNT);
       const { responses } = await calls.versionsReplaced.askAll(asked, report);
-      for (const peer of members.filter(takesReports))
-        if (!responses.has(peer)) this.#missed.add(peer);
+      for (const peer of members) if (!responses.has(peer)) this.#missed.add(peer);
     }
     this.#wake();
   }

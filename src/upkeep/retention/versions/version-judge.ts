@@ -15,7 +15,7 @@
 import { homesOf } from '../../../base/model/copies.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
 import type { JobId, PeerId } from '../../../base/ids.ts';
-import { ifUnknown, type Call } from '../../../base/calls/peer-call.ts';
+import { type Call } from '../../../base/calls/peer-call.ts';
 import { peersNear, type Owners } from '../../../base/model/placement.ts';
 import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
 import { isCorrupt, type FileCatalog, type FileRecord } from '../../../cache/file-catalog.ts';
@@ -36,7 +36,6 @@ export type Verdict = 'alive' | 'dead' | 'later';
 export interface VersionJudgeOptions {
   readonly self: PeerId;
   readonly calls: {
-    readonly record: Call<{ path: string }, FileRecord | undefined>;
     readonly records: Call<readonly string[], readonly FileRecord[]>;
     readonly versionsRead: Call<readonly VersionName[], readonly boolean[]>;
   };
@@ -117,7 +116,8 @@ export class VersionJudge {
     await Promise.allSettled(
       [...asked].map(async ([peer, some]) => {
         if (!placement.isReachable(peer)) return;
-        for (const record of await this.#recordsAt(peer, some)) found.push({ peer, record });
+        for (const record of await this.#options.calls.records.ask(peer, some))
+          found.push({ peer, record });
         heard.add(peer);
       }),
     );
@@ -134,15 +134,6 @@ export class VersionJudge {
         return [path, (atHomes.length > 0 ? atHomes : all).map(({ record }) => record)];
       }),
     );
-  }
-
-  #recordsAt(peer: PeerId, paths: readonly string[]): Promise<readonly FileRecord[]> {
-    const { records, record } = this.#options.calls;
-    const oneByOne = async (): Promise<FileRecord[]> => {
-      const found = await Promise.all(paths.map((path) => record.ask(peer, { path })));
-      return found.filter((each) => each !== undefined);
-    };
-    return records.ask(peer, paths).catch(ifUnknown(oneByOne));
   }
 
   async #recordsHere(paths: readonly string[]): Promise<FileRecord[]> {

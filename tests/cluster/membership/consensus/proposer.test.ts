@@ -4,6 +4,7 @@ import { RingloadError } from '../../../../src/base/errors.ts';
 import { jobId, type PeerId } from '../../../../src/base/ids.ts';
 import { CLUSTER_FORMAT } from '../../../../src/cluster/state/cluster-format.ts';
 import type { Command, CommandOf } from '../../../../src/cluster/state/commands.ts';
+import { PREVIOUS_RELEASE } from '../../../../src/cluster/state/cluster-format.ts';
 import { apply } from '../../../../src/cluster/state/apply/apply.ts';
 import type { Member } from '../../../../src/cluster/state/records/member.ts';
 import { JOINING_MAX_COUNT } from '../../../../src/cluster/membership/entering/join-pace.ts';
@@ -187,15 +188,23 @@ const NEWER: CommandOf<'cluster.useFormat'> = {
 const reading = (name: string, format: number, given: Partial<Member> = {}): Member =>
   memberOf(name, { reads: { format, generation: 1 }, ...given });
 
-test('commit: a command of a newer format waits for the last member of an older version', async (t) => {
-  const old = memberOf('c', { state: 'down' });
-  const { world, a, b, shared } = await pair([reading('a', 2), reading('b', 2), old]);
-  const error = await errorOf(world.settle(a.proposer.commit(NEWER, 5000)));
-  t.is(error.code, 'conflict');
-  t.regex(error.message, /newer version of Ringload on c:1$/);
-  t.deepEqual(b.consensus.proposed, []);
+test('commit: a format that the previous release lacks waits for its last member', async (t) => {
+  const format = PREVIOUS_RELEASE.format + 1;
+  const { world, a } = await pair([
+    reading('a', format),
+    reading('c', format - 1, { state: 'down' }),
+  ]);
+  t.throws(
+    () => {
+      a.proposer.requireFormat(format);
+    },
+    { code: 'conflict', message: /newer version of Ringload on c:1$/ },
+  );
+  await world.close();
+});
 
-  shared.state = stateOf([reading('a', 2), reading('b', 2), reading('c', 2, { state: 'down' })]);
+test('commit: the cluster changes its format first, whatever release a member that is down had', async (t) => {
+  const { world, a, b, shared } = await pair([memberOf('a'), memberOf('c', { state: 'down' })]);
   b.consensus.onPropose = (text) => {
     const { state, result } = apply(shared.state, JSON.parse(text) as Command);
     shared.state = state;
@@ -212,26 +221,43 @@ test('commit: a command of a newer format waits for the last member of an older 
 test('commit: a member that starts again meanwhile is looked at again', async (t) => {
   const { world, b, shared } = await pair([reading('a', 2), reading('b', 2)]);
   b.consensus.onPropose = (text) => {
-    // The restart of a, with an older version, came first into the log.
-    shared.state = stateOf([reading('a', 2, { generation: 2 }), reading('b', 2)]);
-    return Promise.resolve(apply(shared.state, JSON.parse(text) as Command).result);
+    // The restart of a came first into the log.
+    if (b.consensus.proposed.length === 1)
+      shared.state = stateOf([reading('a', 2, { generation: 2 }), reading('b', 2)]);
+    const { state, result } = apply(shared.state, JSON.parse(text) as Command);
+    shared.state = state;
+    return Promise.resolve(result);
   };
-  const error = await errorOf(world.settle(b.proposer.commit(NEWER, 5000)));
-  t.regex(error.message, /newer version of Ringload on a:1$/);
-  t.is(shared.state.format, 1);
-  t.is(b.consensus.proposed.length, 1);
+  await world.settle(b.proposer.commit(NEWER, 5000));
+  t.is(shared.state.format, 2);
+  t.is(b.consensus.proposed.length, 3);
+  await world.close();
+});
+
+test('commit: a peer that is too old is neither admitted nor announced, and hears what to do', async (t) => {
+  const { world, a, b } = await pair();
+  const member = announcementOf('c', { reads: { format: 5, generation: 1 } });
+  for (const kind of ['member.admit', 'member.announce'] as const) {
+    const error = await errorOf(world.settle(a.proposer.commit({ kind, member, atMs: 0 }, 5000)));
+    t.is(error.code, 'peer_refused');
+    t.regex(error.message, /peer c:1 .* upgrade the cluster to 0\.3\.0 first/);
+  }
+  t.deepEqual(b.consensus.proposed, []);
   await world.close();
 });
 
 test('commit: the leader lets a bounded number of peers join at a time', async (t) => {
   const { world, a, b, shared } = await pair();
   b.consensus.become({ role: 'leader' });
+  const reads = { format: PREVIOUS_RELEASE.format, generation: 1 };
   const admit = async (...names: readonly string[]): Promise<string[]> => {
     const commits = names.map((name) =>
-      a.proposer.commit({ kind: 'member.admit', member: announcementOf(name), atMs: 0 }, 5000).then(
-        () => 'admitted',
-        (error: unknown) => (error as RingloadError).code,
-      ),
+      a.proposer
+        .commit({ kind: 'member.admit', member: announcementOf(name, { reads }), atMs: 0 }, 5000)
+        .then(
+          () => 'admitted',
+          (error: unknown) => (error as RingloadError).code,
+        ),
     );
     return world.settle(Promise.all(commits));
   };

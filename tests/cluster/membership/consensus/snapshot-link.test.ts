@@ -1,15 +1,14 @@
 /** A snapshot that is larger than a message between peers still reaches a member. */
 import test from 'ava';
 import type { Clock } from '../../../../src/base/clock.ts';
-import { logIndex, raftId, term, type RaftId } from '../../../../src/base/ids.ts';
-import { silentLogger, type LogFields, type Logger } from '../../../../src/base/logger.ts';
+import { raftId, type RaftId } from '../../../../src/base/ids.ts';
+import { silentLogger, type Logger } from '../../../../src/base/logger.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
 import { RaftLink, SnapshotLink } from '../../../../src/cluster/membership/consensus/raft-link.ts';
 import type { Consensus } from '../../../../src/raft/consensus.ts';
 import { createConsensus } from '../../../../src/raft/create-consensus.ts';
 import { MemoryLogStorage } from '../../../support/memory/memory-log-storage.ts';
 import type { ConsensusStart } from '../../../../src/raft/options.ts';
-import { decodeMessage, encodeMessage, MESSAGE_TYPE } from '../../../../src/raft/wire-message.ts';
 import { stateOf, memberOf } from '../../../node/support/fakes.ts';
 import {
   allLinked,
@@ -152,56 +151,4 @@ test('snapshot link: of two leaders the deposed one gives way', async (t) => {
   t.deepEqual(received, ['message the new state']);
   receiver?.close();
   await world.close();
-});
-
-test('snapshot link: a peer that reads whole snapshots only gets one, or its name is logged once', async (t) => {
-  for (const [messageMaxBytes, fits] of [
-    [1024 * KIB, true],
-    [32 * KIB, false],
-  ] as const) {
-    const world = new MemoryWorld({ limits: { ...SMALL_MESSAGES, messageMaxBytes } });
-    const [a, b] = await twoPeers(world);
-    const lines: (LogFields | undefined)[] = [];
-    const logger: Logger = { ...silentLogger, warn: (_, fields) => lines.push(fields) };
-    const received: string[] = [];
-    b.network.onRequest('raft.snapshot', (_, payload) => {
-      received.push((payload as { message: string }).message);
-      return Promise.resolve(null);
-    });
-    const leader = await leaderAt(a, world.clock, logger);
-    // A member with an empty log: it answers heartbeats, and refuses entries.
-    b.network.onMessage('raft', (_, payload) => {
-      const sent = decodeMessage((payload as { message: string }).message);
-      if (!sent) return;
-      const isAppend = sent.type === MESSAGE_TYPE.append;
-      const response = {
-        ...{ ...sent, to: A, from: B, logTerm: term(0), commit: logIndex(0), entries: [] },
-        type: isAppend ? MESSAGE_TYPE.appendResponse : MESSAGE_TYPE.heartbeatResponse,
-        reject: isAppend,
-      };
-      b.network.send(a.id, 'raft', { from: B, message: encodeMessage(response) });
-    });
-    void leader.consensus.changeMembership({ kind: 'add-learner', id: B }, 5_000);
-    if (fits) {
-      await world.until('the snapshot', () => received.length > 0);
-      t.is((JSON.parse(received[0] ?? '') as unknown[]).at(-1), STATE);
-      t.deepEqual(lines, []);
-    } else {
-      const { requestsSent } = a.network.counters;
-      await world.until('a line', () => lines.length > 0);
-      for (let passedMs = 0; passedMs < 15_000; passedMs += 50) {
-        world.clock.advance(50);
-        await new Promise((resolve) => setImmediate(resolve));
-      }
-      t.is(lines.length, 1);
-      t.like(lines[0], { to: b.id, code: 'payload_too_large', limitBytes: messageMaxBytes });
-      t.true(Number(lines[0]?.['sizeBytes']) > messageMaxBytes);
-      t.true(
-        a.network.counters.requestsSent - requestsSent < 12,
-        'the leader waits longer and longer',
-      );
-    }
-    await leader.consensus.stop();
-    await world.close();
-  }
 });

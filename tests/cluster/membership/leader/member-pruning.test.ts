@@ -29,16 +29,15 @@ test('member pruning: a member goes after its time, once Raft is done with it', 
   t.deepEqual(pruning.toPrune(state, STATUS, 9000), []);
 });
 
-test('member pruning: only many members that have left change the cluster format', (t) => {
-  const due = (leader: Member, count: number, afterMs: number): string[] => {
+test('member pruning: of too many members that have left, the oldest go at once', (t) => {
+  const due = (count: number): string[] => {
     const pruning = new MemberPruning(LIMITS);
-    const state = stateOf([leader, ...leftOf(count)], { format: 4 });
+    const state = stateOf([NEW, ...leftOf(count)], { format: 4 });
     pruning.toPrune(state, STATUS, 0);
-    return pruning.toPrune(state, STATUS, afterMs);
+    return pruning.toPrune(state, STATUS, 1);
   };
-  t.deepEqual(due(NEW, LEFT_MAX_COUNT, 1e9), []);
-  t.deepEqual(due(NEW, LEFT_MAX_COUNT + 2, 1), [idOf('p0'), idOf('p1')]);
-  t.deepEqual(due(memberOf('a'), LEFT_MAX_COUNT + 2, 1e9), [], 'a member is too old');
+  t.deepEqual(due(LEFT_MAX_COUNT), []);
+  t.deepEqual(due(LEFT_MAX_COUNT + 2), [idOf('p0'), idOf('p1')]);
 });
 
 test('member pruning: a member that was back meanwhile has its whole time again', (t) => {
@@ -66,7 +65,6 @@ test('member pruning: a pruned member has left, keeps its Raft id, and holds up 
   t.is(world.state.epoch, epoch);
   t.deepEqual(world.state.frees[0]?.waitsFor, ['a', 'b']);
   t.true(hasLeft(world.state, c, raftId(3)));
-  t.true(hasLeft(world.state, c), 'a released build, which does not tell its Raft id');
   t.false(hasLeft(world.state, peerId('d'), raftId(4)), 'a new member that is not applied yet');
   t.like(world.announce('c'), { error: { code: 'peer_refused' } });
   const member = announcement('d', { reads: { format: 5, generation: 1 } });

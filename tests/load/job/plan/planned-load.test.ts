@@ -39,7 +39,7 @@ test('plan: when its time is over, it covers the files that were listed', async 
   await cluster.close();
 });
 
-test('plan: a peer of an older version tells what it holds', async (t) => {
+test('plan: a peer that makes no plan tells what it holds', async (t) => {
   const cluster = await openWith(50);
   await cluster.load(cluster.specOf({ include: ['*[0-4]'] }));
   const newer = await cluster.plan(cluster.specOf({}));

@@ -108,7 +108,7 @@ interface Stage {
   readonly copy: (index: number) => Promise<string>;
 }
 
-async function start(t: ExecutionContext, knowsBatches = true): Promise<Stage> {
+async function start(t: ExecutionContext): Promise<Stage> {
   const [from, to] = [await temporaryFolder(), await temporaryFolder()];
   const source = await openSmallCache(from.path, FOLDER);
   const copier = await openSmallCache(to.path, FOLDER);
@@ -124,7 +124,6 @@ async function start(t: ExecutionContext, knowsBatches = true): Promise<Stage> {
   const line = await startLine(t, server.port);
   const peers = {
     token: () => TOKEN,
-    knowsBatches: () => knowsBatches,
     headTimeoutMs: DEADLINE_MS,
     stallTimeoutMs: DEADLINE_MS,
   };
@@ -190,18 +189,16 @@ test('batch copies: many segments of all sizes travel in a few requests', async 
   t.true(batches.length >= 1 && batches.length <= 4, `${batches.length} requests`);
 });
 
-test('batch copies: a peer that does not know them, or no longer, is asked for each segment', async (t) => {
+test('batch copies: a peer that refuses them is asked for each segment', async (t) => {
   const body = '{"error":{"code":"invalid_argument","message":"no such request"}}';
   const refusal = `HTTP/1.1 400 Bad Request\r\ncontent-length: ${body.length}\r\n\r\n${body}`;
-  for (const knowsBatches of [false, true]) {
-    const stage = await start(t, knowsBatches);
-    stage.line.refusal = refusal;
-    t.deepEqual(new Set(await Promise.all(ALL.map(stage.copy))), new Set(['stored']));
-    await checkStored(t, stage, ALL);
-    // On a busy host a request that falls behind goes on over another connection.
-    t.is(new Set(stage.line.singles.map((target) => target.split('&')[0])).size, COUNT - 1);
-    t.is(stage.line.batches.length > 0, knowsBatches);
-  }
+  const stage = await start(t);
+  stage.line.refusal = refusal;
+  t.deepEqual(new Set(await Promise.all(ALL.map(stage.copy))), new Set(['stored']));
+  await checkStored(t, stage, ALL);
+  // On a busy host a request that falls behind goes on over another connection.
+  t.is(new Set(stage.line.singles.map((target) => target.split('&')[0])).size, COUNT - 1);
+  t.true(stage.line.batches.length > 0);
 });
 
 test('batch copies: damage, a free and another length concern one segment each', async (t) => {

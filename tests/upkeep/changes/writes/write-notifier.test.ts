@@ -12,7 +12,10 @@ import { silentLogger } from '../../../../src/base/logger.ts';
 import { randomInt, SeededRandom } from '../../../../src/base/random.ts';
 import type { FileRecord } from '../../../../src/cache/file-catalog.ts';
 import { MemoryFileCatalog } from '../../../support/memory/memory-file-catalog.ts';
-import { WriteNotifier } from '../../../../src/upkeep/changes/writes/write-notifier.ts';
+import {
+  WriteNotifier,
+  type UnsentJournal,
+} from '../../../../src/upkeep/changes/writes/write-notifier.ts';
 import type { LinkStatus, PeerNetwork } from '../../../../src/cluster/peer-network.ts';
 import { FileReader } from '../../../../src/read/engine/file-reader.ts';
 import { WrittenPaths } from '../../../../src/read/engine/records/written-paths.ts';
@@ -98,7 +101,14 @@ class World {
     for (const { news } of this.peers) news.close();
   }
 
-  #peer(id: PeerId): Peer {
+  /** Starts the last peer on a data directory that has a write which the first one has missed. */
+  async startWithUnsent(path: string): Promise<void> {
+    this.peer(2).news.close();
+    this.peers[2] = this.#peer(NAMES[2]!, [[NAMES[0]!, [path]]]);
+    await settle();
+  }
+
+  #peer(id: PeerId, stored: UnsentJournal['stored'] = []): Peer {
     const { clock, under, away } = this;
     const stores = { storeOf: () => under, mounts: ['s3://b'] };
     const written = new WrittenPaths(clock);
@@ -126,10 +136,9 @@ class World {
       calls: peerCalls(id, network),
       ...{ self: id, generation: 1, network, written, catalog, clock },
       members: () => NAMES,
-      isOrderedLater: () => false,
       isReachable: (peer) => !away.has(peer) && !away.has(id),
       generationOf: (peer) => this.generations.get(peer) ?? 1,
-      journal: { stored: [], append: () => Promise.resolve(), replace: () => Promise.resolve() },
+      journal: { stored, replace: () => Promise.resolve() },
       names: {
         written: (paths) => {
           this.noteCounts.set(id, (this.noteCounts.get(id) ?? 0) + paths.length);
@@ -272,7 +281,7 @@ test('writes: a question that was asked before a write tells nobody about it aft
   for (const { news } of world.peers) news.close();
 });
 
-test('writes: a member that was away is told when it is back, and the others once more', async (t) => {
+test('writes: a member is told of a stored write that it missed when it is back, and the others once more', async (t) => {
   const world = new World();
   const [first, home] = [world.peer(2), world.peer(0)];
   const path = PATHS[0]!;
@@ -283,6 +292,7 @@ test('writes: a member that was away is told when it is back, and the others onc
   t.is(await versionThrough(home, path), old);
   world.setAway(home.id, true);
   const version = await write(world, first, path, 'new');
+  await world.startWithUnsent(path);
   t.is(await versionThrough(world.peer(1), path), version);
   t.is(await versionThrough(home, path), old, 'who cannot be reached has what it has');
   // It hands its record to the other home before it is told.
@@ -300,6 +310,7 @@ test('writes: the return of a member that was away undoes no later load', async 
   const path = PATHS[0]!;
   world.setAway(away.id, true);
   const version = await write(world, world.peer(2), path, 'newer');
+  await world.startWithUnsent(path);
   await home.catalog.putAll([recordOf(path, version)]);
   home.written.isLoadedSince = (record) => record.version === version;
   const noteCount = world.noteCounts.get(home.id);
@@ -356,6 +367,7 @@ test('writes: a member without a link is told when it counts as reachable again'
   await home.catalog.putAll([recordOf(path, 'old')]);
   world.away.add(home.id);
   await write(world, writer, path, 'new');
+  await world.startWithUnsent(path);
   await world.pass(2000);
   t.is(await home.catalog.count(), 1);
   world.away.delete(home.id);

@@ -70,8 +70,7 @@ export class CopyBatches {
       !admission &&
       sum === undefined &&
       extent.lengthBytes > 0 &&
-      extent.lengthBytes <= BATCHED_MAX_BYTES &&
-      this.#options.peers.knowsBatches?.(source.endpoint) === true
+      extent.lengthBytes <= BATCHED_MAX_BYTES
     );
   }
 

@@ -40,7 +40,7 @@ export class BottleneckWatch implements Bottlenecks {
     return this.#owners.get(peer)?.verdict.value;
   }
 
-  /** @param reported undefined: the owner does not know, or is of an earlier version */
+  /** @param reported undefined: the owner does not know */
   hear(from: PeerId, reported: Bottleneck | undefined, nowMs: number): void {
     const verdict = this.#owners.get(from)?.verdict ?? new Verdict();
     this.#owners.set(from, { verdict, reported, reportedMs: nowMs });

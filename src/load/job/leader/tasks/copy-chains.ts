@@ -5,8 +5,7 @@
  * place for a receiver. So the owners of a segment form a chain that grows by one at each report.
  * Many owners form a tree, and small segments have more places. A zone that has a source is served
  * from within. Only a fill that receives bytes is followed, so copies never wait for each other in a
- * circle. Peers that report nothing, such as those of earlier builds, are sources once they hold
- * the segment.
+ * circle. Peers that report nothing are sources once they hold the segment.
  *
  * A receiver whose source fails goes on further up by itself (`load/fill/peers/copy-route.ts`). A source that
  * is slow or stopped shows only in the progress that all report: a receiver *lags* when it takes far

@@ -193,11 +193,6 @@ test('own segments: damage behind the first piece cuts the connection, and the c
   });
 });
 
-test('own segments: a request that depends on a mark of an earlier build is refused', async (t) => {
-  const stage = await startAccepted(t);
-  t.is((await get(stage, `${segment(0, 10)}&m=0a.1.2.3`)).status, 409);
-});
-
 test('own segments: each read is told', async (t) => {
   const stage = await startAccepted(t);
   await get(stage, segment(0, 10));
