@@ -56,6 +56,8 @@ test.serial('get -r: of a cluster, with --sync, --delete, links and a dead owner
     t.like(await get('d', 'copy'), { exitCode: 0, files: 21 });
     t.true(LARGE.equals(await readFile(at('copy/large'))));
 
+    t.is((await get('none', 'copy'))['exitCode'], 3, 'nothing of it is cached');
+
     await writeFile(at('copy/sub/3'), 'odd');
     await writeFile(at('copy/extra'), '');
     t.like(await get('d', 'copy', '--sync'), { exitCode: 0, files: 2, unchanged: 20, deleted: 0 });

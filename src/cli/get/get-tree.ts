@@ -138,11 +138,11 @@ export async function getTree(context: CliContext, request: TreeRequest): Promis
     terminal.message(
       `saved ${plural(saved.files, 'file')} (${formatSize(saved.bytes)}) in ${printable(directory)}${rest}${failures}`,
     );
-    if (!syncs && files.length + failedCount + unanswered.length === 0) {
-      terminal.message(`no file of ${printable(root)} is cached: load it, or use --sync`);
-    }
   }
   await requireAllMembers(client, unanswered, `files of ${root} may be missing`);
+  if (!syncs && files.length + folders.length + failedCount === 0) {
+    throw new RingloadError('not_found', `no file of ${root} is cached: load it, or use --sync`);
+  }
   return failedCount === 0 ? 0 : 1;
 }
 
