@@ -3,14 +3,14 @@
  * is lint and format alone: what a text looks like takes longest to find out and breaks nothing.
  *
  * Two lanes, because lint alone takes longer than the rest together. Caches lie in
- * node_modules/.cache; eslint's knows a file's own content only, so a change of a type elsewhere
+ * `.cache`; eslint's knows a file's own content only, so a change of a type elsewhere
  * shows in a fresh clone (as in CI) and not always here.
  */
 import { readdirSync } from 'node:fs';
 import { isMain } from './is-main.mjs';
 import { addTally, close, emptyTally, FRUGAL_V8, runSteps } from './steps.mjs';
 
-const CACHE = 'node_modules/.cache';
+const CACHE = '.cache/checks';
 const bin = (name, options = []) => ['node', ...FRUGAL_V8, ...options, `node_modules/${name}`];
 /**
  * Lint keeps about 2 GB of types, which is Node's limit on a host with 8 GB. A heap that is large from

@@ -349,11 +349,16 @@ export class RingloadClient implements AsyncDisposable {
     after?: string | undefined;
     limit: number;
     recursive?: true;
+    /** Waits for the store. Only a peer that has sent `isCached` is sure to know this. */
+    check?: true;
   }): Promise<ChildrenPage> {
     // The peer takes one slash away, and the last part of a path may be empty.
     const input = { path: `${request.path}/`, after: request.after, limit: String(request.limit) };
     const depth = request.recursive && { recursive: 'true' };
-    return this.#value(call('GET /v1/files/children', files.children, { ...input, ...depth }));
+    const check = request.check && { check: 'true' };
+    return this.#value(
+      call('GET /v1/files/children', files.children, { ...input, ...depth, ...check }),
+    );
   }
 
   /** Opens the stream of `FileChanges` of a directory at the best peer. */

@@ -57,6 +57,7 @@ test.serial('get -r: of a cluster, with --sync, --delete, links and a dead owner
     t.true(LARGE.equals(await readFile(at('copy/large'))));
 
     t.is((await get('none', 'copy'))['exitCode'], 3, 'nothing of it is cached');
+    t.is((await get('typo', 'copy', '--sync'))['exitCode'], 3);
 
     await writeFile(at('copy/sub/3'), 'odd');
     await writeFile(at('copy/extra'), '');

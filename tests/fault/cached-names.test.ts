@@ -1,4 +1,5 @@
 /** S3 clients list what is cached while the store is silent, where the caches know every name. */
+import { readdir } from 'node:fs/promises';
 import test, { type ExecutionContext } from 'ava';
 import { runInside } from '../cli/support/run-inside.ts';
 import type { Peer } from '../support/peer-process.ts';
@@ -6,6 +7,7 @@ import { sharedByTests } from '../support/shared.ts';
 import { DEFAULT_PATIENCE } from '../support/timers.ts';
 import { metricOf } from './expect.ts';
 import { Stage } from './stage.ts';
+import { tempFolder } from '../support/temp-folder.ts';
 
 let stage: Stage;
 
@@ -236,3 +238,35 @@ test.serial(
     for (const peer of cluster.peers) t.is(await head(peer, 'ck/fresh'), 200);
   },
 );
+
+test.serial('names: get -r takes no listing of the caches for that of the store', async (t) => {
+  const { origin, cluster } = stage;
+  await stage.restore();
+  await using folder = await tempFolder('names');
+  const path = 's3://origin/synced';
+  const get = async (...flags: string[]): Promise<object> => {
+    const env = { RINGLOAD_PEER: cluster.peers[0]?.restUrl };
+    const result = await runInside(['get', '-r', path, folder.path, '--json', ...flags], { env });
+    return { exitCode: result.exitCode, ...JSON.parse(result.stdout || '{}') };
+  };
+  for (const name of ['a', 'b']) origin.objects.put(`synced/${name}`, 10);
+  origin.script({ operation: 'get', key: 'synced/b', action: { kind: 'status', status: 403 } });
+  await cluster.waitForState(await cluster.submit({ path }), 'FAILED');
+  t.like(await get(), { exitCode: 1, files: 1, failed: [{ path: `${path}/b` }] });
+
+  origin.script();
+  await cluster.waitForState(await cluster.submit({ path }), 'SUCCEEDED');
+  origin.objects.put('synced/later', 10);
+  origin.script({ operation: 'list', action: { kind: 'delay', delayMs: 1_500 } });
+  t.like(await get('--sync', '--delete'), { exitCode: 0, deleted: 0 });
+  t.deepEqual(await readdir(folder.path), ['a', 'b', 'later']);
+
+  origin.script({ action: { kind: 'status', status: 500 } });
+  t.like(await get('--sync', '--delete'), {
+    exitCode: 1,
+    deleted: 0,
+    unchanged: 2,
+    failed: [{ path }, { path: `${path}/later` }],
+  });
+  t.deepEqual(await readdir(folder.path), ['a', 'b', 'later']);
+});

@@ -140,8 +140,11 @@ export async function getTree(context: CliContext, request: TreeRequest): Promis
     );
   }
   await requireAllMembers(client, unanswered, `files of ${root} may be missing`);
-  if (!syncs && files.length + folders.length + failedCount === 0) {
-    throw new RingloadError('not_found', `no file of ${root} is cached: load it, or use --sync`);
+  if (files.length + folders.length + failedCount === 0) {
+    const message = syncs
+      ? `${root} lists no file`
+      : `no file of ${root} is cached: load it, or use --sync`;
+    throw new RingloadError('not_found', message);
   }
   return failedCount === 0 ? 0 : 1;
 }

@@ -1,5 +1,5 @@
 /** The files below a path, each in the version that the cluster serves, and the peers that own them. */
-import { toRingloadError } from '../../base/errors.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { FileChanges, RingPeer } from '../../http/contract/services.ts';
@@ -11,6 +11,8 @@ import { pagesOf } from '../../stores/browse.ts';
 import type { ListingGap } from '../../stores/under-store.ts';
 import type { CheckedFile, FileState } from '../../upkeep/reports/cache-report.ts';
 import { cachedFiles, PAGE_SIZE } from './cached-files.ts';
+import type { JobStatus } from '../../load/job/report/job-status.ts';
+import type { ChildrenPage } from '../../read/engine/permitted-files.ts';
 
 /** Of the files that silent members may have. A store may have many more that nobody has loaded. */
 const MISSING_MAX_COUNT = 1_000;
@@ -27,7 +29,10 @@ export interface ListingNotes {
   readonly onMissing: (path: string, reason: string) => void;
 }
 
-/** The store's listing of the directory, or an error. A cached file comes with its record. */
+/**
+ * The store's listing of the directory, or an error. Without the store, the names of the last load are
+ * given, and the directory itself counts as missing. A cached file comes with its record.
+ */
 export async function* allFiles(
   client: RingloadClient,
   root: string,
@@ -42,7 +47,7 @@ export async function* allFiles(
       record = (await records.next()).value;
     }
   };
-  for await (const file of storeFiles(client, root, gaps)) {
+  for await (const file of storeFiles(client, root, gaps, onMissing)) {
     await passUnlisted(file.path);
     if (record?.path !== file.path) {
       yield file;
@@ -55,7 +60,10 @@ export async function* allFiles(
   await passUnlisted();
 }
 
-/** The cached files. If members are silent, the store's listing tells which files they may have. */
+/**
+ * The cached files. If members are silent, or the last load of the directory has not succeeded, the store's
+ * listing tells which files are missing.
+ */
 export async function* knownFiles(
   client: RingloadClient,
   root: string,
@@ -66,30 +74,67 @@ export async function* knownFiles(
     listed.add(record.path);
     yield record;
   }
-  if (silent.size === 0) return;
+  const load = await unfinishedLoadOf(client, root);
+  if (silent.size === 0 && !load) return;
+  const why = load ? `its load is ${load.state}` : 'no reachable peer knows it';
+  const onUnlisted = (path: string, reason: string): void => {
+    if (!load) throw new RingloadError('ufs_unavailable', reason);
+    onMissing(path, `${why}, and ${reason}`);
+  };
   let count = 0;
   let isListed = false;
   try {
-    for await (const { path } of storeFiles(client, root, gaps)) {
+    for await (const { path } of storeFiles(client, root, gaps, onUnlisted)) {
       isListed = true;
       if (listed.has(path)) continue;
-      onMissing(path, 'the store has it, and no reachable peer knows it');
+      onMissing(path, `the store has it, and ${why}`);
       if (++count === MISSING_MAX_COUNT) return;
     }
     // An empty listing proves nothing, and the silent members may have files in a gap.
     if (isListed && count === 0 && gaps.isEmpty) silent.clear();
   } catch (thrown) {
-    if (toRingloadError(thrown).code === 'cancelled') throw thrown;
+    const { code, message } = toRingloadError(thrown);
+    if (code === 'cancelled') throw thrown;
+    if (load) onMissing(root, `${why}, and the store cannot be listed: ${message}`);
   }
 }
 
+/** The newest load of exactly this path, unless it has succeeded or cannot be seen. */
+async function unfinishedLoadOf(
+  client: RingloadClient,
+  path: string,
+): Promise<JobStatus | undefined> {
+  const [newest] = await client.jobs({ path }).catch((thrown: unknown) => {
+    if (toRingloadError(thrown).code === 'cancelled') throw thrown;
+    return [];
+  });
+  return newest?.state === 'SUCCEEDED' ? undefined : newest;
+}
+
+/** @param onUnlisted is called if only the caches give a page; all of the directory is a gap then */
 async function* storeFiles(
   client: RingloadClient,
   path: string,
   gaps: Gaps,
+  onUnlisted: ListingNotes['onMissing'],
 ): AsyncGenerator<ListedFile> {
-  const read = (after?: string) =>
-    client.children({ path, after, limit: PAGE_SIZE, recursive: true });
+  let check: { check: true } | undefined;
+  const read = async (after?: string): Promise<ChildrenPage> => {
+    const request = { path, after, limit: PAGE_SIZE, recursive: true } as const;
+    const page = await client.children({ ...request, ...check });
+    if (!page.isCached) return page;
+    try {
+      const ofStore = await client.children({ ...request, check: true });
+      check = { check: true };
+      return ofStore;
+    } catch (thrown) {
+      const { code, message } = toRingloadError(thrown);
+      if (code === 'cancelled') throw thrown;
+      const reason = `the store cannot be listed, and may have changed since the last load: ${message}`;
+      onUnlisted(path, reason);
+      return { ...page, gaps: [{ path, reason: 'the store cannot be listed' }] };
+    }
+  };
   for await (const page of pagesOf(read)) {
     gaps.add(page.gaps);
     yield* page.files;

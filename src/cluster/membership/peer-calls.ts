@@ -74,6 +74,8 @@ export const PEER_CALLS = {
   belong: call<Home>('cluster.belong', 2000),
   /** The request has the caller's Raft id, or is null where the caller only wants a response. */
   alive: call<{ raftId: RaftId } | null, AliveReply>('cluster.alive', 1000),
+  /** The wall clock of a peer. */
+  date: call<null, number>('cluster.date', 500),
   places: call<readonly Place[], readonly Place[]>('cluster.places', 2000),
   forceOut: call<{ id: PeerId }>('cluster.forceOut', 5000),
   logReport: call<null, LogReport>('cluster.logReport', 3000),

@@ -129,10 +129,12 @@ export interface FilesRequest extends ScanRequest {
 export interface LevelRequest extends BrowseRequest {
   /** The mount whose store is asked. Default: the innermost one that has the prefix. */
   readonly mount?: string;
+  /** True: waits for the store, and fails with it. The cached names are no substitute. */
+  readonly needsStore?: boolean;
 }
 
 export interface NameLevel extends BrowsePage {
-  /** The page was made from the caches, because the store is unreachable. */
+  /** The page was made from the caches, because the store is slow or unreachable. */
   readonly isCached?: true;
 }
 

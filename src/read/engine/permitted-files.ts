@@ -28,7 +28,7 @@ import type {
 import type { MarkedFile } from './records/file-finder.ts';
 import { livePathOf } from '../../base/model/snapshot-path.ts';
 
-export interface ChildrenRequest extends Pick<LevelRequest, 'after' | 'limit'> {
+export interface ChildrenRequest extends Pick<LevelRequest, 'after' | 'limit' | 'needsStore'> {
   readonly path: string;
   /** True: the files at every depth, and no directories. */
   readonly isRecursive?: boolean;
@@ -43,6 +43,8 @@ export interface ChildrenPage {
   readonly hasMarker?: true;
   /** Only of a recursive listing: where it may lack files. */
   readonly gaps?: readonly ListingGap[];
+  /** The page has the names of the last load, and proves nothing about the store. */
+  readonly isCached?: true;
   /** Absent on the last page. */
   readonly next?: string;
 }
@@ -115,7 +117,14 @@ export class PermittedNames {
    * one level at a time. @throws as {@link browse}
    */
   async children(request: ChildrenRequest): Promise<ChildrenPage> {
-    const { path, after, limit, isRecursive = false, withMarker = false } = request;
+    const {
+      path,
+      after,
+      limit,
+      isRecursive = false,
+      withMarker = false,
+      needsStore = false,
+    } = request;
     const parts = partsOf(this.principal, path);
     if (parts.length === 0 || isRecursive) requireUse(this.principal, path);
     const prefix = `${path}/`;
@@ -124,7 +133,13 @@ export class PermittedNames {
       return { directories: [...new Set(names)].map((name) => prefix + name), files: [] };
     }
     const depth = isRecursive ? { delimiter: '', namesGaps: true } : { delimiter: '/' };
-    const page = await this.browse({ prefix, ...depth, limit, after });
+    const page = await this.browse({
+      prefix,
+      ...depth,
+      limit,
+      after,
+      ...(needsStore && { needsStore }),
+    });
     return {
       directories: page.groups.map((group) => group.slice(0, -1)),
       files: page.objects
@@ -132,6 +147,7 @@ export class PermittedNames {
         .map(({ path, sizeBytes, mtimeMs, version }) => ({ path, sizeBytes, mtimeMs, version })),
       ...(page.objects.some((object) => object.path === prefix) && { hasMarker: true }),
       ...(page.gaps && { gaps: page.gaps }),
+      ...(page.isCached && { isCached: true }),
       ...(!page.done && { next: cursorOf(page) }),
     };
   }

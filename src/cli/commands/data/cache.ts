@@ -141,8 +141,9 @@ function checkedFileLine({ path, sizeBytes, state, replicaBytes }: CheckedFile):
 
 function checkLines(report: CheckReport, nameOf: NameOf): string[] {
   const { files, sizeBytes, residentFiles, residentBytes, states, replicaBytes } = report;
-  const others = (['outdated', 'not-loaded', 'gone'] as const)
-    .filter((state) => states[state] > 0)
+  const others = (['outdated', 'not-loaded', 'gone', 'unchecked'] as const)
+    // If no file was compared with the store, the reader has asked for that or is told why.
+    .filter((state) => states[state] > 0 && (state !== 'unchecked' || states[state] < files))
     .map((state) => `${formatCount(states[state])} ${state}`);
   return [
     ...fieldLines([

@@ -5,7 +5,7 @@
  * to its own clock, so that all dates of a term come from one clock. The next leader has another one, and
  * a clock may jump. So every peer also counts the duration of a pin on its monotonic clock, from the moment
  * at which it applies the command. The date decides only about pins from before the start of the peer that
- * leads.
+ * leads, and then most of the members that it asks have to have reached it.
  */
 import type { Clock } from '../../../base/clock.ts';
 import type { ClusterState } from '../../state/cluster-state.ts';
@@ -64,21 +64,26 @@ export class PinTimes {
     }
   }
 
-  /** The commands that end the pins whose time is over. */
-  due(state: ClusterState): CommandOf<'rule.keep'>[] {
+  /**
+   * The commands that end the pins whose time is over.
+   * @param otherDates the wall clocks of other members
+   */
+  due(state: ClusterState, otherDates: readonly number[] = []): CommandOf<'rule.keep'>[] {
+    const dates = [this.#clock.wallMs(), ...otherDates].sort((a, b) => a - b);
+    const wallMs = dates[(dates.length - 1) >> 1] ?? -Infinity;
     return [...endsOf(state)].flatMap(([path, ends]) => {
-      const over = [...ends].filter((untilMs) => this.#isOver(path, untilMs));
+      const over = [...ends].filter((untilMs) => this.#isOver(path, untilMs, wallMs));
       if (over.length === 0) return [];
       return { kind: 'rule.keep', path, untilMs: null, atMs: Math.max(...over) } as const;
     });
   }
 
   /** An end also ends the earlier dates of its path, and under another leader these may mean a later time. */
-  #isOver(path: string, untilMs: number): boolean {
+  #isOver(path: string, untilMs: number, wallMs: number): boolean {
     const countdowns = this.#countdowns.get(path) ?? [];
     const nowMs = this.#clock.nowMs();
     if (countdowns.some((each) => each.untilMs <= untilMs && each.dueMs > nowMs)) return false;
-    return countdowns.some((each) => each.untilMs === untilMs) || untilMs <= this.#clock.wallMs();
+    return countdowns.some((each) => each.untilMs === untilMs) || untilMs <= wallMs;
   }
 }
 

@@ -46,6 +46,8 @@ const STALL_MS = 1000;
 const CHANGE_DEADLINE_MS = 10_000;
 /** Removals in one round, so that the other duties do not wait for long. */
 const REMOVE_MAX_COUNT = 8;
+/** Members that are asked for their date before a pin ends. */
+const DATE_MAX_COUNT = 4;
 
 export class LeaderDuties {
   readonly #options: LeaderDutiesOptions;
@@ -67,6 +69,7 @@ export class LeaderDuties {
     this.#pruning = new StatePruning(limits);
     this.#memberPruning = new MemberPruning(limits);
     this.#forced = new ForcedRemovals(options.calls);
+    options.calls.date.handle(() => options.clock.wallMs());
     this.#placement = new PlacementWatch({ ...options, report: repairReport });
   }
 
@@ -277,8 +280,17 @@ export class LeaderDuties {
 
   /** Loads pin what they loaded for a time. */
   async #endKeeping(): Promise<void> {
-    const { pinTimes, state, commit } = this.#options;
-    for (const command of pinTimes.due(state())) await commit(command);
+    const { self, calls, pinTimes, state, commit, logger } = this.#options;
+    if (pinTimes.due(state()).length === 0) return;
+    const others = [...state().members.values()].filter(
+      (each) => each.id !== self && each.state === 'up',
+    );
+    const asked = others.slice(0, DATE_MAX_COUNT).map(({ id }) => id);
+    const { responses } = await calls.date.askAll(asked, null);
+    for (const command of pinTimes.due(state(), [...responses.values()])) {
+      await commit(command);
+      logger.info('the time of a pin is over', { path: command.path });
+    }
   }
 
   #lastHeard(): Map<PeerId, number | undefined> {

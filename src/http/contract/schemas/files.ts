@@ -81,6 +81,10 @@ export const children = named('Children', {
     ),
     'only with `recursive`: at and below these paths the listing may lack files, so an absence is no deletion',
   ),
+  isCached: optional(
+    flag,
+    'the store is slow or unreachable: the page has the names of the last load, and an absence is no deletion',
+  ),
   next: optional(text),
 });
 

@@ -106,10 +106,17 @@ export const FILE_ROUTES = [
       after,
       limit,
       recursive: boolean(false).describe('`true`: the files at every depth, and no directories'),
+      check: boolean(false).describe('`true`: wait for the store, and never list from the caches'),
     },
     output: { 200: json(schemas.children, 'a page') },
-    run: ({ path, after, limit, recursive }, { services, deps }) => {
-      const request = { path, limit, isRecursive: recursive, ...(after !== '' && { after }) };
+    run: ({ path, after, limit, recursive, check }, { services, deps }) => {
+      const request = {
+        path,
+        limit,
+        isRecursive: recursive,
+        ...(check && { needsStore: true }),
+        ...(after !== '' && { after }),
+      };
       return deps.requestLimits.directories.run(() => services.files.children(request));
     },
   }),

@@ -46,7 +46,7 @@ export interface BrowserOptions {
 export function storeBrowser(options: BrowserOptions): NameSource['browse'] {
   const { stores, clock, names, inThread } = options;
   const limit = new WorkLimit(clock, { runningMaxCount: BROWSE_MAX_COUNT });
-  return async ({ mount: given, ...request }) => {
+  return async ({ mount: given, needsStore = false, ...request }) => {
     const path = request.prefix.slice(0, request.prefix.lastIndexOf('/'));
     const store = stores.storeOf(given ?? path);
     const mount =
@@ -56,7 +56,7 @@ export function storeBrowser(options: BrowserOptions): NameSource['browse'] {
         .reduce((inner, each) => (each.length > inner.length ? each : inner));
     const ask = async (): Promise<NameLevel | string> =>
       inThread?.(mount, request) ?? browseStore(store, request);
-    if (!names) return limit.run(ask);
+    if (!names || needsStore) return limit.run(ask);
     const known = async (): Promise<NameLevel> => ({
       ...(await names.browse(request)),
       isCached: true,

@@ -523,3 +523,19 @@ test('duties: members that are gone are removed if that is wanted, and pruned la
     w.duties.stop();
   }
 });
+
+test('duties: a pin from before the start ends when most clocks have reached its date', async (t) => {
+  const w = world(stateOf(members()));
+  const [path, untilMs] = ['s3://b/d', w.clock.wallMs() - 1];
+  w.state = apply(w.state, { kind: 'rule.keep', path, untilMs, atMs: untilMs - 1000 }).state;
+  const dates = new Map(['b', 'c'].map((name) => [idOf(name), untilMs - 1]));
+  w.network.answer = (to, type) => (type === 'cluster.date' ? dates.get(to) : IDLE);
+  w.alive = new Set(['b', 'c']);
+  w.duties.start();
+  await w.pass(1000);
+  t.deepEqual(w.committed, []);
+  dates.set(idOf('b'), untilMs);
+  await w.pass(400);
+  t.like(w.committed[0], { kind: 'rule.keep', path, untilMs: null });
+  w.duties.stop();
+});
