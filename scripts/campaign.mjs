@@ -174,7 +174,8 @@ console.log(`campaign of ${minutes} minutes, seed ${seed}`);
 for (const target of ['build', 'test']) {
   execFileSync(process.execPath, ['scripts/build.mjs', target], { stdio: 'inherit' });
 }
-await runParts(withInstalls([...ALONE, ...WITH_PROGRAMS, ...SIMULATED, ...TIMED], 900), {
+const parts = [...ALONE, ...WITH_PROGRAMS, ...SIMULATED, ...TIMED];
+await runParts(withInstalls(parts, { seconds: 900, isBackground: true }), {
   limitS: minutes * 60,
   elapsedS: process.uptime(),
   atOnceCount: 2,

@@ -13,18 +13,18 @@ export const suite = (config, ...paths) => ({
 export const extended = (...names) => suite('extended', ...names.map((name) => `extended/${name}`));
 
 /**
- * The parts, with one more that installs their `programs` in the background, each once. An installer
+ * The parts, with one more that installs their `programs`, each once. An installer
  * that cannot do its work says SKIPPED, and the tests that need it are skipped by name.
  *
  * @param {readonly (import('./parts.mjs').Part & { programs?: string[] })[]} parts
- * @param {number} [seconds] that the installers take
+ * @param {Partial<import('./parts.mjs').Part>} [how] the installers run
  */
-export function withInstalls(parts, seconds) {
+export function withInstalls(parts, how) {
   const name = 'installing other programs';
   const names = new Set(parts.flatMap(({ programs = [] }) => programs));
   const command = ['node', 'scripts/install-programs.mjs', ...names];
   return [
-    { name, command, seconds, isBackground: true },
+    { name, command, ...how },
     ...parts.map((part) => (part.programs ? { ...part, after: name } : part)),
   ];
 }

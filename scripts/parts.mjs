@@ -40,8 +40,8 @@ const RESERVE = 1.3;
 const STUCK_FACTOR = 3;
 /** What a part needs beyond its `--minutes`, to begin and to end. */
 const OVERTIME_S = 90;
-/** A tenth of a busy core. With less, a process can hold a lock of the kernel for long. */
-const BACKGROUND_NICENESS = '10';
+/** A third of what another part gets. With much less it would be left to run alone at the end. */
+const BACKGROUND_NICENESS = '5';
 
 /**
  * @param {readonly Part[]} parts

@@ -101,7 +101,7 @@ test('parts: the background runs beside one that is alone, yields to it, and is 
   ]);
   t.is(run.lastLine, '4 passed, 0 failed');
   const [own = 0, lowered] = [...run.stdout.matchAll(/^niceness (.*)/gm)].map(([, n]) => Number(n));
-  t.is(lowered, Math.min(19, own + 10));
+  t.is(lowered, Math.min(19, own + 5));
 });
 
 test('parts: those that take the rest share it, and the others leave them their least', async (t) => {

@@ -312,15 +312,17 @@ export class SnapshotReader extends FileReader {
         throw thrown;
       });
     const gaps: ListingGap[] = [];
+    let cached: Pick<NameLevel, 'isCached'> | undefined;
     for (let next = request; ;) {
       const page = isAmong(roots, directory) ? NOTHING : parsed(await super.browse(next));
       if (!isInOrder(page, next)) return withOwnOrder(page, next, roots);
       gaps.push(...(page.gaps ?? []).filter(({ path }) => !isAmong(roots, path)));
+      if (page.isCached) cached = { isCached: true };
       const runs = sets.map((set) => levelRunOf((scan) => this.#liveRun(set, scan, inStore), next));
       const ids = sets.map((set) => idsOf(set, next));
       const run = mergeRuns([storeRunOf(page, roots), ...(await Promise.all(runs)), ...ids], limit);
       if (run.items.length > 0 || run.end === undefined)
-        return { ...levelOf(run), ...(gaps.length > 0 && { gaps }) };
+        return { ...levelOf(run), ...(gaps.length > 0 && { gaps }), ...cached };
       next = { ...request, after: run.end };
     }
   }
