@@ -8,6 +8,9 @@ import type { FileSet, Stage } from './stage.ts';
 /** Settings under which who is away for a short while keeps its place on the ring. */
 export const PATIENT = { RINGLOAD_LIVENESS_DOWN_AFTER_MS: 60_000 };
 
+/** The first peer has the only vote. Nobody competes with it, so it may elect itself soon on any host. */
+export const ONE_VOTER = { RINGLOAD_RAFT_MAX_VOTERS: 1, RINGLOAD_RAFT_ELECTION_TICKS: 10 };
+
 /** Settings under which a small cluster keeps as few links as a large one. */
 export const FEW_LINKS = {
   RINGLOAD_LIVENESS_MESH_MAX_PEERS: '3',

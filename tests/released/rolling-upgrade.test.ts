@@ -1,7 +1,7 @@
 /** Peers of the previous release and of this build form one cluster while one replaces the other. */
 import type { ExecutionContext } from 'ava';
 import { expectLoaded, metricOf } from '../fault/expect.ts';
-import { currentView, PATIENT, readSteadily } from '../fault/members.ts';
+import { currentView, ONE_VOTER, PATIENT, readSteadily } from '../fault/members.ts';
 import { Stage } from '../fault/stage.ts';
 import { DEFAULT_PROGRAM } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
@@ -73,7 +73,7 @@ test('rolling upgrade: with a secret no read, load or write fails, also when one
 test('rolling upgrade: without a quorum, peers of both versions tell each other of their writes', async (t) => {
   await using stage = await Stage.open({
     program: releasedProgram(PREVIOUS),
-    env: { ...PATIENT, RINGLOAD_RAFT_MAX_VOTERS: 1 },
+    env: { ...PATIENT, ...ONE_VOTER },
     mountsAt: writableMounts,
   });
   const [voter, released, upgraded] = stage.cluster.peers as [Peer, Peer, Peer];

@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { metricOf } from '../fault/expect.ts';
+import { ONE_VOTER } from '../fault/members.ts';
 import { Stage } from '../fault/stage.ts';
 import { DEFAULT_PROGRAM } from '../support/cluster.ts';
 import { Peer } from '../support/peer-process.ts';
@@ -52,7 +53,7 @@ requires(OLD.map(missingFor).find(Boolean))(
     await using stage = await Stage.open({
       peers: OLD.length + 1,
       program: programs[0]!,
-      env: { RINGLOAD_RAFT_MAX_VOTERS: 1 },
+      env: ONE_VOTER,
       mountsAt: writableMounts,
     });
     const { cluster } = stage;
