@@ -90,16 +90,16 @@ export class OldPeers {
     if (instance === undefined || this.#met.get(peerId) === instance) return;
     this.#met.set(peerId, instance);
     this.#refused.delete(peerId);
+    const { self, membership, network, state, logger } = this.#options;
+    const own = state().members.get(self);
+    const isJoining = own ? own.state === 'joining' : membership.isEntering;
     const version = told ?? (await this.#askVersion(peerId, instance));
     if (version === undefined || !isTooOld(version)) return;
-    const { self, membership, network, state, logger } = this.#options;
-    const { members } = state();
-    const error = tooOld(members.get(peerId)?.address ?? peerId, version);
+    const error = tooOld(state().members.get(peerId)?.address ?? peerId, version);
     logger.error('a peer is refused', { peerId, reason: error.message });
     this.#refused.set(peerId, error);
     network.refuseAsTooOld(peerId, instance);
-    const own = members.get(self);
-    if (own ? own.state === 'joining' : membership.isEntering) this.#barEntry(error);
+    if (isJoining) this.#barEntry(error);
   }
 
   /** Undefined: the link ended first, so the next one is judged anew. */
