@@ -10,7 +10,7 @@
  */
 import { LinkRights, staysWithin } from '../rights/link-rights.ts';
 import { mayUse, requireUse, type Principal } from '../rights/principal.ts';
-import { RingloadError, withoutInternals } from '../../base/errors.ts';
+import { type RingloadError, withoutInternals } from '../../base/errors.ts';
 import { ReadTally } from '../../base/model/read-tally.ts';
 import type { KeyHash } from '../../cache/index/key-hash.ts';
 import type { FoundRecord } from '../../cache/index/shared-records.ts';
