@@ -7,15 +7,11 @@ import { availableParallelism } from 'node:os';
 
 /** Cores for one file or command. Real peers mostly wait, so they get less than they use at times. */
 export const CORES = {
-  /** Tests in one process. */
-  unit: 1 / 2,
-  /** Tests that start a few peers or other programs. */
-  story: 2 / 3,
+  /** A command, or tests with a few peers at most. */
+  usual: 1 / 2,
   /** Tests with many peers, or with peers that have to be heard in time. */
-  crowd: 4 / 3,
+  crowd: 1,
 };
-
-const ROUNDING = 1e-9;
 
 export class Budget {
   /** A host with one core runs as much at once as one with two, which the waits allow. */
@@ -50,7 +46,7 @@ export class Budget {
   #grantSoon() {
     setImmediate(() => {
       this.#waiting.sort((a, b) => a.rank - b.rank);
-      while (this.#usedCores + (this.#waiting[0]?.share ?? Infinity) <= this.cores + ROUNDING) {
+      while (this.#usedCores + (this.#waiting[0]?.share ?? Infinity) <= this.cores) {
         const { share, begin } = this.#waiting.shift();
         this.#usedCores += share;
         begin();

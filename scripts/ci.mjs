@@ -27,6 +27,7 @@ const OTHERS = [
     programs: ['python-readers', 'fuse'],
     suite: suite('released'),
   },
+  { name: 'more unit tests', suite: suite('unit-more') },
   { name: 'mounted folders', programs: ['fuse', 'seaweedfs'], suite: suite('fuse') },
   {
     name: 'clients of the hub, and the Python package',
@@ -45,10 +46,12 @@ const OTHERS = [
   },
   { name: 'the console in a browser', programs: ['chromium'], suite: suite('console') },
   { name: 'more fault stories', suite: suite('fault-more') },
-  { name: 'more unit tests', suite: suite('unit-more') },
   { name: 'simulated clusters', command: npm('sim', '--seeds', '1..24', '--workers', '1') },
   { name: 'simulated histories', command: npm('sim:history', '--seeds', '1..3') },
-  { name: 'reading without sendfile', suite: suite('copying') },
+  {
+    name: 'reading without sendfile',
+    suite: suite('copying', 'read/server/**/*', 'http/s3/known-objects', 'fault/reuse'),
+  },
   { name: 'Azurite', programs: ['azurite'], suite: extended('azurite') },
   { name: 'web servers as stores', programs: ['nginx'], suite: extended('web-servers') },
   {

@@ -78,7 +78,7 @@ export async function runParts(
     const rank = parts.indexOf(part);
     const untilMs = performance.now() + deadlineS * 1000;
     const command = () => runCommand(part, { untilMs, neededS, isShown });
-    const cores = part.isAlone || part.takesRest ? Infinity : CORES.story;
+    const cores = part.isAlone || part.takesRest ? Infinity : CORES.usual;
     const result = await (part.suite
       ? runSuitePart(part, { budget, rank, untilMs })
       : part.isBackground

@@ -44,7 +44,7 @@ const KEPT_STDERR_LINES = 200;
  * @returns {Promise<import('./steps.mjs').Tally>}
  */
 export async function runSuite(suite, { budget, rank, untilMs = Infinity }) {
-  const { default: config, coresOf = () => CORES.story } = await import(
+  const { default: config, coresOf = () => CORES.usual } = await import(
     pathToFileURL(suite.config).href
   );
   const { sortTestFiles, concurrency = Infinity, ...settings } = config;

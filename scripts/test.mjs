@@ -14,7 +14,7 @@ const BUILD = { name: 'build of the tests', command: ['node', 'scripts/build.mjs
 const tally = await runSteps([BUILD]);
 const budget = new Budget();
 const results = await Promise.all([
-  budget.run({ cores: CORES.unit }, () => runSteps([TYPECHECK])),
+  budget.run({ cores: CORES.usual }, () => runSteps([TYPECHECK])),
   // One at a time: real processes mostly wait, and the unit suites compute beside them.
   runSuite({ config: 'tests/configs/every-change.js' }, { budget, rank: 1 }),
   runSuite({ config: 'tests/configs/unit-joined.js' }, { budget, rank: 2 }),

@@ -4,7 +4,7 @@ export default {
     'build/tests/read/server/**/!(kernel|relay-pipe|sender).test.js',
     'build/tests/node/ports/handover.test.js',
     'build/tests/http/s3/{known-objects*,distant}.test.js',
-    'build/tests/fault/reuse.test.js',
+    'build/tests/fault/{reuse,cache,doors}.test.js',
   ],
   require: ['./build/tests/support/without-kernel.js'],
   environmentVariables: { FAULT_SENDFILE: 'off' },

@@ -6,4 +6,4 @@ const crowded = [...SOURCES.keys()].filter((path) => CROWDED.test(SOURCES.get(pa
 const CROWDS = new Set([...withImporters(crowded)].map(builtOf));
 
 /** The share of the run's budget for a file that starts real peers. */
-export const coresOf = (file) => (CROWDS.has(file) ? CORES.crowd : CORES.story);
+export const coresOf = (file) => (CROWDS.has(file) ? CORES.crowd : CORES.usual);

@@ -55,8 +55,6 @@ for (const [name, paths] of groups) {
   writeFileSync(`${FOLDER}/${name}.mjs`, imports.join(''));
 }
 
-export { coresOf } from './unit.js';
-
 export default {
   ...unit,
   files: [`${FOLDER}/*.mjs`, ...unit.files, ...joined.map((path) => `!${builtOf(path)}`)],

@@ -1,8 +1,5 @@
-import { CORES } from '../../scripts/budget.mjs';
 import { longestFirst } from '../../scripts/longest-first.mjs';
 import { CI_ONLY } from './ci-only.js';
-
-export const coresOf = () => CORES.unit;
 
 export default {
   files: [

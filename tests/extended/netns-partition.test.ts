@@ -16,7 +16,7 @@ import type { Peer } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { sharedByTests } from '../support/shared.ts';
-import { sampled } from '../support/depth.ts';
+import { IS_CAMPAIGN, sampled } from '../support/depth.ts';
 import { Namespaces } from './support/namespaces.ts';
 
 /** Ten of the longest: ten ticks of 50 ms, doubled by chance at most. */
@@ -119,7 +119,7 @@ function story(title: string, { act, termsMaxCount, drops = true, fileCount = 24
 
 /** Of a kind that another story has, and that the simulator draws: only the campaign runs it. */
 function furtherStory(title: string, further: Story): void {
-  for (const each of sampled([], [further])) story(title, each);
+  if (IS_CAMPAIGN) story(title, further);
 }
 
 story('the leader alone', {

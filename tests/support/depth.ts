@@ -10,6 +10,9 @@ const DEPTHS = {
 const name = process.env['TEST_DEPTH'] ?? 'quarter';
 const { divisor, stride } = DEPTHS[name as keyof typeof DEPTHS];
 
+/** Whether the further cases of a kind run, too. */
+export const IS_CAMPAIGN = name === 'all';
+
 /** How many of `count` rounds, seeds or runs to take. */
 export function sampleOf(count: number): number {
   return Math.ceil(count / divisor);
@@ -22,5 +25,5 @@ export function sampleStep(step: number): number {
 
 /** One case of each kind, and in the campaign the further ones. */
 export function sampled<T>(cases: readonly T[], further: readonly T[]): readonly T[] {
-  return name === 'all' ? [...cases, ...further] : cases;
+  return IS_CAMPAIGN ? [...cases, ...further] : cases;
 }

@@ -6,7 +6,7 @@ const { Budget } = await import(pathToFileURL('scripts/budget.mjs').href);
 
 test('budget: work never takes more than it has, the lowest rank is next, and none is passed', async (t) => {
   const budget = new Budget();
-  budget.cores = 2;
+  budget.cores = 1.5;
   const running = new Map<string, () => void>();
   const claim = (name: string, cores: number, rank: number): void =>
     void budget.run({ cores, rank }, () => new Promise<void>((end) => running.set(name, end)));
@@ -17,9 +17,9 @@ test('budget: work never takes more than it has, the lowest rank is next, and no
     await turn();
     return [...running.keys()].join(' ');
   };
-  claim('last', 2 / 3, 3);
+  claim('last', 0.5, 3);
   claim('all', Infinity, 2);
-  for (const name of ['a', 'b', 'c', 'd']) claim(name, 2 / 3, 1);
+  for (const name of ['a', 'b', 'c', 'd']) claim(name, 0.5, 1);
   t.is(await runningAfter(), 'a b c');
   t.is(await runningAfter('b'), 'a c d');
   t.is(await runningAfter('a'), 'c d');

@@ -10,6 +10,7 @@ import { promisify } from 'node:util';
 import test from 'ava';
 import { NO_FUSE } from '../fuse/folder.ts';
 import { Child, cleanEnvironment } from '../support/child.ts';
+import { IS_CAMPAIGN } from '../support/depth.ts';
 import { freePort } from '../support/free-port.ts';
 import { PeerApi } from '../support/peer-api.ts';
 import { tempFolder } from '../support/temp-folder.ts';
@@ -62,14 +63,17 @@ test.serial('package: a packed file installs a command that works', async (t) =>
   t.regex(without.sending, process.platform === 'linux' ? /koffi does not load/ : /is copied/);
 });
 
-test.serial('package: a git URL installs a command that works', async (t) => {
-  await using folder = await tempFolder('package');
-  const commit = await run('git', ['rev-parse', 'HEAD'], { cwd: CHECKOUT });
-  await install(folder.path, `git+file://${CHECKOUT}#${commit.trim()}`);
-  const { loaded, stored } = await loadAndRead(folder.path);
-  t.true(loaded === stored);
-  t.true(loaded.length > 0);
-});
+// npm packs a clone, and installs that file as above.
+if (IS_CAMPAIGN) {
+  test.serial('package: a git URL installs a command that works', async (t) => {
+    await using folder = await tempFolder('package');
+    const commit = await run('git', ['rev-parse', 'HEAD'], { cwd: CHECKOUT });
+    await install(folder.path, `git+file://${CHECKOUT}#${commit.trim()}`);
+    const { loaded, stored } = await loadAndRead(folder.path);
+    t.true(loaded === stored);
+    t.true(loaded.length > 0);
+  });
+}
 
 test.serial('package: the wheel and the tarball work on a host without Node', async (t) => {
   await using folder = await tempFolder('package');

@@ -158,7 +158,9 @@ function remedyOf(error: RingloadError, mount: MountInForce, step: string): stri
     return 'the file changed during the check: run it again';
   }
   const kind = kindOf(path);
-  const advice = renewalOf(error, mount) ?? kind?.advice?.[code];
+  const renewal = renewalOf(error, mount);
+  if (renewal !== undefined) return `${renewal}. For other credentials: ${set('credentials=…')}`;
+  const advice = kind?.advice?.[code];
   if (advice !== undefined) return advice;
   if (!kind || kind.isDirectory)
     return 'check that its file system is mounted on this host and responds';
