@@ -132,7 +132,7 @@ withHadoop('Hadoop with Kerberos: each form of a token, a cancelled one, and a l
   await using cluster = await Cluster.start({
     peers: 2,
     mounts: [mount],
-    env: env,
+    env,
   });
   const job = await cluster.waitForState(
     await cluster.submit({ path: root, segmentSize: MIB }),

@@ -154,10 +154,7 @@ test.serial('doctor: nothing is wrong, then a mount without keys is', async (t) 
   t.like(worst, { level: 'wrong', subject: 'mount' });
   t.is(worst?.at.length, 3, 'peers with the same trouble share a line');
   t.regex(worst?.text ?? '', /s3:\/\/origin\/lost.*NO_ID/);
-  t.regex(
-    worst?.remedy ?? '',
-    /NO_ID, NO_SECRET.*ringload mount set s3:\/\/origin\/lost credentials=/,
-  );
+  t.regex(worst?.remedy ?? '', /^ringload mount set s3:\/\/origin\/lost credentials=/);
   const remove = ['mount', 'remove', 's3://origin/lost'];
   t.is((await runInside(remove, { env: env() })).exitCode, 0);
 });

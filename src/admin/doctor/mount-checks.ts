@@ -131,7 +131,7 @@ async function readText(
   return `reads ${formatSize(bytes)} at ${formatSize(bytes / seconds)}/s`;
 }
 
-/** Undefined if the mount does not say where its secrets are, and the store has not called them expired. */
+/** Undefined if the secrets of the mount are not in files, and the store has not called them expired. */
 function renewalOf(error: RingloadError, { credentials }: MountInForce): string | undefined {
   if (error.code !== 'ufs_credentials') return undefined;
   const { kind, ...named } = credentials ?? { kind: 'anonymous' };
@@ -139,11 +139,10 @@ function renewalOf(error: RingloadError, { credentials }: MountInForce): string 
   if (kind.startsWith('file')) {
     return `write valid credentials into ${places} on every peer: they are read again without a restart`;
   }
-  if (kind.startsWith('env'))
-    return `give every peer valid credentials in ${places}, and restart it`;
-  return haveExpired(error)
-    ? 'renew the credentials of every peer: files such as ~/.aws/credentials are read again, variables need a restart'
-    : undefined;
+  if (!haveExpired(error)) return undefined;
+  return kind.startsWith('env')
+    ? `give every peer valid credentials in ${places}, and restart it`
+    : 'renew the credentials of every peer: files such as ~/.aws/credentials are read again, variables need a restart';
 }
 
 function remedyOf(error: RingloadError, mount: MountInForce, step: string): string {
@@ -158,9 +157,7 @@ function remedyOf(error: RingloadError, mount: MountInForce, step: string): stri
     return 'the file changed during the check: run it again';
   }
   const kind = kindOf(path);
-  const renewal = renewalOf(error, mount);
-  if (renewal !== undefined) return `${renewal}. For other credentials: ${set('credentials=…')}`;
-  const advice = kind?.advice?.[code];
+  const advice = renewalOf(error, mount) ?? kind?.advice?.[code];
   if (advice !== undefined) return advice;
   if (!kind || kind.isDirectory)
     return 'check that its file system is mounted on this host and responds';

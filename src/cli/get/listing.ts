@@ -12,7 +12,6 @@ import type { ListingGap } from '../../stores/under-store.ts';
 import type { CheckedFile, FileState } from '../../upkeep/reports/cache-report.ts';
 import { cachedFiles, PAGE_SIZE } from './cached-files.ts';
 import type { JobStatus } from '../../load/job/report/job-status.ts';
-import type { ChildrenPage } from '../../read/engine/permitted-files.ts';
 
 /** Of the files that silent members may have. A store may have many more that nobody has loaded. */
 const MISSING_MAX_COUNT = 1_000;
@@ -119,7 +118,7 @@ async function* storeFiles(
   onUnlisted: ListingNotes['onMissing'],
 ): AsyncGenerator<ListedFile> {
   let check: { check: true } | undefined;
-  const read = async (after?: string): Promise<ChildrenPage> => {
+  const read = async (after?: string): ReturnType<RingloadClient['children']> => {
     const request = { path, after, limit: PAGE_SIZE, recursive: true } as const;
     const page = await client.children({ ...request, ...check });
     if (!page.isCached) return page;
