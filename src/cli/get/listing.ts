@@ -2,7 +2,7 @@
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
-import type { FileChanges, RingPeer } from '../../http/contract/services.ts';
+import type { ChildrenPage, FileChanges, RingPeer } from '../../http/contract/services.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import { discard, linesOf } from '../../client/exchange.ts';
 import { ON_SELECTED, type PlacedFile } from '../../client/peers.ts';
@@ -118,7 +118,7 @@ async function* storeFiles(
   onUnlisted: ListingNotes['onMissing'],
 ): AsyncGenerator<ListedFile> {
   let check: { check: true } | undefined;
-  const read = async (after?: string): ReturnType<RingloadClient['children']> => {
+  const read = async (after?: string): Promise<ChildrenPage> => {
     const request = { path, after, limit: PAGE_SIZE, recursive: true } as const;
     const page = await client.children({ ...request, ...check });
     if (!page.isCached) return page;
