@@ -9,7 +9,7 @@ import { availableParallelism } from 'node:os';
 export const CORES = {
   /** A command, or tests with a few peers at most. */
   usual: 1 / 2,
-  /** Tests with many peers, or with peers that have to be heard in time. */
+  /** Tests with many peers, with peers that have to be heard in time, or with busy clients. */
   crowd: 1,
 };
 

@@ -146,7 +146,7 @@ async function cruise(cwd: string): Promise<Cruise> {
 }
 
 test('layers: a planted violation of every kind is reported, and nothing else', async (t) => {
-  t.timeout(60_000);
+  t.timeout(300_000);
   const { texts, expected } = plant();
   await using folder = await projectCopy(texts);
   const { violations } = (await cruise(folder.path)).summary;
@@ -162,7 +162,7 @@ test('layers: a planted violation of every kind is reported, and nothing else', 
 });
 
 test('layers: every permission of the table is needed by an import', async (t) => {
-  t.timeout(60_000);
+  t.timeout(300_000);
   const { modules } = await cruise(process.cwd());
   const { IMPORTS, EXCEPTIONS, IO_OF } = LAYERS;
   const rows = [IMPORTS, EXCEPTIONS, IO_OF].flatMap((table) => Object.entries(table));

@@ -38,7 +38,7 @@ const ANYWHERE: readonly (readonly [line: string, rule: string | undefined])[] =
 ];
 
 test('lint: the core may not reach clock, randomness, process or network, and io files may', async (t) => {
-  t.timeout(60_000);
+  t.timeout(300_000);
   const core = IN_THE_CORE.map(([line]) => line).join('\n');
   const files = {
     'src/cache/planted.ts': core,

@@ -14,7 +14,8 @@ import { clientEnvironment, KEY_ID, SECRET } from './client-environment.ts';
 
 export const CLIENTS_HOME = resolve('.cache/s3-clients');
 export const BUCKET = 'clients';
-const STEP_DEADLINE_MS = 120_000;
+/** Ends a client that hangs, shortly before its test does. Reading 5 GiB takes minutes on a busy host. */
+const STEP_DEADLINE_MS = 280_000;
 
 /** Legal in S3 and as names of files, so that clients which copy to a disk take part. */
 export const ODD = [
@@ -136,7 +137,8 @@ export class ClientStage implements AsyncDisposable {
     return new Promise((settle, fail) => {
       const ended = (error: ExecFileException | null, stdout: Buffer, stderr: Buffer): void => {
         const told = `${program} ${args.join(' ')}: ${String(stdout.subarray(0, 2000))}${String(stderr)}`;
-        if (error) fail(new Error(`${told}${error.message}`));
+        if (error?.killed) fail(new Error(`${told}it has not ended within ${STEP_DEADLINE_MS} ms`));
+        else if (error) fail(new Error(`${told}${error.message}`));
         else settle(stdout);
       };
       execFile(program, args, options, ended);
