@@ -111,7 +111,7 @@ test('guides: load a data set', async (t) => {
 });
 
 test('guides: train from a folder', async (t) => {
-  t.regex(await follow('folder'), /^trained on 200$/m);
+  t.regex(await follow('fuse'), /^trained on 200$/m);
 });
 
 test('guides: serve a model on every host', async (t) => {
