@@ -23,7 +23,7 @@ import {
 const PROGRAMS = resolve('.cache/llama-cpp/bin');
 const NO_SERVER = existsSync(PROGRAMS) ? undefined : 'run tests/extended/install-llama-cpp.sh';
 const ANSWER = 'Hello from the cache';
-const WITHOUT_FOLDER = 'llama.cpp without a folder';
+const WITHOUT_MOUNT = 'llama.cpp without a FUSE mount';
 const TOKEN = 'rl_of-the-server';
 
 /** Ends the programs in the background, and shows their logs if a command has failed. */
@@ -78,13 +78,13 @@ requires(NO_LOADERS ?? NO_SERVER ?? lacks('curl'))(
     hub.failure = 500;
     const restart = peer.replace(/^ringload load .*\n/m, '');
     t.is(await run(restart + server + ask), '0');
-    const [download = ''] = blocksOf(WITHOUT_FOLDER, 'sh');
+    const [download = ''] = blocksOf(WITHOUT_MOUNT, 'sh');
     t.is(await run(restart + download + ask), '1');
 
     const accessFile = join(folder.scratch, 'access.yaml');
     const principal = `- {name: server, role: read, tokens: ["sha256:${hashOf(TOKEN)}"]}`;
     await writeFile(accessFile, principal, { mode: 0o600 });
-    const endpoint = /`(HF_ENDPOINT=.*?)`/.exec(sectionOf(WITHOUT_FOLDER))![1]!;
+    const endpoint = /`(HF_ENDPOINT=.*?)`/.exec(sectionOf(WITHOUT_MOUNT))![1]!;
     const withToken = download.replace(/HF_ENDPOINT=.*/, () => endpoint);
     const guarded = { RINGLOAD_ACCESS_FILE: accessFile, RINGLOAD_TOKEN: TOKEN };
     t.is(await run(`rm -r .cache/huggingface\n${restart}${withToken}${ask}`, guarded), '1');

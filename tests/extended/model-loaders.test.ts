@@ -78,8 +78,8 @@ requires(NO_LOADERS)('loaders read every tensor and row by their recipes', async
 
     const withoutTls = (code: string): string =>
       code.replace('AWS_ENDPOINT_URL=https', 'AWS_ALLOW_HTTP=true AWS_ENDPOINT_URL=http');
-    t.regex(await read('litdata without a folder', withoutTls), /BadScheme/);
-    t.is(await read('litdata without a folder'), 'rows');
+    t.regex(await read('litdata without a FUSE mount', withoutTls), /BadScheme/);
+    t.is(await read('litdata without a FUSE mount'), 'rows');
     t.is(await chunksIn('chunks'), 5, 'a second copy');
     t.is(store.sentBytes, sentBytes);
   } finally {

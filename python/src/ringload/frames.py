@@ -1,4 +1,4 @@
-"""Reads the frames of ``POST /v1/files/batch``: docs/guide/python.md tells their form."""
+"""Reads the frames of ``POST /v1/files/batch``: docs/reference/semantics.md#batches has them."""
 
 from __future__ import annotations
 

@@ -4,6 +4,8 @@
  * node, and so its pages.
  *
  * A new stream cannot tell what was missed, so all names are looked up again.
+ *
+ * With peers that lack the route, every name is trusted for `refreshMs`, and the mount is `disconnected`.
  */
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
