@@ -16,7 +16,7 @@ import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import { isWithin, reachOf } from '../cluster/state/records/guests.ts';
 import { isActiveState } from '../cluster/state/records/job-record.ts';
 import { RootSet } from '../cluster/state/root-set.ts';
-import type { BorrowedRecords } from '../read/engine/records/file-finder.ts';
+import type { BorrowedRecords } from '../read/engine/records/record-search.ts';
 import type { ChangesInForce } from '../write/changes/changes-in-force.ts';
 import { KEY_MAX_COUNT, type RingCopies } from './ring-copies.ts';
 

@@ -12,7 +12,7 @@ import { SelectionKeeper } from '../../guests/selection-keeper.ts';
 import { TakenFiles } from '../../guests/taken-files.ts';
 import { compileFilters } from '../../load/job/spec/file-filter.ts';
 import type { FileReader } from '../../read/engine/file-reader.ts';
-import type { GuestReads } from '../../read/engine/records/file-finder.ts';
+import type { GuestReads } from '../../read/engine/records/record-search.ts';
 import type { OwnCache } from '../../read/engine/sources/own-cache.ts';
 import type { ReadLink } from '../../read/engine/sources/read-link.ts';
 import type { SegmentSources } from '../../read/engine/sources/segment-sources.ts';

@@ -8,8 +8,7 @@
  * its age holds. A version that a load has marked as corrupt is refused.
  *
  * A record counts only if the store confirms it while its file is written, when a change has overtaken
- * it, and while this peer is not current. That of a peer which has missed a load counts only if no other peer
- * near the file has a newer one.
+ * it, and while this peer is not current. `record-search.ts` chooses among the records of several peers.
  *
  * The finder keeps no metadata itself: see `head-cache.ts` for the two memories.
  */
@@ -25,7 +24,6 @@ import {
   isCorrupt,
   withLinkTarget,
   withTimeOf,
-  type FileCatalog,
   type FileRecord,
   type ScanRequest,
 } from '../../../cache/file-catalog.ts';
@@ -37,23 +35,8 @@ import { checkValidatorKept } from '../../../stores/validators.ts';
 import type { Currency } from './currency.ts';
 import { HeadCache } from './head-cache.ts';
 import type { ReadThroughRecords, VersionRequest } from './read-through.ts';
-import {
-  isHome,
-  recordAtHomes,
-  recordsNear,
-  type ReadNetwork,
-  type ReadPlacement,
-} from '../sources/read-network.ts';
+import { RecordSearch, type RecordSearchOptions } from './record-search.ts';
 import { DEFAULT_TIMERS, type ShortTimers } from '../../../base/short-timers.ts';
-import type { Standing } from '../../../cluster/state/records/changes.ts';
-
-export interface KnownChanges {
-  standingOf(record: FileRecord): Standing;
-  /** Whether a write of the path is under way. */
-  isChanging(path: string): boolean;
-  /** The members that have missed a load of the file. */
-  peersBehind?(path: string): readonly PeerId[];
-}
 
 export interface KeptVersions {
   readonly records: Pick<ReadThroughRecords, 'find' | 'scan' | 'tidy'>;
@@ -61,28 +44,8 @@ export interface KeptVersions {
   readonly askHome: (peer: PeerId, request: VersionRequest) => Promise<FileRecord | undefined>;
 }
 
-/** The records that a guest has from the homes of their files. */
-export interface BorrowedRecords {
-  /** `isOwn`: the guest learns of every change of the record. */
-  recordOf(
-    path: string,
-    askHomes: () => Promise<FileRecord | undefined>,
-  ): Promise<{ record?: FileRecord; isOwn?: true }>;
-}
-
-export interface GuestReads {
-  readonly records: BorrowedRecords;
-  /** Undefined if the guest may serve files now. @throws overloaded when no peer of the ring confirms it */
-  readonly untilConfirmed: () => Promise<void> | undefined;
-}
-
-export interface FileFinderOptions {
-  /** Present on a guest. */
-  readonly guest?: GuestReads | undefined;
-  readonly catalog: Pick<FileCatalog, 'get'>;
+export interface FileFinderOptions extends RecordSearchOptions {
   readonly stores: UnderStores;
-  readonly network: ReadNetwork;
-  readonly placement: () => ReadPlacement;
   /** Segment size of files that were never loaded. */
   readonly segmentSizeBytes: number;
   readonly statTimeoutMs: number;
@@ -104,10 +67,6 @@ export interface FileFinderOptions {
   readonly onLookup?: (path: string) => void;
   /** Is told to forget files that are not to be served with their records any more. */
   readonly shared?: SharedRecords;
-  /** The record in force among those of several peers. Absent: the first one. */
-  readonly newestOf?: (records: readonly FileRecord[]) => FileRecord | undefined;
-  /** Absent: there are no changes. */
-  readonly changes?: KnownChanges;
   /** Absent: this peer knows of all changes. */
   readonly currency?: Pick<Currency, 'isCurrent' | 'fromStore' | 'followsWrites'>;
 }
@@ -141,6 +100,7 @@ export abstract class FileFinder {
   });
 
   readonly #heads: HeadCache;
+  readonly #records: RecordSearch;
   /** Until then the store is not asked for attributes, because it has just failed. */
   #attributesPausedUntilMs = -Infinity;
 
@@ -150,6 +110,7 @@ export abstract class FileFinder {
     this.#heads = new HeadCache(clock, (path) =>
       withTimeout(clock, statTimeoutMs, (signal) => stores.storeOf(path).stat(path, signal)),
     );
+    this.#records = new RecordSearch(options, (path) => this.#heads.peek(path) !== undefined);
   }
 
   /** @throws path_not_mounted, ufs_not_found, ufs_* */
@@ -168,9 +129,9 @@ export abstract class FileFinder {
     const mark = this.#options.shared?.marks.now(hashOfText(path));
     const { changes, currency } = this.#options;
     const isCurrent = currency?.isCurrent(path) !== false;
-    const { record, isOwn } = await this.#cachedRecord(path);
+    const { record, isOwn } = await this.#records.find(path);
     if (record && isCorrupt(record)) return this.#otherVersionThan(record);
-    const standing = record && this.#standingOf(record);
+    const standing = record && this.#records.standingOf(record);
     if (standing === 'changing' || changes?.isChanging(path))
       return this.#validate(path, record, 0);
     if (!isCurrent) {
@@ -242,7 +203,7 @@ export abstract class FileFinder {
       return record;
     } catch (thrown) {
       const isRefused = toRingloadError(thrown).code === 'ufs_corrupt';
-      const mark = isRefused ? (await this.#cachedRecord(path)).record : undefined;
+      const mark = isRefused ? (await this.#records.find(path)).record : undefined;
       if (!mark) throw thrown;
       return mark;
     }
@@ -259,16 +220,15 @@ export abstract class FileFinder {
    * peer, until {@link SharedRecords} forgets it.
    */
   isServed(record: FileRecord): boolean {
-    const { currency, placement, stores } = this.#options;
+    const { currency, stores } = this.#options;
     const { path, version } = record;
     if (!stores.mounts.some((mount) => isAtOrBelow(mount, path))) return false;
     if (!this.mayTrustCaches(path) || isCorrupt(record)) return false;
     // A change makes the threads forget its own path only.
     if (currency?.followsWrites(record)) return false;
-    if (this.#standingOf(record) !== 'holds' || this.#incomplete.get(path) === version)
+    if (this.#records.standingOf(record) !== 'holds' || this.#incomplete.get(path) === version)
       return false;
-    const here = placement();
-    return isHome(here, record, here.self) && !this.#peersBehind(path).includes(here.self);
+    return this.#records.isOwn(record);
   }
 
   /** In no order: the first files whose versions this peer keeps, and all that it has lately looked up. */
@@ -302,7 +262,9 @@ export abstract class FileFinder {
     if (home === undefined || !placement.isReachable(home)) return undefined;
     // Also "not found" may be older than a write that this peer knows.
     const record = await this.#options.kept?.askHome(home, request).catch(() => undefined);
-    return record && this.#standingOf(record) === 'holds' ? this.#asReadThrough(record) : undefined;
+    return record && this.#records.standingOf(record) === 'holds'
+      ? this.#asReadThrough(record)
+      : undefined;
   }
 
   async #keptHere(request: VersionRequest): Promise<FileRecord | undefined> {
@@ -410,43 +372,6 @@ export abstract class FileFinder {
     this.#options.shared?.forget(path);
     if (!this.#incomplete.has(path)) this.#options.shared?.reserve(path);
     this.#incomplete.set(path, version);
-  }
-
-  /** `isOwn`: this peer is a home of the file, so it learns of every change. */
-  async #cachedRecord(path: string): Promise<{ record?: FileRecord; isOwn?: true }> {
-    const { catalog, network, guest, newestOf } = this.#options;
-    const stored = await catalog.get(path);
-    const here = stored && this.#standingOf(stored) !== 'freed' ? stored : undefined;
-    const placement = this.#options.placement();
-    // Only as a home: a former home keeps its record but does not learn of later loads.
-    const isOwn = here && isHome(placement, here, placement.self);
-    // Another home may have the record of a later load.
-    const isFreed = (record: FileRecord): boolean => {
-      const standing = this.#standingOf(record);
-      return standing === 'freed' || (standing === 'doubted' && !isCorrupt(record));
-    };
-    const behind = this.#peersBehind(path);
-    if (isOwn && !isFreed(here) && !behind.includes(placement.self)) return { record: here, isOwn };
-    // The store is mostly asked for files that no home knows.
-    const isUnlikely = this.#heads.peek(path) !== undefined;
-    const search = { network, placement, isFreed, isUnlikely };
-    const askHomes = async (): Promise<FileRecord | undefined> => {
-      const near = recordsNear(search, path, behind, () => catalog.get(path));
-      if (!near) return recordAtHomes(search, path);
-      const records = (await near).filter((record) => !isFreed(record));
-      return newestOf ? newestOf(records) : records[0];
-    };
-    if (guest) return guest.records.recordOf(path, askHomes);
-    const record = (await askHomes()) ?? here;
-    return record ? { record } : {};
-  }
-
-  #peersBehind(path: string): readonly PeerId[] {
-    return this.#options.changes?.peersBehind?.(path) ?? [];
-  }
-
-  #standingOf(record: FileRecord): Standing {
-    return this.#options.changes?.standingOf(record) ?? 'holds';
   }
 }
 

@@ -1,0 +1,104 @@
+/**
+ * Finds the record of a loaded file: in this peer's catalogue if the peer is a home of the file, and otherwise
+ * at its homes. The record of a peer that has missed a load counts only if no other peer near the file has a
+ * newer one.
+ */
+import type { PeerId } from '../../../base/ids.ts';
+import { isCorrupt, type FileCatalog, type FileRecord } from '../../../cache/file-catalog.ts';
+import type { Standing } from '../../../cluster/state/records/changes.ts';
+import {
+  isHome,
+  recordAtHomes,
+  recordsNear,
+  type ReadNetwork,
+  type ReadPlacement,
+} from '../sources/read-network.ts';
+
+export interface KnownChanges {
+  standingOf(record: FileRecord): Standing;
+  /** Whether a write of the path is under way. */
+  isChanging(path: string): boolean;
+  /** The members that have missed a load of the file. */
+  peersBehind?(path: string): readonly PeerId[];
+}
+
+/** The records that a guest has from the homes of their files. */
+export interface BorrowedRecords {
+  /** `isOwn`: the guest learns of every change of the record. */
+  recordOf(
+    path: string,
+    askHomes: () => Promise<FileRecord | undefined>,
+  ): Promise<{ record?: FileRecord; isOwn?: true }>;
+}
+
+export interface GuestReads {
+  readonly records: BorrowedRecords;
+  /** Undefined if the guest may serve files now. @throws overloaded when no peer of the ring confirms it */
+  readonly untilConfirmed: () => Promise<void> | undefined;
+}
+
+export interface RecordSearchOptions {
+  /** Present on a guest. */
+  readonly guest?: GuestReads | undefined;
+  readonly catalog: Pick<FileCatalog, 'get'>;
+  readonly network: ReadNetwork;
+  readonly placement: () => ReadPlacement;
+  /** The record in force among those of several peers. Absent: the first one. */
+  readonly newestOf?: (records: readonly FileRecord[]) => FileRecord | undefined;
+  /** Absent: there are no changes. */
+  readonly changes?: KnownChanges;
+}
+
+export class RecordSearch {
+  readonly #options: RecordSearchOptions;
+  readonly #wasAskedOfStore: (path: string) => boolean;
+
+  /** @param wasAskedOfStore the store is mostly asked for files that no home knows */
+  constructor(options: RecordSearchOptions, wasAskedOfStore: (path: string) => boolean) {
+    this.#options = options;
+    this.#wasAskedOfStore = wasAskedOfStore;
+  }
+
+  /** `isOwn`: this peer learns of every change of the record. */
+  async find(path: string): Promise<{ record?: FileRecord; isOwn?: true }> {
+    const { catalog, guest } = this.#options;
+    const stored = await catalog.get(path);
+    const here = stored && this.standingOf(stored) !== 'freed' ? stored : undefined;
+    if (here && !this.#isFreed(here) && this.isOwn(here)) return { record: here, isOwn: true };
+    if (guest) return guest.records.recordOf(path, () => this.#atHomes(path));
+    const record = (await this.#atHomes(path)) ?? here;
+    return record ? { record } : {};
+  }
+
+  /** Only a home that has missed no load: a former home keeps its record but does not learn of later loads. */
+  isOwn(record: FileRecord): boolean {
+    const placement = this.#options.placement();
+    const { self } = placement;
+    return isHome(placement, record, self) && !this.#peersBehind(record.path).includes(self);
+  }
+
+  standingOf(record: FileRecord): Standing {
+    return this.#options.changes?.standingOf(record) ?? 'holds';
+  }
+
+  async #atHomes(path: string): Promise<FileRecord | undefined> {
+    const { catalog, network, placement, newestOf } = this.#options;
+    const isFreed = (record: FileRecord): boolean => this.#isFreed(record);
+    const isUnlikely = this.#wasAskedOfStore(path);
+    const search = { network, placement: placement(), isFreed, isUnlikely };
+    const near = recordsNear(search, path, this.#peersBehind(path), () => catalog.get(path));
+    if (!near) return recordAtHomes(search, path);
+    const records = (await near).filter((record) => !isFreed(record));
+    return newestOf ? newestOf(records) : records[0];
+  }
+
+  /** Another home may have the record of a later load. */
+  #isFreed(record: FileRecord): boolean {
+    const standing = this.standingOf(record);
+    return standing === 'freed' || (standing === 'doubted' && !isCorrupt(record));
+  }
+
+  #peersBehind(path: string): readonly PeerId[] {
+    return this.#options.changes?.peersBehind?.(path) ?? [];
+  }
+}
