@@ -6,12 +6,6 @@ import type { PeerId } from '../base/ids.ts';
 import type { CallTransport } from '../base/calls/peer-call.ts';
 import type { RefusalReason } from './refusal.ts';
 
-/**
- * A guest serves files for so long from before a request that brought it up to date. No shorter silence ends
- * its link, so a guest that has lost its link that way serves no file.
- */
-export const CONFIRMED_MS = 3000;
-
 export interface PeerAddress {
   readonly id: PeerId;
   /** `host:port` of the peer's REST port, which also takes WebSocket upgrades. */
@@ -81,6 +75,8 @@ export interface PeerNetwork extends CallTransport {
    * unsubscribe function.
    */
   onLinkChange(listener: (status: LinkChange) => void): () => void;
+  /** Called when a guest has closed its end of the link, or its process has ended. Not for a reset or a silence. */
+  onGuestHangUp?(listener: (guest: PeerId) => void): void;
   links(): readonly LinkStatus[];
   /** The link to one of the wanted peers. */
   linkTo(peer: PeerId): LinkStatus | undefined;

@@ -55,6 +55,7 @@ const SYNC_MS = 2;
 export interface Surroundings {
   readonly world: World;
   readonly hub: MemoryPeerHub;
+  readonly config: typeof CONFIG;
   readonly peerAt: (address: string) => FleetPeer | undefined;
 }
 
@@ -167,7 +168,7 @@ export class FleetPeer {
     const local = { ...opened, catalog: order.catalog };
     const { state, calls } = cluster;
     const readLink = new ReadLink({ ...local, ...cluster });
-    const { suspectAfterMs } = CONFIG.liveness;
+    const { suspectAfterMs } = this.#around.config.liveness;
     const repair = openRepairParts({ local, cluster, readLink, suspectAfterMs, closer, logger });
     const reading = openReading({
       snapshots: openSnapshotParts({ local, cluster, readLink, order }),
@@ -176,7 +177,7 @@ export class FleetPeer {
       readLink,
       repair,
       order,
-      config: CONFIG,
+      config: this.#around.config,
       closer,
     });
     const parts = { local, cluster, repair, closer, logger };
@@ -184,8 +185,11 @@ export class FleetPeer {
       ...parts,
       readers: reading.reader,
       order,
-      config: CONFIG,
-      limits: { run: runLimits(CONFIG.load), owner: ownerLimits(CONFIG.load) },
+      config: this.#around.config,
+      limits: {
+        run: runLimits(this.#around.config.load),
+        owner: ownerLimits(this.#around.config.load),
+      },
       failuresOf: () => ({ append: () => undefined }),
       metrics: { count: () => undefined },
     });
@@ -208,7 +212,7 @@ export class FleetPeer {
         untilNumbered: (spec) => order.writes.untilNumbered(spec),
         verifier: { verify: () => Promise.reject(new Error('no certificate is asked for')) },
         newJobId: newIds(),
-        activeMaxCount: CONFIG.load.maxActiveJobs,
+        activeMaxCount: this.#around.config.load.maxActiveJobs,
         segmentMaxBytes: CAPACITY_BYTES,
         failureListOf: (job) => job,
       }),
@@ -221,7 +225,7 @@ export class FleetPeer {
     const { world, peerAt } = this.#around;
     const { address, cache, catalog, identity } = this;
     const { clock } = life;
-    const { downAfterMs } = CONFIG.liveness;
+    const { downAfterMs } = this.#around.config.liveness;
     const stores = world.ufs.storesFor(this.id, life);
     const client = new SimDataClient({
       world,
@@ -265,7 +269,7 @@ export class FleetPeer {
     closer: Closer,
   ): Promise<ClusterParts> {
     const { generation } = this.identity;
-    const { pingIntervalMs, linkTimeoutMs, linkIdleMs } = CONFIG.liveness;
+    const { pingIntervalMs, linkTimeoutMs, linkIdleMs } = this.#around.config.liveness;
     const openLinks = (rules: LinkRules) => {
       const network = this.#around.hub.createNetwork({
         ...rules,
@@ -279,7 +283,7 @@ export class FleetPeer {
     };
     return (this.guestLabels ? visitCluster : formCluster)({
       version: 'simulated',
-      config: CONFIG,
+      config: this.#around.config,
       joinAddresses,
       expect: 0,
       local,

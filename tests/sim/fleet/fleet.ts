@@ -25,9 +25,11 @@ export class Fleet {
   /** The address of a peer whose packets are all lost. */
   isolated: string | undefined;
   readonly #hub: MemoryPeerHub;
+  readonly #config: typeof CONFIG;
   readonly #byAddress = new Map<string, FleetPeer>();
 
-  constructor(seed: number) {
+  constructor(seed: number, config = CONFIG) {
+    this.#config = config;
     const time = new VirtualTime();
     const delays = new Chance(seed, 3);
     const fate = () => ({ copies: 1, delayMs: delays.between(0.1, 1) });
@@ -61,7 +63,8 @@ export class Fleet {
 
   add(): FleetPeer {
     const peerAt = (address: string) => this.#byAddress.get(address);
-    const peer = new FleetPeer(this.peers.length, { world: this.world, hub: this.#hub, peerAt });
+    const around = { world: this.world, hub: this.#hub, config: this.#config, peerAt };
+    const peer = new FleetPeer(this.peers.length, around);
     this.peers.push(peer);
     this.#byAddress.set(peer.address, peer);
     return peer;

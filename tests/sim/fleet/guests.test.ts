@@ -3,7 +3,6 @@ import test, { type ExecutionContext } from 'ava';
 import { checkCluster } from '../../../src/admin/doctor/cluster-checks.ts';
 import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
 import { progressView } from '../../../src/cli/progress/view.ts';
-import { CONFIRMED_MS } from '../../../src/cluster/peer-network.ts';
 import { isActiveState } from '../../../src/cluster/state/records/job-record.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
 import { GRANT_MS } from '../../../src/write/changes/lease-grants.ts';
@@ -12,7 +11,7 @@ import { readRange } from '../../support/read-range.ts';
 import { SEED } from '../../support/seed.ts';
 import { REGION_BYTES } from '../cluster/sim-config.ts';
 import { MOUNT } from '../cluster/sim-ufs.ts';
-import type { FleetPeer } from './fleet-peer.ts';
+import { CONFIG, type FleetPeer } from './fleet-peer.ts';
 import { Fleet } from './fleet.ts';
 import { joinCostAmong } from './guest-joins.ts';
 
@@ -45,6 +44,13 @@ class Scene extends Fleet {
   restart(guest: FleetPeer): Promise<FleetPeer> {
     guest.start(this.peers.slice(0, 3).map(({ address }) => address));
     return this.serving(guest);
+  }
+
+  /** The kernel closes the sockets of a killed process. */
+  async kill(peer: FleetPeer): Promise<void> {
+    await this.settle('the end of its links', peer.services!.cluster.network.close());
+    await this.pass(50);
+    peer.powerOff();
   }
 
   async submit(fields: Partial<JobSpec>) {
@@ -116,8 +122,8 @@ class Scene extends Fleet {
   }
 }
 
-async function open(t: ExecutionContext): Promise<Scene> {
-  const scene = new Scene(SEED);
+async function open(t: ExecutionContext, config = CONFIG): Promise<Scene> {
+  const scene = new Scene(SEED, config);
   t.timeout(120_000);
   t.teardown(() => scene.close());
   await scene.startFormed(3);
@@ -324,18 +330,48 @@ test.serial('guests: they follow new versions within their filters, until a free
   t.is(segmentsAt(whole), 0);
 });
 
-test.serial('guests: a silent one keeps its link until its confirmation has ended', async (t) => {
+test.serial('guests: a free waits for a silent one, and not for a killed one', async (t) => {
+  const scene = await open(t);
+  const [killed, silent] = [await scene.guest(), await scene.guest()];
+  await scene.load();
+  await scene.kill(killed);
+  const beganMs = scene.world.time.nowMs;
+  await scene.free();
+  t.true(scene.world.time.nowMs - beganMs < 500);
+  await scene.load();
+  scene.isolated = silent.address;
+  await scene.free();
+  t.true(silent.services!.cluster.guests.visit!.confirmedForMs <= 0);
+});
+
+test.serial('guests: a free waits for those of an earlier process of a member', async (t) => {
   const scene = await open(t);
   const guest = await scene.guest();
-  await scene.pass(2000);
+  await scene.load();
   const host = scene.hostOf(guest);
-  const { network } = host.services!.cluster;
-  guest.powerOff();
-  await scene.pass(100);
-  const heardMs = network.linkTo(guest.id)!.lastHeardMs!;
-  const { clock } = host.life!;
-  await scene.until('the link has ended', () => network.linkTo(guest.id)?.connected !== true);
-  t.true(clock.nowMs() - heardMs >= CONFIRMED_MS, String(clock.nowMs() - heardMs));
+  scene.isolated = guest.address;
+  await scene.kill(host);
+  host.start([]);
+  const { network } = scene.ring.cluster;
+  await scene.serving(host);
+  await scene.until('its link', () => network.linkTo(host.id)?.connected === true);
+  t.true(guest.services!.cluster.guests.visit!.confirmedForMs > 0);
+  await scene.free();
+  t.true(guest.services!.cluster.guests.visit!.confirmedForMs <= 0);
+});
+
+test.serial('guests: a load waits for those of a member that has died', async (t) => {
+  // With so short a wait for the member, the load would end before the confirmation does.
+  const liveness = { ...CONFIG.liveness, suspectAfterMs: 700 };
+  const scene = await open(t, { ...CONFIG, liveness });
+  const guest = await scene.guest();
+  await scene.load({ replicaCount: 2 });
+  t.is(await scene.read(guest), 1);
+  scene.isolated = guest.address;
+  await scene.kill(scene.hostOf(guest));
+  scene.put(2);
+  t.is((await scene.load({ replicaCount: 2 })).state, 'SUCCEEDED');
+  t.true(guest.services!.cluster.guests.visit!.confirmedForMs <= 0);
 });
 
 test.serial('guests: loads, frees and writes hold at once, also after an absence', async (t) => {

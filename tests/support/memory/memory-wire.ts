@@ -44,6 +44,7 @@ class MemoryWire implements Wire {
   #events: WireEvents | undefined;
   readonly #budget: SendBudget;
   #ended = false;
+  isHungUp = false;
 
   constructor(options: WireEndOptions) {
     this.#options = options;
@@ -98,7 +99,7 @@ class MemoryWire implements Wire {
 
   endFromOther(reason: WireEnd): void {
     if (this.#ended) return;
-    this.#ended = true;
+    this.#ended = this.isHungUp = true;
     this.#events?.onEnd(reason === 'drained' ? 'drained' : 'lost');
   }
 }

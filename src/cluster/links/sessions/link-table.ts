@@ -13,12 +13,7 @@ import { type PeerId, isGuestId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { PeerCounters } from '../counters.ts';
 import { Heartbeat } from './heartbeat.ts';
-import {
-  CONFIRMED_MS,
-  type LinkChange,
-  type LinkStatus,
-  type LinkTarget,
-} from '../../peer-network.ts';
+import { type LinkChange, type LinkStatus, type LinkTarget } from '../../peer-network.ts';
 import { chooseLink, type LinkChoice, type LinkFacts } from './choose-link.ts';
 import {
   createSlot,
@@ -58,6 +53,7 @@ export class LinkTable {
   /** By peer, the process that gets no link because its release is too old. */
   readonly #tooOld = new Map<PeerId, string>();
   readonly #listeners = new Set<(status: LinkChange) => void>();
+  readonly #hangUpListeners = new Set<(guest: PeerId) => void>();
 
   constructor(options: LinkTableOptions) {
     this.#options = options;
@@ -65,10 +61,7 @@ export class LinkTable {
     this.#counters = options.context.counters;
     this.#heartbeat = new Heartbeat(
       options.context,
-      ({ remote: { id } }) => {
-        const leastMs = isGuestId(id) ? CONFIRMED_MS - options.context.limits.deadAfterMs : 0;
-        return Math.max(leastMs, this.graceMs(this.get(id)));
-      },
+      ({ remote }) => this.graceMs(this.get(remote.id)),
       options.onBeat,
     );
   }
@@ -103,6 +96,10 @@ export class LinkTable {
   onChange(listener: (status: LinkChange) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
+  }
+
+  onGuestHangUp(listener: (guest: PeerId) => void): void {
+    this.#hangUpListeners.add(listener);
   }
 
   /** Closes the links to that process of the peer, and gives it no other. */
@@ -377,6 +374,8 @@ export class LinkTable {
     this.#options.logger.info('link closed', { peerId: slot.id, reason, lastedMs });
     const { generation } = session.remote;
     this.#emit({ ...statusOf(slot), connected: false, reachable: false, generation });
+    if (isGuestId(slot.id) && session.isHungUp)
+      for (const listener of this.#hangUpListeners) listener(slot.id);
   }
 
   #sessionEnded(session: LinkSession, reason: WireEnd): void {

@@ -5,6 +5,8 @@ import type { Place } from '../peer-calls.ts';
 
 /** A host keeps a request for news so long if it has none. */
 export const HOLD_MS = 1000;
+/** A guest serves files for so long from before a request that brought it up to date. */
+export const CONFIRMED_MS = 3000;
 
 export const GUEST_CALLS = {
   // From a guest to a member

@@ -4,16 +4,17 @@
  *
  * Only the host knows its guests, in its memory. One that stops asking is forgotten.
  */
-import { pollUntil, within, type Clock, type Timer } from '../../../base/clock.ts';
+import { pollUntil, sleep, within, type Clock, type Timer } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { isGuestId, logIndex, type LogIndex, type PeerId } from '../../../base/ids.ts';
 import { isSelected } from '../../../base/model/copies.ts';
 import { randomInt, type Random } from '../../../base/random.ts';
 import type { Consensus } from '../../../raft/consensus.ts';
-import { CONFIRMED_MS, type PeerNetwork } from '../../peer-network.ts';
+import type { PeerNetwork } from '../../peer-network.ts';
 import type { Proposer } from '../consensus/proposer.ts';
 import type { ReplicatedState } from '../consensus/replicated-state.ts';
 import {
+  CONFIRMED_MS,
   HOLD_MS,
   type FollowRequest,
   type GuestCalls,
@@ -37,7 +38,7 @@ const NAMED_MAX_COUNT = 7;
 export interface GuestHostOptions {
   readonly self: PeerId;
   readonly calls: GuestCalls;
-  readonly network: Pick<PeerNetwork, 'linkTo'>;
+  readonly network: Pick<PeerNetwork, 'linkTo' | 'onGuestHangUp'>;
   readonly state: ReplicatedState;
   readonly consensus: Pick<Consensus, 'status' | 'onStatusChange'>;
   readonly proposer: Pick<Proposer, 'commit'>;
@@ -50,7 +51,7 @@ interface Guest {
   facts: GuestFacts;
   /** It has applied the log up to here. */
   index: LogIndex;
-  askedMs: number;
+  confirmedUntilMs: number;
   leaseUntilMs: number;
   forget: Timer | undefined;
   /** Called when it asks again, or is forgotten. */
@@ -63,11 +64,19 @@ export class GuestHost {
   readonly #guests = new Map<PeerId, Guest>();
   /** Requests that wait for news. */
   readonly #held = new Set<() => void>();
+  /** Until then the guests of this peer's last process may be confirmed. */
+  readonly #unknownUntilMs: number;
   #isClosed = false;
 
   constructor(options: GuestHostOptions) {
-    const { calls, state, consensus, clock } = options;
+    const { calls, network, state, consensus, clock } = options;
     this.#options = options;
+    this.#unknownUntilMs = clock.nowMs() + CONFIRMED_MS;
+    // A guest drops its confirmation when its end of the link closes.
+    network.onGuestHangUp?.((id) => {
+      const guest = this.#guests.get(id);
+      if (guest) guest.confirmedUntilMs = -Infinity;
+    });
     this.#tail = new LogTail(state, clock);
     this.#tail.onEntry = () => wakeAll(this.#held);
     consensus.onStatusChange(() => wakeAll(this.#held));
@@ -77,10 +86,6 @@ export class GuestHost {
     calls.leave.handle((_, from) => this.#forget(from));
     calls.list.handle(() => this.list());
     calls.load.handle((round) => this.#load(round));
-  }
-
-  get isEmpty(): boolean {
-    return this.#guests.size === 0;
   }
 
   /** The guests that have a link to this member. */
@@ -104,17 +109,16 @@ export class GuestHost {
    * @param allUntilMs until then every guest counts as a holder
    */
   untilHoldersKnow(allUntilMs: number): Promise<void> {
-    return this.#untilApplied((_, guest) => Math.max(allUntilMs, guest.leaseUntilMs));
+    return this.#untilApplied((guest) => Math.max(allUntilMs, guest.leaseUntilMs));
   }
 
-  /**
-   * Resolves when each guest has applied what this member has, or serves no file any more. One without a link
-   * has closed it and dropped its confirmation, or was silent until the confirmation ended.
-   */
-  untilGuestsKnow(): Promise<void> {
-    return this.#untilApplied((id, { askedMs }) =>
-      this.#isLinked(id) ? askedMs + CONFIRMED_MS : -Infinity,
-    );
+  /** Resolves when each guest has applied what this member has, or serves no file any more. */
+  async untilGuestsKnow(): Promise<void> {
+    const { state, clock } = this.#options;
+    if (!state.current.guests) return;
+    await this.#untilApplied(({ confirmedUntilMs }) => confirmedUntilMs);
+    const unknownMs = Math.ceil(this.#unknownUntilMs - clock.nowMs());
+    if (unknownMs > 0) await sleep(clock, unknownMs);
   }
 
   /** The guests are sent away, and count until they have returned their leases. */
@@ -164,7 +168,7 @@ export class GuestHost {
       throw new RingloadError('overloaded', 'this peer is stopping, or catching up');
     const known = this.#guests.get(id);
     const guest = known ?? newGuest(facts);
-    Object.assign(guest, { facts, index, askedMs: clock.nowMs() });
+    Object.assign(guest, { facts, index, confirmedUntilMs: clock.nowMs() + CONFIRMED_MS });
     this.#keep(id, guest);
     wakeAll(guest.waiting);
     if (known && mayHold && index >= this.#index) await nextWake(clock, HOLD_MS, this.#held);
@@ -190,13 +194,13 @@ export class GuestHost {
   }
 
   /** @param untilMsOf what a guest gets after the call does not count, since it comes with these entries */
-  async #untilApplied(untilMsOf: (id: PeerId, guest: Guest) => number): Promise<void> {
+  async #untilApplied(untilMsOf: (guest: Guest) => number): Promise<void> {
     const { clock } = this.#options;
     const { last } = this.#tail;
     const wait = async ([id, guest]: readonly [PeerId, Guest]): Promise<void> => {
-      const firstMs = untilMsOf(id, guest);
+      const firstMs = untilMsOf(guest);
       while (guest.index < last && this.#guests.get(id) === guest) {
-        const leftMs = Math.min(firstMs, untilMsOf(id, guest)) - clock.nowMs();
+        const leftMs = Math.min(firstMs, untilMsOf(guest)) - clock.nowMs();
         if (leftMs <= 0) return;
         await nextWake(clock, Math.min(CHECK_MS, Math.ceil(leftMs)), guest.waiting);
       }
@@ -206,8 +210,7 @@ export class GuestHost {
 
   async #load({ index, on, ...pass }: LoadRound): Promise<(GuestFill & { id: PeerId })[]> {
     const { calls, clock } = this.#options;
-    if (this.isEmpty) return [];
-    await pollUntil(clock, APPLY_WAIT_MS, () => this.#index >= index);
+    if (this.#guests.size > 0) await pollUntil(clock, APPLY_WAIT_MS, () => this.#index >= index);
     await this.untilGuestsKnow();
     const selected = this.list().filter(({ labels }) => on && isSelected(labels, on));
     return Promise.all(
@@ -220,7 +223,7 @@ export class GuestHost {
 }
 
 function newGuest(facts: GuestFacts): Guest {
-  const times = { askedMs: -Infinity, leaseUntilMs: -Infinity, forget: undefined };
+  const times = { confirmedUntilMs: -Infinity, leaseUntilMs: -Infinity, forget: undefined };
   return { facts, index: logIndex(0), ...times, waiting: new Set() };
 }
 

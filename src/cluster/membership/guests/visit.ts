@@ -14,9 +14,15 @@ import { crossesZones } from '../../../base/model/placement.ts';
 import { jitter, randomInt, type Random } from '../../../base/random.ts';
 import { unlessAborted } from '../../../base/stop-signal.ts';
 import type { Consensus, RaftStatus } from '../../../raft/consensus.ts';
-import { CONFIRMED_MS, type PeerNetwork } from '../../peer-network.ts';
+import type { PeerNetwork } from '../../peer-network.ts';
 import type { ReplicatedState } from '../consensus/replicated-state.ts';
-import { HOLD_MS, type GuestCalls, type GuestFacts, type LogNews } from './guest-calls.ts';
+import {
+  CONFIRMED_MS,
+  HOLD_MS,
+  type GuestCalls,
+  type GuestFacts,
+  type LogNews,
+} from './guest-calls.ts';
 
 const RETRY_MIN_MS = 20;
 const RETRY_MAX_MS = 500;

@@ -44,6 +44,11 @@ export class TcpProxy {
     this.#frozen = false;
   }
 
+  /** As a firewall that has forgotten the connections. */
+  reset(): void {
+    for (const socket of this.#sockets) socket.resetAndDestroy();
+  }
+
   async close(): Promise<void> {
     for (const socket of this.#sockets) socket.destroy();
     await new Promise((resolve) => this.#server.close(resolve));
