@@ -1,4 +1,4 @@
-# Alerts for a cluster of Ringload. docs/operate/troubleshoot.md tells what to do for each.
+# Alerts for a cluster of Ringload. docs/reference/failures.md tells what to do for each.
 groups:
   - name: ringload
     rules:

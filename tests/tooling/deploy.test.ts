@@ -56,7 +56,7 @@ test('deploy: the chart gives the cache a share of its volume that a peer accept
 test('deploy: the manual knows each alert', async (t) => {
   const text = await readFile('deploy/prometheus/alerts.yml', 'utf8');
   const { groups } = parse(text) as { groups: { rules: { alert: string }[] }[] };
-  const manual = await readFile('docs/operate/troubleshoot.md', 'utf8');
+  const manual = await readFile('docs/reference/failures.md', 'utf8');
   const alerts = groups.flatMap(({ rules }) => rules.map(({ alert }) => alert));
   t.deepEqual(
     alerts.filter((alert) => !manual.includes(`\`${alert}\``)),

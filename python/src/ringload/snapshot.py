@@ -1,6 +1,6 @@
 """Snapshots of a directory: what ``load(path, snapshot=True)`` has made.
 
-See docs/guide/keep-current.md.
+See docs/guide/snapshots.md.
 """
 
 from __future__ import annotations

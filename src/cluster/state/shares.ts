@@ -3,6 +3,9 @@
  * frees. Each limit of the cluster refuses only a principal that has its share already. So nobody can use
  * one up for the others, and who is alone can use all of it. The state stays bounded, because only the
  * access file makes principals.
+ *
+ * Before `SHARES_FORMAT` there are no shares, and the maker of the oldest snapshot may roll back. Jobs,
+ * schedules and pins of a release before 0.3.0 have no principal.
  */
 import { ANYONE_NAME, shareOf } from '../../base/model/principal-limits.ts';
 

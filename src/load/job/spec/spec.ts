@@ -44,7 +44,7 @@ export interface JobSpec extends Copies {
    * may take.
    */
   readonly fit?: true | number;
-  /** The load makes a snapshot of its path: see docs/guide/keep-current.md. */
+  /** The load makes a snapshot of its path: see docs/guide/snapshots.md. */
   readonly snapshot?: true;
   /** So many of the newest snapshots are kept. */
   readonly keepSnapshots?: number;
