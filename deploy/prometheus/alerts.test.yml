@@ -37,7 +37,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: ringload, instance: a }
             exp_annotations:
-              summary: A voter of ringload is away, and the quorum survives 0 more failures.
+              summary: A voter of ringload is unreachable, and the quorum survives 0 more failures.
               description: Start the voter, or add a peer, which takes its vote.
 
   - name: everything at once

@@ -16,7 +16,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} reaches too few voters for a quorum.'
-          description: Start the peers that are missing, or mend the network between them.
+          description: Start the peers that are missing, or fix the network between them.
 
       - alert: RingloadQuorumAtRisk
         # Of the leader, which has a link to every voter. The value is the number of voters that may fail.
@@ -26,7 +26,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: A voter of {{ $labels.job }} is away, and the quorum survives {{ $value }} more failures.
+          summary: A voter of {{ $labels.job }} is unreachable, and the quorum survives {{ $value }} more failures.
           description: Start the voter, or add a peer, which takes its vote.
 
       - alert: RingloadPeerDown
@@ -34,7 +34,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: A peer is down, as {{ $labels.instance }} tells.
+          summary: A peer is down, as {{ $labels.instance }} reports.
           description: Its data is repaired from the other copies, or fetched again from the store.
 
       - alert: RingloadDirectoryFailed
@@ -48,14 +48,14 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: The disk of {{ $labels.directory }} on {{ $labels.instance }} has too little room.
+          summary: The disk of {{ $labels.directory }} on {{ $labels.instance }} has too little free space.
 
       - alert: RingloadStoreUnreachable
         expr: ringload_mount_reachable == 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} cannot use the store of {{ $labels.mount }}.'
+          summary: '{{ $labels.instance }} cannot use the store {{ $labels.mount }}.'
           description: Cached files are served. Loads wait and then fail.
 
       - alert: RingloadFilesFail
@@ -66,7 +66,7 @@ groups:
           and on (job, instance) time() - ringload_process_start_time_seconds < 600)
         labels: { severity: warning }
         annotations:
-          summary: Files could not be loaded, as {{ $labels.instance }} tells.
+          summary: Files could not be loaded, as {{ $labels.instance }} reports.
           description: ringload job list --job-state FAILED shows the loads and their reasons.
 
       - alert: RingloadPathBehind
@@ -84,7 +84,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: No reachable peer has {{ $value }} files of snapshot {{ $labels.snapshot }} of {{ $labels.path }}.
-          description: Start the peers that are away. If they are gone for good, make a new snapshot.
+          description: Start the peers that are down. If they are permanently lost, make a new snapshot.
 
       - alert: RingloadSnapshotSingleCopy
         expr: max by (job, path, snapshot) (ringload_snapshot_files_at_risk{state="single_copy"}) > 0

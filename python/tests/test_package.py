@@ -158,7 +158,7 @@ def test_only_peers_of_a_known_authority_are_trusted(
 ) -> None:
     file = Path(os.environ["RINGLOAD_CA_FILE"])
     monkeypatch.delenv("RINGLOAD_CA_FILE")
-    with pytest.raises(ringload.RingloadError, match=r"unknown authority.* ca_file"):
+    with pytest.raises(ringload.RingloadError, match=r"unknown CA.* ca_file"):
         ringload.read_many(PATHS[:2])
     with pytest.raises(ringload.RingloadError, match="use https"):
         ringload.read_many(PATHS[:2], peer=os.environ["RINGLOAD_PEER"].replace("https:", "http:"))

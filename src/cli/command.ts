@@ -68,11 +68,11 @@ export const OUTPUT_OPTIONS: readonly OptionSpec[] = [
 export const PEER_OPTIONS: readonly OptionSpec[] = [
   {
     flags: '--peer <addresses>',
-    description: `host:port[,host:port…] of peers to ask, after https:// with TLS (also: RINGLOAD_PEER; default ${DEFAULT_PEER})`,
+    description: `peers to contact, as host:port[,host:port…]; write https://host:port for TLS (also: RINGLOAD_PEER; default ${DEFAULT_PEER})`,
   },
   {
     flags: '--timeout <duration>',
-    description: 'stop when no peer answers for this time (default 15s, with --wait 5m)',
+    description: 'give up when no peer responds for this long (default 15s, with --wait 5m)',
   },
   {
     flags: '--token-file <file>',
@@ -80,6 +80,6 @@ export const PEER_OPTIONS: readonly OptionSpec[] = [
   },
   {
     flags: '--ca-file <file>',
-    description: 'authorities to trust for https peers (also: RINGLOAD_CA_FILE)',
+    description: 'CA certificates to trust for https peers (also: RINGLOAD_CA_FILE)',
   },
 ];

@@ -151,9 +151,9 @@ export class CliContext {
 }
 
 export async function authoritiesIn(file: string): Promise<string> {
-  const content = await readGiven('file of authorities', file);
+  const content = await readGiven('CA file', file);
   if (content.includes('-----BEGIN CERTIFICATE-----')) return content;
-  const message = `the file of authorities ${file} has no certificate in PEM form`;
+  const message = `the CA file ${file} has no certificate in PEM form`;
   throw new RingloadError('config_invalid', message);
 }
 

@@ -17,9 +17,9 @@ const PEER_ARGUMENT = {
 const cluster: CommandSpec = {
   name: 'cluster',
   summary:
-    'members, leadership, changes: status, peers, leader, transfer, remove, placement, recover, audit, export, apply',
+    'manage the cluster: status, peers, leader, transfer, remove, drain, placement, recover, audit, export, apply',
   examples: [
-    { line: 'cluster status', does: 'leader, epoch, members' },
+    { line: 'cluster status', does: 'leader, ring version, members' },
     { line: 'cluster transfer 10.0.0.7:19999', does: 'make that peer the leader' },
   ],
   subcommands: [
@@ -73,7 +73,10 @@ const cluster: CommandSpec = {
         { line: 'cluster drain node4:19999 node5:19999', does: 'their data moves away first' },
       ],
       arguments: [
-        { name: '<address...>', description: 'host:port; one that no member has is no error' },
+        {
+          name: '<address...>',
+          description: 'host:port of a member; an address that no member has is skipped',
+        },
       ],
       run: async (context, input) =>
         (await import('./commands/cluster/drain.ts')).runClusterDrain(context, input),
@@ -82,24 +85,24 @@ const cluster: CommandSpec = {
       name: 'placement',
       summary: 'spread copies over zones, or stop doing so; data moves from peer to peer',
       examples: [
-        { line: 'cluster placement zones --dry-run', does: 'says what would move' },
+        { line: 'cluster placement zones --dry-run', does: 'show what would move' },
         { line: 'cluster placement zones', does: 'for a cluster that an older version founded' },
       ],
       arguments: [{ name: '<kind>', description: 'zones or ring', completes: ['zones', 'ring'] }],
-      options: [{ flags: '--dry-run', description: 'only say what would move' }],
+      options: [{ flags: '--dry-run', description: 'only show what would move' }],
       run: async (context, input) =>
         (await import('./commands/cluster/cluster.ts')).runClusterPlacement(context, input),
     },
     {
       name: 'recover',
-      summary: 'make a cluster of the survivors after the quorum is lost for good',
+      summary: 'form a cluster of the surviving members after the quorum is permanently lost',
       examples: [
-        { line: 'cluster recover', does: 'says what may be lost, then asks' },
+        { line: 'cluster recover', does: 'show what may be lost, then ask' },
         { line: 'cluster recover --dry-run', does: 'which members would stay' },
       ],
       options: [
-        { flags: '--dry-run', description: 'only say what would be kept and lost' },
-        { flags: '--yes', description: 'do not ask' },
+        { flags: '--dry-run', description: 'only show what would be kept and lost' },
+        { flags: '--yes', description: 'do not ask for confirmation' },
       ],
       run: async (context, input) =>
         (await import('./commands/cluster/recover.ts')).runClusterRecover(context, input),
@@ -113,22 +116,25 @@ const cluster: CommandSpec = {
     },
     {
       name: 'export',
-      summary: 'print the mounts, rules and schedules as YAML, without secrets',
+      summary: 'print the stores, rules and schedules as YAML, without secrets',
       examples: [{ line: 'cluster export > cluster.yaml', does: 'a backup, or a file for git' }],
       run: async (context) =>
         (await import('./commands/cluster/setup.ts')).runClusterExport(context),
     },
     {
       name: 'apply',
-      summary: 'add and change the mounts, rules and schedules of a YAML file',
+      summary: 'add and change the stores, rules and schedules of a YAML file',
       examples: [
         { line: 'cluster apply cluster.yaml --dry-run', does: 'check it, and list the changes' },
-        { line: 'cluster apply cluster.yaml --prune', does: 'also remove all that it lacks' },
+        {
+          line: 'cluster apply cluster.yaml --prune',
+          does: 'also remove what the file does not list',
+        },
       ],
       arguments: [
         {
           name: '<file>',
-          description: 'as cluster export writes it; - for stdin',
+          description: 'a file as cluster export writes it; - for stdin',
           completes: 'file',
         },
       ],
@@ -136,7 +142,7 @@ const cluster: CommandSpec = {
         { flags: '--dry-run', description: 'check the file and list the changes, but make none' },
         {
           flags: '--prune',
-          description: 'remove the mounts, rules and schedules that the file does not have',
+          description: 'remove the stores, rules and schedules that the file does not have',
         },
       ],
       run: async (context, input) =>
@@ -206,7 +212,7 @@ const files: readonly CommandSpec[] = [
       {
         flags: '--sync',
         description:
-          'with -r: every file of the directory, cached or not, unless it is there with the same size and time',
+          'with -r: copy every file of the directory, cached or not; skip local files with the same size and time',
       },
       {
         flags: '--delete',
@@ -219,7 +225,12 @@ const files: readonly CommandSpec[] = [
   {
     name: 'explain',
     summary: 'explain why a file is, or is not, cached',
-    examples: [{ line: 'explain s3://bucket/data/part-0', does: 'owners, holders, reasons' }],
+    examples: [
+      {
+        line: 'explain s3://bucket/data/part-0',
+        does: 'its owners, the peers that hold it, and why',
+      },
+    ],
     arguments: [FILE_ARGUMENT],
     options: [{ flags: '--all', description: 'show every segment' }],
     run: async (context, input) =>
@@ -281,7 +292,7 @@ const sampleStore: CommandSpec = {
   options: [
     { flags: '--port <port>', description: 'port on 127.0.0.1 (default 9000, 0 = any)' },
     { flags: '--bucket <name>', description: 'name of the bucket (default demo)' },
-    { flags: '--throttle <rate>', description: 'most bytes per second to send, such as 50MB' },
+    { flags: '--throttle <rate>', description: 'maximum bytes per second to send, such as 50MB' },
   ],
   local: true,
   run: async (context, input) =>
@@ -290,8 +301,9 @@ const sampleStore: CommandSpec = {
 
 const demo: CommandSpec = {
   name: 'demo',
-  summary: 'show on this host that a load survives the death of its leader (about 30 s)',
-  examples: [{ line: 'demo', does: 'three peers and a sample store in a temporary folder' }],
+  summary:
+    'try Ringload on this host: load sample data, kill the leader, read the data back (about 30 s)',
+  examples: [{ line: 'demo', does: 'three peers and a sample store in a temporary directory' }],
   options: [
     {
       flags: '--port <port>',
@@ -332,28 +344,18 @@ export const ROOT: CommandSpec = {
   summary:
     'Ringload: load data into the disk caches of a peer-to-peer cluster, serve it from there',
   examples: [
-    { line: 'serve --config ringload.yaml', does: 'run a peer' },
+    { line: 'demo', does: 'try it on this host' },
+    { line: 'run --load s3://bucket/data -- CMD', does: 'run one job with its own cache' },
+    { line: 'serve --config ringload.yaml', does: 'run a peer of a cluster' },
     { line: 'load s3://bucket/data --replicas 2', does: 'load a path and show progress' },
     { line: 'job list', does: 'list load jobs' },
     { line: 'explain s3://bucket/data/part-0', does: 'why is it (not) cached?' },
   ],
   subcommands: [
-    ...[
-      load,
-      job,
-      ...files,
-      fuse,
-      run,
-      cache,
-      snapshot,
-      mount,
-      cluster,
-      events,
-      doctor,
-      support,
-      access,
-    ],
-    ...[serve, csi, config, demo, sampleStore, completion, version],
+    ...[demo, run, serve],
+    ...[load, job, ...files, fuse, cache, snapshot],
+    ...[mount, cluster, events, doctor, support, access],
+    ...[csi, config, sampleStore, completion, version],
     ...[fs, priority],
   ],
 };

@@ -211,7 +211,7 @@ export function transportError(
 
 const TIMEOUT_CODES: ReadonlySet<string> = new Set(['HEADERS_TIMEOUT', 'BODY_TIMEOUT']);
 
-const UNKNOWN_AUTHORITY = 'certificate from an unknown authority: name its file with --ca-file';
+const UNKNOWN_AUTHORITY = 'certificate from an unknown CA: name its file with --ca-file';
 const NO_TLS = 'no TLS at this port: use http://';
 
 const TRANSPORT_WORDS: ReadonlyMap<string, string> = new Map([

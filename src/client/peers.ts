@@ -59,7 +59,7 @@ export class Peers {
     this.choice = new PeerChoice(options);
     const check = (nowMs: number): void => {
       for (const [connection, atMs] of this.#silentAtMs) {
-        if (atMs < nowMs) connection.close('it is silent', 'HEADERS_TIMEOUT');
+        if (atMs < nowMs) connection.close('it does not respond', 'HEADERS_TIMEOUT');
       }
       this.#pool.closeIdle();
     };

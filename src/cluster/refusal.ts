@@ -29,7 +29,7 @@ export const REFUSALS = {
   certificate_required: r(
     403,
     true,
-    'the caller has shown no certificate from an authority of the called peer',
+    'the caller has shown no certificate from a CA of the called peer',
   ),
   replayed: r(403, false, 'the challenge was used before'),
   challenge_expired: r(403, false, 'the challenge is too old'),

@@ -119,7 +119,7 @@ function progressOf(verb: string, job: JobStatus): string {
   const state =
     queuePlace === undefined
       ? `${files}, ${bytes}${listingDone ? '' : ', still listing'}`
-      : `at place ${queuePlace} of the queue`;
+      : `at position ${queuePlace} of the queue`;
   return `${verb} ${spec.path}: ${state}${warning ? `; ${warning}` : ''} (job ${id})`;
 }
 

@@ -115,7 +115,7 @@ export function volumeOf(request: PublishRequest): Volume {
 function checkCapability({ capability }: PublishRequest): boolean {
   if (!capability) throw invalidArgument('the volume capability is missing');
   const { mount, access } = capability;
-  if (!mount) throw invalidArgument('a volume is a folder: its volumeMode must be Filesystem');
+  if (!mount) throw invalidArgument('a volume is a directory: its volumeMode must be Filesystem');
   if (mount.fsType !== '') throw invalidArgument(`leave fsType out: it is ${quoted(mount.fsType)}`);
   if (mount.flags.length > 0) {
     // Their values may be secrets.

@@ -93,7 +93,7 @@ export async function keep(
     logger = mountLogger(settings);
     const kernel = handshake(deviceFd, device, settings);
     if (settings.write && !/^ino:/m.test(readFileSync(`/proc/self/fdinfo/${tableFd}`, 'latin1'))) {
-      const message = '--write needs Linux 5.14 or newer, which tells whose descriptor is closed';
+      const message = '--write needs Linux 5.14 or newer, which reports whose descriptor is closed';
       throw new RingloadError('config_invalid', message);
     }
     logger.info('mounted', { path: settings.path, pid: process.pid });
@@ -120,7 +120,7 @@ function openNameless(folder: string): number {
     unlinkSync(file);
     return fd;
   } catch (cause) {
-    const message = `create the table of nodes: ${(cause as Error).message}; name another folder with --state-dir`;
+    const message = `create the table of nodes: ${(cause as Error).message}; name another directory with --state-dir`;
     throw new RingloadError('config_invalid', message, { cause });
   }
 }

@@ -124,7 +124,7 @@ export class SelectionWalk {
     this.tally.selectedBytes += bytes;
     const large = segments.find((segment) => segment.bytes > regionSizeBytes);
     if (large) {
-      const fault = `a segment of ${formatSize(large.bytes)} does not fit into its regions of ${formatSize(regionSizeBytes)} (cache.regionSizeBytes)`;
+      const fault = `a segment of ${formatSize(large.bytes)} does not fit into its cache files of ${formatSize(regionSizeBytes)} (cache.regionSizeBytes)`;
       this.#leaveOut(bytes, fault);
       return false;
     }

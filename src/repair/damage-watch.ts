@@ -96,7 +96,10 @@ export class DamageWatch {
     for (const [home, paths] of byHome) {
       await this.#options.checkPaths(home, [...paths]).catch((thrown: unknown) => {
         const { code } = toRingloadError(thrown);
-        this.#options.logger.debug('first home of a damaged file not reached', { home, code });
+        this.#options.logger.debug('first metadata owner of a damaged file not reached', {
+          home,
+          code,
+        });
       });
     }
   }

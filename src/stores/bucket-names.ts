@@ -31,10 +31,10 @@ export function nameMounts(mounts: readonly MountConfig[], env: Environment): Na
     let whyNoBucket: string | undefined;
     if (claim.name === undefined) whyNoBucket = 'it has credentials that S3 clients would share';
     else if (!BUCKET_NAME.test(name)) whyNoBucket = 'its path gives no name of a bucket';
-    else if ((bases.get(name) ?? base) !== base) whyNoBucket = `another mount has the name ${name}`;
+    else if ((bases.get(name) ?? base) !== base) whyNoBucket = `another store has the name ${name}`;
     // A bucket serves the mounts inside its own as well.
     else if (mount.bucket === undefined && closed.some((inner) => isAtOrBelow(path, inner))) {
-      whyNoBucket = 'a mount inside it has credentials that S3 clients would share';
+      whyNoBucket = 'a store inside it has credentials that S3 clients would share';
     } else bases.set(name, base);
     named[at] =
       whyNoBucket === undefined ? { path, base, bucket: name } : { path, base, whyNoBucket };

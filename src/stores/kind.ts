@@ -127,7 +127,7 @@ export interface StoreKind<Own extends Settings = Settings> {
 }
 
 export const ENDPOINT = {
-  description: 'where the store is reached, if not at the usual address of its service',
+  description: 'the URL of the store, if it is not the usual address of its service',
   pattern: /^https?:\/\/[^/?#@\s]+\/?$/,
   expected: 'http(s)://host[:port]',
 } as const satisfies Setting;

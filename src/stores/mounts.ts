@@ -154,7 +154,7 @@ export class MountTable implements UnderStores {
     const found = this.#longestFirst.find((mounted) => isAtOrBelow(mounted.path, path));
     if (found) return found.store;
     const known = this.mounts.length === 0 ? 'none is configured' : this.mounts.join(', ');
-    const message = `${path} lies outside every mount: ${known}; ${mountAdvice(path)}`;
+    const message = `${path} lies outside every store: ${known}; ${mountAdvice(path)}`;
     throw new RingloadError('path_not_mounted', message, { details: { path } });
   }
 
@@ -167,11 +167,12 @@ export class MountTable implements UnderStores {
 /** Names the usual mount that would contain the path. */
 function mountAdvice(path: string): string {
   const meant = STORE_KINDS.map((each) => each.meantBy?.(path)).find(Boolean);
-  if (meant !== undefined) return `write ${meant}, and if that has no mount, ${mountAdvice(meant)}`;
+  if (meant !== undefined)
+    return `write ${meant}, and if that is in no store, ${mountAdvice(meant)}`;
   const kind = kindOf(path);
   const parts = parsePath(path);
   if (kind?.isDirectory) {
-    return `a directory is mounted in the configuration of every peer: --mount ${parts.scheme}:///DIRECTORY`;
+    return `a directory is added in the configuration of every peer: --mount ${parts.scheme}:///DIRECTORY`;
   }
   const mount = kind?.mountOf?.(parts) ?? `${parts.scheme}://${parts.authority}`;
   return `add it with 'ringload mount add ${mount}'`;
@@ -181,7 +182,7 @@ function canonicalMountPath(text: string): string {
   try {
     return canonicalRoot(text);
   } catch (thrown) {
-    throw new RingloadError('config_invalid', `mount: ${(thrown as Error).message}`, {
+    throw new RingloadError('config_invalid', `store: ${(thrown as Error).message}`, {
       cause: thrown,
     });
   }
@@ -203,5 +204,5 @@ function checkEndpoint(path: string, endpoint: string): void {
 }
 
 function invalid(path: string, rule: string): RingloadError {
-  return new RingloadError('config_invalid', `mount ${path}: ${rule}`);
+  return new RingloadError('config_invalid', `store ${path}: ${rule}`);
 }

@@ -29,7 +29,7 @@ export function withoutCredentials(text: string): string {
 
 /** What follows a path in the message that refuses it. */
 export const SECRET_IN_PATH =
-  'has a signature or token in its query: leave the query out, and name the secret in the credentials of the mount';
+  'has a signature or token in its query: leave the query out, and name the secret in the credentials of the store';
 
 /** Whether a path was pasted with a secret of its store behind a `?`. It must not reach the cluster state. */
 export function hasSecret(path: string): boolean {

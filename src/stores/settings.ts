@@ -16,7 +16,8 @@ export const COMMON_SETTINGS = {
     expected: 'immutable, always, skip or a duration',
   },
   bucket: {
-    description: 'the name of the mount at the S3 port, in place of the name derived from its path',
+    description:
+      'the bucket name of the store at the S3 port, instead of the name derived from its path',
     pattern: BUCKET_NAME,
     expected: 'a name of letters, digits, . _ -',
   },
@@ -98,7 +99,7 @@ function ruleOf(kind: StoreKind, name: string, value: unknown): string | undefin
   const names = settingNamesOf(kind);
   const isIgnored = !names.includes(name);
   if (isIgnored && kind.ignores?.includes(name) !== true) {
-    return `a mount of ${kind.title} has no ${name}; it has ${names.join(', ')}`;
+    return `a store of ${kind.title} has no ${name}; it has ${names.join(', ')}`;
   }
   if (name === 'credentials') {
     return isIgnored ? undefined : credentialsRule(kind, value as CredentialSource);

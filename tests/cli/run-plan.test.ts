@@ -95,7 +95,7 @@ test('run: the paths become mounts and one load', async (t) => {
 test('run: a wrong option is refused with its value and the rule', async (t) => {
   const cases: [Record<string, unknown>, RegExp][] = [
     [{ load: [] }, /--load is missing/],
-    [{ load: ['s3://b,secret=x'] }, /a mount holds no secret/],
+    [{ load: ['s3://b,secret=x'] }, /the settings of a store hold no secret/],
     [{ load: ['ftp://x/y'] }, /--load 'ftp:\/\/x\/y': path: expected s3:/],
     [{ load: ['s3://b,endpoint=x'] }, /--load 's3:\/\/b': endpoint: /],
     [{ load: ['/data/set'] }, /a directory is 'file:\/\/\/data\/set'/],

@@ -131,7 +131,7 @@ declare('console: zones and labels of the peers, and usage by path and by owner'
       .filter({ hasText: text })
       .innerText();
   t.regex(await rowOf('By path', files.path), /person\s+68\.2 KiB/);
-  t.regex(await rowOf('By owner', 'person'), /no limit/);
+  t.regex(await rowOf('By principal', 'person'), /no limit/);
 });
 
 declare('console: a snapshot is made, shown with its holder, and rolled back to', async (t) => {
@@ -237,7 +237,7 @@ declare('console: errors say what is wrong and what helps', async (t) => {
   const page = await enter(stage.cluster.peers[0]!.api.url);
   await startLoad(page, 's3://elsewhere/data', '1');
   const refused = await page.locator('.load-form [role=alert]').textContent();
-  t.regex(refused ?? '', /s3:\/\/elsewhere\/data.*mount/);
+  t.regex(refused ?? '', /s3:\/\/elsewhere\/data.*outside every store/);
   await page.getByLabel('Path').fill(data.path);
   await page.getByRole('button', { name: 'Start the load' }).click();
   await page.getByRole('heading', { name: '1 file failed' }).waitFor();

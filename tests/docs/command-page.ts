@@ -24,7 +24,7 @@ export function commandPage(): string {
       ]),
     ),
     '## Common options',
-    `The options before \`--json\` are for reaching a peer. These commands ask none, and lack them: ${local.join(', ')}.`,
+    `The options before \`--json\` are for reaching a peer. These commands contact no peer, and do not have them: ${local.join(', ')}.`,
     optionTable([...PEER_OPTIONS, ...OUTPUT_OPTIONS]),
     ...commands.flatMap(({ name, command }) => commandSection(name, command)),
   ]
@@ -36,7 +36,7 @@ const INTRODUCTION = `# Command line
 
 <!-- Generated from the source; \`npm run docs\` writes it anew. -->
 
-\`ringload COMMAND --help\` prints the same for one command. Results go to stdout, progress and errors to stderr. The exit code tells why a command failed: [errors.md](errors.md).`;
+\`ringload COMMAND --help\` prints the same for one command. Results go to stdout, progress and errors to stderr. The exit code shows why a command failed: [errors.md](errors.md).`;
 
 interface Leaf {
   readonly name: string;

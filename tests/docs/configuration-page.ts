@@ -23,9 +23,9 @@ const NOTICE = '<!-- Generated from the source; `npm run docs` writes it again. 
 const SECTION_TITLES: Readonly<Record<keyof typeof configSchema.shape, string>> = {
   peer: 'This peer: its directory, addresses and weight on the ring.',
   cluster: 'Trust between peers.',
-  tls: 'Certificates of this peer. [security.md](../operate/security.md#tls) tells how a cluster takes them on.',
+  tls: 'Certificates of this peer. [security.md](../operate/security.md#tls) shows how to turn TLS on in a cluster.',
   raft: 'Consensus.',
-  liveness: 'How long a peer may be silent before it is suspect or down.',
+  liveness: 'How long a peer may be unreachable before it is suspect or down.',
   cache: 'Storage of cached segments.',
   lanes: 'Threads that receive file contents.',
   ufs: 'Under stores, and requests to them.',
@@ -87,7 +87,7 @@ ufs:
     - { path: s3://models, endpoint: 'http://minio:9000', forcePathStyle: true }
 \`\`\`
 
-The same mounts as flags: \`--mount s3://datasets/public --mount s3://models,endpoint=http://minio:9000,forcePathStyle=true\`. A mount contains no secrets; it names the variables or files that hold its credentials: \`credentials=anonymous\`, \`credentials=env:ID_NAME:SECRET_NAME[:TOKEN_NAME]\`, \`credentials=file:ID_PATH:SECRET_PATH[:TOKEN_PATH]\`; in the file \`credentials: { kind: env, accessKeyIdName: …, secretAccessKeyName: … }\` or \`{ kind: file, accessKeyIdPath: …, secretAccessKeyPath: … }\`. A single secret, such as a token, is \`credentials=env:NAME\` or \`credentials=file:PATH\`; in the file \`{ kind: env-token, tokenName: … }\` or \`{ kind: file-token, tokenPath: … }\`. In environment variables, blanks separate the items of a list.
+The same stores as flags: \`--mount s3://datasets/public --mount s3://models,endpoint=http://minio:9000,forcePathStyle=true\`. The settings of a store contain no secrets; they point to the variables or files that hold its credentials: \`credentials=anonymous\`, \`credentials=env:ID_NAME:SECRET_NAME[:TOKEN_NAME]\`, \`credentials=file:ID_PATH:SECRET_PATH[:TOKEN_PATH]\`; in the file \`credentials: { kind: env, accessKeyIdName: …, secretAccessKeyName: … }\` or \`{ kind: file, accessKeyIdPath: …, secretAccessKeyPath: … }\`. A single secret, such as a token, is \`credentials=env:NAME\` or \`credentials=file:PATH\`; in the file \`{ kind: env-token, tokenName: … }\` or \`{ kind: file-token, tokenPath: … }\`. In environment variables, blanks separate the items of a list.
 
 A size without a unit is in bytes; units are powers of 1024: \`64KiB\`, \`8MiB\`, \`1.5GiB\`. A duration without a unit is in milliseconds: \`250ms\`, \`30s\`, \`5m\`, \`2h\`, \`7d\`. An empty variable counts as not set. A peer does not start (exit code 78) when a name is not listed here, a value is out of its range, or options contradict each other; the error message names the option and the line.`;
 
@@ -125,13 +125,13 @@ function mountSettings(): string {
     const identity = `| \`credentials\` | ${credentialForms(kind).join('; ')} | without it: ${credentials?.absent} |`;
     return [
       `### \`${kind.form}\``,
-      `Mounts ${kind.title}.${variables ? ` Reads the variables ${code(variables.map((name) => name.replace(/_$/, '_…')))}.` : ''}`,
+      `Reads ${kind.title}.${variables ? ` Reads the variables ${code(variables.map((name) => name.replace(/_$/, '_…')))}.` : ''}`,
       table([...rowsOf(kind.settings), ...(credentials ? [identity] : [])]),
     ].join('\n\n');
   });
   return [
-    '## Settings of mounts',
-    '`--mount`, the file and `ringload mount add` take the same settings. Every mount may have these:',
+    '## Settings of stores',
+    '`--mount`, the file and `ringload mount add` take the same settings. Every store may have these:',
     table(rowsOf(COMMON_SETTINGS)),
     ...kinds,
   ].join('\n\n');
@@ -144,9 +144,9 @@ const OTHER_VARIABLES = [
   '|---|---|',
   ...Object.entries(OTHER_ENV_NAMES).map(([name, meaning]) => `| \`${name}\` | ${meaning} |`),
   '',
-  'S3 credentials and regions that no mount names come from the standard `AWS_…` variables, files and services. `AWS_ENDPOINT_URL_S3`, else `AWS_ENDPOINT_URL`, is the endpoint of every S3 mount without one.',
+  'S3 credentials and regions that the settings of a store do not give come from the standard `AWS_…` variables, files and services. `AWS_ENDPOINT_URL_S3`, else `AWS_ENDPOINT_URL`, is the endpoint of every S3 store without an `endpoint` setting.',
   '',
-  '`HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`, also in lower case, are for the endpoints of all stores, except loopback addresses; peers never use a proxy to reach each other. `NO_PROXY` takes names, which cover their subdomains, addresses and subnets. `AWS_CA_BUNDLE` and `SSL_CERT_FILE` name files with certificates (PEM) of further authorities. The log tells at the start which of these variables are in use.',
+  '`HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`, also in lower case, are for the endpoints of all stores, except loopback addresses; peers never use a proxy to reach each other. `NO_PROXY` takes names, which cover their subdomains, addresses and subnets. `AWS_CA_BUNDLE` and `SSL_CERT_FILE` name files with certificates (PEM) of additional CAs. The log shows at the start which of these variables are in use.',
 ].join('\n');
 
 function optionEntry(option: ConfigOption): string {
@@ -178,7 +178,7 @@ export function errorsPage(): string {
     '',
     'Every failure has one of these codes. The code is in the field `code` of a problem document and of `--json` output, and in the log. Codes keep their meaning in later versions.',
     '',
-    'Retryable means that the same request may succeed later without any change by the caller. If the details say `final: true`, a setting has to be changed first, for example the endpoint of a mount.',
+    'Retryable means that the same request may succeed later without any change by the caller. If the details say `final: true`, a setting has to be changed first, for example the endpoint of a store.',
     '',
     '| code | HTTP status | exit code | retryable | meaning |',
     '|---|---|---|---|---|',

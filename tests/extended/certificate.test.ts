@@ -81,7 +81,7 @@ test.serial('certificate: a fresh load is equal, by the sums of every peer', asy
   t.is(sum('bytes'), report.found.bytes);
   const peer = stage.cluster.peers[1]?.restUrl ?? '';
   const text = await runInside(['job', 'status', load.id, '--peer', peer]);
-  t.regex(text.stdout, new RegExp(`certificate .*${certificate?.digest ?? '-'}`));
+  t.regex(text.stdout, new RegExp(`verification .*${certificate?.digest ?? '-'}`));
   t.true(text.stdout.includes(certificate?.peers[0]?.digest ?? '-'));
 });
 
@@ -234,7 +234,7 @@ test.serial('certificate: a job without one, and none at all, are refused', asyn
   const load = await stage.load(data);
   const running = await runInside(['job', 'verify', load.id, '--peer', url]);
   t.is(running.exitCode, 1);
-  t.regex(running.stderr, /certificate/);
+  t.regex(running.stderr, /only a job that SUCCEEDED can be verified/);
   stage.calm();
   await load.succeeds();
 });

@@ -60,7 +60,7 @@ requires(mountMissing())(
     };
     t.true(usage.capacityBytes < 80 * MIB, 'what cannot be had is not counted on');
     t.deepEqual([...new Set(usage.directories.map(({ state }) => state))], ['ok']);
-    t.regex(victim.logs(), /open region \d+ of .*: ENOSPC/);
+    t.regex(victim.logs(), /open cache file \d+ of .*: ENOSPC/);
     await stage.cluster.stop();
   },
 );

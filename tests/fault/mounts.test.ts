@@ -13,7 +13,7 @@ import { SUITE_HEADERS } from '../support/suite-token.ts';
 import { inSteps, sharedByTests } from '../support/shared.ts';
 
 const ZONE = 's3://origin/zone';
-const DIFFERENT = /two peers are told different versions of this object/;
+const DIFFERENT = /two peers see different versions of this object/;
 
 let east: FaultyOrigin;
 let west: FaultyOrigin;
@@ -137,7 +137,7 @@ step('mounts: a zone may have its own way to the same data, and no other data', 
   west.objects.put('zone/other', 300_000);
   await add(first, ZONE);
   await cluster.waitFor(
-    () => /another peer reaches the store of a mount at another endpoint/.test(first.logs()),
+    () => /another peer reaches a store at another endpoint/.test(first.logs()),
     'the log to tell the difference',
   );
   const { differences = [] } = await first.api.cluster();

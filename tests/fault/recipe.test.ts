@@ -119,7 +119,7 @@ test('recipe: the toy store is mounted, checked, loaded, and read at every door'
   await ringload('mount', 'add', 'toy://origin', endpoint, 'shelf=lower');
   const list = await ringload('mount', 'list');
   t.regex(list, /toy:\/\/origin +cluster +ok on 1 peer +origin +endpoint=\S+ shelf=lower/);
-  t.regex(list, /cannot use the store of toy:\/\/locked: .*401/);
+  t.regex(list, /cannot use the store toy:\/\/locked: .*401/);
   const checks = await ringload('doctor', '--json');
   t.regex(checks, /toy:\/\/origin: lists in \d+ ms, reads /);
   t.regex(checks, /toy:\/\/locked: cannot list it[^}]*credentials=env:TOKEN/);

@@ -71,7 +71,7 @@ test('recovery: two of three disks are lost, and nothing that the survivor holds
   const declined = await recoverWithAnswer(survivor, '');
   t.regex(
     declined.stderr,
-    /1 mount, 1 rule, 1 schedule[^]*May be lost[^]*run apart[^]*nothing has changed/,
+    /1 store, 1 rule, 1 schedule[^]*May be lost[^]*run apart[^]*nothing has changed/,
   );
   t.is(declined.exitCode, 1);
   t.regex(declined.stderr, /snapshot \S+ of \S+ is lost in part/);

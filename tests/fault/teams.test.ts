@@ -171,7 +171,7 @@ test.serial(
     const env = { RINGLOAD_TOKEN: tokens.get('ops') ?? '', RINGLOAD_PEER: next.restUrl };
     const { stdout } = await runInside(['cache', 'usage'], { env });
     t.log(stdout);
-    t.regex(stdout, new RegExp(`lifted .* greedy +${won.path}\n`));
+    t.regex(stdout, new RegExp(`suspended .* greedy +${won.path}\n`));
     t.regex(stdout, /of 4.00 MiB +3 of 3 +2 of 2 .* greedy\n/);
     const namesIn = async (name: string): Promise<string[]> => [
       ...new Set((await as(name).metrics()).match(/(?<=principal=")\w+/g)?.sort()),

@@ -28,7 +28,7 @@ test.serial('trust: TLS comes and the secret changes, no read and no load fails'
   const env = SUITE_TOKEN === undefined ? {} : { RINGLOAD_TOKEN: SUITE_TOKEN };
   const told = await runInside([...status, '--ca-file', caFile], { env });
   t.is(told.exitCode, 0, told.stderr);
-  t.regex((await runInside(status)).stderr, /certificate from an unknown authority.*--ca-file/);
+  t.regex((await runInside(status)).stderr, /certificate from an unknown CA.*--ca-file/);
   await reader.expectUnhurt(t);
   t.is((await currentView(stage)).members.length, 3);
 });

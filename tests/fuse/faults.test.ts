@@ -241,7 +241,7 @@ withFuse('a mount above a loaded directory finds it while the store is silent', 
   const peer = cluster.peers[0]!.restUrl;
   await using folder = await Folder.create();
   const { stderr } = await folder.tryMount(peer, `${store.root}/other`, ['--timeout', '4s']);
-  t.regex(stderr, /the store of \S+ is silent/);
+  t.regex(stderr, /the store of \S+ does not respond/);
   t.is((await folder.tryMount(peer, store.root)).code, 0);
   t.is(await folder.sh('cat "$M/above/data/file"'), 'bytes');
 });

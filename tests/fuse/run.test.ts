@@ -320,7 +320,10 @@ test('run: a failed start names the cause and the way out', async (t) => {
   };
   const script = 'mount -t tmpfs -o size=1m full "$TMPDIR" && exec "$@"';
   const inFull = ['unshare', '--map-root-user', '--mount', 'sh', '-c', script, 'sh'];
-  t.regex(await failure(['--cache-dir', 'kept'], {}, inFull), /TMPDIR .* is full.*another folder/);
+  t.regex(
+    await failure(['--cache-dir', 'kept'], {}, inFull),
+    /TMPDIR .* is full.*another directory/,
+  );
 
   await mkdir(site.at('huge'));
   await site.touch('huge/file');

@@ -70,7 +70,7 @@ test('file mount: odd names and links are loaded and listed, or named', async (t
   const read = await peer.api.readFile(`${root}/hub/snapshots/r1/model.safetensors`);
   t.is(read.toString(), 'weights');
   const refused = await t.throwsAsync(peer.api.submit({ path: `${root}/hub/secret` }));
-  t.regex(refused?.message ?? '', /symbolic link that leads outside the mount/);
+  t.regex(refused?.message ?? '', /symbolic link that leads outside the store/);
 
   await link(join(mount, 'names/plain.txt'), join(mount, 'names/new.txt'));
   t.deepEqual((await list(peer, 'prefix=names/')).keys, [

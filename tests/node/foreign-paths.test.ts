@@ -102,7 +102,7 @@ test('foreign paths: jobs, events, mounts, health, audit and errors name none', 
     headers: signed({ method: 'GET', target, host, keyId: 'KEYa' }),
   });
   const xml = await refusal.text();
-  t.regex(xml, /outside every mount/);
+  t.regex(xml, /outside every store/);
   t.notRegex(xml, OF_B);
 
   await writeFile(file, JSON.stringify([...principals, principal('c', 's3://merger/*')]));

@@ -163,7 +163,7 @@ test('node: a mount of a directory bucket is refused, and the alternatives are n
     }),
   );
   t.is(error.code, 'config_invalid');
-  t.regex(error.message, /is a directory bucket .* mount a general purpose bucket, or a directory/);
+  t.regex(error.message, /is a directory bucket .* use a general purpose bucket, or a directory/);
 });
 
 test('node: waiting to join ends when it is told to', async (t) => {

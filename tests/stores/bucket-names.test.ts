@@ -33,7 +33,7 @@ test('bucket names: each kind derives one, and bucket= changes the name but not 
 });
 
 test('bucket names: a released name is never taken, and a set name beats a derived one', (t) => {
-  const taken = 'another mount has the name a';
+  const taken = 'another store has the name a';
   const all = ['hf://a', 'hf://org,bucket=a', 'file:///x/a', 'file:///y/a', 's3://a'];
   t.deepEqual(names(all), [taken, taken, taken, taken, 'a']);
   t.deepEqual(names(all.slice(0, 4)), [taken, taken, 'a', taken]);
@@ -53,7 +53,7 @@ test('bucket names: a hub mount with a token is a bucket only by bucket=', (t) =
   t.deepEqual(names(mounts), ['a', 'b', shared, 'models']);
   t.deepEqual(names(mounts, { HF_TOKEN: 'x' }), [shared, 'b', shared, 'models']);
   t.deepEqual(names(['hf://org', 'hf://org/private,credentials=env:T']), [
-    'a mount inside it has credentials that S3 clients would share',
+    'a store inside it has credentials that S3 clients would share',
     shared,
   ]);
 });

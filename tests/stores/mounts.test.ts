@@ -62,7 +62,7 @@ test('mounts: a wrong mount is refused by name and rule, without its secrets', (
     t.false(error.message.includes(SECRET));
   };
   refused({ path: 'bucket' }, /no scheme/);
-  refused({ path: 's3://b--use1-az4--x-s3/p' }, /directory bucket .* mount a general purpose/);
+  refused({ path: 's3://b--use1-az4--x-s3/p' }, /directory bucket .* use a general purpose/);
   refused({ path: 's3://b--use1-az4--xa-s3' }, /directory bucket/);
   refused({ path: 's3://b', endpoint: 'localhost:9000' }, /form http/);
   refused({ path: 's3://b', endpoint: 'ftp://host' }, /form http/);
@@ -80,7 +80,7 @@ const ARNS: Readonly<Record<string, RegExp>> = {
     /access point: write .* s3:\/\/mine-…-s3alias/,
   'arn:aws:s3:us-east-1:123456789012:accesspoint:mine/a/b': /s3:\/\/mine-…-s3alias/,
   'arn:aws-cn:s3-object-lambda:cn-north-1:123456789012:accesspoint/mine': /its alias/,
-  'arn:aws:s3::123456789012:accesspoint/mine.mrap': /multi-region .* mount one of its buckets/,
+  'arn:aws:s3::123456789012:accesspoint/mine.mrap': /multi-region .* use one of its buckets/,
   'arn:aws:s3:::bucket/prefix': /write s3:\/\/bucket\/prefix$/,
 };
 

@@ -41,7 +41,7 @@ function Crumbs({ path }: { readonly path: string }): JSX.Element {
   for (const name of names) above.push(`${above.at(-1) ?? ''}/${name}`);
   return (
     <nav class="crumbs" aria-label="Directories above">
-      <a href={to('data')}>Mounts</a>
+      <a href={to('data')}>Stores</a>
       {above.map((each, place) => (
         <a key={each} href={to('data', { path: each })}>
           {place === 0 ? each : each.slice(each.lastIndexOf('/') + 1)}

@@ -32,8 +32,8 @@ export function UsagePage(): JSX.Element {
         <p class="is-bad">The figures of {unanswered.join(', ')} are missing.</p>
       )}
       <Table
-        title="By owner"
-        columns={['owner', 'cached', 'pinned', 'kept', 'jobs', 'schedules', ...READS]}
+        title="By principal"
+        columns={['principal', 'cached', 'pinned', 'kept', 'jobs', 'schedules', ...READS]}
         rows={owners.map((row) => [
           row.name,
           formatSize(row.cachedBytes),
@@ -44,7 +44,7 @@ export function UsagePage(): JSX.Element {
       />
       <Table
         title="By path"
-        columns={['path', 'owner', 'cached', 'pinned', 'quota', ...READS]}
+        columns={['path', 'principal', 'cached', 'pinned', 'quota', ...READS]}
         rows={paths.map((row) => [
           <a key={row.path} href={to('data', { path: row.path })}>
             {row.path}

@@ -14,7 +14,7 @@ import { Traffic } from './traffic.tsx';
 
 const WORDS: Readonly<Record<Standing, string>> = {
   up: 'up',
-  suspect: 'silent',
+  suspect: 'not responding',
   down: 'down',
   draining: 'leaving',
   left: 'has left',

@@ -21,10 +21,7 @@ export function MountList(): JSX.Element {
       {value?.mounts.length === 0 && (
         <div class="card empty">
           <Icon name="folder" />
-          <p>
-            This cluster has no mount yet. A mount names the part of a store that the peers may
-            read:
-          </p>
+          <p>This cluster has no store yet. Add the bucket or prefix that the peers may read:</p>
           <code class="command">ringload mount add s3://bucket</code>
         </div>
       )}

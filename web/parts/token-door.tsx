@@ -21,7 +21,7 @@ export function TokenDoor(): JSX.Element {
       <p>
         {isRefused
           ? 'This peer does not know the token. Look for blanks, or ask for a new one.'
-          : 'It tells who you are and what you may do. Operators make one with: ringload access token NAME --role read'}
+          : 'It says who you are and what you may do. Operators make one with: ringload access token NAME --role read'}
       </p>
       <label>
         Token

@@ -29,26 +29,26 @@ const MEANINGS: Readonly<Partial<Record<ErrorCode | 'unreachable', Meaning>>> = 
   overloaded: { title: 'This peer has much to do', help: AGAIN },
   partially_failed: {
     title: 'Some files could not be loaded',
-    help: 'Their causes are below. When they are mended, load the failed files again.',
+    help: 'Their causes are below. When they are fixed, load the failed files again.',
   },
-  path_not_mounted: { title: 'The path lies outside the mounts' },
+  path_not_mounted: { title: 'The path lies outside the stores' },
   snapshot_lost: {
     title: 'This snapshot was removed, or has lost files',
     help: 'Roll back to another snapshot, or load the path as a snapshot again.',
   },
   ufs_credentials: {
     title: 'The store does not accept the keys of the peers',
-    help: 'Look at the credentials of the mount.',
+    help: 'Look at the credentials of the store.',
   },
   ufs_forbidden: {
     title: 'The store refuses access',
-    help: 'The keys of the mount have to be allowed to list and to read.',
+    help: 'The keys for the store have to be allowed to list and to read.',
   },
   ufs_not_found: { title: 'The store has nothing there', help: 'Look at the spelling.' },
   ufs_throttled: { title: 'The store asks to slow down', help: AGAIN },
   ufs_unavailable: {
     title: 'The store does not answer',
-    help: 'Look at the endpoint of the mount, and at the network.',
+    help: 'Look at the endpoint of the store, and at the network.',
   },
   unreachable: { title: 'This peer does not answer', help: 'The page goes on by itself.' },
 };

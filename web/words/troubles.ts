@@ -96,7 +96,7 @@ function memberTroubles(view: ClusterView): readonly Trouble[] {
           {
             weight: 'warn',
             title: `${address} does not answer`,
-            text: 'If it stays silent, the others take over its part. Look at its process and its network.',
+            text: 'If it still does not respond, the others take over its part. Look at its process and its network.',
           },
         ];
       case 'draining':
@@ -125,7 +125,7 @@ function diskTroubles(view: ClusterView): readonly Trouble[] {
   return (view.fullDisks ?? []).map(({ id, path, freeBytes, neededBytes }) => ({
     weight: 'warn',
     title: `The disk below ${path} on ${addressOf(id, view)} is too full`,
-    text: `${formatSize(freeBytes)} are free, and the cache may still grow by ${formatSize(neededBytes)}. Make room, or give the cache a smaller size in cache.dirs.`,
+    text: `${formatSize(freeBytes)} are free, and the cache may still grow by ${formatSize(neededBytes)}. Make room, or give the cache a smaller size in cache.directories.`,
   }));
 }
 

@@ -2,7 +2,7 @@
 
 ``RINGLOAD_PEER`` names the peers to ask (``host:port``, separated by commas; default
 ``127.0.0.1:19999``), ``RINGLOAD_TOKEN`` is the bearer token, ``RINGLOAD_CA_FILE`` has the
-authorities of ``https`` peers. All three are arguments, too.
+CA certificates for ``https`` peers. All three can also be given as arguments.
 """
 
 from ringload.batch import batches, read_many

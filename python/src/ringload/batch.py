@@ -1,4 +1,4 @@
-"""Many small files by few requests."""
+"""Reads many small files with few requests."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def read_many(
     A part has the bytes that ``data[offset:offset + length]`` would have.
 
     :param errors: ``raise`` raises the error of the first file that cannot be read, ``return``
-        puts errors in the places of their files
+        returns the error instead of the bytes of such a file
     """
     _check(wanted, errors)
     found = read_versions(Peers.of(peer, token, ca_file), wanted, {})

@@ -41,7 +41,7 @@ class ChangedError(RingloadError):
 
 
 class LoadError(RingloadError):
-    """A load did not succeed. ``status`` is what the peer told last."""
+    """A load did not succeed. ``status`` is the last status that the peer reported."""
 
     code = "partially_failed"
 

@@ -1,4 +1,4 @@
-"""``fsspec.filesystem("ringload", peer=…)``: the mounts as a file system to read from.
+"""``fsspec.filesystem("ringload", peer=…)``: the stores as a file system to read from.
 
 Paths are ``bucket/key`` for S3, or ``scheme://…`` of any store. A file is asked for at
 its owner, the peer that has it on its disk. A file that is not cached is read through.
@@ -92,7 +92,7 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
             return None
 
     def modified(self, path: str) -> datetime:
-        """When a file was changed. The beginning of 1970 if its store does not tell."""
+        """When a file was changed. The beginning of 1970 if its store does not say."""
         return datetime.fromtimestamp(self._file_info(path)["mtime"], timezone.utc)
 
     def ukey(self, path: str) -> str:
@@ -489,7 +489,7 @@ def _check_depth(maxdepth: int | None) -> None:
 
 
 def _directories_of(root: str, below: list[Info]) -> set[str]:
-    """The root, and the directories between it and what is below it."""
+    """The top directory, and the directories between it and what is below it."""
     found = {root}
     for each in below:
         name = each["name"].rpartition("/")[0]

@@ -1,8 +1,8 @@
 """Holds on the snapshots that this process reads: newer ones do not push a held one out.
 
-A process has one lease for each snapshot, which a thread renews. The lease ends when nothing that
+A process has one hold for each snapshot, which a thread renews. The hold ends when nothing that
 reads the snapshot is left: no data set, no open file, and no read for a minute. A forked or
-unpickled copy renews the lease of its origin, so that the workers of a loader add no holders.
+unpickled copy renews the hold of its origin, so that the workers of a loader add no holders.
 """
 
 from __future__ import annotations
@@ -155,7 +155,7 @@ def hold(
 ) -> Hold:
     """Holds a snapshot. The ``path`` of the result shows the files below ``path`` in that snapshot.
 
-    :param path: a root, a path below it, or a path in a snapshot
+    :param path: a snapshot directory, a path below it, or a path in a snapshot
     :param id: an id, or the number that it begins with
     """
     path = full_path(path).rstrip("/")

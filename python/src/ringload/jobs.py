@@ -90,10 +90,10 @@ def load(
 
     :param replicas: the number of copies, or ``all`` for one on every peer
     :param on: such as ``team=vision``: a copy also on every peer with this label
-    :param every: such as ``10m``: the cluster loads again so long after each run, until
+    :param every: such as ``10m``: the cluster repeats the load with this pause, until
         :meth:`Schedule.end`. The first run is returned
-    :param fit: loads the part that has room beside other loaded data; a size, such as ``2TiB``: the
-        part whose copies take that much. ``status["fit"]`` of the job tells what was chosen
+    :param fit: loads the part that fits beside other loaded data; a size, such as ``2TiB``, limits
+        that part, counting all copies. ``status["fit"]`` of the job shows what was chosen
     :param snapshot: readers see the whole directory change in one step, when the load has succeeded
     :param keep_snapshots: with ``snapshot``: how many are kept; default: 2
     :param when: with ``snapshot``: a file below the path to wait for, such as ``_SUCCESS``

@@ -1,4 +1,4 @@
-"""What files and directories there are. Every function tells all of it, or raises.
+"""What files and directories there are. Every function returns all of it, or raises.
 
 The peers decide where a listing comes from: the under store, or the cached names if the store is
 unreachable and they are complete. Paths are those of :func:`ringload.paths.short_path`.
@@ -67,7 +67,7 @@ def children(peers: Peers, path: str) -> list[Info]:
 def descendants(peers: Peers, path: str) -> list[Info] | None:
     """The files at every depth, 1,000 with each request, and the directories that objects mark.
 
-    ``None``: the directory has to be listed level by level. It lies above the mounts or above the
+    ``None``: the directory has to be listed level by level. It lies above the stores or above the
     paths of the principal, or the peer is of a release without recursive listings.
     """
     try:
@@ -180,14 +180,14 @@ def _is_directory(peers: Peers, path: str) -> bool:
 
 
 def _mounts_at(peers: Peers, path: str) -> list[str]:
-    """The mounts at and below a path."""
+    """The stores at and below a path."""
     listed = peers.call("GET", "/v1/mounts", is_new=True)["mounts"]
     mounts = [short_path(each["path"]) for each in listed]
     return [each for each in mounts if path == "" or f"{each}/".startswith(f"{path}/")]
 
 
 def _toward(mounts: list[str], path: str) -> list[Info]:
-    """The directories in ``path`` that lead to mounts. The root has buckets, and other mounts."""
+    """The directories in ``path`` that lead to stores. The top has buckets, and other stores."""
     start = len(path) + 1 if path else 0
     names = {
         each if not path and "://" in each else each[:start] + each[start:].partition("/")[0]

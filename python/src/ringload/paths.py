@@ -27,6 +27,6 @@ def live_path(path: str) -> str:
 
 
 def snapshot_of(path: str) -> tuple[str, str] | None:
-    """The root and the id of the snapshot that the path is in."""
+    """The snapshot directory and the id of the snapshot that the path is in."""
     found = _SNAPSHOT.search(path)
     return (path[: found.start()], found[1]) if found else None

@@ -49,7 +49,7 @@ class Peers:
     :param peer: ``host``, ``host:port`` or ``http(s)://host:port`` of one peer or several;
         default ``RINGLOAD_PEER``, else ``127.0.0.1:19999``
     :param token: bearer token; default ``RINGLOAD_TOKEN``, else none
-    :param ca_file: authorities to trust for ``https`` peers (PEM); default ``RINGLOAD_CA_FILE``,
+    :param ca_file: CA certificates for ``https`` peers (PEM); default ``RINGLOAD_CA_FILE``,
         else those of the system
     """
 
@@ -181,7 +181,7 @@ class Peers:
         return error_of("peer_unreachable", text)
 
     def owners_of(self, path: str, count: int = 2) -> list[str]:
-        """URLs of the peers that own a file. Empty if no peer tells the ring."""
+        """URLs of the peers that own a file. Empty if no peer reports the ring."""
         ring = self._known_ring()
         if ring is None:
             return []
@@ -194,7 +194,7 @@ class Peers:
         return [local, *owners] if local else owners
 
     def _selected_for(self, path: str) -> str | None:
-        """One file stands for its folder: any peer serves any file, so a mistake costs a detour."""
+        """One file stands for its directory: any peer serves any file, so a mistake costs a hop."""
         if self._local is None:
             return None
         (url, labels), known = self._local, self._is_selected

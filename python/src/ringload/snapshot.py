@@ -45,7 +45,7 @@ def snapshots(
 ) -> list[Snapshot]:
     """The snapshots that the caller may see, oldest first.
 
-    :param path: a root, or a path below it; default: all roots
+    :param path: a snapshot directory, or a path below it; default: all of them
     """
     query = None if path is None else {"path": full_path(path)}
     found = Peers.of(peer, token, ca_file).call("GET", "/v1/snapshots", query)

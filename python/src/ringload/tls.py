@@ -24,11 +24,11 @@ def certificates_of(file: str | os.PathLike[str]) -> str:
     text = data.decode("utf-16" if data[:2] in UTF_16_MARKS else "latin-1")
     found = "\n".join(CERTIFICATE.findall(text))
     if not found:
-        raise ValueError(f"the file of authorities {file} has no certificate in PEM form")
+        raise ValueError(f"the CA file {file} has no certificate in PEM form")
     try:
         ssl.create_default_context(cadata=found)
     except (ssl.SSLError, ValueError) as error:
-        raise ValueError(f"the file of authorities {file} has a broken certificate") from error
+        raise ValueError(f"the CA file {file} has a broken certificate") from error
     return found
 
 
@@ -37,7 +37,7 @@ def reason_of(error: Exception) -> str | None:
     cause = error.args[0] if error.args else None
     if isinstance(cause, ssl.SSLCertVerificationError):
         if cause.verify_code in UNKNOWN_AUTHORITY:
-            return "certificate from an unknown authority: name its file as ca_file"
+            return "certificate from an unknown CA: name its file as ca_file"
         return f"certificate refused: {cause.verify_message}"
     if isinstance(cause, ssl.SSLError) and cause.reason == "WRONG_VERSION_NUMBER":
         return "no TLS at this port: use http://"

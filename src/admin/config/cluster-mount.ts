@@ -29,7 +29,7 @@ const RANDOM_TEXT = /^(?=.*\d)(?=.*[A-Za-z])[A-Za-z0-9]{16,}$/;
 const ENCODED_TEXT = /[=&]|^eyJ/;
 
 const REMEDY =
-  'the state of the cluster keeps no keys; tell where each peer finds them: credentials=env:ID_VARIABLE:SECRET_VARIABLE or credentials=file:/ID_FILE:/SECRET_FILE, and for a single secret env:VARIABLE or file:/FILE';
+  'the state of the cluster keeps no keys; say where each peer finds them: credentials=env:ID_VARIABLE:SECRET_VARIABLE or credentials=file:/ID_FILE:/SECRET_FILE, and for a single secret env:VARIABLE or file:/FILE';
 
 /**
  * Parses `key=value` texts as the command line takes them. Nothing behind the `=` gives the default
@@ -68,18 +68,18 @@ export function checkClusterMountPath(typed: string): string {
   const path = respelled(typed);
   if (/^[^/]*\/\/[^/]*@/.test(path)) {
     throw invalidArgument(
-      `the path of the mount has a user or key before the bucket or host: ${REMEDY}`,
+      `the path of the store has a user or key before the bucket or host: ${REMEDY}`,
     );
   }
   if (kindOf(path)?.isDirectory) {
     const rule =
-      'directories of the hosts are mounted by the configuration of the peers (ufs.mounts)';
-    throw invalidArgument(`mount ${printable(path)}: ${rule}`);
+      'a local directory can be a store only through the configuration of the peers (ufs.mounts)';
+    throw invalidArgument(`store ${printable(path)}: ${rule}`);
   }
   const result = mountPath.safeParse(path);
   if (result.success) return path;
   const rule = result.error.issues.map(({ message }) => lowerFirst(message)).join('; ');
-  throw invalidArgument(`mount '${printable(path)}': ${rule}`);
+  throw invalidArgument(`store '${printable(path)}': ${rule}`);
 }
 
 /**
@@ -101,7 +101,7 @@ export function checkMountSettings(
     const [issue] = result.error.issues;
     const name = issue?.path[0]?.toString();
     const rule = lowerFirst(issue?.message ?? 'it is malformed');
-    if (name === undefined) throw invalidArgument(`mount ${printable(path)}: ${rule}`);
+    if (name === undefined) throw invalidArgument(`store ${printable(path)}: ${rule}`);
     const isUrl = name === 'endpoint' && /[@?]/.test(String(present['endpoint']));
     throw refused(name, isUrl ? REMEDY : rule);
   }
@@ -119,7 +119,7 @@ function checkName(name: string): void {
   if (SECRET_NAME.test(name) || USER_NAME.test(name)) throw refused(name, REMEDY);
   const near = nearest(name, SETTING_NAMES);
   const hint = near === undefined ? `use ${SETTING_NAMES.join(', ')}` : `did you mean ${near}?`;
-  throw invalidArgument(`setting ${printable(name)} of a mount is unknown: ${hint}`);
+  throw invalidArgument(`setting ${printable(name)} of a store is unknown: ${hint}`);
 }
 
 function checkCredentials(source: NonNullable<MountOptions['credentials']>): void {
@@ -145,5 +145,5 @@ function looksLikeKey(name: string): boolean {
 }
 
 function refused(name: string, rule: string): RingloadError {
-  return invalidArgument(`setting ${printable(name)} of a mount is refused: ${rule}`);
+  return invalidArgument(`setting ${printable(name)} of a store is refused: ${rule}`);
 }

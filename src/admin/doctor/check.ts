@@ -5,7 +5,7 @@ import { unlessAborted } from '../../base/stop-signal.ts';
 import type { CheckResult } from '../../http/contract/services.ts';
 
 export const BUSY_REMEDY =
-  'give the peer more processor time: CPUWeight= in its systemd unit, a CPU request in its pod';
+  'give the peer more CPU time: CPUWeight= in its systemd unit, a CPU request in its pod';
 
 /** A result, before the peer has compared it with its own stalls. */
 export type Finding = CheckResult & { readonly isTimed?: true };

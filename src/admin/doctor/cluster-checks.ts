@@ -274,9 +274,9 @@ function remedyOfDifference(setting: string, mount: string | undefined): string 
   if (setting === 'access.file') return 'give all peers a copy of the same access file';
   if (mount === undefined) return `give ${setting} one value on all peers`;
   if (setting.startsWith('endpoint of ')) {
-    return 'if these are different stores, give the mount one endpoint on all peers';
+    return 'if these are different stores, give the store one endpoint on all peers';
   }
   return kindOf(mount)?.isDirectory
     ? 'give it the same entry in ufs.mounts on all peers'
-    : `ringload mount add ${mount}, in place of ufs.mounts on each peer`;
+    : `ringload mount add ${mount}, instead of ufs.mounts on each peer`;
 }

@@ -17,7 +17,7 @@ export function withHostCheck(
   const wasBusy = slowdown > 0 || stalls.some(({ endMs }) => endMs > startedMs);
   const checks = findings.map(({ isTimed, ...check }): CheckResult => {
     if (!isTimed || !wasBusy) return check;
-    const text = `${check.text}, but this peer was short of processor time`;
+    const text = `${check.text}, but this peer was short of CPU time`;
     return { ...check, level: 'note', text, remedy: 'check again when its host is calm' };
   });
   const facts: string[] = [];
@@ -28,7 +28,7 @@ export function withHostCheck(
     facts.push(`this peer stalled ${times} in ${minutes} minutes, for up to ${seconds} s`);
   }
   if (slowdown > 0) {
-    facts.push(`the processors are crowded: work takes ${slowdown.toFixed()} times as long`);
+    facts.push(`the CPUs are overloaded: work takes ${slowdown.toFixed()} times as long`);
   }
   return facts.length === 0 ? checks : [note('host', facts.join('; '), BUSY_REMEDY), ...checks];
 }

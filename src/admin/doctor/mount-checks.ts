@@ -32,7 +32,7 @@ export interface MountOptions {
 export async function checkMounts(options: MountOptions): Promise<readonly CheckResult[]> {
   const { mounts } = options.stores;
   if (mounts.length === 0) {
-    return [note(MOUNT, 'there is no mount', 'ringload mount add s3://bucket')];
+    return [note(MOUNT, 'no store is configured', 'ringload mount add s3://bucket')];
   }
   const results: CheckResult[][] = [];
   await forEachAtOnce(mounts, TURN_COUNT, async (path, at) => {
@@ -102,9 +102,7 @@ async function tryStore(
           });
   if (!page) {
     const ms = (clock.nowMs() - startedMs).toFixed();
-    return [
-      ok(MOUNT, `${path}: responds in ${ms} ms; the store has no listing of the whole mount`),
-    ];
+    return [ok(MOUNT, `${path}: responds in ${ms} ms; the store cannot be listed as a whole`)];
   }
   const { objects } = page;
   const listed = `${path}: lists in ${(clock.nowMs() - startedMs).toFixed()} ms`;
@@ -162,7 +160,7 @@ function remedyOf(error: RingloadError, mount: MountInForce, step: string): stri
   const set = (setting: string): string =>
     isOfCluster
       ? `ringload mount set ${path} ${setting}`
-      : `restart the peer with ${setting} for this mount in ufs.mounts`;
+      : `restart the peer with ${setting} for this store in ufs.mounts`;
   if (code === 'ufs_changed' || (code === 'ufs_not_found' && step !== 'list')) {
     return 'the file changed during the check: run it again';
   }
@@ -180,10 +178,10 @@ function remedyOf(error: RingloadError, mount: MountInForce, step: string): stri
     case 'config_invalid': {
       const named = names.findLast((name) => name in kind.settings && message.includes(name));
       const name = named ?? names.find((each) => each === 'endpoint');
-      return name === undefined ? 'check the settings of the mount' : set(`${name}=…`);
+      return name === undefined ? 'check the settings of the store' : set(`${name}=…`);
     }
     case 'ufs_forbidden':
-      return `allow the identity of the mount to ${step === 'list' ? 'list' : 'read'} its files`;
+      return `allow the identity used for the store to ${step === 'list' ? 'list' : 'read'} its files`;
     case 'ufs_not_found':
       return `check its name, or ${isOfCluster ? `ringload mount remove ${path}` : 'remove it from ufs.mounts'}`;
     case 'ufs_throttled':

@@ -239,7 +239,7 @@ export function checkLimits(
       note(LIMITS, text, 'LimitAS=infinity in the systemd unit, or ulimit -v unlimited'),
     );
   }
-  const cores = `${String(availableParallelism())} processors`;
+  const cores = `${String(availableParallelism())} CPUs`;
   const text = `${files} open files, ${formatSize(memoryBytes)} of memory, ${cores}`;
   return [...results, ok(LIMITS, text)];
 }

@@ -116,7 +116,7 @@ function differs(path: string, ...peers: readonly [ReportedTo, ReportedTo]): Rin
   const reported = peers
     .map(([address, { version }]) => `${address} ${version ?? 'none'}`)
     .join(', ');
-  const message = `${path}: two peers are told different versions of this object: ${reported}; their endpoints of the mount lead to different data`;
+  const message = `${path}: two peers see different versions of this object: ${reported}; their endpoints of the store lead to different data`;
   return new RingloadError('ufs_differs', message);
 }
 

@@ -123,7 +123,7 @@ export class EndpointWatch {
     this.#differences = this.#differencesOf([...this.#linked, ...named]);
     const news = [...this.#differences].filter(([key]) => !known.has(key));
     for (const [, { peer, mount, endpoint }] of news.slice(0, LOGGED_MAX_COUNT)) {
-      logger.warn('another peer reaches the store of a mount at another endpoint', {
+      logger.warn('another peer reaches a store at another endpoint', {
         mount,
         here: this.#own[mount],
         there: endpoint,

@@ -170,7 +170,7 @@ export class LiveMounts implements UnderStores {
   }
 
   #unusable(path: string, { code, message }: RingloadError): UnderStore {
-    this.#options.logger.error('a mount of the cluster cannot be used here', {
+    this.#options.logger.error('a store of the cluster cannot be used here', {
       path,
       code,
       reason: message,

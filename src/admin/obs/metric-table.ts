@@ -25,7 +25,7 @@ const CODES = 'ok or an error code';
 export const METRIC_TABLE = {
   cache_requests_total: {
     type: 'counter',
-    help: 'Segments read for clients of this peer, by the place where the segment was found.',
+    help: 'Segments read for clients of this peer, by where the segment was found.',
     labels: {
       result:
         'hit (on this peer), peer (on another peer), miss (read from the under store), error (no source could provide the segment)',
@@ -33,7 +33,7 @@ export const METRIC_TABLE = {
   },
   read_bytes_total: {
     type: 'counter',
-    help: 'Bytes read for clients of this peer, by the place where they were found.',
+    help: 'Bytes read for clients of this peer, by where they were found.',
     labels: {
       result: 'hit (on this peer), peer (on another peer), miss (read from the under store)',
     },
@@ -87,7 +87,7 @@ export const METRIC_TABLE = {
   },
   sendfile_enabled: {
     type: 'gauge',
-    help: '1 if the peer sends from the memory of `cache_memory_bytes` by `sendfile`, 0 if it copies every byte. `ringload doctor` tells why.',
+    help: '1 if the peer sends from the memory of `cache_memory_bytes` by `sendfile`, 0 if it copies every byte. `ringload doctor` shows why.',
   },
   sendfile_bytes_total: { type: 'counter', help: 'Bytes that left by `sendfile`, without a copy.' },
   cache_evictions_total: { type: 'counter', help: 'Segments evicted to free space.' },
@@ -107,21 +107,21 @@ export const METRIC_TABLE = {
   },
   mount_reachable: {
     type: 'gauge',
-    help: '1 if the peer can use the store of the mount, else 0. Absent before the first answer of the store. An S3 store that was not used for a minute is asked for one key.',
-    labels: { mount: 'path of the mount' },
+    help: '1 if the peer can use the store, else 0. Absent before the first answer of the store. An S3 store that was not used for a minute is asked for one key.',
+    labels: { mount: 'path of the store' },
   },
   ufs_requests_total: {
     type: 'counter',
-    help: 'Requests to under file systems.',
+    help: 'Requests to under stores.',
     labels: { op: 'list, stat, read, write, delete', code: CODES },
   },
   ufs_bytes_total: {
     type: 'counter',
-    help: 'Bytes read from under file systems, including retries.',
+    help: 'Bytes read from under stores, including retries.',
   },
   ufs_request_duration_seconds: {
     type: 'histogram',
-    help: 'Duration of requests to under file systems, including the transfer of the body.',
+    help: 'Duration of requests to under stores, including the transfer of the body.',
     labels: { op: 'list, stat, read, write, delete' },
     bucketsSeconds: [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60],
   },
@@ -132,12 +132,12 @@ export const METRIC_TABLE = {
   },
   fill_fallbacks_total: {
     type: 'counter',
-    help: 'Segments received by the store thread because the lane threads could not receive them.',
+    help: 'Segments received by the store thread because the receiving threads could not receive them.',
     labels: { source: 'ufs, peer' },
   },
   fills_followed_bytes_total: {
     type: 'counter',
-    help: 'Bytes that other owners copied from this peer while it was still receiving the segment, by the place from which this peer sent them. Only finished copies count.',
+    help: 'Bytes that other owners copied from this peer while it was still receiving the segment, by where this peer sent them from. Only finished copies count.',
     labels: { from: 'memory, disk' },
   },
   read_troubles_total: {
@@ -199,15 +199,18 @@ export const METRIC_TABLE = {
     type: 'gauge',
     help: 'Time at which the certificate of this peer expires, in seconds since 1970; 0 without a certificate.',
   },
-  ring_epoch: { type: 'gauge', help: 'Epoch of the ring.' },
+  ring_epoch: {
+    type: 'gauge',
+    help: 'Version of the ring. It rises when the members on the ring or their weights change.',
+  },
   ring_share: { type: 'gauge', help: 'Share of the ring that this peer owns, 0 to 1.' },
   guests: {
     type: 'gauge',
-    help: 'Guests of which this member is the host. The sum over all members counts the guests of the cluster.',
+    help: 'Guests that have this member as their upstream member. The sum over all members counts the guests of the cluster.',
   },
   guest_selected_bytes: {
     type: 'gauge',
-    help: 'Bytes of the files that select this guest. A member has no such series.',
+    help: 'Bytes of the files that loads have assigned to this guest. A member has no such series.',
     labels: { state: 'kept, missing, left_out' },
   },
   repair_copied_segments_total: {
@@ -217,7 +220,7 @@ export const METRIC_TABLE = {
   snapshot_files_at_risk: {
     type: 'gauge',
     help: 'Files of a snapshot that are lost or down to one copy. One peer reports each snapshot, and only while it has such files.',
-    labels: { path: 'root of the snapshot', snapshot: 'its id', state: 'lost, single_copy' },
+    labels: { path: 'the snapshot directory', snapshot: 'its id', state: 'lost, single_copy' },
   },
   http_requests_total: {
     type: 'counter',
@@ -263,8 +266,8 @@ export const METRIC_TABLE = {
   },
   reads_without_lease_total: {
     type: 'counter',
-    help: 'Lookups of files on mounts that take writes while this peer was not current.',
-    labels: { source: 'store (it told the version), cache (the store could not tell)' },
+    help: 'Lookups of files in writable stores while this peer could not be sure that it knew all writes.',
+    labels: { source: 'store (the store reported the version), cache (the store could not)' },
   },
   writes_unordered_total: {
     type: 'counter',
@@ -282,7 +285,7 @@ export const METRIC_TABLE = {
   },
   build_info: {
     type: 'gauge',
-    help: 'Always 1; the labels tell the versions.',
+    help: 'Always 1; the labels have the versions.',
     labels: { version: 'of Ringload', node: 'version of Node' },
   },
 } as const satisfies Readonly<Record<string, MetricRow>>;

@@ -201,9 +201,7 @@ function troublesOf({ troubles, mounts }: PeerFacts): readonly string[] {
   const away = mounts.filter(({ reachable }) => reachable === false);
   return [
     ...troubles,
-    ...away.map(
-      ({ mount, reason }) => `the store of ${mount.path} cannot be used: ${reason ?? ''}`,
-    ),
+    ...away.map(({ mount, reason }) => `the store ${mount.path} cannot be used: ${reason ?? ''}`),
   ];
 }
 

@@ -134,7 +134,7 @@ function verifiedJobOf(
   if (!certificate) {
     throw new RingloadError(
       'conflict',
-      `verify job ${id}: it is ${state}; only a job that SUCCEEDED has a certificate`,
+      `verify job ${id}: it is ${state}; only a job that SUCCEEDED can be verified`,
     );
   }
   const { path, on, metadataOnly, segmentSizeBytes, segmented } = spec;

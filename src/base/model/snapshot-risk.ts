@@ -21,6 +21,6 @@ export function riskText(risk: SnapshotRisk): string {
 
 export function riskRemedy({ root, lostFiles }: SnapshotRisk): string {
   return lostFiles > 0
-    ? `start the peers that are away; if they are gone for good: ringload load ${root} --snapshot`
+    ? `start the peers that are down; if they are gone for good: ringload load ${root} --snapshot`
     : 'peers copy these files by themselves; if this lasts, add a peer or make room in the caches';
 }

@@ -38,7 +38,7 @@ export function readCertificates(files: TlsFiles): Certificates {
   if (trust.ca !== undefined) {
     const authorities = certificatesIn(files, 'caFile', trust.ca);
     if (!isVouchedFor(chain, authorities)) {
-      const message = `is not from an authority in ${files.caFile}: other peers would refuse it`;
+      const message = `is not from a CA in ${files.caFile}: other peers would refuse it`;
       throw unfit(files, 'certFile', message);
     }
   }

@@ -96,7 +96,7 @@ export function quotaFull(path: string, lengthBytes: number, quota: Quota): Ring
   return new RingloadError(
     'cache_full',
     `no space in the cache for ${lengthBytes} bytes of ${path}: the quota of ${quota.path} allows ` +
-      `${quota.bytes} bytes on this peer, and leased or pinned segments use them`,
+      `${quota.bytes} bytes on this peer, and segments that are pinned or protected from eviction use them`,
     { details: { lengthBytes, quotaBytes: quota.bytes } },
   );
 }

@@ -186,7 +186,7 @@ export class FileSegmentCache implements SegmentCache {
     if (spaceOf(lengthBytes) > this.#wiring.regionSizeBytes) {
       throw new RingloadError(
         'invalid_argument',
-        `cannot reserve ${lengthBytes} bytes for a segment: a region has ${this.#wiring.regionSizeBytes}`,
+        `cannot reserve ${lengthBytes} bytes for a segment: a cache file has ${this.#wiring.regionSizeBytes}`,
       );
     }
   }
@@ -273,7 +273,7 @@ export class FileSegmentCache implements SegmentCache {
     const directory = this.#parts.directories[extent.directoryIndex];
     const region = directory?.set.regions[extent.regionId];
     if (directory && region) return directory.writeFailed(region, error);
-    return cacheIoError(`write region ${extent.regionId}`, error);
+    return cacheIoError(`write cache file ${extent.regionId}`, error);
   }
 
   #reservationOf(extent: Extent): FileReservation {

@@ -196,7 +196,7 @@ export class FileSegmentReader implements SegmentReader, PlacedSegment {
   unread(systemCode: string, message: string): RingloadError {
     const { directory, region } = this.copy;
     const cause = Object.assign(new Error(message), { code: systemCode });
-    const error = directory.countFailure(`read region ${region.id}`, cause);
+    const error = directory.countFailure(`read cache file ${region.id}`, cause);
     dropUnreadable(this.#cache, this.copy, error, this.#reportedKey);
     return error;
   }
@@ -256,7 +256,7 @@ export async function readBlocks(
   const length = Math.min(blocksEnd, segment.lengthBytes) - start;
   const bytes = chunks.take(length);
   const { directory, region } = segment;
-  const isWhole = await directory.attempt(`read region ${region.id}`, () =>
+  const isWhole = await directory.attempt(`read cache file ${region.id}`, () =>
     directory.files.readData(region, bytes, segment.location.offset + start),
   );
   if (!isWhole) return undefined;

@@ -94,7 +94,7 @@ async function nextWindow(
   if (!isFilled(region)) return undefined;
   directory.pin(region);
   try {
-    const step = await directory.attempt(`list region ${region.id}`, () => scan.next());
+    const step = await directory.attempt(`list cache file ${region.id}`, () => scan.next());
     return step.done ? undefined : step.value;
   } finally {
     directory.unpin(region);

@@ -183,7 +183,7 @@ function checkOptions(options: FileSegmentCacheOptions, regionSizeBytes: number)
     regionSizeBytes % LARGE_ALIGNMENT_BYTES === 0;
   if (!isRegionSize) {
     throw invalid(
-      `a region size of ${regionSizeBytes} bytes is not valid: use a multiple of ` +
+      `a cache file size of ${regionSizeBytes} bytes is not valid: use a multiple of ` +
         `${LARGE_ALIGNMENT_BYTES} between ${REGION_SIZE_MIN_BYTES} and ${REGION_SIZE_MAX_BYTES}`,
     );
   }
@@ -197,13 +197,15 @@ function checkOptions(options: FileSegmentCacheOptions, regionSizeBytes: number)
     if (!(count >= REGION_COUNT_MIN)) {
       throw invalid(
         `the cache directory ${path} has a capacity of ${capacityBytes} bytes: at least ` +
-          `${REGION_COUNT_MIN} regions of ${regionSizeBytes} bytes are needed`,
+          `${REGION_COUNT_MIN} cache files of ${regionSizeBytes} bytes are needed`,
       );
     }
     regionCount += count;
   }
   if (!(regionCount <= REGION_SLOT_MAX)) {
-    throw invalid(`the cache has ${regionCount} regions: at most ${REGION_SLOT_MAX} are possible`);
+    throw invalid(
+      `the cache has ${regionCount} cache files: at most ${REGION_SLOT_MAX} are possible`,
+    );
   }
   return regionCount;
 }

@@ -116,7 +116,7 @@ function writeSettingsOf(input: CommandInput, stateDir: string): WriteSettings |
     const spoolBytes = bytes ?? Math.floor((bavail * bsize) / 2);
     return { spoolDir, spoolBytes, keepsWritten, isForAll: input.flag('anyWriter') };
   } catch (cause) {
-    const message = `the spool: ${(cause as Error).message}; name another folder with --spool-dir`;
+    const message = `the spool: ${(cause as Error).message}; name another directory with --spool-dir`;
     throw invalidArgument(message, { cause });
   }
 }
@@ -136,7 +136,7 @@ async function checkDirectory(
     .children({ path, limit: 2 })
     .catch((cause: unknown) => {
       if (cached === undefined || 'httpStatus' in toRingloadError(cause).details) throw cause;
-      const message = `the store of ${path} is silent, and nothing of it is cached: see ringload mount list`;
+      const message = `the store of ${path} does not respond, and nothing of it is cached: see ringload mount list`;
       throw new RingloadError('ufs_unavailable', message, { cause });
     });
   if (files.length + directories.length > 0) return;
@@ -163,12 +163,12 @@ export async function runStatus(context: CliContext, input: CommandInput): Promi
   const [mountpoint] = input.args.map(mountpointOf);
   const mounts = await statusOfFuseMounts(mountpoint);
   if (mountpoint !== undefined && mounts.length === 0) throw notMounted(mountpoint);
-  await context.print({ mounts }, () => (mounts.length > 0 ? linesOf(mounts) : ['no mounts']));
+  await context.print({ mounts }, () => (mounts.length > 0 ? linesOf(mounts) : ['no FUSE mounts']));
   return mounts.every(({ state }) => state === 'connected' || state === 'forbidden') ? 0 : 1;
 }
 
 function linesOf(mounts: readonly FuseMountStatus[]): string[] {
-  const columns = ['FOLDER', 'PATH', 'STATE', '>PEERS', '>READ', '>ERRORS', '>RESTARTS', '>PID'];
+  const columns = ['DIRECTORY', 'PATH', 'STATE', '>PEERS', '>READ', '>ERRORS', '>RESTARTS', '>PID'];
   const rows = mounts.map((mount) => {
     const head = [printable(mount.mountpoint), printable(mount.path), mount.state];
     if (!('counters' in mount)) return head;

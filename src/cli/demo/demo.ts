@@ -92,7 +92,7 @@ async function play(scene: Scene, ports: readonly number[]): Promise<void> {
     await say(`✔ ${file.key} (${file.sizeBytes} bytes) through peers ${numbers}`);
   }
 
-  await say('', '4. The same files as a folder', '');
+  await say('', '4. The same files as a FUSE mount', '');
   await readAsFolder(scene, files, left);
 
   await say('', '5. The report of the load', '', ...textOf(load.stdout).trimEnd().split('\n'));
@@ -154,7 +154,7 @@ async function readAsFolder(
   );
   for (const { key, sha256 } of files) {
     if (sha256Of(await readFile(join(mounted, key))) === sha256) continue;
-    throw new Error(`${key} in the folder has other bytes than in the store`);
+    throw new Error(`${key} in the FUSE mount has other bytes than in the store`);
   }
   await say(`✔ the ${files.length} files, with open() and read()`);
   await processes.end(mount);

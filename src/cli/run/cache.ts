@@ -39,7 +39,7 @@ export async function openCache(folder: string, plan: Plan): Promise<Cache> {
     }
     return { path, capacityBytes, peerId: await idIn(folder) };
   } catch (cause) {
-    const message = `the cache in ${plan.cacheDir === undefined ? `TMPDIR (${tmpdir()})` : folder}: ${systemWords(cause)}; name another folder with --cache-dir`;
+    const message = `the cache in ${plan.cacheDir === undefined ? `TMPDIR (${tmpdir()})` : folder}: ${systemWords(cause)}; name another directory with --cache-dir`;
     throw new RingloadError('config_invalid', message, { cause });
   }
 }
@@ -49,7 +49,7 @@ export async function adviceOnSize({ path, capacityBytes }: Cache, plan: Plan): 
   const isDiskFull = (await roomOf(path, FREE_SHARE)) <= capacityBytes;
   const more =
     plan.cacheBytes === undefined || isDiskFull
-      ? `name a folder on a disk with more free space than ${plan.cacheDir ?? `TMPDIR (${tmpdir()})`} with --cache-dir`
+      ? `name a directory on a disk with more free space than ${plan.cacheDir ?? `TMPDIR (${tmpdir()})`} with --cache-dir`
       : 'raise --cache-size';
   const less = plan.load.snapshot ? '' : ', or load the part that fits with --fit';
   return `the cache of this host has ${formatSize(capacityBytes)}: ${more}${less}`;

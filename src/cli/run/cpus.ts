@@ -23,6 +23,6 @@ export function runOn(lists: readonly string[]): void {
   const { error, status, stderr } = spawnSync('taskset', words, { encoding: 'utf8' });
   if (status === 0) return;
   const reason = error ? 'install taskset (util-linux)' : stderr.trim();
-  const message = `peer and folders run on the CPUs ${own} only, and not on ${union}: ${reason}`;
+  const message = `peer and FUSE mounts run on the CPUs ${own} only, and not on ${union}: ${reason}`;
   throw new RingloadError('config_invalid', message);
 }

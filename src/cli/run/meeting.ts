@@ -67,7 +67,7 @@ export class Meeting {
     });
     if (!isPrivate(await lstat(folder))) {
       await rm(folder, { recursive: true });
-      throw unusable(plan, 'a folder there cannot be closed to other users');
+      throw unusable(plan, 'a directory there cannot be closed to other users');
     }
     await put(folder, 'terms', termsOf(plan, 'hosts'));
     await put(folder, 'secrets', JSON.stringify(secrets));
@@ -210,7 +210,7 @@ async function foldersOf(plan: Plan): Promise<string[]> {
 }
 
 function unusable({ sharedDir }: Plan, reason: string): RingloadError {
-  const message = `the hosts cannot meet in ${sharedDir}: ${reason}; name another folder with --shared-dir`;
+  const message = `the hosts cannot meet in ${sharedDir}: ${reason}; name another directory with --shared-dir`;
   return new RingloadError('config_invalid', message);
 }
 

@@ -95,7 +95,7 @@ function checkFolders(
       );
       if (found)
         throw invalidArgument(
-          `${name} ${folder} would ${consequence} ${found.join(' ')}: name folders that lie apart`,
+          `${name} ${folder} would ${consequence} ${found.join(' ')}: name directories that lie apart`,
         );
     }
   };
@@ -184,7 +184,7 @@ export function hasWrites({ folders }: Plan): boolean {
 }
 
 function folderOf(flag: string, typed: string): string {
-  if (typed === '') throw invalidArgument(`${flag} is empty: name a folder`);
+  if (typed === '') throw invalidArgument(`${flag} is empty: name a directory`);
   return resolve(typed);
 }
 

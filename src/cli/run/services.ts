@@ -103,7 +103,7 @@ export class Services {
 
   async mount({ path, mountpoint, isWritten }: Folder): Promise<void> {
     const { plan, workspace } = this.#options;
-    const name = `the folder ${mountpoint}`;
+    const name = `the FUSE mount ${mountpoint}`;
     const words = ['fuse', 'mount', path, mountpoint, '--foreground', '--state-dir', workspace];
     const flags = isWritten
       ? ['--write', '--spool-dir', plan.cacheDir ?? workspace]

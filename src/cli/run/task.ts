@@ -98,7 +98,7 @@ class Task {
     const { env, terminal } = this.#context;
     void line.closed.then(() => {
       if (this.#command)
-        terminal.error('ringload: the steward was killed: peer and folders have ended');
+        terminal.error('ringload: the steward was killed: peer and FUSE mounts have ended');
     });
     try {
       this.#command = startCommand(words, { ...env, ...own });

@@ -54,7 +54,7 @@ export async function openWorkspace(
       const message = `this job runs on this host already (${folder}): name another one with --job`;
       throw new RingloadError('conflict', message, { cause });
     }
-    const message = `create ${folder}: ${systemWords(cause)}; name another folder in TMPDIR`;
+    const message = `create ${folder}: ${systemWords(cause)}; name another directory in TMPDIR`;
     throw new RingloadError('config_invalid', message, { cause });
   });
   // The socket gets its name when it listens, so that it never looks abandoned.
@@ -69,7 +69,7 @@ export async function whyTooFull(): Promise<string | undefined> {
   // Some file systems tell no sizes.
   if (!disk?.blocks || disk.bavail * disk.bsize >= FREE_MIN_BYTES) return undefined;
   const sizes = `${formatSize(disk.bavail * disk.bsize)} are free, and a job needs ${formatSize(FREE_MIN_BYTES)} there beside its cache`;
-  return `TMPDIR (${tmpdir()}) is full: ${sizes}; free some space, or name another folder in TMPDIR`;
+  return `TMPDIR (${tmpdir()}) is full: ${sizes}; free some space, or name another directory in TMPDIR`;
 }
 
 /** The path of a socket has at most 107 bytes. */

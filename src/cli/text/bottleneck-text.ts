@@ -7,9 +7,9 @@ const SETTINGS =
 
 const TEXTS: Readonly<Record<Bottleneck, string>> = {
   store: 'the store: it lists or sends no faster, or asks for fewer requests',
-  line: 'the line: more requests bring no more bytes over the network',
+  line: 'the network: more requests bring no more bytes',
   disk: 'the disk: the cache writes no faster',
-  processor: 'the processor of the peers',
+  processor: 'the CPU of the peers',
   setting: `a setting: ${SETTINGS}`,
 };
 

@@ -66,7 +66,7 @@ export function explainFile(
     ...(isCorrupt(placement?.record) ? [CORRUPT_REASON] : []),
     ...ruleReasons(rules),
     ...(placement ? selectionReasons(placement.record, cluster) : []),
-    ...(placement ? [] : ['no peer has a record of this file']),
+    ...(placement ? [] : ['no peer has the metadata of this file']),
     ...(placement && segments.length === 0 ? [noSegmentsReason(placement)] : []),
     ...(segments.length < segmentCount
       ? [

@@ -144,5 +144,5 @@ export function ownedTableLines(
   const withOwners = rows.map((row, at) =>
     row.toSpliced(-1, 0, printable(owned[at]?.spec.owner ?? '-')),
   );
-  return tableLines(columns.toSpliced(-1, 0, 'OWNER'), withOwners);
+  return tableLines(columns.toSpliced(-1, 0, 'PRINCIPAL'), withOwners);
 }

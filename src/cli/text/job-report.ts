@@ -53,12 +53,12 @@ function fields(status: JobStatus): (Field | false)[] {
     speed !== undefined && ['throughput', formatRate(speed)],
     limit !== undefined && ['limited by', limit],
     !spec.metadataOnly && ['stored', `${formatSize(counters.replicaBytes)} in ${copies}`],
-    !spec.metadataOnly && ['from ufs', ufsText(status)],
+    !spec.metadataOnly && ['from store', ufsText(status)],
     !spec.metadataOnly && ['from peers', formatSize(counters.copiedBytes)],
     guestsField(status),
     checksumsField(counters, status.trafficIncomplete),
     ['tasks', tasksText(counters, status.retryQueueLength)],
-    certificate !== undefined && ['certificate', certificateText(certificate)],
+    certificate !== undefined && ['verification', certificateText(certificate)],
     !certificate && status.digest !== undefined && ['digest', printable(status.digest)],
     status.warning !== undefined && ['warning', printable(status.warning)],
     ...caveatFields(status),
@@ -104,7 +104,7 @@ export function loadedText({ path, paths, index }: JobStatus['spec']): string {
 }
 
 function stateText({ state, failure, pass, queuePlace, fit }: JobStatus): string {
-  if (queuePlace !== undefined) return `${state}, place ${queuePlace} in the queue`;
+  if (queuePlace !== undefined) return `${state}, position ${queuePlace} in the queue`;
   const why = failure ? ` (${failure.code}: ${printable(failure.message)})` : '';
   const part = fit && fit.bytes < fit.totalBytes ? ' for a part' : '';
   return `${state}${part}${why}${pass > 1 ? `, pass ${pass}` : ''}`;
@@ -113,7 +113,7 @@ function stateText({ state, failure, pass, queuePlace, fit }: JobStatus): string
 function optionsText({ spec }: JobStatus): string {
   const bandwidth = spec.bandwidthBps;
   return [
-    `replicas ${spec.replicaCount}`,
+    `copies ${spec.replicaCount}`,
     ...(spec.on ? [`on ${printable(selectionText(spec.on))}`] : []),
     spec.segmented ? `segments of ${formatSize(spec.segmentSizeBytes)}` : 'files not segmented',
     ...(spec.skipIfExists ? ['skip if exists'] : []),
@@ -170,7 +170,7 @@ function ufsText({ counters, amplification, trafficIncomplete }: JobStatus): str
   if (trafficIncomplete && amplification < 1) {
     return `at least ${bytes}; a peer ended before it had reported all that it read`;
   }
-  return `${bytes}, amplification ${trafficIncomplete ? 'at least ' : ''}${amplification.toFixed(3)}`;
+  return `${bytes}, read amplification ${trafficIncomplete ? 'at least ' : ''}${amplification.toFixed(3)}`;
 }
 
 /** Older peers do not send `missedCheckFiles`. */
@@ -205,7 +205,7 @@ function peerTable(peers: readonly PeerRow[]): string[] {
         'PEER',
         '>SEGMENTS',
         '>STORED',
-        '>FROM UFS',
+        '>FROM STORE',
         '>FROM PEERS',
         '>IN FLIGHT',
         ...(hasLimits ? ['LIMITED BY'] : []),
@@ -225,7 +225,7 @@ function peerTable(peers: readonly PeerRow[]): string[] {
 
 function certificateText(certificate: Certificate): string {
   const { segmentCount, digest, recordCount, recordDigest, epoch } = certificate;
-  return `segments ${formatCount(segmentCount)} ${printable(digest)}, records ${formatCount(recordCount)} ${printable(recordDigest)}, epoch ${epoch}`;
+  return `segments ${formatCount(segmentCount)} ${printable(digest)}, metadata ${formatCount(recordCount)} ${printable(recordDigest)}, ring version ${epoch}`;
 }
 
 /** A table of what each peer held when the certificate was created. */
@@ -234,7 +234,7 @@ function certificateTable(certificate: Certificate | undefined): string[] {
   return [
     '',
     ...tableLines(
-      ['CERTIFIED PEER', '>SEGMENTS', '>BYTES', 'DIGEST', '>RECORDS', 'DIGEST'],
+      ['VERIFIED PEER', '>SEGMENTS', '>BYTES', 'DIGEST', '>METADATA', 'DIGEST'],
       certificate.peers.map((peer) => [
         printable(peer.address === '' ? peer.peerId : peer.address),
         formatCount(peer.segmentCount),

@@ -46,7 +46,7 @@ function fields(plan: LoadPlan): (Field | false)[] {
       `${formatSize(counters.listedBytes)}: ${formatSize(counters.loadedBytes)} to load, ${formatSize(counters.skippedBytes)} cached`,
     ],
     ['to store', `${formatSize(counters.replicaBytes)} in ${copies}`],
-    ['from ufs', `${formatSize(counters.ufsBytes)} in ${plural(storeRequests.get, 'read')}`],
+    ['from store', `${formatSize(counters.ufsBytes)} in ${plural(storeRequests.get, 'read')}`],
     ['from peers', formatSize(counters.copiedBytes)],
     plan.crossZoneBytes !== undefined && ['between zones', formatSize(plan.crossZoneBytes)],
     ['requests', requestsText(plan)],

@@ -10,7 +10,7 @@ export function figuresOf({ hits, misses, storeBytes }: PathUsage | OwnerUsage):
 
 export function pinnedText({ pinnedBytes, pins }: PathUsage): string {
   return pinnedBytes === 0 && pins.some(({ lifted }) => lifted)
-    ? 'lifted'
+    ? 'suspended'
     : formatSize(pinnedBytes);
 }
 

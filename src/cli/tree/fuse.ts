@@ -1,59 +1,76 @@
 /** Commands that show a path of the cluster as a folder of this host. */
 import type { CommandSpec, OptionSpec } from '../command.ts';
 
-const FOLDER = { name: '<folder>', description: 'where it is mounted', completes: 'file' } as const;
+const FOLDER = { name: '<directory>', description: 'the mount point', completes: 'file' } as const;
 
 const MOUNT_OPTIONS: readonly OptionSpec[] = [
-  { flags: '--foreground', description: 'stay until it is unmounted; ^C unmounts' },
+  {
+    flags: '--foreground',
+    description: 'stay in the foreground until it is unmounted; ^C unmounts',
+  },
   {
     flags: '--allow-other',
-    description: 'let all users of this host read it; a user needs user_allow_other in fuse.conf',
+    description:
+      'let all users of this host read it; unless you are root, needs user_allow_other in fuse.conf',
   },
-  { flags: '--uid <number>', description: 'owner of all files (default: who mounts)' },
-  { flags: '--gid <number>', description: 'group of all files (default: that of who mounts)' },
-  { flags: '--file-mode <octal>', description: 'of all files (default 644); 755 lets scripts run' },
-  { flags: '--dir-mode <octal>', description: 'of all directories (default 755)' },
+  { flags: '--uid <number>', description: 'user id of all files (default: yours)' },
+  { flags: '--gid <number>', description: 'group id of all files (default: yours)' },
+  {
+    flags: '--file-mode <octal>',
+    description: 'permissions of all files (default 644); 755 lets scripts run',
+  },
+  { flags: '--dir-mode <octal>', description: 'permissions of all directories (default 755)' },
   {
     flags: '--refresh <duration>',
-    description: 'how long names are trusted that were never loaded (default 1m)',
+    description: 'how long to cache the names of files that were never loaded (default 1m)',
   },
   {
     flags: '--read-ahead <size>',
-    description: 'memory for bytes ahead of readers (default 128MiB; 0 reads nothing ahead)',
+    description: 'memory for read-ahead (default 128MiB; 0 turns it off)',
   },
   {
     flags: '--snapshot <id>',
-    description: 'stay on this snapshot, or on the one that is `current`, and hold it',
+    description:
+      'stay on this snapshot, and keep it from being removed; `current` selects the current one',
   },
   { flags: '--write', description: 'let programs write files; the store needs writes=through' },
   { flags: '--keep-written', description: 'with --write: load what was written into the caches' },
   {
-    flags: '--spool-dir <folder>',
-    description: 'with --write: for files while they are written (default: --state-dir)',
+    flags: '--spool-dir <dir>',
+    description: 'with --write: directory for files while they are written (default: --state-dir)',
   },
   {
     flags: '--spool-size <size>',
-    description: 'with --write: limit for these files together (default: half of the free space)',
+    description:
+      'with --write: maximum total size of files being written (default: half of the free space)',
   },
-  { flags: '--state-dir <folder>', description: 'for the table of nodes (default /var/tmp)' },
+  {
+    flags: '--state-dir <dir>',
+    description: "directory for the mount's table of inodes (default /var/tmp)",
+  },
   {
     flags: '--log-file <file>',
-    description: 'default: ~/.local/state/ringload/fuse.log; with --foreground stderr',
+    description:
+      'where to log (default ~/.local/state/ringload/fuse.log; with --foreground stderr)',
   },
   // These are for `csi mounter`.
-  { flags: '--cover', description: 'mount on top of what is at the folder', hidden: true },
+  { flags: '--cover', description: 'mount on top of an existing mount', hidden: true },
   { flags: '--needs-files', description: 'refuse a path without files', hidden: true },
-  { flags: '--any-writer', description: 'with --write: modes stop no user', hidden: true },
+  {
+    flags: '--any-writer',
+    description: 'with --write: do not enforce file permissions',
+    hidden: true,
+  },
 ];
 
 export const fuse: CommandSpec = {
   name: 'fuse',
-  summary: 'show a path as a folder of this host: mount, status, unmount',
+  summary: 'mount a path as a directory of this host with FUSE: mount, status, unmount',
   examples: [{ line: 'fuse mount s3://bucket/data /mnt/data', does: 'returns when it is ready' }],
   subcommands: [
     {
       name: 'mount',
-      summary: 'mount a directory of the cluster; a request fails after --timeout (default 30s)',
+      summary: 'mount a path as a local directory; a request fails after --timeout (default 30s)',
       examples: [
         { line: 'fuse mount s3://bucket/data /mnt/data', does: 'returns when it is ready' },
         { line: 'fuse mount hf://org/model /mnt/model --allow-other', does: 'for all users' },
@@ -64,21 +81,24 @@ export const fuse: CommandSpec = {
     },
     {
       name: 'status',
-      summary: 'show the mounts of this host; exit 1 if one of them does not work',
+      summary: 'show the FUSE mounts of this host; exit 1 if one of them does not work',
       examples: [{ line: 'fuse status /mnt/data --json', does: 'with peers and counters' }],
-      arguments: [{ ...FOLDER, name: '[folder]' }],
+      arguments: [{ ...FOLDER, name: '[directory]' }],
       local: true,
       run: async (context, input) =>
         (await import('../commands/fuse.ts')).runStatus(context, input),
     },
     {
       name: 'unmount',
-      summary: 'end a mount',
+      summary: 'unmount a FUSE mount',
       examples: [{ line: 'fuse unmount /mnt/data', does: 'fails while files are open there' }],
       arguments: [FOLDER],
       options: [
-        { flags: '--lazy', description: 'detach it now; it ends with its last open file' },
-        { flags: '--force', description: 'end it now, also if it hangs; open files fail' },
+        {
+          flags: '--lazy',
+          description: 'detach it now; it ends when its last open file is closed',
+        },
+        { flags: '--force', description: 'end it now, even if it hangs; open files fail' },
       ],
       local: true,
       run: async (context, input) =>

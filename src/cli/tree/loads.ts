@@ -42,7 +42,7 @@ export const load: CommandSpec = {
     { line: 'load s3://bucket/data --replicas 2 --verify', does: 'two copies, checked' },
     { line: 'load s3://bucket/data -d', does: 'print the id of the job, do not wait' },
     { line: 'load s3://bucket/data --every 10m', does: 'and keep it current' },
-    { line: 'load s3://bucket/data --plan', does: 'only tell what it would do' },
+    { line: 'load s3://bucket/data --plan', does: 'only show what it would do' },
     { line: "load s3://b/a s3://b/c --exclude '*.tmp'", does: 'several paths, not all files' },
     { line: 'load --index-file s3://b/list.txt', does: 'paths in a list, one per line' },
   ],
@@ -80,7 +80,7 @@ const jobFree: CommandSpec = {
 
 export const job: CommandSpec = {
   name: 'job',
-  summary: 'load jobs: load, list, status, stop, retry, verify, free, unschedule',
+  summary: 'manage load jobs: load, list, status, stop, retry, verify, free, unschedule',
   examples: [
     { line: 'job list', does: 'all jobs, newest first' },
     { line: 'job status s3://bucket/data', does: 'report on the newest load of a path' },
@@ -161,8 +161,8 @@ export const job: CommandSpec = {
     jobFree,
     {
       name: 'unschedule',
-      summary: 'end a schedule that load --every has set; what is cached stays',
-      examples: [{ line: 'job unschedule s3://bucket/data', does: 'load it no more' }],
+      summary: 'end a schedule that was set with load --every; cached data stays',
+      examples: [{ line: 'job unschedule s3://bucket/data', does: 'stop repeating the load' }],
       arguments: [{ name: '<schedule>', description: 'id, alias or path of a schedule' }],
       run: async (context, input) =>
         (await import('../commands/loads/schedule.ts')).runJobUnschedule(context, input),
@@ -173,7 +173,7 @@ export const job: CommandSpec = {
 const PATH_ARGUMENT = { name: '<path>', description: 'file or directory' } as const;
 
 const CHECK_OPTIONS: readonly OptionSpec[] = [
-  { flags: '--files', description: 'one line per file: the share of it that has 1/2/… copies' },
+  { flags: '--files', description: 'one line per file: how much of it has 1, 2, … copies' },
   {
     flags: '--cached-only',
     description: 'check only files that the cluster knows; do not ask the under store',
@@ -182,8 +182,10 @@ const CHECK_OPTIONS: readonly OptionSpec[] = [
 
 const checkCached: CommandSpec = {
   name: 'check-cached',
-  summary: 'tell how much of a path is cached',
-  examples: [{ line: 'fs check-cached s3://bucket/data', does: 'exit 1 unless all of it' }],
+  summary: 'show how much of a path is cached',
+  examples: [
+    { line: 'fs check-cached s3://bucket/data', does: 'exit 1 unless all of it is cached' },
+  ],
   arguments: [PATH_ARGUMENT],
   options: CHECK_OPTIONS,
   run: async (context, input) =>
@@ -216,9 +218,9 @@ export const cache: CommandSpec = {
     },
     {
       name: 'check',
-      summary: 'tell how much of a path is cached, in how many copies, and where',
+      summary: 'show how much of a path is cached, in how many copies, and where',
       examples: [
-        { line: 'cache check s3://bucket/data', does: 'exit 1 unless all of it' },
+        { line: 'cache check s3://bucket/data', does: 'exit 1 unless all of it is cached' },
         { line: 'cache check s3://bucket/data --files', does: 'file by file' },
       ],
       arguments: [PATH_ARGUMENT],
@@ -245,11 +247,14 @@ export const cache: CommandSpec = {
     },
     {
       name: 'rule',
-      summary: 'show or change the rule of a path: priority, time, quota, freshness',
+      summary: 'show or change the rule of a path: priority, time to live, quota, freshness',
       examples: [
         { line: 'cache rule s3://bucket/data', does: 'rules that apply to it' },
         { line: 'cache rule s3://bucket/tmp --ttl 1d --quota 100GiB', does: 'change it' },
-        { line: 'cache rule s3://bucket/live --freshness always', does: 'ask on each read' },
+        {
+          line: 'cache rule s3://bucket/live --freshness always',
+          does: 'ask the store for changes on each read',
+        },
         { line: 'cache rule s3://bucket/tmp --remove', does: 'remove the rule' },
       ],
       arguments: [PATH_ARGUMENT],
@@ -258,11 +263,12 @@ export const cache: CommandSpec = {
         { flags: '--ttl <duration>', description: 'evict after this time, such as 7d; or none' },
         {
           flags: '--quota <size>',
-          description: 'most bytes on all peers together, including copies; or none',
+          description: 'maximum bytes on all peers together, including copies; or none',
         },
         {
           flags: '--freshness <rule>',
-          description: 'immutable, always, skip, or a duration such as 30s; or none',
+          description:
+            'when to ask the store whether a file has changed: immutable (never), always, or after a duration such as 30s; skip (do not cache); or none',
           choices: ['immutable', 'always', 'skip'],
         },
         { flags: '--remove', description: 'remove the rule, including a pin' },
@@ -272,7 +278,7 @@ export const cache: CommandSpec = {
     },
     {
       name: 'usage',
-      summary: 'show who uses the caches, by path and by owner',
+      summary: 'show who uses the caches, by path and by principal (a user or team)',
       examples: [{ line: 'cache usage', does: 'cached and pinned bytes, limits, reads' }],
       run: async (context) => (await import('../commands/data/usage.ts')).runUsage(context),
     },

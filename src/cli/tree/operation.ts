@@ -6,12 +6,12 @@ import type { ArgumentSpec, CommandSpec, OptionSpec } from '../command.ts';
 
 export const events: CommandSpec = {
   name: 'events',
-  summary: 'follow the changes of jobs, members, mounts and rules',
+  summary: 'follow the changes of jobs, members, stores and rules',
   examples: [
-    { line: 'events', does: 'what there is, then every change, until ^C' },
+    { line: 'events', does: 'the current state, then every change, until ^C' },
     { line: 'events s3://bucket/data --json', does: 'one job; one JSON object a line' },
     { line: 'events --kind member --new', does: 'members that come and go' },
-    { line: 'events --after 1042', does: 'go on after that number' },
+    { line: 'events --after 1042', does: 'continue after event 1042' },
   ],
   arguments: [
     {
@@ -26,7 +26,7 @@ export const events: CommandSpec = {
       description: 'only changes of this kind',
       choices: ['job', 'member', 'mount', 'rule'],
     },
-    { flags: '--new', description: 'leave out what there is already' },
+    { flags: '--new', description: 'show only new changes, not the current state' },
     {
       flags: '--after <number>',
       description: 'begin after this event; its number is the same on all peers',
@@ -41,7 +41,7 @@ export const doctor: CommandSpec = {
   summary:
     'check the cluster from this machine and through every peer; exit 1 if anything is wrong',
   examples: [
-    { line: 'doctor', does: 'what is wrong comes first, with what mends it' },
+    { line: 'doctor', does: 'problems come first, each with its fix' },
     { line: 'doctor --peer 10.0.0.7:19999 --json', does: 'for programs' },
   ],
   run: async (context) => (await import('../commands/cluster/doctor.ts')).runDoctor(context),
@@ -59,7 +59,10 @@ export const support: CommandSpec = {
     (await import('../commands/cluster/doctor.ts')).runSupport(context, input),
 };
 
-const NAME_ARGUMENT = { name: '<name>', description: 'of a person or program' } as const;
+const NAME_ARGUMENT = {
+  name: '<name>',
+  description: 'name of the principal: a user, team or program',
+} as const;
 
 const OPTIONS: readonly OptionSpec[] = [
   {
@@ -74,10 +77,13 @@ const OPTIONS: readonly OptionSpec[] = [
   },
   {
     flags: '--max-kept <size>',
-    description: 'most bytes in its pins and snapshots, with all copies; or none',
+    description: 'maximum bytes in its pins and snapshots, counting all copies; or none',
   },
-  { flags: '--max-jobs <count>', description: 'most jobs that run or wait; or none' },
-  { flags: '--max-schedules <count>', description: 'most schedules; or none' },
+  {
+    flags: '--max-jobs <count>',
+    description: 'maximum number of running and waiting jobs; or none',
+  },
+  { flags: '--max-schedules <count>', description: 'maximum number of schedules; or none' },
   {
     flags: '--file <file>',
     description: 'access file to change or create (also: RINGLOAD_ACCESS_FILE)',
@@ -87,7 +93,7 @@ const OPTIONS: readonly OptionSpec[] = [
 /** Commands for the access file, which holds the principals of a cluster. */
 export const access: CommandSpec = {
   name: 'access',
-  summary: 'say who may use the cluster: token, key',
+  summary: 'give users and teams access to the cluster: token, key',
   examples: [
     { line: 'access token ops --role admin --file access.yaml', does: 'for REST and this program' },
     { line: 'access key trainer --role load --file access.yaml', does: 'for S3 clients' },
@@ -130,13 +136,13 @@ const PATH_ARGUMENT: ArgumentSpec = {
 };
 const SETTINGS_ARGUMENT: ArgumentSpec = {
   name: '[settings...]',
-  description: `name=value: ${inOrder(REMOTE_KINDS.flatMap(settingNamesOf)).join(', ')}; see "Settings of mounts" in docs/reference/configuration.md`,
+  description: `name=value: ${inOrder(REMOTE_KINDS.flatMap(settingNamesOf)).join(', ')}; see "Settings of stores" in docs/reference/configuration.md`,
 };
 
 /** Commands for the mounts of the cluster. */
 export const mount: CommandSpec = {
   name: 'mount',
-  summary: 'mounts of the cluster: add, list, set, remove',
+  summary: 'manage the stores that the cluster reads: add, list, set, remove',
   examples: [
     { line: 'mount add s3://bucket region=eu-central-1', does: 'on all peers, without a restart' },
     { line: 'mount list', does: 'whether each peer can use the stores' },
@@ -144,7 +150,7 @@ export const mount: CommandSpec = {
   subcommands: [
     {
       name: 'add',
-      summary: 'mount a bucket or a prefix of it on all peers',
+      summary: 'add a store (a bucket, or a prefix of it) on all peers',
       examples: [
         { line: 'mount add s3://bucket/data', does: 'with the AWS settings of each peer' },
         {
@@ -158,13 +164,13 @@ export const mount: CommandSpec = {
     },
     {
       name: 'list',
-      summary: 'list the mounts, and whether each peer can use their stores',
+      summary: 'list the stores, and whether each peer can use them',
       examples: [{ line: 'mount list --json', does: 'for programs' }],
       run: async (context) => (await import('../commands/cluster/mount.ts')).runMountList(context),
     },
     {
       name: 'set',
-      summary: 'change settings of a mount; the others stay as they are',
+      summary: 'change settings of a store; the others stay as they are',
       examples: [
         { line: 'mount set s3://bucket freshness=30s', does: 'on all peers at once' },
         { line: 'mount set s3://bucket region=', does: 'back to the default' },
@@ -175,8 +181,10 @@ export const mount: CommandSpec = {
     },
     {
       name: 'remove',
-      summary: 'remove a mount, end the loads below it, and free what is cached of it',
-      examples: [{ line: 'mount remove s3://bucket', does: 'the under store is not changed' }],
+      summary: 'remove a store from the cluster, end its loads, and free its cached data',
+      examples: [
+        { line: 'mount remove s3://bucket', does: 'the data in the store is not changed' },
+      ],
       arguments: [PATH_ARGUMENT],
       run: async (context, input) =>
         (await import('../commands/cluster/mount.ts')).runMountRemove(context, input),

@@ -7,7 +7,7 @@ const LOAD_FLAGS = ['replicas', 'include', 'exclude', 'fit'];
 
 export const run: CommandSpec = {
   name: 'run',
-  summary: 'run a command with a cache and a folder of its own, without a standing cluster',
+  summary: 'run a command with a temporary cache of its own; needs no running cluster',
   examples: [
     { line: 'run --load s3://b/data --mount data -- python train.py', does: 'also under srun' },
   ],
@@ -15,12 +15,14 @@ export const run: CommandSpec = {
   options: [
     {
       flags: '--load <path>',
-      description: 'what is loaded first; settings of its store follow after commas (repeatable)',
+      description:
+        'path to load before the command starts; settings of its store follow after commas (repeatable)',
       repeatable: true,
     },
     {
-      flags: '--mount <folder>',
-      description: 'where the command finds it; one for each --load, or none',
+      flags: '--mount <dir>',
+      description:
+        'directory at which the command sees the loaded path; one for each --load, or none',
       repeatable: true,
     },
     {
@@ -29,12 +31,13 @@ export const run: CommandSpec = {
     },
     {
       flags: '--write <path>',
-      description: 'where the command saves checkpoints; settings as for --load (repeatable)',
+      description:
+        'path to which the command saves checkpoints; settings as for --load (repeatable)',
       repeatable: true,
     },
     {
-      flags: '--write-mount <folder>',
-      description: 'where the command writes them; one for each --write',
+      flags: '--write-mount <dir>',
+      description: 'directory at which the command writes to that path; one for each --write',
       repeatable: true,
     },
     {
@@ -42,12 +45,13 @@ export const run: CommandSpec = {
       description: 'clients of the Hugging Face hub read through the cache (HF_ENDPOINT, HF_TOKEN)',
     },
     {
-      flags: '--cache-dir <folder>',
+      flags: '--cache-dir <dir>',
       description: 'keep the cache here for later jobs (default: in TMPDIR, and removed)',
     },
     {
       flags: '--cache-size <size>',
-      description: 'of the cache on each host (default: 80% of the free space; with --write 40%)',
+      description:
+        'size of the cache on each host (default: 80% of the free space; with --write 40%)',
     },
     ...OWN_LOAD_OPTIONS.filter(({ flags }) =>
       LOAD_FLAGS.some((name) => flags.startsWith(`--${name} `)),
@@ -56,7 +60,10 @@ export const run: CommandSpec = {
       flags: '--hosts <names>',
       description: 'all hosts on which you start this command, joined by commas; not for srun',
     },
-    { flags: '--job <name>', description: 'tells this job from others; --hosts needs it' },
+    {
+      flags: '--job <name>',
+      description: 'a name that distinguishes this job from others; --hosts needs it',
+    },
     {
       flags: '--host <name>',
       description: 'name or address by which the other hosts reach this one',
@@ -66,13 +73,14 @@ export const run: CommandSpec = {
       description: 'the hosts reach each other by their addresses on this interface, such as ib0',
     },
     {
-      flags: '--shared-dir <folder>',
-      description: 'a folder that all hosts see, where they meet (default: your home)',
+      flags: '--shared-dir <dir>',
+      description:
+        'a directory that all hosts share, through which they find each other (default: your home directory)',
     },
     {
       flags: '--start-timeout <duration>',
       description:
-        'how long to wait for the other hosts and tasks, and for unstored logs (default 5m)',
+        'how long to wait for the other hosts and tasks, and for logs to reach the store (default 5m)',
     },
     { flags: '--alone', description: 'under srun: do not wait for the other tasks of the step' },
   ],

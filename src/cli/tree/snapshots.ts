@@ -7,13 +7,14 @@ export const snapshot: CommandSpec = {
   name: 'snapshot',
   summary: 'versions of a whole directory, made by load --snapshot: list, rollback, remove',
   examples: [
-    { line: 'snapshot list s3://bucket/data', does: 'its snapshots, each with its own path' },
-    { line: 'snapshot rollback s3://bucket/data', does: 'show the one before' },
+    { line: 'snapshot list s3://bucket/data', does: 'its snapshots, each with its versioned path' },
+    { line: 'snapshot rollback s3://bucket/data', does: 'switch back to the previous snapshot' },
   ],
   subcommands: [
     {
       name: 'list',
-      summary: 'list snapshots, oldest first: id, time, files, bytes, maker, holders and path',
+      summary:
+        'list snapshots, oldest first: id, time, files, bytes, principal, holders and versioned path',
       examples: [
         { line: 'snapshot list', does: 'of all paths' },
         { line: 'snapshot list s3://bucket/data --check', does: 'exit 1 if files are lost' },
@@ -25,7 +26,7 @@ export const snapshot: CommandSpec = {
     },
     {
       name: 'rollback',
-      summary: 'let a path show another of its snapshots, and pause its schedule',
+      summary: 'switch a path to another of its snapshots, and pause its schedule',
       examples: [
         { line: 'snapshot rollback s3://bucket/data', does: 'to the one before the current one' },
         {
@@ -42,15 +43,18 @@ export const snapshot: CommandSpec = {
       summary: 'remove a snapshot; the under store is not changed',
       examples: [
         { line: 'snapshot remove s3://bucket/data 7', does: 'one that is not current' },
-        { line: 'snapshot remove s3://bucket/data --all', does: 'make it a plain path again' },
+        {
+          line: 'snapshot remove s3://bucket/data --all',
+          does: 'turn it into an ordinary path again',
+        },
       ],
       arguments: [PATH, { name: '[id]', description: 'id of a snapshot, or its number' }],
       options: [
         {
           flags: '--all',
-          description: 'all snapshots, with the load and the schedule that make more',
+          description: 'remove all snapshots, and end the load and the schedule that make more',
         },
-        { flags: '--force', description: 'also snapshots that somebody holds' },
+        { flags: '--force', description: 'also remove snapshots that a reader holds' },
       ],
       run: async (context, input) =>
         (await import('../commands/data/snapshot.ts')).runSnapshotRemove(context, input),

@@ -134,7 +134,7 @@ function checkFrees(
   const own = open.filter(({ owner }) => owner === free.owner);
   const ownBytes = own.reduce((sum, each) => sum + sizeOf(each), sizeBytes);
   if (isPrincipal(free.owner) && ownBytes <= shareOf(openFreesMaxBytes)) return;
-  const message = `free ${path}: ${open.length} frees wait for members that are away, with this one they take ${openBytes} bytes, the limit is ${openFreesMaxBytes}`;
+  const message = `free ${path}: ${open.length} frees wait for members that are unreachable, with this one they take ${openBytes} bytes, the limit is ${openFreesMaxBytes}`;
   throw new RingloadError('conflict', message);
 }
 

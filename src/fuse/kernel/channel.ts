@@ -130,7 +130,7 @@ export class Channel {
       const nowMs = performance.now();
       for (const request of this.#pending) {
         if (request.deadlineMs > nowMs) continue;
-        const message = `no peer has responded within ${timeoutMs} ms: the peers, or the store behind them, are silent`;
+        const message = `no peer has responded within ${timeoutMs} ms: the peers, or the store behind them, do not respond`;
         onFailure(request, new RingloadError('deadline_exceeded', message));
         request.fail(ERRNO.EIO);
       }

@@ -148,7 +148,7 @@ export class Changes {
     const { body, origin } = await client.openChanges(table.root.path);
     this.#endStream = (reason) => void body.destroy(reason);
     const silence = setTimeout(() => {
-      body.destroy(new RingloadError('deadline_exceeded', `${origin} is silent`));
+      body.destroy(new RingloadError('deadline_exceeded', `${origin} does not respond`));
     }, SILENCE_MS);
     try {
       for await (const line of linesOf(body)) {

@@ -75,7 +75,7 @@ export class PlaceSource {
     this.#link = link;
     link.onClose = () => {
       this.regions.end();
-      const silence = Object.assign(new Error('it is silent'), { code: 'HEADERS_TIMEOUT' });
+      const silence = Object.assign(new Error('it does not respond'), { code: 'HEADERS_TIMEOUT' });
       options.onEnd(link.wasSilent ? silence : undefined);
     };
   }

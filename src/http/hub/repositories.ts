@@ -92,7 +92,7 @@ export class HubRepositories {
       throw new RingloadError('ufs_not_found', 'no repository has such a name');
     let failure = new RingloadError(
       'ufs_not_found',
-      `no mounted repository is known as '${name.id}': write org/name`,
+      `no repository in the stores is known as '${name.id}': write org/name`,
     );
     try {
       if (hasOrg) return await this.#openHub(reader, name);
@@ -333,7 +333,7 @@ export class HubRepositories {
     const response = await this.#parts.stores
       .storeOf(mounted)
       .askApi?.(plain, question, new AbortController().signal);
-    if (!response) throw new RingloadError('ufs_not_found', `${mounted} is no mount of a hub`);
+    if (!response) throw new RingloadError('ufs_not_found', `${mounted} is not a store of a hub`);
     return response;
   }
 }

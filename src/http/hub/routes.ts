@@ -120,7 +120,7 @@ function listTree(asked: Asked): object {
     last = path;
   }
   if (entries.length > 0 || folder === '') return entries;
-  throw missing(ctx, 'EntryNotFound', `there is no folder '${folder}'`);
+  throw missing(ctx, 'EntryNotFound', `there is no directory '${folder}'`);
 }
 
 async function describePaths(asked: Asked): Promise<object> {

@@ -147,7 +147,7 @@ export class FillTrail {
   fail(): void {
     this.#isOver = true;
     this.#trail?.cut();
-    this.#reject(new RingloadError('not_found', 'the fill that this copy followed has failed'));
+    this.#reject(new RingloadError('not_found', 'the transfer that this copy followed has failed'));
   }
 
   #letGo(): void {

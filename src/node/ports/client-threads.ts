@@ -178,7 +178,7 @@ function restWrites(
     }
     const outside = paths.find((path) => !isInBucket(local.stores, path));
     if (outside === undefined) return writes;
-    const message = `${outside.slice(0, 200)} is not below a mount that is a bucket of the S3 port`;
+    const message = `${outside.slice(0, 200)} is not in a store that is a bucket of the S3 port`;
     throw new RingloadError('path_not_mounted', message);
   };
 }

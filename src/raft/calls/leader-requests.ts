@@ -142,7 +142,7 @@ export class LeaderRequests {
    */
   #startTransfer({ to, call }: OpenTransfer, core: RequestCore, view: RequestView): void {
     if (!view.voters.includes(to) || !view.isActive(to)) {
-      const reason = view.voters.includes(to) ? 'is silent' : 'has no vote';
+      const reason = view.voters.includes(to) ? 'does not respond' : 'has no vote';
       call.reject(
         new RingloadError('conflict', `refuse the leadership transfer: member ${to} ${reason}`),
       );

@@ -134,7 +134,7 @@ export class SnapshotKeeper {
 
   #queue(step: () => Promise<void>): Promise<void> {
     return (this.#work = this.#work.then(step).catch((thrown: unknown) => {
-      this.#options.logger.warn('the records of snapshots could not be read', errorFields(thrown));
+      this.#options.logger.warn('the metadata of snapshots could not be read', errorFields(thrown));
     }));
   }
 

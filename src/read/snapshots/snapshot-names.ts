@@ -114,7 +114,7 @@ export class SnapshotNames {
   }
 
   #notWhole({ id }: SnapshotRecord, unanswered: readonly PeerId[], path: string): RingloadError {
-    const what = `snapshot ${id} cannot tell the names at ${path}`;
+    const what = `snapshot ${id} cannot list the names at ${path}`;
     if (unanswered.length === 0) {
       return new RingloadError(
         'snapshot_lost',

@@ -346,7 +346,10 @@ export class JobVerifier {
     if (found.recordCount < certified.recordCount && total.differenceCount === 0) {
       const { caveats = [] } = job;
       const where = caveats.length > 0 ? 'the listing of the under store' : 'the under store';
-      this.#notes.push(`certified files are missing on all peers and in ${where}`, ...caveats);
+      this.#notes.push(
+        `files that the job has loaded are missing on all peers and in ${where}`,
+        ...caveats,
+      );
     }
     const unmatched = on.filter((selector) => !placement.selected?.([selector]).length);
     for (const each of unmatched) this.#notes.push(`on ${each}: no live peer has this label`);

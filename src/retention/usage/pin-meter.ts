@@ -101,7 +101,7 @@ export class PinMeter {
       await commit(command);
       for (const [at, { path, isLifted }] of after.pins.entries()) {
         if (!isLifted || before.pins[at]?.isLifted) continue;
-        logger.warn('a pin exceeds the limit of its owner, and is lifted', { path, owner });
+        logger.warn('a pin exceeds the limit of its principal, and is suspended', { path, owner });
       }
     }
   }

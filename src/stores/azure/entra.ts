@@ -46,7 +46,7 @@ export function entraSource(
   const [name, create] = choose(mount, secrets, env);
   const source: TokenSource = async () => {
     if (!create) {
-      const message = `mount ${mount.path} has no credentials: set credentials=env:NAME or credentials=file:/PATH (key, SAS or connection string), identity=managed, credentials=anonymous, or the variables AZURE_…`;
+      const message = `store ${mount.path} has no credentials: set credentials=env:NAME or credentials=file:/PATH (key, SAS or connection string), identity=managed, credentials=anonymous, or the variables AZURE_…`;
       throw new RingloadError('ufs_credentials', message);
     }
     const scope = new Scope(`get a token for ${name}`, []);
@@ -83,7 +83,7 @@ function choose(
   const tenant = (): string => {
     const id = mount.tenantId ?? env['AZURE_TENANT_ID'];
     if (id) return id;
-    const message = `mount ${mount.path} has no tenant: set tenantId or AZURE_TENANT_ID`;
+    const message = `store ${mount.path} has no tenant: set tenantId or AZURE_TENANT_ID`;
     throw new RingloadError('ufs_credentials', message);
   };
   const own = mount.identity ? {} : env;

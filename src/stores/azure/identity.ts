@@ -76,7 +76,7 @@ export class Identity {
     const usual = `https://${this.#account}.blob.${named['endpointsuffix'] ?? 'core.windows.net'}`;
     this.endpoint = (mount.endpoint ?? named['blobendpoint'] ?? usual).replace(/\/$/, '');
     if (!URL.canParse(this.endpoint)) {
-      const message = `mount ${mount.path}: the connection string has a malformed endpoint`;
+      const message = `store ${mount.path}: the connection string has a malformed endpoint`;
       throw new RingloadError('config_invalid', message);
     }
   }
@@ -171,7 +171,7 @@ export class Identity {
   }
 
   #unusable(why: string): RingloadError {
-    return new RingloadError('ufs_credentials', `mount ${this.#mount.path}: ${this.name} ${why}`);
+    return new RingloadError('ufs_credentials', `store ${this.#mount.path}: ${this.name} ${why}`);
   }
 }
 

@@ -182,7 +182,7 @@ function dialectOf(identity: string, mayLackAccount: boolean): StoreDialect {
       AuthorizationSourceIPMismatch: firewall,
       ContainerNotFound: {
         ...NO_BUCKET,
-        hint: "the account has no such container: check the mount's path",
+        hint: "the account has no such container: check the store's path",
       },
       BlobArchived: forbidden('the blob is archived and must be rehydrated first'),
       BlobBeingRehydrated: forbidden('the blob is archived, and its rehydration has not ended'),

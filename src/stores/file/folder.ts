@@ -46,7 +46,7 @@ export type Target =
   | { readonly kind: 'other' }
   | { readonly kind: 'left-out'; readonly reason: string };
 
-export const LEADS_OUTSIDE = 'a symbolic link that leads outside the mount is not followed';
+export const LEADS_OUTSIDE = 'a symbolic link that leads outside the store is not followed';
 export const LEADS_TO_OTHERS =
   'a symbolic link that leads outside the paths of the principal is not followed';
 

@@ -19,7 +19,7 @@ export const FILE: StoreKind<typeof settings> = {
   mayRefuseListing: true,
   pathFault({ authority, key }) {
     if (authority !== '') return 'names a host: write file:///directory';
-    if (key === '') return 'names the root of the file system';
+    if (key === '') return 'names the top directory of the file system';
     for (const segment of key.split('/')) {
       if (segment === '..' || segment === '.') return `has the segment '${segment}'`;
       if (segment === '') return 'has an empty segment';

@@ -333,7 +333,7 @@ async function namesIn(directory: string, prefix: string): Promise<string[]> {
 /** Nothing is written or removed through a symbolic link. */
 async function requireDirectory(location: string): Promise<void> {
   if ((await lstat(bytesOf(location))).isDirectory()) return;
-  throw new RingloadError('ufs_forbidden', `${UPLOADS} in the mount is not a directory`);
+  throw new RingloadError('ufs_forbidden', `${UPLOADS} in the store is not a directory`);
 }
 
 function refusal(s3Code: string, message: string, status = 400): RingloadError {

@@ -89,7 +89,7 @@ export class FileVersions {
     if (isAlike && this.#ignoresInodes && (hasInode || version === withoutInode(opened))) return;
     const hint =
       isAlike && !this.#ignoresInodes
-        ? '; only the inode differs: if the file was not replaced, set inodes=ignore for the mount'
+        ? '; only the inode differs: if the file was not replaced, set inodes=ignore for the store'
         : '';
     throw changed(
       opened.path,
@@ -127,7 +127,7 @@ export class FileVersions {
     if (!this.#isOpen) return false;
     this.#ignoresInodes = true;
     this.#dependencies.logger.warn(
-      'the hosts number inodes differently, so versions leave them out; inodes=ignore for the mount makes that permanent',
+      'the hosts number inodes differently, so versions leave them out; inodes=ignore for the store makes that permanent',
       { mount: this.#mount, example },
     );
     return true;

@@ -221,7 +221,7 @@ export class FileWriter implements StoreWriter {
       );
     }
     if (below === '') {
-      throw new RingloadError('path_not_mounted', `${path} is the mounted directory itself`);
+      throw new RingloadError('path_not_mounted', `${path} is the top directory of the store`);
     }
     const slash = below.lastIndexOf('/');
     const name = below.slice(slash + 1);

@@ -53,7 +53,7 @@ export function googleTokens(
   const failure = (why: string, isPassing = false): RingloadError =>
     new RingloadError(
       isPassing ? 'ufs_unavailable' : 'ufs_credentials',
-      `mount ${mount.path} gets no access token: ${why}`,
+      `store ${mount.path} gets no access token: ${why}`,
     );
 
   async function exchange(text: string, source: string): Promise<BearerToken> {

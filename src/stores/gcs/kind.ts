@@ -48,7 +48,7 @@ export const GCS: StoreKind<typeof settings> = {
       'give each peer an identity: workload identity, a service account of its machine, GOOGLE_APPLICATION_CREDENTIALS or credentials=file:/PATH; a public bucket needs credentials=anonymous',
     ufs_forbidden:
       'grant the identity roles/storage.objectViewer on the bucket, or roles/storage.objectUser for writes=through; a bucket with requester pays needs billingProject=PROJECT',
-    ufs_not_found: 'check the name of the bucket in the path of the mount',
+    ufs_not_found: 'check the name of the bucket in the path of the store',
   },
   async open(mount, dependencies) {
     const { GcsStore } = await import('./gcs-store.ts');

@@ -30,7 +30,7 @@ const DIALECT: StoreDialect = {
     UserProjectAccessDenied: forbidden(
       'the identity needs serviceusage.services.use in the project of billingProject',
     ),
-    AnonymousCaller: forbidden('the bucket is not public: the mount needs credentials'),
+    AnonymousCaller: forbidden('the bucket is not public: the store needs credentials='),
     InsufficientScope: forbidden("the access scopes of the machine's service account forbid it"),
     CustomerKey: forbidden('objects with a customer-supplied encryption key are not supported'),
     BadDigest: { code: 'ufs_corrupt', again: 'never' },
@@ -41,7 +41,7 @@ const DIALECT: StoreDialect = {
     // For `ifGenerationNotMatch`, also of a write.
     304: CHANGED,
     401: unauthorized('the access token is wrong or has expired: check credentials'),
-    403: forbidden('the identity of the mount (credentials) lacks a role on the bucket'),
+    403: forbidden('the identity in credentials= of the store lacks a role on the bucket'),
     429: throttled('the bucket limits requests; load.throttlePatienceMs applies'),
   },
 };

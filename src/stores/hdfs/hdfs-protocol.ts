@@ -11,9 +11,9 @@ import { hasPageType, WEB_PAGE } from '../kit/web-pages.ts';
 import type { HdfsSettings } from './kind.ts';
 import { tokenIn } from './token-file.ts';
 
-const NEW_TOKEN = 'put a new one where credentials= of the mount names it';
+const NEW_TOKEN = 'put a new one where credentials= of the store names it';
 const BUSY = throttled(
-  'the name node is busy or starting; load.throttlePatienceMs bounds the wait of a load',
+  'the name node is busy or starting; load.throttlePatienceMs limits the wait of a load',
 );
 
 const DIALECT: StoreDialect = {
@@ -23,16 +23,16 @@ const DIALECT: StoreDialect = {
     InvalidPathException: NOT_FOUND,
     FileChanged: CHANGED,
     AccessControlException: forbidden(
-      'HDFS denies it to the user that user= or credentials= of the mount names',
+      'HDFS denies it to the user that user= or credentials= of the store names',
     ),
-    SecurityException: unauthorized('the name node refuses user= or credentials= of the mount'),
+    SecurityException: unauthorized('the name node refuses user= or credentials= of the store'),
     TokenExpired: unauthorized(`the delegation token has expired: ${NEW_TOKEN}`),
     InvalidToken: unauthorized(
       `the delegation token is wrong, cancelled or long expired: ${NEW_TOKEN}`,
     ),
     StandbyException: {
       ...UNAVAILABLE,
-      hint: 'no name node is active: nameNodes= of the mount has to name all of them',
+      hint: 'no name node is active: nameNodes= of the store has to name all of them',
     },
     RetriableException: BUSY,
     SafeModeException: BUSY,
@@ -48,7 +48,7 @@ const DIALECT: StoreDialect = {
       code: 'ufs_bad_response',
       again: 'never',
       isFinal: true,
-      hint: 'this port has no WebHDFS: the mount needs the HTTP port of the name node, or basePath= for a gateway',
+      hint: 'this port has no WebHDFS: use the HTTP port of the name node, or basePath= for a gateway',
     },
     429: BUSY,
     503: BUSY,

@@ -76,7 +76,7 @@ export class HdfsStore extends TreeStore {
     return this.calls.document(`list ${directory}`, signal, async (scope) => {
       const listing = await this.#listing(parsePath(directory).key, token, scope);
       if (!listing && directory === `${this.mount.path}/`) {
-        const message = `cannot ${scope.action}: the directory in the path of the mount does not exist`;
+        const message = `cannot ${scope.action}: the directory in the path of the store does not exist`;
         throw new RingloadError('ufs_not_found', message, { details: { bucket: true } });
       }
       if (!listing) throw new RingloadError('ufs_not_found', `${directory} does not exist`);
@@ -125,7 +125,7 @@ export class HdfsStore extends TreeStore {
     const count = before?.childrenNum ?? 0;
     if (lacksNames(FileStatuses.FileStatus, count)) {
       const isUnchanged = (await statusNow())?.modificationTime === before?.modificationTime;
-      const finding = `the server lists ${FileStatuses.FileStatus.length} of its ${count} names, as some routers do with names beyond ASCII: mount the name nodes`;
+      const finding = `the server lists ${FileStatuses.FileStatus.length} of its ${count} names, as some routers do with names beyond ASCII: use the name nodes as the store`;
       if (isUnchanged) throw unusable(scope.action, finding);
     }
     return { partialListing: { FileStatuses }, remainingEntries: 0 };

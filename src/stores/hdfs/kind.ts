@@ -7,7 +7,7 @@ const AUTHORITY = new RegExp(`^${HOST}$`);
 const settings = {
   nameNodes: {
     description:
-      'the HTTP addresses of all name nodes, joined by +; then the path of the mount has the name of the service in place of a host',
+      'the HTTP addresses of all name nodes, joined by +; then the path of the store has the name of the service instead of a host',
     pattern: { test: (text: string) => text.split('+').every(isAddress) },
     expected: 'host[:port], several joined by +',
   },
@@ -61,8 +61,8 @@ export const HDFS: StoreKind<HdfsSettings> = {
   advice: {
     ufs_credentials:
       'fetch a new delegation token (hdfs fetchdt) into the file that credentials=file:/PATH names',
-    ufs_forbidden: 'check user= or credentials= of the mount, and the permissions in HDFS',
-    ufs_not_found: 'check the directory in the path of the mount',
+    ufs_forbidden: 'check user= or credentials= of the store, and the permissions in HDFS',
+    ufs_not_found: 'check the directory in the path of the store',
     ufs_unavailable:
       'check that nameNodes= names the HTTP ports of all name nodes, and that this host reaches the data nodes by their names',
   },

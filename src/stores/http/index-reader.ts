@@ -77,7 +77,7 @@ async function readPage(
       if (status !== 404) throw thrown;
       if (query !== '') throw unusable(scope.action, 'a page of its index is missing (HTTP 404)');
       if (directory !== `${mount.path}/`) throw thrown;
-      throw noIndex(directory, "lacks the mount's directory, or an index of it (HTTP 404)");
+      throw noIndex(directory, "lacks the store's directory, or an index of it (HTTP 404)");
     });
   const url = new URL(response.request.origin + response.request.target);
   const bytes = await bodyOf(response, INDEX_MAX_BYTES, scope);
@@ -120,6 +120,6 @@ async function readPage(
 }
 
 function noIndex(directory: string, finding: string): RingloadError {
-  const message = `cannot list ${directory}: the server ${finding}; load single files or a list of URLs by --index-file, or check credentials= of the mount`;
+  const message = `cannot list ${directory}: the server ${finding}; load single files or a list of URLs by --index-file, or check credentials= of the store`;
   return new RingloadError('ufs_forbidden', message);
 }

@@ -47,9 +47,9 @@ export const HTTP: StoreKind<HttpSettings> = {
     ufs_credentials:
       'set credentials=env:TOKEN for a bearer token, or credentials=env:USER:PASSWORD',
     ufs_forbidden:
-      'check credentials= of the mount; a server without an index serves single files, and lists of URLs by --index-file',
+      'check credentials= of the store; a server without an index serves single files, and lists of URLs by --index-file',
     ufs_bad_response:
-      'if the server redirects to another host, name it in redirectHosts= of the mount',
+      'if the server redirects to another host, name it in redirectHosts= of the store',
   },
   async open(mount, dependencies) {
     const { WebStore } = await import('./web-store.ts');
@@ -91,7 +91,7 @@ export function plainKey(encoded: string): string {
 
 export function pathFault({ scheme, authority, key }: PathParts): string | undefined {
   if (authority.includes('@'))
-    return 'has a user or password: name them in credentials= of the mount';
+    return 'has a user or password: name them in credentials= of the store';
   if (authority.includes('?') || key.includes('?')) {
     return 'has a query, which no path may have: leave it out, or write %3F for a ? in a name';
   }

@@ -41,22 +41,22 @@ export function webProtocol(mount: MountOf<HttpSettings>, secrets: Secrets): Sto
   const hosts = mount.redirectHosts?.split('+') ?? [];
   const hasCredentials = (mount.credentials?.kind ?? 'anonymous') !== 'anonymous';
   const hint = hasCredentials
-    ? 'the server refuses what credentials= of the mount names: it is wrong or has expired'
+    ? 'the server refuses what credentials= of the store names: it is wrong or has expired'
     : 'the server asks for credentials: set credentials=env:TOKEN or credentials=env:USER:PASSWORD';
   const busy = throttled(
-    'the server limits requests; load.throttlePatienceMs bounds the wait of a load',
+    'the server limits requests; load.throttlePatienceMs limits the wait of a load',
   );
   return {
     dialect: {
       byCode: {},
       byStatus: {
         401: unauthorized(hint),
-        403: forbidden('the server denies it: check credentials= of the mount'),
+        403: forbidden('the server denies it: check credentials= of the store'),
         410: NOT_FOUND,
         429: busy,
         503: busy,
       },
-      redirectHint: 'redirectHosts= of the mount does not name that host',
+      redirectHint: 'redirectHosts= of the store does not name that host',
     },
     // A server may redirect from http to https.
     origins: [
@@ -87,7 +87,7 @@ export function webProtocol(mount: MountOf<HttpSettings>, secrets: Secrets): Sto
         checkValidatorKept(range.path, range.version, version);
         const message =
           version === range.version
-            ? `the server tells two sizes for the version ${version} of ${range.path}: ${range.sizeBytes} and ${sizeBytes} bytes`
+            ? `the server reports two sizes for the version ${version} of ${range.path}: ${range.sizeBytes} and ${sizeBytes} bytes`
             : `${range.path} has the version ${version} with ${sizeBytes} bytes now, not ${range.version}`;
         throw new RingloadError('ufs_changed', message);
       }

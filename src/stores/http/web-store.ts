@@ -149,7 +149,7 @@ export class WebStore extends TreeStore {
     const verdict = await judgePage(path, response, this.client, scope);
     if (verdict === 'file') return;
     if (verdict === 'directory') throw noFile(path);
-    const message = `cannot ${scope.action}: the server ${verdict.finding}, as for signing in or during maintenance; check credentials= of the mount, or set html=trusted if the page is the file`;
+    const message = `cannot ${scope.action}: the server ${verdict.finding}, as for signing in or during maintenance; check credentials= of the store, or set html=trusted if the page is the file`;
     throw new RingloadError('ufs_forbidden', message);
   }
 

@@ -57,9 +57,9 @@ export class HubProtocol implements StoreProtocol {
     const [place = this.#usualToken && DEFAULT_VARIABLE] = Object.values<string>(named);
     this.hasToken = place !== undefined;
     const token = `the token in ${place ?? ''}`;
-    const none = `the mount has no token: give the peers one in ${kind ? '' : `${DEFAULT_VARIABLE} or `}credentials=env:NAME`;
+    const none = `no token is set: give the peers one in ${kind ? '' : `${DEFAULT_VARIABLE} or `}credentials=env:NAME`;
     const barred = place ? `${token} has no access` : none;
-    this.gatedHint = `${barred}; its owner has to accept the repository's terms on the hub`;
+    this.gatedHint = `${barred}; its user has to accept the repository's terms on the hub`;
     const refused = place ? `the hub does not accept ${token}` : none;
     const unknown = `the repository does not exist, or it is private and ${barred}`;
     const byCode = {

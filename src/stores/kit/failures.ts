@@ -218,7 +218,7 @@ function transportVerdict(name: string, code: string): Verdict {
     return { ...UNAVAILABLE, hint };
   }
   if (CERTIFICATE_CODE.test(code)) {
-    const hint = `the server certificate is not accepted: ${AUTHORITY_VARIABLES.join(' and ')} may name files with further authorities`;
+    const hint = `the server certificate is not accepted: ${AUTHORITY_VARIABLES.join(' and ')} may name files with additional CAs`;
     return { ...UNAVAILABLE, again: 'never', hint };
   }
   if (PLAIN_PORT.test(code)) return { ...NO_TLS, hint: 'the port does not speak TLS' };

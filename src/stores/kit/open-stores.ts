@@ -49,7 +49,7 @@ export function logNetwork({ env, logger }: Pick<UnderStoreDependencies, 'env' |
     const certificateCount = certificatesIn(path).length;
     const fields = { variable, path, certificateCount };
     if (certificateCount > 0)
-      logger.info('S3 endpoints may have certificates of these authorities', fields);
+      logger.info('S3 endpoints may have certificates of these CAs', fields);
     else logger.warn('file without readable certificates ignored', fields);
   }
 }

@@ -70,7 +70,7 @@ export class Secrets {
     }
     throw new RingloadError(
       'ufs_credentials',
-      `mount ${this.#mount.path} has no credentials: ${why}`,
+      `store ${this.#mount.path} has no credentials: ${why}`,
     );
   }
 }

@@ -104,7 +104,7 @@ export class SdkClient {
     if (this.mount.credentials?.kind === 'anonymous') return undefined;
     return new Promise((resolve, reject) => {
       const timer = this.#clock.setTimer(this.#timeoutMs, () => {
-        const message = `mount ${this.mount.path}: the source of credentials did not answer within ${this.#timeoutMs} ms`;
+        const message = `store ${this.mount.path}: the source of credentials did not answer within ${this.#timeoutMs} ms`;
         reject(new RingloadError('ufs_credentials', message));
       });
       const found = this.sdk.config.credentials().finally(() => timer.cancel());
@@ -135,7 +135,7 @@ async function endpointOf(sdk: S3Client, { path }: S3Mount): Promise<BucketEndpo
   if (!resolved || region === undefined) {
     throw new RingloadError(
       'config_invalid',
-      `mount ${path}: its endpoint takes no Signature Version 4`,
+      `store ${path}: its endpoint takes no Signature Version 4`,
     );
   }
   const { url } = resolved;
@@ -203,5 +203,5 @@ function sendThroughProxies(
 function checkEndpointAddress(mount: S3Mount, endpoint: string): void {
   const host = hostOf(new URL(endpoint));
   if (isIP(host) === 0 || !isLinkLocal(host)) return;
-  throw new RingloadError('config_invalid', `mount ${mount.path}: its endpoint is link-local`);
+  throw new RingloadError('config_invalid', `store ${mount.path}: its endpoint is link-local`);
 }

@@ -11,7 +11,7 @@ export const FIRST_BYTE = 'bytes=0-0';
 const WRONG_REGION: Verdict = {
   code: 'config_invalid',
   again: 'never',
-  hint: 'the bucket is in another region: set the region of the mount',
+  hint: 'the bucket is in another region: set the region of the store',
 };
 
 const BY_S3_CODE: Readonly<Record<string, Verdict>> = {

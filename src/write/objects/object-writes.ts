@@ -249,5 +249,5 @@ async function asPart(writing: Promise<WriteResponse>): Promise<W.Written> {
 
 function uploadsOf({ uploads }: StoreWriter): UploadWriter {
   if (uploads) return uploads;
-  throw refusal('unsupported', 'This mount does not support multipart uploads.');
+  throw refusal('unsupported', 'This store does not support multipart uploads.');
 }

@@ -14,11 +14,11 @@ const UPWARDS = /\/\.\.(?:\/|$)/;
 export function writerFor(stores: UnderStores, path: string, principal: Principal): StoreWriter {
   const around = stores.mounts.filter((mount) => isAtOrBelow(mount, path));
   if (around.length > 0 && around.every((mount) => path === mount || path === `${mount}/`)) {
-    throw new RingloadError('forbidden', 'A mount itself cannot be written, only paths below it.');
+    throw new RingloadError('forbidden', 'A store itself cannot be written, only paths below it.');
   }
   // A store that treats the key as a file path would write outside the prefix.
   if (UPWARDS.test(path) && around.length > 0 && around.every(isPrefix)) {
-    throw invalidArgument('A key below a mounted prefix must not contain the component "..".');
+    throw invalidArgument('A key below the prefix of a store must not contain the component "..".');
   }
   requirePath(principal, path);
   if (snapshotPlaceOf(path)) {
@@ -45,8 +45,8 @@ export function readOnly(mount: string): RingloadError {
   const advice =
     kind && !('writes' in kind.settings)
       ? `This kind of store (${kind.title}) is read only.`
-      : `To pass writes on to the under store, set its option writes=through: --mount ${mount},writes=through. For a mount of the cluster: ringload mount set ${mount} writes=through.`;
-  return new RingloadError('method_not_allowed', `The mount ${mount} refuses writes. ${advice}`);
+      : `To pass writes on to the under store, set its option writes=through: --mount ${mount},writes=through. For a store of the cluster: ringload mount set ${mount} writes=through.`;
+  return new RingloadError('method_not_allowed', `The store ${mount} refuses writes. ${advice}`);
 }
 
 /** Whether the mount is only a part of its bucket or container. */

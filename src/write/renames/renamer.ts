@@ -271,11 +271,11 @@ export class Renamer {
     }
     const hasMount = stores.mounts.some((it) => isAtOrBelow(source, it) || isAtOrBelow(target, it));
     if (hasMount || mountOf(source, stores.mounts) !== mountOf(target, stores.mounts)) {
-      throw unable(`${source} and ${target} are not inside one mount`);
+      throw unable(`${source} and ${target} are not inside one store`);
     }
     const store = stores.storeOf(source);
     if (store.writer) return store as WritableStore;
-    throw unable(`the mount of ${source} refuses writes`);
+    throw unable(`the store of ${source} refuses writes`);
   }
 }
 

@@ -51,7 +51,7 @@ test('agreed stores: only an object with two versions fails, with both named', a
   t.is((await net.settle(agreed.stat(`${ROOT}/same`, signal))).sizeBytes, 3);
   await t.throwsAsync(net.settle(agreed.stat(`${ROOT}/other`, signal)), {
     code: 'ufs_differs',
-    message: /two peers are told different versions of this object: peer-a .*, peer-b /,
+    message: /two peers see different versions of this object: peer-a .*, peer-b /,
   });
   await t.throwsAsync(net.settle(agreed.stat(`${ROOT}/late`, signal)), { code: 'ufs_differs' });
   await t.throwsAsync(net.settle(agreed.stat(`${ROOT}/none`, signal)), { code: 'ufs_not_found' });

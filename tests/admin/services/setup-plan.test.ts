@@ -110,7 +110,7 @@ test('setup: a schedule outlasts a mount that a wider one replaces', (t) => {
   const world = new World().found('a');
   const schedules = [{ path: 's3://b/a/x', every: '1m' }];
   applied(world, { mounts: [{ path: 's3://b/a' }], schedules });
-  t.throws(() => applied(world, { schedules }, true), { message: /is in no mount/ });
+  t.throws(() => applied(world, { schedules }, true), { message: /is in no store/ });
   applied(world, { mounts: [{ path: 's3://b' }], schedules }, true);
   t.is(world.state.schedules.size, 1);
 });
@@ -176,7 +176,7 @@ test('setup: every fault is named with place, value and rule, but no secret is',
         /\.replicas: replicas '0' must be between/,
         /\.keep: /,
         /freshness skip/,
-        /^schedules\[5\]\.path: path 's3:\/\/c' is in no mount/,
+        /^schedules\[5\]\.path: path 's3:\/\/c' is in no store/,
         /\.segmentSize: /,
       ],
     ],

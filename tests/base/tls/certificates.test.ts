@@ -27,7 +27,7 @@ test('certificates: what cannot be used is refused with setting, file and cause'
       { keyFile: otherKey },
       `tls.keyFile: ${otherKey} is not the key of the certificate in ${certFile}`,
     ],
-    [{ caFile: otherCa }, `tls.certFile: ${certFile} is not from an authority in ${otherCa}`],
+    [{ caFile: otherCa }, `tls.certFile: ${certFile} is not from a CA in ${otherCa}`],
     [{ caFile: '/nowhere' }, 'tls.caFile: /nowhere cannot be read: ENOENT'],
   ];
   for (const [change, message] of cases) {

@@ -159,7 +159,7 @@ test('explain: tells what the newest load that covers the file did', (t) => {
 test('explain: a load of a path that only begins alike does not count', (t) => {
   const jobs = [statusOf(1, 's3://b/d/fo'), statusOf(2, 's3://b/')];
   t.deepEqual(explain(undefined, [jobs[0] ?? statusOf(1, 'x')]).reasons, [
-    'no peer has a record of this file',
+    'no peer has the metadata of this file',
     'there was no load of this path or of a directory above it',
   ]);
 });

@@ -27,7 +27,7 @@ export class FakeCache implements CacheService {
 
   free(request: FreeRequest): AsyncIterable<FreeEvent> {
     if (request.path.startsWith('s3://other'))
-      throw new RingloadError('path_not_mounted', `${request.path} lies outside every mount`);
+      throw new RingloadError('path_not_mounted', `${request.path} lies outside every store`);
     this.freed.push(request);
     return this.#free(request);
   }
@@ -89,7 +89,7 @@ export class FakeCache implements CacheService {
 
   setRule(path: string, changes: RuleChanges): Promise<PathRule | null> {
     if (path.startsWith('s3://other'))
-      throw new RingloadError('path_not_mounted', `${path} lies outside every mount`);
+      throw new RingloadError('path_not_mounted', `${path} lies outside every store`);
     const { state } = setRule(this.#state, { kind: 'rule.set', path, changes });
     this.#state = state;
     return Promise.resolve(state.rules.get(path) ?? null);

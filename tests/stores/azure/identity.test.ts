@@ -105,7 +105,7 @@ test.serial('azure: each refusal names its cause and its setting, and no secret'
   }
   await using absent = await open(fake.mount.replace('container', 'absent'), fake.env);
   const listed = absent.list({ root: 'az://account/absent/dir', limit: 1 }, never);
-  t.regex(await outcomeOf(listed), /^ufs_not_found: .*no such container: check the mount's path/);
+  t.regex(await outcomeOf(listed), /^ufs_not_found: .*no such container: check the store's path/);
   fake.throttle(60);
   t.regex(await outcome(fake.mount, fake.env), /^ufs_throttled: .*throttlePatienceMs.*wait \d+ s/);
 });

@@ -122,7 +122,7 @@ test('gcs: refusals name their cause and the setting, in both APIs', async (t) =
   const gone = gcs.mount.replace('bucket', 'gone');
   await refuses(gone, 'ufs_not_found', /the bucket does not exist/, 'gs://gone/a');
   gcs.onRequest = () => 403;
-  await refuses(gcs.mount, 'ufs_forbidden', /\(credentials\) lacks a role/);
+  await refuses(gcs.mount, 'ufs_forbidden', /credentials= of the store lacks a role/);
   gcs.onRequest = () => 429;
   await refuses(gcs.mount, 'ufs_throttled', /limits requests; load.throttlePatienceMs/);
 });

@@ -123,7 +123,7 @@ test('hdfs: each refusal names its cause and the setting, and a busy name node i
   await using store = await openMount(server.mount.replace('/data', '/none'));
   await t.throwsAsync(listAll(store, 'webhdfs://lake/none', 1), {
     code: 'ufs_not_found',
-    message: /directory in the path of the mount/,
+    message: /directory in the path of the store/,
   });
 });
 

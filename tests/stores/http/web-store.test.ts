@@ -72,7 +72,7 @@ test('web: without an index files are read, and a load of a directory says why n
   await using missing = await openMount(`${server.mount}/none`);
   await t.throwsAsync(
     missing.list({ root: `${server.mount}/none`, limit: 1, namesUnlisted: true }, never),
-    { message: /lacks the mount's directory/ },
+    { message: /lacks the store's directory/ },
   );
 });
 

@@ -183,7 +183,7 @@ test('s3 proxy: the log tells proxies and authorities at the start, and no crede
     ],
     ['variable ignored, because it names no HTTP proxy', { variable: 'HTTP_PROXY' }],
     [
-      'S3 endpoints may have certificates of these authorities',
+      'S3 endpoints may have certificates of these CAs',
       { variable: 'AWS_CA_BUNDLE', path, certificateCount: 2 },
     ],
     [

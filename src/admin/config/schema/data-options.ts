@@ -41,7 +41,7 @@ const CACHE_DIRECTORY = z.strictObject({
 export const cache = z.strictObject({
   directories: list({
     description:
-      'Directories for cached segments, one per disk, each with the most that it may use (`capacityBytes`): a size, or a percentage of its disk such as 90%. A percentage is measured at the start, and leaves room for the log and the catalogue even at 100%. In a configuration file, `maxBytes` sets an upper limit for it.',
+      'Directories for cached segments, one per disk. `capacityBytes` is the maximum that each may use: a size, or a percentage of its disk such as 90%. A percentage is measured at the start, and leaves space for the Raft log and the metadata of files even at 100%. In a configuration file, `maxBytes` sets an upper limit for a percentage.',
     flag: 'cache-dir',
     item: CACHE_DIRECTORY,
     maxCount: 64,
@@ -53,7 +53,7 @@ export const cache = z.strictObject({
   }),
   regionSizeBytes: bytes({
     description:
-      'Size of one region file. Segments are appended to a region, and its space is freed as a whole. Each cache directory has to hold two regions. If none holds two of the default size, the default is an eighth of the smallest directory, and at least one segment.',
+      'Size of one cache file. Segments are appended to large cache files, and the space of a cache file is freed as a whole. Each cache directory has to hold two of them. If no directory holds two of the default size, the default is an eighth of the smallest directory, and at least one segment.',
     default: 256 * MIB,
     min: 64 * KIB,
     max: GIB,
@@ -61,7 +61,7 @@ export const cache = z.strictObject({
   }),
   memoryBytes: bytes({
     description:
-      'Most memory for data that readers request repeatedly: half for S3 clients, half for other peers. It is allocated only when needed, and never exceeds a quarter of the memory of the machine or container; 0: none.',
+      'Maximum memory for data that readers request repeatedly: half for S3 clients, half for other peers. It is allocated only when needed, and never exceeds a quarter of the memory of the machine or container; 0: none.',
     default: 2 * GIB,
     min: 0,
     max: 1024 * TIB,
@@ -75,14 +75,14 @@ export const cache = z.strictObject({
   }),
   idleMs: durationMs({
     description:
-      'Data that was neither loaded nor read for this time gives its room to data that is read through, unless it is pinned. Choose it longer than an epoch.',
+      'Data that was neither loaded nor read for this long may be evicted for read-through data, unless it is pinned. Choose a time longer than a training epoch.',
     default: DAY_MS,
     min: 1000,
     max: 366 * DAY_MS,
   }),
   localSocket: text({
     description:
-      'The Unix socket at which a folder on this host, of root or of the user of the peer, learns where the cache has the bytes and so reads them by itself: auto (a socket without a file, for the same network namespace), off, or a path, which the container of a folder must have under the same name. It needs Linux and the optional package `koffi`.',
+      'The Unix socket through which a FUSE mount on this host reads the cache of the peer directly from disk. The mount has to run as root or as the user of the peer. Values: auto (an abstract socket, for the same network namespace), off, or a path. A mount in a container must see the socket at the same path. It needs Linux and the optional package `koffi`.',
     default: 'auto',
     placeholder: 'path',
     schema: z
@@ -95,7 +95,7 @@ export const cache = z.strictObject({
   }),
   hotCopiesBytes: bytes({
     description:
-      'Most bytes of extra copies. A peer keeps a copy of a segment that other peers own while its readers request the segment repeatedly; 0: none.',
+      'Maximum bytes of extra copies. A peer keeps a copy of a segment that other peers own while its readers request the segment repeatedly; 0: none.',
     default: 0,
     min: 0,
     max: 1024 * TIB,
@@ -105,7 +105,7 @@ export const cache = z.strictObject({
 export const lanes = z.strictObject({
   threadCount: integer({
     description:
-      'Threads that receive data from stores over HTTP and from other peers and write it into the cache. Unless it is set, loads and readers each get a further thread when theirs are busy, up to the cores less one; if it is set, at most this many. 0: the store thread receives the data through the HTTP client of Node.',
+      'Threads that receive data from stores over HTTP and from other peers, and write it to the cache. If it is not set, loads and readers each get another thread when theirs are busy, up to the number of CPU cores minus one. If it is set, it is the maximum. 0: the store thread receives the data through the HTTP client of Node.',
     default: 1,
     min: 0,
     max: 64,
@@ -123,7 +123,7 @@ export const lanes = z.strictObject({
 export const ufs = z.strictObject({
   mounts: list({
     description:
-      'Prefixes of under stores that this peer may load and read, besides the mounts of the cluster (docs/operate/stores.md); peers contact no other under store. A mount has a `path`, and optionally the settings of its kind of store: see "Settings of mounts" in docs/reference/configuration.md.',
+      'Stores that this peer may load from and read, besides those added with `ringload mount add` (docs/operate/stores.md). Peers contact no other store. Each entry has a `path`, and optionally the settings of its kind of store: see "Settings of stores" in docs/reference/configuration.md.',
     flag: 'mount',
     item: mount,
     maxCount: 1_000,
@@ -155,7 +155,7 @@ export const ufs = z.strictObject({
   }),
   metadataMaxAgeMs: durationMs({
     description:
-      'How long a peer remembers the size and version of a file that was never loaded, and that a file does not exist; 0: not at all. If a `freshness` is set for the mount or path, it is used instead.',
+      'How long a peer remembers the size and version of a file that was never loaded, and that a file does not exist; 0: not at all. If a `freshness` is set for the store or path, it is used instead.',
     default: SECOND_MS,
     min: 0,
     max: HOUR_MS,
@@ -178,7 +178,7 @@ export const ufs = z.strictObject({
   }),
   patienceMs: durationMs({
     description:
-      'Time after which a request that gets nothing, while others do, goes on over another connection. The waits after which cached names and files are served without the store grow with it.',
+      'A request that receives nothing for this long, while other requests do, continues over another connection. Raising it also lengthens the waits after which cached names and files are served without the store.',
     default: DEFAULT_PATIENCE_MS,
     min: 200,
     max: MINUTE_MS,
@@ -208,14 +208,14 @@ export const ufs = z.strictObject({
   }),
   throughputMinBytes: bytes({
     description:
-      'Fewest bytes that a body must deliver in each `ufs.throughputWindowMs`; otherwise the transfer has stalled and is retried. 0 turns this off.',
+      'Minimum bytes that a body must deliver in each `ufs.throughputWindowMs`; otherwise the transfer has stalled and is retried. 0 turns this off.',
     default: 64 * KIB,
     min: 0,
     max: GIB,
     advanced: true,
   }),
   retryMaxCount: integer({
-    description: 'Most retries of one request; a ranged read gets one more for every 16MiB.',
+    description: 'Maximum retries of one request; a ranged read gets one more for every 16MiB.',
     default: 4,
     min: 0,
     max: 100,
@@ -238,7 +238,7 @@ export const ufs = z.strictObject({
   }),
   connectionMaxCount: integer({
     description:
-      'Most sockets to one endpoint for listings, writes and streams. If it is set, also the most lanes to one endpoint, for loads and for readers each; otherwise these follow what the endpoint brings, up to 1,024.',
+      'Maximum connections to one endpoint for listings, writes and streams. If it is set, it also limits the connections that receive segments from one endpoint, for loads and for readers each. Otherwise their number adapts to the throughput of the endpoint, up to 1,024.',
     default: 128,
     min: 1,
     max: 10_000,
@@ -246,14 +246,14 @@ export const ufs = z.strictObject({
   }),
   bandwidthBps: bytes({
     description:
-      'Most bytes per second that this peer receives from under stores, for loads and readers together; 0: no limit.',
+      'Maximum bytes per second that this peer receives from under stores, for loads and readers together; 0: no limit.',
     default: 0,
     min: 0,
     max: TIB,
   }),
   clusterBandwidthBps: bytes({
     description:
-      'Most bytes per second that all members together receive from under stores, divided by demand; must be the same on all members. The share of an unreachable member stays reserved until the member is removed; 0: no limit.',
+      'Maximum bytes per second that all members together receive from under stores, divided by demand; must be the same on all members. The share of an unreachable member stays reserved until the member is removed; 0: no limit.',
     default: 0,
     min: 0,
     max: TIB,
@@ -269,7 +269,7 @@ export const load = z.strictObject({
     max: GIB,
   }),
   batchSize: integer({
-    description: 'Most tasks in one batch to one owner, for a load that does not set a number.',
+    description: 'Maximum tasks in one batch to one owner, for a load that does not set a number.',
     default: 200,
     min: 1,
     max: 10_000,
@@ -277,7 +277,7 @@ export const load = z.strictObject({
   }),
   concurrency: integer({
     description:
-      'If it is set: most segments that this peer fills at the same time for loads, or 24 times as many small objects. Otherwise the number begins here, and follows what the stores bring.',
+      'If it is set, the maximum number of segments that this peer fetches at the same time for loads, or 24 times as many small objects. If it is not set, the peer starts at the default and adapts to the throughput of the stores.',
     default: 16,
     min: 1,
     max: 1_024,
@@ -330,7 +330,7 @@ export const load = z.strictObject({
   }),
   windowTasks: integer({
     description:
-      'Unfinished tasks of a job at one owner. Unless it is set, the window begins here and grows with the requests of the owner.',
+      'Maximum unfinished tasks of a job at one owner. If it is not set, the limit starts at the default and grows with the number of requests that the owner runs.',
     default: 512,
     min: 1,
     max: 100_000,
@@ -338,7 +338,7 @@ export const load = z.strictObject({
   }),
   windowBytes: bytes({
     description:
-      'Bytes of unfinished tasks of a job at one owner. Unless it is set, the window begins here and grows with the requests of the owner.',
+      'Maximum bytes of unfinished tasks of a job at one owner. If it is not set, the limit starts at the default and grows with the number of requests that the owner runs.',
     default: 256 * MIB,
     min: 64 * KIB,
     max: TIB,
@@ -346,14 +346,14 @@ export const load = z.strictObject({
   }),
   maxRunningJobs: integer({
     description:
-      'Most jobs that run at the same time. Further jobs wait by priority, then by age. A running job gives way to a waiting one of a higher priority, and goes on when a place is free.',
+      'Maximum number of jobs that run at the same time. Further jobs wait by priority, then by age. A waiting job preempts a running job of a lower priority, which resumes when a slot is free.',
     default: 20,
     min: 1,
     max: 1_000,
   }),
   maxActiveJobs: integer({
     description:
-      'Most jobs that may be waiting or running; further jobs are refused with `overloaded`.',
+      'Maximum number of jobs that may be waiting or running; further jobs are refused with `overloaded`.',
     default: 1_000,
     min: 1,
     max: 10_000,
@@ -374,7 +374,7 @@ const HTTP_DOWNLOAD_MAX_BYTES = 50e9;
 export const hf = z.strictObject({
   repositories: text({
     description:
-      'Directory whose subdirectories org/name and datasets/org/name are served as repositories at /hf, beside those of the mounts of the hub. Only cached files are served.',
+      'Directory whose subdirectories org/name and datasets/org/name are served as repositories at /hf, in addition to those of the stores of the hub. Only cached files are served.',
     default: '',
     defaultText: 'none',
     placeholder: 'uri',

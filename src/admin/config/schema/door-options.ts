@@ -66,14 +66,14 @@ export const http = z.strictObject({
 export const access = z.strictObject({
   file: text({
     description:
-      'File with the principals of the cluster: names, roles, paths, hashes of tokens, key pairs of S3 clients. Only its owner may have access. With it, REST and S3 serve only principals. It is read again when it changes. docs/operate/security.md describes it.',
+      'The access file, which lists the principals (users and teams) of the cluster: names, roles, paths, hashes of tokens, key pairs of S3 clients. Other users must have no access to it (mode 0600). With it, REST and S3 serve only principals. It is read again when it changes. docs/operate/security.md describes it.',
     default: '',
     defaultText: 'none: REST serves everybody',
     placeholder: 'path',
   }),
   metrics: choice({
     description:
-      'Whether `/metrics` wants a token where other routes do: open (no), token (of any principal).',
+      'Whether `/metrics` needs a token when other routes do: open (no), token (that of any principal).',
     values: ['open', 'token'],
     default: 'open',
   }),
@@ -107,7 +107,7 @@ export const s3 = z.strictObject({
   }),
   domain: text({
     description:
-      'Domain of the S3 endpoint: a request to the host bucket.DOMAIN is for that bucket (virtual-hosted style). Its names have to lead to the peers. The path style works beside it.',
+      'Domain of the S3 endpoint: a request to the host bucket.DOMAIN is for that bucket (virtual-hosted style). These names have to resolve to the peers. Path-style requests still work.',
     default: '',
     defaultText: 'none: path style only',
     placeholder: 'domain',
@@ -115,7 +115,7 @@ export const s3 = z.strictObject({
   }),
   threads: integer({
     description:
-      'Most threads that serve files to clients, at the S3 port and at the other ports. The peer starts with one, and adds another when that one has too much to do; 0: one for each processor core but one, 8 at most. With a limit of fewer than 1,024 open files there is only one.',
+      'Maximum threads that serve files to clients, at the S3 port and at the other ports. The peer starts with one, and adds another when its threads are busy; 0: the number of CPU cores minus one, 8 at most. With a limit of fewer than 1,024 open files there is only one.',
     default: 0,
     min: 0,
     max: 8,
@@ -143,7 +143,7 @@ export const s3 = z.strictObject({
   }),
   accessKeysFile: text({
     description:
-      'File with the key pairs of S3 clients; only its owner may have access. One `id:secret` per line; lines that begin with # are comments.',
+      'File with the key pairs of S3 clients; other users must have no access to it (mode 0600). One `id:secret` per line; lines that begin with # are comments.',
     default: '',
     defaultText: 'none',
     placeholder: 'path',
@@ -178,7 +178,7 @@ export const worker = z.strictObject({
   }),
   tellCredentials: toggle({
     description:
-      'Send clients the credentials of mounts, so that they can read from the under store directly. Only for mounts that name files or variables for their credentials.',
+      'Send clients the credentials of stores, so that they can read from a store directly. Only for stores whose `credentials` setting points to files or variables.',
     default: false,
   }),
 });

@@ -25,7 +25,7 @@ export function splitMount(text: string): readonly [path: string, ...settings: s
   // Behind a setting it would be repeated as a part of that one, and behind the path stored with it.
   const secret = [...text.matchAll(/,([\w-]+)=/g)].find(([, name = '']) => SECRET_NAME.test(name));
   if (secret) {
-    const rule = `has the setting ${secret[1] ?? ''}, but a mount holds no secret: name its variable or file in credentials=`;
+    const rule = `has the setting ${secret[1] ?? ''}, but the settings of a store hold no secret: name its variable or file in credentials=`;
     throw malformed(text.slice(0, secret.index), rule);
   }
   for (const [, name = ''] of path.matchAll(/,([A-Za-z]+)=/g)) {

@@ -41,7 +41,7 @@ const HOST_AND_PORT = z
 export const peer = z.strictObject({
   dataDir: text({
     description:
-      'Directory for the data that this peer must not lose: identity, Raft log, file catalogue. Only one process may use a directory.',
+      'Directory for the data that this peer must not lose: identity, Raft log, metadata of files. Only one process may use a directory.',
     flag: 'data-dir',
     default: './ringload-data',
     placeholder: 'path',
@@ -67,14 +67,14 @@ export const peer = z.strictObject({
   }),
   drainMs: durationMs({
     description:
-      'Time for which a peer that is told to stop still serves while `/readyz` says that it is not ready, so that a balancer sends its requests elsewhere.',
+      'How long a stopping peer keeps serving while `/readyz` reports that it is not ready, so that a load balancer can send requests elsewhere.',
     default: 0,
     min: 0,
     max: 10 * MINUTE_MS,
   }),
   stopTimeoutMs: durationMs({
     description:
-      'Longest time, after `peer.drainMs`, for which a stopping peer waits for responses that make progress. It may use the first half to hand over its last copies of snapshots. Keep the sum of both 15 s below the time after which the process manager kills the peer. Unless this option is set, a signal cuts responses after 24 s and ends the peer within 30 s; what `peer.drainMs` has beyond 5 s is added to both.',
+      'Longest time, after `peer.drainMs`, for which a stopping peer waits for responses that make progress. It may use the first half to hand over its last copies of snapshots. Keep the sum of both settings 15 s below the time after which the process manager kills the peer. If this option is not set, the peer cuts responses off 24 s after the signal and exits within 30 s; a `peer.drainMs` above 5 s extends both times by the excess.',
     default: 40_000,
     min: 0,
     max: 60 * MINUTE_MS,
@@ -119,7 +119,7 @@ export const peer = z.strictObject({
   }),
   zone: text({
     description:
-      'Failure domain or rack. Copies and votes are spread over zones, and reads prefer their own.',
+      'Failure domain or rack. Copies and votes are spread over zones, and a peer prefers to read from its own zone.',
     flag: 'zone',
     default: '',
     defaultText: 'none',
@@ -135,7 +135,7 @@ export const peer = z.strictObject({
   }),
   rejoinAfterRemoval: toggle({
     description:
-      'For process managers that restart every peer, as Kubernetes does. A peer that is removed while it runs stays idle in place of ending. A removed peer that starts deletes its identity, Raft log and file catalogue, keeps its cache, and joins as a new peer. It needs `peer.join`.',
+      'For process managers that restart every peer, as Kubernetes does. A peer that is removed while it runs stays idle instead of exiting. A removed peer that starts deletes its identity, Raft log and metadata of files, keeps its cache, and joins as a new peer. It needs `peer.join`.',
     default: false,
   }),
   labels: list({
@@ -155,7 +155,7 @@ export const peer = z.strictObject({
 export const cluster = z.strictObject({
   expect: integer({
     description:
-      'Founds a cluster as soon as this many new peers see each other at the addresses of `peer.join`. At least a majority of these addresses. 0: peers with `peer.join` only join a cluster.',
+      'Start a new cluster as soon as this many new peers see each other at the addresses of `peer.join`. It must be at least a majority of these addresses. 0: peers with `peer.join` only join an existing cluster.',
     flag: 'expect',
     default: 0,
     min: 0,
@@ -164,7 +164,7 @@ export const cluster = z.strictObject({
   }),
   guestLabels: list({
     description:
-      'Labels that guests may have. `load --on` accepts them while no such guest is there. The setting of the leader counts.',
+      'Labels that guests may have. `load --on` accepts these labels even while no such guest is running. The setting of the leader applies.',
     flag: 'guest-label',
     item: z.string().regex(LABEL_PATTERN, `expected ${LABEL_FORM}`),
     maxCount: 256,
@@ -183,7 +183,7 @@ export const cluster = z.strictObject({
   }),
   secretFile: text({
     description:
-      'File with the shared secret; only its owner may have access. Surrounding blanks are ignored.',
+      'File with the shared secret; other users must have no access to it (mode 0600). Surrounding blanks are ignored.',
     default: '',
     defaultText: 'none',
     placeholder: 'path',
@@ -215,21 +215,21 @@ export const cluster = z.strictObject({
 export const tls = z.strictObject({
   certFile: text({
     description:
-      'File with the certificate of this peer in PEM form, followed by those between it and its authority. With it every port takes connections with TLS and without, and peers use TLS among each other. Files that are replaced are taken without a restart.',
+      'File with the certificate of this peer in PEM form, followed by any intermediate certificates. With it every port accepts connections with and without TLS, and peers use TLS among each other. Replaced files are read again without a restart.',
     default: '',
     defaultText: 'none',
     placeholder: 'path',
   }),
   keyFile: text({
     description:
-      'File with the private key of the certificate, without a passphrase; only its owner may have access.',
+      'File with the private key of the certificate, without a passphrase; other users must have no access to it (mode 0600).',
     default: '',
     defaultText: 'none',
     placeholder: 'path',
   }),
   caFile: text({
     description:
-      'File with the authorities from which the certificates of all peers come. With it peers verify each other: the certificate of each peer must be valid for its `peer.advertiseHost`.',
+      'File with the CA certificates that have issued the certificates of all peers. With it peers verify each other: the certificate of each peer must be valid for its `peer.advertiseHost`.',
     default: '',
     defaultText: 'none',
     placeholder: 'path',
@@ -266,7 +266,7 @@ export const raft = z.strictObject({
   }),
   snapshotEveryEntries: integer({
     description:
-      'Number of applied entries between two snapshots. After a snapshot, older entries are removed from the log.',
+      'Number of applied entries between two Raft snapshots. After a Raft snapshot, older entries are removed from the log.',
     default: 10_000,
     min: 5,
     max: 1_000_000,
@@ -274,7 +274,7 @@ export const raft = z.strictObject({
   }),
   maxUncommittedBytes: bytes({
     description:
-      'Most bytes of commands that the leader keeps while a majority of the voters has not stored them. It refuses further commands with 503.',
+      'Maximum bytes of commands that the leader keeps while a majority of the voters has not stored them. It refuses further commands with 503.',
     default: 64 * MIB,
     min: 2 * MIB,
     max: GIB,
@@ -282,7 +282,7 @@ export const raft = z.strictObject({
   }),
   maxVoters: integer({
     description:
-      'Most members with a vote; the others are learners. Must be odd. No cluster has more than five voters.',
+      'Maximum number of members with a vote; the others are learners. Must be odd. No cluster has more than five voters.',
     default: 5,
     min: 1,
     max: 9,
@@ -290,7 +290,7 @@ export const raft = z.strictObject({
   }),
   replaceVoterAfterMs: durationMs({
     description:
-      'Longest time for which a voter may be unreachable before it loses its vote. The leader takes the vote sooner: after twice `liveness.suspectAfterMs`, or once that time if the quorum survives no further failure.',
+      'Longest time for which a voter may be unreachable before it loses its vote. The leader normally removes the vote sooner: after twice `liveness.suspectAfterMs`, or after `liveness.suspectAfterMs` if the quorum would not survive another failure.',
     default: MINUTE_MS,
     min: SECOND_MS,
     max: DAY_MS,
@@ -315,7 +315,7 @@ export const liveness = z.strictObject({
   }),
   suspectAfterMs: durationMs({
     description:
-      'Time without contact after which a member becomes suspect: readers try other replicas first.',
+      'Time without contact after which a member becomes suspect: readers try other copies first.',
     default: 3 * SECOND_MS,
     min: 100,
     max: 10 * MINUTE_MS,
@@ -330,7 +330,7 @@ export const liveness = z.strictObject({
   }),
   peerPatienceMs: durationMs({
     description:
-      'Least time for which a read waits for a silent peer before it takes another copy, or the under store. The shorter waits for peers grow with it. Raise it on hosts whose processes stand still for seconds.',
+      'Minimum time for which a read waits for a peer that does not respond, before it uses another copy or the under store. The shorter waits for peers grow with it. Raise it on hosts whose processes stall for seconds.',
     default: DEFAULT_PATIENCE_MS,
     min: 200,
     max: MINUTE_MS,
@@ -353,7 +353,7 @@ export const liveness = z.strictObject({
   }),
   removeAfterMs: durationMs({
     description:
-      'How long a member may be down, or fail to finish its join, before the leader removes it for good. 0: never. A new leader starts counting from zero.',
+      'How long a member may be down, or fail to finish its join, before the leader removes it permanently. 0: never. A new leader starts counting from zero.',
     default: 0,
     min: 0,
     max: 366 * DAY_MS,

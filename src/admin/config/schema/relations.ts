@@ -137,7 +137,7 @@ function cacheSizes({ cache, load }: RingloadConfig) {
         own < regionSizeBytes * DIRECTORY_REGION_MIN_COUNT &&
         broken(
           'cache.directories',
-          `give ${path} ${showBytes(own)}, it has to hold ${DIRECTORY_REGION_MIN_COUNT} regions of cache.regionSizeBytes, which is ${showBytes(regionSizeBytes)}`,
+          `give ${path} ${showBytes(own)}, it has to hold ${DIRECTORY_REGION_MIN_COUNT} cache files of cache.regionSizeBytes, which is ${showBytes(regionSizeBytes)}`,
         ),
     ),
     repeated(

@@ -17,8 +17,8 @@ import { invalidArgument, type RingloadError } from '../../../base/errors.ts';
 import { decodeSavedText, textOf } from '../../../base/text/saved-text.ts';
 import { lowerFirst } from './layer.ts';
 
-const HEAD = `# Mounts, rules and schedules of a Ringload cluster, for 'ringload cluster apply'.
-# Mounts of the peers' configuration (ufs.mounts) are not among them.
+const HEAD = `# Stores, rules and schedules of a Ringload cluster, for 'ringload cluster apply'.
+# Stores of the peers' configuration (ufs.mounts) are not among them.
 `;
 
 export function formatSetupFile(setup: object): string {

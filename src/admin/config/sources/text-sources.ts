@@ -89,8 +89,8 @@ export const OTHER_ENV_NAMES: Readonly<Record<string, string>> = {
   RINGLOAD_PEER: 'Peers that the client commands ask, like `--peer`: `host:port[,host:port…]`.',
   RINGLOAD_TOKEN: 'Bearer token that the client commands send with each request.',
   RINGLOAD_CA_FILE:
-    'File with the authorities that the client commands trust for `https://` peers, like `--ca-file`.',
-  RINGLOAD_FUSE_RESEND: '`off`: a mounted folder treats the kernel as one before Linux 6.9.',
+    'File with the CA certificates that the client commands trust for `https://` peers, like `--ca-file`.',
+  RINGLOAD_FUSE_RESEND: '`off`: a FUSE mount behaves as it does on a kernel before Linux 6.9.',
 };
 
 /** Variables without the prefix that help to find the configuration file. */

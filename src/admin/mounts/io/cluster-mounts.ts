@@ -53,7 +53,7 @@ export function followClusterMounts(mounts: LiveMounts, options: FollowOptions):
     seen = ofCluster;
     const records = [...ofCluster.values()];
     mounts.use(records).catch((thrown: unknown) => {
-      logger.error('the mounts of the cluster are not in force here', errorFields(thrown));
+      logger.error('the stores of the cluster are not in force here', errorFields(thrown));
     });
     if (isFirst && records.length === 0) {
       // Most clusters have no such mount: nothing is written for them.
@@ -62,7 +62,7 @@ export function followClusterMounts(mounts: LiveMounts, options: FollowOptions):
       );
     } else written = written.then(() => remember(dataDir, records));
     written = written.catch((thrown: unknown) => {
-      logger.warn('the mounts of the cluster are not in the data directory', errorFields(thrown));
+      logger.warn('the stores of the cluster are not in the data directory', errorFields(thrown));
     });
   };
   state.onChange(update);

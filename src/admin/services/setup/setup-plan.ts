@@ -226,7 +226,7 @@ class SetupPlan {
       throw invalidArgument(`path ${quoted(path)} has the freshness skip, so it is never cached`);
     }
     if (spec.segmentSizeBytes > segmentMaxBytes) {
-      const rule = `is more than a cache region holds: at most ${segmentMaxBytes} bytes`;
+      const rule = `is more than a cache file holds: at most ${segmentMaxBytes} bytes`;
       throw invalidArgument(`segmentSize ${spec.segmentSizeBytes} ${rule}`);
     }
     this.#add(change, { kind: 'schedule.set', id: newId(), settings, atMs });
@@ -235,7 +235,7 @@ class SetupPlan {
   #requireMounted(path: string): void {
     const mounts = [...this.#state.mounts.values(), ...this.#options.configured];
     if (mounts.some((mount) => isAtOrBelow(mount.path, path))) return;
-    throw invalidArgument(`path ${quoted(path)} is in no mount: add one to mounts`);
+    throw invalidArgument(`path ${quoted(path)} is in no store: add one to 'mounts:'`);
   }
 
   #pruneSchedules(kept: readonly ScheduleRequest[]): void {

@@ -133,7 +133,7 @@ export class CacheDirectory implements CommitTarget {
     indexOffset: number,
     hash: KeyHash,
   ): Promise<SegmentRecord | undefined> {
-    const indexRecord = await this.attempt(`read a record of region ${region.id}`, () =>
+    const indexRecord = await this.attempt(`read an index entry of cache file ${region.id}`, () =>
       this.files.readRecord(region, indexOffset),
     );
     return indexRecord && isSameHash(indexRecord.hash, hash) ? indexRecord : undefined;
@@ -156,7 +156,7 @@ export class CacheDirectory implements CommitTarget {
    * @returns its error as `cache_io`.
    */
   writeFailed(region: Region, error: unknown): RingloadError {
-    const failure = this.countFailure(`write region ${region.id}`, error);
+    const failure = this.countFailure(`write cache file ${region.id}`, error);
     if (!isDiskFull(failure)) return failure;
     // The rest of a sparse region has no blocks. Regions that were full once have theirs.
     if (region.isSparse) this.set.sealEarly(region);
@@ -230,7 +230,7 @@ export class CacheDirectory implements CommitTarget {
     // Pin the region, so that it is not emptied while its files are prepared.
     this.pin(region);
     try {
-      await this.attempt(`open region ${region.id}`, async () => {
+      await this.attempt(`open cache file ${region.id}`, async () => {
         if (!(await this.#wasPrepared(region))) await this.#createFiles(region);
         failpoint('cache.region.opened');
         await this.files.writeHeader(region);
@@ -301,7 +301,7 @@ export class CacheDirectory implements CommitTarget {
   abandon(region: Region): void {
     if (region.state === 'abandoned') return;
     this.set.abandon(region);
-    this.logger.warn('stopped writing to a cache region until the next start', {
+    this.logger.warn('stopped writing to a cache file until the next start', {
       region: region.id,
     });
     this.#parts.onChange();
@@ -345,7 +345,7 @@ export class CacheDirectory implements CommitTarget {
 
   async #reset(region: Region): Promise<void> {
     try {
-      await this.attempt(`reset region ${region.id}`, () => this.files.invalidate(region));
+      await this.attempt(`reset cache file ${region.id}`, () => this.files.invalidate(region));
     } catch {
       this.abandon(region);
       return;

@@ -139,7 +139,7 @@ export class GroupCommit {
     const { state, id } = region;
     if (state !== 'open' && state !== 'sealed') {
       record.ended?.();
-      const message = `cannot write to region ${id}: it is ${state}`;
+      const message = `cannot write to cache file ${id}: it is ${state}`;
       return Promise.reject(new RingloadError('cache_io', message));
     }
     let run = this.#pending.at(-1);
@@ -240,12 +240,15 @@ export class GroupCommit {
     const directory = this.#directory;
     directory.checkServing();
     if (region.state === 'abandoned') {
-      throw new RingloadError('cache_io', `cannot write to region ${region.id}: it is abandoned`);
+      throw new RingloadError(
+        'cache_io',
+        `cannot write to cache file ${region.id}: it is abandoned`,
+      );
     }
     const indexOffset = region.indexTail;
     let isWriting = false as boolean;
     try {
-      await directory.attempt(`commit to region ${region.id}`, async () => {
+      await directory.attempt(`commit to cache file ${region.id}`, async () => {
         if (isAboutNewData) {
           await directory.files.syncData(region);
           failpoint('cache.data.synced');

@@ -83,7 +83,7 @@ async function readHeader(
   } catch (error) {
     // Continue: one unreadable file must not cost the other regions. If the fault persists, it
     // shows again when the region is filled.
-    directory.logger.warn('cannot read a cache region', {
+    directory.logger.warn('cannot read a cache file', {
       region: region.id,
       reason: String(error),
     });
@@ -257,10 +257,10 @@ async function readRegion(
   } catch (error) {
     // The region may have records that could not be read, so it must not be written to.
     directory.abandon(region);
-    logger.warn('cannot read all of a cache region', { region: region.id, reason: String(error) });
+    logger.warn('cannot read all of a cache file', { region: region.id, reason: String(error) });
   }
   if (damagedCount > 0) {
-    logger.warn('dropped damaged records', { region: region.id, damagedCount });
+    logger.warn('dropped damaged index entries', { region: region.id, damagedCount });
   }
   if (!hasTail) region.indexTail = indexTail;
   return { segments, leases, damagedCount };

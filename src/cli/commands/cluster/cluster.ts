@@ -32,7 +32,7 @@ export async function runClusterStatus(context: CliContext): Promise<number> {
     ['cluster', view.clusterId],
     ['leader', leader ? `${leader.address} (${leader.id})` : 'none'],
     ['term', formatCount(view.term)],
-    ['epoch', formatCount(view.epoch)],
+    ['ring version', formatCount(view.epoch)],
     [
       'log',
       `${formatCount(view.appliedIndex)} applied of ${formatCount(view.commitIndex)} committed`,
@@ -118,7 +118,7 @@ export function lackOfRoomWithout(
   if (usedBytes <= roomBytes) return undefined;
   return (
     `the other members have room for ${formatSize(roomBytes)} of the ${formatSize(usedBytes)} that are cached, ` +
-    "so files may lose replicas, and data that has one copy may evict other data; 'ringload cache check PATH' tells what is left"
+    "so files may lose copies, and data that has one copy may evict other data; 'ringload cache check PATH' shows what is left"
   );
 }
 

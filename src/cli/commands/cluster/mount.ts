@@ -46,7 +46,7 @@ export async function runMountRemove(context: CliContext, input: CommandInput): 
   await context.print(response, () => [
     response.removed
       ? `removed ${printable(path)}; what was cached of it is freed`
-      : `the cluster has no mount ${printable(path)}`,
+      : `the cluster has no store ${printable(path)}`,
   ]);
   const nameOf = peerNames(await client.cluster());
   tellLate(context, response.waitingFor, nameOf);
@@ -54,7 +54,7 @@ export async function runMountRemove(context: CliContext, input: CommandInput): 
   if (left) {
     const peers = left.peers.map(({ id }) => nameOf(id)).join(', ');
     context.terminal.message(
-      `ringload: ${printable(`${path} stays mounted by the configuration of ${peers}`)}`,
+      `ringload: ${printable(`${path} stays in the configuration of ${peers}`)}`,
     );
   }
   return 0;
@@ -64,7 +64,7 @@ export async function runMountList(context: CliContext): Promise<number> {
   const client = await context.connect();
   const list = await client.mounts.list();
   const nameOf = peerNames(await client.cluster());
-  if (list.mounts.length === 0 && !context.json) context.terminal.message('no mounts');
+  if (list.mounts.length === 0 && !context.json) context.terminal.message('no stores');
   else await context.print(list, () => mountLines(list, nameOf));
   return 0;
 }
@@ -75,7 +75,7 @@ function mountLines({ mounts, unanswered }: MountList, nameOf: NameOf): string[]
   const notes = [...troubles, ...silent];
   return [
     ...tableLines(
-      ['MOUNT', 'SOURCE', 'STORE', 'BUCKET', 'SETTINGS'],
+      ['STORE', 'SOURCE', 'STORE', 'BUCKET', 'SETTINGS'],
       mounts.map((mount) => [
         printable(mount.path),
         mount.source,
@@ -114,9 +114,7 @@ function troublesOf({ path, peers }: MountView, nameOf: NameOf): string[] {
     ),
     ...peers
       .filter(({ reachable }) => reachable === false)
-      .map(
-        (peer) => `peer ${nameOf(peer.id)} cannot use the store of ${path}: ${peer.reason ?? ''}`,
-      ),
+      .map((peer) => `peer ${nameOf(peer.id)} cannot use the store ${path}: ${peer.reason ?? ''}`),
     ...(endpoints.size > 1 ? [`${path} is reached at ${places.join(', at ')}`] : []),
   ];
 }

@@ -41,7 +41,7 @@ export async function runClusterRecover(context: CliContext, input: CommandInput
 function planLines({ sourceId, survivors, lost, kept }: RecoveryPlan): string[] {
   const source = printable(survivors.find(({ id }) => id === sourceId)?.address ?? sourceId);
   const counts = [
-    plural(kept.mounts, 'mount'),
+    plural(kept.mounts, 'store'),
     plural(kept.rules, 'rule'),
     plural(kept.schedules, 'schedule'),
     plural(kept.jobs, 'job'),
@@ -52,7 +52,7 @@ function planLines({ sourceId, survivors, lost, kept }: RecoveryPlan): string[] 
       id,
       `stays: its log ends at entry ${formatCount(lastIndex)}`,
     ]),
-    ...lost.map(({ address, id, reason }) => [address, id, `is removed for good: ${reason}`]),
+    ...lost.map(({ address, id, reason }) => [address, id, `is removed permanently: ${reason}`]),
   ];
   return [
     ...tableLines(
@@ -61,7 +61,7 @@ function planLines({ sourceId, survivors, lost, kept }: RecoveryPlan): string[] 
     ),
     '',
     `Kept: the caches of the survivors, and the state of ${source}: ${counts.join(', ')}.`,
-    'May be lost: changes that only the removed peers stored, even acknowledged ones (mounts, rules,',
+    'May be lost: changes that only the removed peers stored, even acknowledged ones (stores, rules,',
     'schedules, jobs, frees), and cached data without a copy on a survivor, which the store still has.',
     'Warning: removed peers that still run, or start again, stop only when they reach a survivor.',
     'Until then they can run apart as a second cluster. Make sure that they are off.',

@@ -249,7 +249,7 @@ function ruleTable(rules: readonly RuleAnswer[]): string[] {
 }
 
 function pinnedText(isPinned = false, untilMs?: number): string {
-  if (untilMs !== undefined) return isPinned ? `until ${formatTime(untilMs)}` : 'lifted';
+  if (untilMs !== undefined) return isPinned ? `until ${formatTime(untilMs)}` : 'suspended';
   return isPinned ? 'yes' : '-';
 }
 

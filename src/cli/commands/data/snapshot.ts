@@ -31,7 +31,7 @@ export async function runSnapshotList(context: CliContext, input: CommandInput):
   const lost = snapshots.filter(isIncomplete);
   await context.print(list, () => [
     ...(rows.length > 0
-      ? tableLines(['ID', 'TIME', '>FILES', '>BYTES', 'MAKER', 'HOLDERS', 'PATH'], rows)
+      ? tableLines(['ID', 'TIME', '>FILES', '>BYTES', 'PRINCIPAL', 'HOLDERS', 'PATH'], rows)
       : ["no snapshots: 'ringload load PATH --snapshot' makes one"]),
     ...lostLines(lost),
   ]);
@@ -91,7 +91,7 @@ export async function lostSnapshots(
   } catch (thrown) {
     const { code, message } = toRingloadError(thrown);
     if (code === 'cancelled') throw thrown;
-    const advice = "'ringload snapshot list --check' tells whether one has lost files";
+    const advice = "'ringload snapshot list --check' shows whether one has lost files";
     context.terminal.error(
       `ringload: warning: snapshots were not checked (${printable(message)}): ${advice}`,
     );

@@ -35,11 +35,19 @@ function usageLines({ paths, owners }: Usage): string[] {
     ...readsOf(row),
     printable(row.name),
   ]);
-  const ownerColumns = ['>CACHED', '>PINNED', '>KEPT', '>JOBS', '>SCHEDULES', ...reads, 'OWNER'];
+  const ownerColumns = [
+    '>CACHED',
+    '>PINNED',
+    '>KEPT',
+    '>JOBS',
+    '>SCHEDULES',
+    ...reads,
+    'PRINCIPAL',
+  ];
   const costs = paths.flatMap((row) => lookupCostOf(row) ?? []).map(printable);
   return [
     ...(byPath.length > 0
-      ? tableLines(['>CACHED', '>PINNED', '>QUOTA', ...reads, 'OWNER', 'PATH'], byPath)
+      ? tableLines(['>CACHED', '>PINNED', '>QUOTA', ...reads, 'PRINCIPAL', 'PATH'], byPath)
       : ['nothing is cached']),
     ...(byOwner.length > 0 ? ['', ...tableLines(ownerColumns, byOwner)] : []),
     ...(costs.length > 0 ? ['', ...costs, `to avoid that, ${LOOKUP_REMEDY}`] : []),

@@ -182,12 +182,12 @@ function verifyReportLines(report: VerifyReport): string[] {
     ...fieldLines([
       ['path', printable(report.path)],
       ['job', report.jobId],
-      ['verdict', report.equal ? 'EQUAL' : 'DIFFERENT'],
-      ['certified', sumsText(report.certified)],
+      ['result', report.equal ? 'EQUAL' : 'DIFFERENT'],
+      ['expected', sumsText(report.certified)],
       ['found', sumsText(report.found)],
       ['checked', progressText(checked)],
       ['differences', countsText(report)],
-      ['ring', `epoch ${report.epoch}`],
+      ['ring', `version ${report.epoch}`],
     ]),
     ...(differences.length === 0 ? [] : ['', ...differenceTable(differences)]),
     ...restLines(report),
@@ -202,7 +202,7 @@ function progressText(progress: VerifyProgress): string {
 }
 
 function sumsText(sums: CopySums): string {
-  return `${plural(sums.segmentCount, 'segment')} ${sums.digest}, ${plural(sums.recordCount, 'record')} ${sums.recordDigest}`;
+  return `${plural(sums.segmentCount, 'segment')} ${sums.digest}, ${plural(sums.recordCount, 'metadata entry', 'metadata entries')} ${sums.recordDigest}`;
 }
 
 function countsText({ counts, repaired }: VerifyReport): string {
@@ -211,7 +211,7 @@ function countsText({ counts, repaired }: VerifyReport): string {
     .map(([kind, count]) => `${formatCount(count)} ${kind}`);
   const mended = [
     ...(repaired.fromPeer > 0 ? [`${formatCount(repaired.fromPeer)} repaired from peers`] : []),
-    ...(repaired.fromUfs > 0 ? [`${formatCount(repaired.fromUfs)} repaired from the ufs`] : []),
+    ...(repaired.fromUfs > 0 ? [`${formatCount(repaired.fromUfs)} repaired from the store`] : []),
     ...(repaired.failed > 0 ? [`${formatCount(repaired.failed)} not repaired`] : []),
   ];
   return [...(found.length === 0 ? ['none'] : found), ...mended].join(', ');
@@ -224,7 +224,7 @@ function differenceTable(differences: readonly Difference[]): string[] {
       .slice(0, SHOWN_MAX_COUNT)
       .map(({ kind, segment, peerId, repaired, path, message }) => [
         kind,
-        segment === undefined ? 'record' : String(segment),
+        segment === undefined ? 'metadata' : String(segment),
         peerId ?? '-',
         repaired ?? '-',
         printable(message === undefined ? path : `${path} (${message})`),

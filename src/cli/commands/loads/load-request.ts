@@ -44,7 +44,8 @@ const SUBMIT_OPTIONS: readonly OptionSpec[] = [
   },
   {
     flags: '--on <label=value>',
-    description: 'a copy also on every peer with this label; a=1,b=2: with both (repeatable)',
+    description:
+      'also keep a copy on every peer with this label; a=1,b=2 needs both labels (repeatable)',
     repeatable: true,
   },
   {
@@ -62,12 +63,12 @@ const SUBMIT_OPTIONS: readonly OptionSpec[] = [
   {
     flags: '--fit [size]',
     description:
-      'load the part that has room beside other loaded data, or with --fit=SIZE the part whose copies take that much',
+      'load only the part that fits beside other loaded data; --fit=SIZE limits that part to SIZE, counting all copies',
   },
-  { flags: '--keep-deleted', description: 'leave files in the caches that the store has deleted' },
+  { flags: '--keep-deleted', description: 'keep cached files that were deleted in the store' },
   {
     flags: '--even-pinned',
-    description: 'remove deleted files that an admin has pinned, too (role admin)',
+    description: 'also remove deleted files that an admin has pinned (needs the role admin)',
   },
   {
     flags: '--file-filter-regx <regex>',
@@ -96,29 +97,30 @@ export const OWN_LOAD_OPTIONS: readonly OptionSpec[] = [
   ...SUBMIT_OPTIONS,
   {
     flags: '--keep <duration>',
-    description: 'evict nothing below the paths for this long, such as 3d',
+    description: 'protect the paths from eviction for this long, such as 3d',
   },
   {
     flags: '--every <duration>',
-    description: 'keep the paths current: load again this long after each run, such as 10m',
+    description: 'repeat the load on a schedule, with this pause between runs, such as 10m',
   },
   {
     flags: '--snapshot',
-    description: 'let readers see the whole path change in one step, when all is loaded',
+    description:
+      'make a snapshot: readers switch to all new files in one step, once they are loaded',
   },
-  { flags: '--keep-snapshots <count>', description: 'keep so many snapshots (default 2)' },
+  { flags: '--keep-snapshots <count>', description: 'number of snapshots to keep (default 2)' },
   {
     flags: '--when <file>',
     description: 'make the snapshot when the store has this file, such as _SUCCESS',
   },
   {
     flags: '--details',
-    description: 'on a terminal, end with the whole report, not with a few lines',
+    description: 'on a terminal, print the full report instead of a summary',
   },
   { flags: '-d, --no-wait', description: 'print the id of the job and do not wait' },
   {
     flags: '--plan',
-    description: 'tell what the load would do, and load nothing; exit 1 if it does not fit',
+    description: 'show what the load would do, and load nothing; exit 1 if it does not fit',
   },
 ];
 

@@ -116,18 +116,18 @@ export const FILTER_OPTIONS: readonly OptionSpec[] = [
   },
   {
     flags: '--exclude <glob>',
-    description: "leave out matching files, such as '_temporary/' (repeatable)",
+    description: "skip matching files, such as '_temporary/' (repeatable)",
     repeatable: true,
   },
-  { flags: '--min-size <size>', description: 'leave out smaller files' },
-  { flags: '--max-size <size>', description: 'leave out larger files' },
+  { flags: '--min-size <size>', description: 'skip smaller files' },
+  { flags: '--max-size <size>', description: 'skip larger files' },
   {
     flags: '--modified-after <time>',
-    description: 'leave out older files: a date, or an age such as 36h',
+    description: 'skip older files: a date, or an age such as 36h',
   },
   {
     flags: '--modified-before <time>',
-    description: 'leave out newer files: a date, or an age such as 36h',
+    description: 'skip newer files: a date, or an age such as 36h',
   },
   {
     flags: '--priority <priority>',

@@ -99,7 +99,7 @@ export class GuestHost {
   noteLease(id: PeerId, forMs: number): void {
     const guest = this.#guests.get(id);
     if (!guest || this.#isClosed)
-      throw new RingloadError('conflict', `this peer is not the host of ${id}`);
+      throw new RingloadError('conflict', `this peer is not the upstream member of ${id}`);
     guest.leaseUntilMs = Math.max(guest.leaseUntilMs, this.#options.clock.nowMs() + forMs);
     this.#keep(id, guest);
   }

@@ -157,7 +157,10 @@ export class Visit implements Consensus {
       last = this.host = this.#chooseHost(last);
       if (last) {
         await this.#stayAt(last).catch((thrown: unknown) => {
-          logger.debug('this guest leaves its host', { host: last, ...errorFields(thrown) });
+          logger.debug('this guest leaves its upstream member', {
+            host: last,
+            ...errorFields(thrown),
+          });
         });
         void this.#leave();
       }

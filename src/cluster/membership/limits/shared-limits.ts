@@ -127,7 +127,8 @@ export class BandwidthLeases {
   #grant(peer: PeerId, request: LeaseRequest): Lease {
     const { consensus, clock } = this.#options;
     const { role, term } = consensus.status();
-    if (role !== 'leader') throw new RingloadError('not_leader', 'only the leader grants leases');
+    if (role !== 'leader')
+      throw new RingloadError('not_leader', 'only the leader grants shares of the bandwidth');
     if (this.#book?.term !== term) {
       this.#book = { book: new LeaseBook(this.#limitBps, term, clock.nowMs()), term };
     }

@@ -27,7 +27,7 @@ export function free(
 ): Applied {
   const open = { taken: state.frees.filter(isOpen), maxCount: OPEN_FREE_MAX_COUNT };
   if (isUsedUp(state, open, owner, (each) => each.owner === owner)) {
-    const message = `free ${path}: ${String(OPEN_FREE_MAX_COUNT)} frees wait for members that are away`;
+    const message = `free ${path}: ${String(OPEN_FREE_MAX_COUNT)} frees wait for members that are unreachable`;
     return refuse(state, 'conflict', message);
   }
   const touches = (other: string): boolean => isAtOrBelow(path, other) || isAtOrBelow(other, path);

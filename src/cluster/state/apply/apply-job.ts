@@ -217,7 +217,7 @@ export function finish(state: ClusterState, command: CommandOf<'job.finish'>): A
   const job = state.jobs.get(command.jobId);
   if (!job || isStale(job, command)) return refuse(state, 'stale_term', staleMessage(command));
   if (isOvertaken(job, command)) {
-    const message = `job ${job.id}: free ${String(job.lastFree)} was committed first, and the verdict does not take it into account`;
+    const message = `job ${job.id}: free ${String(job.lastFree)} was committed first, and the result does not take it into account`;
     return refuse(state, 'conflict', message);
   }
   const ended: JobRecord = {

@@ -16,11 +16,11 @@ export function addMount(state: ClusterState, command: CommandOf<'mount.add'>): 
   // Why not always refused: the response to the first request may have been lost.
   if (known && JSON.stringify(known) === JSON.stringify(mount)) return done(state, { mount });
   if (known) {
-    const message = `add mount ${path}: the cluster has it with other settings; change them with mount set`;
+    const message = `add store ${path}: the cluster has it with other settings; change them with mount set`;
     return refuse(state, 'conflict', message);
   }
   if (state.mounts.size >= MOUNT_MAX_COUNT) {
-    const message = `add mount ${path}: the cluster has ${String(MOUNT_MAX_COUNT)} mounts already`;
+    const message = `add store ${path}: the cluster has ${String(MOUNT_MAX_COUNT)} stores already`;
     return refuse(state, 'conflict', message);
   }
   return done({ ...state, mounts: new Map(state.mounts).set(path, mount) }, { mount });
@@ -28,7 +28,7 @@ export function addMount(state: ClusterState, command: CommandOf<'mount.add'>): 
 
 export function setMount(state: ClusterState, { path, changes }: CommandOf<'mount.set'>): Applied {
   const known = state.mounts.get(path);
-  if (!known) return refuse(state, 'not_found', `the cluster has no mount ${path}`);
+  if (!known) return refuse(state, 'not_found', `the cluster has no store ${path}`);
   const mount = changedMount(known, changes);
   return done({ ...state, mounts: new Map(state.mounts).set(path, mount) }, { mount });
 }
@@ -52,7 +52,7 @@ export function removeMount(state: ClusterState, command: CommandOf<'mount.remov
     (each) => isAtOrBelow(path, each) && !kept.some((other) => isAtOrBelow(other, each)),
   );
   if (root !== undefined) {
-    const message = `remove mount ${path}: ${root} has snapshots; remove them first, with snapshot remove --all`;
+    const message = `remove store ${path}: ${root} has snapshots; remove them first, with snapshot remove --all`;
     return refuse(state, 'conflict', message);
   }
   const freed = free(withEndedLoads(rest, command, kept), { path, evenPinned: true }, kept);
@@ -77,7 +77,7 @@ function withEndedLoads(
 }
 
 function ended(job: JobRecord, mount: string, atMs: number): JobRecord {
-  const message = `mount ${mount} was removed while the job was loading from it`;
+  const message = `store ${mount} was removed while the job was loading from it`;
   return {
     ...job,
     state: 'FAILED',

@@ -149,7 +149,7 @@ function resolved(given: string, worker: WorkerServices): string {
   if (!path.startsWith('/')) return checkFilePath(path);
   const known = worker.pathOf(path);
   if (known !== undefined) return known;
-  throw new RingloadError('path_not_mounted', `path ${quoted(path)} is not in any mount`);
+  throw new RingloadError('path_not_mounted', `path ${quoted(path)} is not in any store`);
 }
 
 function param(ctx: HttpContext, name: string): string {
@@ -181,7 +181,7 @@ function replyUfsInfo(ctx: HttpContext, info: ReadonlyMap<string, UfsInfo>): voi
   }
   const scheme = flat.toLowerCase().replace(/:\/\/.*$/, '');
   const first = [...info].find(([prefix]) => prefix.startsWith(`${scheme}://`))?.[1];
-  if (!first) throw new RingloadError('not_found', `there is no mount of the type ${quoted(flat)}`);
+  if (!first) throw new RingloadError('not_found', `there is no store of the type ${quoted(flat)}`);
   replyJson(ctx, accessTo(first));
 }
 

@@ -61,11 +61,17 @@ const guest = object({
   address: text,
   zone: text,
   labels: listOf(text, '`LABEL=VALUE`'),
-  hostId: described(peerId, 'the member from which it has the changes of the cluster'),
+  hostId: described(
+    peerId,
+    'its upstream member, from which it receives the changes of the cluster',
+  ),
   self: flag,
   version: text,
   ...counts('startedAtMs', 'capacityBytes', 'usedBytes'),
-  selectedBytes: described(count, 'of the files that select it, as far as it has listed them'),
+  selectedBytes: described(
+    count,
+    'bytes of the files that loads have assigned to it, as far as it has listed them',
+  ),
   keptBytes: described(count, 'the part of these that it has'),
   leftOutBytes: described(count, 'the part of these that it has no room for'),
   fault: optional(text, 'what is wrong with its cache, other than the size'),
@@ -85,7 +91,7 @@ const repair = object({
   bytesPerSecond: count,
   /** Segments that no member has. The next read or load fetches them from the under store. */
   missingSegments: count,
-  leftOutCopies: optional(count, 'replicas that their owners have no room for; absent if none'),
+  leftOutCopies: optional(count, 'copies that their owners have no room for; absent if none'),
 });
 
 /** `repair` and the optional lists cover the members that responded. Older peers send no such lists. */
@@ -148,13 +154,16 @@ export const removed = named('Removed', { removed: peerId });
 
 export const placementRequest = named('PlacementRequest', {
   placement,
-  dryRun: optional(flag, 'true only tells what would move'),
+  dryRun: optional(flag, 'true only shows what would move'),
 });
 export const placementChange = named('PlacementChange', {
   before: placement,
   placement,
   zones: listOf(text, 'of the members on the ring; empty text for those without one'),
-  segments: described(count, 'copies that peers make from other peers, estimated from the records'),
+  segments: described(
+    count,
+    'copies that peers make from other peers, estimated from the metadata',
+  ),
   bytes: described(count, 'bytes of these copies'),
   unanswered,
 });
@@ -169,7 +178,7 @@ export const recoveryPlan = named('RecoveryPlan', {
   ),
   lost: listOf(
     object({ id: peerId, address: text, reason: described(text, 'why it counts as lost') }),
-    'members that are removed for good',
+    'members that are removed permanently',
   ),
   kept: described(object(counts('mounts', 'rules', 'schedules', 'jobs')), 'what that state has'),
 });
@@ -194,10 +203,10 @@ const check = object({
     choice(['wrong', 'note', 'ok']),
     'wrong: it does not work; note: it could be better or safer',
   ),
-  subject: described(text, 'what was looked at, such as disk or mount'),
+  subject: described(text, 'what was checked, such as `disk` or `mount`'),
   text,
-  remedy: optional(text, 'the setting or command that mends it'),
-  path: optional(path, 'the mount that the check is about'),
+  remedy: optional(text, 'the setting or command that fixes it'),
+  path: optional(path, 'the store that the check is about'),
 });
 
 export const checks = named('Checks', {
@@ -312,7 +321,7 @@ export const mountAnswer = named('MountAnswer', {
   waitingFor,
 });
 export const mountRemoved = named('MountRemoved', {
-  removed: described(flag, 'false if the cluster had no such mount'),
+  removed: described(flag, 'false if the cluster had no such store'),
   waitingFor,
 });
 
@@ -327,9 +336,9 @@ export const mountAtPeer = object({
   /** Absent while the peer does not know yet. */
   reachable: optional(flag, 'whether the peer can use the store'),
   reason: optional(text, 'why it cannot'),
-  bucket: optional(text, 'the name of the mount at the S3 port of the peer'),
+  bucket: optional(text, 'the name of the store at the S3 port of the peer'),
   base: optional(text, 'the path of a key of that bucket is this text and the key'),
-  whyNoBucket: optional(text, 'why the mount is no bucket there'),
+  whyNoBucket: optional(text, 'why the store is not a bucket at the S3 port'),
 });
 
 export const mountList = named('MountList', {

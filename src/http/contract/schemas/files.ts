@@ -35,7 +35,7 @@ const record = {
   on: optional(listOf(text), 'the peers that have a copy too: labels, or `*` for all'),
   part: optional(
     count,
-    'only so many ten-thousandths of the segments belong in the caches: see `fit`',
+    'only this many ten-thousandths of the segments belong in the caches: see `fit`',
   ),
   loadedBy: optional(uuid()),
   afterFree: optional(count, 'number of the newest free at the time of the load'),
@@ -85,7 +85,7 @@ export const children = named('Children', {
       object({
         path,
         reason: text,
-        needsLookup: optional(flag, 'the store tells by name whether a file exists there'),
+        needsLookup: optional(flag, 'the store can say by name whether a file exists there'),
       }),
     ),
     'only with `recursive`: at and below these paths the listing may lack files, so an absence is no deletion',
@@ -103,7 +103,7 @@ export const written = named('Written', {
 });
 
 export const renamed = named('Renamed', {
-  isDone: described(flag, 'false: it goes on, and the same request tells its outcome'),
+  isDone: described(flag, 'false: it goes on, and the same request returns its outcome'),
   versions: listOf(
     object({ path, version: text, etag: text }),
     'files whose copy has another ETag, each with the version of its source; may be incomplete',

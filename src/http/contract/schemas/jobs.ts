@@ -100,7 +100,7 @@ export const LOAD_FIELDS = {
   modifiedBefore: optional(time),
   priority: optional(
     { ...choice<string>(JOB_PRIORITIES), default: 'medium' },
-    'a job takes the place of one with a lower priority if all places are in use, and gets a larger share of the bandwidth',
+    'a job preempts one with a lower priority if all slots are in use, and gets a larger share of the bandwidth',
   ),
   keepDeleted: optional(off, 'files that the store has deleted stay in the caches'),
   evenPinned: optional(
@@ -109,7 +109,7 @@ export const LOAD_FIELDS = {
   ),
   fit: optional(
     either(flag, size),
-    'loads the part that has room without evicting loaded data; a size: the part whose copies take that much. Not with `snapshot`',
+    'loads the part that fits without evicting loaded data; a size limits that part, counting all copies. Not with `snapshot`',
   ),
   snapshot: optional(
     off,
@@ -117,7 +117,7 @@ export const LOAD_FIELDS = {
   ),
   keepSnapshots: optional(
     { ...count, minimum: 1, maximum: JOB_LIMITS.keptSnapshotMaxCount, default: 2 },
-    'so many of the newest snapshots are kept',
+    'number of the newest snapshots that are kept',
   ),
   when: optional(text, 'the snapshot waits until the store has this file below the path'),
   bandwidth: optional(size, 'bytes per second per peer; 0 is unlimited'),
@@ -247,7 +247,7 @@ export const jobStatus = named('JobStatus', {
   spec: jobSpec,
   scheduleId: optional(uuid(), 'the schedule that has started the job'),
   state: choice(JOB_STATES),
-  queuePlace: optional(count, 'place in the queue while the job waits to run; 1 is next'),
+  queuePlace: optional(count, 'position in the queue while the job waits to run; 1 is next'),
   bottleneck: optional(choice(BOTTLENECKS), 'what has limited the running job in the last seconds'),
   failure: optional(object({ code: text, message: text })),
   createdAtMs: count,
@@ -270,8 +270,14 @@ export const jobStatus = named('JobStatus', {
       count: described(count, 'guests that the load selected when it began'),
       completeCount: described(count, 'those that have all files'),
       incompleteCount: described(count, 'those that lack files; the rest have left, or still copy'),
-      incomplete: listOf(object({ address: text, reason: text }), 'the first 16 of these'),
-      selectsNoMember: optional(flag as Schema<true>, 'the ring has only the replicas'),
+      incomplete: listOf(
+        object({ address: text, reason: text }),
+        'the first 16 of those that lack files',
+      ),
+      selectsNoMember: optional(
+        flag as Schema<true>,
+        'true if the load selects no member, so that the ring has only the copies of `replicas`',
+      ),
     }),
     'present once the ring has all files, if the load selects guests',
   ),
@@ -279,7 +285,10 @@ export const jobStatus = named('JobStatus', {
     listOf(text),
     'owners that do not answer; other peers stand in for them after a moment',
   ),
-  amplification: optional(number, 'UFS bytes read / unique bytes loaded'),
+  amplification: optional(
+    number,
+    'read amplification: bytes read from the store / unique bytes loaded',
+  ),
   trafficIncomplete: described(
     flag,
     'true if a peer ended before it reported all traffic; bytes read and copied are then minimums',
@@ -304,7 +313,7 @@ export const jobStatus = named('JobStatus', {
   storeWaitMs: optional(count, 'what is left of a wait that a store has announced'),
   caveats: optional(
     listOf(text),
-    'promises of a load that the protocols of its stores cannot keep',
+    'guarantees of a load that the protocols of its stores cannot give',
   ),
   ...counts('term', 'epoch'),
   leaderId: optional(peerId),
@@ -326,7 +335,7 @@ const plannedPeer = object({
 });
 
 const eviction = object({
-  path: optional(path, 'a folder; absent for what the caller may not see'),
+  path: optional(path, 'a directory; absent for what the caller may not see'),
   rule: optional(path, 'the longest path with a rule that holds there'),
   priority: choice(PRIORITIES),
   ...counts('segments', 'bytes'),
@@ -338,7 +347,7 @@ export const loadPlan = named('LoadPlan', {
   coveredTo: optional(path, 'the last path of an incomplete plan'),
   fit,
   fits: described(flag, 'false if the load cannot succeed as the cluster is'),
-  warnings: listOf(text, 'if the load does not fit, the first ones tell why'),
+  warnings: listOf(text, 'if the load does not fit, the first ones say why'),
   caveats: optional(listOf(text), 'as in the status of the job'),
   counters: described(
     object({ ...listed, ...counts('ufsBytes', 'copiedBytes'), removedFiles: newerCount }),
@@ -369,7 +378,7 @@ const verifyProgress = object(counts('fileCount', 'copyCount', 'bytes', 'differe
 
 const difference = object({
   path: text,
-  segment: optional(count, "absent if the difference is in the file's record in the catalogue"),
+  segment: optional(count, "absent if the difference is in the file's metadata"),
   peerId: optional(peerId),
   kind: choice(DIFFERENCE_KINDS),
   message: optional(text),
@@ -381,7 +390,7 @@ const verifyReport = object({
   path: text,
   equal: described(
     flag,
-    'true if every certified copy exists and is undamaged, possibly after a repair',
+    'true if every copy that the job has loaded exists and is undamaged, possibly after a repair',
   ),
   epoch: count,
   ringChanged: flag,

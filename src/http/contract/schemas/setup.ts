@@ -54,7 +54,7 @@ export const scheduleRemoved = named('ScheduleRemoved', { removed: uuid() });
 const entry: Schema<Readonly<Record<string, unknown>>> = { type: 'object' };
 
 export const setup = named('Setup', {
-  mounts: optional(listOf(entry), 'each with `path` and the settings of a mount'),
+  mounts: optional(listOf(entry), 'each with `path` and the settings of a store'),
   rules: optional(listOf(entry), 'each with the fields of a RuleChange'),
   schedules: optional(listOf(entry), 'each with the fields of a ScheduleRequest'),
 });

@@ -16,13 +16,13 @@ import {
 export const snapshot = named('Snapshot', {
   id: text,
   root: described(path, 'the path that was loaded'),
-  path: described(path, 'the read-only path of this snapshot'),
-  current: described(flag, 'true if the root shows it'),
+  path: described(path, 'the versioned path of this snapshot, which is read-only'),
+  current: described(flag, 'true if the snapshot directory shows this snapshot'),
   jobId,
   ...counts('createdAtMs', 'fileCount', 'bytes', 'replicaCount'),
   on: optional(listOf(text), 'the peers that have a copy too: labels, or `*` for all'),
   madeBy: described(text, 'the principal that has loaded it'),
-  owner: optional(text, 'the principal that may roll the root back, as an admin may'),
+  owner: optional(text, 'the principal that may roll the snapshot directory back, as an admin may'),
   holders: listOf(object({ name: text, by: text, ...counts('leaseMs', 'renewedAtMs') })),
   missing: optional(
     object({ count, examples: listOf(path) }),
@@ -51,10 +51,10 @@ export const removeRequest = named('SnapshotRemove', {
 
 export const snapshotsRemoved = named('SnapshotsRemoved', { removed: listOf(text, 'their ids') });
 
-const holder = described(text, 'a name for the holder, such as its host and folder');
+const holder = described(text, 'a name for the holder, such as its host and mount point');
 
 export const holdRequest = named('SnapshotHold', {
-  path: described(path, 'the root, or a path below it'),
+  path: described(path, 'the snapshot directory, or a path below it'),
   id,
   holder,
   lease: optional(

@@ -37,7 +37,7 @@ const pathUsage = named('PathUsage', {
     object({
       owner: text,
       untilMs: optional(count),
-      lifted: described(flag, 'true while it exceeds the limit of its owner'),
+      lifted: described(flag, 'true while it exceeds the limit of its principal'),
     }),
   ),
 });

@@ -230,7 +230,7 @@ function mountsFor(mounts: MountService, { caller, note }: Use): MountService {
   const requireOwn = (path: string): void => {
     if (mayUse(caller, path)) return;
     const own = caller.paths?.join(', ') ?? '';
-    throw new RingloadError('forbidden', `${caller.name} may only mount below ${own}`);
+    throw new RingloadError('forbidden', `${caller.name} may only add stores below ${own}`);
   };
   const noted = (response: MountAnswer): MountAnswer => {
     const { path, ...settings } = response.mount;

@@ -41,7 +41,7 @@ export const CACHE_ROUTES = [
     input: {
       path: path.describe('file or directory'),
       store: boolean(true).describe(
-        'false lists the files from the catalogues of the peers instead of the under store',
+        'false lists the files from the metadata that the peers have instead of the under store',
       ),
       list: oneOf(CHECK_LISTS)
         .default('files')
@@ -59,7 +59,7 @@ export const CACHE_ROUTES = [
   route('GET /v1/cache/usage', {
     role: 'read',
     summary:
-      'Show who uses the caches, by path and by owner. A principal sees its own, an admin all',
+      'Show who uses the caches, by path and by principal. A principal sees its own, an admin all',
     output: { 200: json(usage, 'usage') },
     run: (_, { services }) => services.usage(),
   }),

@@ -106,7 +106,7 @@ export const CLUSTER_ROUTES = [
     input: {
       steps: whole(`must be 1 to ${HISTORY_MAX_COUNT}`, 1, HISTORY_MAX_COUNT)
         .default(HISTORY_MAX_COUNT)
-        .describe(`only so many of the newest steps, 1 to ${HISTORY_MAX_COUNT}`),
+        .describe(`only this many of the newest steps, 1 to ${HISTORY_MAX_COUNT}`),
     },
     output: { 200: json(schemas.history, 'amounts per step, newest last') },
     run: ({ steps }, { services }) => services.history.view(steps),
@@ -115,7 +115,7 @@ export const CLUSTER_ROUTES = [
   route('POST /v1/doctor', {
     role: 'admin',
     summary:
-      'Let every peer check itself: disks, limits, mounts, the way to the others, and what is open to whom. Takes 10 seconds at most',
+      'Let every peer check itself: disks, limits, stores, the connections to the others, and what is open to whom. Takes 10 seconds at most',
     output: {
       200: json(schemas.checks, 'what is wrong, what could be better, and what is in order'),
     },
@@ -132,14 +132,14 @@ export const CLUSTER_ROUTES = [
 
   route('GET /v1/mounts', {
     role: 'read',
-    summary: 'List the mounts, and whether each peer can use their stores',
+    summary: 'List the stores, and whether each peer can use them',
     output: { 200: json(schemas.mountList, 'mounts') },
     run: (_, { services }) => services.mounts.list(),
   }),
 
   route('POST /v1/mounts', {
     role: 'admin',
-    summary: 'Mount a bucket or a prefix of it on all peers',
+    summary: 'Add a store (a bucket, or a prefix of it) on all peers',
     body: { schema: schemas.mount, parse: mountOf },
     output: { 200: json(schemas.mountAnswer, 'in force') },
     run: ({ body }, { services }) => services.mounts.add(body.path, body.settings),
@@ -147,7 +147,7 @@ export const CLUSTER_ROUTES = [
 
   route('PATCH /v1/mounts', {
     role: 'admin',
-    summary: 'Change settings of a mount of the cluster',
+    summary: 'Change settings of a store of the cluster',
     body: { schema: schemas.mountChange, parse: mountOf },
     output: { 200: json(schemas.mountAnswer, 'in force') },
     run: ({ body }, { services }) => services.mounts.set(body.path, body.settings),
@@ -156,8 +156,8 @@ export const CLUSTER_ROUTES = [
   route('DELETE /v1/mounts', {
     role: 'admin',
     summary:
-      'Remove a mount from the cluster. Loads below it end, and what is cached of it is freed; the under store does not change',
-    input: { path: z.string().describe('path of the mount') },
+      'Remove a store from the cluster. Its loads end, and its cached data is freed; the data in the store does not change',
+    input: { path: z.string().describe('path of the store') },
     output: { 200: json(schemas.mountRemoved, 'removed') },
     run: ({ path }, { services }) => services.mounts.remove(path),
   }),
@@ -172,5 +172,5 @@ function memberOf(given: string): PeerId {
 
 function mountOf({ path, ...settings }: JsonObject): { path: string; settings: SentSettings } {
   if (typeof path === 'string') return { path, settings };
-  throw invalidArgument('field path must be the path of a mount, such as s3://bucket/data');
+  throw invalidArgument('field path must be the path of a store, such as s3://bucket/data');
 }

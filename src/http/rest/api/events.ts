@@ -22,17 +22,17 @@ export const EVENT_ROUTES = [
   route('GET /v1/events', {
     role: 'read',
     summary:
-      'Follow the changes of jobs, members, mounts and rules as Server-Sent Events. Their ids are the same on all peers',
+      'Follow the changes of jobs, members, stores and rules as Server-Sent Events. Their ids are the same on all peers',
     input: {
       after: eventNumber
         .optional()
         .describe('id of the last event; absent: begin with all that there is'),
       kind: oneOf(EVENT_KINDS).optional().describe('job, member, mount or rule'),
-      id: z.string().optional().describe('id of a job or member, path of a mount or rule'),
+      id: z.string().optional().describe('id of a job or member, path of a store or rule'),
     },
     output: {
       200: raw(
-        'events `job`, `member`, `mount` and `rule`; after `reset` everything is told again from the start',
+        'events `job`, `member`, `mount` and `rule`; after `reset` everything is sent again from the start',
         EVENT_STREAM,
       ),
     },

@@ -64,7 +64,7 @@ export const FILE_ROUTES = [
   route('POST /v1/files/batch', {
     role: 'read',
     summary:
-      'Return many files in one answer, in the order asked. A file that cannot be given is an empty entry that tells why',
+      'Return many files in one answer, in the order asked. A file that cannot be given is an empty entry that says why',
     body: { schema: schemas.batchRequest, parse: parseBatchRequest },
     output: {
       200: raw(
@@ -127,7 +127,7 @@ export const FILE_ROUTES = [
   route('GET /v1/files/changes', {
     role: 'read',
     summary:
-      'Follow the paths below a directory that loads, frees and writes change, with the ring and the rules of freshness. A new stream does not tell what was missed',
+      'Follow the paths below a directory that loads, frees and writes change, with the ring and the rules of freshness. A new stream does not report what was missed',
     input: { path: directory.describe('directory') },
     output: {
       200: raw(
@@ -147,7 +147,7 @@ export const FILE_ROUTES = [
   route('GET /v1/files/places', {
     role: 'read',
     summary:
-      'Name the local socket at which a folder on the host of this peer learns where its cache has the bytes',
+      'Return the local socket through which a FUSE mount on the host of this peer reads its cache directly',
     output: { 200: json(schemas.placeOffer, 'the socket, and how to recognise this peer there') },
     run: (_input, { deps }) => {
       const offer = deps.services.offerPlaces?.();

@@ -120,7 +120,7 @@ export const JOB_ROUTES = [
   route('POST /v1/jobs/:id/verify', {
     role: 'load',
     summary:
-      'Read all copies that the job has loaded from the disks and compare them with its certificate',
+      'Read all copies that the job has loaded from the disks and compare them with the verification at the end of the job',
     input: { id, repair: boolean(false).describe('true restores missing and damaged copies') },
     output: { 200: lines(schemas.verifyEvent, 'progress, and the report at the end') },
     run:
@@ -131,7 +131,7 @@ export const JOB_ROUTES = [
 
   route('POST /v1/plan', {
     role: 'load',
-    summary: 'Tell what a load would do: nothing is moved, and the store is only listed',
+    summary: 'Show what a load would do: nothing is moved, and the store is only listed',
     input: {
       within: duration
         .refine(

@@ -80,7 +80,7 @@ export function openApiDocument(version: string): Json {
           type: 'http',
           scheme: 'bearer',
           description:
-            'Wanted once the peer has principals (access.file). Routes name the least role that they want: read, load or admin.',
+            'Required once the peer has principals (access.file). Each route states the lowest role that it needs: read, load or admin.',
         },
       },
     },

@@ -40,7 +40,7 @@ export const SETUP_ROUTES = [
 
   route('GET /v1/cluster/setup', {
     role: 'admin',
-    summary: 'Export the mounts, rules and schedules of the cluster. They hold no secret',
+    summary: 'Export the stores, rules and schedules of the cluster. They hold no secret',
     output: { 200: json(schemas.setupExported, 'the setup') },
     run: (_, { services }) => services.setup.export(),
   }),
@@ -48,7 +48,7 @@ export const SETUP_ROUTES = [
   route('POST /v1/cluster/setup', {
     role: 'admin',
     summary:
-      'Check a setup, then add and change its mounts, rules and schedules. A peer without an access file takes it only from its own host',
+      'Check a setup, then add and change its stores, rules and schedules. A peer without an access file takes it only from its own host',
     input: {
       dryRun: boolean(false).describe('true changes nothing'),
       prune: boolean(false).describe('true also removes what the setup does not have'),

@@ -27,7 +27,7 @@ const lease = z
 export const SNAPSHOT_ROUTES = [
   route('GET /v1/snapshots', {
     role: 'read',
-    summary: 'List snapshots, each with its own path and its holders',
+    summary: 'List snapshots, each with its versioned path and its holders',
     input: {
       path: path
         .optional()
@@ -40,7 +40,7 @@ export const SNAPSHOT_ROUTES = [
 
   route('POST /v1/snapshots/rollback', {
     role: 'load',
-    summary: 'Let a path show another of its snapshots. Stops its load and pauses its schedule',
+    summary: 'Switch a path to another of its snapshots. Stops its load and pauses its schedule',
     body: fields(schemas.rollbackRequest, { path, id: id.nullish() }),
     output: { 200: json(schemas.snapshot, 'the current snapshot') },
     run: ({ body: { path, id } }, { services }) =>
@@ -62,7 +62,7 @@ export const SNAPSHOT_ROUTES = [
   route('POST /v1/snapshots/hold', {
     role: 'read',
     summary:
-      'Keep a snapshot for a time, whatever newer ones come. The same request with its id renews that',
+      'Hold a snapshot for a time, so that newer snapshots do not push it out. The same request with its id renews the hold',
     body: fields(schemas.holdRequest, { path, id, holder, lease: lease.nullish() }),
     output: { 200: json(schemas.snapshot, 'the snapshot, as it was before') },
     run: ({ body: { path, id, holder, lease } }, { services }) =>

@@ -27,7 +27,7 @@ import { etagOf, PART_MAX_NUMBER } from '../../../write/objects/writes.ts';
 import type { Body, Conditions, Part, Writes, Written } from '../../../write/objects/writes.ts';
 
 const file = z.string().transform((typed) => checkFilePath(typed));
-const path = file.describe('a file on a mount with `writes=through`');
+const path = file.describe('a file in a store with `writes=through`');
 const upload = z.string().min(1, 'must not be empty').describe('the id of an upload in parts');
 const part = whole(`must be between 1 and ${PART_MAX_NUMBER}`, 1, PART_MAX_NUMBER);
 const ofPart = {
@@ -146,7 +146,7 @@ export const WRITE_ROUTES = [
 
   route('POST /v1/writes/rename', {
     role: 'load',
-    summary: 'Rename a file or a directory within its mount. Repeat the request until it is done',
+    summary: 'Rename a file or a directory within its store. Repeat the request until it is done',
     input: {
       path: file.describe('the new name; for a directory a missing or empty one'),
       source: file.describe('the file or the directory'),

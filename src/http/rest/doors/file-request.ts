@@ -141,7 +141,7 @@ export class RestFileRequest implements FileRequest, FoundResponder {
 function statResponse(record: DescribedFile, isMinimal: boolean): FileResponse {
   const { hasOwnAttributes, attributes, source = 'catalog', ...rest } = record;
   if (isMinimal) return jsonResponse(minimalStat(record, source));
-  if (hasOwnAttributes === undefined) throw new Error('the record is not whole');
+  if (hasOwnAttributes === undefined) throw new Error('the metadata is incomplete');
   const isTold = hasOwnAttributes || isMarker(record);
   return jsonResponse({ ...rest, ...(isTold && { attributes }), source });
 }

@@ -23,7 +23,7 @@ export interface WriteCall extends WriteParts, Call {
 /** @throws S3Error if the key is outside the mounts */
 export function writtenPath(bucket: Bucket, key: string): string {
   if (bucket.mounts.some(({ keyPrefix }) => key.startsWith(keyPrefix))) return pathOf(bucket, key);
-  throw new S3Error('AccessDenied', `The key is outside the mounts of ${bucket.name}.`);
+  throw new S3Error('AccessDenied', `The key is outside the stores of ${bucket.name}.`);
 }
 
 /** @throws S3Error */

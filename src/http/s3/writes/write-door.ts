@@ -68,7 +68,7 @@ async function writeBucket(parts: WriteParts, call: Call, bucket: Bucket): Promi
   if (method === 'PUT') throw new S3Error('BucketAlreadyOwnedByYou');
   throw new S3Error(
     'MethodNotAllowed',
-    'Buckets are mounts: create and remove them in the configuration.',
+    'Buckets are stores: create and remove them in the configuration.',
   );
 }
 

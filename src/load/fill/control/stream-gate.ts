@@ -87,7 +87,7 @@ export class StreamGate {
       const cancel = (): void => {
         stopWaiting();
         gate.waiting.remove((other) => other === begin);
-        reject(cancellation(signal, 'the fill was cancelled'));
+        reject(cancellation(signal, 'the write to the cache was cancelled'));
       };
       const unsubscribe = urgency?.onRaised(() =>
         gate.waiting.remove((other) => other === begin)?.(),

@@ -103,7 +103,7 @@ export class StreamDataPlane implements StreamFiller {
       };
     } catch (thrown) {
       const error = signal.aborted
-        ? cancellation(signal, 'the fill was cancelled')
+        ? cancellation(signal, 'the write to the cache was cancelled')
         : toRingloadError(thrown);
       const details = { ...error.details, receivedBytes: trafficOf(progress) };
       throw new RingloadError(error.code, error.message, { details, cause: thrown });

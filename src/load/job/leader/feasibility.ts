@@ -14,7 +14,7 @@ export function lackOfPeers(spec: JobSpec, placement: Placement): WireError | un
   const { replicaCount } = spec;
   const { memberCount } = placement;
   if (memberCount >= replicaCount) return lackOfSelected(spec, placement);
-  const message = `${String(replicaCount)} replicas need ${String(replicaCount)} live peers, but only ${String(memberCount)} are left`;
+  const message = `${String(replicaCount)} copies need ${String(replicaCount)} live peers, but only ${String(memberCount)} are left`;
   return { code: 'conflict', message };
 }
 

@@ -230,7 +230,9 @@ export class JobDriver {
         failures.append(effect.failure);
         return;
       case 'displaced':
-        logger.info('other peers stand in for silent owners', { peers: effect.missed.join(' ') });
+        logger.info('other peers stand in for owners that do not respond', {
+          peers: effect.missed.join(' '),
+        });
         onDisplaced?.();
         return;
       case 'checkpoint':

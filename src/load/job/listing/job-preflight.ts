@@ -55,7 +55,7 @@ export class JobPreflight {
       throw new RingloadError('conflict', message);
     }
     if (spec.segmentSizeBytes > segmentMaxBytes) {
-      const message = `segment size ${String(spec.segmentSizeBytes)}: a cache region holds at most ${String(segmentMaxBytes)} bytes`;
+      const message = `segment size ${String(spec.segmentSizeBytes)}: a cache file holds at most ${String(segmentMaxBytes)} bytes`;
       throw invalidArgument(message);
     }
     if (spec.index) {

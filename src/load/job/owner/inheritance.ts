@@ -72,7 +72,7 @@ export function serveInheritance(calls: InheritanceCalls, parts: InheritancePart
   const { catalog, cache } = parts;
   calls.taskInherit.handle(({ holder, from }) => {
     if (!catalog.inherit(holder, from))
-      throw new RingloadError('conflict', `the records of ${from} cannot be inherited`);
+      throw new RingloadError('conflict', `the metadata of ${from} cannot be inherited`);
     cache.inheritLease(holder, from);
   });
   calls.taskReleaseRecords.handle((request) => releaseRecords(catalog, request));

@@ -206,7 +206,7 @@ export class TaskPerformer {
       // The catalogue may still refer to the record that it has got.
       this.#load(started, [{ ...work, record: { ...work.record } }]);
     } else {
-      const message = `segment ${String(key.index)} of ${key.path} was evicted several times before it could be leased`;
+      const message = `segment ${String(key.index)} of ${key.path} was evicted several times before it could be protected from eviction`;
       ended.push({ task, result: new RingloadError('cache_io', message) });
     }
     return undefined;

@@ -211,7 +211,7 @@ function remarksOf(
     remarks.push(`${names} does not answer: other peers stand in for it`);
   }
   const unreported = [...peers].filter(([id, reported]) => !reported && placement.isReachable(id));
-  for (const [id] of unreported) remarks.push(`${nameOf(id)} did not tell what it would evict`);
+  for (const [id] of unreported) remarks.push(`${nameOf(id)} did not report what it would evict`);
   return remarks;
 }
 

@@ -111,7 +111,7 @@ export function earlyEndWarning(cursor: string): string {
 }
 
 export function unversionedWarning(path: string): string {
-  return `the store tells neither an ETag nor a time of some files (such as ${path}), so a change that keeps the size is not noticed: 'ringload load --reload' fetches them anew`;
+  return `the store reports neither an ETag nor a time of some files (such as ${path}), so a change that keeps the size is not noticed: 'ringload load --reload' fetches them anew`;
 }
 
 /** For a load that makes no snapshot of a path that has one. */

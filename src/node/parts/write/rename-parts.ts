@@ -77,7 +77,8 @@ function openRenamer(
 function renamerOfHost({ calls, guests: { visit } }: ClusterParts): RenameParts['renamer'] {
   const host = async (): Promise<PeerId> => {
     await visit?.untilConfirmed();
-    if (visit?.host === undefined) throw new RingloadError('no_leader', 'this guest has no host');
+    if (visit?.host === undefined)
+      throw new RingloadError('no_leader', 'this guest has no upstream member');
     return visit.host;
   };
   return {

@@ -298,7 +298,7 @@ export class SourceWays {
         await this.#options.cache.fill(fillOf(progress.slice), signal);
         const source = await this.local(progress.slice, progress.done, 'ufs');
         if (source) return source;
-        throw new RingloadError('not_found', 'the segment was evicted right after its fill');
+        throw new RingloadError('not_found', 'the segment was evicted right after it was cached');
       },
     };
   }

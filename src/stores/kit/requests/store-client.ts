@@ -186,7 +186,7 @@ export class StoreClient {
     let text = signed.target;
     for (const name in signed.headers) text += signed.headers[name] ?? '';
     if (!UNFIT_CHARACTER.test(text)) return signed;
-    const message = `a request to ${request.origin} would have a control character: look at the credentials of the mount`;
+    const message = `a request to ${request.origin} would have a control character: look at the credentials of the store`;
     throw new RingloadError('ufs_credentials', message);
   }
 
@@ -212,7 +212,7 @@ export class StoreClient {
     const isAllowed =
       this.protocol.origins.includes(origin) ||
       (this.protocol.mayFollow?.(url) === true && this.#isPublic(hostOf(url)));
-    const hint = this.protocol.dialect.redirectHint ?? 'the mount contacts no other host';
+    const hint = this.protocol.dialect.redirectHint ?? 'no other host is contacted for this store';
     if (!isAllowed) throw refused(`it leads to ${origin}; ${hint}`);
     return { ...request, origin, target: `${url.pathname}${url.search}` };
   }

@@ -50,7 +50,7 @@ test('plan: a peer that makes no plan tells what it holds', async (t) => {
   t.true(plan.fits);
   t.is(plan.peers[0]?.evictedBytes, undefined);
   t.is(plan.peers[1]?.evictedBytes, 0);
-  t.regex(plan.warnings[0] ?? '', /did not tell what it would evict/);
+  t.regex(plan.warnings[0] ?? '', /did not report what it would evict/);
   await cluster.close();
 });
 
@@ -58,7 +58,7 @@ test('plan: more replicas than peers do not fit, and the rest is told all the sa
   const cluster = await openWith(10);
   const plan = await cluster.plan(cluster.specOf({ replicaCount: 3 }));
   t.false(plan.fits);
-  t.regex(plan.warnings[0] ?? '', /3 replicas need 3 live peers/);
+  t.regex(plan.warnings[0] ?? '', /3 copies need 3 live peers/);
   t.is(plan.counters.loadedFiles, 10);
   await cluster.close();
 });

@@ -77,7 +77,7 @@ export class ExtentMover implements RangeMover {
     switch (report.kind) {
       case 'cancelled':
         if (report.blocks) this.#keep(report.blocks);
-        throw cancellation(signal, 'the fill was cancelled');
+        throw cancellation(signal, 'the write to the cache was cancelled');
       case 'unwritten':
         throw this.#parts.writeFailed(report.systemCode, report.message);
       case 'moved':

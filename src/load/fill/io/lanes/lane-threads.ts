@@ -304,7 +304,7 @@ export class LaneThreads {
     const writeMaxCount = Math.max(1, Math.floor(AHEAD_WRITE_MAX_COUNT / (index + 1)));
     const onLost = (error: Error): void => {
       // The next order starts a new thread.
-      logger.error('a lane thread has failed', { reason: error.message });
+      logger.error('a receiving thread has failed', { reason: error.message });
       this.#lanePools[lanePool][index] = undefined;
     };
     const onSample = ({ endpoints }: ThreadSample): void => {

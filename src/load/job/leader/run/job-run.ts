@@ -647,5 +647,5 @@ function isOfChange({ code }: FailedFile): boolean {
 }
 
 function countsText(segmentCount: number, recordCount = 0): string {
-  return `${String(segmentCount)} segments and ${String(recordCount)} file records`;
+  return `${String(segmentCount)} segments and the metadata of ${String(recordCount)} files`;
 }

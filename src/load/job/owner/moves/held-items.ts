@@ -68,10 +68,7 @@ export function ownersUnder(
 export function currentOwners(parts: HeldParts, to: PassPlacement): RingOwners {
   const owners = ownersUnder(parts, to);
   if (owners) return owners;
-  throw new RingloadError(
-    'overloaded',
-    `this peer does not know the ring of epoch ${to.epoch} yet`,
-  );
+  throw new RingloadError('overloaded', `this peer does not know ring version ${to.epoch} yet`);
 }
 
 /** What a selected peer holds without being an owner by the ring. @throws overloaded */

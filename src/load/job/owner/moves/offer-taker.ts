@@ -60,7 +60,10 @@ export async function takeOffer(
     kept.every((indexes) => indexes.length > 0) &&
     stored.every(({ key }) => parts.cache.lease(key, leaseOf(offer)));
   if (!isHeld)
-    throw new RingloadError('cache_io', 'a segment was evicted before it could be leased');
+    throw new RingloadError(
+      'cache_io',
+      'a segment was evicted before it could be protected from eviction',
+    );
   return areStored.flatMap((isStored, at) => (isStored ? [] : at));
 }
 

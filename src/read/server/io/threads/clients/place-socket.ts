@@ -60,7 +60,7 @@ export class PlaceSocket {
     const failed = (thrown: unknown): void => {
       const fields = { socket: local.socket, reason: errorText(thrown) };
       logger.warn(
-        'cache.localSocket does not listen: folders on this host use the network',
+        'cache.localSocket does not listen: FUSE mounts on this host use the network',
         fields,
       );
     };

@@ -96,7 +96,7 @@ export class FillFollower extends Sender {
       if (isSlow) await trail.changed(receivedBlocks, 'block', CHECK_MS);
       else await trail.changed(receivedBlocks, 'piece', PIECE_WAIT_MS);
     }
-    throw new Error('the fill has failed or stands still');
+    throw new Error('the transfer into the cache has failed or stalled');
   }
 
   #fromRing(receivedBlocks: number): Buffer | undefined {
@@ -133,7 +133,7 @@ export class FillFollower extends Sender {
   async #sendTail(): Promise<void> {
     if (this.#tail === undefined) await this.#untilJudged();
     const tail = this.#tail;
-    if (tail === undefined) throw new Error('the fill was not judged in time');
+    if (tail === undefined) throw new Error('the transfer into the cache was not checked in time');
     this.#isTailSent = true;
     this.send(Buffer.from(tail, 'latin1'));
   }
