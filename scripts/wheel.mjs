@@ -2,9 +2,13 @@
  * `npm run wheel [FOLDER]`: a wheel and a tarball that carry the program with a Node of its own, for
  * Linux hosts with the processor of this one. Both have the same tree:
  *
- *     bin/ringload   libexec/node   lib/node_modules/ringload   LICENSES.txt
+ *     bin/ringload   libexec/node   lib/node_modules/ringload   share/ringload   LICENSES.txt
  *
- * In the wheel it lies in the package `ringload_program`, beside the Python client.
+ * In the wheel it lies in the package `ringload_program`, beside the Python client. Only `share`, a
+ * copy of `deploy`, goes to the top of the virtual environment, so that its path has no Python version.
+ *
+ * pip skips a wheel whose version is installed, so the wheel's version ends with the time of the build:
+ * `0.4.0+20260131120000`. A commit would not do, since it says nothing of edits or newer dependencies.
  */
 import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
@@ -27,6 +31,7 @@ if (!processor || !process.report.getReport().header.glibcVersionRuntime) {
 }
 const output = resolve(process.argv[2] ?? '.');
 const { version } = JSON.parse(fs.readFileSync('package.json'));
+const wheelVersion = `${version}+${new Date().toISOString().replace(/\D/g, '').slice(0, 14)}`;
 // What npm tells its scripts is about the checkout.
 const env = Object.fromEntries(
   Object.entries(process.env).filter(
@@ -61,6 +66,7 @@ function fillTree(tree) {
   const [bin, libexec, lib] = ['bin', 'libexec', 'lib'].map((name) => join(tree, name));
   for (const folder of [bin, libexec, lib]) fs.mkdirSync(folder, { recursive: true });
   fs.writeFileSync(join(bin, 'ringload'), LAUNCHER, { mode: 0o755 });
+  fs.cpSync('deploy', join(tree, 'share/ringload'), { recursive: true });
 
   run('tar', ['-xzf', npmPack(NODE_PACKAGE), '-C', work]);
   fs.renameSync(join(work, 'package/bin/node'), join(libexec, 'node'));
@@ -115,7 +121,8 @@ function packWheel(tree) {
   python('wheel', 'unpack', `ringload-${version}-py3-none-any.whl`);
 
   const root = join(work, `ringload-${version}`);
-  const info = join(root, `ringload-${version}.dist-info`);
+  const info = join(root, `ringload-${wheelVersion}.dist-info`);
+  fs.renameSync(join(root, `ringload-${version}.dist-info`), info);
   const tag = `py3-none-${platformOf(tree)}`;
   const edit = (name, change) =>
     fs.writeFileSync(join(info, name), change(fs.readFileSync(join(info, name), 'utf8')));
@@ -126,18 +133,28 @@ function packWheel(tree) {
     'entry_points.txt',
     (text) => `${text}\n[console_scripts]\nringload=ringload_program:main\n`,
   );
+  edit('METADATA', (text) => text.replace(/^Version: .*/m, `Version: ${wheelVersion}`));
   // The expression is that of the Python client alone.
   edit('METADATA', (text) =>
     text.replace(/^License-Expression: .*/m, 'License-File: LICENSES.txt'),
   );
   fs.cpSync(join(tree, 'LICENSES.txt'), join(info, 'licenses/LICENSES.txt'));
+  const data = join(root, `ringload-${wheelVersion}.data/data`);
+  fs.mkdirSync(data, { recursive: true });
+  fs.renameSync(join(tree, 'share'), join(data, 'share'));
   fs.renameSync(tree, join(root, 'ringload_program'));
   fs.cpSync(
     'python/program/ringload_program/__init__.py',
     join(root, 'ringload_program/__init__.py'),
   );
   python('wheel', 'pack', '--dest-dir', output, root);
-  return join(output, `ringload-${version}-${tag}.whl`);
+  const wheel = `ringload-${wheelVersion}-${tag}.whl`;
+  // pip refuses `ringload-*.whl` if that matches two files.
+  for (const name of fs.readdirSync(output)) {
+    const isSameVersion = name.replace(/\+\d{14}-/, '-') === `ringload-${version}-${tag}.whl`;
+    if (isSameVersion && name !== wheel) fs.rmSync(join(output, name));
+  }
+  return join(output, wheel);
 }
 
 function filesBelow(folder) {

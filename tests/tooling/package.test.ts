@@ -5,6 +5,7 @@
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { machine } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
@@ -77,19 +78,41 @@ if (IS_CAMPAIGN) {
 
 test.serial('package: the wheel and the tarball work on a host without Node', async (t) => {
   await using folder = await tempFolder('package');
+  const { version: number } = JSON.parse(await readFile('package.json', 'utf8')) as {
+    version: string;
+  };
+  const here = { cwd: folder.path };
+  const bin = join(folder.path, 'venv/bin');
+  const pip = (...words: string[]): Promise<string> => run(join(bin, 'pip'), words, here);
+  await run('python3', ['-m', 'venv', 'venv'], here);
+  // It has the same number and no command: pip has to replace it.
+  await pip('install', '--quiet', join(CHECKOUT, 'python'));
+  const tag = `py3-none-manylinux_2_28_${machine()}`;
+  const [earlier, released] = [`${number}+20260101000000`, '0.3.0'].map((each) =>
+    join(folder.path, `ringload-${each}-${tag}.whl`),
+  );
+  for (const file of [earlier!, released!]) await writeFile(file, '');
+  const start = new Date().toISOString().replace(/\D/g, '').slice(0, 14);
+
   const made = await run('npm', ['run', '--silent', 'wheel', folder.path], {
     cwd: CHECKOUT,
     env: NPM_ENVIRONMENT,
   });
   const [tarball = '', wheel = ''] = made.trimEnd().split('\n');
-  t.regex(wheel, /-py3-none-manylinux_2_28_\w+\.whl$/);
-  const here = { cwd: folder.path };
-  const bin = join(folder.path, 'venv/bin');
-  await run('python3', ['-m', 'venv', 'venv'], here);
-  await run(join(bin, 'pip'), ['install', '--quiet', '--only-binary', ':all:', wheel], here);
+  const [, build = ''] = /\+(\d{14})-/.exec(wheel) ?? [];
+  t.is(wheel, join(folder.path, `ringload-${number}+${build}-${tag}.whl`));
+  t.true(build >= start, 'its version is newer than that of every earlier build');
+  t.deepEqual([existsSync(earlier!), existsSync(released!)], [false, true]);
+  await pip('install', '--quiet', '--only-binary', ':all:', wheel);
+  t.true((await pip('show', 'ringload')).includes(`Version: ${number}+${build}\n`));
   await run('tar', ['-xf', tarball], here);
   const tree = tarball.replace('.tar.gz', '');
   await symlink(join(tree, 'bin/ringload'), join(bin, 'unpacked'));
+  for (const top of [join(folder.path, 'venv'), tree]) {
+    for (const unit of ['ringload.service', 'ringload-fuse@.service']) {
+      t.true(existsSync(join(top, 'share/ringload/systemd', unit)), `${top}: ${unit}`);
+    }
+  }
   // All programs of the host but Node and npm.
   for (const name of await readdir('/usr/bin')) {
     const isWanted = !/^(?:node|np[mx])/.test(name) && !existsSync(join(bin, name));
