@@ -1,7 +1,7 @@
 /**
  * Every command of three pages of docs/operate, run as it stands there on hosts of its own: a cluster is
  * installed, used, upgraded and changed, and hosts come and go. Commands for Docker are in
- * `containers.test.ts`, and the wheel has a test of its own.
+ * `containers.test.ts`, and the demo is in `tooling/package.test.ts`.
  */
 import { readFile } from 'node:fs/promises';
 import { KIB } from '../../src/base/units.ts';
@@ -15,6 +15,8 @@ const PAGES = ['install', 'upgrade', 'cluster'].map((name) => `docs/operate/${na
 const NODES = ['node1', 'node2', 'node3'] as const;
 const CHECKOUT = process.cwd();
 const FILE_COUNT = 40;
+/** The checkout has its packages already. */
+const LEFT_OUT = /^(?:npm ci && |ringload demo$)/gm;
 
 /** In place of the reader's own program: it reads a loaded object by S3, with the key pair. */
 const TRAIN = `
@@ -26,7 +28,7 @@ print("trained on", len(subprocess.check_output(["curl", "--fail-with-body", "--
 `;
 
 requires(await TestHosts.missing())('operations page: every command works', async (t) => {
-  t.timeout(300_000);
+  t.timeout(600_000);
   const objects = new ObjectSet();
   for (let n = 0; n < FILE_COUNT; n++) objects.put(`train/${n}.bin`, 100 * KIB + n);
   await using hosts = await TestHosts.create(['workstation', ...NODES, 'node4']);
@@ -37,12 +39,15 @@ requires(await TestHosts.missing())('operations page: every command works', asyn
     ...[...NODES, 'node4'].map((name) => hosts.boot(name)),
   ]);
   await hosts.run('workstation', `cat >train.py <<'END'${TRAIN}END`, { cwd: CHECKOUT });
+  // pip on these hosts reaches no registry, and the command needs no other Python package.
+  await hosts.run('workstation', 'export PIP_NO_DEPS=1; rm -f ringload-*.whl', { cwd: CHECKOUT });
 
   const pages = await Promise.all(PAGES.map((page) => readFile(page, 'utf8')));
   const blocks = pages.flatMap((page) => pageBlocks(page));
   const install = blocks.find(({ place }) => place === 'on each host, as root')!;
   const run = async (name: string, { commands }: PageBlock): Promise<void> => {
-    await hosts.run(name, commands, name === 'workstation' ? { cwd: CHECKOUT } : {});
+    const lines = commands.replace(LEFT_OUT, '');
+    await hosts.run(name, lines, name === 'workstation' ? { cwd: CHECKOUT } : {});
   };
   for (const block of blocks) {
     const { heading, place, commands } = block;
@@ -59,10 +64,14 @@ requires(await TestHosts.missing())('operations page: every command works', asyn
       await run('workstation', block);
       // What the page says in words: a new host is installed like the others.
       if (commands.includes('root@node4:')) await run('node4', install);
-    } else if (!place.startsWith('with ') && !place.startsWith('for the wheel')) {
+    } else if (!place.startsWith('with ')) {
       t.fail(`${heading}: nothing runs commands ${place}`);
     }
     t.log(`${((performance.now() - startMs) / 1000).toFixed(1)} s: ${heading}, ${place}`);
   }
+  // The upgrade has built a second wheel with the same number, and pip has installed it.
+  const wheel = await hosts.run('workstation', 'ls ringload-*.whl', { cwd: CHECKOUT });
+  const installed = await hosts.run('node1', '/opt/ringload/bin/pip show ringload');
+  t.is(/^Version: (.*)$/m.exec(installed)?.[1], wheel.split('-')[1]);
   t.true(store.totals().sentBytes >= FILE_COUNT * 100 * KIB);
 });

@@ -19,20 +19,24 @@ export interface Release {
   readonly version: string;
 }
 
-/** The oldest is first. */
+/** The oldest is first. Each comment has the stored formats that the build was the first to release. */
 export const RELEASES: readonly Release[] = [
+  // Raft log 1, cluster state 1, identity 2, file catalogue 2, region index 1.
   {
     commit: '07978d1325fb5bec6a4849fe4b23ff48ebdc827b',
     version: '0.1.0',
   },
+  // Cluster state 2, region summary 1, the access file. It is the first with `ringload mount`.
   {
     commit: '2cd6583a605730d75dfca0c956d19d84a88c541c',
     version: '0.1.0',
   },
+  // Cluster states 3 to 5, notes of writes 1, unsent writes 1, the file of `cluster export`.
   {
     commit: '7894ce92664fc2cd8bb45f8db87c38d52aaf3eeb',
     version: '0.2.0',
   },
+  // Cluster state 6, unordered writes 1, swept changes 1, the `--cache-dir` of `run`.
   {
     commit: 'b5c644eca6702d090b159777713ee351b4729309',
     version: '0.3.0',

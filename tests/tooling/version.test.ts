@@ -1,10 +1,14 @@
-/** One version for the package, the chart and Python, and one table of the released builds. */
+/** One version for the package, the chart and Python, and one table of the cluster formats. */
 import { execFileSync } from 'node:child_process';
 import { cp, readFile, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import test from 'ava';
 import { parse } from 'yaml';
-import { PREVIOUS_RELEASE } from '../../src/cluster/state/cluster-format.ts';
+import {
+  CLUSTER_FORMAT,
+  FIRST_FORMAT,
+  PREVIOUS_RELEASE,
+} from '../../src/cluster/state/cluster-format.ts';
 import { writtenPages } from '../docs/written-pages.ts';
 import { nameOf, PREVIOUS, RELEASES } from '../released/releases.ts';
 import { tempFolder } from '../support/temp-folder.ts';
@@ -40,19 +44,25 @@ test('version: a new one is copied into the chart and Python', async (t) => {
   t.deepEqual(await copiesIn(folder.path), ['7.8.9', '7.8.9', '7.8.9']);
 });
 
-test('version: one page has the table of released builds, and no other page names their commits', async (t) => {
+test('version: the page on upgrades has every format and release, and no page names a commit', async (t) => {
   const page = await readFile(TABLE_PAGE, 'utf8');
-  const rows = [...page.matchAll(/^\| `([0-9a-f]{7})` \| (\S+) \|/gm)].map((row) => row.slice(1));
+  const rows = [...page.matchAll(/^\| (\d+) \| (\S+) \|/gm)];
+  const since = new Map(rows.map(([, format, release]) => [Number(format), release]));
   t.deepEqual(
-    rows,
-    RELEASES.map((release) => [nameOf(release), release.version]),
+    [...since.keys()],
+    Array.from({ length: CLUSTER_FORMAT - FIRST_FORMAT }, (_, index) => FIRST_FORMAT + 1 + index),
   );
+  for (const [format, release] of since) {
+    const isReleased = RELEASES.some((each) => each.version === release);
+    t.true(format > PREVIOUS_RELEASE.format ? release === version : isReleased, `${format}`);
+  }
   t.true(page.includes(`This version is ${version}.`));
+  t.true(page.includes(`upgrade from ${PREVIOUS.version} one peer at a time`));
   const naming = (await writtenPages()).filter(({ text }) =>
     RELEASES.some((release) => text.includes(nameOf(release))),
   );
   t.deepEqual(
     naming.map(({ name }) => name),
-    [TABLE_PAGE],
+    [],
   );
 });

@@ -71,7 +71,7 @@ resources:
   limits: { memory: 4Gi }
 
 # Mounts, rules and schedules, as `ringload cluster export` writes them: `--set-file setup=cluster.yaml`,
-# or the sections of that file here. The chart adds and changes them, and removes none: docs/operate/upgrade.md.
+# or the sections of that file here. The chart adds and changes them, and removes none: docs/reference/recovery.md.
 setup:
 
 # Secret with the key `token`, of an admin. With `secrets.access`, it is needed for `setup` and to lower
