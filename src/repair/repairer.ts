@@ -12,6 +12,10 @@
  *
  * After a job only its own files are repaired. A walk would bring back the copies that the job has
  * evicted, and these would evict others.
+ *
+ * A walk waits until the ring has rested, so many joins move the data once. Until all peers are done,
+ * owners ask the peers near a segment before they fetch it from the store. Copies of repair share no lane
+ * with copies that follow a fetch, so a slow store does not hold them up.
  */
 import { backoff, sleep, type Clock } from '../base/clock.ts';
 import { toRingloadError, errorFields } from '../base/errors.ts';

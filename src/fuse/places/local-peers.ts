@@ -2,6 +2,10 @@
  * Reads the cache of a peer on this host without that peer's help: it hands out places, and the daemon reads
  * and checks the bytes. Whatever has no place, fails its check or has lost its lease goes by the network,
  * where the peer finds the cause.
+ *
+ * The daemon sends its token only to a socket that knows the proof of `GET /v1/files/places`. Only the
+ * reads that it reports count as hits. No place is kept below a bound on freshness: there each read asks.
+ * While a read of a region hangs, all further reads go by the network.
  */
 import type { WantedFile } from '../../client/batch-body.ts';
 import type { PlacedFile } from '../../client/peer-choice.ts';

@@ -7,6 +7,10 @@
  * - Bytes that neither this cache nor the chosen owner gives at once come by `range-reader.ts`.
  *
  * Rights are checked here for all doors.
+ *
+ * A route of the main thread finds the file for an id of Alluxio without a path, and for the hub. It
+ * gives the request back to the thread, which keeps a resolved revision for further GETs. Routes also
+ * refuse REST requests that are malformed or lack a token.
  */
 import { LinkRights } from '../rights/link-rights.ts';
 import { mayUse, requireUse, type Principal } from '../rights/principal.ts';

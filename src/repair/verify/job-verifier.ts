@@ -9,6 +9,9 @@
  * under store.
  *
  * Invariant: only copies that were just read and found sound are included in the sums.
+ *
+ * Files whose record a later job wrote are set apart. They count only if the certificate has more files
+ * than the others make up.
  */
 import {
   copiesOf,

@@ -4,6 +4,9 @@
  *
  * The record of a changed file is deleted. It is only flagged while a running load counts on it, unless
  * the change has removed its very version; and if all that this peer knows is a mark of its directory.
+ *
+ * `swept-changes.json` keeps how far this peer has come, so only a member that was away for long doubts
+ * its records under the marks.
  */
 import { sleep, type Clock } from '../../base/clock.ts';
 import { errorFields } from '../../base/errors.ts';

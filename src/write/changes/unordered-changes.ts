@@ -4,6 +4,9 @@
  *
  * The writer orders them when it has a quorum again. A peer that has a quorum and waits in vain orders
  * them itself, so they outlive the writer's disk. A change that is ordered twice costs only a record.
+ *
+ * The journal is `unordered-writes.jsonl` in the data directory. Where it would have too many paths, it
+ * notes the whole mount.
  */
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';

@@ -3,6 +3,11 @@
  * is open every peer asks the store, so the client need not wait for the end, which rides in a later group.
  *
  * Without a quorum the same groups go to the peers in reach: see `unordered-changes.ts`.
+ *
+ * The client does wait for the end after a refusal, and if this peer has no lease. A new load waits for
+ * the ends of acknowledged writes. A write whose outcome is unknown counts as a change; one that the
+ * store has refused only closes its intent. The intents of a dead peer stay open until it starts again,
+ * is down or is removed. Then the log closes them as changes.
  */
 import type { PeerId } from '../../base/ids.ts';
 import type { Call } from '../../base/calls/peer-call.ts';

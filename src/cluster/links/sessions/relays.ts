@@ -9,6 +9,10 @@
  * A helper forwards over a direct link only, so no frame makes more than two hops. Probes cannot
  * become a storm: few run at a time, their interval doubles while a peer stays silent, and a helper
  * that is silent itself is not asked, so a stalled prober asks nobody.
+ *
+ * File contents are not relayed. A copy across a cut path waits for `liveness.downAfterMs` once, and then
+ * comes from another owner or the store. Nobody reports a cut path between two members that do not lead,
+ * so their requests wait for some seconds once.
  */
 import { backoff } from '../../../base/clock.ts';
 import { RingloadError } from '../../../base/errors.ts';

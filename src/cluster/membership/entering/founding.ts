@@ -1,6 +1,12 @@
 /**
  * Rules by which peers without a cluster found one together. Pure functions; `entrance.ts` asks the other
- * peers and acts. docs/design/consensus.md shows the protocol and why it cannot make two clusters.
+ * peers and acts. The new peer with the lowest id proposes a cluster, and founds it when `cluster.expect`
+ * peers have agreed. That cannot make two clusters:
+ *
+ * - A peer agrees to one founding only, and stores its agreement before it responds.
+ * - `expect` is a majority, so two groups of that size have a peer in common.
+ * - If two peers propose at once, the one with the higher id agrees to the other proposal. That proposal
+ *   then names it, so its followers know that their founding can never happen, and change over.
  */
 import type { RingloadError } from '../../../base/errors.ts';
 import type { ClusterId, PeerId } from '../../../base/ids.ts';

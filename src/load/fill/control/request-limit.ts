@@ -18,6 +18,8 @@
  * by the length of the round would be off by up to a half, because requests that began together end
  * together. Requests that still wait for their first byte make that estimate too high, so it is kept
  * between the rates of the round's slowest and fastest sample: on a full line these are equal.
+ *
+ * Peers do not tell each other of refusals.
  */
 import type { Bottleneck } from '../../../base/model/bottleneck.ts';
 import { emptySample, type Sample } from './request-meter.ts';

@@ -10,6 +10,10 @@
  * - Time in which a request rests does not count, and neither does a stall of this thread.
  * - Replacements have a budget, which ended requests refill by a tenth each. Whatever is misjudged, they
  *   add no more than that to the requests.
+ *
+ * A replacement needs a server that shows that it has ranges, which WebHDFS does not. Streams, batches of
+ * small copies, copies that follow a fetch, and the second request to a peer that has not responded are
+ * never replaced: they have only the timeouts of `ufs.*` and the rules of chains.
  */
 import { DEFAULT_TIMERS, type ShortTimers } from '../../../base/short-timers.ts';
 

@@ -11,6 +11,10 @@
  * pinned it, or if its absence is not proved (`stores/absence.ts`).
  *
  * Memory is bounded: one batch of candidates, and one page of each catalogue.
+ *
+ * A removal is a change in the log, so repair does not bring the record back. A member that was not
+ * reached makes up for it later (`write/removals/owed-removals.ts`). After a change of leader,
+ * `removedFiles` may lack some files.
  */
 import { type RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { JobId, PeerId } from '../../../base/ids.ts';

@@ -1,6 +1,8 @@
 /**
  * Lists what a job loads: the pages of its path, or of all the paths that it names. It asks the store
  * again while that may help. If the store is away and the caches know all names, they respond.
+ *
+ * A timeout applies to one page, never to the whole listing.
  */
 import { sleep, type Clock } from '../../../base/clock.ts';
 import { fromWireError, type RingloadError } from '../../../base/errors.ts';

@@ -6,6 +6,8 @@
  * Each has the numbers that its home knew when it asked, and counts only while the judge of records says
  * that it holds. A free deletes them. Those that a write has ended, or whose bytes have left the cache, go
  * in a walk that takes place whenever their number may have doubled.
+ *
+ * While that home is unreachable or runs 0.3.0, the reader asks the store as it does without a rule.
  */
 import { errorFields } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';

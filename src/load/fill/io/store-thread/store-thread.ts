@@ -9,6 +9,9 @@
  * The thread starts with the first call, so an idle peer has none. If it fails, its calls fail with a
  * retryable error after it has ended, and the next call starts a new thread. It never blocks on a disk
  * or a store.
+ *
+ * A write that was under way when the thread failed counts as written. With `lanes.threadCount` 0, this
+ * thread does all fills.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Worker, type Transferable } from 'node:worker_threads';

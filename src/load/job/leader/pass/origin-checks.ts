@@ -6,6 +6,9 @@
  * deleted on all peers and fetched once more; after a second mismatch it fails. Its homes keep a record
  * that marks this version as corrupt, so that no reader fetches the same bytes again. Only a load that
  * finds the file sound replaces the mark.
+ *
+ * A file of one segment needs no mark unless it is larger than `load.segmentSizeBytes`, because every
+ * fetch of it is compared.
  */
 import { copiesOf, homesOf } from '../../../../base/model/copies.ts';
 import { mismatchOf } from '../../../../stores/table.ts';

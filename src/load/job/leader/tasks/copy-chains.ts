@@ -12,6 +12,9 @@
  * less than its source has to offer. It is moved further up, since its source may be the slow one.
  * If it lags there too, or is silent, the peers behind it are moved past it. The peer that was found
  * slow is put at the end of later chains. Moved copies keep their bytes, so a wrong guess is cheap.
+ *
+ * Small segments, reloads and fetches through streams cannot be followed. Their copies are sources once
+ * they are complete, so the holders double in each round. Repair forms no chains.
  */
 import type { PeerId } from '../../../../base/ids.ts';
 import { PROGRESS_INTERVAL_MS } from '../../protocol.ts';

@@ -10,6 +10,10 @@
  * An owner counts as slow only after two checks in a row. After a pause of this process the responses
  * that came during the pause are not read yet, and the first check would blame the owners for it.
  * The owners may have stalled too, as on a crowded host, so the age of their work counts anew.
+ *
+ * On a saturated network, a healthy owner can count as slow just because it has fewer connections than
+ * the others. A slow owner gets fetches again after a rest that doubles each time, or as soon as it keeps
+ * pace. The job reports the moved work as `movedTaskCount` and `relayedBytes`.
  */
 import type { PeerId } from '../../../../base/ids.ts';
 
