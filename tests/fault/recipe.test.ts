@@ -1,4 +1,4 @@
-/** The store of CONTRIBUTING's recipe, added to a copy of the project as the page says, and used. */
+/** The toy store of the manual, added to a copy of the project as the page says, and used. */
 import { execFile } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -28,8 +28,8 @@ const FILES = new Map([
 async function buildByRecipe(folder: string): Promise<string> {
   for (const name of COPIED) await cp(name, join(folder, name), { recursive: true });
   await symlink(resolve('node_modules'), join(folder, 'node_modules'));
-  const page = await readFile('CONTRIBUTING.md', 'utf8');
-  const blocks = page.matchAll(/```ts\n +\/\/ (src\/stores\/\S+)\n([^]*?) +```/g);
+  const page = await readFile('docs/design/add-a-store.md', 'utf8');
+  const blocks = page.matchAll(/```ts\n\/\/ (src\/stores\/\S+)\n([^]*?)```/g);
   for (const [, name = '', code = ''] of blocks) {
     const path = join(folder, name);
     const table = name.endsWith('/table.ts') ? await readFile(path, 'utf8') : '';
