@@ -15,7 +15,7 @@
  */
 import { repeat, type Clock, type Timer } from '../../base/clock.ts';
 import type { PeerId, RaftId } from '../../base/ids.ts';
-import type { Member } from '../state/records/member.ts';
+import { isSuspected, type Member } from '../state/records/member.ts';
 import type { LinkTarget, PeerAddress, PeerNetwork } from '../peer-network.ts';
 import type { Consensus } from '../../raft/consensus.ts';
 import type { AddressBook } from './member-search.ts';
@@ -62,10 +62,6 @@ export function linkTargets(situation: LinkSituation): LinkTarget[] {
       };
       return helpers ? { ...target, helpers: helpers.get(id) ?? [] } : target;
     });
-}
-
-function isSuspected({ state }: Member): boolean {
-  return state === 'suspect' || state === 'down';
 }
 
 /** The next smaller and the next larger id, around the circle. No sort: every peer runs it often. */

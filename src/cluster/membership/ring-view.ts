@@ -93,6 +93,11 @@ export class RingView {
     };
   }
 
+  /** False for a suspect member as soon as this peer hears from it again. */
+  wasHeardLately(peer: PeerId): boolean {
+    return peer === this.#self || this.#links.wasHeardLately(peer);
+  }
+
   /** A snapshot of ring and reachability for the scheduler; it does not change later. */
   placement(isInOrder: boolean): Placement {
     const ring = this.ring();
@@ -100,9 +105,7 @@ export class RingView {
     const owners = [...members.values()].filter(isOnRing);
     const ids = new Set(owners.map(({ id }) => id));
     const peers = [...ids, ...this.#draining()];
-    const reachable = new Set(
-      peers.filter((id) => id === this.#self || this.#links.wasHeardLately(id)),
-    );
+    const reachable = new Set(peers.filter((id) => this.wasHeardLately(id)));
     return {
       epoch: ring.epoch,
       isInOrder,

@@ -75,6 +75,11 @@ export class Fill implements StoppableCommand {
     return true;
   }
 
+  /** Lets a copy from a lost peer go on from its next source. */
+  leave(isLost: (endpoint: string) => boolean): void {
+    if (this.#source && this.#route?.leave(isLost)) this.signal.abort(MOVED);
+  }
+
   /**
    * Chooses the source of the next attempt.
    * @param findTwin undefined for a segment that can have none

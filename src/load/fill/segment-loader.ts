@@ -78,6 +78,8 @@ export class SegmentLoader {
   readonly twins: Twins[] = [];
   /** Of draining members that can be reached. They own no keys, but are asked before the under store. */
   drainingEndpoints: () => readonly string[] = () => [];
+  /** Whether the cluster suspects the peer at this endpoint. The copies of loads do not ask it. */
+  isSuspect: (endpoint: string) => boolean = () => false;
   /** Called with the bytes that a copy has received, also if it has failed. */
   onCopied: (endpoint: string, bytes: number) => void = () => undefined;
   readonly #options: SegmentLoaderOptions;
@@ -168,6 +170,15 @@ export class SegmentLoader {
     return this.#fills.get(segmentName(key))?.moveTo(endpoints) ?? false;
   }
 
+  /**
+   * The cluster has begun to suspect these peers, so the copies of loads leave them. A host
+   * that has lost power closes no connection, and each copy from it would keep its task until a timeout.
+   */
+  leaveSuspects(isLost: (endpoint: string) => boolean): void {
+    for (const fill of [...this.#fills.values()])
+      if (fill.request.job !== undefined) fill.leave(isLost);
+  }
+
   /** Whether a fill may begin without a look-up. */
   #isNew({ name, request }: Waiter): boolean {
     if (request.signal.aborted || this.#fills.has(name) || hasNoSource(request)) return false;
@@ -215,8 +226,11 @@ export class SegmentLoader {
     const endpoints = asksDraining
       ? [...new Set([...request.peerEndpoints, ...draining])]
       : request.peerEndpoints;
+    const isSuspect = request.job === undefined ? isNobody : this.isSuspect;
     const route =
-      endpoints.length > 0 ? new CopyRoute(request, endpoints, silentPeers, logger) : undefined;
+      endpoints.length > 0
+        ? new CopyRoute(request, endpoints, silentPeers, isSuspect, logger)
+        : undefined;
     const fill = new SharedFill(waiter, route);
     this.#fills.set(fill.name, fill);
     this.#join(fill, waiter);
@@ -278,6 +292,10 @@ export class SegmentLoader {
 /** A reload takes only what its own job has stored. */
 function isOutdated({ segment }: LoadOutcome, { reload, job }: LoadRequest): boolean {
   return reload === true && (job === undefined || segment.loadedBy !== job);
+}
+
+function isNobody(): boolean {
+  return false;
 }
 
 function hasNoSource({ allowUfs, peerEndpoints }: LoadRequest): boolean {

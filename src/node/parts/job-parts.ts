@@ -3,11 +3,12 @@
  * it is the leader.
  */
 import { segmentLengthOf } from '../../cache/segment-cache.ts';
-import type { JobId } from '../../base/ids.ts';
+import type { JobId, PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { Command } from '../../cluster/state/commands.ts';
 import { isActiveState } from '../../cluster/state/records/job-record.ts';
+import { isPresent, isSuspected } from '../../cluster/state/records/member.ts';
 import type { RingloadConfig } from '../../admin/config/schema/schema.ts';
 import { sumOf } from '../../base/io/running-sum.ts';
 import { Coordinator } from '../../load/job/leader/coordinator.ts';
@@ -116,6 +117,7 @@ export function openJobParts(context: Context): {
   const deadVersions = openDeadVersions(context);
   const executor = openExecutor(context, link, deadVersions);
   openMover(context, executor);
+  watchSuspects(cluster, local.loader);
   calls.attributes.handle((key) => executor.chained.attributesOf(key));
   const caches = openRemoval(context);
   serveInheritance(calls, local);
@@ -295,6 +297,29 @@ function watchMembers({ state }: ClusterParts, onChange: () => void): void {
     const hasChanged = next.members !== before.members && upCountOf(next) !== upCountOf(before);
     before = next;
     if (hasChanged && [...next.jobs.values()].some((job) => isActiveState(job.state))) onChange();
+  });
+}
+
+/** Keeps the copies of loads away from the members that the leader suspects. */
+function watchSuspects({ state, ring }: ClusterParts, loader: Context['local']['loader']): void {
+  /** By data endpoint, as the members announce it. */
+  let suspects = new Map<string, PeerId>();
+  let known: ClusterState['members'] | undefined;
+  const announced = (endpoint: string): string => endpoint.replace(/^https:/, 'http:');
+  loader.isSuspect = (endpoint) => {
+    const peer = suspects.size > 0 ? suspects.get(announced(endpoint)) : undefined;
+    return peer !== undefined && !ring.wasHeardLately(peer);
+  };
+  state.onChange(({ members }) => {
+    if (members === known) return;
+    known = members;
+    const before = suspects;
+    const present = [...members.values()].filter(isPresent);
+    suspects = new Map(present.filter(isSuspected).map((each) => [each.dataEndpoint, each.id]));
+    // A new host may have got the address of a dead one.
+    for (const each of present) if (!isSuspected(each)) suspects.delete(each.dataEndpoint);
+    const added = new Set([...suspects.keys()].filter((endpoint) => !before.has(endpoint)));
+    if (added.size > 0) loader.leaveSuspects((endpoint) => added.has(announced(endpoint)));
   });
 }
 

@@ -291,6 +291,29 @@ test('segment loader: a mute peer costs one wait, not one for each segment', asy
   t.deepEqual(plane.asked.slice(-2), ['http://mute', 'http://mute'], 'it has answered by now');
 });
 
+test('segment loader: the copy of a load leaves a suspect peer, and does not ask it again', async (t) => {
+  const { loader, plane } = parts();
+  plane.before = (source, signal) => {
+    if (source.kind !== 'peer' || source.endpoint !== 'http://mute') return undefined;
+    return new Promise((resolve) => signal.addEventListener('abort', () => resolve()));
+  };
+  const ofLoad = { job: jobId('job'), waitForPeers: true };
+  const both = { ...ofLoad, peerEndpoints: ['http://mute', 'http://b'] };
+  const moved = loader.load(segment(0, both), fresh());
+  const alone = loader.load(segment(1, ofLoad), fresh());
+  await settle();
+  loader.leaveSuspects((endpoint) => endpoint === 'http://other');
+  await settle();
+  t.deepEqual(plane.asked, ['http://mute', 'http://mute']);
+
+  loader.isSuspect = (endpoint) => endpoint === 'http://mute';
+  loader.leaveSuspects(loader.isSuspect);
+  t.is((await t.throwsAsync(alone, { instanceOf: RingloadError })).code, 'peer_unreachable');
+  t.true((await moved).filled);
+  t.true((await loader.load(segment(2, both), fresh())).filled);
+  t.deepEqual(plane.asked.slice(2), ['http://b', 'http://b']);
+});
+
 test('segment loader: one at a time finds out whether a mute peer is back', async (t) => {
   const { clock, loader, plane } = parts();
   const gate = new Gate();

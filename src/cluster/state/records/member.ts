@@ -70,6 +70,10 @@ export function isPresent(member: Member): boolean {
   return member.state !== 'left';
 }
 
+export function isSuspected({ state }: Member): boolean {
+  return state === 'suspect' || state === 'down';
+}
+
 /** The ids of the members that have not left. */
 export function presentIds(members: ReadonlyMap<PeerId, Member>): PeerId[] {
   return [...members.values()].filter(isPresent).map(({ id }) => id);

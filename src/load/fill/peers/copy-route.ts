@@ -1,6 +1,6 @@
 /**
  * The sources of one copy, and the way from one to the next: they are asked in their order, except
- * those that did not respond in time a moment ago.
+ * those that did not respond in time a moment ago, or that the cluster suspects.
  *
  * A copy in a chain keeps its whole blocks when its source fails or is replaced, and asks the next
  * source for the rest. Its own followers notice only a pause. The checksum of the segment, which the
@@ -19,6 +19,7 @@ export class CopyRoute {
   readonly kept: KeptBlocks | undefined;
   readonly #request: LoadRequest;
   readonly #silentPeers: SilentPeers;
+  readonly #isSuspect: (endpoint: string) => boolean;
   readonly #logger: Logger;
   #endpoints: readonly string[];
   #follows: boolean;
@@ -31,10 +32,12 @@ export class CopyRoute {
     request: LoadRequest,
     endpoints: readonly string[],
     silentPeers: SilentPeers,
+    isSuspect: (endpoint: string) => boolean,
     logger: Logger,
   ) {
     this.#request = request;
     this.#silentPeers = silentPeers;
+    this.#isSuspect = isSuspect;
     this.#logger = logger;
     this.#endpoints = endpoints;
     this.#follows = request.follows === true;
@@ -56,6 +59,14 @@ export class CopyRoute {
     return true;
   }
 
+  /** @returns whether the peer that is being asked is lost. It then counts as unreached. */
+  leave(isLost: (endpoint: string) => boolean): boolean {
+    const endpoint = this.#current;
+    if (endpoint === undefined || !isLost(endpoint)) return false;
+    this.failed(new RingloadError('peer_unreachable', `${endpoint} does not respond`));
+    return true;
+  }
+
   /**
    * The peer to ask now. Undefined: all have failed, and the under store is to be read.
    * @throws the error of a peer, if the under store may not be read
@@ -64,7 +75,7 @@ export class CopyRoute {
     const { key, lengthBytes, allowUfs, waitForPeers } = this.#request;
     for (let [endpoint] = this.#endpoints; endpoint !== undefined; [endpoint] = this.#endpoints) {
       this.#endpoints = this.#endpoints.slice(1);
-      if (this.#silentPeers.mayAsk(endpoint)) {
+      if (!this.#isSuspect(endpoint) && this.#silentPeers.mayAsk(endpoint)) {
         this.#current = endpoint;
         const source = { kind: 'peer', endpoint, key, lengthBytes } as const;
         return this.#follows ? { ...source, follows: true } : source;
