@@ -1,191 +1,140 @@
 /**
- * One run of a load job on the leader: its passes, the comparison with the owners, checkpoints and
- * the verdict.
+ * One run of a load job on the leader: its phases, from the first page to the verdict.
  *
- * Pure: `handle(event, nowMs)` returns the effects to perform and never waits. A pass lists the
- * path once and settles every file. After the pass, files that the store has deleted are removed from
- * the caches. Then the owners' inventories must equal what the owners acknowledged in the pass. If the
- * owners have changed, the copies follow them (`pass-moves.ts`), and the inventories are judged
- * together. If they differ, or if the job asked for verification, another pass lists again and loads
- * what is missing. A resident segment costs one look-up there. The verdict has the counters of the
+ * Pure: `handle(event, nowMs)` returns the effects to perform and never waits. A pass lists the path once
+ * and settles every file (`run-passes.ts`), while its copies follow their owners (`run-owners.ts`). Then
+ * files that the store has deleted are removed from the caches, and the owners' inventories have to prove
+ * the pass (`pass-proof.ts`). If they do not, or if the job asked for verification, another pass lists again
+ * and loads what is missing. A resident segment costs one look-up there. The verdict has the counters of the
  * last pass.
  *
  * A free may delete files of the job until the cluster has agreed that the job SUCCEEDED. When a
  * free comes between the comparison and that agreement, the owners count again.
  */
 import { RingloadError, toWireError, type WireError } from '../../../../base/errors.ts';
-import { hasSeveralCopies } from '../../../../base/model/copies.ts';
 import type { PeerId } from '../../../../base/ids.ts';
-import { invariant, unreachable } from '../../../../base/invariant.ts';
-import {
-  NO_EPOCH,
-  type Fit,
-  type JobCheckpoint,
-  type KeptFiles,
-  type PassPlacement,
-  type PeerTally,
+import { invariant } from '../../../../base/invariant.ts';
+import type {
+  Fit,
+  JobCheckpoint,
+  KeptFiles,
+  PeerTally,
 } from '../../../../cluster/state/records/job-record.ts';
-import { buildCheckpoint, finalCheckpoint, resumable } from './checkpoint.ts';
-import { InventoryComparison, type InventoryRound } from './inventory-comparison.ts';
-import {
-  countersFrom,
-  InventorySum,
-  updateTally,
-  workOf,
-  withWorkOf,
-  ZERO_TALLY,
-} from '../progress/counters.ts';
-import { lackOfCapacity, lackOfFiles, lackOfPeers, lackOfSelected } from '../feasibility.ts';
-import { FileWindow } from '../pass/file-window.ts';
-import { IncidentLog } from '../progress/incident-log.ts';
+import type { PassRef } from '../../protocol.ts';
 import type { FailedFile, JobCounters, TaskIncident } from '../../report/job-status.ts';
-import { Pass } from '../pass/pass.ts';
-import type { MoveOptions, PassRef, ResultFrame } from '../../protocol.ts';
-import type { RunLimits, RunStart, RunView } from './run-contract.ts';
-import { isWireError, type RunEffect, type RunEvent } from './run-events.ts';
-import { certifiedOf, judgeMoved } from './moved-inventories.ts';
-import { MOVE_AFTER_MS, PassMoves } from './pass-moves.ts';
-import { moveOptionsOf } from '../tasks/task-batch.ts';
-import { RunRing } from './run-ring.ts';
+import { lackOfCapacity, lackOfFiles, lackOfPeers, lackOfSelected } from '../feasibility.ts';
+import { InventorySum } from '../progress/counters.ts';
 import { changingError, CHANGED_PASS_MAX_COUNT, type Listed } from '../settled-listing.ts';
+import { RunCheckpoints } from './checkpoint.ts';
+import { PassProof, type Finding } from './pass-proof.ts';
+import type { RunStart, RunView } from './run-contract.ts';
+import { isWireError, type RunEffect, type RunEvent } from './run-events.ts';
+import { RunOwners } from './run-owners.ts';
+import { RunPasses } from './run-passes.ts';
 
 /** `succeeded`: the verdict is not committed yet, and is refused when a free comes first. */
 type Phase = 'loading' | 'listing-again' | 'removing' | 'comparing' | 'succeeded' | 'failed';
 
-const NOTHING_REPORTED: PeerTally = { generation: 0, previous: ZERO_TALLY, current: ZERO_TALLY };
-
-/** The job fails when frees have invalidated so many comparisons. */
-export const OVERTAKEN_MAX_COUNT = 1000;
-
 /** Up to this pass, files that have failed while the owners changed get another one. */
 const RETRYING_PASS_MAX = 2;
-/** Further rounds of moves against surplus copies, before another pass follows. */
-const SURPLUS_MAX_COUNT = 2;
 
 export class JobRun implements RunView {
-  fit: Fit | undefined;
   readonly #start: RunStart;
-  readonly #limits: RunLimits;
-  readonly #ring: RunRing;
+  readonly #owners: RunOwners;
+  readonly #passes: RunPasses;
+  readonly #proof: PassProof;
+  readonly #checkpoints: RunCheckpoints;
   #phase: Phase = 'loading';
-  #pass: Pass;
-  #moves: PassMoves;
-  #lastRound: number;
-  #surplusCount = 0;
-  #passNumber: number;
-  #lastPassCounters: Readonly<Record<string, number>> | undefined;
   /** What the removal after this pass has left. */
   #kept: KeptFiles | undefined;
-  readonly #comparison: InventoryComparison;
-  readonly #tallies: Map<PeerId, PeerTally>;
-  /** Objects that did not match their checksums in this run, by path and version. */
-  readonly #corrupt = new Set<string>();
-  readonly #incidents = new IncidentLog();
-  #checkpointPending = false;
-  #checkpointedMs = -Infinity;
   #nowMs = 0;
   #enoughPeersMs = -1;
-  #mismatchCount = 0;
   /** Of a snapshot: its files, and how many passes the store has outdated. */
   #listed: Listed | undefined;
   #changedCount = 0;
   #effects: RunEffect[] = [];
 
   constructor(start: RunStart) {
-    const { checkpoint, placement } = start;
+    const emit = this.#emit.bind(this);
+    const owners = new RunOwners({
+      start,
+      emit,
+      onPlacement: (placement, hasChanged) => {
+        this.#passes.current.setPlacement(placement);
+        if (hasChanged && this.#phase !== 'loading') this.#proof.startOver(this.#nowMs);
+      },
+    });
+    const passes = new RunPasses({ start, owners, emit, failJob: this.#fail.bind(this) });
     this.#start = start;
-    this.fit = checkpoint?.fit;
-    this.#limits = start.limits;
-    this.#passNumber = checkpoint?.pass ?? 1;
-    this.#lastRound = start.firstTaskId ?? 1;
-    const moves = checkpoint?.moves?.run === start.ref.run ? checkpoint.moves : undefined;
-    this.#ring = new RunRing(placement, start.spec.replicaCount, moves?.placements.at(-1)?.missed);
-    const hasBegun = moves !== undefined || checkpoint?.cursor !== undefined;
-    const isCurrent = !hasBegun || checkpoint?.epoch === placement.epoch;
-    this.#moves = this.#openMoves(isCurrent ? undefined : (moves?.placements ?? []));
-    this.#lastPassCounters = checkpoint?.lastPassCounters;
-    this.#tallies = new Map(Object.entries(checkpoint?.tallies ?? {}) as [PeerId, PeerTally][]);
-    this.#comparison = new InventoryComparison(start.lastFree ?? 0);
-    this.#incidents.restore(checkpoint?.failures ?? [], checkpoint?.lastPassFailures ?? []);
-    const window = new FileWindow({
-      counters: countersFrom(checkpoint?.counters ?? {}),
-      expected: checkpoint?.expected ?? {},
-      cursor: checkpoint?.cursor,
-      whole: moves?.whole,
-    });
-    this.#pass = this.#openPass({
-      window,
-      listingDone: checkpoint?.listingDone ?? false,
-      firstTaskId: start.firstTaskId ?? 1,
-    });
-    for (const peer of checkpoint?.fullPeers ?? []) this.#pass.fullPeers.add(peer);
+    this.#owners = owners;
+    this.#passes = passes;
+    this.#proof = new PassProof({ start, owners, passes, emit });
+    this.#checkpoints = new RunCheckpoints({ start, owners, passes, emit });
   }
 
   get state(): 'RUNNING' | 'VERIFYING' {
     const isPassOver = ['listing-again', 'removing', 'comparing'].includes(this.#phase);
-    return this.#passNumber > 1 || isPassOver ? 'VERIFYING' : 'RUNNING';
+    return this.pass > 1 || isPassOver ? 'VERIFYING' : 'RUNNING';
   }
   get pass(): number {
-    return this.#passNumber;
+    return this.#passes.number;
+  }
+  get fit(): Fit | undefined {
+    return this.#passes.fit;
   }
   get listingDone(): boolean {
-    return this.#pass.listingDone;
+    return this.#passes.current.listingDone;
   }
-  /** While a later pass counts files again, these are the final counters of the previous pass. */
   get counters(): JobCounters {
-    const { live } = this.#pass.window;
-    if (!this.#lastPassCounters) return live;
-    return withWorkOf(countersFrom(this.#lastPassCounters), live);
+    return this.#passes.counters;
   }
   /** Of this pass, settled or not. */
   get listedBytes(): number {
-    return this.#pass.window.listedBytes;
+    return this.#passes.window.listedBytes;
   }
   get retryQueueLength(): number {
-    return this.#pass.retryQueueLength;
+    return this.#passes.current.retryQueueLength;
   }
   get tallies(): ReadonlyMap<PeerId, PeerTally> {
-    return this.#tallies;
+    return this.#passes.tallies;
   }
   get failures(): readonly FailedFile[] {
-    return this.#lastPassCounters ? this.#incidents.lastPassFailures : this.#incidents.failures;
+    return this.#passes.failures;
   }
   get failedTasks(): readonly TaskIncident[] {
-    return this.#incidents.failedTasks;
+    return this.#passes.incidents.failedTasks;
   }
   get retryingTasks(): readonly TaskIncident[] {
-    return this.#incidents.retryingTasks;
+    return this.#passes.incidents.retryingTasks;
   }
   get refusal(): WireError | undefined {
-    return this.#pass.refusal;
+    return this.#passes.current.refusal;
   }
   get pausedUntilMs(): number {
-    return this.#pass.pausedUntilMs;
+    return this.#passes.current.pausedUntilMs;
   }
   get passRef(): PassRef {
-    return { ...this.#start.ref, pass: this.#passNumber };
+    return this.#passes.ref;
   }
   /** Listed files in memory. At most `windowFiles`. */
   get windowFileCount(): number {
-    return this.#pass.window.length;
+    return this.#passes.current.window.length;
   }
   /** At most `windowUnits`. */
   get openUnitCount(): number {
-    return this.#pass.openUnitCount;
+    return this.#passes.current.openUnitCount;
   }
   get missedPeers(): readonly PeerId[] {
-    return [...(this.#ring.placement.missed ?? []), ...this.#awaitedPeers()];
+    return [...(this.#owners.placement.missed ?? []), ...this.#awaitedPeers()];
   }
   outCountOf(peer: PeerId): number {
-    return this.#pass.outCountOf(peer);
+    return this.#passes.current.outCountOf(peer);
   }
 
   /** The silent owners that the run waits for. Empty when it can go on without them. */
   #awaitedPeers(): readonly PeerId[] {
-    if (this.#phase === 'loading') return this.#pass.awaitedPeers;
-    if (this.#phase !== 'comparing') return [];
-    if (this.#moves.hasMoved && !this.#moves.outcome) return this.#moves.awaitedPeers();
-    return this.#comparison.awaitedPeers((peer) => this.#ring.isReachable(peer));
+    if (this.#phase === 'loading') return this.#passes.current.awaitedPeers;
+    return this.#phase === 'comparing' ? this.#proof.awaitedPeers : [];
   }
 
   /** Processes one event. The effects must be performed in order. */
@@ -196,98 +145,58 @@ export class JobRun implements RunView {
     // Events are also processed after success: a free may make the run compare again, and it needs
     // the current state for that.
     if (this.#phase !== 'failed') {
-      this.#take(event);
+      this.#take(event, nowMs);
       if (event.kind !== 'give-way') this.#pump();
     }
     return this.#effects;
   }
 
-  #take(event: RunEvent): void {
+  #take(event: RunEvent, nowMs: number): void {
+    const { current: pass } = this.#passes;
+    const isLoading = this.#phase === 'loading';
     switch (event.kind) {
       case 'placement':
-        this.#ring.take(event.placement, this.#passNumber === 1 && this.#phase === 'loading');
-        this.#followRing(MOVE_AFTER_MS);
-        return;
+        return this.#owners.take(event.placement, this.pass === 1 && isLoading, nowMs);
       case 'peer-lost':
-        this.#pass.losePeer(event.peer);
-        this.#comparison.forget(event.peer);
+        pass.losePeer(event.peer);
+        this.#proof.comparison.forget(event.peer);
         // Leases that it had ended may be back.
-        if (this.#phase === 'comparing' && this.#moves.hasMoved) this.#beginComparison();
-        return;
-      case 'fitted':
-        this.fit = event.fit;
-        return;
-      case 'page':
-        this.#pass.takePage(event.page);
-        return;
-      case 'inherited':
-        this.#pass.window.inherit(event.inherited);
+        if (this.#phase === 'comparing' && this.#owners.moves.hasMoved) this.#beginComparison();
         return;
       case 'list-failed':
-        this.#noteFileWithoutRoom(event.error);
-        this.#fail(event.error);
-        return;
-      case 'stat':
-        this.#pass.takeStat(event.path, event.found);
-        return;
-      case 'checksum':
-        this.#pass.takeChecksum(event);
-        return;
-      case 'discarded':
-        this.#pass.takeDiscarded(event.path);
-        return;
-      case 'hashed':
-        this.#pass.takeHash(event.id, event.reply, this.#nowMs);
-        return;
-      case 'recorded':
-        this.#pass.takeRecorded(event.path, event.error);
-        return;
-      case 'batch-taken':
-        // A peer that ends before its first report must not look as if it had read nothing.
-        if (!this.#tallies.has(event.to)) this.#tallies.set(event.to, NOTHING_REPORTED);
-        this.#pass.batchTaken(event.to, event);
-        return;
-      case 'batch-failed':
-        this.#pass.batchFailed(event.to, event.taskIds, this.#nowMs);
-        return;
+        this.#passes.noteFileWithoutRoom(event.error);
+        return this.#fail(event.error);
       case 'results':
-        this.#takeResults(event.from, event.frame);
+        if (this.#passes.takeResults(event.from, event.frame, nowMs) && !isLoading)
+          this.#proof.startOver(nowMs);
         return;
       case 'inventory':
-        if (event.pass === this.#passNumber) this.#takeInventory(event);
+        if (event.pass === this.pass && this.#phase === 'comparing' && !isWireError(event.reply))
+          this.#follow(this.#proof.take(event.from, event.reply, event.afterFree));
         return;
       case 'moved':
         if (!isWireError(event.reply))
-          for (const peer of event.reply.fullPeers) this.#pass.fullPeers.add(peer);
-        this.#moves.take(event.from, event.round, event.reply, this.#nowMs);
-        return;
+          for (const peer of event.reply.fullPeers) pass.fullPeers.add(peer);
+        return this.#owners.moves.take(event.from, event.round, event.reply, nowMs);
       case 'checkpointed':
-        this.#checkpointPending = false;
-        return;
+        return this.#checkpoints.takeCommitted();
       case 'give-way':
-        this.#checkpoint();
-        return;
-      case 'removed':
-        this.#pass.window.settled.removedFiles += event.count;
-        return;
+        return this.#checkpoints.commit(this.state, nowMs);
       case 'removal-ended':
         this.#kept = event.kept;
-        this.#beginComparison();
-        return;
+        return this.#beginComparison();
       case 'listed-again':
-        this.#takeListing(event.listed);
-        return;
+        return this.#takeListing(event.listed);
       case 'freed':
         // The cluster refuses the SUCCEEDED that was sent before this free.
-        if (this.#comparison.takeFree(event) && this.#phase === 'succeeded')
+        if (this.#proof.comparison.takeFree(event) && this.#phase === 'succeeded')
           this.#phase = 'comparing';
         return;
       case 'tick':
-        this.#pass.tick(this.#nowMs);
-        this.#replaceSilentPeers();
-        return;
+        pass.tick(nowMs);
+        return this.#owners.replaceSilent(() => this.#awaitedPeers(), nowMs);
       default:
-        unreachable(event);
+        this.#passes.take(event, nowMs);
     }
   }
 
@@ -297,14 +206,15 @@ export class JobRun implements RunView {
     if (this.#phase === 'loading') {
       this.#checkFeasible();
       if (this.#isFinished()) return;
-      this.#pass.pump(this.#nowMs);
-      if (this.#pass.isSettled) this.#endPass();
+      this.#passes.current.pump(this.#nowMs);
+      if (this.#passes.current.isSettled) this.#endPass();
     } else {
-      this.#pass.settleWhatIsOver();
+      this.#passes.current.settleWhatIsOver();
     }
     this.#move();
     if (this.#phase === 'comparing') this.#compare();
-    if (!this.#isFinished()) this.#maybeCheckpoint();
+    if (!this.#isFinished() && this.#checkpoints.isDue(this.#nowMs))
+      this.#checkpoints.commit(this.state, this.#nowMs);
   }
 
   #isFinished(): boolean {
@@ -318,118 +228,38 @@ export class JobRun implements RunView {
 
   /** Fails the job as soon as it is certain that it cannot succeed. */
   #checkFeasible(): void {
-    const { spec } = this.#start;
-    const tooFew = lackOfPeers(spec, this.#ring.placement);
+    const { spec, limits } = this.#start;
+    const { placement } = this.#owners;
+    const tooFew = lackOfPeers(spec, placement);
     if (!tooFew) this.#enoughPeersMs = this.#nowMs;
-    const hasWaited = this.#nowMs - this.#enoughPeersMs > this.#limits.replicaWaitMs;
-    const { listedBytes } = this.#pass.window;
-    const error =
-      tooFew && hasWaited ? tooFew : lackOfCapacity(spec, listedBytes, this.#ring.placement);
+    const hasWaited = this.#nowMs - this.#enoughPeersMs > limits.replicaWaitMs;
+    const error = tooFew && hasWaited ? tooFew : lackOfCapacity(spec, this.listedBytes, placement);
     if (error) this.#fail(error);
   }
 
-  /** Programs look for a lack of room among the failed files, however early it shows. */
-  #noteFileWithoutRoom({ code, details }: WireError): void {
-    const path = details?.['path'];
-    if (code !== 'cache_full' || typeof path !== 'string') return;
-    const failure = { path, code, message: 'the caches have no room for the files up to this one' };
-    const { settled } = this.#pass.window;
-    settled.listedFiles += 1;
-    settled.failedFiles += 1;
-    this.#incidents.fileFailed(failure);
-    this.#emit({ kind: 'file-failed', failure });
-  }
-
-  /** Others stand in for a peer that alone holds the run up, or whose silence leaves too few copies for long. */
-  #replaceSilentPeers(): void {
-    const silent = this.#ring.silentFor(MOVE_AFTER_MS, this.#nowMs);
-    const overdue = hasSeveralCopies(this.#start.spec) ? silent : [];
-    const missed = overdue.length > 0 ? overdue : this.#awaitedPeers();
-    if (!this.#ring.standInFor(missed)) return;
-    this.#emit({ kind: 'displaced', missed });
-    this.#followRing(overdue.length > 0 ? 0 : MOVE_AFTER_MS);
-  }
-
-  /** @param waitMs until settled copies move, while files are still loaded */
-  #followRing(waitMs: number): void {
-    const { placement } = this.#ring;
-    this.#pass.setPlacement(placement);
-    const hasChanged = this.#moves.setPlacement(placement, this.#nowMs + waitMs);
-    if (hasChanged && this.#phase !== 'loading') this.#startComparisonOver();
-  }
-
   #move(): void {
-    for (const { peer, ask } of this.#moves.step(this.#nowMs)) {
-      const request = {
-        ...this.passRef,
-        ...ask,
-        fullPeers: [...this.#pass.fullPeers],
-        options: this.#moveOptions(),
-      };
-      this.#emit({ kind: 'ask-to-move', to: peer, request });
-    }
+    const passes = this.#passes;
+    this.#owners.move((ask) => {
+      const fullPeers = [...passes.current.fullPeers];
+      return { ...passes.ref, ...ask, fullPeers, options: passes.moveOptions };
+    }, this.#nowMs);
   }
 
-  #moveOptions(): MoveOptions {
-    return moveOptionsOf(this.#start.spec, this.fit?.evictsLoaded === false);
-  }
-
-  #takeResults(from: PeerId, frame: ResultFrame): void {
-    this.#tallies.set(from, updateTally(this.#tallies.get(from), frame.generation, frame.tally));
-    if (frame.pass !== this.#passNumber) return;
-    const holdsMore = this.#pass.takeResults(from, frame, this.#nowMs);
-    // The owners hold more now than the current comparison expects.
-    if (holdsMore && this.#phase !== 'loading') this.#startComparisonOver();
-  }
-
-  // --- passes ---
-
-  #openMoves(earlier: readonly PassPlacement[] | undefined): PassMoves {
-    const { placement } = this.#ring;
-    const retryMs = this.#limits.inventoryRetryMs;
-    return new PassMoves({ placement, earlier, retryMs, nextRound: () => ++this.#lastRound });
-  }
-
-  #openPass(options: { window: FileWindow; listingDone: boolean; firstTaskId: number }): Pass {
-    const { ref, spec, accepts, random } = this.#start;
-    return new Pass({
-      spec,
-      accepts,
-      random,
-      limits: this.#limits,
-      placement: this.#ring.placement,
-      ...options,
-      ref: this.passRef,
-      askPeersFirst:
-        !this.#ring.placement.isInOrder ||
-        this.#passNumber > 1 ||
-        ref.run > 1 ||
-        this.#start.hasStandIns === true ||
-        this.#moves.hasMoved,
-      fit: () => this.fit,
-      incidents: this.#incidents,
-      corrupt: this.#corrupt,
-      emit: (effect) => {
-        this.#emit(effect);
-      },
-      failJob: (error) => {
-        this.#fail(error);
-      },
-    });
-  }
+  // --- what follows a pass ---
 
   #endPass(): void {
-    invariant(this.#pass.window.isBalanced(), 'counters of settled files do not add up');
-    const isFirst = this.#passNumber === 1;
-    if (this.#needsAnotherPass() || (this.#start.spec.verify && isFirst)) {
+    const { window, incidents } = this.#passes;
+    const { verify, snapshot } = this.#start.spec;
+    invariant(window.isBalanced(), 'counters of settled files do not add up');
+    if (this.#needsAnotherPass() || (verify && this.pass === 1)) {
       this.#nextPass();
       return;
     }
-    const { whole, settled } = this.#pass.window;
-    if (this.#start.spec.snapshot && whole && settled.failedFiles === 0) {
+    const { whole, settled } = window;
+    if (snapshot && whole && settled.failedFiles === 0) {
       this.#phase = 'listing-again';
       this.#emit({ kind: 'list-again', whole });
-    } else if (this.#start.spec.snapshot && this.#incidents.failures.some(isOfChange)) {
+    } else if (snapshot && incidents.failures.some(isOfChange)) {
       this.#takeListing(undefined);
     } else {
       this.#beginRemoval();
@@ -438,15 +268,15 @@ export class JobRun implements RunView {
 
   /** Whether the owners have changed and moves cannot make up for that, or a snapshot lacks its sum. */
   #needsAnotherPass(): boolean {
-    const { whole, settled } = this.#pass.window;
-    if (!this.#moves.hasMoved) return this.#start.spec.snapshot === true && !whole;
-    if (settled.failedFiles > 0) return this.#passNumber <= RETRYING_PASS_MAX;
+    const { whole, settled } = this.#passes.window;
+    if (!this.#owners.moves.hasMoved) return this.#start.spec.snapshot === true && !whole;
+    if (settled.failedFiles > 0) return this.pass <= RETRYING_PASS_MAX;
     return whole === undefined;
   }
 
   #takeListing(listed: Listed | undefined): void {
     this.#listed = listed;
-    const empty = listed && lackOfFiles(this.#start.spec, this.#pass.window.settled);
+    const empty = listed && lackOfFiles(this.#start.spec, this.#passes.window.settled);
     if (empty) this.#fail(empty);
     else if (listed) this.#beginRemoval();
     else if (++this.#changedCount < CHANGED_PASS_MAX_COUNT) this.#nextPass();
@@ -455,7 +285,7 @@ export class JobRun implements RunView {
 
   #beginRemoval(): void {
     // Names that came from the caches say nothing about what the store has deleted.
-    if (this.#start.removesDeleted !== true || this.#pass.window.settled.uncomparedFiles > 0) {
+    if (this.#start.removesDeleted !== true || this.#passes.window.settled.uncomparedFiles > 0) {
       this.#beginComparison();
       return;
     }
@@ -465,116 +295,39 @@ export class JobRun implements RunView {
 
   #beginComparison(): void {
     this.#phase = 'comparing';
-    this.#startComparisonOver();
+    this.#proof.startOver(this.#nowMs);
   }
 
-  #startComparisonOver(): void {
-    this.#comparison.startOver();
-    this.#moves.again(this.#nowMs);
+  #compare(): void {
+    if (this.#needsAnotherPass()) this.#nextPass();
+    else this.#follow(this.#proof.step(this.#nowMs));
+  }
+
+  #follow(finding: Finding | undefined): void {
+    if (finding?.kind === 'held') this.#succeedOrFail(finding.expected);
+    else if (finding?.kind === 'another-pass') this.#nextPass();
+    else if (finding) this.#fail(finding.error);
   }
 
   #nextPass(): void {
-    const { settled } = this.#pass.window;
-    this.#lastPassCounters = { ...settled };
-    this.#passNumber += 1;
-    this.#moves = this.#openMoves(undefined);
-    this.#surplusCount = 0;
+    this.#owners.beginPass();
+    this.#passes.next();
+    this.#proof.beginPass();
+    this.#checkpoints.hurry();
     this.#kept = undefined;
-    this.#incidents.startPass();
-    this.#pass = this.#openPass({
-      window: new FileWindow({ counters: workOf(settled), expected: {}, cursor: undefined }),
-      listingDone: false,
-      firstTaskId: this.#pass.nextTaskId,
-    });
     this.#phase = 'loading';
-    this.#checkpointedMs = -Infinity;
-    this.#pass.pump(this.#nowMs);
+    this.#passes.current.pump(this.#nowMs);
   }
 
-  // --- the comparison, and the verdict ---
-
-  /** Asks each owner for its inventory, until all are correct or one of them differs. */
-  #compare(): void {
-    const { hasMoved, outcome: moved } = this.#moves;
-    const { window } = this.#pass;
-    if (this.#needsAnotherPass()) {
-      this.#nextPass();
-    } else if (hasMoved && window.settled.failedFiles > 0) {
-      this.#succeedOrFail(window.expected());
-    } else if (moved === 'failed') {
-      this.#nextPass();
-    } else if (!hasMoved || moved) {
-      this.#askOwners();
-    }
-  }
-
-  #askOwners(): void {
-    const { hasMoved } = this.#moves;
-    const { peers, isOnRing, selected } = this.#ring.placement;
-    const { window } = this.#pass;
-    const expected = () =>
-      hasMoved
-        ? Object.fromEntries(peers.filter(isOnRing).map((peer) => [peer, undefined]))
-        : window.expected();
-    const times = { nowMs: this.#nowMs, retryMs: this.#limits.inventoryRetryMs };
-    const { asks, outcome } = this.#comparison.step(expected, times);
-    const { on } = this.#start.spec;
-    for (const ask of asks) {
-      const isSelected = hasMoved && on && selected?.(on).some(({ id }) => id === ask.to);
-      const under = isSelected
-        ? { to: this.#moves.current, options: this.#moveOptions() }
-        : undefined;
-      this.#emit({ kind: 'ask-inventory', ...ask, under });
-    }
-    if (outcome === 'overtaken') this.#compareAgain();
-    else if (outcome && hasMoved) this.#judgeMoved(outcome);
-    else if (outcome) this.#succeedOrFail(window.expected());
-  }
-
-  #judgeMoved({ replies }: InventoryRound): void {
-    const { whole } = this.#pass.window;
-    const found = whole && judgeMoved(replies, whole, this.#start.spec.replicaCount);
-    if (found === 'proved') this.#succeedOrFail(certifiedOf(replies));
-    else if (found === 'surplus' && this.#surplusCount++ < SURPLUS_MAX_COUNT)
-      this.#startComparisonOver();
-    else this.#nextPass();
-  }
-
-  /** Compares again: a free came during the comparison and may have deleted what was compared. */
-  #compareAgain(): void {
-    const { overtakenCount } = this.#comparison;
-    if (overtakenCount < OVERTAKEN_MAX_COUNT) {
-      this.#compare();
-      return;
-    }
-    const message = `files of the job were freed ${String(overtakenCount)} times before the job could succeed`;
-    this.#fail({ code: 'conflict', message });
-  }
-
-  #takeInventory({ from, reply, afterFree }: Extract<RunEvent, { kind: 'inventory' }>): void {
-    if (this.#phase !== 'comparing' || isWireError(reply)) return;
-    const { generation, tally } = reply;
-    if (tally && this.#moves.hasMoved)
-      this.#tallies.set(from, updateTally(this.#tallies.get(from), generation, tally));
-    const expected = this.#comparison.mismatch(from, reply, afterFree);
-    if (!expected) return;
-    if (reply.hasLostRoom || ++this.#mismatchCount < this.#limits.passMaxCount) {
-      this.#nextPass();
-      return;
-    }
-    const has = countsText(reply.inventory.segmentCount, reply.records?.recordCount);
-    const acknowledged = countsText(expected.segmentCount, expected.recordCount);
-    const message = `peer ${from} holds ${has} of this job, but acknowledged ${acknowledged}, after ${String(this.#mismatchCount)} comparisons`;
-    this.#fail({ code: 'internal', message });
-  }
+  // --- the verdict ---
 
   #succeedOrFail(expected: JobCheckpoint['expected']): void {
-    this.#lastPassCounters = undefined;
-    const { failedFiles } = this.#pass.window.settled;
+    this.#passes.lastCounters = undefined;
+    const { failedFiles } = this.#passes.window.settled;
     const error: WireError | undefined =
       failedFiles > 0
         ? { code: 'partially_failed', message: 'Job partially failed.' }
-        : lackOfSelected(this.#start.spec, this.#ring.placement);
+        : lackOfSelected(this.#start.spec, this.#owners.placement);
     if (error) {
       this.#fail(error);
       return;
@@ -595,57 +348,20 @@ export class JobRun implements RunView {
 
   #finish(
     verdict: Omit<Extract<RunEffect, { kind: 'finish' }>, 'kind' | 'checkpoint' | 'afterFree'>,
-    expected = this.#pass.window.expected(),
+    expected = this.#passes.window.expected(),
   ): void {
     if (this.#isFinished()) return;
-    const current = { ...this.#currentCheckpoint(this.#ring.placement.epoch), expected };
     const kept = this.#kept;
-    const checkpoint = { ...finalCheckpoint(current, this.counters), ...(kept && { kept }) };
-    const { missed } = this.#ring.placement;
+    const checkpoint = { ...this.#checkpoints.final(), expected, ...(kept && { kept }) };
+    const { missed } = this.#owners.placement;
     if (missed) this.#emit({ kind: 'displaced', missed: [...missed] });
-    this.#emit({ kind: 'finish', ...verdict, checkpoint, afterFree: this.#comparison.lastFree });
+    const afterFree = this.#proof.comparison.lastFree;
+    this.#emit({ kind: 'finish', ...verdict, checkpoint, afterFree });
     this.#phase = verdict.state === 'SUCCEEDED' ? 'succeeded' : 'failed';
-  }
-
-  // --- checkpoints ---
-
-  #maybeCheckpoint(): void {
-    if (this.#checkpointPending) return;
-    if (this.#nowMs - this.#checkpointedMs < this.#limits.checkpointIntervalMs) return;
-    this.#checkpoint();
-  }
-
-  #checkpoint(): void {
-    this.#checkpointPending = true;
-    this.#checkpointedMs = this.#nowMs;
-    const { epoch, missed } = this.#ring.placement;
-    const checkpoint = resumable(
-      this.#currentCheckpoint(this.#moves.hasMoved || missed ? NO_EPOCH : epoch),
-    );
-    this.#emit({ kind: 'checkpoint', state: this.state, checkpoint });
-  }
-
-  #currentCheckpoint(epoch: number): JobCheckpoint {
-    return buildCheckpoint({
-      pass: this.#passNumber,
-      epoch,
-      moves: { run: this.#start.ref.run, placements: this.#moves.placements },
-      fullPeers: this.#pass.fullPeers,
-      window: this.#pass.window,
-      fit: this.fit,
-      isSettled: this.#pass.isSettled,
-      tallies: this.#tallies,
-      incidents: this.#incidents,
-      lastPassCounters: this.#lastPassCounters,
-    });
   }
 }
 
 /** Whether the file was deleted or replaced after it was listed. */
 function isOfChange({ code }: FailedFile): boolean {
   return code === 'ufs_not_found' || code === 'ufs_changed';
-}
-
-function countsText(segmentCount: number, recordCount = 0): string {
-  return `${String(segmentCount)} segments and the metadata of ${String(recordCount)} files`;
 }

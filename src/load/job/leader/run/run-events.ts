@@ -30,15 +30,12 @@ import type {
 import type { Inherited } from '../schedules/run-listing.ts';
 import type { Listed } from '../settled-listing.ts';
 
-export type RunEvent =
-  /** The ring or the reachability of a peer changed. */
-  | { readonly kind: 'placement'; readonly placement: Placement }
-  | { readonly kind: 'peer-lost'; readonly peer: PeerId }
+/** The events that concern the current pass alone. */
+export type PassEvent =
   | { readonly kind: 'fitted'; readonly fit: Fit }
   | { readonly kind: 'page'; readonly page: JobPage }
   /** Before the first page: the pages leave these files out. */
   | { readonly kind: 'inherited'; readonly inherited: Inherited }
-  | { readonly kind: 'list-failed'; readonly error: WireError }
   | { readonly kind: 'stat'; readonly path: string; readonly found: UfsObject | WireError }
   /** `found` is undefined when the under store has no checksum of the object or did not respond. */
   | {
@@ -60,6 +57,15 @@ export type RunEvent =
       readonly windowBytes: number;
     }
   | { readonly kind: 'batch-failed'; readonly to: PeerId; readonly taskIds: readonly number[] }
+  /** So many more deleted files were removed from the caches. */
+  | { readonly kind: 'removed'; readonly count: number };
+
+export type RunEvent =
+  | PassEvent
+  /** The ring or the reachability of a peer changed. */
+  | { readonly kind: 'placement'; readonly placement: Placement }
+  | { readonly kind: 'peer-lost'; readonly peer: PeerId }
+  | { readonly kind: 'list-failed'; readonly error: WireError }
   | { readonly kind: 'results'; readonly from: PeerId; readonly frame: ResultFrame }
   | {
       readonly kind: 'inventory';
@@ -79,8 +85,6 @@ export type RunEvent =
   | { readonly kind: 'checkpointed' }
   /** The last event of a run whose job loses its place. */
   | { readonly kind: 'give-way' }
-  /** So many more deleted files were removed from the caches. */
-  | { readonly kind: 'removed'; readonly count: number }
   | { readonly kind: 'removal-ended'; readonly kept: KeptFiles }
   /** Without `listed`, the store does not have exactly the files of the pass any more. */
   | { readonly kind: 'listed-again'; readonly listed: Listed | undefined }

@@ -1,0 +1,94 @@
+/**
+ * The owners of a run: the ring as the run uses it (`run-ring.ts`), and the moves that keep the copies of the
+ * current pass on these owners (`pass-moves.ts`). Pure.
+ */
+import { hasSeveralCopies } from '../../../../base/model/copies.ts';
+import type { PeerId } from '../../../../base/ids.ts';
+import { NO_EPOCH, type PassPlacement } from '../../../../cluster/state/records/job-record.ts';
+import type { Placement } from '../../placement.ts';
+import type { MoveRequest } from '../../protocol.ts';
+import { MOVE_AFTER_MS, PassMoves, type MoveAsk } from './pass-moves.ts';
+import type { RunStart } from './run-contract.ts';
+import type { RunEffect } from './run-events.ts';
+import { RunRing } from './run-ring.ts';
+
+export interface RunOwnersOptions {
+  readonly start: RunStart;
+  readonly emit: (effect: RunEffect) => void;
+  /** Called with every new placement. `hasChanged`: it has other owners. */
+  readonly onPlacement: (placement: Placement, hasChanged: boolean) => void;
+}
+
+export class RunOwners {
+  /** Of the current pass. */
+  moves: PassMoves;
+  readonly #options: RunOwnersOptions;
+  readonly #ring: RunRing;
+  #lastRound: number;
+
+  constructor(options: RunOwnersOptions) {
+    const { checkpoint, placement, ref, spec, firstTaskId = 1 } = options.start;
+    this.#options = options;
+    this.#lastRound = firstTaskId;
+    const moves = checkpoint?.moves?.run === ref.run ? checkpoint.moves : undefined;
+    this.#ring = new RunRing(placement, spec.replicaCount, moves?.placements.at(-1)?.missed);
+    const hasBegun = moves !== undefined || checkpoint?.cursor !== undefined;
+    const isCurrent = !hasBegun || checkpoint?.epoch === placement.epoch;
+    this.moves = this.#openMoves(isCurrent ? undefined : (moves?.placements ?? []));
+  }
+
+  get placement(): Placement {
+    return this.#ring.placement;
+  }
+
+  /** The epoch under which the owners hold what they have acknowledged, if there is one. */
+  get provingEpoch(): number {
+    const { epoch, missed } = this.placement;
+    return this.moves.hasMoved || missed ? NO_EPOCH : epoch;
+  }
+
+  isReachable(peer: PeerId): boolean {
+    return this.#ring.isReachable(peer);
+  }
+
+  /** @param takesBack as in {@link RunRing.take} */
+  take(ring: Placement, takesBack: boolean, nowMs: number): void {
+    this.#ring.take(ring, takesBack);
+    this.#follow(nowMs + MOVE_AFTER_MS);
+  }
+
+  /**
+   * Others stand in for a peer that alone holds the run up, or whose silence leaves too few copies for long.
+   * @param awaited gives the silent peers that the run waits for
+   */
+  replaceSilent(awaited: () => readonly PeerId[], nowMs: number): void {
+    const silent = this.#ring.silentFor(MOVE_AFTER_MS, nowMs);
+    const overdue = hasSeveralCopies(this.#options.start.spec) ? silent : [];
+    const missed = overdue.length > 0 ? overdue : awaited();
+    if (!this.#ring.standInFor(missed)) return;
+    this.#options.emit({ kind: 'displaced', missed });
+    this.#follow(overdue.length > 0 ? nowMs : nowMs + MOVE_AFTER_MS);
+  }
+
+  /** Sends the requests of a round that are due. */
+  move(requestOf: (ask: MoveAsk) => MoveRequest, nowMs: number): void {
+    for (const { peer, ask } of this.moves.step(nowMs))
+      this.#options.emit({ kind: 'ask-to-move', to: peer, request: requestOf(ask) });
+  }
+
+  beginPass(): void {
+    this.moves = this.#openMoves(undefined);
+  }
+
+  /** @param dueMs when settled copies move, while files are still loaded */
+  #follow(dueMs: number): void {
+    const { placement } = this;
+    this.#options.onPlacement(placement, this.moves.setPlacement(placement, dueMs));
+  }
+
+  #openMoves(earlier: readonly PassPlacement[] | undefined): PassMoves {
+    const { placement } = this;
+    const retryMs = this.#options.start.limits.inventoryRetryMs;
+    return new PassMoves({ placement, earlier, retryMs, nextRound: () => ++this.#lastRound });
+  }
+}
