@@ -4,6 +4,7 @@ import { sharedByTests } from '../support/shared.ts';
 import {
   expectBytes,
   expectBytesFromCache,
+  expectFewFetches,
   expectLoaded,
   pathOf,
   segmentCountOf,
@@ -47,6 +48,31 @@ test.serial('owner: kill -9 in the middle of its segments moves its work', async
   await again.succeeds();
   await expectLoaded(t, again);
 });
+
+test.serial(
+  'owner: kill -9 during a load with one copy costs the segments of that peer',
+  async (t) => {
+    const data = stage.addFiles({ count: 24 });
+    const segmentCount = segmentCountOf(stage, data.keys);
+    const release = stage.holdReadsAfter(segmentCount - 8);
+    const load = await stage.load(data);
+    await load.reaches(({ counters }) => counters.taskCount >= segmentCount - 8, 'most segments');
+    const leader = await stage.cluster.waitForLeader();
+    const owner = stage.cluster.runningPeers.find((peer) => peer !== leader);
+    const id = (await owner?.api.self())?.id;
+    const { peers } = await load.status();
+    const lostCount = peers.find(({ peerId }) => peerId === id)?.segmentCount ?? 0;
+    await owner?.kill();
+    release();
+    const { pass, counters } = await load.succeeds();
+    t.true(lostCount > 8);
+    t.is(pass, 1);
+    // The empty file has a task too, and its home may be the dead peer.
+    t.true(counters.taskCount <= segmentCount + lostCount + 2, `${counters.taskCount} tasks`);
+    expectFewFetches(t, load, { repeatedMaxCount: lostCount + 8 });
+    await expectLoaded(t, load);
+  },
+);
 
 test.serial('owner: kill -9 and a restart at once lose no segment', async (t) => {
   const data = stage.addFiles({ count: 24 });

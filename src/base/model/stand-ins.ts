@@ -39,6 +39,11 @@ export function ownersWithout(ring: RingOwners, missed: ReadonlySet<PeerId>): Ri
   };
 }
 
+/** The owners of a load with one copy that keeps spare copies: the next peer on the ring holds each key too. */
+export function ownersWithSpares(ring: RingOwners): RingOwners {
+  return { ...ring, ownersOf: (segment, count) => ring.ownersOf(segment, Math.max(2, count)) };
+}
+
 /**
  * The peers that are to hold a segment: its owners, and a stand-in for each one without room. Such an owner
  * stays in the list if no peer can stand in, or if a selector names it.

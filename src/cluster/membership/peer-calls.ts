@@ -101,6 +101,7 @@ export const PEER_CALLS = {
   taskRecord: call<task.ComparedRecord>('task.record', 10_000),
   taskMove: call<task.MoveRequest, task.MoveReply>('task.move', 10_000),
   taskOffer: call<task.MoveOffer, task.OfferReply>('task.offer', 30_000),
+  taskLacking: call<task.LackingRequest, task.LackingReply>('task.lacking', 10_000),
   taskInherit: call<heir.InheritRequest>('task.inherit', 10_000),
   taskReleaseRecords: call<heir.RecordRelease, heir.ReleasedRecords>('task.releaseRecords', 10_000),
   taskReleaseSegments: call<heir.SegmentRelease, ExpectedInventory>('task.releaseSegments', 10_000),

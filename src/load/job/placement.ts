@@ -1,12 +1,14 @@
 /** The cluster as the scheduler of a job sees it: owners of keys, and reachable peers. */
 import type { Epoch, PeerId } from '../../base/ids.ts';
 import type { Owners } from '../../base/model/placement.ts';
-import { ownersWithout } from '../../base/model/stand-ins.ts';
+import { ownersWithout, ownersWithSpares } from '../../base/model/stand-ins.ts';
 
 export interface Placement extends Pick<Owners, 'ownersOf' | 'selected' | 'clockwiseOf'> {
   readonly epoch: Epoch;
   /** Peers on the ring for which the next peers on the ring stand in. Absent: none. */
   readonly missed?: ReadonlySet<PeerId>;
+  /** Each key has a second owner: see `leader/run/spare-copies.ts`. */
+  readonly hasSpares?: true;
   /** All resident segments are on their owners. False while some may be on other peers. */
   readonly isInOrder: boolean;
   /** Selectors that need no member, because they are meant for guests. */
@@ -46,7 +48,13 @@ export function withoutPeers(placement: Placement, missed: ReadonlySet<PeerId>):
   };
 }
 
+export function withSpares(placement: Placement): Placement {
+  return { ...placement, ...ownersWithSpares(placement), hasSpares: true };
+}
+
 /** Whether both have the same owners for every key. */
 export function hasSameOwners(one: Placement, other: Placement): boolean {
-  return one.epoch === other.epoch && one.missed === other.missed;
+  return (
+    one.epoch === other.epoch && one.missed === other.missed && one.hasSpares === other.hasSpares
+  );
 }

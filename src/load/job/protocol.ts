@@ -115,6 +115,8 @@ export interface TaskOptions extends Copies {
   readonly switchesRecords?: true;
   /** No loaded data may be evicted for these segments. */
   readonly isSparing?: true;
+  /** A second owner gets a spare copy, although the load has one. */
+  readonly hasSpares?: true;
 }
 
 /** How many tasks and bytes the leader may have outstanding at this owner. */
@@ -178,7 +180,7 @@ export interface InventoryRequest extends PassRef {
   readonly hasEnded?: true;
   /** As in {@link TaskBatch}: the records of that space are counted. */
   readonly space?: string | undefined;
-  /** For a selected peer after moves: asks for {@link InventoryReply.beyondRing}. */
+  /** For a selected peer after moves, and for all peers with spare copies: asks for {@link InventoryReply.beyondRing}. */
   readonly under?: Pick<MoveRequest, 'to' | 'options'> | undefined;
 }
 
@@ -238,6 +240,25 @@ export type OfferReply =
   | 'running'
   /** The receiver holds all but the segments at these positions, for which its disk is too full. */
   | { readonly refused: readonly number[] };
+
+/** Asks an owner what it lacks of files that the pass has settled. */
+export interface LackingRequest extends PassRef, Pick<InventoryRequest, 'space'> {
+  readonly files: readonly AskedFile[];
+  readonly options: Pick<
+    TaskOptions,
+    keyof Copies | 'segmentSizeBytes' | 'segmented' | 'reload' | 'deepVerify'
+  >;
+}
+
+export interface AskedFile extends Pick<TaskFile, 'path' | 'version' | 'sizeBytes' | 'mtimeMs'> {
+  readonly linkTarget?: string | undefined;
+  readonly part?: number | undefined;
+  /** The segments that the peer owns. {@link METADATA_ONLY_INDEX} stands for the record. */
+  readonly indexes: readonly number[];
+}
+
+/** What the peer lacks: positions in {@link LackingRequest.files}, and their indexes. */
+export type LackingReply = readonly (readonly [file: number, index: number])[];
 
 /** Tasks that the owner shall give back, because another peer will do them sooner. */
 export interface TaskRecall extends PassRef {

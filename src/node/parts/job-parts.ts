@@ -130,6 +130,7 @@ export function openJobParts(context: Context): {
     isPublished: context.isPublished,
     owners: link,
     askToMove: (to, request) => calls.taskMove.ask(to, { ...request, space: spaceOf(request) }),
+    askLacking: (to, request) => calls.taskLacking.ask(to, { ...request, space: spaceOf(request) }),
     rooms: context.rooms,
     commit,
     failuresOf: context.failuresOf,

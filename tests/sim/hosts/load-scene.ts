@@ -32,6 +32,15 @@ export class LoadScene extends HostsScene {
     return !isActiveState(this.job.state);
   }
 
+  get segmentCount(): number {
+    return this.files.flatMap(keysOf).length;
+  }
+
+  /** Tasks that owners have done, as the checkpoints count them. */
+  get taskCount(): number {
+    return this.job.checkpoint?.counters['taskCount'] ?? 0;
+  }
+
   /** As the store counts it. */
   get amplification(): number {
     const sent = this.world.ufs.gets.reduce((sum, { bytes }) => sum + bytes, 0);
@@ -55,6 +64,19 @@ export class LoadScene extends HostsScene {
     ufs.weather.latencyMaxMs = latencyMs;
     const spec = { ...JOB_DEFAULTS, path: ROOT, segmentSizeBytes: SEGMENT_BYTES, ...fields };
     this.#jobId = (await this.finish(this.leader()!.services!.jobs.submit(spec), 'a submit')).jobId;
+  }
+
+  /** Until the checkpoint has so many files. */
+  async untilSettled(fileCount: number): Promise<void> {
+    const isThere = (): boolean => (this.job.checkpoint?.counters['listedFiles'] ?? 0) >= fileCount;
+    await this.until(isThere, WAIT_MAX_MS, `${fileCount} files are settled`);
+  }
+
+  async stopAndResume(): Promise<void> {
+    const { jobs } = this.leader()!.services!;
+    await this.finish(jobs.stop({ id: this.job.id }), 'a stop');
+    await this.advance(3000);
+    await this.finish(jobs.submit(this.job.spec as JobSpec), 'a submit');
   }
 
   /** Lets the time pass, or less if the load ends. */

@@ -8,12 +8,19 @@ const CHANGES_MAX_MS = 300_000;
 /** A peer is suspect after 3 s. */
 const UNNOTICED_MS = 3500;
 const AMPLIFICATION_MAX = 1.1;
+/** The first two hosts that die take their segments with them. Then there are spare copies. */
+const ONE_COPY_AMPLIFICATION_MAX = 1.3;
+/** Units that are open at once. Those of a stop or a death are done again. */
+const OPEN_MAX_COUNT = 24;
+/** Less than a copy waits for the response of its source. */
+const SILENT_COPY_MS = 25_000;
 
 /** The victim is the oldest host, the leader, or any. The load has to end while that goes on. */
 async function replaceHosts(
   scene: LoadScene,
   fields: Partial<JobSpec>,
   signal: 'KILL' | 'TERM',
+  amplificationMax = AMPLIFICATION_MAX,
 ): Promise<void> {
   const { chance, world } = scene;
   await scene.form(chance.whole(3, 5));
@@ -35,14 +42,19 @@ async function replaceHosts(
     scene.hasEnded && count >= 3,
     `the load is ${scene.job.state} after ${count} changes`,
   );
-  await scene.expectSuccess(Number(world.time.nowMs - killedMs < UNNOTICED_MS));
-  scene.expect(scene.amplification <= AMPLIFICATION_MAX, `amplification ${scene.amplification}`);
+  const lostCount = Number(world.time.nowMs - killedMs < UNNOTICED_MS);
+  await scene.expectSuccess(lostCount);
+  scene.expect(scene.amplification <= amplificationMax, `amplification ${scene.amplification}`);
+  if (lostCount >= scene.job.spec.replicaCount && !fields.on) return;
   await scene.expectReadable(chance.pick(scene.living)!);
   await scene.rest();
   await scene.expectVerified();
 }
 
 export const LOAD_STORIES = {
+  'a load on every peer ends in one pass while hosts are replaced': (scene) =>
+    replaceHosts(scene, { replicaCount: scene.chance.whole(1, 2), on: [EVERY_PEER] }, 'KILL'),
+
   'a load ends in one pass while a host is killed and replaced every 18 s': (scene) =>
     replaceHosts(scene, { replicaCount: 2 }, 'KILL'),
 
@@ -56,8 +68,40 @@ export const LOAD_STORIES = {
     return replaceHosts(scene, fields, scene.chance.hit(0.5) ? 'KILL' : 'TERM');
   },
 
-  'a load on every peer ends in one pass while hosts are replaced': (scene) =>
-    replaceHosts(scene, { replicaCount: scene.chance.whole(1, 2), on: [EVERY_PEER] }, 'KILL'),
+  'a load with one copy ends in one pass while a host is killed and replaced every 18 s': (scene) =>
+    replaceHosts(scene, { replicaCount: 1 }, 'KILL', ONE_COPY_AMPLIFICATION_MAX),
+
+  'a death during a load with one copy costs the segments of that host, also after a resume':
+    async (scene) => {
+      const { chance, world } = scene;
+      await scene.form(5);
+      await scene.submit(100, 200, { replicaCount: 1 });
+      await scene.untilSettled(30);
+      await scene.stopAndResume();
+      await scene.untilSettled(60);
+      const victim = chance.hit(0.5) ? scene.leader()! : chance.pick(scene.living)!;
+      const lostCount = victim.running!.cache!.usage().segmentCount;
+      victim.crash(true);
+      await scene.expectSuccess();
+      const again = {
+        reads: world.ufs.gets.length - scene.segmentCount,
+        tasks: scene.taskCount - scene.segmentCount,
+      };
+      const text = `${JSON.stringify(again)} more than segments, for ${lostCount} that were lost`;
+      scene.expect(Math.max(again.reads, again.tasks) <= lostCount + OPEN_MAX_COUNT, text);
+      await scene.expectVerified();
+      await scene.expectReadable(chance.pick(scene.living)!);
+    },
+
+  'copies that follow the fetches of a host go on soon after it has lost power': async (scene) => {
+    await scene.form(4);
+    await scene.submit(12, 2000, { replicaCount: 1, on: [EVERY_PEER] });
+    await scene.untilSettled(2);
+    scene.chance.pick(scene.living.filter((each) => each !== scene.leader()))!.crash(true);
+    await scene.load(SILENT_COPY_MS);
+    scene.expect(scene.hasEnded, 'the load has waited for the timeouts of its copies');
+    await scene.expectSuccess();
+  },
 
   'hosts that join during a load with one copy get their segments, and nothing else moves': async (
     scene,
@@ -126,14 +170,19 @@ export function loadStoryOf(seed: number): LoadStory {
   return names[(seed + Math.floor(seed / names.length)) % names.length]!;
 }
 
-/** Resolves with what has gone wrong, if anything has, and with the amplification. */
+/** Resolves with what has gone wrong, if anything has, and with what the load has cost. */
 export async function runLoadStory(
   seed: number,
   log?: (line: string) => void,
-): Promise<{ readonly failure: string | undefined; readonly amplification: number }> {
+): Promise<{
+  readonly failure: string | undefined;
+  readonly amplification: number;
+  readonly tasksPerSegment: number;
+}> {
   const scene = new LoadScene(seed, log);
   const thrown = await LOAD_STORIES[loadStoryOf(seed)](scene).catch(String);
   for (const peer of scene.peers) peer.running?.life.end();
   const failure = scene.world.violation?.message ?? thrown ?? undefined;
-  return { failure, amplification: scene.amplification };
+  const { amplification, taskCount, segmentCount } = scene;
+  return { failure, amplification, tasksPerSegment: taskCount / segmentCount };
 }

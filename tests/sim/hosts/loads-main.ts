@@ -10,23 +10,23 @@ const { values } = parseArgs({
   },
 });
 const { first, last } = parseSeeds(values.seeds);
-const amplifications = new Map<string, number[]>();
+const costs = new Map<string, { amplification: number; tasksPerSegment: number }[]>();
 let failedCount = 0;
 for (let seed = first; seed <= last; seed++) {
   const story = loadStoryOf(seed);
-  const { failure, amplification } = await runLoadStory(
-    seed,
-    values.verbose ? console.log : undefined,
-  );
-  amplifications.set(story, [...(amplifications.get(story) ?? []), amplification]);
+  const { failure, ...cost } = await runLoadStory(seed, values.verbose ? console.log : undefined);
+  costs.set(story, [...(costs.get(story) ?? []), cost]);
   if (failure === undefined) continue;
   failedCount++;
   console.log(`seed ${seed}, ${story}: ${failure}`);
   console.log(`replay: npm run sim:loads -- --seeds ${seed}..${seed} --verbose`);
 }
-for (const [story, all] of amplifications) {
-  const range = [Math.min(...all), Math.max(...all)].map((each) => each.toFixed(3)).join(' to ');
-  console.log(`amplification ${range} in ${all.length} seeds: ${story}`);
+const rangeOf = (all: readonly number[]): string =>
+  [Math.min(...all), Math.max(...all)].map((each) => each.toFixed(3)).join(' to ');
+for (const [story, all] of costs) {
+  const reads = rangeOf(all.map(({ amplification }) => amplification));
+  const tasks = rangeOf(all.map(({ tasksPerSegment }) => tasksPerSegment));
+  console.log(`${story}, ${all.length} seeds: amplification ${reads}, tasks per segment ${tasks}`);
 }
 console.log(`${last - first + 1 - failedCount} passed, ${failedCount} failed`);
 process.exitCode = failedCount > 0 ? 1 : 0;

@@ -290,8 +290,8 @@ function startRun(job: JobRecord, atMs: number): JobRecord {
 }
 
 /**
- * Settled files stay counted. Their leases ended with the run, so the epoch is reset: that makes another
- * pass follow.
+ * Settled files stay counted. Their leases ended with the run, so the epoch is reset: the owners have to
+ * show again that they hold these files.
  */
 function resumePass(before: JobCheckpoint): JobCheckpoint {
   return before.cursor === undefined ? before : { ...before, epoch: NO_EPOCH };

@@ -123,16 +123,28 @@ export interface Fit {
 export interface PassPlacement {
   readonly epoch: number;
   readonly missed?: readonly PeerId[];
+  /** Each key has a second owner: see `src/load/job/leader/run/spare-copies.ts`. */
+  readonly hasSpares?: true;
+}
+
+/** See `src/load/job/leader/catch-up/catch-up.ts`. */
+export interface CatchUpCheckpoint {
+  /** Path of the last file that it has passed; absent at the start. */
+  readonly cursor?: string | undefined;
 }
 
 /** What lets a pass go on under other owners: see `src/load/job/leader/run/pass-moves.ts`. */
 export interface MovesCheckpoint {
-  /** Leases end with their run, so the rest says nothing of a later run. */
+  /** Leases end with their run, so a later run can use only `whole`. */
   readonly run: number;
   /** Under which copies may have been placed, and not moved since. The last one is in force. */
   readonly placements: readonly PassPlacement[];
   /** One copy of all files up to the cursor. Absent: unknown. */
   readonly whole?: ExpectedInventory;
+  /** Catch-ups that have begun in this pass because the inventories lacked something. Default 0. */
+  readonly catchUpCount?: number;
+  /** The catch-up that runs. */
+  readonly catchUp?: CatchUpCheckpoint;
 }
 
 /** What a new leader needs to continue the job. All files up to `cursor` are settled. */

@@ -202,6 +202,8 @@ export class JobDriver {
     switch (effect.kind) {
       case 'list':
         return this.#pages.next(effect);
+      case 'list-lacking':
+        return this.#pages.lacking(effect);
       case 'list-again':
         return this.#pages.again(effect);
       case 'remove-deleted':

@@ -37,5 +37,5 @@ export function digestOf({ digest, segment: { key, lengthBytes, crc32c } }: Load
 /** Whether the leader did not send the object's attributes, and other homes need them. */
 function areAttributesNews(batch: TaskBatch, task: Task): boolean {
   if (task.index > 0 || batch.files[task.file]?.attributes) return false;
-  return hasSeveralCopies(batch.options) || !task.record;
+  return hasSeveralCopies(batch.options) || batch.options.hasSpares === true || !task.record;
 }

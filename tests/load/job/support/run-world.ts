@@ -2,28 +2,30 @@
  * A job run among model owners on hand-driven time: what the driver and the executors do, in a
  * page. Faults are hooks and rates; a story scripts them, the property test draws them.
  */
-import { epoch, jobId, peerId, term, type PeerId } from '../../../../src/base/ids.ts';
+import { epoch, jobId, peerId, term, type JobId, type PeerId } from '../../../../src/base/ids.ts';
 import { ManualClock } from '../../../support/memory/manual-clock.ts';
 import { SeededRandom, type Random } from '../../../../src/base/random.ts';
 import type { WireError } from '../../../../src/base/errors.ts';
-import {
-  addDigests,
-  formatDigest,
-  recordDigest,
-  segmentDigest,
-} from '../../../../src/cache/digest.ts';
+import { formatDigest, recordDigest, segmentDigest } from '../../../../src/cache/digest.ts';
+import type { FileRecord } from '../../../../src/cache/file-catalog.ts';
+import type { EffectOf } from '../../../../src/load/job/leader/effects/effect-context.ts';
 import { MemoryFileCatalog } from '../../../support/memory/memory-file-catalog.ts';
 import type {
   JobCheckpoint,
+  PassPlacement,
   TallyCounts,
 } from '../../../../src/cluster/state/records/job-record.ts';
 import { JobRun } from '../../../../src/load/job/leader/run/job-run.ts';
 import type { RunLimits } from '../../../../src/load/job/leader/run/run-contract.ts';
-import { withoutPeers, type Placement } from '../../../../src/load/job/placement.ts';
+import { lackingPage } from '../../../../src/load/job/leader/catch-up/lacking-page.ts';
+import { InventorySum } from '../../../../src/load/job/leader/progress/counters.ts';
+import { withoutPeers, withSpares, type Placement } from '../../../../src/load/job/placement.ts';
 import {
   leaseOf,
   METADATA_ONLY_INDEX,
+  type AskedFile,
   type DiscardedFile,
+  type LackingReply,
   type MoveReply,
   type MoveRequest,
   type Task,
@@ -33,7 +35,7 @@ import {
 } from '../../../../src/load/job/protocol.ts';
 import type { RunEffect, RunEvent } from '../../../../src/load/job/leader/run/run-events.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../../src/load/job/spec/spec.ts';
-import type { ObjectChecksum, UfsObject } from '../../../../src/stores/under-store.ts';
+import type { ListPage, ObjectChecksum, UfsObject } from '../../../../src/stores/under-store.ts';
 
 export const SEGMENT_BYTES = 100;
 
@@ -98,6 +100,10 @@ export class RunWorld {
   readonly trace: string[] = [];
   readonly spec: JobSpec;
   readonly limits: RunLimits;
+  /** The segments of all tasks that were sent, as `name#index`. */
+  readonly tasks: string[] = [];
+  /** Where each page of a catch-up began. */
+  readonly catchUpPages: (string | undefined)[] = [];
   eventCount = 0;
   openUnitMax = 0;
   term = 1;
@@ -196,6 +202,21 @@ export class RunWorld {
       random: this.random,
     });
     this.#tick(this.run);
+  }
+
+  /** The job is stopped, which ends its leases, and submitted again. */
+  resume(): void {
+    this.runNumber += 1;
+    this.checkpoint &&= { ...this.checkpoint, epoch: -1 };
+    for (const { leases } of this.owners.values()) leases.clear();
+    this.lead();
+  }
+
+  /** The host is gone with its cache, and has left the ring. */
+  kill(name: string): void {
+    this.owner(name).reachable = false;
+    this.owner(name).generation += 1;
+    this.setOnRing(name, false);
   }
 
   placement(): Placement {
@@ -308,8 +329,13 @@ export class RunWorld {
     switch (effect.kind) {
       case 'list':
         this.#later(run, this.delayMs('list'), () => {
-          this.#list(effect.after, effect.limit);
+          const page = this.#list(effect.after, effect.limit);
+          if (page) this.give({ kind: 'page', page });
         });
+        return;
+      case 'list-lacking':
+        this.catchUpPages.push(effect.after);
+        this.#later(run, this.delayMs('list'), () => void this.#listLacking(run, effect));
         return;
       case 'stat':
         this.#later(run, this.delayMs('list'), () => {
@@ -353,7 +379,7 @@ export class RunWorld {
         });
         return;
       case 'ask-inventory':
-        this.#askInventory(run, effect.to, effect.afterFree);
+        this.#askInventory(run, effect);
         return;
       case 'ask-to-move':
         this.#later(run, this.delayMs('batch'), () => {
@@ -381,17 +407,60 @@ export class RunWorld {
     }
   }
 
-  #list(after: string | undefined, limit: number): void {
+  #list(after: string | undefined, limit: number): ListPage | undefined {
     const fault = this.listFault();
     if (fault) {
       this.give({ kind: 'list-failed', error: fault });
-      return;
+      return undefined;
     }
     const rest = this.objects.filter(({ path }) => after === undefined || path > after);
     const objects = rest.slice(0, limit).map((object) => ({ ...object }));
     const cursor = objects.at(-1)?.path ?? after;
     const page = { objects, done: rest.length <= limit };
-    this.give({ kind: 'page', page: cursor === undefined ? page : { ...page, cursor } });
+    return cursor === undefined ? page : { ...page, cursor };
+  }
+
+  async #listLacking(run: JobRun, { after, limit, last }: EffectOf<'list-lacking'>): Promise<void> {
+    const listed = this.#list(after, limit);
+    if (!listed) return;
+    const found = await lackingPage(listed, {
+      spec: this.spec,
+      accepts: ({ path }) => this.#accepts(path),
+      part: undefined,
+      last,
+      placement: () => run.placement,
+      ask: (to, files) => this.#lacking(this.owner(to), leaseOf(run.passRef), files),
+    });
+    if (run === this.run && !this.verdict) this.give({ kind: 'page', ...found });
+  }
+
+  /** The owner holds for the pass what it has of the files. */
+  async #lacking(
+    { reachable, segments, leases, catalog }: ModelOwner,
+    holder: JobId,
+    files: readonly AskedFile[],
+  ): Promise<LackingReply | undefined> {
+    if (!reachable || !this.hasMoves) return undefined;
+    const records = await catalog.getAll(files.map(({ path }) => path));
+    const leased = leases.get(holder) ?? new Map<string, bigint>();
+    leases.set(holder, leased);
+    const holds = (file: AskedFile, index: number, record: FileRecord | undefined): boolean => {
+      const segment = segments.get(segmentName(file, index));
+      if (segment) leased.set(segmentName(file, index), segment.digest);
+      if (index >= 0 || record?.version !== file.version) return segment !== undefined;
+      void catalog.hold([{ record, holder, isNew: false }]);
+      return true;
+    };
+    return files.flatMap((file, at) =>
+      file.indexes.flatMap((index) =>
+        holds(file, index, records[at]) ? [] : [[at, index] as const],
+      ),
+    );
+  }
+
+  #ringOf({ missed, hasSpares }: PassPlacement): Placement {
+    const ring = withoutPeers(this.placement(), new Set(missed));
+    return hasSpares ? withSpares(ring) : ring;
   }
 
   #send(run: JobRun, to: PeerId, batch: TaskBatch): void {
@@ -399,6 +468,7 @@ export class RunWorld {
     const fault = this.batchFault(to);
     const names = batch.tasks.map(({ file, index, sources, attempt, follows }) => {
       const path = batch.files[file]?.path.slice('s3://b/d/'.length) ?? '?';
+      this.tasks.push(`${path}#${index}`);
       const how = follows === true ? 'behind' : 'from';
       const from = sources.length > 0 ? ` ${how} ${sources.join(',')}` : '';
       return `${path}#${index}${attempt > 0 ? ` try ${attempt}` : ''}${from}`;
@@ -573,7 +643,7 @@ export class RunWorld {
     const source = this.owners.get(from);
     if (!source?.reachable) return { code: 'peer_unreachable', message: 'away' };
     if (!this.hasMoves) return { code: 'method_not_allowed', message: 'of 0.3.0' };
-    const ring = withoutPeers(this.placement(), new Set(request.to.missed));
+    const ring = this.#ringOf(request.to);
     const holder = leaseOf(request);
     const ownersOf = (path: string, index: number): ModelOwner[] =>
       ring
@@ -603,7 +673,7 @@ export class RunWorld {
     return { state: found.isPlaced ? 'done' : 'running', fullPeers: [] };
   }
 
-  #askInventory(run: JobRun, to: PeerId, afterFree: number): void {
+  #askInventory(run: JobRun, { to, afterFree, under }: EffectOf<'ask-inventory'>): void {
     const { passRef } = run;
     const owner = this.owners.get(to);
     this.#later(run, this.delayMs('batch'), () => {
@@ -614,12 +684,30 @@ export class RunWorld {
       }
       const leased = [...(owner.leases.get(leaseOf(passRef)) ?? new Map<string, bigint>())];
       const held = leased.filter(([name]) => owner.segments.has(name));
-      let sum = 0n;
-      for (const [, digest] of held) sum = addDigests(sum, digest);
-      const inventory = { segmentCount: held.length, bytes: 0, digest: formatDigest(sum) };
+      const ring = under && this.#ringOf(under.to);
+      const [all, beyond] = [new InventorySum(), new InventorySum()];
+      const sumsOf = (path: string, index: number): InventorySum[] =>
+        ring?.ownersOf({ path, index, segmented: true }, 1).includes(to) === false
+          ? [all, beyond]
+          : [all];
+      for (const [name, digest] of held) {
+        for (const sum of sumsOf(name.split('@')[0]!, Number(name.split('#')[1])))
+          sum.add(0, formatDigest(digest));
+      }
       const { generation, catalog } = owner;
-      void catalog.heldInventory(leaseOf(passRef), this.spec.path).then((records) => {
-        const reply = { inventory, records, generation };
+      const scan = { root: this.spec.path, limit: 10_000, heldBy: leaseOf(passRef) };
+      void catalog.scan(scan).then((found) => {
+        for (const record of found)
+          for (const sum of sumsOf(record.path, 0))
+            sum.addRecord(formatDigest(recordDigest(record)));
+        const { recordCount, recordDigest: digest, ...inventory } = all.toJSON();
+        const records = { recordCount, digest };
+        const reply = {
+          inventory,
+          records,
+          generation,
+          ...(ring && { beyondRing: beyond.toJSON() }),
+        };
         if (run === this.run && !this.verdict) {
           this.give({ kind: 'inventory', from: to, pass: passRef.pass, afterFree, reply });
         }

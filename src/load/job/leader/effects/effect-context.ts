@@ -7,7 +7,13 @@ import type { Random } from '../../../../base/random.ts';
 import type { Command } from '../../../../cluster/state/commands.ts';
 import type { UnderStores } from '../../../../stores/under-store.ts';
 import type { Placement } from '../../placement.ts';
-import type { MoveReply, MoveRequest, OwnerTransport } from '../../protocol.ts';
+import type {
+  LackingReply,
+  LackingRequest,
+  MoveReply,
+  MoveRequest,
+  OwnerTransport,
+} from '../../protocol.ts';
 import type { FailedFile } from '../../report/job-status.ts';
 import type { Rooms } from '../../room/rooms.ts';
 import type { TaskSignals } from '../../task-signals.ts';
@@ -33,6 +39,8 @@ export interface DriverOptions {
   readonly owners: OwnerTransport;
   /** Absent: another pass follows a change of the owners, as with peers of 0.3.0. */
   readonly askToMove?: (to: PeerId, request: MoveRequest) => Promise<MoveReply>;
+  /** Absent: a catch-up sends a task for everything, as to peers of 0.3.0. */
+  readonly askLacking?: (to: PeerId, request: LackingRequest) => Promise<LackingReply>;
   /** @throws stale_term or not_leader when this driver may not change the job any more. */
   readonly commit: (command: Command) => Promise<void>;
   readonly failures: FailureSink;
@@ -61,7 +69,7 @@ export interface DriverOptions {
 
 export interface EffectContext {
   readonly options: DriverOptions;
-  readonly run: Pick<JobRun, 'pass' | 'passRef' | 'fit' | 'counters' | 'listedBytes'>;
+  readonly run: Pick<JobRun, 'pass' | 'passRef' | 'fit' | 'counters' | 'listedBytes' | 'placement'>;
   readonly lister: JobLister;
   readonly attempts: Attempts;
   readonly guests: GuestWait | undefined;

@@ -4,7 +4,9 @@ import type { Command } from '../../../../cluster/state/commands.ts';
 import type { UfsObject } from '../../../../stores/under-store.ts';
 import { directoriesOf } from '../../listing/roots.ts';
 import { RoomCheck } from '../../room/room-check.ts';
+import { lackingPage } from '../catch-up/lacking-page.ts';
 import { listAgain, untilMarker } from '../settled-listing.ts';
+import { contentOptionsOf } from '../tasks/task-batch.ts';
 import { partOf } from '../tasks/unit.ts';
 import { listFailed, type EffectContext, type EffectOf } from './effect-context.ts';
 import { fitPart } from './fit.ts';
@@ -37,6 +39,30 @@ export class PassPages {
       const claim = options.claim?.();
       if (claim) await this.#claim(claim, page.objects);
       dispatch({ kind: 'page', page });
+    } catch (thrown) {
+      listFailed(this.#context, thrown);
+    }
+  }
+
+  /** The files were checked and claimed when the pass listed them. */
+  async lacking({ after, limit, last }: EffectOf<'list-lacking'>): Promise<void> {
+    const { options, run, lister, dispatch } = this.#context;
+    const { spec, accepts } = options.start;
+    const asked = { ...run.passRef, options: contentOptionsOf(spec, run.pass) };
+    try {
+      this.isListing = true;
+      const listed = await lister.next(after, limit);
+      this.isListing = false;
+      const found = await lackingPage(listed, {
+        spec,
+        accepts,
+        last,
+        part: run.fit?.part,
+        placement: () => run.placement,
+        ask: async (to, files) =>
+          options.askLacking?.(to, { ...asked, files }).catch(() => undefined),
+      });
+      dispatch({ kind: 'page', ...found });
     } catch (thrown) {
       listFailed(this.#context, thrown);
     }

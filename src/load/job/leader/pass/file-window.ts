@@ -49,7 +49,7 @@ export class HashCheck {
 
 export interface PartialFile {
   readonly part: number;
-  /** Of its units. The first one stores the record. */
+  /** Of its units. One below 1 stores the record. */
   readonly indexes: readonly number[];
   /** Of these segments. */
   readonly bytes: number;
@@ -59,7 +59,7 @@ export interface PassFile {
   object: UfsObject;
   /** Number of units of the file: its segments, or one for metadata alone. */
   unitCount: number;
-  /** Set if the load caches only a part of the file. */
+  /** Set if the load caches only a part of the file, or a catch-up loads only some of its units. */
   partial: PartialFile | undefined;
   /** Units that were given to the assigner so far. */
   openedCount: number;
@@ -192,6 +192,16 @@ export class FileWindow {
     return this.#whole?.toJSON();
   }
 
+  /** The peers that have acknowledged files up to the cursor. */
+  get holders(): Iterable<PeerId> {
+    return this.#expected.keys();
+  }
+
+  /** The sum does not describe the files any more. */
+  forgetWhole(): void {
+    this.#whole = undefined;
+  }
+
   /** Counters of all listed files, settled or not. They are added up on each access. */
   get live(): JobCounters {
     const live = { ...this.settled };
@@ -210,7 +220,7 @@ export class FileWindow {
   /** Counts files that the pass does not list. */
   inherit({ counters, expected }: Inherited): void {
     this.hasInherited = true;
-    this.#whole = undefined;
+    this.forgetWhole();
     addCounters(this.settled, counters);
     for (const [peer, sum] of Object.entries(expected) as [PeerId, ExpectedInventory][])
       sumOf(this.#expected, peer).addAll(new InventorySum(sum));

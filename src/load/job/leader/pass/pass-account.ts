@@ -17,6 +17,8 @@ import type { PassTask, Unit } from '../tasks/unit.ts';
 
 export interface AccountOptions {
   readonly segmentSizeBytes: number;
+  /** Of each unit. Spare copies do not count. */
+  readonly copyMaxCount: number;
   /** True when files are compared with the checksums of their objects and counted by the result. */
   readonly countsChecks: boolean;
   /**
@@ -76,7 +78,8 @@ export class PassAccount {
     unit.counted = true;
     counted.taskCount += 1;
     // A copy on a new owner takes the place of one on a former owner.
-    const isReplica = !relayed && ++unit.copyCount <= unit.owners.length;
+    const isReplica =
+      !relayed && ++unit.copyCount <= Math.min(unit.owners.length, this.#options.copyMaxCount);
     if (loaded && relayed) counted.relayedBytes += unit.length;
     else if (loaded && isReplica) counted.replicaBytes += unit.length;
     if (loaded && isFirst) counted.loadedBytes += unit.length;

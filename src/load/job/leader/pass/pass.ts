@@ -7,6 +7,7 @@
  */
 import type { WireError } from '../../../../base/errors.ts';
 import type { PeerId } from '../../../../base/ids.ts';
+import { hasSeveralCopies } from '../../../../base/model/copies.ts';
 import type { UfsObject, UnlistedPath } from '../../../../stores/under-store.ts';
 import { comparePaths } from '../../../../stores/path.ts';
 import type { Fit } from '../../../../cluster/state/records/job-record.ts';
@@ -30,13 +31,14 @@ import {
 } from '../../protocol.ts';
 import { Replacements } from './replacements.ts';
 import type { RunStart } from '../run/run-contract.ts';
-import { isWireError, type RunEffect } from '../run/run-events.ts';
+import { isWireError, type LackingUnits, type RunEffect } from '../run/run-events.ts';
 import { buildBatch } from '../tasks/task-batch.ts';
 import { TaskFailures } from '../tasks/task-failures.ts';
 import {
   cutUnit,
   isFirstCopy,
   partOf,
+  someUnitsOf,
   unitCountOf,
   type PassTask,
   type Unit,
@@ -59,7 +61,11 @@ export interface PassOptions extends Pick<
   readonly askPeersFirst: boolean;
   /** Objects that did not match their checksums in earlier passes. The pass adds to the set. */
   readonly corrupt: Set<string>;
-  readonly incidents: IncidentLog;
+  readonly incidents: Pick<IncidentLog, 'fileFailed' | 'taskFailed' | 'taskRetried'>;
+  /** It loads what is lacking of files that were settled and counted before. */
+  readonly isCatchUp?: boolean;
+  /** Called when a cache is full. True: spare copies give their room back. Absent: there are none. */
+  readonly endsSpares?: () => boolean;
   readonly emit: (effect: RunEffect) => void;
   /** Called when the job cannot succeed, whatever happens to its other files. */
   readonly failJob: (error: WireError) => void;
@@ -90,8 +96,9 @@ export class Pass {
     [this.#hashes, this.#checks] = this.#openChecks();
     this.#account = new PassAccount(options.window, {
       segmentSizeBytes: spec.segmentSizeBytes,
+      copyMaxCount: hasSeveralCopies(spec) ? Infinity : 1,
       // Only the first pass counts checksums. Later passes find the files resident.
-      countsChecks: options.ref.pass === 1 && !spec.metadataOnly,
+      countsChecks: options.ref.pass === 1 && !spec.metadataOnly && !options.isCatchUp,
       isSound: (file) => this.#checks.isSound(file),
     });
     this.#listed = options.window.cursor;
@@ -127,6 +134,7 @@ export class Pass {
       incidents,
       fullPeers: this.fullPeers,
       failJob,
+      endsSpares: () => this.#options.endsSpares?.() ?? false,
       waitsForRoom: (task, error) => this.#replacements.waitsForRoom(task, error),
       failFile: (file, error) => {
         // A reader's fetch fails in the same way, unless it takes the file in several segments.
@@ -246,7 +254,8 @@ export class Pass {
     this.#options.emit({ kind: 'list', after: this.#listed, limit });
   }
 
-  takePage(page: JobPage): void {
+  /** @param lacking of a catch-up: the only units that it loads */
+  takePage(page: JobPage, lacking?: LackingUnits): void {
     if (!this.#listing) return;
     this.#listing = false;
     const { unlisted = [] } = page;
@@ -257,7 +266,7 @@ export class Pass {
         this.#addUnlisted(root);
         unlistedCount += 1;
       }
-      this.#addFile(object);
+      this.#addFile(object, lacking && (lacking.get(object.path) ?? []));
     }
     for (const root of unlisted.slice(unlistedCount)) this.#addUnlisted(root);
     if (page.cursor !== undefined) this.#listed = page.cursor;
@@ -279,13 +288,13 @@ export class Pass {
     this.#failFile(file, error);
   }
 
-  #addFile(object: UfsObject): void {
-    if (!this.#options.accepts(object)) {
+  #addFile(object: UfsObject, lacking: readonly number[] | undefined): void {
+    if (!this.#options.accepts(object) || (lacking?.length === 0 && !object.refusal)) {
       this.window.addFiltered(object);
       return;
     }
     const file = openFile(object, 0);
-    this.#cut(file, object);
+    this.#cut(file, object, lacking);
     if (file.partial) countedOf(file).listedBytes = file.partial.bytes;
     this.window.add(file);
     // The file is not fetched once more: it is unknown now which of its copies were deleted.
@@ -295,13 +304,17 @@ export class Pass {
   }
 
   /** Gives the file this object, and the units that the load needs of it. */
-  #cut(file: PassFile, object: UfsObject): void {
+  #cut(file: PassFile, object: UfsObject, lacking?: readonly number[]): void {
     const { spec, fit } = this.#options;
     const { segmentSizeBytes, metadataOnly } = spec;
     file.object = object;
     file.partial = partOf(object, segmentSizeBytes, fit?.()?.part);
     file.unitCount =
       file.partial?.indexes.length ?? unitCountOf(object.sizeBytes, segmentSizeBytes, metadataOnly);
+    if (lacking && lacking.length < file.unitCount) {
+      file.partial = someUnitsOf(object, segmentSizeBytes, lacking, file.partial?.part);
+      file.unitCount = lacking.length;
+    }
     if (!file.partial) return;
     // A checksum needs all bytes.
     const { hash: _hash, mayHaveChecksum: _sum, ...unchecked } = object;
@@ -364,13 +377,15 @@ export class Pass {
   #sendBatches(): void {
     const { ref, spec, limits, emit } = this.#options;
     const { taskRetryMaxCount, followMinBytes } = limits;
+    const hasSpares = this.#placement.hasSpares === true;
     const context = {
       pass: ref,
       epoch: this.#placement.epoch,
       spec,
       taskRetryMaxCount,
       followMinBytes,
-      isSparing: this.#options.fit?.()?.evictsLoaded === false,
+      hasSpares,
+      isSparing: hasSpares || this.#options.fit?.()?.evictsLoaded === false,
     };
     for (const batch of this.#assigner.takeBatches(this.#nowMs)) {
       emit({ kind: 'send', to: batch.to, batch: buildBatch(context, batch) });

@@ -65,18 +65,24 @@ export class RunCheckpoints {
   #build(epoch: number): JobCheckpoint {
     const { start, owners, passes } = this.#options;
     const { window, fit, incidents, lastCounters } = passes;
-    const { isSettled, fullPeers } = passes.current;
+    const { fullPeers } = passes.current;
+    const catchUps = passes.checkpointCatchUps();
     const { cursor, whole } = window;
     return {
       pass: passes.number,
       epoch,
       ...(cursor !== undefined && { cursor }),
-      listingDone: isSettled,
+      listingDone: passes.isSettled,
       ...(fit && { fit }),
       counters: { ...window.settled },
       tallies: Object.fromEntries(passes.tallies),
       expected: window.expected(),
-      moves: { run: start.ref.run, placements: owners.moves.placements, ...(whole && { whole }) },
+      moves: {
+        run: start.ref.run,
+        placements: owners.moves.placements,
+        ...(whole && { whole }),
+        ...catchUps,
+      },
       ...(fullPeers.size > 0 && { fullPeers: [...fullPeers] }),
       failures: newestWithin(incidents.failures),
       ...(window.hasInherited && { hasInherited: true }),

@@ -4,9 +4,9 @@
  * Pure: `handle(event, nowMs)` returns the effects to perform and never waits. A pass lists the path once
  * and settles every file (`run-passes.ts`), while its copies follow their owners (`run-owners.ts`). Then
  * files that the store has deleted are removed from the caches, and the owners' inventories have to prove
- * the pass (`pass-proof.ts`). If they do not, or if the job asked for verification, another pass lists again
- * and loads what is missing. A resident segment costs one look-up there. The verdict has the counters of the
- * last pass.
+ * the pass (`pass-proof.ts`). What was lost with a host is loaded by a catch-up, and then they are compared
+ * again. After any other difference, or if the job asked for verification, another pass lists again and sends
+ * a task for everything. The verdict has the counters of the last pass.
  *
  * A free may delete files of the job until the cluster has agreed that the job SUCCEEDED. When a
  * free comes between the comparison and that agreement, the owners count again.
@@ -20,6 +20,7 @@ import type {
   KeptFiles,
   PeerTally,
 } from '../../../../cluster/state/records/job-record.ts';
+import type { Placement } from '../../placement.ts';
 import type { PassRef } from '../../protocol.ts';
 import type { FailedFile, JobCounters, TaskIncident } from '../../report/job-status.ts';
 import { lackOfCapacity, lackOfFiles, lackOfPeers, lackOfSelected } from '../feasibility.ts';
@@ -47,6 +48,8 @@ export class JobRun implements RunView {
   #phase: Phase = 'loading';
   /** What the removal after this pass has left. */
   #kept: KeptFiles | undefined;
+  /** The pass has got as far as a comparison, so only another one follows its catch-up. */
+  #wasCompared = false;
   #nowMs = 0;
   #enoughPeersMs = -1;
   /** Of a snapshot: its files, and how many passes the store has outdated. */
@@ -61,7 +64,9 @@ export class JobRun implements RunView {
       emit,
       onPlacement: (placement, hasChanged) => {
         this.#passes.current.setPlacement(placement);
-        if (hasChanged && this.#phase !== 'loading') this.#proof.startOver(this.#nowMs);
+        if (!hasChanged) return;
+        this.#passes.disturb();
+        if (this.#phase !== 'loading') this.#proof.startOver(this.#nowMs);
       },
     });
     const passes = new RunPasses({ start, owners, emit, failJob: this.#fail.bind(this) });
@@ -74,7 +79,8 @@ export class JobRun implements RunView {
 
   get state(): 'RUNNING' | 'VERIFYING' {
     const isPassOver = ['listing-again', 'removing', 'comparing'].includes(this.#phase);
-    return this.pass > 1 || isPassOver ? 'VERIFYING' : 'RUNNING';
+    const { isCatchingUp, isSettled } = this.#passes;
+    return this.pass > 1 || isPassOver || (isCatchingUp && isSettled) ? 'VERIFYING' : 'RUNNING';
   }
   get pass(): number {
     return this.#passes.number;
@@ -83,7 +89,11 @@ export class JobRun implements RunView {
     return this.#passes.fit;
   }
   get listingDone(): boolean {
-    return this.#passes.current.listingDone;
+    return this.#passes.listingDone;
+  }
+  /** The owners as the run uses them. */
+  get placement(): Placement {
+    return this.#owners.placement;
   }
   get counters(): JobCounters {
     return this.#passes.counters;
@@ -159,6 +169,7 @@ export class JobRun implements RunView {
         return this.#owners.take(event.placement, this.pass === 1 && isLoading, nowMs);
       case 'peer-lost':
         pass.losePeer(event.peer);
+        this.#passes.disturb();
         this.#proof.comparison.forget(event.peer);
         // Leases that it had ended may be back.
         if (this.#phase === 'comparing' && this.#owners.moves.hasMoved) this.#beginComparison();
@@ -194,7 +205,8 @@ export class JobRun implements RunView {
         return;
       case 'tick':
         pass.tick(nowMs);
-        return this.#owners.replaceSilent(() => this.#awaitedPeers(), nowMs);
+        this.#owners.replaceSilent(() => this.#awaitedPeers(), this.#phase === 'comparing', nowMs);
+        return this.#reviewSpares();
       default:
         this.#passes.take(event, nowMs);
     }
@@ -206,7 +218,7 @@ export class JobRun implements RunView {
     if (this.#phase === 'loading') {
       this.#checkFeasible();
       if (this.#isFinished()) return;
-      this.#passes.current.pump(this.#nowMs);
+      this.#passes.pump(this.#nowMs);
       if (this.#passes.current.isSettled) this.#endPass();
     } else {
       this.#passes.current.settleWhatIsOver();
@@ -237,6 +249,13 @@ export class JobRun implements RunView {
     if (error) this.#fail(error);
   }
 
+  #reviewSpares(): void {
+    const { window, catchUpCount } = this.#passes;
+    const losses =
+      this.#phase === 'loading' ? { holders: window.holders, catchUpCount } : undefined;
+    this.#owners.reviewSpares(window.listedBytes, losses, this.#nowMs);
+  }
+
   #move(): void {
     const passes = this.#passes;
     this.#owners.move((ask) => {
@@ -256,7 +275,9 @@ export class JobRun implements RunView {
       return;
     }
     const { whole, settled } = window;
-    if (snapshot && whole && settled.failedFiles === 0) {
+    if (this.#wasCompared) {
+      this.#beginComparison();
+    } else if (snapshot && whole && settled.failedFiles === 0) {
       this.#phase = 'listing-again';
       this.#emit({ kind: 'list-again', whole });
     } else if (snapshot && incidents.failures.some(isOfChange)) {
@@ -294,29 +315,39 @@ export class JobRun implements RunView {
   }
 
   #beginComparison(): void {
+    this.#wasCompared = true;
     this.#phase = 'comparing';
     this.#proof.startOver(this.#nowMs);
   }
 
   #compare(): void {
+    // A round that has failed for the spare copies is repeated without them.
+    this.#reviewSpares();
     if (this.#needsAnotherPass()) this.#nextPass();
     else this.#follow(this.#proof.step(this.#nowMs));
   }
 
   #follow(finding: Finding | undefined): void {
     if (finding?.kind === 'held') this.#succeedOrFail(finding.expected);
-    else if (finding?.kind === 'another-pass') this.#nextPass();
-    else if (finding) this.#fail(finding.error);
+    else if (finding?.kind === 'failed') this.#fail(finding.error);
+    else if (finding?.kind === 'lacking' && this.#passes.catchUp()) this.#load();
+    else if (finding) this.#nextPass();
   }
 
   #nextPass(): void {
     this.#owners.beginPass();
     this.#passes.next();
-    this.#proof.beginPass();
-    this.#checkpoints.hurry();
     this.#kept = undefined;
+    this.#wasCompared = false;
+    this.#load();
+  }
+
+  /** Starts the pass or the catch-up that was just opened. */
+  #load(): void {
+    this.#proof.reset();
+    this.#checkpoints.hurry();
     this.#phase = 'loading';
-    this.#passes.current.pump(this.#nowMs);
+    this.#passes.pump(this.#nowMs);
   }
 
   // --- the verdict ---

@@ -34,6 +34,14 @@ export function judgeMoved(
   return sums.every(isZero) ? 'proved' : 'surplus';
 }
 
+/** The inventory without the spare copies, if the peer was asked for what it holds beyond the ring. */
+export function withoutSpares({ beyondRing, ...reply }: InventoryReply): InventoryReply {
+  const sum = sumOfReply(reply);
+  if (beyondRing) sum.subtract(beyondRing);
+  const { recordCount, recordDigest: digest, ...inventory } = sum.toJSON();
+  return { ...reply, inventory, records: { recordCount, digest } };
+}
+
 /** The inventories of the peers that hold anything, for the certificate. */
 export function certifiedOf(
   replies: ReadonlyMap<PeerId, InventoryReply>,

@@ -140,12 +140,13 @@ export class PassMoves {
   }
 }
 
-function nameOf({ epoch, missed }: Placement): PassPlacement {
-  return missed ? { epoch, missed: [...missed].sort() } : { epoch };
+function nameOf({ epoch, missed, hasSpares }: Placement): PassPlacement {
+  return { epoch, ...(missed && { missed: [...missed].sort() }), ...(hasSpares && { hasSpares }) };
 }
 
 function isSamePlacement(one: PassPlacement, other: PassPlacement): boolean {
-  return one.epoch === other.epoch && one.missed?.join() === other.missed?.join();
+  const isSameRing = one.epoch === other.epoch && one.missed?.join() === other.missed?.join();
+  return isSameRing && one.hasSpares === other.hasSpares;
 }
 
 function withLast(placements: readonly PassPlacement[], last: PassPlacement): PassPlacement[] {

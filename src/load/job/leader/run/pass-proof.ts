@@ -8,7 +8,7 @@ import type { PeerId } from '../../../../base/ids.ts';
 import type { JobCheckpoint } from '../../../../cluster/state/records/job-record.ts';
 import type { InventoryReply } from '../../protocol.ts';
 import { InventoryComparison, type InventoryRound } from './inventory-comparison.ts';
-import { certifiedOf, judgeMoved } from './moved-inventories.ts';
+import { certifiedOf, judgeMoved, withoutSpares } from './moved-inventories.ts';
 import type { RunStart } from './run-contract.ts';
 import type { RunEffect } from './run-events.ts';
 import type { RunOwners } from './run-owners.ts';
@@ -22,6 +22,8 @@ const SURPLUS_MAX_COUNT = 2;
 export type Finding =
   /** The owners hold `expected`, which is all that the pass has loaded. */
   | { readonly kind: 'held'; readonly expected: JobCheckpoint['expected'] }
+  /** The owners have changed, and the new ones lack some of it. */
+  | { readonly kind: 'lacking' }
   | { readonly kind: 'another-pass' }
   | { readonly kind: 'failed'; readonly error: WireError };
 
@@ -52,7 +54,8 @@ export class PassProof {
     return this.comparison.awaitedPeers((peer) => owners.isReachable(peer));
   }
 
-  beginPass(): void {
+  /** A pass or a catch-up begins. */
+  reset(): void {
     this.#surplusCount = 0;
   }
 
@@ -92,7 +95,7 @@ export class PassProof {
   #askOwners(nowMs: number): InventoryRound | 'overtaken' | undefined {
     const { start, owners, passes, emit } = this.#options;
     const { hasMoved } = owners.moves;
-    const { peers, isOnRing, selected } = owners.placement;
+    const { peers, isOnRing, selected, hasSpares } = owners.placement;
     const expected = () =>
       hasMoved
         ? Object.fromEntries(peers.filter(isOnRing).map((peer) => [peer, undefined]))
@@ -101,20 +104,23 @@ export class PassProof {
     const { asks, outcome } = this.comparison.step(expected, times);
     const { on } = start.spec;
     for (const ask of asks) {
+      const { hasSpares: _, ...to } = owners.moves.current;
       const isSelected = hasMoved && on && selected?.(on).some(({ id }) => id === ask.to);
-      const under = isSelected
-        ? { to: owners.moves.current, options: passes.moveOptions }
-        : undefined;
+      const under = hasSpares || isSelected ? { to, options: passes.moveOptions } : undefined;
       emit({ kind: 'ask-inventory', ...ask, under });
     }
     return outcome;
   }
 
-  #judgeMoved({ replies }: InventoryRound, nowMs: number): Finding | undefined {
-    const { start, passes } = this.#options;
+  #judgeMoved(round: InventoryRound, nowMs: number): Finding | undefined {
+    const { start, owners, passes } = this.#options;
+    const replies = owners.placement.hasSpares
+      ? new Map([...round.replies].map(([peer, reply]) => [peer, withoutSpares(reply)]))
+      : round.replies;
     const { whole } = passes.window;
     const found = whole && judgeMoved(replies, whole, start.spec.replicaCount);
     if (found === 'proved') return { kind: 'held', expected: certifiedOf(replies) };
+    if (found === 'lacking') return { kind: 'lacking' };
     if (found !== 'surplus' || this.#surplusCount++ >= SURPLUS_MAX_COUNT) return ANOTHER_PASS;
     this.startOver(nowMs);
     return undefined;

@@ -30,10 +30,13 @@ import type {
 import type { Inherited } from '../schedules/run-listing.ts';
 import type { Listed } from '../settled-listing.ts';
 
+/** By path: the indexes of the units that some owner lacks, in order. */
+export type LackingUnits = ReadonlyMap<string, readonly number[]>;
+
 /** The events that concern the current pass alone. */
 export type PassEvent =
   | { readonly kind: 'fitted'; readonly fit: Fit }
-  | { readonly kind: 'page'; readonly page: JobPage }
+  | { readonly kind: 'page'; readonly page: JobPage; readonly lacking?: LackingUnits }
   /** Before the first page: the pages leave these files out. */
   | { readonly kind: 'inherited'; readonly inherited: Inherited }
   | { readonly kind: 'stat'; readonly path: string; readonly found: UfsObject | WireError }
@@ -94,6 +97,13 @@ export type RunEvent =
 
 export type RunEffect =
   | { readonly kind: 'list'; readonly after: string | undefined; readonly limit: number }
+  /** A page of a catch-up, which ends with the file `last`. Its result is `page`. */
+  | {
+      readonly kind: 'list-lacking';
+      readonly after: string | undefined;
+      readonly limit: number;
+      readonly last: string;
+    }
   /** With `wantsHash`, the object is looked up as a listing has it. */
   | { readonly kind: 'stat'; readonly path: string; readonly wantsHash: boolean }
   | { readonly kind: 'ask-checksum'; readonly object: UfsObject }

@@ -1,15 +1,23 @@
 /**
  * The passes of a run: opens one after the other, hands the current one its events, and keeps what outlasts a
- * pass: the counters of the last one, the incidents and the owners' tallies. Pure.
+ * pass: the counters of the last one, the incidents and the owners' tallies. A pass rests while a catch-up
+ * loads what its settled files lack (`catch-up/catch-up.ts`). Pure.
  */
 import type { WireError } from '../../../../base/errors.ts';
 import type { PeerId } from '../../../../base/ids.ts';
 import { unreachable } from '../../../../base/invariant.ts';
-import type { Fit, PeerTally } from '../../../../cluster/state/records/job-record.ts';
+import type {
+  CatchUpCheckpoint,
+  Fit,
+  JobCheckpoint,
+  MovesCheckpoint,
+  PeerTally,
+} from '../../../../cluster/state/records/job-record.ts';
 import type { MoveOptions, PassRef, ResultFrame } from '../../protocol.ts';
 import type { FailedFile, JobCounters } from '../../report/job-status.ts';
+import { CatchUp } from '../catch-up/catch-up.ts';
 import { FileWindow } from '../pass/file-window.ts';
-import { Pass } from '../pass/pass.ts';
+import { Pass, type PassOptions } from '../pass/pass.ts';
 import { countersFrom, updateTally, withWorkOf, workOf, ZERO_TALLY } from '../progress/counters.ts';
 import { IncidentLog } from '../progress/incident-log.ts';
 import { moveOptionsOf } from '../tasks/task-batch.ts';
@@ -18,6 +26,9 @@ import type { PassEvent, RunEffect } from './run-events.ts';
 import type { RunOwners } from './run-owners.ts';
 
 const NOTHING_REPORTED: PeerTally = { generation: 0, previous: ZERO_TALLY, current: ZERO_TALLY };
+
+/** Another pass follows so many catch-ups. */
+const CATCH_UP_MAX_COUNT = 8;
 
 export interface RunPassesOptions {
   readonly start: RunStart;
@@ -28,7 +39,12 @@ export interface RunPassesOptions {
 
 export class RunPasses {
   number: number;
+  /** The settled and the open files of the pass. */
+  window: FileWindow;
+  /** What sends tasks now: the pass, or its catch-up. */
   current: Pass;
+  /** Catch-ups that have begun in this pass because the inventories lacked something. */
+  catchUpCount: number;
   fit: Fit | undefined;
   /** Final counters of the previous pass, while they are shown. */
   lastCounters: Readonly<Record<string, number>> | undefined;
@@ -37,28 +53,45 @@ export class RunPasses {
   readonly #options: RunPassesOptions;
   /** Objects that did not match their checksums in this run, by path and version. */
   readonly #corrupt = new Set<string>();
+  #catchUp: CatchUp | undefined;
+  /** While a catch-up runs: the pass has no more files. */
+  #wasSettled = false;
+  /** An owner has come or gone since the last catch-up began. */
+  #isDisturbed = true;
 
   constructor(options: RunPassesOptions) {
-    const { checkpoint, ref, firstTaskId = 1 } = options.start;
+    const { checkpoint, firstTaskId = 1 } = options.start;
     this.#options = options;
     this.number = checkpoint?.pass ?? 1;
     this.fit = checkpoint?.fit;
     this.lastCounters = checkpoint?.lastPassCounters;
     this.tallies = new Map(Object.entries(checkpoint?.tallies ?? {}) as [PeerId, PeerTally][]);
     this.incidents.restore(checkpoint?.failures ?? [], checkpoint?.lastPassFailures ?? []);
-    const window = new FileWindow({
+    const { moves, expected, listingDone } = goingOnFrom(options.start);
+    this.window = new FileWindow({
       counters: countersFrom(checkpoint?.counters ?? {}),
-      expected: checkpoint?.expected ?? {},
+      expected,
       cursor: checkpoint?.cursor,
-      whole: checkpoint?.moves?.run === ref.run ? checkpoint.moves.whole : undefined,
+      whole: moves?.whole,
     });
-    const listingDone = checkpoint?.listingDone ?? false;
-    this.current = this.#open({ window, listingDone, firstTaskId });
+    this.catchUpCount = moves?.catchUpCount ?? 0;
+    this.current = moves?.catchUp
+      ? this.#openCatchUp(moves.catchUp, listingDone, firstTaskId)
+      : this.#open({ listingDone, firstTaskId });
     for (const peer of checkpoint?.fullPeers ?? []) this.current.fullPeers.add(peer);
   }
 
-  get window(): FileWindow {
-    return this.current.window;
+  get isCatchingUp(): boolean {
+    return this.#catchUp !== undefined;
+  }
+
+  get listingDone(): boolean {
+    return this.#catchUp ? this.#wasSettled : this.current.listingDone;
+  }
+
+  /** Every file of the pass is settled. A catch-up may still load some of them again. */
+  get isSettled(): boolean {
+    return this.#catchUp ? this.#wasSettled : this.current.isSettled;
   }
 
   get ref(): PassRef {
@@ -76,7 +109,11 @@ export class RunPasses {
   }
 
   get moveOptions(): MoveOptions {
-    return moveOptionsOf(this.#options.start.spec, this.fit?.evictsLoaded === false);
+    const { start, owners } = this.#options;
+    return moveOptionsOf(
+      start.spec,
+      owners.placement.hasSpares ?? this.fit?.evictsLoaded === false,
+    );
   }
 
   take(event: PassEvent, nowMs: number): void {
@@ -86,7 +123,7 @@ export class RunPasses {
         this.fit = event.fit;
         return;
       case 'page':
-        return pass.takePage(event.page);
+        return pass.takePage(event.page, event.lacking);
       case 'inherited':
         return this.window.inherit(event.inherited);
       case 'stat':
@@ -111,6 +148,39 @@ export class RunPasses {
       default:
         unreachable(event);
     }
+  }
+
+  /** Does everything that the current state allows. */
+  pump(nowMs: number): void {
+    this.current.pump(nowMs);
+    if (!this.#catchUp || !this.current.isSettled) return;
+    this.#catchUp.account();
+    this.#catchUp = undefined;
+    const { nextTaskId: firstTaskId } = this.current;
+    this.#goOnWith(this.#open({ listingDone: this.#wasSettled, firstTaskId }));
+    this.current.pump(nowMs);
+  }
+
+  /** The owners have changed, or one of them has started again. */
+  disturb(): void {
+    this.#isDisturbed = true;
+  }
+
+  /** Call it when the pass is settled. @returns false if a catch-up would do no better than the last one */
+  catchUp(): boolean {
+    if (!this.#isDisturbed || this.catchUpCount >= CATCH_UP_MAX_COUNT) return false;
+    this.#isDisturbed = false;
+    this.catchUpCount += 1;
+    this.#goOnWith(this.#openCatchUp({}, true, this.current.nextTaskId));
+    return true;
+  }
+
+  /** The part of a checkpoint that is about catch-ups. Brings the counters and the sum up to date. */
+  checkpointCatchUps(): Pick<MovesCheckpoint, 'catchUp' | 'catchUpCount'> {
+    const { catchUpCount } = this;
+    this.#catchUp?.account();
+    const catchUp = this.#catchUp?.checkpoint;
+    return { ...(catchUpCount > 0 && { catchUpCount }), ...(catchUp && { catchUp }) };
   }
 
   /** @returns true when an owner acknowledged something for the first time. */
@@ -140,14 +210,25 @@ export class RunPasses {
     this.lastCounters = { ...settled };
     this.number += 1;
     this.incidents.startPass();
-    this.current = this.#open({
-      window: new FileWindow({ counters: workOf(settled), expected: {}, cursor: undefined }),
-      listingDone: false,
-      firstTaskId: this.current.nextTaskId,
-    });
+    this.catchUpCount = 0;
+    this.#isDisturbed = true;
+    this.window = new FileWindow({ counters: workOf(settled), expected: {}, cursor: undefined });
+    this.current = this.#open({ listingDone: false, firstTaskId: this.current.nextTaskId });
   }
 
-  #open(options: { window: FileWindow; listingDone: boolean; firstTaskId: number }): Pass {
+  #goOnWith(pass: Pass): void {
+    for (const peer of this.current.fullPeers) pass.fullPeers.add(peer);
+    this.current = pass;
+  }
+
+  #openCatchUp(from: CatchUpCheckpoint, isSettled: boolean, firstTaskId: number): Pass {
+    const { window, incidents } = this;
+    this.#wasSettled = isSettled;
+    this.#catchUp = new CatchUp({ ...from, window, incidents, emit: this.#options.emit });
+    return this.#open({ ...this.#catchUp.passOptions, firstTaskId });
+  }
+
+  #open(options: Partial<PassOptions> & Pick<PassOptions, 'listingDone' | 'firstTaskId'>): Pass {
     const { start, owners, emit, failJob } = this.#options;
     const { ref, spec, limits, accepts, random } = start;
     const { placement } = owners;
@@ -157,7 +238,7 @@ export class RunPasses {
       random,
       limits,
       placement,
-      ...options,
+      window: this.window,
       ref: this.ref,
       askPeersFirst:
         !placement.isInOrder ||
@@ -170,6 +251,27 @@ export class RunPasses {
       corrupt: this.#corrupt,
       emit,
       failJob,
+      endsSpares: () => owners.endSpares(),
+      ...options,
     });
   }
+}
+
+/**
+ * What a run can use of its checkpoint. The leases of an earlier run have ended, so a resumed one begins with
+ * a catch-up, unless another pass will follow anyway. The store may also have got files after the cursor.
+ */
+function goingOnFrom({ checkpoint, ref, spec }: RunStart): Pick<
+  JobCheckpoint,
+  'expected' | 'listingDone'
+> & {
+  readonly moves?: Omit<MovesCheckpoint, 'run' | 'placements'>;
+} {
+  if (!checkpoint) return { expected: {}, listingDone: false };
+  const { moves, cursor, counters, expected, listingDone } = checkpoint;
+  if (moves?.run === ref.run) return checkpoint;
+  const { failedFiles, uncomparedFiles } = countersFrom(counters);
+  if (!moves?.whole || cursor === undefined || spec.verify || failedFiles + uncomparedFiles > 0)
+    return { expected, listingDone };
+  return { expected: {}, listingDone: false, moves: { whole: moves.whole, catchUp: {} } };
 }

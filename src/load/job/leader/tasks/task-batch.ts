@@ -2,9 +2,17 @@
 import { copiesOf, hasSeveralCopies } from '../../../../base/model/copies.ts';
 import type { Epoch, PeerId } from '../../../../base/ids.ts';
 import { withAttributes } from '../../../../base/model/object-attributes.ts';
+import { WHOLE_PART } from '../../../../base/model/part.ts';
 import type { OwnerBatch } from './assigner.ts';
 import type { PassFile } from '../pass/file-window.ts';
-import type { MoveOptions, PassRef, Task, TaskBatch, TaskFile } from '../../protocol.ts';
+import type {
+  LackingRequest,
+  MoveOptions,
+  PassRef,
+  Task,
+  TaskBatch,
+  TaskFile,
+} from '../../protocol.ts';
 import type { JobSpec } from '../../spec/spec.ts';
 import { carriesRecord, hasChain, isFirstCopy, type Unit } from './unit.ts';
 
@@ -18,6 +26,7 @@ export interface BatchContext {
   readonly taskRetryMaxCount: number;
   readonly followMinBytes: number;
   readonly isSparing?: boolean;
+  readonly hasSpares?: boolean;
 }
 
 function taskFileOf({ object, check, isRefetched, partial }: PassFile): TaskFile {
@@ -29,7 +38,7 @@ function taskFileOf({ object, check, isRefetched, partial }: PassFile): TaskFile
     mtimeMs,
   };
   if (linkTarget !== undefined) file.linkTarget = linkTarget;
-  if (partial) file.part = partial.part;
+  if (partial && partial.part < WHOLE_PART) file.part = partial.part;
   if (check) file.sum = check.algorithm;
   if (object.hash) file.hasHash = true;
   if (isRefetched) file.isRefetched = true;
@@ -73,11 +82,11 @@ export function buildBatch(context: BatchContext, { tasks }: OwnerBatch): TaskBa
     }),
     files,
     options: {
-      segmentSizeBytes: spec.segmentSizeBytes,
+      ...contentOptionsOf(spec, pass.pass),
       ...moveOptionsOf(spec, context.isSparing),
+      ...(context.hasSpares && { hasSpares: true }),
       metadataOnly: spec.metadataOnly,
       switchesRecords: true,
-      deepVerify: spec.verify && pass.pass > 1,
       // The last attempt must be free to use the under store, so the smaller number counts.
       patientAttemptCount: Math.min(PATIENT_ATTEMPT_COUNT, context.taskRetryMaxCount),
       // Fetches of a reload are not followed: a follower would copy the old segment that the source
@@ -85,6 +94,12 @@ export function buildBatch(context: BatchContext, { tasks }: OwnerBatch): TaskBa
       ...(hasSeveralCopies(spec) && !spec.reload && { followMinBytes: context.followMinBytes }),
     },
   };
+}
+
+/** The options that say which cached segments and records a pass accepts. */
+export function contentOptionsOf(spec: JobSpec, pass: number): LackingRequest['options'] {
+  const { segmentSizeBytes, segmented, reload, verify } = spec;
+  return { segmentSizeBytes, segmented, reload, deepVerify: verify && pass > 1, ...copiesOf(spec) };
 }
 
 /** The options that tasks and moves have in common. */

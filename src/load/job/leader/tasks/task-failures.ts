@@ -14,11 +14,13 @@ export interface TaskFailuresOptions {
   readonly limits: Pick<RunLimits, 'taskRetryMaxCount' | 'throttlePatienceMs' | 'silentAfterMs'>;
   readonly assigner: Assigner;
   readonly account: PassAccount;
-  readonly incidents: IncidentLog;
+  readonly incidents: Pick<IncidentLog, 'taskFailed' | 'taskRetried'>;
   /** Gets the owners for which others stand in because their disks are full. */
   readonly fullPeers: Set<PeerId>;
   readonly failJob: (error: WireError) => void;
   readonly failFile: (file: PassFile, error: WireError) => void;
+  /** Called first when the owner's cache is full. True: spare copies give their room back. */
+  readonly endsSpares: () => boolean;
   /** Called when the owner's cache is full. True: the unit waits for room. */
   readonly waitsForRoom: (task: PassTask, error: WireError) => boolean;
   /** Called when the object has changed or is gone. */
@@ -42,6 +44,10 @@ export class TaskFailures {
     const { assigner, failJob, restat } = this.#options;
     const { unit } = task;
     if (unit.closed || unit.file.failure) return;
+    if (error.code === 'cache_full' && this.#options.endsSpares()) {
+      this.#waitForStore(task, error, nowMs);
+      return;
+    }
     if (isDiskFull(error) && unit.index >= 0 && task.kind !== 'relay' && assigner.standIn(task)) {
       this.#options.fullPeers.add(task.owner);
       return;

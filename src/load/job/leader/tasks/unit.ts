@@ -187,6 +187,18 @@ export function partOf(
   return bytes < sizeBytes ? { part, indexes, bytes } : undefined;
 }
 
+/** These units of a file, of which the load caches `part`. */
+export function someUnitsOf(
+  { sizeBytes }: UfsObject,
+  segmentSizeBytes: number,
+  indexes: readonly number[],
+  part = WHOLE_PART,
+): PartialFile {
+  const lengthOf = (index: number): number =>
+    index < 0 ? 0 : segmentLengthOf({ sizeBytes, segmentSizeBytes }, index);
+  return { part, indexes, bytes: indexes.reduce((sum, index) => sum + lengthOf(index), 0) };
+}
+
 /** A unit that only stores the record of the file. */
 export function recordUnit(file: PassFile): Unit {
   return openUnit(file, METADATA_ONLY_INDEX, 0);

@@ -2,7 +2,11 @@
 import { sleep, type Clock } from '../../../../base/clock.ts';
 import type { JobId, PeerId } from '../../../../base/ids.ts';
 import type { FileSegment } from '../../../../base/model/placement.ts';
-import { ownersWithout, type RingOwners } from '../../../../base/model/stand-ins.ts';
+import {
+  ownersWithout,
+  ownersWithSpares,
+  type RingOwners,
+} from '../../../../base/model/stand-ins.ts';
 import { RingloadError } from '../../../../base/errors.ts';
 import { recordDigestText, segmentDigestText } from '../../../../cache/digest.ts';
 import { nameOf, type FileCatalog, type FileRecord } from '../../../../cache/file-catalog.ts';
@@ -58,10 +62,11 @@ export async function* heldItems(parts: HeldParts, scope: Scope): AsyncGenerator
 
 export function ownersUnder(
   parts: HeldParts,
-  { epoch, missed }: PassPlacement,
+  { epoch, missed, hasSpares }: PassPlacement,
 ): RingOwners | undefined {
   const ring = parts.ownersAt(epoch);
-  return ring && ownersWithout(ring, new Set(missed));
+  const owners = ring && ownersWithout(ring, new Set(missed));
+  return owners && hasSpares ? ownersWithSpares(owners) : owners;
 }
 
 /** @throws overloaded while this peer is behind the leader */
@@ -71,7 +76,7 @@ export function currentOwners(parts: HeldParts, to: PassPlacement): RingOwners {
   throw new RingloadError('overloaded', `this peer does not know ring version ${to.epoch} yet`);
 }
 
-/** What a selected peer holds without being an owner by the ring. @throws overloaded */
+/** What this peer holds without being an owner by the ring. @throws overloaded */
 export async function countBeyondRing(parts: HeldParts, scope: Scope): Promise<ExpectedInventory> {
   const ring = currentOwners(parts, scope.to);
   const sum = new InventorySum();

@@ -1,21 +1,32 @@
 /**
  * Serves the calls about moves on every peer: runs the round that the leader asks for, at most one for each
- * job, and takes the offers of other peers. Both end with the run of their job.
+ * job, takes the offers of other peers, and tells a catch-up what is lacking. All end with the run of their job.
  */
 import type { Call } from '../../../../base/calls/peer-call.ts';
 import { within } from '../../../../base/clock.ts';
 import { errorFields, RingloadError } from '../../../../base/errors.ts';
 import type { JobId, PeerId } from '../../../../base/ids.ts';
 import { StopController } from '../../../../base/stop-signal.ts';
-import type { MoveOffer, MoveReply, MoveRequest, OfferReply, PassRef } from '../../protocol.ts';
+import type {
+  LackingReply,
+  LackingRequest,
+  MoveOffer,
+  MoveReply,
+  MoveRequest,
+  OfferReply,
+  PassRef,
+} from '../../protocol.ts';
+import { findLacking, type LackingParts } from './lacking-items.ts';
 import { MoveRound, type RoundParts } from './move-round.ts';
 import { takeOffer, type TakerParts } from './offer-taker.ts';
 
 export type MoverOptions = Omit<RoundParts, 'offer'> &
+  LackingParts &
   TakerParts & {
     readonly calls: {
       readonly taskMove: Call<MoveRequest, MoveReply>;
       readonly taskOffer: Call<MoveOffer, OfferReply>;
+      readonly taskLacking: Call<LackingRequest, LackingReply>;
     };
     readonly isOver: (jobId: JobId, run: number) => boolean;
     /** A peer that stops takes no copies, but offers its own. */
@@ -46,6 +57,10 @@ export class Mover {
     this.#options = options;
     options.calls.taskMove.handle((request) => this.#move(request));
     options.calls.taskOffer.handle((offer, from) => this.#take(offer, from));
+    options.calls.taskLacking.handle((request) => {
+      if (options.isOver(request.jobId, request.run)) throw ENDED;
+      return findLacking(options, request);
+    });
   }
 
   /** Must be called after every change of the replicated state. */

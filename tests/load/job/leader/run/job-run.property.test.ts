@@ -91,6 +91,7 @@ function addFaults(world: RunWorld, seed: number): () => number {
     else if (draw === 4) world.put(String(pick(500)).padStart(4, '0'), pick(300), `v${pick(99)}`);
     else if (draw === 5) world.delete(String(pick(500)).padStart(4, '0'));
     else if (draw === 6) world.owner(someone()).stuck = true;
+    else if (pick(3) === 0) world.resume();
     world.clock.setTimer(20 + pick(400), strike);
   };
   world.clock.setTimer(pick(300), strike);

@@ -270,11 +270,11 @@ for (const [title, hasMoves, pass] of [
   });
 }
 
-test('job run: a copy that no move has brought is loaded by the next pass', async (t) => {
+test('job run: a copy that no move has brought is loaded by a catch-up', async (t) => {
   const world = await joinedWorld();
   world.owner('p1').segments.delete('s3://b/d/f0@v1#0');
   t.true(await world.finish());
-  t.like(world.verdict, { state: 'SUCCEEDED', checkpoint: { pass: 2 } });
+  t.like(world.verdict, { state: 'SUCCEEDED', checkpoint: { pass: 1 } });
   t.deepEqual(world.holdersOf(world.objects[0]!, 0), [peerId('p0')]);
 });
 
@@ -936,7 +936,8 @@ test('job run: what is placed anew while the cluster agrees on the verdict count
   world.setOnRing('p1', false);
   world.give({ kind: 'freed', number: 4, touches: false });
   t.true(await world.finish());
-  t.is(world.verdict?.checkpoint.pass, 2);
+  t.deepEqual(Object.keys(world.verdict?.checkpoint.expected ?? {}), ['p2']);
+  t.is(world.verdict?.checkpoint.expected[P[1]!]?.segmentCount, 2);
 });
 
 test('job run: a failure stands, whatever is freed', async (t) => {
