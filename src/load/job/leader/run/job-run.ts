@@ -166,7 +166,8 @@ export class JobRun implements RunView {
     const isLoading = this.#phase === 'loading';
     switch (event.kind) {
       case 'placement':
-        return this.#owners.take(event.placement, this.pass === 1 && isLoading, nowMs);
+        this.#owners.take(event.placement, this.pass === 1 && isLoading, nowMs);
+        return;
       case 'peer-lost':
         pass.losePeer(event.peer);
         this.#passes.disturb();
@@ -176,7 +177,8 @@ export class JobRun implements RunView {
         return;
       case 'list-failed':
         this.#passes.noteFileWithoutRoom(event.error);
-        return this.#fail(event.error);
+        this.#fail(event.error);
+        return;
       case 'results':
         if (this.#passes.takeResults(event.from, event.frame, nowMs) && !isLoading)
           this.#proof.startOver(nowMs);
@@ -188,16 +190,21 @@ export class JobRun implements RunView {
       case 'moved':
         if (!isWireError(event.reply))
           for (const peer of event.reply.fullPeers) pass.fullPeers.add(peer);
-        return this.#owners.moves.take(event.from, event.round, event.reply, nowMs);
+        this.#owners.moves.take(event.from, event.round, event.reply, nowMs);
+        return;
       case 'checkpointed':
-        return this.#checkpoints.takeCommitted();
+        this.#checkpoints.takeCommitted();
+        return;
       case 'give-way':
-        return this.#checkpoints.commit(this.state, nowMs);
+        this.#checkpoints.commit(this.state, nowMs);
+        return;
       case 'removal-ended':
         this.#kept = event.kept;
-        return this.#beginComparison();
+        this.#beginComparison();
+        return;
       case 'listed-again':
-        return this.#takeListing(event.listed);
+        this.#takeListing(event.listed);
+        return;
       case 'freed':
         // The cluster refuses the SUCCEEDED that was sent before this free.
         if (this.#proof.comparison.takeFree(event) && this.#phase === 'succeeded')
@@ -206,7 +213,8 @@ export class JobRun implements RunView {
       case 'tick':
         pass.tick(nowMs);
         this.#owners.replaceSilent(() => this.#awaitedPeers(), this.#phase === 'comparing', nowMs);
-        return this.#reviewSpares();
+        this.#reviewSpares();
+        return;
       default:
         this.#passes.take(event, nowMs);
     }

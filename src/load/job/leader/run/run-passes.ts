@@ -123,25 +123,34 @@ export class RunPasses {
         this.fit = event.fit;
         return;
       case 'page':
-        return pass.takePage(event.page, event.lacking);
+        pass.takePage(event.page, event.lacking);
+        return;
       case 'inherited':
-        return this.window.inherit(event.inherited);
+        this.window.inherit(event.inherited);
+        return;
       case 'stat':
-        return pass.takeStat(event.path, event.found);
+        pass.takeStat(event.path, event.found);
+        return;
       case 'checksum':
-        return pass.takeChecksum(event);
+        pass.takeChecksum(event);
+        return;
       case 'discarded':
-        return pass.takeDiscarded(event.path);
+        pass.takeDiscarded(event.path);
+        return;
       case 'hashed':
-        return pass.takeHash(event.id, event.reply, nowMs);
+        pass.takeHash(event.id, event.reply, nowMs);
+        return;
       case 'recorded':
-        return pass.takeRecorded(event.path, event.error);
+        pass.takeRecorded(event.path, event.error);
+        return;
       case 'batch-taken':
         // A peer that ends before its first report must not look as if it had read nothing.
         if (!this.tallies.has(event.to)) this.tallies.set(event.to, NOTHING_REPORTED);
-        return pass.batchTaken(event.to, event);
+        pass.batchTaken(event.to, event);
+        return;
       case 'batch-failed':
-        return pass.batchFailed(event.to, event.taskIds, nowMs);
+        pass.batchFailed(event.to, event.taskIds, nowMs);
+        return;
       case 'removed':
         this.window.settled.removedFiles += event.count;
         return;
