@@ -36,18 +36,20 @@ const CONFIGURATION = [
 
 /** Loaded as they are: they bring compiled code. */
 const NATIVE_PACKAGES = ['classic-level', '@node-rs/crc32'];
+/** They have exports that load further modules at their first use, such as the `WebSocket` of `http`. */
+const LAZY_BUILTINS = ['http', 'fs', 'util', 'tls'].flatMap((name) => [name, `node:${name}`]);
 /**
- * `require` loads them. `import` would first search their source for the names that they export, which
- * takes 30 ms of processor time in each thread.
+ * `require` loads both kinds. `import` would first search the source of a package for the names that it
+ * exports (30 ms of CPU in each thread), and would evaluate every export of a module of Node (70 ms).
  */
-const requireNatives = {
-  name: 'native packages are required',
+const withRequire = {
+  name: 'slow imports are required',
   setup(plugin) {
-    const filter = new RegExp(`^(${NATIVE_PACKAGES.join('|')})$`);
+    const filter = new RegExp(`^(${[...NATIVE_PACKAGES, ...LAZY_BUILTINS].join('|')})$`);
     plugin.onResolve({ filter }, ({ path, kind }) =>
-      kind === 'require-call' ? { path, external: true } : { path, namespace: 'native' },
+      kind === 'require-call' ? { path, external: true } : { path, namespace: 'required' },
     );
-    plugin.onLoad({ filter, namespace: 'native' }, ({ path }) => ({
+    plugin.onLoad({ filter, namespace: 'required' }, ({ path }) => ({
       contents: `module.exports = require(${JSON.stringify(path)});`,
     }));
   },
@@ -168,7 +170,7 @@ async function bundleProgram() {
     sourcemap: true,
     minifyWhitespace: true,
     minifySyntax: true,
-    plugins: [requireNatives, withoutChildProcess],
+    plugins: [withRequire, withoutChildProcess],
     banner: { js: BANNER },
     logLevel: 'warning',
   };
