@@ -26,6 +26,11 @@ interface LeaseSet {
   spaceBytes: number;
 }
 
+interface OwnSet extends Pick<LeaseSet, 'loadedBy' | 'group'> {
+  readonly isLeased: boolean;
+  readonly number: number;
+}
+
 type Content = Pick<LeaseSet, 'loadedBy' | 'group' | 'leases' | 'ended'>;
 const EMPTY: Content = { loadedBy: undefined, group: '', leases: new Set(), ended: NONE };
 
@@ -35,8 +40,8 @@ export class LeaseTable {
   readonly #freeNumbers: number[] = [];
   /** The last result of {@link withLease}: leasing all segments of a job repeats it. */
   #lastStep: { readonly from: number; readonly job: JobId; readonly to: number } | undefined;
-  /** The last lease set of segments that only their loader leases: a start adds them by the million. */
-  #lastOwn: { readonly loadedBy: JobId | undefined; group: string; number: number } | undefined;
+  /** The last lease set of segments that at most their loader leases: a start adds them by the million. */
+  #lastOwn: OwnSet | undefined;
   #leasedBytes = 0;
 
   get leasedBytes(): number {
@@ -48,12 +53,14 @@ export class LeaseTable {
    * segment in with {@link enter}.
    */
   of(loadedBy: JobId | undefined, leases: ReadonlySet<JobId>, group = ''): number {
+    const isLeased = leases.size > 0;
     const isOwn =
-      loadedBy === undefined ? leases.size === 0 : leases.size === 1 && leases.has(loadedBy);
+      !isLeased || (leases.size === 1 && loadedBy !== undefined && leases.has(loadedBy));
     const last = this.#lastOwn;
-    if (isOwn && last?.loadedBy === loadedBy && last?.group === group) return last.number;
+    if (isOwn && last?.isLeased === isLeased && last.loadedBy === loadedBy && last.group === group)
+      return last.number;
     const number = this.#numberOf({ loadedBy, group, leases, ended: NONE });
-    if (isOwn) this.#lastOwn = { loadedBy, group, number };
+    if (isOwn) this.#lastOwn = { loadedBy, group, isLeased, number };
     return number;
   }
 

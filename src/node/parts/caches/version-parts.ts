@@ -84,13 +84,15 @@ export function openDeadVersions({
   });
   let seen: { readonly members: unknown; readonly starts: readonly string[] } | undefined;
   const follow = (): void => {
-    const { members } = state.current;
+    const { members, jobs, rules: ruled } = state.current;
     // Before that the state may be an old one from this peer's log.
     if (members.get(self)?.generation !== local.identity.generation) return;
     if (members === seen?.members) return;
     const present = [...members.values()].filter(isPresent);
     const starts = new Set(present.map(({ id, generation }) => `${id} ${String(generation)}`));
-    if (seen?.starts.every((start) => starts.has(start)) !== true) dead.sweep();
+    const mayLackReports = seen?.starts.every((start) => starts.has(start)) !== true;
+    // Only a job or a pin lets a sweep call a version dead. The new cluster of `run` has neither.
+    if (mayLackReports && jobs.size + ruled.size > 0) dead.sweep();
     seen = { members, starts: [...starts] };
   };
   state.onChange(follow);
