@@ -66,6 +66,10 @@ function newSet(count: number): { set: RegionSet; regions: Region[] } {
   return { set, regions };
 }
 
+test('regions: the copy of a set of 50 TB has all its regions', (t) => {
+  t.is(newSet(200_000).set.copy().regions.length, 200_000);
+});
+
 const choose = (set: RegionSet, leased: (region: Region) => number, space = 1000) =>
   set.chooseVictim({ space, room: SIZE, mayTakeOpen: true, keptSpaceOf: leased });
 

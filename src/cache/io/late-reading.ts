@@ -62,7 +62,7 @@ export class LateReading implements IndexReading {
       released: (job) => this.#released.add(job),
     };
     const found = await Promise.all(cache.directories.map((each) => this.#open(cache, each)));
-    for (const each of found) this.#unread.push(...(each?.unread ?? []));
+    for (const region of found.flatMap((each) => each?.unread ?? [])) this.#unread.push(region);
     const rest = cache.directories.map((directory, index) =>
       this.#readRest(directory, found[index]),
     );

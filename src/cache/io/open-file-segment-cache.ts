@@ -106,7 +106,8 @@ export async function openFileSegmentCache(
   const board = new RegionBoard(regionCount);
   const directories = options.directories.map(({ path, capacityBytes, keptFreeBytes }, index) => {
     const own = newRegions(regions.length, index, { capacityBytes, regionSizeBytes });
-    regions.push(...own);
+    // A large cache has more regions than a call can have arguments.
+    for (const region of own) regions.push(region);
     return new CacheDirectory({
       index,
       set: new RegionSet(own),

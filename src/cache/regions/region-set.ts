@@ -112,9 +112,9 @@ export class RegionSet {
     const copiesOf = (regions: readonly Region[]): Region[] =>
       regions.flatMap((region) => copies.get(region) ?? []);
     const set = new RegionSet([...copies.values()]);
-    set.#free.push(...copiesOf(this.#free));
-    set.#shelved.push(...copiesOf(this.#shelved));
-    set.#sealed.push(...copiesOf(this.#sealed));
+    for (const region of copiesOf(this.#free)) set.#free.push(region);
+    for (const region of copiesOf(this.#shelved)) set.#shelved.push(region);
+    for (const region of copiesOf(this.#sealed)) set.#sealed.push(region);
     set.#open = this.#open && copies.get(this.#open);
     set.#sequence = this.#sequence;
     set.#abandonedCount = this.#abandonedCount;

@@ -3,7 +3,7 @@ import test from 'ava';
 import { retentionSuite } from '../retention-suite.ts';
 import { segmentCacheSuite } from '../segment-cache-suite.ts';
 import { flipStoredByte } from '../support/damage.ts';
-import { openSmallCache, temporaryFolder } from '../support/fixtures.ts';
+import { openSmallCache, REGION_BYTES, temporaryFolder } from '../support/fixtures.ts';
 
 segmentCacheSuite(test, 'file store', async () => {
   const folder = await temporaryFolder();
@@ -28,4 +28,12 @@ retentionSuite(test, 'file store', async (clock) => {
       await folder[Symbol.asyncDispose]();
     },
   };
+});
+
+test('file store: a cache may have more regions than a call has arguments', async (t) => {
+  await using folder = await temporaryFolder();
+  const regionCount = 200_000;
+  const cache = await openSmallCache(folder.path, { regionCount });
+  t.is(cache.configuredBytes, (regionCount - 1) * REGION_BYTES, 'one region is kept free');
+  await cache.close();
 });
