@@ -126,16 +126,21 @@ export interface StoreKind<Own extends Settings = Settings> {
   open(mount: MountOf<Own>, dependencies: UnderStoreDependencies): Promise<UnderStore>;
 }
 
+/** Also refuses a host or a port that no URL can have. */
+function urlLike(form: RegExp): Pick<RegExp, 'test'> {
+  return { test: (text) => form.test(text) && URL.canParse(text) };
+}
+
 export const ENDPOINT = {
   description: 'the URL of the store, if it is not the usual address of its service',
-  pattern: /^https?:\/\/[^/?#@\s]+\/?$/,
+  pattern: urlLike(/^https?:\/\/[^/?#@\s]+\/?$/),
   expected: 'http(s)://host[:port]',
 } as const satisfies Setting;
 
 /** For services that may stand below a path of their host. */
 export const ENDPOINT_WITH_PATH = {
   ...ENDPOINT,
-  pattern: /^https?:\/\/[^/?#@\s]+(?:\/[\w.~-]+)*\/?$/,
+  pattern: urlLike(/^https?:\/\/[^/?#@\s]+(?:\/[\w.~-]+)*\/?$/),
   expected: 'http(s)://host[:port][/path]',
 } as const satisfies Setting;
 

@@ -57,6 +57,9 @@ export async function planOf(input: CommandInput, env: NodeJS.ProcessEnv): Promi
     );
   }
   const cacheDir = input.text('cacheDir');
+  if (cacheDir !== undefined && /=[\d.]+(?:[KMGT]i?B|%)$/.test(cacheDir)) {
+    throw invalidArgument(`--cache-dir '${cacheDir}' takes only a directory: use --cache-size`);
+  }
   const plan = {
     place: await reachablePlaceOf(input, env),
     stores: storesOf([...loads, ...writes], input.flag('hub')),

@@ -28,7 +28,7 @@ export function splitMount(text: string): readonly [path: string, ...settings: s
     const rule = `has the setting ${secret[1] ?? ''}, but the settings of a store hold no secret: name its variable or file in credentials=`;
     throw malformed(text.slice(0, secret.index), rule);
   }
-  for (const [, name = ''] of path.matchAll(/,([A-Za-z]+)=/g)) {
+  for (const [, name = ''] of [path, ...settings].join(' ').matchAll(/,([A-Za-z]+)=/g)) {
     const meant = nearest(name, SETTING_NAMES);
     if (meant !== undefined) {
       throw malformed(text, `has the unknown setting ${name}: did you mean ${meant}?`);
