@@ -28,7 +28,8 @@ interface StartOptions {
 }
 
 const WAIT_MAX_MS = 60_000;
-const END_MAX_MS = 8000;
+/** A FUSE mount with `--write`, and a peer that hands a snapshot over, may each need 10 s. */
+const END_MAX_MS = 15_000;
 const TETHERED_CHUNK_MAX_COUNT = 200;
 
 export class Processes {

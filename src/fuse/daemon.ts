@@ -95,7 +95,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
       cpuMs: Math.round((user + system) / 1000),
       // Without the request for this status.
       pendingRequests: channel.pendingCount - 1,
-      ...(writing && { unstored: writing.unstored() }),
+      ...(writing && { unstored: writing.unstored(), dropped: writing.dropped() }),
       counters,
       ...(lastError && { lastError }),
     };
@@ -117,13 +117,17 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   await Promise.race([changes.follow(), new Promise((go) => setTimeout(go, RULES_WAIT_MS))]);
   if (restarts > 0 && kernel.resends) channel.send(notifications.resend());
   channel.serve(writing?.operations ?? readingOperations(parts));
-  process.on('SIGTERM', () => {
+  let isStopping = false;
+  const stop = (): void => {
+    if (isStopping) return;
+    isStopping = true;
     // An orderly exit would wait for threads that wait for requests, and would stand for an unmount.
     const die = (): void => void process.kill(process.pid, 'SIGKILL');
     channel.stopReading();
     setTimeout(die, STOP_MAX_MS);
     void Promise.resolve(writing?.stop()).finally(die);
-  });
+  };
+  process.on('SIGTERM', stop).on('message', stop);
   if (restarts > 0) void renewal?.renew();
   const beat = (): void => {
     if (process.connected) process.send?.('serving', () => undefined);

@@ -176,7 +176,12 @@ class Keeper {
     let timer: NodeJS.Timeout | undefined;
     let endAtMs: number | undefined;
     // A daemon that writes first removes the parts of its open files from the store.
-    const endDaemon = () => this.#daemon?.kill(this.#parts.settings.write ? 'SIGTERM' : 'SIGKILL');
+    const endDaemon = (): void => {
+      const daemon = this.#daemon;
+      // The processes of `run` ignore SIGTERM, and a daemon of an earlier release ignores the message.
+      if (daemon?.connected === true) daemon.send('stop', () => undefined);
+      daemon?.kill(this.#parts.settings.write ? 'SIGTERM' : 'SIGKILL');
+    };
     process.on('SIGHUP', endDaemon);
     try {
       await new Promise<void>((end, fail) => {

@@ -145,6 +145,8 @@ export interface DaemonStatus {
   readonly pendingRequests: number;
   /** With `--write`: the paths of output that was closed, and that the daemon still tries to store. */
   readonly unstored?: readonly string[];
+  /** With `--write`: the last paths whose changes were dropped, as when their writer was killed. */
+  readonly dropped?: readonly string[];
   readonly counters: Readonly<Counters>;
   readonly lastError?: { readonly atMs: number; readonly message: string };
 }

@@ -302,12 +302,70 @@ test('run: in 8 GiB of addresses a job stays on its snapshot, saves, and reads t
 
 test('run: the end waits for a log, and names one that the store does not take', async (t) => {
   await using site = await openSite();
+  const saving = async (name: string, script: string): Promise<Child> => {
+    await mkdir(site.at(name));
+    const flags = ['--write', `file://${site.at(name)}`, '--write-mount', `mnt-out-${name}`];
+    return site.start(name, flags, script, { O: `mnt-out-${name}`, STORE: name });
+  };
+  const loseLog = 'exec 3>> $O/log; mv $STORE $STORE-away; echo line >&3; echo "pid $$"';
+  const [failed, succeeded] = await Promise.all([
+    saving('failed', `${loseLog}; exit 3`),
+    saving('succeeded', loseLog),
+  ]);
+  const [, pid] = await said(succeeded, /^pid (\d+)$/m);
+  await waitFor(() => site.procText(Number(pid), 'stat') === '', { what: 'its command to end' });
+  // A signal shortens the wait, once `run` knows that the command has ended.
+  const signalling = setInterval(() => succeeded.kill('SIGTERM'), 200);
+  t.teardown(() => clearInterval(signalling));
+  t.is((await failed.exited).code, 3, failed.logs());
+  t.is((await succeeded.exited).code, 6, succeeded.logs());
+  for (const job of [failed, succeeded])
+    t.regex(job.logs(), /ringload: waited 10s in vain for the store to take file:.*ed\/log/);
+  await site.untilClean();
+});
+
+test('run: a process that outlives the command may finish its file, or is reported', async (t) => {
+  await using site = await openSite();
   await mkdir(site.at('saved'));
   const flags = ['--write', `file://${site.at('saved')}`, '--write-mount', 'mnt-out'];
-  const script = 'exec 3>> mnt-out/log; mv saved away; echo line >&3; exit 3';
+  const script = `(while kill -0 $$ 2>/dev/null; do sleep 0.1; done; sleep 0.2; echo last) | tee mnt-out/tee &
+    (echo half; sleep 600) | tee mnt-out/cut >/dev/null &
+    until [ -s mnt-out/cut ]; do sleep 0.1; done`;
   const job = await site.start('1', flags, script);
-  t.is((await job.exited).code, 3, job.logs());
-  t.regex(job.logs(), /ringload: waited 10s in vain for the store to take file:.*saved\/log/);
+  t.is((await job.exited).code, 0, job.logs());
+  t.is(await readFile(site.at('saved/tee'), 'utf8'), 'last\n');
+  t.deepEqual(job.logs().match(/(?<=last changes to file:.*\/saved\/)\w+(?= are lost)/g), ['cut']);
+  await site.untilClean();
+});
+
+test('run: a mount that takes writes ends with its steward', async (t) => {
+  await using site = await openSite();
+  await mkdir(site.at('saved'));
+  const flags = ['--write', `file://${site.at('saved')}`, '--write-mount', 'mnt-out'];
+  const job = await site.start('1', flags, `${STARTED}; ${after('go')}`);
+  await said(job, /^started/m);
+  const named = (pattern: RegExp) => site.processes().filter(({ words }) => pattern.test(words));
+  site.signal('SIGKILL', named(/ run-steward/));
+  await waitFor(() => named(/ fuse | serve /).length === 0, { what: 'peer and mounts to end' });
+  await site.touch('go');
+  t.is((await job.exited).code, 0, job.logs());
+  await site.untilClean();
+});
+
+test('run: a host whose command fails leaves its part of a snapshot to the others', async (t) => {
+  await using site = await openSite();
+  const flags = ['--snapshot', '--hosts', '127.0.0.1,127.0.0.2', '--job', 'test', '--host'];
+  const [staying, failing] = await Promise.all([
+    site.start('1', [...flags, '127.0.0.1'], `${STARTED}; ${after('go')}; ${SAME}`),
+    site.start('2', [...flags, '127.0.0.2'], `${after('fail')}; exit 3`),
+  ]);
+  await said(staying, /^started/m);
+  await site.touch('fail');
+  t.is((await failing.exited).code, 3, failing.logs());
+  await site.store.put('new', Buffer.from('newer'));
+  await site.touch('go');
+  t.is((await staying.exited).code, 0, staying.logs());
+  t.regex(staying.logs(), /^same$/m);
   await site.untilClean();
 });
 

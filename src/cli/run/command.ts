@@ -27,6 +27,7 @@ export interface Command {
   pass(signal: NodeJS.Signals): void;
 }
 
+const LEFTOVERS_MAX_MS = 5000;
 const END_MAX_MS = 5000;
 
 export function exitCodeOf(signal: NodeJS.Signals): number {
@@ -67,21 +68,32 @@ export function startCommand(words: readonly string[], env: NodeJS.ProcessEnv): 
   };
 }
 
+/** Ends the group of a command that has exited. A `tee` in it first gets time to finish its file. */
+export async function endLeftovers(group: CommandProcess): Promise<void> {
+  if (!(await endsWithin(group, LEFTOVERS_MAX_MS))) await endProcess(group);
+}
+
 /** Sends SIGTERM, and SIGKILL to what is still there after some seconds. */
-export async function endProcess({ target, namespace: its }: CommandProcess): Promise<void> {
-  const send = (signal: NodeJS.Signals | 0): boolean => {
-    try {
-      return process.kill(target, signal);
-    } catch {
-      return false;
-    }
-  };
-  if (its !== namespace() || !send('SIGTERM')) return;
-  for (const untilMs = performance.now() + END_MAX_MS; performance.now() < untilMs;) {
+export async function endProcess(command: CommandProcess): Promise<void> {
+  if (command.namespace !== namespace() || !send(command, 'SIGTERM')) return;
+  if (!(await endsWithin(command, END_MAX_MS))) send(command, 'SIGKILL');
+}
+
+async function endsWithin(command: CommandProcess, maxMs: number): Promise<boolean> {
+  for (const untilMs = performance.now() + maxMs; send(command, 0);) {
+    if (performance.now() > untilMs) return false;
     await delay(20);
-    if (!send(0)) return;
   }
-  send('SIGKILL');
+  return true;
+}
+
+/** @returns false if no process is left */
+function send({ target }: CommandProcess, signal: NodeJS.Signals | 0): boolean {
+  try {
+    return process.kill(target, signal);
+  } catch {
+    return false;
+  }
 }
 
 function namespace(): string {

@@ -28,9 +28,14 @@ import { TETHER } from './signals.ts';
 import { whyTooFull } from './workspace.ts';
 
 /** The settings that tune a peer. All others could open it, or are meant for a standing cluster. */
-const TUNING = /^RINGLOAD_(?:(?:CACHE|LANES|UFS|LOAD|RAFT|LIVENESS|FUSE)_|PRESET$)/;
+const TUNING = /^RINGLOAD_(?:(?:CACHE|LANES|UFS|LOAD|RAFT|LIVENESS|FUSE|HF_XET)_|PRESET$)/;
 const REGION_MAX_BYTES = 256 * MIB;
 const HURRIED_MAX_MS = 10_000;
+/**
+ * The store cannot tell the names of a snapshot, so a host that leaves before the others hands its part
+ * over: first the metadata, then as many bytes as this time allows. It is half of `peer.stopTimeoutMs`.
+ */
+const HAND_OVER_MAX_MS = 10_000;
 const CALL_MAX_MS = 30_000;
 
 export interface ServiceOptions {
@@ -163,19 +168,22 @@ export class Services {
   }
 
   /**
-   * A folder stores a log some time after its `close`. This waits for that.
+   * A folder stores a log some time after its `close`. This waits for that, and reports the files
+   * whose changes the mount has dropped.
    * @param hurry shortens the wait
    * @throws deadline_exceeded with the files that the store lacks
    */
   async untilStored(hurry: AbortSignal): Promise<void> {
-    const { folders, startMaxMs } = this.#options.plan;
+    const { plan, terminal } = this.#options;
+    const { folders, startMaxMs } = plan;
     const { mountpointOf, statusOfFuseMounts } = await import('../../fuse/control.ts');
     for (const { mountpoint } of folders.filter(({ isWritten }) => isWritten)) {
       let unstored: readonly string[] = [];
+      let dropped: readonly string[] = [];
       const isStored = async (): Promise<boolean> => {
         const [status] = await statusOfFuseMounts(mountpointOf(mountpoint));
         if (status?.state === 'unresponsive') return false;
-        unstored = (status && 'counters' in status && status.unstored) || [];
+        ({ unstored = [], dropped = [] } = status && 'counters' in status ? status : {});
         return unstored.length === 0;
       };
       const what = (): string =>
@@ -185,6 +193,11 @@ export class Services {
           return hurry.aborted ? Math.min(HURRIED_MAX_MS, startMaxMs) : startMaxMs;
         },
         what,
+      }).finally(() => {
+        for (const path of dropped) {
+          const reason = 'its writer was killed, or has failed, before it closed the file';
+          terminal.error(printable(`ringload: the last changes to ${path} are lost: ${reason}`));
+        }
       });
     }
   }
@@ -202,6 +215,8 @@ export class Services {
       const { mountpointOf, statusOfFuseMounts, unmount } = await import('../../fuse/control.ts');
       for (const there of await statusOfFuseMounts(mountpointOf(mountpoint))) {
         unmount(there.mountpoint, { isLazy: true, isForced: false });
+        // A process that the command has left behind may keep a file open, and so the daemon alive.
+        if ('daemonPid' in there && there.pid === undefined) kill(there.daemonPid);
       }
     }
     await this.#processes.endAll();
@@ -223,7 +238,7 @@ export class Services {
         advertiseHost: host,
         restPort: 0,
         join: founder === undefined ? [] : [founder],
-        stopTimeoutMs: 0,
+        stopTimeoutMs: plan.load.snapshot && plan.place.hostCount > 1 ? 2 * HAND_OVER_MAX_MS : 0,
       },
       cluster: { secretFile },
       access: { file: accessFile, metrics: 'token' },
@@ -274,6 +289,14 @@ export class Services {
     started.child.once('close', () => {
       if (!this.#isEnding) warn(this.#options.terminal, errorOf(started, name));
     });
+  }
+}
+
+function kill(pid: number): void {
+  try {
+    process.kill(pid, 'SIGKILL');
+  } catch {
+    // It has ended.
   }
 }
 

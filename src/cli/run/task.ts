@@ -15,7 +15,7 @@ import type { CliContext } from '../context.ts';
 import { printable, systemWords } from '../text/format.ts';
 import type { CommandInput } from '../input.ts';
 import { wordsOfNode } from '../processes.ts';
-import { type Command, endProcess, exitCodeOf, mayExist, startCommand } from './command.ts';
+import { type Command, endLeftovers, exitCodeOf, mayExist, startCommand } from './command.ts';
 import { type FromSteward, Line, type TaskLine } from './line.ts';
 import { hasWrites, type Plan, planOf } from './plan.ts';
 import { poll } from './poll.ts';
@@ -105,7 +105,7 @@ class Task {
       const { process: command, exitCode } = this.#command;
       if (command) line.send({ command });
       await exitCode;
-      if (command && command.target < 0) await endProcess(command);
+      if (command && command.target < 0) await endLeftovers(command);
       return await exitCode;
     } catch (thrown) {
       const { code, errno = 0 } = thrown as NodeJS.ErrnoException;

@@ -125,6 +125,11 @@ export class Draft implements Attributes {
     return this.#isOutput;
   }
 
+  /** It has a name, and bytes that the store lacks. */
+  get hasChanges(): boolean {
+    return this.content.isDirty && !this.isUnlinked;
+  }
+
   get hasWriters(): boolean {
     return this.#handles.size > 0;
   }
@@ -264,7 +269,7 @@ export class Draft implements Attributes {
 
   /** Frees its place in the spool. */
   drop(): Promise<void> {
-    if (this.content.isDirty && !this.isUnlinked) {
+    if (this.hasChanges) {
       const reason = this.#failure?.message ?? 'its writer has died, or its close has failed';
       this.#parts.logger.warn('changes of a file are dropped', { path: this.path, reason });
     }
@@ -319,7 +324,7 @@ export class Draft implements Attributes {
       const upload = await this.#calls.run(() => {
         if (!isDue()) return undefined;
         if (this.#failure) throw this.#failure;
-        if (!this.content.isDirty || this.isUnlinked) return undefined;
+        if (!this.hasChanges) return undefined;
         return { done: this.content.store(this.path, findStored, this.#isOutput) };
       });
       if (!upload) return;
@@ -358,7 +363,7 @@ export class Draft implements Attributes {
 
   /** The timer runs as long as there is output to store. */
   #schedule(): void {
-    if (!this.#isOutput || !this.content.isDirty || this.isUnlinked || this.#failure) {
+    if (!this.#isOutput || !this.hasChanges || this.#failure) {
       clearTimeout(this.#timer);
       this.#timer = undefined;
     } else if (this.#stores.count === 0) {

@@ -27,6 +27,7 @@ export const [DRAFT_FIRST_ID, DRAFT_END_ID] = [2 ** 51, 2 ** 52];
 /** How long the kernel may take to repeat an open. */
 const REOPEN_MAX_MS = 60_000;
 const ENDED_MAX_COUNT = 4096;
+const DROPPED_MAX_COUNT = 20;
 const { O_WRONLY, O_RDWR, O_TRUNC, O_APPEND } = constants;
 
 interface Reopen {
@@ -46,6 +47,8 @@ export class Drafts implements DraftOwner {
   readonly #ended = new BoundedMap<number, Draft>(ENDED_MAX_COUNT);
   /** By path, the last upload. What the peers were asked before it is out of date. */
   readonly #uploads = new BoundedMap<string, { atMs: number; parentId: number }>(ENDED_MAX_COUNT);
+  /** The last paths whose changes were dropped, and that were not stored or deleted since. */
+  readonly #dropped = new BoundedMap<string, true>(DROPPED_MAX_COUNT);
   /** By thread: its open is being repeated. */
   readonly #reopens = new Map<number, Reopen>();
   /** Of drafts and handles. Above the ids that earlier daemons have given out. */
@@ -150,6 +153,7 @@ export class Drafts implements DraftOwner {
   async remove(path: string, work: () => Promise<unknown>): Promise<void> {
     await (this.at(path)?.unlink(work) ?? work());
     this.#uploads.delete(path);
+    this.#dropped.delete(path);
     // A repeated open may have made one of the old version meanwhile.
     const late = this.at(path);
     if (late?.isIdle === true) this.#named.delete(path);
@@ -212,6 +216,10 @@ export class Drafts implements DraftOwner {
     );
   }
 
+  dropped(): string[] {
+    return [...this.#dropped.keys()];
+  }
+
   /** Before the daemon stops. */
   async storeOutput(): Promise<void> {
     const output = [...this.#named.values()].filter((draft) => draft.isOutput);
@@ -228,6 +236,7 @@ export class Drafts implements DraftOwner {
 
   onStored(path: string): void {
     const draft = this.at(path);
+    this.#dropped.delete(path);
     if (draft) {
       this.#uploads.set(path, { atMs: performance.now(), parentId: draft.parentId });
       this.#times.written(draft.parentId);
@@ -243,6 +252,7 @@ export class Drafts implements DraftOwner {
     if (!isEnded) return;
     this.#held.delete(draft.id);
     this.#ended.set(draft.id, draft);
+    if (draft.hasChanges) this.#dropped.set(draft.path, true);
     void draft.drop();
   }
 

@@ -34,6 +34,8 @@ export interface Writing {
   readonly operations: Operations;
   /** The paths of closed output that the store lacks. */
   unstored(): string[];
+  /** The last paths whose changes were dropped. */
+  dropped(): string[];
   /** After the unmount: resolves when nothing is left to store or to load. */
   settle(): Promise<void>;
   /** Stores output, and gives up the other open files. Resolves when the store has none of their parts. */
@@ -191,6 +193,7 @@ export function startWriting(given: WritingParts, locksFd: number | undefined): 
   return {
     operations,
     unstored: () => drafts.unstored(),
+    dropped: () => drafts.dropped(),
     settle: () => drafts.settle().then(() => parts.uploads.settle()),
     stop: async () => {
       await Promise.race([drafts.storeOutput(), delay(STOP_MAX_MS / 2)]);
