@@ -22,7 +22,7 @@ const INSTEAD_OF: Readonly<Record<string, string>> = {
 };
 /** Pages of design may use the words of the source, which they explain. */
 const MANUAL = /^(?:README\.md|docs\/(?:concepts\.md|get-started\.md|guide|operate|reference))/;
-const NOT_CHECKED = /\/(?:one-job|volume|kubernetes)\.md$/;
+const NOT_CHECKED = /\/(?:volume|kubernetes)\.md$/;
 
 function privateWordsIn({ name, text }: Page): string[] {
   const line = text.replace(/\s+/g, ' ');
