@@ -13,6 +13,7 @@ import { openChangeFiles } from '../write/changes/io/change-files.ts';
 import { isRestOpen } from '../admin/config/trust.ts';
 import { FailureFile } from '../load/job/leader/io/failure-file.ts';
 import { Announcer } from '../cluster/membership/announcer.ts';
+import { untilAdmissionApplied } from '../cluster/membership/entering/admission-wait.ts';
 import { holdsNothing } from '../cluster/membership/entering/home-calls.ts';
 import type { Home } from '../cluster/membership/peer-calls.ts';
 import { BandwidthLeases, shareDemands } from '../cluster/membership/limits/shared-limits.ts';
@@ -179,6 +180,12 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     jobs.deadVersions.sweep();
     jobs.listings.keepOnly(new Map());
   });
+  if (!cluster.guests.visit) {
+    const onWait = (text: string): void => cluster.rest.explainWait(text);
+    const { duplicateId, oldPeers, consensus } = cluster;
+    const ends = [consensus.failed, duplicateId.found, duplicateId.left, oldPeers.barred];
+    await untilAdmissionApplied({ ...options, ...cluster, onWait, ended: Promise.race(ends) });
+  }
   const { threads, s3Endpoint, write } = await openClientThreads({
     ...wiring,
     files,

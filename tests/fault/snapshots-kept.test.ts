@@ -163,3 +163,23 @@ test.serial('snapshots: a drain loses nothing in a cache that readers turn over'
   await readOthers();
   t.deepEqual(await world.readAll(keys), ['one']);
 });
+
+test.serial('snapshots: a new member serves nothing until it knows them', async (t) => {
+  await using world = await SnapshotStage.open({ peers: 1, proxied: true });
+  const { cluster } = world.stage;
+  await world.put(['ds/file'], 'one');
+  await world.publish(world.pathOf('ds'));
+  await world.put(['ds/file'], 'two');
+  const adding = cluster.addPeer();
+  await cluster.waitFor(() => cluster.peers.length === 2, 'the new peer');
+  const [first, late] = world.peers;
+  cluster.spoil(first, late, { latencyMs: 700 });
+  let response: string | number | undefined;
+  await cluster.waitFor(async () => {
+    response = await world.read(late, 'ds/file').catch(() => undefined);
+    return response !== undefined;
+  }, 'its first response');
+  t.is(response, 'one');
+  cluster.heal();
+  await adding;
+});
