@@ -47,12 +47,17 @@ test('scaling: drained peers stay idle, and join as new ones at their next start
   const listed = `/v1/files/list?root=${encodeURIComponent(freed.path)}`;
   for (const { api } of cluster.peers) t.like(await api.json('GET', listed), { files: [] });
 
-  // Alone, a peer serves reads, and holds up a rolling upgrade.
+  // Alone, a peer serves reads. It holds up a rolling upgrade only with a revision that is new to it.
   await Promise.all(cluster.peers.map((peer) => peer.kill()));
+  staying.settings = { RINGLOAD_PEER_REVISION: 'second' };
   await staying.start();
   const synced = () => staying.api.json('GET', '/readyz?check=reads&synced=true');
   await cluster.waitFor(async () => (await staying.api.obstacle('reads')) === undefined, 'reads');
   await t.throwsAsync(synced(), { message: /reaches no other member/ });
   for (const peer of leaving) await peer.start();
   await cluster.waitFor(synced, 'the peer to catch up');
+  await Promise.all(leaving.map((peer) => peer.kill()));
+  await staying.stop();
+  await staying.start();
+  await t.notThrowsAsync(cluster.waitFor(synced, 'the last peer to give up on a leader'));
 });

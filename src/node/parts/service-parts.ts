@@ -64,6 +64,7 @@ import type { RecordedSpec } from '../../cluster/state/records/job-record.ts';
 import { StartSync } from '../../admin/services/start-sync.ts';
 import { PathReadiness } from '../../admin/services/path-readiness.ts';
 import { UNCONFIRMED } from '../../cluster/membership/guests/visit.ts';
+import { provenRevision } from '../proven-revision.ts';
 
 interface Context extends Wiring {
   readonly listings: RunListings;
@@ -160,7 +161,11 @@ export function openServices(context: Context): Services {
     taken: reads.taken,
     clock,
   });
-  const sync = new StartSync({ ...parts, patienceMs: context.loaded.config.liveness.downAfterMs });
+  const sync = new StartSync({
+    ...parts,
+    revision: provenRevision(peer, logger),
+    patienceMs: context.loaded.config.liveness.downAfterMs,
+  });
   const health = new NodeHealthService({
     ...parts,
     // A guest opens its ports only when it has caught up.

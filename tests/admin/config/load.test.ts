@@ -99,6 +99,7 @@ function sample(key: string): string | undefined {
     'peer.host': '127.0.0.2',
     'peer.advertiseHost': 'here',
     'peer.zone': 'z1',
+    'peer.revision': 'r1',
     'peer.weight': '2.5',
     'log.level': 'warn',
     'log.format': 'plain',

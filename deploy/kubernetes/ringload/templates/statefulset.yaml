@@ -91,7 +91,9 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: RINGLOAD_PEER_ADVERTISE_HOST
               value: $(POD_NAME).{{ include "ringload.peerDomain" . }}
-            # The setting peer.rejoinAfterRemoval, under a name that an image of 0.3.0 ignores.
+            # The settings peer.revision and peer.rejoinAfterRemoval, under names that an image of 0.3.0 ignores.
+            - name: POD_REVISION
+              valueFrom: { fieldRef: { fieldPath: "metadata.labels['controller-revision-hash']" } }
             - name: POD_REJOINS_AFTER_REMOVAL
               value: {{ dig "peer" "rejoinAfterRemoval" true (.Values.settings | default dict) | quote }}
             {{- if $sockets }}

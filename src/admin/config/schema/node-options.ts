@@ -138,6 +138,14 @@ export const peer = z.strictObject({
       'For process managers that restart every peer, as Kubernetes does. A peer that is removed while it runs stays idle instead of exiting. A removed peer that starts deletes its identity, Raft log and metadata of files, keeps its cache, and joins as a new peer. It needs `peer.join`.',
     default: false,
   }),
+  revision: text({
+    description:
+      'Any text that changes with each rolling upgrade; the Helm chart uses the hash of the pod template. A peer that reaches no other member passes `/readyz?synced=true` only if it has passed it before with this revision.',
+    default: '',
+    defaultText: 'none',
+    placeholder: 'text',
+    schema: z.string().max(200),
+  }),
   labels: list({
     description: 'Labels by which `load --on` selects this peer, such as `team=vision`.',
     flag: 'label',

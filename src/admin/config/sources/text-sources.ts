@@ -105,14 +105,19 @@ const KUBERNETES_LINK =
   /^RINGLOAD_(?:[A-Z0-9_]+_)?(?:SERVICE_HOST|SERVICE_PORT(?:_[A-Z0-9_]+)?|PORT_\d+_(?:TCP|UDP|SCTP)(?:_(?:PROTO|PORT|ADDR))?)$/;
 const KUBERNETES_URL = /^(?:tcp|udp|sctp):\/\//;
 
-/** The chart's name for that option. It also runs images of 0.3.0, which refuse unknown `RINGLOAD_…` names. */
-const REJOIN_IN_CHART = 'POD_REJOINS_AFTER_REMOVAL';
+/** The chart's names for options. It also runs images of 0.3.0, which refuse unknown `RINGLOAD_…` names. */
+const NAMES_IN_CHART = {
+  POD_REJOINS_AFTER_REMOVAL: 'RINGLOAD_PEER_REJOIN_AFTER_REMOVAL',
+  POD_REVISION: 'RINGLOAD_PEER_REVISION',
+};
 
 /** A copy of the variables that the program uses. */
 export function readEnv(): Environment {
   const env: Record<string, string> = {};
-  const rejoins = process.env[REJOIN_IN_CHART];
-  if (rejoins !== undefined) env['RINGLOAD_PEER_REJOIN_AFTER_REMOVAL'] = rejoins;
+  for (const [inChart, name] of Object.entries(NAMES_IN_CHART)) {
+    const value = process.env[inChart];
+    if (value !== undefined) env[name] = value;
+  }
   for (const [name, value] of Object.entries(process.env)) {
     if (value === undefined) continue;
     if (name.startsWith(PREFIX) || LOCATION_ENV_NAMES.includes(name)) env[name] = value;

@@ -44,7 +44,7 @@ export const HEALTH_ROUTES = [
         .default('loads')
         .describe('loads (default) or reads; load and read mean the same'),
       synced: boolean(false).describe(
-        'true: this peer has also caught up with the cluster since its start, or reaches members that have long had no leader',
+        'true: this peer has also caught up with the cluster since its start, or has long waited for a leader (see peer.revision)',
       ),
       path: z
         .string()
