@@ -1,5 +1,5 @@
 /**
- * `npm run campaign -- --minutes N [--seed S]`: what `.ci/run` has no time for. Two hours on two
+ * `npm run campaign -- --minutes N [--seed S]`: what `.ci/run` has no time for. 150 minutes on two
  * cores reach every part. It stops in time and ends with what it did not reach. The seed decides which
  * random runs are made; without one it is drawn, and printed.
  */
@@ -72,7 +72,7 @@ const OTHER_PROGRAMS = {
   },
   'what operators install': {
     seconds: 300,
-    programs: ['nftables', 'disk-tools', 'deploy-tools'],
+    programs: ['nftables', 'disk-tools', 'deploy-tools', 'image-base'],
     files: ['containers', 'chart-setup', 'operations-page', 'system-calls'],
   },
   'volumes in Kubernetes': { seconds: 200, programs: ['kubernetes'], files: ['kubernetes'] },
@@ -80,6 +80,11 @@ const OTHER_PROGRAMS = {
     seconds: 300,
     programs: ['kubernetes'],
     files: ['kubernetes-page'],
+  },
+  'the chart under real kubelets': {
+    seconds: 1900,
+    programs: ['kubernetes', 'node-disk', 'image-base', 'seaweedfs'],
+    files: ['kubelet'],
   },
   'disks, memory and clocks that fail': {
     seconds: 150,

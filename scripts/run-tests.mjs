@@ -4,7 +4,8 @@
  *   node scripts/run-tests.mjs CONFIG… [-- FILES AND AVA OPTIONS]
  *
  * Each file gets an ava of its own, within the run's budget (`budget.mjs`). So a file that hangs or
- * crashes ends no other. A config may export `coresOf(file)`; its `concurrency` is an upper bound.
+ * crashes ends no other. A config may export `coresOf(file)` and `deadlineMsOf(file)`; its `concurrency`
+ * is an upper bound.
  *
  * Result lines of the TAP stream are counted, ava's own sums are not trusted: they leave out files
  * that crash. A missing plan, results short of the plan, no test at all, and a non-zero exit
@@ -44,9 +45,11 @@ const KEPT_STDERR_LINES = 200;
  * @returns {Promise<import('./steps.mjs').Tally>}
  */
 export async function runSuite(suite, { budget, rank, untilMs = Infinity }) {
-  const { default: config, coresOf = () => CORES.usual } = await import(
-    pathToFileURL(suite.config).href
-  );
+  const {
+    default: config,
+    coresOf = () => CORES.usual,
+    deadlineMsOf = () => undefined,
+  } = await import(pathToFileURL(suite.config).href);
   const { sortTestFiles, concurrency = Infinity, ...settings } = config;
   const all = await globby(config.files);
   const chosen = suite.files && new Set(await globby(suite.files));
@@ -60,7 +63,8 @@ export async function runSuite(suite, { budget, rank, untilMs = Infinity }) {
   const waiting = files.values();
   const lane = async () => {
     for (const file of waiting) {
-      const work = () => runFile(file, { ...suite, settings, untilMs });
+      const deadlineMs = deadlineMsOf(file) ?? FILE_DEADLINE_MS;
+      const work = () => runFile(file, { ...suite, settings, untilMs, deadlineMs });
       addTally(tally, await budget.run({ cores: coresOf(file), rank }, work));
     }
   };
@@ -68,14 +72,14 @@ export async function runSuite(suite, { budget, rank, untilMs = Infinity }) {
   return tally;
 }
 
-async function runFile(file, { settings, avaArgs = [], env, untilMs }) {
+async function runFile(file, { settings, avaArgs = [], env, untilMs, deadlineMs }) {
   const name = file.replace(/^build\/tests\/|(\.test)?\.m?js$/g, '');
   const startMs = performance.now();
   const timeIsOver = { ...emptyTally(), skipped: 1, skips: [`${name}: the time was over`] };
   if (startMs >= untilMs) return timeIsOver;
   const command = [process.execPath, ...FRUGAL_V8, '--import', REPAIR, AVA];
   const { child, ended } = startGroup([...command, '--tap', '--config', ONE_FILE, ...avaArgs], {
-    deadlineMs: Math.min(FILE_DEADLINE_MS, untilMs - startMs),
+    deadlineMs: Math.min(deadlineMs, untilMs - startMs),
     env: {
       ...process.env,
       ...env,
@@ -95,9 +99,9 @@ async function runFile(file, { settings, avaArgs = [], env, untilMs }) {
     new Promise((resolve) => lines.on('close', resolve)),
   ]);
   const { tally, shown, cpuS } = tap;
-  if (isCutOff && untilMs - startMs < FILE_DEADLINE_MS) addTally(tally, timeIsOver);
+  if (isCutOff && untilMs - startMs < deadlineMs) addTally(tally, timeIsOver);
   else {
-    const defect = isCutOff ? `no end within ${FILE_DEADLINE_MS} ms` : tap.defect(end);
+    const defect = isCutOff ? `no end within ${deadlineMs} ms` : tap.defect(end);
     if (defect !== undefined) {
       tap.fail(`${name}: ${defect}`);
       shown.push(...stderr.map((line) => `  ${line}`));

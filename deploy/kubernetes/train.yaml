@@ -16,7 +16,8 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       initContainers:
         - name: data
-          image: ringload:latest
+          image: registry.example/ringload:latest
+          imagePullPolicy: IfNotPresent
           args: [load, s3://datasets/train, --keep, 3d]
           securityContext:
             # The user of the image.
@@ -29,7 +30,8 @@ spec:
               valueFrom: { secretKeyRef: { name: ringload-trainer, key: token } }
       containers:
         - name: train
-          image: your-trainer:latest
+          image: registry.example/trainer:latest
+          imagePullPolicy: IfNotPresent
           command: [python3, train.py]
           securityContext:
             allowPrivilegeEscalation: false

@@ -2,6 +2,9 @@ import { longestFirst } from '../../scripts/longest-first.mjs';
 
 export { coresOf } from './cores.js';
 
+/** The emulator of that file alone needs about half an hour of one core. */
+export const deadlineMsOf = (file) => (file.endsWith('/kubelet.test.js') ? 90 * 60_000 : undefined);
+
 /**
  * Against other programs (object stores, clients), each installed by its install-*.sh; and fault
  * stories that take too long for the basic command. Those

@@ -16,20 +16,19 @@ import { requires } from '../support/requires.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { sharedByTests } from '../support/shared.ts';
-import { ContainerImage } from './support/container-image.ts';
+import { ContainerImage, NO_IMAGE } from './support/container-image.ts';
 import type { ImageSettings } from './support/dockerfile.ts';
 import { commandLine, Manifests, type PodSpec, probe, volumeLines } from './support/pods.ts';
 import { pageBlocks } from './support/page-commands.ts';
 import { TestHosts } from './support/test-hosts.ts';
 
 const run = promisify(execFile);
-const DEBIAN = '.cache/debian-13';
 const HELM = '.cache/deploy-tools/helm';
 const VALIDATE = '.cache/deploy-tools/python/bin/kubernetes-validate';
 const CHART = 'deploy/kubernetes/ringload';
 
-const missing = [`${DEBIAN}/.complete`, HELM, VALIDATE].every(existsSync)
-  ? await TestHosts.missing()
+const missing = [HELM, VALIDATE].every(existsSync)
+  ? (NO_IMAGE ?? (await TestHosts.missing()))
   : 'tests/extended/install-deploy-tools.sh';
 
 let folder: TempFolder | undefined;
@@ -39,15 +38,7 @@ sharedByTests(
   async () => {
     if (missing !== undefined) return;
     folder = await tempFolder('containers');
-    const context = join(folder.path, 'context');
-    await mkdir(context);
-    // The suite has built the program. To build it again would change files that other tests read.
-    await run('npm', ['pack', '--silent', '--ignore-scripts', '--pack-destination', context]);
-    image = await ContainerImage.build('deploy/container/Dockerfile', {
-      context,
-      bases: { 'debian:13-slim': DEBIAN },
-      folder: folder.path,
-    });
+    image = await ContainerImage.build(folder.path);
   },
   () => folder?.[Symbol.asyncDispose](),
 );

@@ -1,22 +1,25 @@
-/** The commands of the page on Kubernetes, word for word, on a real control plane whose pods run real peers. */
+/**
+ * The chart on a real control plane, with pods that are plain processes. That is far cheaper than
+ * `kubelet.test.ts`, so the stories that need many restarts of peers are here.
+ */
 import { existsSync } from 'node:fs';
-import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { KIB } from '../../src/base/units.ts';
 import { ObjectSet } from '../../src/cli/sample/object-set.ts';
 import { startSampleStore } from '../../src/cli/sample/sample-store.ts';
 import { folderOf, PREVIOUS, releasedProgram } from '../released/releases.ts';
-import { DEFAULT_PROGRAM } from '../support/cluster.ts';
 import { FaultyOrigin } from '../support/faulty-origin.ts';
 import { PeerApi } from '../support/peer-api.ts';
 import { requires } from '../support/requires.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
-import { ControlPlane, KUBERNETES_BIN } from './support/control-plane.ts';
+import { ControlPlane, KUBERNETES_BIN, PATIENCE_MS } from './support/control-plane.ts';
 import { parseDockerfile } from './support/dockerfile.ts';
 import { HostsFile } from './support/hosts-file.ts';
-import { pageBlocks } from './support/page-commands.ts';
+import { Operator, writeCommand } from './support/operator.ts';
+import { Page } from './support/page-commands.ts';
 import { PodRunner } from './support/pod-runner.ts';
 
 const missing = existsSync(join(KUBERNETES_BIN, 'kube-apiserver'))
@@ -27,7 +30,7 @@ const ROLLED = [2, 1, 0].flatMap((n) => [`stopping ringload-${n}`, `ready ringlo
 
 /** A cluster of Kubernetes with one node and five volumes, in a namespace of the level `restricted`. */
 async function openSite(t: ExecutionContext) {
-  t.timeout(500_000);
+  t.timeout(2 * PATIENCE_MS);
   const folder = await tempFolder('kubernetes');
   t.teardown(() => folder[Symbol.asyncDispose]());
   const plane = await ControlPlane.start(folder.path);
@@ -40,22 +43,16 @@ async function openSite(t: ExecutionContext) {
       spec: { capacity, accessModes: ['ReadWriteOnce'], hostPath },
     });
   }
-  const programs = { new: DEFAULT_PROGRAM, old: releasedProgram(PREVIOUS) };
-  for (const [name, program] of Object.entries(programs)) {
-    await mkdir(join(folder.path, name));
-    const script = `#!/bin/sh\nexec '${process.execPath}' '${program}' "$@"\n`;
-    await writeFile(join(folder.path, name, 'ringload'), script, { mode: 0o755 });
-  }
+  const operator = await Operator.at(plane, folder.path);
+  const oldBin = join(folder.path, 'old');
+  await writeCommand(oldBin, releasedProgram(PREVIOUS));
   const hosts = await HostsFile.create(folder.path);
   const pods = new PodRunner({
     plane,
     hosts,
     folder: folder.path,
     image: parseDockerfile(await readFile('deploy/container/Dockerfile', 'utf8')).at(-1)!.settings,
-    binOf: (image) => {
-      if (!image.includes('ringload')) return undefined;
-      return join(folder.path, image.endsWith(PREVIOUS.version) ? 'old' : 'new');
-    },
+    binOf: (image) => (image.endsWith(PREVIOUS.version) ? oldBin : operator.bin),
     // On loopback, a peer responds only to names that it knows.
     env: { RINGLOAD_CACHE_REGION_SIZE_BYTES: '16MiB', RINGLOAD_HTTP_HOSTS: 'ringload' },
   });
@@ -68,19 +65,11 @@ async function openSite(t: ExecutionContext) {
   }
   await hosts.set('ringload', pods.addressOf('ringload-0'));
   await hosts.set('store', pods.addressOf('store'));
-  const work = join(folder.path, 'work');
-  await mkdir(work);
-  await symlink(resolve('deploy'), join(work, 'deploy'));
-  const sh = (script: string): Promise<string> =>
-    plane.sh(`cd ${work}; PATH=${folder.path}/new:$PATH\n${script}`);
-  const enforce = (level: string): Promise<string> =>
-    sh(`kubectl label --overwrite namespace default pod-security.kubernetes.io/enforce=${level}`);
-  await enforce('restricted');
+  await operator.setLevel('enforce', 'restricted');
+  const sh = (script: string): Promise<string> => operator.sh(script);
   return {
-    plane,
     pods,
     sh,
-    enforce,
     apiOf: (pod: string, token?: string) =>
       new PeerApi(`http://${pods.addressOf(pod)}:19999`, token),
     /** The events of pods during the script. */
@@ -92,30 +81,22 @@ async function openSite(t: ExecutionContext) {
   };
 }
 
-requires(missing)('page: install, upgrade, 3, 5, 3, 5 peers, guests, uninstall', async (t) => {
-  const { plane, pods, sh, enforce, apiOf, eventsOf } = await openSite(t);
-  const blocks = pageBlocks(await readFile('docs/operate/kubernetes.md', 'utf8'));
-  const unused = new Set(blocks);
-  const page = (heading: string): string => {
-    const block = blocks.find((each) => each.heading === heading)!;
-    unused.delete(block);
-    return block.commands;
-  };
+requires(missing)('page: 3, 5, 3, 5 peers with the old claims, and a slow drain', async (t) => {
+  const { pods, sh, apiOf, eventsOf } = await openSite(t);
+  const page = await Page.read('docs/operate/kubernetes.md');
+  const addPeers = page.take('Add peers');
   const objects = new ObjectSet();
   for (let n = 0; n < 40; n++) objects.put(`train/${n}.bin`, 100 * KIB + n);
-  objects.put('model/weights', 500 * KIB);
   const place = { host: pods.addressOf('store'), port: 9000 };
   await using store = await startSampleStore({ bucket: 'datasets', objects, ...place });
 
-  t.regex(await sh(page('Install')), /RINGLOAD_PEER=http:..ringload.default.svc.cluster.local/);
-  await sh(`kubectl create -f deploy/kubernetes/train.yaml
-    kubectl wait --for=condition=complete --timeout=2m job/train`);
+  // Only a kubelet can run a command in a pod.
+  await sh(page.take('Install').replace(/^kubectl exec .*/m, ''));
   const token = await sh('cat ops.token');
   const api = apiOf('ringload-0', token);
   const members = async () => (await api.cluster()).members;
   const ids = async (): Promise<string[]> => (await members()).map(({ id }) => id).sort();
   const first = await ids();
-  const { sentBytes } = store.totals();
   const expectCached = async (): Promise<void> => {
     const before = store.totals().sentBytes;
     for (let n = 0; n < 40; n++) {
@@ -123,17 +104,9 @@ requires(missing)('page: install, upgrade, 3, 5, 3, 5 peers, guests, uninstall',
     }
     t.is(store.totals().sentBytes, before);
   };
-  t.true(sentBytes >= 40 * 100 * KIB);
-
-  await sh(`${UPGRADE} --set minReadySeconds=1`);
-  t.deepEqual(await eventsOf(page('Upgrade')), ROLLED);
-  t.deepEqual(await ids(), first);
 
   const grow = async (): Promise<string[]> => {
-    t.deepEqual((await eventsOf(page('Add peers'))).sort(), [
-      'ready ringload-3',
-      'ready ringload-4',
-    ]);
+    t.deepEqual((await eventsOf(addPeers)).sort(), ['ready ringload-3', 'ready ringload-4']);
     const isInOrder = async (): Promise<boolean> => {
       const { repair, epoch } = await api.cluster();
       return repair.filter((each) => each.idle && each.epoch === epoch).length === 5;
@@ -163,7 +136,7 @@ requires(missing)('page: install, upgrade, 3, 5, 3, 5 peers, guests, uninstall',
   t.deepEqual(pods.events.slice(from), []);
   t.is(await sh('kubectl get statefulset ringload -o jsonpath={.spec.replicas}'), '5');
   release();
-  await sh(page('Remove peers'));
+  await sh(page.take('Remove peers'));
   t.deepEqual(await ids(), first);
   await sh('kubectl wait --for=delete --timeout=2m pod/ringload-3 pod/ringload-4');
   await expectCached();
@@ -171,24 +144,6 @@ requires(missing)('page: install, upgrade, 3, 5, 3, 5 peers, guests, uninstall',
   const third = await grow();
   t.is(new Set([...second, ...third]).size, 7);
   await expectCached();
-
-  await enforce('privileged');
-  await plane.addNode('gpu-7', { pool: 'h100' });
-  const started = await eventsOf(page('Guests'));
-  t.regex(started.join(), /^ready ringload-guest-\w+$/);
-  const guest = apiOf(started[0]!.split(' ')[1]!, token);
-  t.like((await api.cluster()).guests, [{ labels: ['pool=h100'] }]);
-  await t.notThrowsAsync(guest.json('GET', '/readyz?path=s3://datasets/model'));
-  const routes = `kubectl get endpointslice --selector kubernetes.io/service-name=ringload-local -o \\
-    'jsonpath={range .items[*].endpoints[*]}{.hints.forNodes[0].name} {.targetRef.name}{"\\n"}{end}' | sort`;
-  await plane.until(routes, /^(core ringload-\d\n){5}gpu-7 ringload-guest-\w+$/);
-
-  await sh(page('Uninstall'));
-  await plane.until(
-    'kubectl get pods,pvc,secret -o name | grep -c "ringload-[0-9cg]" || true',
-    /^0$/,
-  );
-  t.deepEqual([...unused], []);
   t.notRegex(pods.events.join(), /restarting/);
 });
 

@@ -1,6 +1,6 @@
 /** The CSI driver against the programs of Kubernetes: its conformance suite, and a control plane. */
 import { existsSync } from 'node:fs';
-import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { type sendUnaryData, Server, ServerCredentials } from '@grpc/grpc-js';
 import protobuf from 'protobufjs';
@@ -13,7 +13,8 @@ import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { startS3 } from '../support/stores/s3.ts';
 import { tempFolder } from '../support/temp-folder.ts';
-import { ControlPlane, KUBERNETES_BIN } from './support/control-plane.ts';
+import { ControlPlane, KUBERNETES_BIN, PATIENCE_MS } from './support/control-plane.ts';
+import { Page } from './support/page-commands.ts';
 
 const SANITY = resolve('.cache/csi-sanity/csi-sanity');
 const needs = (program: string) =>
@@ -77,33 +78,24 @@ needs(SANITY)('csi-sanity: the identity and node services pass', async (t) => {
 });
 
 needs(join(KUBERNETES_BIN, 'kube-apiserver'))(
-  'the chart and the page fit a real control plane',
+  'a real control plane judges old values, the rights of the driver, and Pod Security',
   async (t) => {
-    t.timeout(400_000);
+    t.timeout(PATIENCE_MS);
     await using folder = await tempFolder('kubernetes');
     await using plane = await ControlPlane.start(folder.path);
-    const page = await readFile('docs/guide/volume.md', 'utf8');
-    const blocks = (kind: string): string[] =>
-      [...page.matchAll(new RegExp(`^\`\`\`${kind}\n([^]*?)^\`\`\`$`, 'gm'))].map(
-        ([, body]) => body!,
-      );
+    const page = await Page.read('docs/guide/volume.md');
     await plane.addNode('gpu-7');
 
     // The release is first that of a chart without volumes, whose values the upgrade reuses.
     const old = join(folder.path, 'old');
     await plane.sh(`cp -r ${folderOf(PREVIOUS)}/deploy/kubernetes/ringload ${old}; rm ${old}/templates/csi.yaml
     sed -i '/^csi:/,/^$/d' ${old}/values.yaml; helm install ringload ${old}`);
-    await mkdir(join(folder.path, 'work'));
-    await writeFile(join(folder.path, 'work/trainer.token'), 'token-of-trainer\n');
-    const [install, upgrade] = blocks('sh');
-    await plane.sh(`ln -s "$PWD/deploy" ${folder.path}/work; cd ${folder.path}/work\n${install!}`);
+    // Without a kubelet, no pod becomes ready.
+    await plane.sh(page.take('Read').replace(/^kubectl rollout .*/m, ''));
     const placed = 'kubectl get pods -o custom-columns=:metadata.name,:spec.nodeName';
     await plane.until(placed, /csi-driver-\w+ +gpu-7\n.*csi-mounter-\w+ +gpu-7/);
 
-    await plane.sh('kubectl label namespace default pod-security.kubernetes.io/warn=restricted');
-    await plane.sh('kubectl create --warnings-as-errors -f -', blocks('yaml').join('---\n'));
-    await plane.until(placed, /train +gpu-7/);
-    await plane.until('kubectl get pvc datasets', /Bound/);
+    await plane.sh('kubectl create -f -', page.take('A persistent volume', 'yaml'));
     const asDriver = '--as system:serviceaccount:default:ringload-csi';
     t.is(await plane.sh(`kubectl auth can-i get secrets ${asDriver} || true`), 'no');
 
@@ -128,42 +120,10 @@ needs(join(KUBERNETES_BIN, 'kube-apiserver'))(
     const api = { KUBERNETES_SERVICE_HOST: '127.0.0.1', KUBERNETES_SERVICE_PORT: `${plane.port}` };
     await node.startMounter(peer);
     await node.startDriver([...peer, '--account-dir', folder.path], api);
-    const field = (object: string, path: string): Promise<string> =>
-      plane.sh(`kubectl get ${object} -o jsonpath='{${path}}'`);
-    const attributesOf = async (object: string, path: string) =>
-      JSON.parse(await field(object, `${path}.csi.volumeAttributes`)) as Record<string, string>;
-    const inline = {
-      pod: 'train',
-      namespace: 'default',
-      uid: await field('pod train', '.metadata.uid'),
-      token: atob(await field('secret trainer', '.data.token')),
-      attributes: await attributesOf('pod train', '.spec.volumes[0]'),
-    };
-    t.is(await node.publish(inline), 'OK');
-    t.like(await node.inPod(inline, 'wc -c <"$M/file"'), { stdout: '1000\n' });
-    await plane.until(
-      'kubectl describe pod train',
-      /Loaded .*csi\.ringload +loaded s3.*1 of 1 files/,
-    );
-    const attributes = await attributesOf('pv datasets', '.spec');
-    const persistent = { ...inline, persistent: 'datasets', attributes };
-    t.regex(await node.publish({ ...persistent, namespace: 'other' }), /^PERMISSION_DENIED/);
-    t.is(await node.publish(persistent), 'OK');
-    t.notRegex(node.lines.join('\n'), /an event is not recorded/);
-
-    // An upgrade leaves the mounter alone, until its pod is deleted as the page says.
-    const mounter = 'kubectl get pods -l app.kubernetes.io/name=ringload-csi-mounter -o json';
-    await plane.sh(
-      'helm upgrade ringload deploy/kubernetes/ringload --reuse-values --set image.tag=v2,csi.write=true',
-    );
-    await plane.until(
-      'kubectl get pods -l app.kubernetes.io/name=ringload-csi-driver -o json',
-      /deletionTimestamp|ringload:v2/,
-    );
-    t.notRegex(await plane.sh(mounter), /deletionTimestamp|ringload:v2|hostPID/);
-    // Without a kubelet, nobody confirms that a pod has ended.
-    await plane.sh(`${upgrade!.split('\n')[1]!} --force`);
-    await plane.until(mounter, /ringload:v2[^]*"hostPID": true/);
+    const attributes = { path: 's3://datasets' };
+    const volume = { pod: 'train', token: 'token-of-trainer', persistent: 'datasets', attributes };
+    t.regex(await node.publish({ ...volume, namespace: 'other' }), /^PERMISSION_DENIED/);
+    t.is(await node.publish({ ...volume, namespace: 'default' }), 'OK');
 
     // The API server judges the values that the manual names.
     await plane.sh(`kubectl create namespace strict

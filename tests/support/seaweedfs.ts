@@ -27,9 +27,10 @@ export function seaweedFsMissing(): string | undefined {
   return existsSync(WEED) ? undefined : 'SeaweedFS: run tests/extended/install-seaweedfs.sh';
 }
 
-export async function startSeaweedFs(bucket = 'demo'): Promise<SeaweedFs> {
-  const accessKeyId = 'ringload-test';
-  const secretAccessKey = 'ringload-test-secret';
+export async function startSeaweedFs(
+  bucket = 'demo',
+  { accessKeyId = 'ringload-test', secretAccessKey = 'ringload-test-secret' } = {},
+): Promise<SeaweedFs> {
   const folder = await tempFolder('seaweedfs');
   const ports = new Map<string, number>();
   for (const part of ['master', 'volume', 'filer', 's3', 'admin']) {

@@ -3,13 +3,20 @@
  * run in it by chroot. A container is a process in namespaces of its own, with the image as its root.
  */
 import { execFile } from 'node:child_process';
-import { readFile } from 'node:fs/promises';
+import { createHash } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { mkdir, mkdtemp, readFile, rename, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { Child } from '../../support/child.ts';
 import { type ImageSettings, parseDockerfile, type Stage, type Step } from './dockerfile.ts';
 
 const execute = promisify(execFile);
+const DOCKERFILE = 'deploy/container/Dockerfile';
+const BASE = { name: 'debian:13-slim', folder: resolve('.cache/debian-13') };
+export const NO_IMAGE = existsSync(join(BASE.folder, '.complete'))
+  ? undefined
+  : 'tests/extended/install-image-base.sh';
 const OWN = ['--mount', '--pid', '--fork', '--kill-child'];
 const PATH = 'PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
@@ -55,30 +62,29 @@ export class ContainerImage {
   }
 
   /**
-   * @param bases folders with the files of the images that stages begin with
+   * Builds the project's Dockerfile from `dist`, which the caller has built: to build it here would change
+   * files that other tests read.
    * @param folder takes the stages
    */
-  static async build(
-    dockerfile: string,
-    {
-      context,
-      bases,
-      folder,
-    }: { context: string; bases: Readonly<Record<string, string>>; folder: string },
-  ): Promise<ContainerImage> {
+  static async build(folder: string): Promise<ContainerImage> {
+    const context = join(folder, 'context');
+    await mkdir(context);
+    await execute('npm', ['pack', '--silent', '--ignore-scripts', '--pack-destination', context]);
     const roots = new Map<string, string>();
     let last: Stage | undefined;
     let root = '';
-    for (const stage of parseDockerfile(await readFile(dockerfile, 'utf8'))) {
-      const base = bases[stage.base];
-      if (base === undefined) throw new Error(`no files for the image ${stage.base}`);
+    for (const stage of parseDockerfile(await readFile(DOCKERFILE, 'utf8'))) {
+      if (stage.base !== BASE.name) throw new Error(`no files for the image ${stage.base}`);
       root = join(folder, `stage-${roots.size}`);
-      await execute('cp', ['--archive', resolve(base), root]);
-      for (const step of stage.steps) await take(step, { root, context, roots });
+      const copyAt = stage.steps.findIndex(({ kind }) => kind === 'copy');
+      const first = copyAt < 0 ? stage.steps : stage.steps.slice(0, copyAt);
+      await execute('cp', ['--archive', await cachedLayer(first), root]);
+      for (const step of stage.steps.slice(first.length))
+        await take(step, { root, context, roots });
       roots.set(stage.name, root);
       last = stage;
     }
-    if (!last) throw new Error(`${dockerfile} has no stage`);
+    if (!last) throw new Error(`${DOCKERFILE} has no stage`);
     return new ContainerImage(root, last.settings);
   }
 
@@ -143,6 +149,23 @@ interface Place {
   readonly root: string;
   readonly context: string;
   readonly roots: ReadonlyMap<string, string>;
+}
+
+/** The base after steps that use no other files. As in Docker's cache, they run again only when they change. */
+async function cachedLayer(steps: readonly Step[]): Promise<string> {
+  const key = createHash('sha256').update(JSON.stringify(steps)).digest('hex').slice(0, 16);
+  const layer = `${BASE.folder}-${key}`;
+  if (existsSync(layer)) return layer;
+  const root = await mkdtemp(`${layer}-`);
+  try {
+    await execute('cp', ['--archive', `${BASE.folder}/.`, root]);
+    for (const step of steps) await take(step, { root, context: '', roots: new Map() });
+    // Another test may have been faster.
+    if (!existsSync(layer)) await rename(root, layer);
+  } finally {
+    await rm(root, { recursive: true, force: true });
+  }
+  return layer;
 }
 
 async function take(step: Step, { root, context, roots }: Place): Promise<void> {

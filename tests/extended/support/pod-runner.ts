@@ -19,8 +19,13 @@ const ROUND_MS = 400;
 const OWN_PATHS = /(?<![\w/])\/(?:etc|run|var\/lib|var\/spool)\/ringload/g;
 
 interface Pod {
-  readonly metadata: { name: string; uid: string; deletionGracePeriodSeconds?: number };
-  readonly spec: PodSpec & { nodeName?: string; serviceAccountName: string; restartPolicy: string };
+  readonly metadata: {
+    name: string;
+    uid: string;
+    labels: Record<string, string>;
+    deletionGracePeriodSeconds?: number;
+  };
+  readonly spec: PodSpec & { nodeName?: string; restartPolicy: string };
 }
 
 export interface PodRunnerOptions {
@@ -28,8 +33,8 @@ export interface PodRunnerOptions {
   readonly folder: string;
   readonly hosts: HostsFile;
   readonly image: ImageSettings;
-  /** The folder with the command `ringload` of that image. Undefined: its containers end at once. */
-  readonly binOf: (image: string) => string | undefined;
+  /** The folder with the command `ringload` of that image. */
+  readonly binOf: (image: string) => string;
   /** For every container. */
   readonly env: Readonly<Record<string, string>>;
 }
@@ -117,7 +122,7 @@ export class PodRunner implements AsyncDisposable {
   async #runContainer(pod: Pod, container: PodContainer, stop: AbortSignal): Promise<boolean> {
     const { name } = pod.metadata;
     const bin = this.#options.binOf(container.image!);
-    if (bin === undefined || stop.aborted) return !stop.aborted;
+    if (stop.aborted) return false;
     const child = await this.#start(pod, container, bin);
     this.#children.set(child, name);
     const passes = async (probe: PodContainer['startupProbe']): Promise<boolean> => {
@@ -148,13 +153,11 @@ export class PodRunner implements AsyncDisposable {
   }
 
   async #start(pod: Pod, container: PodContainer, bin: string): Promise<Child> {
-    const { plane, folder, hosts, image } = this.#options;
+    const { folder, hosts, image } = this.#options;
     const root = join(folder, 'pods', pod.metadata.uid, container.name!);
     const inside = (text: string): string => text.replace(OWN_PATHS, `${root}$&`);
     for (const { name, mountPath, subPath = '' } of container.volumeMounts ?? []) {
-      // The token of the service account, which admission adds.
-      if (inside(mountPath) === mountPath) continue;
-      const source = await this.#volume(pod, name, subPath, inside);
+      const source = await this.#volume(pod, name, inside);
       await mkdir(dirname(inside(mountPath)), { recursive: true });
       await rm(inside(mountPath), { force: true });
       await symlink(join(source, subPath), inside(mountPath));
@@ -162,8 +165,8 @@ export class PodRunner implements AsyncDisposable {
     const address = this.addressOf(pod.metadata.name);
     const fields: Record<string, string | undefined> = {
       'metadata.name': pod.metadata.name,
-      'spec.nodeName': pod.spec.nodeName,
-      'status.podIP': address,
+      "metadata.labels['controller-revision-hash']":
+        pod.metadata.labels['controller-revision-hash'],
     };
     const env: Record<string, string> = { ...image.env };
     const expanded = (text: string): string =>
@@ -187,25 +190,17 @@ export class PodRunner implements AsyncDisposable {
       ...this.#options.env,
       PATH: `${bin}:/usr/sbin:/usr/bin:/bin`,
       RINGLOAD_PEER_HOST: address,
-      KUBERNETES_SERVICE_HOST: '127.0.0.1',
-      KUBERNETES_SERVICE_PORT: String(plane.port),
     });
     return Child.start({ command, args, env: all });
   }
 
   /** Makes or fills the folder of a volume. */
-  async #volume(
-    pod: Pod,
-    name: string,
-    subPath: string,
-    inside: (text: string) => string,
-  ): Promise<string> {
+  async #volume(pod: Pod, name: string, inside: (text: string) => string): Promise<string> {
     const { plane, folder } = this.#options;
-    const { volumes = [], nodeName = '', serviceAccountName } = pod.spec;
+    const { volumes = [] } = pod.spec;
     const volume = volumes.find((each) => each.name === name)!;
-    const { hostPath, persistentVolumeClaim: claim, secret, configMap, projected } = volume;
+    const { persistentVolumeClaim: claim, secret, configMap } = volume;
     let source = join(folder, 'pods', pod.metadata.uid, 'volumes', name);
-    if (hostPath) source = join(folder, 'nodes', nodeName, hostPath.path);
     if (claim) {
       const found = await plane.call<Pod>(
         'GET',
@@ -213,17 +208,10 @@ export class PodRunner implements AsyncDisposable {
       );
       source = join(folder, 'claims', found.metadata.uid);
     }
-    await mkdir(join(source, hostPath ? subPath : ''), { recursive: true });
+    await mkdir(source, { recursive: true });
     let files: Record<string, string> = {};
     if (secret) files = await this.#contents('secrets', secret.secretName);
     if (configMap) files = await this.#contents('configmaps', configMap.name);
-    if (projected) {
-      const path = `${API}/serviceaccounts/${serviceAccountName}/token`;
-      const { status } = await plane.call<{ status: { token: string } }>('POST', path, {
-        spec: {},
-      });
-      files = { token: status.token, 'ca.crt': String(await plane.authority()) };
-    }
     for (const [key, text] of Object.entries(files)) {
       await writeFile(join(source, key), inside(text), { mode: secret?.defaultMode ?? 0o644 });
     }
@@ -238,13 +226,11 @@ export class PodRunner implements AsyncDisposable {
   }
 
   async #report({ metadata: { name, uid } }: Pod, phase: string, isReady = false): Promise<void> {
-    // An EndpointSlice takes no loopback address. Nothing connects to this one.
-    const podIP = this.addressOf(name).replace(/^127/, '10');
     const lastTransitionTime = new Date().toISOString().replace(/\.\d+/, '');
     const conditions = [{ type: 'Ready', status: isReady ? 'True' : 'False', lastTransitionTime }];
     await this.#options.plane.call('PATCH', `${API}/pods/${name}/status`, {
       metadata: { uid },
-      status: { phase, podIP, podIPs: [{ ip: podIP }], conditions },
+      status: { phase, conditions },
     });
   }
 }

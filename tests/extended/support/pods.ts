@@ -20,7 +20,6 @@ export interface PodSpec {
   readonly volumes?: readonly {
     readonly name: string;
     readonly emptyDir?: object;
-    readonly projected?: object;
     readonly persistentVolumeClaim?: { readonly claimName: string };
     readonly hostPath?: { readonly path: string };
     readonly configMap?: { readonly name: string };

@@ -31,7 +31,10 @@ export class Uploader implements Disposable {
   readonly client: S3Client;
   readonly bucket: string;
 
-  constructor(store: Omit<RealStore, 'name'>, bucket: string) {
+  constructor(
+    store: Pick<RealStore, 'endpoint' | 'accessKeyId' | 'secretAccessKey'>,
+    bucket: string,
+  ) {
     const { endpoint, accessKeyId, secretAccessKey } = store;
     this.bucket = bucket;
     this.client = new S3Client({

@@ -1,0 +1,23 @@
+#!/usr/bin/env bash
+# Installs the files of Debian 13, on which the container image is built, into .cache/debian-13. Prints
+# SKIPPED with the reason, and still exits 0, where that is impossible: the tests that need them are then
+# declared skipped.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+# shellcheck source=support/from-debian.sh
+source tests/extended/support/from-debian.sh
+
+is_installed() { all_there debootstrap unshare; }
+version() { debootstrap --version; }
+from_debian debootstrap debootstrap util-linux
+
+debian=$PWD/.cache/debian-13
+if [ -e "$debian/.complete" ]; then
+  printf 'Debian %s is there\n' "$(cat "$debian/etc/debian_version")"
+else
+  rm -rf "$debian"
+  log=$(debootstrap --variant=minbase trixie "$debian" 2>&1) ||
+    skip 'Debian 13' "debootstrap failed: $(tail -n 1 <<<"$log")"
+  touch "$debian/.complete"
+  printf 'installed Debian %s\n' "$(cat "$debian/etc/debian_version")"
+fi
