@@ -22,7 +22,6 @@ const INSTEAD_OF: Readonly<Record<string, string>> = {
 };
 /** Pages of design may use the words of the source, which they explain. */
 const MANUAL = /^(?:README\.md|docs\/(?:concepts\.md|get-started\.md|guide|operate|reference))/;
-const NOT_CHECKED = /\/(?:volume|kubernetes)\.md$/;
 
 function privateWordsIn({ name, text }: Page): string[] {
   const line = text.replace(/\s+/g, ' ');
@@ -61,9 +60,7 @@ test('words: the help has no private word', async (t) => {
 });
 
 test('words: the manual has no private word', async (t) => {
-  const pages = (await allPages()).filter(
-    ({ name }) => MANUAL.test(name) && !NOT_CHECKED.test(name),
-  );
+  const pages = (await allPages()).filter(({ name }) => MANUAL.test(name));
   t.true(pages.length > 20);
   t.deepEqual(pages.map(proseOf).flatMap(privateWordsIn), []);
 });

@@ -58,7 +58,7 @@ secrets:
   # Secret with the key `access.yaml`: who may do what (docs/operate/security.md). Without it REST answers
   # everybody who reaches it, and the S3 port is closed.
   access: ''
-  # Secret of the type kubernetes.io/tls, with the authority in `ca.crt`.
+  # Secret of the type kubernetes.io/tls, with the CA in `ca.crt`.
   tls: ''
   # Secret whose keys become environment variables, such as AWS_ACCESS_KEY_ID.
   store: ''
@@ -70,7 +70,7 @@ resources:
   requests: { cpu: '1', memory: 2Gi }
   limits: { memory: 4Gi }
 
-# Mounts, rules and schedules, as `ringload cluster export` writes them: `--set-file setup=cluster.yaml`,
+# Stores, rules and schedules, as `ringload cluster export` writes them: `--set-file setup=cluster.yaml`,
 # or the sections of that file here. The chart adds and changes them, and removes none: docs/reference/recovery.md.
 setup:
 
@@ -85,7 +85,7 @@ loads: []
 # Secret with the key `token`, for the jobs of `loads`; needed with `secrets.access`.
 loadToken: ''
 
-# Volumes that show a path as a folder in any pod: docs/guide/volume.md.
+# Volumes that show a path as a directory in any pod: docs/guide/volume.md.
 csi:
   # Runs a driver and a privileged mounter on every node.
   enabled: false
