@@ -66,8 +66,11 @@ function newSet(count: number): { set: RegionSet; regions: Region[] } {
   return { set, regions };
 }
 
-test('regions: the copy of a set of 50 TB has all its regions', (t) => {
-  t.is(newSet(200_000).set.copy().regions.length, 200_000);
+test('regions: a set of 50 TB on a small disk is shelved and copied', (t) => {
+  const { set, regions } = newSet(200_000);
+  set.shelve(regions.slice(10));
+  const copy = set.copy();
+  t.deepEqual([copy.free.length, copy.shelvedCount], [10, 199_990]);
 });
 
 const choose = (set: RegionSet, leased: (region: Region) => number, space = 1000) =>

@@ -57,7 +57,7 @@ export function paddingOf(movedSpace: number): number {
 
 export class RegionSet {
   readonly regions: readonly Region[];
-  readonly #free: Region[] = [];
+  #free: Region[] = [];
   readonly #shelved: Region[] = [];
   /** Oldest first. */
   readonly #sealed: Region[] = [];
@@ -112,7 +112,7 @@ export class RegionSet {
     const copiesOf = (regions: readonly Region[]): Region[] =>
       regions.flatMap((region) => copies.get(region) ?? []);
     const set = new RegionSet([...copies.values()]);
-    for (const region of copiesOf(this.#free)) set.#free.push(region);
+    set.#free = copiesOf(this.#free);
     for (const region of copiesOf(this.#shelved)) set.#shelved.push(region);
     for (const region of copiesOf(this.#sealed)) set.#sealed.push(region);
     set.#open = this.#open && copies.get(this.#open);
@@ -216,11 +216,14 @@ export class RegionSet {
     this.#seal(region);
   }
 
-  /** Puts an empty region aside until the disk has room for its files. */
-  shelve(region: Region): void {
-    this.#forget(region);
-    region.state = 'shelved';
-    this.#shelved.push(region);
+  /** Puts empty regions aside until the disk has room for their files. They may be most of the set. */
+  shelve(regions: Iterable<Region>): void {
+    for (const region of regions) {
+      if (region.state !== 'free') this.#forget(region);
+      region.state = 'shelved';
+      this.#shelved.push(region);
+    }
+    this.#free = this.#free.filter(({ state }) => state !== 'shelved');
   }
 
   /** Makes up to `maxCount` shelved regions free again. Returns their number. */

@@ -85,7 +85,7 @@ export class DiskRoom {
       let fitCount = 0;
       const maxCount = unallocated.length + set.shelvedCount;
       while (fitCount < maxCount && this.#roomFor(fitCount + 1) <= this.#freeBytes) fitCount++;
-      for (const region of unallocated.slice(fitCount)) set.shelve(region);
+      set.shelve(unallocated.slice(fitCount));
       set.unshelve(fitCount - unallocated.length);
     }
     this.#settle();
@@ -94,7 +94,7 @@ export class DiskRoom {
   /** The disk has no room for the files of this region, which must be free. */
   async regionRefused(region: Region): Promise<void> {
     const { set, clock } = this.#parts;
-    for (const each of new Set([region, ...withoutFiles(set)])) set.shelve(each);
+    set.shelve(new Set([region, ...withoutFiles(set)]));
     await this.#check();
     if (this.#freeBytes >= this.#roomFor(1)) this.#pauseUntilMs = clock.nowMs() + REFUSAL_PAUSE_MS;
     this.#settle();
