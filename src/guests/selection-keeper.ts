@@ -17,7 +17,7 @@ import type { FreeRecord } from '../cluster/state/records/frees.ts';
 import { isWithin, reachOf, selectionOf, type Selection } from '../cluster/state/records/guests.ts';
 import { isActiveState, type LastingFilters } from '../cluster/state/records/job-record.ts';
 import { isOnRing } from '../cluster/state/records/member.ts';
-import { comparePaths } from '../stores/path.ts';
+import { comparePaths, isAtOrBelow } from '../stores/path.ts';
 import type { FilePage } from '../read/engine/door.ts';
 import { carryOutFrees, carryOutMissedFrees, type GuestFreesOptions } from './guest-frees.ts';
 import type { FollowedState, GuestRecords } from './guest-records.ts';
@@ -295,10 +295,10 @@ export class SelectionKeeper {
         }
         const { current, ofHomes } = await this.#atHomes(page.files);
         const listed = isOfFill ? current : current.filter((record) => !this.#isLoading(record));
+        const selected = [...listed, ...unlistedAmong(earlier, after, page)].filter(selects);
+        failure ??= refusalOf(selected, mounts());
         yield {
-          records: [...listed, ...unlistedAmong(earlier, after, page)]
-            .filter(selects)
-            .sort((a, b) => comparePaths(a.path, b.path)),
+          records: selected.sort((a, b) => comparePaths(a.path, b.path)),
           onCompared: (compared) => {
             for (const record of compared) {
               if (!isOfFill && !signal.aborted) taken.add(record);
@@ -332,6 +332,17 @@ export class SelectionKeeper {
     const job = loadedBy && !snapshot ? this.#options.state.current.jobs.get(loadedBy) : undefined;
     return job !== undefined && isActiveState(job.state);
   }
+}
+
+/** A peer serves no file outside its stores, and a guest lacks those in the members' configuration files. */
+function refusalOf(
+  records: readonly FileRecord[],
+  mounts: readonly string[],
+): RingloadError | undefined {
+  const outside = records.find(({ path }) => !mounts.some((mount) => isAtOrBelow(mount, path)));
+  if (!outside) return undefined;
+  const message = `it cannot serve ${outside.path}, because it does not know that store: add the store to the cluster with 'ringload mount add'`;
+  return new RingloadError('path_not_mounted', message);
 }
 
 /** Those of the records that belong into the page, and are not in it. */

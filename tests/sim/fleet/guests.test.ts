@@ -277,6 +277,16 @@ test.serial('guests: one that cannot copy ends a load promptly, with the cause',
   );
 });
 
+test.serial('guests: one that lacks the store does not count as having the files', async (t) => {
+  const scene = await open(t);
+  const { ufs } = scene.world;
+  const storesFor = ufs.storesFor.bind(ufs);
+  ufs.storesFor = (...given) => ({ ...storesFor(...given), mounts: [] });
+  await scene.guest();
+  const { warning = '' } = await scene.load({ on: POOL });
+  t.regex(warning, /cannot serve .*model\/0, because it does not know that store/);
+});
+
 for (const kind of [{}, { snapshot: true, keepSnapshots: 1 }] as const) {
   const what = 'snapshot' in kind ? 'a snapshot' : 'a load';
   test.serial(`guests: a lost member leaves them ready for ${what}, and no new one`, async (t) => {
