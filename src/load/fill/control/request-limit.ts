@@ -128,6 +128,11 @@ export class RequestLimit {
     return Math.min(this.#value, this.cap);
   }
 
+  /** The cap decides the value, or nearly so. */
+  get isCapped(): boolean {
+    return this.cap <= 2 * this.#value;
+  }
+
   /** The endpoint has refused requests a moment ago. */
   get isRefused(): boolean {
     return this.#calm !== undefined;

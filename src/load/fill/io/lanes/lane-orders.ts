@@ -57,7 +57,12 @@ export type LaneRequest =
   /** All of them go to one endpoint. */
   | { readonly kind: 'orders'; readonly orders: readonly LaneOrder[]; readonly limit: number }
   /** The thread's part of the limit of the endpoint with that name. Orders bring it along, too. */
-  | { readonly kind: 'limit'; readonly name: string; readonly limit: number }
+  | {
+      readonly kind: 'limit';
+      readonly name: string;
+      readonly limit: number;
+      readonly isCap: boolean;
+    }
   | { readonly kind: 'cancel'; readonly id: number }
   /** A reader waits for the order now. */
   | { readonly kind: 'hurry'; readonly id: number }

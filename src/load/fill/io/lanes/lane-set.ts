@@ -29,6 +29,8 @@ const CHECK_GAP_MAX_MS = 400;
 const URGENT_EXTRA_COUNT = 4;
 /** Connections beyond those of the thread for copies of what a peer has: a slow store may hold all others. */
 const COPY_EXTRA_COUNT = 2;
+/** So few requests are not worth their new connections. */
+const INTERRUPT_MIN_COUNT = 8;
 
 interface Waiting {
   readonly order: LaneOrder;
@@ -111,9 +113,13 @@ export class LaneSet {
     return isIdle && this.#parts.nowMs() - this.#usedMs > KEPT_MS;
   }
 
-  /** This thread's part of the endpoint's limit. */
-  setLimit(limit: number): void {
+  /**
+   * This thread's part of the endpoint's limit.
+   * @param isCap it keeps requests short (`control/risk-cap.ts`), so it also holds for those that run
+   */
+  setLimit(limit: number, isCap = false): void {
     this.#meter.limit = limit;
+    if (isCap && this.#busy.size > Math.max(INTERRUPT_MIN_COUNT, 2 * limit)) this.#interrupt(limit);
     this.startWaiting();
   }
 
@@ -188,6 +194,13 @@ export class LaneSet {
       this.#waiting.shift();
       this.#start(next, pool.takeIdle(this.#name));
     }
+  }
+
+  /** The requests that are nearest to their end go on. The others keep their blocks, and wait for a lane. */
+  #interrupt(limit: number): void {
+    const lanes = [...this.#busy.values()].filter((lane) => lane.hasBody && lane.mayBeReplaced);
+    lanes.sort((a, b) => a.missingBytes - b.missingBytes);
+    for (const { exchange } of lanes.slice(Math.ceil(limit))) exchange.replace();
   }
 
   #take(id: number): Waiting | undefined {

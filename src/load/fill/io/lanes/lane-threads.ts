@@ -127,8 +127,8 @@ class LaneThread {
     return this.#pending.size;
   }
 
-  setLimit(name: string, limit: number): void {
-    this.#post({ kind: 'limit', name, limit });
+  setLimit(name: string, limit: number, isCap: boolean): void {
+    this.#post({ kind: 'limit', name, limit, isCap });
   }
 
   /** Watches the order from now on. @returns what {@link send} has to get for it */
@@ -310,7 +310,8 @@ export class LaneThreads {
     const onSample = ({ endpoints }: ThreadSample): void => {
       for (const { name, sample, replacedCount } of endpoints) {
         const limit = control.take(name, sample, thread);
-        if (limit) thread.setLimit(name, this.#partOf(limit, name, lanePool, thread));
+        const isCap = lanePool === 'loads' && limit?.isCapped === true;
+        if (limit) thread.setLimit(name, this.#partOf(limit, name, lanePool, thread), isCap);
         if (replacedCount > 0) onReplaced?.(replacedCount);
       }
     };

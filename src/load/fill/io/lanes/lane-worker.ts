@@ -77,7 +77,8 @@ parentPort?.on('message', (requests: readonly LaneRequest[]) => {
   const cancelled: number[] = [];
   for (const request of requests) {
     if (request.kind === 'orders') run(request.orders, request.limit);
-    else if (request.kind === 'limit') sets.get(request.name)?.setLimit(request.limit);
+    else if (request.kind === 'limit')
+      sets.get(request.name)?.setLimit(request.limit, request.isCap);
     else if (request.kind === 'cancel') cancelled.push(request.id);
     else if (request.kind === 'hurry') hurry(request.id);
     else for (const set of sets.values()) set.exchangeOf(request.id)?.follow(request.trail);

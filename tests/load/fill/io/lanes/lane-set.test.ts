@@ -9,6 +9,7 @@ import { LaneSet, UNWRITTEN_MAX_BYTES } from '../../../../../src/load/fill/io/la
 import { PageBuffers } from '../../../../../src/load/fill/io/lanes/page-buffers.ts';
 import { TargetFiles } from '../../../../../src/load/fill/io/lanes/target-files.ts';
 import { ConnectionPool } from '../../../../../src/base/net/io/connection-pool.ts';
+import { SLOW_CONNECTION } from '../../../../../src/stores/under-store.ts';
 import { waitFor } from '../../../../support/wait-for.ts';
 
 const LENGTH = 1024 * 1024;
@@ -28,7 +29,7 @@ class HeldFiles extends TargetFiles {
   }
 }
 
-async function lanesTo(t: ExecutionContext, onRequest: (socket: Socket) => void) {
+async function lanesTo(t: ExecutionContext, onRequest: (socket: Socket) => void, count = 1) {
   const server = createServer((socket) => {
     socket.on('error', () => undefined);
     socket.on('data', () => {
@@ -40,11 +41,11 @@ async function lanesTo(t: ExecutionContext, onRequest: (socket: Socket) => void)
   await once(server, 'listening');
   const endpoint = { address: '127.0.0.1', port: (server.address() as AddressInfo).port };
   const files = new HeldFiles('off', 1);
-  const limits = { maxCount: 1, idleMaxCount: 1, idleMaxMs: 60_000 };
+  const limits = { maxCount: count, idleMaxCount: 1, idleMaxMs: 60_000 };
   const pool = new ConnectionPool({ ...LANE_SCRATCH, ...limits, nowMs: () => 0 });
   const clock = { nowMs: 0 };
-  const set = new LaneSet('store', endpoint, 1, {
-    laneMaxCount: 1,
+  const set = new LaneSet('store', endpoint, count, {
+    laneMaxCount: count,
     ...{ files, buffers: new PageBuffers(), bandwidth: new BandwidthBuckets() },
     ...{ nowMs: () => clock.nowMs, post: () => undefined, pool },
     pause: { isOn: false, rest: () => Promise.resolve() },
@@ -72,6 +73,22 @@ test('lane set: orders wait while much is unwritten, and go on with the disk', a
   };
   await waitFor(writeAll, { what: 'all reports', deadlineMs: 60_000 });
   t.true(reports.every(({ kind }) => kind === 'moved'));
+});
+
+test('lane set: a cap interrupts the requests beyond it, and a lower limit does not', async (t) => {
+  const head = HEAD.replace('\r\n', '\r\naccept-ranges: bytes\r\n');
+  const { set, reports, run } = await lanesTo(t, (socket) => socket.write(head), 12);
+  const ids = Array.from({ length: 12 }, (_, id) => id);
+  for (const id of ids) run(id);
+  await waitFor(() => ids.every((id) => set.exchangeOf(id)?.hasBody), { what: 'all bodies' });
+  set.setLimit(2);
+  set.setLimit(6, true);
+  t.false(ids.some((id) => set.exchangeOf(id)?.isOver !== false));
+
+  set.setLimit(2, true);
+  await waitFor(() => reports.length === 10, { what: 'the interruptions' });
+  for (const report of reports) t.like(report, { kind: 'broken', systemCode: SLOW_CONNECTION });
+  t.is(ids.filter((id) => set.exchangeOf(id)).length, 2);
 });
 
 for (const phase of ['connecting', 'head', 'body']) {
