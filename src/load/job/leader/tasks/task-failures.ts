@@ -62,6 +62,12 @@ export class TaskFailures {
       assigner.again(unit);
       return;
     }
+    // All copies from a dead source fail together, and that is one attempt of the unit.
+    if (error.code === 'peer_unreachable' && task.attempt < unit.attempts) {
+      this.#note(task, error);
+      assigner.again(unit);
+      return;
+    }
     const action = classify(error);
     // Errors such as a full cache concern the helper only, not the owner.
     if (task.kind === 'relay' && action === 'fail-file') {

@@ -137,6 +137,25 @@ test('job run: what only a silent owner holds is fetched again for those that st
   t.is(world.verdict?.state, 'SUCCEEDED');
 });
 
+test('job run: copies that fail together at a dead source use up one attempt', async (t) => {
+  const world = new RunWorld({
+    peers: 8,
+    spec: { replicaCount: 8 },
+    limits: { followMinBytes: 1000 },
+  });
+  world.put('a', 50);
+  let failedCount = 0;
+  world.fate = (_owner, { copy, attempt }) => {
+    if (!copy || attempt > 0) return undefined;
+    failedCount += 1;
+    return { code: 'peer_unreachable', message: 'away' };
+  };
+  world.lead();
+  t.true(await world.finish());
+  t.true(failedCount > RUN_LIMITS.taskRetryMaxCount);
+  t.is(world.verdict?.state, 'SUCCEEDED');
+});
+
 test('job run: what an owner had in hand when it died is fetched by the next one', async (t) => {
   const world = storyWorld({ spec: { replicaCount: 2 } });
   world.put('a', 50);
