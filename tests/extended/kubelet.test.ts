@@ -329,8 +329,10 @@ step('the last peer serves its cache again after a restart', async (t) => {
   await sh('kubectl exec ringload-0 -- sh -c "kill 1"');
   await until('the peer to be ready again', async () => {
     const [peer] = await pods(PEERS);
-    return restartsOf(peer!) === 1 && isReady(peer!);
+    return restartsOf(peer!) > 0 && isReady(peer!);
   });
+  // The ConfigMap has changed since this pod began, which must not fail the restart.
+  t.is(restartsOf((await pods(PEERS))[0]!), 1);
   // It has about a third of the files. The Service gets its endpoint a moment later.
   const script = `until ${CURL} http://ringload:19999/livez >/dev/null 2>&1; do sleep 1; done
     ${CURL} --parallel --parallel-immediate --max-time 5 ${urlOf('ringload', `train/[0-${FILE_COUNT - 1}]`)}`;

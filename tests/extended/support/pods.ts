@@ -49,6 +49,7 @@ export interface PodContainer {
   readonly volumeMounts?: readonly {
     readonly name: string;
     readonly mountPath: string;
+    /** In the chart of 0.3.0. */
     readonly subPath?: string;
   }[];
 }
@@ -92,7 +93,7 @@ export function volumeLines(
 ): string {
   const group = user.split(':')[1];
   const lines: string[] = [];
-  for (const { name, mountPath, subPath } of volumeMounts) {
+  for (const { name, mountPath } of volumeMounts) {
     const volume = volumes.find((each) => each.name === name);
     // A claim: an empty disk that belongs to the group of the pod.
     if (!volume || volume.emptyDir) {
@@ -104,8 +105,7 @@ export function volumeLines(
       ? manifests.contents('Secret', secret.secretName)
       : manifests.contents('ConfigMap', configMap!.name);
     for (const [key, text] of Object.entries(files)) {
-      if (subPath !== undefined && subPath !== key) continue;
-      const path = subPath === undefined ? `${mountPath}/${key}` : mountPath;
+      const path = `${mountPath}/${key}`;
       const mode = (secret?.defaultMode ?? 0o644).toString(8);
       const content = Buffer.from(text).toString('base64');
       lines.push(`install -D -m ${mode} -g ${group} <(base64 --decode <<<'${content}') ${path}`);

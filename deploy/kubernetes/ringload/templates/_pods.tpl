@@ -65,8 +65,12 @@ securityContext:
 {{ mergeOverwrite (dict "cluster-autoscaler.kubernetes.io/enable-ds-eviction" "false") (.podAnnotations | default dict) | toYaml }}
 {{- end }}
 
-{{/* The Secrets of a peer or guest. */}}
-{{- define "ringload.secretMounts" -}}
+{{/*
+The configuration and the Secrets of a peer or guest. With a `subPath`, a container could fail to restart after
+the ConfigMap has changed, as it does with the number of replicas.
+*/}}
+{{- define "ringload.configMounts" -}}
+- { name: config, mountPath: /etc/ringload }
 - { name: cluster, mountPath: /etc/ringload/cluster }
 {{- if .Values.secrets.access }}
 - { name: access, mountPath: /etc/ringload/access }
@@ -76,12 +80,15 @@ securityContext:
 {{- end }}
 {{- end }}
 
+{{/* The root, and the key of the ConfigMap that has the configuration. */}}
 {{- define "ringload.peerVolumes" -}}
+{{- $key := index . 1 -}}
+{{- with index . 0 -}}
 # For the files of web servers that ignore Range.
 - name: spool
   emptyDir: {}
 - name: config
-  configMap: { name: {{ .Release.Name }} }
+  configMap: { name: {{ .Release.Name }}, items: [{ key: {{ $key }}, path: ringload.yaml }] }
 - name: cluster
   secret: { secretName: {{ include "ringload.clusterSecret" . }}, defaultMode: 0440 }
 {{- with .Values.secrets.access }}
@@ -91,5 +98,6 @@ securityContext:
 {{- with .Values.secrets.tls }}
 - name: tls
   secret: { secretName: {{ . }}, defaultMode: 0440 }
+{{- end }}
 {{- end }}
 {{- end }}

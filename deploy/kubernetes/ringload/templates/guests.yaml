@@ -167,8 +167,7 @@ spec:
           securityContext: {{- include "ringload.confined" . | nindent 12 }}
           volumeMounts: {{- toYaml $mounts | nindent 12 }}
             - { name: spool, mountPath: /var/spool/ringload }
-            - { name: config, mountPath: /etc/ringload/ringload.yaml, subPath: guest.yaml }
-            {{- include "ringload.secretMounts" . | nindent 12 }}
+            {{- include "ringload.configMounts" . | nindent 12 }}
             {{- if $asked }}
             - { name: node, mountPath: /run/ringload-node }
             {{- end }}
@@ -190,5 +189,5 @@ spec:
               - serviceAccountToken: { path: token }
               - configMap: { name: kube-root-ca.crt }
         {{- end }}
-        {{- include "ringload.peerVolumes" . | nindent 8 }}
+        {{- include "ringload.peerVolumes" (list . "guest.yaml") | nindent 8 }}
 {{- end }}

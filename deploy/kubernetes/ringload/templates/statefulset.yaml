@@ -113,8 +113,7 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /var/lib/ringload }
             - { name: spool, mountPath: /var/spool/ringload }
-            - { name: config, mountPath: /etc/ringload/ringload.yaml, subPath: ringload.yaml }
-            {{- include "ringload.secretMounts" . | nindent 12 }}
+            {{- include "ringload.configMounts" . | nindent 12 }}
             {{- if $sockets }}
             - { name: local, mountPath: /run/ringload-local }
             {{- end }}
@@ -154,7 +153,7 @@ spec:
         - name: setup
           configMap: { name: {{ .Release.Name }}-setup }
         {{- end }}
-        {{- include "ringload.peerVolumes" . | nindent 8 }}
+        {{- include "ringload.peerVolumes" (list . "ringload.yaml") | nindent 8 }}
   volumeClaimTemplates:
     - metadata:
         name: data
