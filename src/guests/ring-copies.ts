@@ -32,6 +32,8 @@ export interface RingCopiesOptions {
     readonly records: Call<readonly string[], readonly FileRecord[]>;
   };
   readonly placement: () => Owners;
+  /** The members that have missed a load of the file. */
+  readonly peersBehind: (path: string) => readonly PeerId[];
   readonly cache: Pick<SegmentCache, 'lookup' | 'drop'>;
 }
 
@@ -98,13 +100,16 @@ export class RingCopies {
     );
   }
 
-  /** The records that the first homes have, by path. Null for a file whose first home has not responded. */
+  /** The records that the first homes have, by path. Null for a file whose first home has not responded, or has missed a load of it. */
   async recordsOf(paths: readonly string[]): Promise<Map<string, FileRecord | null>> {
     const placement = this.#options.placement();
-    const byHome = groupBy(paths, (path) =>
-      placement.ownersOf({ path, index: 0, segmented: true }, 1),
-    );
     const found = new Map<string, FileRecord | null>();
+    const byHome = groupBy(paths, (path) => {
+      const homes = placement.ownersOf({ path, index: 0, segmented: true }, 1);
+      if (!homes.some((home) => this.#options.peersBehind(path).includes(home))) return homes;
+      found.set(path, null);
+      return [];
+    });
     await Promise.all(
       [...byHome].map(async ([home, asked]) => {
         const records = await this.#options.calls.records.ask(home, asked).catch(() => undefined);

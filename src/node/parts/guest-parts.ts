@@ -65,7 +65,12 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     return undefined;
   }
   const placement = () => cluster.ring.readPlacement();
-  const ring = new RingCopies({ calls, placement, cache });
+  const ring = new RingCopies({
+    calls,
+    placement,
+    cache,
+    peersBehind: (path) => changes.peersBehind(path),
+  });
   const records = closer.own('records', new GuestRecords({ state, changes, ring, cache, clock }));
   records.onDoubt = reading.onDoubt;
   readLink.onRecord = (record) => records.compare(record);

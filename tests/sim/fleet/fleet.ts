@@ -15,6 +15,18 @@ import { CONFIG, FleetPeer } from './fleet-peer.ts';
 const CLUSTER_ID = clusterId('00000000-0000-4000-8000-000000000000');
 const CHECK_MS = 100;
 
+/** A peer that reaches only one other. */
+interface CutOff {
+  readonly address: string;
+  readonly but: string;
+  readonly with?: CutOff | undefined;
+}
+
+function cuts(cut: CutOff | undefined, ends: readonly (string | undefined)[]): boolean {
+  if (!cut) return false;
+  return (ends.includes(cut.address) && !ends.includes(cut.but)) || cuts(cut.with, ends);
+}
+
 export class Fleet {
   readonly world: World;
   readonly peers: FleetPeer[] = [];
@@ -24,6 +36,7 @@ export class Fleet {
   onPacket: (from: string, to: string) => void = () => undefined;
   /** The address of a peer whose packets are all lost. */
   isolated: string | undefined;
+  cutOff: CutOff | undefined;
   readonly #hub: MemoryPeerHub;
   readonly #config: typeof CONFIG;
   readonly #byAddress = new Map<string, FleetPeer>();
@@ -46,7 +59,9 @@ export class Fleet {
       fate: (from, to) => {
         this.onPacket(from, to);
         for (const end of [from, to]) this.packets.set(end, (this.packets.get(end) ?? 0) + 1);
-        return from === this.isolated || to === this.isolated ? { copies: 0, delayMs: 0 } : fate();
+        const isLost =
+          [from, to].some((end) => end === this.isolated) || cuts(this.cutOff, [from, to]);
+        return isLost ? { copies: 0, delayMs: 0 } : fate();
       },
     });
   }

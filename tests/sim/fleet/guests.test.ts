@@ -384,6 +384,53 @@ test.serial('guests: a load waits for those of a member that has died', async (t
   t.true(guest.services!.cluster.guests.visit!.confirmedForMs <= 0);
 });
 
+test.serial('guests: a member that has missed a load gives them no old version', async (t) => {
+  const scene = await open(t);
+  const guest = await scene.guest();
+  const load = { on: POOL, replicaCount: 2 };
+  await scene.load(load);
+  const { ring } = scene.ring.cluster;
+  const homeOf = (path: string) =>
+    ring.readPlacement().ownersOf({ path, index: 0, segmented: true }, 1)[0];
+  const paths = Array.from({ length: FILE_COUNT }, (_, at) => `${ROOT}/${at}`);
+  const path = paths.find((each) => homeOf(each) !== scene.leader!.id)!;
+  const away = scene.peers.find(({ id }) => id === homeOf(path))!;
+  await scene.kill(away);
+  scene.put(2);
+  await scene.load(load);
+  // It responds to the guest, and has not heard of the load.
+  scene.cutOff = { address: away.address, but: guest.address };
+  away.start([]);
+  for (let count = 0; count < 20; count++) {
+    await scene.pass(1000);
+    t.is(await scene.read(guest, path), 2);
+  }
+});
+
+test.serial('guests: one that returns takes no word of a member that is behind', async (t) => {
+  const scene = await open(t);
+  const guest = await scene.guest();
+  await scene.load({ replicaCount: 3 });
+  t.is(await scene.read(guest), 1);
+  const host = scene.hostOf(guest);
+  const behind = scene.peers.find((peer) => ![host, guest, scene.leader].includes(peer))!;
+  scene.isolated = guest.address;
+  scene.cutOff = { address: behind.address, but: guest.address };
+  scene.put(2);
+  await scene.load({ replicaCount: 2 });
+  await scene.pass(4000);
+  // Its first link to come back is that to the member.
+  scene.isolated = undefined;
+  scene.cutOff = { address: guest.address, but: behind.address, with: scene.cutOff };
+  const { network } = guest.services!.cluster;
+  await scene.until('that link', () => network.linkTo(behind.id)?.connected === true);
+  await scene.pass(1200);
+  t.true(guest.services!.cluster.guests.visit!.confirmedForMs <= 0);
+  scene.cutOff = scene.cutOff.with;
+  await scene.until('another member', () => scene.hostOf(guest) === host);
+  t.is(await scene.read(guest), 2);
+});
+
 test.serial('guests: loads, frees and writes hold at once, also after an absence', async (t) => {
   const scene = await open(t);
   const guest = await scene.guest();

@@ -69,6 +69,8 @@ export interface FollowRequest {
   readonly index: LogIndex;
   /** False: the guest needs the response at once. */
   readonly mayHold: boolean;
+  /** The guest is not confirmed, so changes may have ended without it: the host first catches up with the leader. */
+  readonly isReturning?: boolean;
   readonly facts: GuestFacts;
 }
 
@@ -79,6 +81,8 @@ export interface LogNews {
   readonly index: LogIndex;
   /** The host has applied further entries. */
   readonly hasMore: boolean;
+  /** The host could not catch up for a returning guest. */
+  readonly isUnsure?: true;
   readonly term: Term;
   readonly voters: readonly RaftId[];
   /** Absent: the host hears no leader. */

@@ -43,6 +43,8 @@ export interface GuestHostOptions {
   readonly consensus: Pick<Consensus, 'status' | 'onStatusChange'>;
   readonly proposer: Pick<Proposer, 'commit'>;
   readonly hearsLeader: () => boolean;
+  /** Waits until this member has applied all that is committed now. False if no leader confirms that. */
+  readonly catchUp: () => Promise<boolean>;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -161,8 +163,9 @@ export class GuestHost {
     };
   }
 
-  async #follow({ index, mayHold, facts }: FollowRequest, id: PeerId): Promise<LogNews> {
-    const { state, consensus, hearsLeader, clock } = this.#options;
+  async #follow(request: FollowRequest, id: PeerId): Promise<LogNews> {
+    const { index, mayHold, isReturning, facts } = request;
+    const { state, consensus, hearsLeader, catchUp, clock } = this.#options;
     if (!isGuestId(id)) throw new RingloadError('forbidden', `peer ${id} is no guest`);
     if (this.#isClosed || !state.current.guests)
       throw new RingloadError('overloaded', 'this peer is stopping, or catching up');
@@ -172,10 +175,12 @@ export class GuestHost {
     this.#keep(id, guest);
     wakeAll(guest.waiting);
     if (known && mayHold && index >= this.#index) await nextWake(clock, HOLD_MS, this.#held);
+    const isUnsure = isReturning === true && (await within(clock, HOLD_MS, catchUp())) !== true;
     const tail = this.#tail.after(index);
     const { term, voters, leaderId } = consensus.status();
     const end = tail?.hasMore ? tail.entries?.at(-1)?.[0] : undefined;
     const news = { term, voters, hasMore: true, ...tail, index: end ?? this.#index };
+    if (isUnsure) return { ...news, isUnsure };
     return hearsLeader() ? { ...news, leaderId } : news;
   }
 

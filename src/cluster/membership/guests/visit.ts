@@ -5,6 +5,9 @@
  *
  * A response that brings the guest up to date *confirms* it, counted from before the request. The guest
  * serves files only while it is confirmed. It takes another host when this one fails, or hears no leader.
+ *
+ * No change waits for a guest that is not confirmed, and its next host may itself be behind. So that host has
+ * to catch up with the leader. Only when no host has had a leader for some time does any of them do.
  */
 import { backoff, pollUntil, sleep, type Clock } from '../../../base/clock.ts';
 import { errorFields, RingloadError, toRingloadError } from '../../../base/errors.ts';
@@ -28,6 +31,8 @@ const RETRY_MIN_MS = 20;
 const RETRY_MAX_MS = 500;
 /** Longer than an election takes. */
 const UNLED_MAX_MS = 3000;
+/** For so long a returning guest looks for a host that can catch up. */
+const UNSURE_MAX_MS = 2000;
 const SEARCH_EVERY_MS = 2000;
 /** A read waits so long for a confirmation, counted from the end of the last one. */
 const READ_WAIT_MS = 5000;
@@ -78,6 +83,8 @@ export class Visit implements Consensus {
   /** The end of the last confirmation, as it was given. */
   #lastUntilMs = -Infinity;
   #waitUntilMs = -Infinity;
+  /** The first and the last of an unbroken row of responses without a leader. */
+  #unled: { readonly firstMs: number; readonly lastMs: number } | undefined;
   #fail: (error: Error) => void = () => undefined;
 
   readonly failed = new Promise<Error>((resolve) => {
@@ -203,15 +210,25 @@ export class Visit implements Consensus {
     for (let ledMs = clock.nowMs(), count = 0; clock.nowMs() - ledMs < UNLED_MAX_MS; count++) {
       const askedMs = clock.nowMs();
       const mayHold = this.confirmedForMs > 1.5 * HOLD_MS;
-      const request = { index: this.#index, mayHold, facts: { ...facts, ...this.usage() } };
+      const asked = { index: this.#index, mayHold, isReturning: this.confirmedForMs <= 0 };
+      const request = { ...asked, facts: { ...facts, ...this.usage() } };
       const news = await unlessAborted(calls.follow.ask(host, request), signal);
       if (!news.entries) await this.#restoreFrom(host);
       else this.#apply(news.entries, news.index);
       signal.throwIfAborted();
       if (news.leaderId !== undefined) ledMs = this.ledMs = clock.nowMs();
       this.#takeStatus(news, count === 0);
+      if (this.#noteLeader(news, askedMs) < UNSURE_MAX_MS && news.isUnsure) return;
       if (!news.hasMore) this.#confirm(askedMs + CONFIRMED_MS);
     }
+  }
+
+  /** @returns for how long no host has had a leader. A pause of this process starts that time anew. */
+  #noteLeader({ leaderId }: LogNews, askedMs: number): number {
+    const before = this.#unled;
+    const firstMs = before && askedMs - before.lastMs <= CONFIRMED_MS ? before.firstMs : askedMs;
+    this.#unled = leaderId === undefined ? { firstMs, lastMs: askedMs } : undefined;
+    return askedMs - firstMs;
   }
 
   #apply(entries: NonNullable<LogNews['entries']>, index: LogIndex): void {

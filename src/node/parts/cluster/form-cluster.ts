@@ -45,6 +45,7 @@ import { deleteLiveRecords } from '../../../cache/file-catalog.ts';
 import { GUEST_CALLS, GUEST_JOIN } from '../../../cluster/membership/guests/guest-calls.ts';
 import { GuestHost } from '../../../cluster/membership/guests/guest-host.ts';
 import { GuestRoll } from '../../../cluster/membership/guests/guest-roll.ts';
+import { catchUp } from '../../../admin/services/catch-up.ts';
 
 /** Rules that decide which peers may connect. */
 export interface LinkRules {
@@ -241,7 +242,13 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
   closer.own('calls to lost peers', new HomeCalls({ ...shared, others: kept, clusterId, address }));
   closer.own('replacement', new Replacement({ ...shared, self: announcement, members: book.told }));
   const ofGuests = { ...shared, self, calls: bindCalls(GUEST_CALLS), state, proposer };
-  const host = new GuestHost({ ...ofGuests, consensus, hearsLeader, random: random() });
+  const host = new GuestHost({
+    ...ofGuests,
+    consensus,
+    hearsLeader,
+    catchUp: () => catchUp({ calls, consensus, leader, clock }),
+    random: random(),
+  });
   closer.own('guests', host);
   const roll = closer.own('roll of guests', new GuestRoll(ofGuests));
   proposer.prepare = (command) => roll.prepare(command);

@@ -82,11 +82,12 @@ export class RecordSearch {
   }
 
   async #atHomes(path: string): Promise<FileRecord | undefined> {
-    const { catalog, network, placement, newestOf } = this.#options;
+    const { catalog, network, placement, newestOf, guest } = this.#options;
     const isFreed = (record: FileRecord): boolean => this.#isFreed(record);
     const isUnlikely = this.#wasAskedOfStore(path);
     const search = { network, placement: placement(), isFreed, isUnlikely };
-    const near = recordsNear(search, path, this.#peersBehind(path), () => catalog.get(path));
+    const own = (): Promise<FileRecord | undefined> => catalog.get(path);
+    const near = recordsNear(search, path, this.#peersBehind(path), own, guest !== undefined);
     if (!near) return recordAtHomes(search, path);
     const records = (await near).filter((record) => !isFreed(record));
     return newestOf ? newestOf(records) : records[0];

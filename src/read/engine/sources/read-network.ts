@@ -92,12 +92,14 @@ export async function recordAtHomes(
  * The records of all peers near a file, if one of them has missed a load of it. Those that are behind are asked
  * last: another peer deletes its record only after it has handed it to them.
  * @param own reads the catalogue of this peer
+ * @param needsAll those that are behind count only if all others have responded: a guest's links come back one by one
  */
 export function recordsNear(
   { network, placement }: Pick<HomeSearch, 'network' | 'placement'>,
   path: string,
   behind: readonly PeerId[],
   own: () => Promise<FileRecord | undefined>,
+  needsAll = false,
 ): Promise<FileRecord[]> | undefined {
   if (behind.length === 0) return undefined;
   const { self } = placement;
@@ -105,13 +107,16 @@ export function recordsNear(
   const others = all.filter((peer) => peer !== self && placement.isReachable(peer));
   const near = [self, ...others];
   if (!near.some((peer) => behind.includes(peer))) return undefined;
+  const silent = new Set(all.filter((peer) => !near.includes(peer)));
   const ask = (peer: PeerId): Promise<FileRecord | undefined> =>
-    peer === self ? own() : network.recordAt(peer, path).catch(() => undefined);
+    peer === self ? own() : network.recordAt(peer, path).catch(() => void silent.add(peer));
   const askAll = (isBehind: boolean) =>
     Promise.all(near.filter((peer) => behind.includes(peer) === isBehind).map(ask));
-  return askAll(false).then(async (first) =>
-    [...first, ...(await askAll(true))].filter((record) => record !== undefined),
-  );
+  return askAll(false).then(async (first) => {
+    const mayLackNewer = needsAll && [...silent].some((peer) => !behind.includes(peer));
+    const last = mayLackNewer ? [] : await askAll(true);
+    return [...first, ...last].filter((record) => record !== undefined);
+  });
 }
 
 /** Whether `peer` is a home of the file. Homes learn of every change of its record. */
