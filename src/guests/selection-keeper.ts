@@ -341,7 +341,7 @@ function refusalOf(
 ): RingloadError | undefined {
   const outside = records.find(({ path }) => !mounts.some((mount) => isAtOrBelow(mount, path)));
   if (!outside) return undefined;
-  const message = `it cannot serve ${outside.path}, because it does not know that store: add the store to the cluster with 'ringload mount add'`;
+  const message = `it cannot serve ${outside.path}, because it does not know that store: add the store with 'ringload mount add', or give the guest --mount`;
   return new RingloadError('path_not_mounted', message);
 }
 
