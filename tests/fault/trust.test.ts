@@ -12,6 +12,8 @@ const FIRST = 'the-first-secret-of-all';
 const SECOND = { RINGLOAD_CLUSTER_SECRET: 'the-second-secret-of-all' };
 
 test.serial('trust: TLS comes and the secret changes, no read and no load fails', async (t) => {
+  // Each step restarts all peers in turn, which takes minutes on a busy host.
+  t.timeout(480_000);
   await using folder = await tempFolder('trust');
   const { env: tls, caFile } = await CertificateFiles.write(folder.path);
   await using stage = await Stage.open({
