@@ -61,8 +61,8 @@ export class RunRing {
 
   /** @returns false if none of these peers takes part, or too few peers are left */
   standInFor(silent: readonly PeerId[]): boolean {
-    const { reachableCount, missed = NOBODY, isOnRing } = this.#placement;
-    const added = silent.filter(isOnRing);
+    const { reachableCount, missed = NOBODY } = this.#placement;
+    const added = silent.filter((peer) => this.#placement.isOnRing(peer));
     if (added.length === 0 || reachableCount < this.#replicaCount) return false;
     this.#placement = withoutPeers(this.#ring, new Set([...missed, ...added]));
     return true;
