@@ -19,17 +19,17 @@ home=$PWD/.cache/node-disk
 versions="$("$kubernetes/kubelet" --version) ${packages[*]}"
 
 if [ "$(cat "$home/.version" 2>/dev/null)" != "$versions" ]; then
-  root=$home/work/root
+  root=$home/staging/root
   rm -rf "$home"
-  mkdir -p "$home/work"
-  log=$(micromamba create --yes --quiet --prefix "$home/work/dns" --channel conda-forge coredns 2>&1) ||
+  mkdir -p "$home/staging"
+  log=$(micromamba create --yes --quiet --prefix "$home/staging/dns" --channel conda-forge coredns 2>&1) ||
     skip CoreDNS "micromamba failed: $(tail -n 1 <<<"$log")"
   # The proxies and mirrors of this host.
-  apt-config dump Acquire >"$home/work/apt.conf"
-  log=$(mmdebstrap --variant=essential --aptopt="$home/work/apt.conf" --include="${packages[*]}" \
+  apt-config dump Acquire >"$home/staging/apt.conf"
+  log=$(mmdebstrap --variant=essential --aptopt="$home/staging/apt.conf" --include="${packages[*]}" \
     --dpkgopt='path-exclude=/usr/share/doc/*' trixie "$root" 2>&1) ||
     skip 'the disk of a node' "mmdebstrap failed: $(tail -n 3 <<<"$log")"
-  cp "$kubernetes"/kube{let,-proxy} "$home/work/dns/bin/coredns" "$root/usr/local/bin"
+  cp "$kubernetes"/kube{let,-proxy} "$home/staging/dns/bin/coredns" "$root/usr/local/bin"
   mv "$root"/boot/vmlinuz-* "$home/kernel"
   # What changes from run to run is an archive on the first virtio drive.
   install /dev/stdin "$root/boot/first" <<'END'
@@ -38,7 +38,7 @@ modprobe virtio_blk && tar --extract --file /dev/vda --directory /srv
 exec tini -- bash /srv/node-boot.sh
 END
   mke2fs -q -t ext4 -O ^has_journal -d "$root" "$home/disk" 32G
-  rm -rf "$home/work"
+  rm -rf "$home/staging"
   printf '%s' "$versions" >"$home/.version"
 fi
 printf 'the disk of a node is installed\n'
