@@ -1,7 +1,8 @@
 /**
- * `npm run campaign -- --minutes N [--seed S]`: what `.ci/run` has no time for. 150 minutes on two
- * cores reach every part. It stops in time and ends with what it did not reach. The seed decides which
- * random runs are made; without one it is drawn, and printed.
+ * `npm run campaign -- --minutes N [--seed S] [--only PATTERN]`: what `.ci/run` has no time for. 150
+ * minutes on two cores reach every part. It stops in time and ends with what it did not reach. The seed
+ * decides which random runs are made; without one it is drawn, and printed. `--only` runs the parts
+ * whose names match a regular expression.
  */
 import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
@@ -10,13 +11,13 @@ import { extended, npm, suite, withInstalls } from './part-commands.mjs';
 import { runParts } from './parts.mjs';
 
 const { values } = parseArgs({
-  options: { minutes: { type: 'string' }, seed: { type: 'string' } },
+  options: { minutes: { type: 'string' }, seed: { type: 'string' }, only: { type: 'string' } },
 });
 const minutes = Number(values.minutes);
 const seed = Number(values.seed ?? 1 + Math.floor(Math.random() * 1_000_000));
 if (!(minutes > 0) || !Number.isSafeInteger(seed) || seed < 0) {
   console.error(
-    'usage: npm run campaign -- --minutes N [--seed S]; N is above 0, S an integer from 0 on',
+    'usage: npm run campaign -- --minutes N [--seed S] [--only PATTERN]; N is above 0, S an integer from 0 on',
   );
   process.exit(2);
 }
@@ -198,13 +199,20 @@ const TIMED = ['soak', 'history'].map((name) => ({
   takesRest: true,
 }));
 
+const all = [...ALONE, ...WITH_PROGRAMS, ...SIMULATED, ...TIMED];
+const parts = all.filter(({ name }) => new RegExp(values.only ?? '').test(name));
+if (parts.length === 0) {
+  const names = all.map(({ name }) => `\n  ${name}`).join('');
+  console.error(`--only '${values.only}' matches none of the parts:${names}`);
+  process.exit(2);
+}
+
 process.env.SEED = String(seed);
 console.log(`campaign of ${minutes} minutes, seed ${seed}`);
 // Parts that begin together would build at the same time.
 for (const target of ['build', 'test']) {
   execFileSync(process.execPath, ['scripts/build.mjs', target], { stdio: 'inherit' });
 }
-const parts = [...ALONE, ...WITH_PROGRAMS, ...SIMULATED, ...TIMED];
 await runParts(withInstalls(parts, { seconds: 900, isBackground: true }), {
   limitS: minutes * 60,
   elapsedS: process.uptime(),
