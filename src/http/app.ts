@@ -33,6 +33,7 @@ import {
   refuseUnrouted,
 } from './rest/middleware.ts';
 import type { HubRepositories } from './hub/repositories.ts';
+import { explainUnrouted } from './hub/errors.ts';
 import { hubRoutes } from './hub/routes.ts';
 import { RequestLimits } from './rest/request-limits.ts';
 import { methodAndPath, serve, type Route } from './rest/route.ts';
@@ -96,6 +97,7 @@ export function createHttpApp(services: HttpServices, options: HttpAppOptions): 
     requireRole(ctx, 'read');
     return next();
   });
+  if (options.repositories) app.use(explainUnrouted);
   app.use(refuseUnrouted((path) => allowedMethods(router, path)));
   return app;
 }

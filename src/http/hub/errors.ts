@@ -1,15 +1,27 @@
 /** Errors as the hub's clients expect them, from its routes and from the serving threads. */
+import type { Middleware } from 'koa';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Field } from '../../base/http/header-map.ts';
 import { errorFor, type Principal } from '../../read/rights/principal.ts';
+import type { HttpState } from '../rest/context.ts';
 import { isUnreachable } from './patience.ts';
+
+const MESSAGE_FIELD = 'X-Error-Message';
+const ONLY_READS =
+  'HF_ENDPOINT is a Ringload peer, which only serves reads of models and data sets: use the hub itself for this call';
+
+/** For a request that no route has matched, such as an upload. Clients show this field to their user. */
+export const explainUnrouted: Middleware<HttpState> = (ctx, next) => {
+  if (ctx.state.path.startsWith('/hf/')) ctx.set(MESSAGE_FIELD, ONLY_READS);
+  return next();
+};
 
 export function hubErrorFields(caller: Principal, thrown: unknown): Field[] {
   const { code, message } = toRingloadError(errorFor(caller, thrown));
   const fields: Field[] = message.includes('GatedRepo') ? [['X-Error-Code', 'GatedRepo']] : [];
   // A response to HEAD has no other place for it.
   const text = message.replace(/[^ -~]/g, '?').slice(0, 1000);
-  return code === 'internal' ? fields : [...fields, ['X-Error-Message', text]];
+  return code === 'internal' ? fields : [...fields, [MESSAGE_FIELD, text]];
 }
 
 /**

@@ -50,6 +50,21 @@ test('hub: cached directories are repositories', async (t) => {
   t.is(old.headers.get('x-repo-commit'), info.sha);
 });
 
+test('hub: an upload and other calls that are no reads are told where to go', async (t) => {
+  await using server = await TestServer.start({ repositories: fakeRepositories('s3://b/models') });
+  for (const [method, target, isTold] of [
+    ['POST', 'hf/api/models/org/name/preupload/main', true],
+    ['POST', 'hf/api/repos/create', true],
+    ['GET', 'hf/api/whoami-v2', true],
+    ['GET', 'hf/org/none/resolve/main/config.json', false],
+    ['GET', 'hfx', false],
+  ] as const) {
+    const { ok, headers } = await fetch(`${server.url}/${target}`, { method });
+    const message = headers.get('x-error-message') ?? '';
+    t.deepEqual([ok, message.includes('only serves reads')], [false, isTold], target);
+  }
+});
+
 test('hub: a token that is limited to a directory reads its own models, and no others', async (t) => {
   await using server = await TestServer.start({
     repositories: fakeRepositories('s3://b/models'),
