@@ -13,7 +13,8 @@ import type { ProgressReporter } from './progress/reporter.ts';
 
 const POLL_FIRST_MS = 200;
 const POLL_MAX_MS = 1_000;
-const POLL_TIMEOUT_MS = 5_000;
+/** The first peer gets half of it, which is longer than that peer waits for a silent leader. */
+const POLL_TIMEOUT_MS = 10_000;
 const LEARN_INTERVAL_MS = 15_000;
 const LEARN_TIMEOUT_MS = 3_000;
 /** For a short time, a follower may not know a new job yet. */

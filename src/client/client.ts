@@ -136,7 +136,7 @@ export class RingloadClient implements AsyncDisposable {
    * @param options.waitMs how long the peer may wait for the end of the job before it responds. Default
    *   0. Peers that do not know the parameter respond at once.
    */
-  async job(id: string, options?: CallOptions & { readonly waitMs?: number }): Promise<JobStatus> {
+  async job(id: string, options?: CallOptions): Promise<JobStatus> {
     const ask = (wait?: string): Promise<JobStatus> =>
       this.#value(call('GET /v1/jobs/:id', jobs.jobStatus, { id, wait }), options);
     const waitMs = Math.floor(options?.waitMs ?? 0);
@@ -397,7 +397,7 @@ export class RingloadClient implements AsyncDisposable {
   /** Learns the addresses of all members, in case the peers known so far fail. Never throws. */
   async learnPeers(options: CallOptions): Promise<void> {
     try {
-      await this.cluster(options);
+      await this.cluster({ ...options, isQuiet: true });
     } catch {
       // Why ignored: more addresses are useful but not necessary, and other calls report their
       // failures.

@@ -53,6 +53,10 @@ export interface ClientOptions {
 export interface CallOptions {
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
+  /** How long the request lets a peer wait before it responds. Each attempt gets this time on top. */
+  readonly waitMs?: number;
+  /** No notice is shown when a peer does not respond. */
+  readonly isQuiet?: boolean;
 }
 
 export interface PeerResponse<T> {
@@ -75,8 +79,8 @@ export class PeerCaller {
 
   /** Returns the response of the best peer; its body is not read yet. */
   async openBody(request: PeerRequest): Promise<PeerReply> {
-    const { timeoutMs, signal } = this.#options;
-    const { value } = await this.#failOver(timeoutMs, signal, (origin, headersTimeoutMs) => {
+    const { signal } = this.#options;
+    const { value } = await this.#failOver({}, (origin, headersTimeoutMs) => {
       const limits = { headersTimeoutMs, bodyTimeoutMs: BODY_TIMEOUT_MS, signal };
       return this.#exchanger.send(origin, request, limits);
     });
@@ -87,10 +91,10 @@ export class PeerCaller {
   async call<T>(
     request: PeerRequest,
     schema: Schema<T>,
-    options?: CallOptions,
+    options: CallOptions = {},
   ): Promise<PeerResponse<T>> {
-    const { timeoutMs = this.#options.timeoutMs, signal = this.#options.signal } = options ?? {};
-    return this.#failOver(timeoutMs, signal, async (origin, attemptMs) => {
+    const { signal = this.#options.signal } = options;
+    return this.#failOver(options, async (origin, attemptMs) => {
       const response = await this.#withDeadline(attemptMs, signal, (limited) =>
         this.#json(origin, request, attemptMs, limited),
       );
@@ -108,10 +112,10 @@ export class PeerCaller {
   }
 
   async #failOver<T>(
-    timeoutMs: number,
-    signal: AbortSignal | undefined,
+    options: CallOptions,
     attempt: (origin: string, timeoutMs: number) => Promise<T>,
   ): Promise<PeerResponse<T>> {
+    const { timeoutMs = this.#options.timeoutMs, signal = this.#options.signal } = options;
     const deadlineMs = performance.now() + timeoutMs;
     const failures = new Map<string, RingloadError>();
     let repeated = false;
@@ -120,7 +124,7 @@ export class PeerCaller {
         const remainingMs = deadlineMs - performance.now();
         if (remainingMs <= 0) break;
         try {
-          const value = await attempt(origin, this.#attemptMs(remainingMs));
+          const value = await attempt(origin, this.#attemptMs(remainingMs) + (options.waitMs ?? 0));
           this.#peers.prefer(origin);
           return { value, repeated };
         } catch (thrown) {
@@ -132,7 +136,7 @@ export class PeerCaller {
           repeated ||= mayHaveArrived(error);
           this.#peers.demote(origin);
           failures.set(origin, error);
-          this.#notice(origin, error);
+          if (!options.isQuiet) this.#notice(origin, error);
         }
       }
       const waitMs = pauseMs(round, failures);

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { RingloadClient } from '../../src/client/client.ts';
 import { runInside } from './support/run-inside.ts';
 import { deadAddress, problem, TestPeer } from './support/test-peer.ts';
 import { jobNumber, memberOf, PEER_A, PEER_B, World, statusOf } from './support/world.ts';
@@ -145,3 +146,30 @@ for (const [status, code, details, exitCode] of LASTING) {
     t.is(two.seen.length, 0);
   });
 }
+
+function clientOf(peers: readonly TestPeer[], notices: string[]): RingloadClient {
+  const origins = peers.map(({ address }) => `http://${address}`);
+  return new RingloadClient({ peers: origins, timeoutMs: 300, onNotice: (text) => notices.push(text) });
+}
+
+test.serial('fail-over: a peer is not late while it waits as the request allows', async (t) => {
+  await using peer = await TestPeer.start(new World());
+  peer.fault = (_request, response) => {
+    setTimeout(() => response.end(JSON.stringify(statusOf(1, 's3://b/p'))), 600);
+    return true;
+  };
+  await using client = clientOf([peer], []);
+  t.like(await client.job(jobNumber(1), { waitMs: 60_000 }), { state: 'RUNNING' });
+});
+
+test.serial('fail-over: the look-up of members in the background reports no peer', async (t) => {
+  await using one = await TestPeer.start(new World());
+  await using two = await TestPeer.start(new World());
+  one.fault = two.fault = () => true;
+  const notices: string[] = [];
+  await using client = clientOf([one, two], notices);
+  await client.learnPeers({});
+  t.deepEqual(notices, []);
+  await t.throwsAsync(client.cluster());
+  t.regex(notices.join(), /no answer in time; asking another peer/);
+});
