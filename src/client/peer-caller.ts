@@ -36,6 +36,8 @@ const ATTEMPT_MAX_MS = 10_000;
 const ATTEMPT_MIN_MS = 500;
 const BODY_TIMEOUT_MS = 30_000;
 const REACH_TIMEOUT_MS = 3000;
+/** Without a quorum, a peer waits for the silent members before it describes the cluster. */
+const VIEW_TIMEOUT_MS = 5000;
 
 export interface ClientOptions {
   /** Origins of the peers to ask, at least one. */
@@ -48,6 +50,8 @@ export interface ClientOptions {
   readonly signal?: AbortSignal;
   /** Called with a message when a peer does not respond. */
   readonly onNotice?: (text: string) => void;
+  /** When the time of a change is over, some more is spent to find out whether a leader is missing. */
+  readonly explainsTimeouts?: boolean;
 }
 
 export interface CallOptions {
@@ -94,7 +98,7 @@ export class PeerCaller {
     options: CallOptions = {},
   ): Promise<PeerResponse<T>> {
     const { signal = this.#options.signal } = options;
-    return this.#failOver(options, async (origin, attemptMs) => {
+    const sent = this.#failOver(options, async (origin, attemptMs) => {
       const response = await this.#withDeadline(attemptMs, signal, (limited) =>
         this.#json(origin, request, attemptMs, limited),
       );
@@ -109,6 +113,25 @@ export class PeerCaller {
         );
       }
     });
+    if (!this.#options.explainsTimeouts || request.method === 'GET') return sent;
+    return sent.catch(async (thrown: unknown) => {
+      throw await this.#explained(toRingloadError(thrown), signal);
+    });
+  }
+
+  /** A peer without a leader keeps a change waiting for longer than an attempt lasts, so it seems silent. */
+  async #explained(error: RingloadError, signal: AbortSignal | undefined): Promise<RingloadError> {
+    if (error.details['timedOut'] !== true) return error;
+    const request = { method: 'GET', target: '/v1/cluster' } as const;
+    const asked = this.#peers.order().map(async (origin) => {
+      const view = checked(cluster, await this.#json(origin, request, VIEW_TIMEOUT_MS, signal));
+      return { origin, view };
+    });
+    const first = await Promise.any(asked).catch(() => undefined);
+    signal?.throwIfAborted();
+    if (!first || first.view.leaderId !== undefined) return error;
+    const message = `${addressOf(first.origin)} responds, but has no leader to confirm the request: 'ringload cluster status' shows whether there is a quorum`;
+    return new RingloadError('no_leader', message, { cause: error });
   }
 
   async #failOver<T>(

@@ -168,7 +168,9 @@ export function summaryOf(failures: Failures, timeoutMs: number): RingloadError 
     .slice(0, FAILURES_SHOWN_MAX)
     .map(([origin, error]) => describeFailure(origin, error));
   if (failures.size > shown.length) shown.push(`and ${failures.size - shown.length} more`);
+  const timedOut = [...failures.values()].some(({ code }) => code === 'deadline_exceeded');
   return new RingloadError(telling.code, `no peer answers (${shown.join('; ')})`, {
+    details: timedOut ? { timedOut } : {},
     cause: telling,
   });
 }

@@ -173,3 +173,16 @@ test.serial('fail-over: the look-up of members in the background reports no peer
   await t.throwsAsync(client.cluster());
   t.regex(notices.join(), /no answer in time; asking another peer/);
 });
+
+test.serial('fail-over: a peer that keeps a load waiting for a leader is not called silent', async (t) => {
+  const world = new World();
+  await using peer = await TestPeer.start(world);
+  peer.fault = ({ method }) => method === 'POST';
+  const peers = `${await deadAddress()},${peer.address}`;
+  const words = ['load', 's3://b/p', '-q', '--timeout', '600ms', '--peer', peers];
+  t.regex((await runInside(words)).stderr, /no peer answers/);
+  world.leaderId = undefined;
+  const { stderr, exitCode } = await runInside(words);
+  t.true(stderr.startsWith(`ringload: ${peer.address} responds, but has no leader`), stderr);
+  t.is(exitCode, 4);
+});
