@@ -8,6 +8,8 @@ import { printable } from '../text/format.ts';
 import { averageRates, percentOf, type ProgressView, progressView, renderBar } from './view.ts';
 
 export const PLAIN_INTERVAL_MS = 10_000;
+const SETBACK =
+  "the leader has changed or does not respond, so the progress goes back to the job's last checkpoint; data that is still cached is checked, and not fetched again";
 
 /** Output of a reporter: the terminal in the program, a list in tests. */
 export interface ProgressSink {
@@ -29,6 +31,8 @@ export class ProgressReporter {
   #lastStatus: JobStatus | undefined;
   #lastPlainMs = Number.NEGATIVE_INFINITY;
   #lastState = '';
+  /** The term of the last leader whose loss was explained. */
+  #lostTerm: number | undefined;
 
   constructor(sink: ProgressSink) {
     this.#sink = sink;
@@ -39,6 +43,7 @@ export class ProgressReporter {
     const { loadedBytes, loadedFiles } = status.counters;
     this.#bytes.add(nowMs, loadedBytes);
     this.#files.add(nowMs, loadedFiles);
+    this.#explainSetback(status);
     this.#lastStatus = status;
     const warning = printable(status.warning ?? '');
     const { isInteractive } = this.#sink;
@@ -56,6 +61,19 @@ export class ProgressReporter {
   /** Removes the bar from the screen; the next update draws it again. */
   clear(): void {
     this.#sink.draw('');
+  }
+
+  #explainSetback({ counters, stale, term }: JobStatus): void {
+    const last = this.#lastStatus;
+    if (!last || last.term === this.#lostTerm || !(stale || term > last.term)) return;
+    const hasFallen =
+      counters.loadedBytes + counters.skippedBytes <
+        last.counters.loadedBytes + last.counters.skippedBytes ||
+      counters.loadedFiles + counters.skippedFiles <
+        last.counters.loadedFiles + last.counters.skippedFiles;
+    if (!hasFallen) return;
+    this.#lostTerm = last.term;
+    this.#sink.message(SETBACK);
   }
 
   /** A warning is too long for the line of the bar, so it gets a line above it. */

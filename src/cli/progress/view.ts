@@ -46,6 +46,7 @@ export function progressView(status: JobStatus, rates: ProgressRates, note = '')
   const done = countsBytes ? cachedBytes + counters.failedBytes : doneFiles;
   const total = countsBytes ? counters.listedBytes : counters.listedFiles;
   const perSecond = countsBytes ? rates.bytesPerSecond : rates.filesPerSecond;
+  const peerCount = status.peers.filter(({ absence }) => absence === undefined).length;
   const atLeast = status.listingDone ? '' : '≥';
   return {
     state: status.state,
@@ -54,9 +55,9 @@ export function progressView(status: JobStatus, rates: ProgressRates, note = '')
     files: `${formatCount(doneFiles)}/${atLeast}${formatCount(counters.listedFiles)} files`,
     rate: rateOf(spec.metadataOnly, rates),
     eta: etaOf(status, total - done, perSecond),
-    peers: status.peers.length === 0 ? '' : plural(status.peers.length, 'peer'),
+    peers: peerCount === 0 ? '' : plural(peerCount, 'peer'),
     failed: counters.failedFiles === 0 ? '' : `${formatCount(counters.failedFiles)} failed`,
-    note: note || guestWaitText(status) || missedText(status.missedPeers),
+    note: note || guestWaitText(status) || missedText(status.missedPeers) || startText(status),
   };
 }
 
@@ -92,6 +93,20 @@ export function guestWaitText({ state, guests }: JobStatus): string {
   if (!guests || !isActive(state)) return '';
   const count = guests.count - guests.completeCount - guests.incompleteCount;
   return count > 0 ? `waiting for ${plural(count, 'guest')}` : '';
+}
+
+/** Bytes count when their segment is complete, so a load from a slow store shows none for a while. */
+function startText(status: JobStatus): string {
+  const { counters, elapsedMs } = status;
+  const isEmpty = counters.loadedBytes + counters.ufsBytes + counters.copiedBytes === 0;
+  const isWaiting = isEmpty && elapsedMs >= ETA_AFTER_MS && inflightCountOf(status) > 0;
+  return isWaiting ? 'first segments in flight' : '';
+}
+
+/** The tasks that peers have been given and have not finished; 0 unless the job is loading data. */
+export function inflightCountOf({ state, spec, peers }: JobStatus): number {
+  if (state !== 'RUNNING' || spec.metadataOnly) return 0;
+  return peers.reduce((sum, { inflightTaskCount }) => sum + inflightTaskCount, 0);
 }
 
 function missedText(missed: readonly string[] = []): string {

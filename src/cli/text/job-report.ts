@@ -1,12 +1,13 @@
 /** The report of one job for people, in Ringload's own layout: figures, peers, failures. */
 import { selectionText } from '../../base/model/copies.ts';
 import { bottleneckText } from './bottleneck-text.ts';
-import type {
-  Certificate,
-  FailedFile,
-  JobCounters,
-  JobStatus,
-  PeerRow,
+import {
+  type Certificate,
+  type FailedFile,
+  isActive,
+  type JobCounters,
+  type JobStatus,
+  type PeerRow,
 } from '../../load/job/report/job-status.ts';
 import {
   type Field,
@@ -21,7 +22,7 @@ import {
   printable,
   tableLines,
 } from './format.ts';
-import { averageRates, guestWaitText } from '../progress/view.ts';
+import { averageRates, guestWaitText, inflightCountOf } from '../progress/view.ts';
 
 const FAILED_FILES_SHOWN_MAX = 20;
 
@@ -44,6 +45,7 @@ function fields(status: JobStatus): (Field | false)[] {
     spec.alias !== undefined && ['alias', printable(spec.alias)],
     ['job', status.id],
     ['state', stateText(status)],
+    snapshotField(status),
     ['created', formatTime(status.createdAtMs)],
     ['elapsed', formatDuration(status.elapsedMs)],
     ['options', optionsText(status)],
@@ -55,15 +57,32 @@ function fields(status: JobStatus): (Field | false)[] {
     !spec.metadataOnly && ['stored', `${formatSize(counters.replicaBytes)} in ${copies}`],
     !spec.metadataOnly && ['from store', ufsText(status)],
     !spec.metadataOnly && ['from peers', formatSize(counters.copiedBytes)],
+    inflightField(status),
     guestsField(status),
     checksumsField(counters, status.trafficIncomplete),
     ['tasks', tasksText(counters, status.retryQueueLength)],
+    lastRetryField(status),
     certificate !== undefined && ['verification', certificateText(certificate)],
     !certificate && status.digest !== undefined && ['digest', printable(status.digest)],
     status.warning !== undefined && ['warning', printable(status.warning)],
     ...caveatFields(status),
     status.stale && ['note', 'from a checkpoint: no leader can confirm this at the moment'],
   ];
+}
+
+export function snapshotField({ snapshotId }: JobStatus): Field | false {
+  return snapshotId !== undefined && ['snapshot', printable(snapshotId)];
+}
+
+function inflightField(status: JobStatus): Field | false {
+  const count = inflightCountOf(status);
+  const text = `${plural(count, 'task')}; the bytes of a segment count only when it is complete`;
+  return count > 0 && ['in flight', text];
+}
+
+function lastRetryField({ state, recentRetryingTasks }: JobStatus): Field | false {
+  const last = recentRetryingTasks.at(-1);
+  return isActive(state) && last !== undefined && ['last retry', printable(last.message)];
 }
 
 /** A load for guests alone has stored its replicas, and nothing else. */
@@ -198,6 +217,7 @@ function tasksText(counters: JobCounters, retryQueueLength: number): string {
 function peerTable(peers: readonly PeerRow[]): string[] {
   if (peers.length === 0) return [];
   const hasLimits = peers.some(({ bottleneck }) => bottleneck !== undefined);
+  const hasAbsences = peers.some(({ absence }) => absence !== undefined);
   return [
     '',
     ...tableLines(
@@ -209,15 +229,17 @@ function peerTable(peers: readonly PeerRow[]): string[] {
         '>FROM PEERS',
         '>IN FLIGHT',
         ...(hasLimits ? ['LIMITED BY'] : []),
+        ...(hasAbsences ? ['NOTE'] : []),
       ],
       peers.map((peer) => [
-        printable(peer.address),
+        printable(peer.address === '' ? peer.peerId : peer.address),
         formatCount(peer.segmentCount),
         formatSize(peer.storedBytes),
         formatSize(peer.ufsBytes),
         formatSize(peer.copiedBytes),
         formatCount(peer.inflightTaskCount),
         ...(hasLimits ? [printable(peer.bottleneck ?? '-')] : []),
+        ...(hasAbsences ? [printable(peer.absence ?? '-')] : []),
       ]),
     ),
   ];

@@ -13,7 +13,7 @@ import {
   plural,
   printable,
 } from './format.ts';
-import { caveatFields, copiesText, loadedText, removedField, guestsField } from './job-report.ts';
+import { caveatFields, copiesText, loadedText, removedField, guestsField, snapshotField } from './job-report.ts';
 import { averageRates } from '../progress/view.ts';
 import { hubEndpointOf, isOfHub, servingMembers } from './reader-addresses.ts';
 
@@ -29,6 +29,7 @@ export async function loadSummaryLines(
   const fields: (Field | false)[] = [
     warning !== undefined && ['warning', printable(warning)],
     ...caveatFields(status),
+    snapshotField(status),
     ['took', tookText(status)],
     guestsField(status),
     removedField(counters),

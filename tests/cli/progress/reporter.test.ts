@@ -1,5 +1,6 @@
 import { PassThrough } from 'node:stream';
 import test from 'ava';
+import { term } from '../../../src/base/ids.ts';
 import { PLAIN_INTERVAL_MS, ProgressReporter } from '../../../src/cli/progress/reporter.ts';
 import { Terminal } from '../../../src/cli/terminal.ts';
 import { type JobStatus, ZERO_COUNTERS } from '../../../src/load/job/report/job-status.ts';
@@ -158,4 +159,21 @@ test('reporter: warnings and notices get lines of their own, and the bar goes on
     'ringload: a peer is unreachable',
     'RUNNING 40%  40.0 MiB/100 MiB',
   ]);
+});
+
+test('reporter: progress that goes back with a lost leader is explained, once for each leader', (t) => {
+  const sink = new Sink(true);
+  const reporter = new ProgressReporter(sink);
+  const counts = [
+    loaded(60),
+    loaded(40, { stale: true }),
+    loaded(30, { term: term(4) }),
+    loaded(70, { term: term(5) }),
+    loaded(50, { term: term(6) }),
+  ].map((status, second) => {
+    reporter.update(status, second * 1000);
+    return sink.lines.length;
+  });
+  t.deepEqual(counts, [0, 1, 1, 1, 2]);
+  t.regex(sink.lines[0] ?? '', /goes back to the job's last checkpoint/);
 });

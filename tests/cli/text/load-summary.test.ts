@@ -111,3 +111,10 @@ test('load: the report tells which files were compared, and what the store canno
     t.regex(text, /note +the index may leave out files/);
   }
 });
+
+test('load: the summary and the report have the id of the snapshot', async (t) => {
+  for (const isScreen of [true, false]) {
+    const text = await printed(['load', 's3://b/p'], { end: { snapshotId: '7-3fa2' }, isScreen });
+    t.regex(text, /^ *snapshot +7-3fa2$/m);
+  }
+});

@@ -3,7 +3,7 @@ import { BOTTLENECKS } from '../../../base/model/bottleneck.ts';
 import { ERROR_TABLE } from '../../../base/errors.ts';
 import type { JobId } from '../../../base/ids.ts';
 import { PRIORITIES } from '../../../base/model/path-rule.ts';
-import { JOB_STATES } from '../../../load/job/report/job-status.ts';
+import { ABSENCES, JOB_STATES } from '../../../load/job/report/job-status.ts';
 import { JOB_LIMITS, JOB_PRIORITIES } from '../../../load/job/spec/spec.ts';
 import { DIFFERENCE_KINDS } from '../../../repair/verify/verify-report.ts';
 import {
@@ -246,6 +246,7 @@ export const jobStatus = named('JobStatus', {
   id: jobId,
   spec: jobSpec,
   scheduleId: optional(uuid(), 'the schedule that has started the job'),
+  snapshotId: optional(text, 'the snapshot that the job has made, for as long as it is kept'),
   state: choice(JOB_STATES),
   queuePlace: optional(count, 'position in the queue while the job waits to run; 1 is next'),
   bottleneck: optional(choice(BOTTLENECKS), 'what has limited the running job in the last seconds'),
@@ -263,6 +264,7 @@ export const jobStatus = named('JobStatus', {
       address: text,
       ...counts('segmentCount', 'storedBytes', 'ufsBytes', 'copiedBytes', 'inflightTaskCount'),
       bottleneck: optional(choice(BOTTLENECKS), 'what has limited this peer in the last seconds'),
+      absence: optional(choice(ABSENCES), 'why the peer is not there at the moment; `replaced` means that a new member has its address'),
     }),
   ),
   guests: optional(

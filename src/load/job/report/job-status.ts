@@ -95,6 +95,9 @@ export const ZERO_COUNTERS: JobCounters = {
   movedTaskCount: 0,
 };
 
+/** Why a peer that has worked for a job is not there. `replaced`: a new member has its address. */
+export const ABSENCES = ['unreachable', 'replaced', 'removed'] as const;
+
 export interface PeerRow {
   readonly peerId: PeerId;
   readonly address: string;
@@ -106,6 +109,8 @@ export interface PeerRow {
   readonly inflightTaskCount: number;
   /** What has limited this peer in the last seconds. Absent: it is idle, or does not tell. */
   readonly bottleneck?: Bottleneck;
+  /** At the time of the status, also for a job that has ended. */
+  readonly absence?: (typeof ABSENCES)[number];
 }
 
 /** What one peer, or all peers together, held at the verdict. */
@@ -152,6 +157,8 @@ export interface JobStatus {
   readonly spec: JobSpec;
   /** The schedule that has started the job. */
   readonly scheduleId?: string;
+  /** The snapshot that the job has made, for as long as it is kept. */
+  readonly snapshotId?: string;
   readonly state: JobState;
   /** Place in the queue while the job waits: 1 is the next job to run. */
   readonly queuePlace?: number;

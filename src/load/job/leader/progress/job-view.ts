@@ -8,6 +8,7 @@ import {
   type PeerTally,
   type GuestTally,
 } from '../../../../cluster/state/records/job-record.ts';
+import { isPresent, isReplaced, isSuspected } from '../../../../cluster/state/records/member.ts';
 import type { Bottlenecks } from './bottleneck-watch.ts';
 import { addTally, countersFrom, InventorySum } from './counters.ts';
 import type { RunView } from '../run/run-contract.ts';
@@ -89,6 +90,7 @@ export function viewJob(job: JobRecord, run: RunView | undefined, context: ViewC
     id: job.id,
     spec: brief ? briefly(job.spec as JobSpec) : (job.spec as JobSpec),
     ...(job.scheduleId !== undefined && { scheduleId: job.scheduleId }),
+    ...snapshotOf(job, context.state),
     state: stateOf(job, run, context),
     ...(context.queuePlace !== undefined && { queuePlace: context.queuePlace }),
     ...(warnings.length > 0 && { warning: warnings.join('; ') }),
@@ -133,6 +135,11 @@ function stateOf(
 ): JobStatus['state'] {
   if (!isActiveState(state)) return state;
   return queuePlace === undefined ? (run?.state ?? state) : 'WAITING';
+}
+
+function snapshotOf({ id, spec }: JobRecord, state: ClusterState): Pick<JobStatus, 'snapshotId'> {
+  const made = state.snapshots.get(spec.path)?.snapshots.findLast(({ jobId }) => jobId === id);
+  return made ? { snapshotId: made.id } : {};
 }
 
 function missedPeersOf(
@@ -278,6 +285,7 @@ function peerRows(
   for (const [peerId, { previous, current }] of tallies) {
     const sum = addTally(previous, current);
     const bottleneck = bottlenecks?.ofOwner(peerId);
+    const absence = absenceOf(peerId, state);
     rows.push({
       peerId,
       address: state.members.get(peerId)?.address ?? '',
@@ -287,7 +295,15 @@ function peerRows(
       copiedBytes: sum.copiedBytes,
       inflightTaskCount: run?.outCountOf(peerId) ?? 0,
       ...(bottleneck && { bottleneck }),
+      ...(absence && { absence }),
     });
   }
   return rows.sort((a, b) => (a.address < b.address ? -1 : 1));
+}
+
+function absenceOf(peer: PeerId, { members }: ClusterState): PeerRow['absence'] {
+  const member = members.get(peer);
+  if (!member || !isPresent(member)) return 'removed';
+  if (!isSuspected(member)) return undefined;
+  return isReplaced(member, [...members.values()]) ? 'replaced' : 'unreachable';
 }

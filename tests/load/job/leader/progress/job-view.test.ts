@@ -8,6 +8,7 @@ import type {
   JobRecord,
   PeerTally,
 } from '../../../../../src/cluster/state/records/job-record.ts';
+import type { SnapshotSet } from '../../../../../src/cluster/state/records/snapshot-record.ts';
 import { viewJob, type ViewContext } from '../../../../../src/load/job/leader/progress/job-view.ts';
 import type { RunView } from '../../../../../src/load/job/leader/run/run-contract.ts';
 import { ZERO_COUNTERS, type FailedFile } from '../../../../../src/load/job/report/job-status.ts';
@@ -128,4 +129,49 @@ test('job view: a job that ends early says which files it has not counted, and s
   });
   t.is(whole.warning, undefined);
   t.is(progressView(whole, averageRates(whole)).fraction, 0.25);
+});
+
+test('job view: peers that are gone are marked in the report, and not counted in the progress', (t) => {
+  const state = stateOf([
+    memberOf('a', { address: 'h1:1', state: 'down' }),
+    memberOf('b', { address: 'h1:1' }),
+    memberOf('c', { address: 'h2:1', state: 'suspect' }),
+    memberOf('d', { address: 'h3:1', state: 'left' }),
+  ]);
+  const tallies = Object.fromEntries(['a', 'b', 'c', 'd'].map((name) => [idOf(name), tally(1)]));
+  const view = viewOf(tallies, ['b'], { state: 'RUNNING' }, undefined, { state });
+  t.is(progressView(view, averageRates(view)).peers, '1 peer');
+  const rows = jobReportLines(view).filter((line) => /^h\d:1 /.test(line));
+  t.deepEqual(rows.map((row) => row.replace(/ .* /, ' ')).sort(), [
+    'h1:1 -',
+    'h1:1 replaced',
+    'h2:1 unreachable',
+    'h3:1 removed',
+  ]);
+});
+
+test('job view: a load that has no whole segment yet shows its tasks, and its last retry', (t) => {
+  const run = {
+    state: 'RUNNING',
+    counters: ZERO_COUNTERS,
+    retryingTasks: [{ message: 'earlier' }, { message: 'cannot read s3://b/j/1: ECONNRESET' }],
+    outCountOf: () => 7,
+  } as unknown as RunView;
+  const viewAt = (ufsBytes: number) =>
+    viewOf({ [idOf('a')]: tally(ufsBytes) }, [], { state: 'RUNNING' }, run, { elapsedMs: 8000 });
+  const report = jobReportLines(viewAt(0)).join('\n');
+  t.regex(report, /^in flight +7 tasks; the bytes of a segment count only when it is complete$/m);
+  t.regex(report, /^last retry +cannot read .*ECONNRESET$/m);
+  const notes = [viewAt(0), viewAt(1)].map((view) => progressView(view, averageRates(view)).note);
+  t.deepEqual(notes, ['first segments in flight', '']);
+});
+
+test('job view: a job has the id of its own snapshot, also when that is not the current one', (t) => {
+  const snapshots = [
+    { id: '1-aa', jobId: 'j' },
+    { id: '2-bb', jobId: 'k' },
+  ];
+  const set = { root: 's3://b/j', current: '2-bb', snapshots } as unknown as SnapshotSet;
+  const state = stateOf([], { snapshots: new Map([[set.root, set]]) });
+  t.is(viewOf({}, [], { state: 'SUCCEEDED' }, undefined, { state }).snapshotId, '1-aa');
 });
