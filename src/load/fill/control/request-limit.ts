@@ -103,6 +103,8 @@ export class RequestLimit {
   /** By the thread that runs the requests. */
   readonly #parts = new Map<unknown, Part>();
   #lateMs = 0;
+  /** The time since bytes last arrived, or waited for the disk. */
+  #silentMs = 0;
   /** The step that this round tries: the limit before it, and what that has brought. */
   #trial: (Round & { readonly value: number; readonly headMs: number }) | undefined;
   #isQuick = true;
@@ -152,6 +154,7 @@ export class RequestLimit {
     for (const name of Object.keys(sum) as (keyof Sample)[]) sum[name] += sample[name];
     this.#lateMs = Math.max(this.#lateMs, lateMs);
     if (sample.elapsedMs === 0) return;
+    this.#noteSilence(sample);
     const { elapsedMs } = this.#addPart(sample, source);
     if (sum.headCount > 0) {
       this.#headMs = sum.headMs / sum.headCount;
@@ -168,6 +171,12 @@ export class RequestLimit {
     this.#sum = emptySample();
     this.#parts.clear();
     this.#lateMs = 0;
+  }
+
+  /** No round ends while an endpoint sends nothing, so the CPU would keep the blame for its outage. */
+  #noteSilence({ bytes, diskMs, elapsedMs }: Sample): void {
+    this.#silentMs = bytes > 0 || diskMs > 0 ? 0 : this.#silentMs + elapsedMs;
+    if (this.#silentMs >= ROUND_MS.slow && this.bottleneck === 'processor') this.bottleneck = 'store';
   }
 
   #addPart({ elapsedMs, requestMs, bytes }: Sample, source: unknown): Part {

@@ -1,6 +1,7 @@
 /** The controller of requests in worlds that no test host has. */
 import test from 'ava';
 import { KIB, MIB } from '../../../../src/base/units.ts';
+import { emptySample } from '../../../../src/load/fill/control/request-meter.ts';
 import { VirtualWorld, type Conditions } from './virtual-world.ts';
 
 /** Bytes in a millisecond. */
@@ -102,6 +103,9 @@ test('controller: it goes down when the event loop becomes late, although that c
   world.pass(5000);
   t.true(world.peer.limit.value < 250, `${world.peer.limit.value} requests`);
   t.is(world.peer.limit.bottleneck, 'processor');
+  const silence = { ...emptySample(), elapsedMs: 50, requestMs: 500, failedMs: 500 };
+  for (let step = 0; step < 60; step++) world.peer.limit.take(silence, world.peer, 0);
+  t.is(world.peer.limit.bottleneck, 'store', 'an outage of the store is not blamed on the CPU');
 });
 
 test('controller: an upper bound holds, and is named', (t) => {
