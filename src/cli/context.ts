@@ -102,7 +102,15 @@ export class CliContext {
     const signal = this.interrupt();
     const { RingloadClient } = await import('../client/client.ts');
     const onNotice = (text: string): void => this.terminal.message(`ringload: ${text}`);
-    const client = new RingloadClient({ peers, timeoutMs, signal, onNotice, token, ca, explainsTimeouts: true });
+    const client = new RingloadClient({
+      peers,
+      timeoutMs,
+      signal,
+      onNotice,
+      token,
+      ca,
+      explainsTimeouts: true,
+    });
     this.#cleanups.push(() => client.close());
     return client;
   }

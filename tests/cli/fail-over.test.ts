@@ -149,7 +149,11 @@ for (const [status, code, details, exitCode] of LASTING) {
 
 function clientOf(peers: readonly TestPeer[], notices: string[]): RingloadClient {
   const origins = peers.map(({ address }) => `http://${address}`);
-  return new RingloadClient({ peers: origins, timeoutMs: 300, onNotice: (text) => notices.push(text) });
+  return new RingloadClient({
+    peers: origins,
+    timeoutMs: 300,
+    onNotice: (text) => notices.push(text),
+  });
 }
 
 test.serial('fail-over: a peer is not late while it waits as the request allows', async (t) => {
@@ -174,15 +178,18 @@ test.serial('fail-over: the look-up of members in the background reports no peer
   t.regex(notices.join(), /no answer in time; asking another peer/);
 });
 
-test.serial('fail-over: a peer that keeps a load waiting for a leader is not called silent', async (t) => {
-  const world = new World();
-  await using peer = await TestPeer.start(world);
-  peer.fault = ({ method }) => method === 'POST';
-  const peers = `${await deadAddress()},${peer.address}`;
-  const words = ['load', 's3://b/p', '-q', '--timeout', '600ms', '--peer', peers];
-  t.regex((await runInside(words)).stderr, /no peer answers/);
-  world.leaderId = undefined;
-  const { stderr, exitCode } = await runInside(words);
-  t.true(stderr.startsWith(`ringload: ${peer.address} responds, but has no leader`), stderr);
-  t.is(exitCode, 4);
-});
+test.serial(
+  'fail-over: a peer that keeps a load waiting for a leader is not called silent',
+  async (t) => {
+    const world = new World();
+    await using peer = await TestPeer.start(world);
+    peer.fault = ({ method }) => method === 'POST';
+    const peers = `${await deadAddress()},${peer.address}`;
+    const words = ['load', 's3://b/p', '-q', '--timeout', '600ms', '--peer', peers];
+    t.regex((await runInside(words)).stderr, /no peer answers/);
+    world.leaderId = undefined;
+    const { stderr, exitCode } = await runInside(words);
+    t.true(stderr.startsWith(`ringload: ${peer.address} responds, but has no leader`), stderr);
+    t.is(exitCode, 4);
+  },
+);

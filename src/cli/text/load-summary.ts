@@ -13,7 +13,14 @@ import {
   plural,
   printable,
 } from './format.ts';
-import { caveatFields, copiesText, loadedText, removedField, guestsField, snapshotField } from './job-report.ts';
+import {
+  caveatFields,
+  copiesText,
+  loadedText,
+  removedField,
+  guestsField,
+  snapshotField,
+} from './job-report.ts';
 import { averageRates } from '../progress/view.ts';
 import { hubEndpointOf, isOfHub, servingMembers } from './reader-addresses.ts';
 

@@ -264,7 +264,10 @@ export const jobStatus = named('JobStatus', {
       address: text,
       ...counts('segmentCount', 'storedBytes', 'ufsBytes', 'copiedBytes', 'inflightTaskCount'),
       bottleneck: optional(choice(BOTTLENECKS), 'what has limited this peer in the last seconds'),
-      absence: optional(choice(ABSENCES), 'why the peer is not there at the moment; `replaced` means that a new member has its address'),
+      absence: optional(
+        choice(ABSENCES),
+        'why the peer is not there at the moment; `replaced` means that a new member has its address',
+      ),
     }),
   ),
   guests: optional(

@@ -176,7 +176,8 @@ export class RequestLimit {
   /** No round ends while an endpoint sends nothing, so the CPU would keep the blame for its outage. */
   #noteSilence({ bytes, diskMs, elapsedMs }: Sample): void {
     this.#silentMs = bytes > 0 || diskMs > 0 ? 0 : this.#silentMs + elapsedMs;
-    if (this.#silentMs >= ROUND_MS.slow && this.bottleneck === 'processor') this.bottleneck = 'store';
+    if (this.#silentMs >= ROUND_MS.slow && this.bottleneck === 'processor')
+      this.bottleneck = 'store';
   }
 
   #addPart({ elapsedMs, requestMs, bytes }: Sample, source: unknown): Part {
