@@ -7,12 +7,14 @@ import type {
   CheckResult,
   ClusterChecks,
   ClusterService,
+  ClusterView,
   DoctorService,
 } from '../../http/contract/services.ts';
 import type { ScheduleStatus } from '../../http/contract/setup-services.ts';
-import { inTime } from './check.ts';
+import { inTime, note, type Finding } from './check.ts';
 import { checkCluster, checkSchedules, leastOffset } from './cluster-checks.ts';
 import { withHostCheck } from './host-checks.ts';
+import { checkLostFiles } from './lost-files.ts';
 import { checkReach } from './peer-checks.ts';
 import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
 import { gather } from '../../base/calls/peer-call.ts';
@@ -27,7 +29,7 @@ type Group = readonly [subject: string, check: () => Promise<readonly CheckResul
 
 export interface DoctorOptions extends Pick<
   ClusterParts,
-  'self' | 'announcement' | 'network' | 'calls' | 'state' | 'leader'
+  'self' | 'announcement' | 'network' | 'calls' | 'state' | 'leader' | 'ring'
 > {
   readonly cluster: Pick<ClusterService, 'view'>;
   /** Checks of this peer's own surroundings; the network is looked at besides. */
@@ -68,21 +70,36 @@ export class NodeDoctorService implements DoctorService {
       );
       return checks;
     };
-    const [{ responses, failed }, view] = await Promise.all([
+    const viewed = cluster.view();
+    const [{ responses, failed }, view, lost] = await Promise.all([
       // A guest checks itself too.
       gather([...new Set([...presentIds(members), self])], checksOf),
-      cluster.view(),
+      viewed,
+      viewed.then((current) => this.#lostFiles(current)),
     ]);
     return {
       atMs: clock.wallMs(),
       cluster: [
         ...checkCluster(view, offsets),
+        ...lost,
         ...checkSchedules(this.#options.schedules()),
         ...checkTeams(this.#options.principals?.() ?? [], state.current.pins),
       ],
       peers: [...responses].map(([id, checks]) => ({ peerId: id, address: addressOf(id), checks })),
       unanswered: failed,
     };
+  }
+
+  async #lostFiles({ stale, repair }: ClusterView): Promise<readonly CheckResult[]> {
+    if (stale || repair.some(({ idle }) => !idle)) return [];
+    const { state, calls, ring, clock } = this.#options;
+    const network = { scan: calls.scan.askTogether };
+    const options = { state: state.current, network, placement: ring.readPlacement(), clock };
+    const results = await inTime(clock, GROUP_MAX_MS, 'loads', () => checkLostFiles(options));
+    // A count that is late shows no fault of the cluster.
+    return results.map(({ isTimed, ...check }: Finding) =>
+      isTimed ? note(check.subject, `count of loaded files: ${check.text}`, 'check again') : check,
+    );
   }
 
   #own(): Promise<DoctorReport> {

@@ -1,0 +1,78 @@
+import test from 'ava';
+import { checkLostFiles } from '../../../src/admin/doctor/lost-files.ts';
+import { epoch, jobId, peerId } from '../../../src/base/ids.ts';
+import type { FileRecord } from '../../../src/cache/file-catalog.ts';
+import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/state/cluster-state.ts';
+import type { JobRecord } from '../../../src/cluster/state/records/job-record.ts';
+import type { Member } from '../../../src/cluster/state/records/member.ts';
+
+const [A, B, C] = [peerId('a'), peerId('b'), peerId('c')];
+const ROOT = 's3://b/r';
+
+/** Five files with two copies each. */
+const JOB = {
+  id: jobId('j'),
+  state: 'SUCCEEDED',
+  spec: { path: ROOT, replicaCount: 2 },
+  checkpoint: {
+    epoch: 1,
+    expected: { [A]: { recordCount: 3 }, [B]: { recordCount: 3 }, [C]: { recordCount: 4 } },
+  },
+} as unknown as JobRecord;
+
+interface Scene extends Partial<ClusterState> {
+  readonly knownCount?: number;
+  readonly stateOfB?: Member['state'];
+  readonly stepMs?: number;
+}
+
+/** Only member A responds. Its files were loaded after free 1. */
+async function found({ knownCount = 3, stateOfB = 'down', stepMs = 0, ...change }: Scene = {}) {
+  const members = [
+    { id: A, state: 'up' },
+    { id: B, state: stateOfB },
+  ] as Member[];
+  const records = Array.from({ length: knownCount }, (_, at) => ({
+    path: `${ROOT}/${at}`,
+    afterFree: 1,
+  }));
+  let nowMs = 0;
+  const checks = await checkLostFiles({
+    state: {
+      ...EMPTY_STATE,
+      epoch: epoch(3),
+      members: new Map(members.map((member) => [member.id, member])),
+      jobs: new Map([[JOB.id, JOB]]),
+      ...change,
+    },
+    network: { scan: () => Promise.resolve(records as FileRecord[]) },
+    placement: { members: [A, B], isReachable: (id) => id === A },
+    clock: { nowMs: () => (nowMs += stepMs) },
+  });
+  return checks.map(({ level, text }) => `${level}: ${text}`).join('\n');
+}
+
+const freeOf = (number: number, path: string): Scene => ({
+  frees: [{ number, path, inUse: [], jobs: [], pins: [], waitsFor: [] }],
+});
+
+test('lost files: a load that has lost files with members is noted, with their number', async (t) => {
+  const lost = /^note: s3:\/\/b\/r: no running member has 2 of the 5 files .* lost with members/;
+  for (const scene of [{}, freeOf(1, ROOT), freeOf(2, 's3://b/other')])
+    t.regex(await found(scene), lost);
+});
+
+test('lost files: nothing is called lost that is there, was freed, or may be on a silent member', async (t) => {
+  const scenes: Scene[] = [
+    { knownCount: 5 },
+    { stateOfB: 'suspect' },
+    { epoch: epoch(1) },
+    freeOf(2, 's3://b'),
+    freeOf(2, `${ROOT}/4`),
+  ];
+  for (const scene of scenes) t.is(await found(scene), '');
+});
+
+test('lost files: a count that takes too long says so', async (t) => {
+  t.regex(await found({ stepMs: 2000 }), /^note: .* no time to check/);
+});
