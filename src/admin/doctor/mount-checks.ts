@@ -17,6 +17,10 @@ const READ_MAX_BYTES = 4 * MIB;
 /** Mounts that are asked at the same time, and the time for each. */
 const TURN_COUNT = 32;
 const MOUNT_MAX_MS = 4000;
+/** A read that takes longer is slow. */
+const READ_SLOW_MS = 1000;
+/** A store that has sent no byte for so long has stalled. */
+const STALL_MS = 2000;
 /** How a server without an index of its directories responds. */
 const NO_INDEX: readonly ErrorCode[] = ['ufs_not_found', 'ufs_forbidden'];
 
@@ -43,7 +47,7 @@ export async function checkMounts(options: MountOptions): Promise<readonly Check
 
 async function checkMount(path: string, options: MountOptions): Promise<readonly CheckResult[]> {
   const { stores, knownReason, inForce, clock } = options;
-  const progress = { step: 'list' };
+  const progress: Progress = { step: 'list' };
   try {
     return await withTimeout(clock, MOUNT_MAX_MS, async (signal) => {
       try {
@@ -57,8 +61,14 @@ async function checkMount(path: string, options: MountOptions): Promise<readonly
   } catch (thrown) {
     const error = toRingloadError(thrown);
     const isLate = error.code === 'deadline_exceeded';
+    const { read } = progress;
+    if (isLate && read && clock.nowMs() - read.lastMs < STALL_MS) return [slowStore(path, read)];
     const known = isLate ? knownReason(path) : undefined;
-    const text = `${path}: cannot ${progress.step} it: ${known ?? error.message}`;
+    const isStalled = isLate && progress.step === 'read';
+    const reason = isStalled
+      ? 'it lists its files, but a read stalls or is very slow'
+      : error.message;
+    const text = `${path}: cannot ${progress.step} it: ${known ?? reason}`;
     const mount = inForce.find((each) => each.path === path) ?? { path, source: 'configuration' };
     const remedy = remedyOf(error, mount, progress.step);
     const result = wrong(MOUNT, text, remedy);
@@ -74,11 +84,24 @@ async function checkConditions(path: string, store: UnderStore): Promise<CheckRe
   return [note(MOUNT, text, 'let hosts that change the same file write through the same peer')];
 }
 
+/** What a read has received so far. */
+interface Received {
+  readonly bytes: number;
+  readonly startedMs: number;
+  readonly lastMs: number;
+}
+
+interface Progress {
+  /** What is being tried, as a verb. */
+  step: string;
+  /** Absent before the first byte. */
+  read?: Received;
+}
+
 interface Trial {
   readonly store: UnderStore;
   readonly clock: Clock;
-  /** What is being tried, as a verb. */
-  readonly progress: { step: string };
+  readonly progress: Progress;
 }
 
 async function tryStore(
@@ -115,28 +138,42 @@ async function tryStore(
   }
   if (!object) return [ok(MOUNT, `${listed}, has no file to read at its start`)];
   progress.step = 'read';
-  const text = `${listed}, ${await readText(store, object, clock, signal)}`;
-  if (kind?.checksumAdvice === undefined) return [ok(MOUNT, text)];
+  const read = await readPiece(object, trial, signal);
+  const text = `${listed}, ${readText(read)}`;
+  const slow = read.lastMs - read.startedMs > READ_SLOW_MS ? [slowStore(path, read)] : [];
+  if (kind?.checksumAdvice === undefined) return [...slow, ok(MOUNT, text)];
   progress.step = 'ask for a checksum of';
   const checksum = await store.checksum(object, signal);
-  if (checksum) return [ok(MOUNT, `${text}, has checksums (${checksum.algorithm})`)];
+  if (checksum) return [...slow, ok(MOUNT, `${text}, has checksums (${checksum.algorithm})`)];
   const lack = `${path}: the store has no checksum of ${object.path}, so damage on the way here is not noticed`;
-  return [note(MOUNT, lack, kind.checksumAdvice), ok(MOUNT, text)];
+  return [...slow, note(MOUNT, lack, kind.checksumAdvice), ok(MOUNT, text)];
 }
 
-async function readText(
-  store: UnderStore,
+async function readPiece(
   { path, version, sizeBytes }: UfsObject,
-  clock: Clock,
+  { store, clock, progress }: Trial,
   signal: AbortSignal,
-): Promise<string> {
+): Promise<Received> {
   const length = Math.min(sizeBytes, READ_MAX_BYTES);
   const range = { path, version, sizeBytes, offset: 0, length };
   const startedMs = clock.nowMs();
   let bytes = 0;
-  for await (const chunk of store.readRange(range, signal)) bytes += chunk.length;
-  const seconds = Math.max(1e-3, (clock.nowMs() - startedMs) / 1000);
+  for await (const chunk of store.readRange(range, signal)) {
+    bytes += chunk.length;
+    progress.read = { bytes, startedMs, lastMs: clock.nowMs() };
+  }
+  return { bytes, startedMs, lastMs: clock.nowMs() };
+}
+
+function readText({ bytes, startedMs, lastMs }: Received): string {
+  const seconds = Math.max(1e-3, (lastMs - startedMs) / 1000);
   return `reads ${formatSize(bytes)} at ${formatSize(bytes / seconds)}/s`;
+}
+
+function slowStore(path: string, read: Received): CheckResult {
+  const text = `${path}: the store works, but is slow: one request ${readText(read)}`;
+  const remedy = 'check its bandwidth and what else uses it, and load data before it is read';
+  return timed(note(MOUNT, text, remedy));
 }
 
 /** Undefined if the secrets of the mount are not in files, and the store has not called them expired. */
