@@ -1,10 +1,13 @@
 /** The sizes of regions and segments for caches that are too small for the defaults. */
-import { MIB } from '../../base/units.ts';
+import { formatSize, MIB } from '../../base/units.ts';
 import { CACHE_SEGMENT_MIN_COUNT, DIRECTORY_REGION_MIN_COUNT } from './schema/relations.ts';
 import type { ParsedConfig } from './schema/schema.ts';
 
 /** Eviction frees whole regions, so a few large ones would empty much of the cache at once. */
 const REGION_COUNT = 8;
+
+/** A directory that can use less of its size is worth a word. */
+const USABLE_MIN_SHARE = 0.8;
 
 export function regionSizeFor(capacityBytes: number): number {
   return Math.floor(capacityBytes / REGION_COUNT / MIB) * MIB;
@@ -32,4 +35,20 @@ export function sizesOfSmallCache(
     regionSizeBytes = Math.max(regionSizeFor(Math.min(...sizes)), segmentBytes);
   }
   return { regionSizeBytes, segmentSizeBytes };
+}
+
+/** Why a directory holds much less data than its size, and what to do. Undefined if it does not. */
+export function shortfallOf(
+  capacityBytes: number,
+  sizes: { readonly regionSizeBytes: number; readonly segmentSizeBytes: number },
+): { readonly reason: string; readonly remedy: string } | undefined {
+  const { regionSizeBytes, segmentSizeBytes } = sizes;
+  const usableBytes = (Math.floor(capacityBytes / regionSizeBytes) - 1) * regionSizeBytes;
+  if (usableBytes >= USABLE_MIN_SHARE * capacityBytes) return undefined;
+  const smallerBytes = regionSizeFor(capacityBytes);
+  const setting = `, or set --cache-region-size-bytes ${smallerBytes / MIB}MiB, which empties the cache once`;
+  return {
+    reason: `it holds ${formatSize(usableBytes)} of its ${formatSize(capacityBytes)}, because it consists of whole cache files of ${formatSize(regionSizeBytes)}, and one stays free`,
+    remedy: `make it larger${smallerBytes >= segmentSizeBytes ? setting : ''}`,
+  };
 }
