@@ -42,6 +42,9 @@ export interface Explanation {
 const CORRUPT_REASON =
   'it did not match the checksum of its store, so reads are refused until a load finds it sound';
 
+const NOT_LOADED_REASON =
+  "it is not loaded: peers cache only the segments that are read, and 'ringload load' loads it";
+
 /** @param placement undefined when the cluster has no record of the file. */
 export function explainFile(
   path: string,
@@ -61,9 +64,11 @@ export function explainFile(
   const cached = placement ? extentOf(placement, counts) : 'not';
   const wanted = segments.filter(({ index }) => placement && isInPart(placement.record, index));
   const outsideCount = segments.length - wanted.length;
-  const missing = missingReasons(wanted, unanswered, cluster);
+  const isLoaded = (placement?.record.loadedBy ?? placement?.record.snapshot) !== undefined;
+  const missing = missingReasons(wanted, unanswered, cluster, isLoaded);
   const reasons = [
     ...(isCorrupt(placement?.record) ? [CORRUPT_REASON] : []),
+    ...(placement && !isLoaded ? [NOT_LOADED_REASON] : []),
     ...ruleReasons(rules),
     ...(placement ? selectionReasons(placement.record, cluster) : []),
     ...(placement ? [] : ['no peer has the metadata of this file']),
@@ -191,6 +196,7 @@ function missingReasons(
   segments: readonly SegmentPlacement[],
   unanswered: readonly PeerId[],
   cluster: ClusterView,
+  isLoaded: boolean,
 ): string[] {
   const missing = new Map<PeerId, number>();
   for (const { owners, residentOn } of segments) {
@@ -200,14 +206,11 @@ function missingReasons(
   }
   return [...missing].map(([owner, count]) => {
     const member = cluster.members.find((candidate) => candidate.id === owner);
-    const what = plural(count, 'segment');
-    if (!member) return `${owner} should hold ${what}, but is not a member any more`;
-    if (member.state !== 'up') {
-      return `${member.address} should hold ${what}, but is ${member.state}`;
-    }
-    return unanswered.includes(owner)
-      ? `${member.address} should hold ${what}, but could not be asked`
-      : `${member.address} should hold ${what}, but does not`;
+    const duty = `${isLoaded ? 'should hold' : 'would cache'} ${plural(count, 'segment')}`;
+    if (!member) return `${owner} ${duty}, but is not a member any more`;
+    if (member.state !== 'up') return `${member.address} ${duty}, but is ${member.state}`;
+    if (unanswered.includes(owner)) return `${member.address} ${duty}, but could not be asked`;
+    return `${member.address} ${duty}${isLoaded ? ', but does not' : ' at the next read'}`;
   });
 }
 
@@ -258,7 +261,7 @@ function jobOutcome(job: JobStatus): string {
   const when = job.endedAtMs === undefined ? '' : ` at ${formatTime(job.endedAtMs)}`;
   if (job.state === 'STOPPED') return `was stopped${when}: submit it again to resume it`;
   if (job.state === 'SUCCEEDED') {
-    return `succeeded${when}: missing segments were evicted later, or the file or the ring changed`;
+    return `succeeded${when}: missing segments were evicted later or lost with members, or the file or the ring changed`;
   }
   return job.failure
     ? `failed${when}: ${job.failure.code}: ${job.failure.message}`

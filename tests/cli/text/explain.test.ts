@@ -1,6 +1,6 @@
 import test from 'ava';
 import { explainFile } from '../../../src/cli/text/explain.ts';
-import { clusterId, epoch, term } from '../../../src/base/ids.ts';
+import { clusterId, epoch, jobId, term } from '../../../src/base/ids.ts';
 import type {
   ClusterView,
   FilePlacement,
@@ -35,6 +35,7 @@ function placementOf(
     segmentSizeBytes: 1,
     segmented: true,
     replicaCount: 2,
+    loadedBy: jobId('00000000-0000-4000-8000-000000000001'),
   };
   return {
     record,
@@ -49,6 +50,16 @@ const explain = (placement?: FilePlacement, jobs: readonly JobStatus[] = []) =>
 test('explain: a file with every copy in place needs no reasons', (t) => {
   const owners = [PEER_A, PEER_B];
   t.like(explain(placementOf({ owners, residentOn: owners })), { cached: 'fully', reasons: [] });
+});
+
+test('explain: a file that nobody loaded is not loaded, and no peer should hold it', (t) => {
+  const reasonsWith = (residentOn: SegmentPlacement['residentOn']): string => {
+    const placement = placementOf({ owners: [PEER_A], residentOn });
+    const { loadedBy: _, ...record } = placement.record;
+    return explain({ ...placement, record }).reasons.join('\n');
+  };
+  t.regex(reasonsWith([PEER_A]), /^it is not loaded: .*$/);
+  t.regex(reasonsWith([]), /^it is not loaded: .*\na:1 would cache 1 segment at the next read\n/);
 });
 
 test('explain: names the selected peers, and a label that no peer has', (t) => {
@@ -149,7 +160,7 @@ test('explain: tells what the newest load that covers the file did', (t) => {
       spec: specOf('s3://b/d', { metadataOnly: true, fileFilterRegex: 'x.*' }),
     }),
     [
-      `${name} succeeded at 1970-01-01T00:00:00.001Z: missing segments were evicted later, or the file or the ring changed`,
+      `${name} succeeded at 1970-01-01T00:00:00.001Z: missing segments were evicted later or lost with members, or the file or the ring changed`,
       'that load requested metadata only',
       'that load included only files whose name matches x.*',
     ],

@@ -24,10 +24,14 @@ import { didYouMean } from '../../../admin/config/nearest.ts';
 import { lostLines, lostSnapshots } from '../data/snapshot.ts';
 import { spareVotersText } from '../../../base/model/quorum.ts';
 
+const UNSEEN_LOSS =
+  "repair cannot count files whose copies were all on down members; 'ringload doctor' reports such lost files";
+
 export async function runClusterStatus(context: CliContext): Promise<number> {
   const client = await context.connect();
   const view = await client.cluster();
   const leader = leaderOf(view);
+  const hasDownMember = !view.stale && view.members.some(({ state }) => state === 'down');
   const lines = fieldLines([
     ['cluster', view.clusterId],
     ['leader', leader ? `${leader.address} (${leader.id})` : 'none'],
@@ -42,6 +46,7 @@ export async function runClusterStatus(context: CliContext): Promise<number> {
     view.guests !== undefined && ['guests', formatCount(view.guests.length)],
     view.placement !== undefined && ['placement', placementText(view)],
     ['repair', repairText(view)],
+    hasDownMember && ['note', UNSEEN_LOSS],
     ...warningFields(view),
     view.stale && ['note', quorumText(view.members)],
   ]);
@@ -296,11 +301,13 @@ function peerTable(view: ClusterView): string[] {
 }
 
 /** Empty without guests. */
-function guestTable({ guests = [] }: ClusterView): string[] {
+function guestTable({ guests = [], members }: ClusterView): string[] {
   if (guests.length === 0) return [];
+  const nameOf = peerNames({ members });
   return tableLines(
     [
       'GUEST',
+      'UPSTREAM',
       'ZONE',
       '>USED',
       '>CACHE',
@@ -313,6 +320,7 @@ function guestTable({ guests = [] }: ClusterView): string[] {
     ],
     guests.map((guest) => [
       printable(guest.address),
+      printable(nameOf(guest.hostId)),
       printable(guest.zone || '-'),
       ...[guest.usedBytes, guest.capacityBytes, guest.keptBytes, guest.selectedBytes].map(
         formatSize,
@@ -360,9 +368,10 @@ function progressText(repair: readonly RepairView[]): string | undefined {
   const busy = repair.filter(({ idle }) => !idle);
   if (busy.length === 0) return undefined;
   const left = `${formatSize(sumOf(busy, 'leftBytes'))} in ${plural(sumOf(busy, 'leftSegments'), 'copy', 'copies')}`;
-  const files = plural(sumOf(busy, 'leftFiles'), 'file');
+  const fileCount = sumOf(busy, 'leftFiles');
+  const unchecked = fileCount > 0 ? `, ${plural(fileCount, 'file')} still to check` : '';
   const moved = formatSize(sumOf(busy, 'movedBytes'));
-  return `${moved} moved, ${left} and ${files} to check left, ${formatRate(sumOf(busy, 'bytesPerSecond'))}`;
+  return `${moved} moved at ${formatRate(sumOf(busy, 'bytesPerSecond'))}, ${left} still to move${unchecked}`;
 }
 
 /** A table of the members that are repairing; empty when there are none. */

@@ -58,7 +58,7 @@ export async function runJobFree(context: CliContext, input: CommandInput): Prom
 }
 
 function freeLines(report: FreeReport, nameOf: NameOf): string[] {
-  const { files, freed, leased, inSnapshots, pinned, peers } = report;
+  const { files, freed, leased, inSnapshots, pinned, peers, complete } = report;
   const inLoads = {
     segments: leased.segments - (inSnapshots?.segments ?? 0),
     bytes: leased.bytes - (inSnapshots?.bytes ?? 0),
@@ -79,6 +79,12 @@ function freeLines(report: FreeReport, nameOf: NameOf): string[] {
         'kept',
         `${amountText(pinned)}: pinned by a rule (--even-pinned frees them, too)`,
       ],
+      peers.some(({ error }) => error !== undefined) && [
+        'result',
+        complete
+          ? 'complete: a free does not wait for members that are down'
+          : 'incomplete: a member did not respond and may still have the files; free again when it is back or counts as down',
+      ],
     ]),
     '',
     ...tableLines(
@@ -88,7 +94,9 @@ function freeLines(report: FreeReport, nameOf: NameOf): string[] {
         formatCount(peer.records),
         formatCount(peer.freed.segments),
         formatSize(peer.freed.bytes),
-        peer.error === undefined ? '' : `frees the path when it is back: ${printable(peer.error)}`,
+        peer.error === undefined
+          ? ''
+          : `${complete ? 'is down' : `did not respond (${printable(peer.error)})`}, and frees the path when it is back`,
       ]),
     ),
   ];
