@@ -90,6 +90,8 @@ step('guests: a load tells how many have its files, and the status names them', 
   for (const guest of [first, second]) await t.notThrowsAsync(probe(guest, files));
   const status = await ringload(member(), 'cluster', 'status');
   t.regex(status.text, /^members +2: [^]*^guests +2$[^]*^GUEST [^]* pool=b$/m);
+  t.regex(status.text, /^GUEST +UPSTREAM .*\n\S+ +127\.0\.0\.1:\d+ /m);
+  t.regex(second.logs(), /follows an upstream member.*127\.0\.0\.1:\d+/);
   const doctor = await ringload(first, 'doctor');
   t.regex(doctor.text, /2 guests/);
 });

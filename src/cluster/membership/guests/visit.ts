@@ -78,6 +78,7 @@ export class Visit implements Consensus {
   readonly #closed = new AbortController();
   readonly #listeners = new Set<(status: RaftStatus) => void>();
   #index = logIndex(0);
+  #loggedHost: PeerId | undefined;
   #news: Pick<LogNews, 'term' | 'voters' | 'leaderId'> = { term: term(0), voters: [] };
   #confirmedUntilMs = -Infinity;
   /** The end of the last confirmation, as it was given. */
@@ -220,7 +221,16 @@ export class Visit implements Consensus {
       this.#takeStatus(news, count === 0);
       if (this.#noteLeader(news, askedMs) < UNSURE_MAX_MS && news.isUnsure) return;
       if (!news.hasMore) this.#confirm(askedMs + CONFIRMED_MS);
+      if (news.leaderId !== undefined) this.#logHost(host);
     }
+  }
+
+  #logHost(host: PeerId): void {
+    if (host === this.#loggedHost) return;
+    this.#loggedHost = host;
+    const { state, logger } = this.#options;
+    const upstream = state.current.members.get(host)?.address ?? host;
+    logger.info('this guest follows an upstream member', { upstream });
   }
 
   /** @returns for how long no host has had a leader. A pause of this process starts that time anew. */

@@ -145,15 +145,17 @@ async function askForWelcome(options: FormOptions, calls: GuestCalls): Promise<W
     try {
       return await calls.join.askAt(address, null);
     } catch (thrown) {
-      errors.push(explained(toRingloadError(thrown), address));
+      errors.push(explainedRefusal(toRingloadError(thrown), address));
     }
   }
   throw errors.find(isLastingRefusal) ?? errors.at(-1) ?? new Error('peer.join is empty');
 }
 
-function explained(error: RingloadError, address: string): RingloadError {
+export function explainedRefusal(error: RingloadError, address: string): RingloadError {
   if (refusalOf(error) === 'own_id')
     return new RingloadError('peer_unreachable', `${address} is this guest`);
+  if (error.code === 'method_not_allowed')
+    return new RingloadError('peer_unreachable', `the peer at ${address} is still starting`);
   if (error.code !== 'forbidden') return error;
   const message = `join as a guest: the peer at ${address} is a guest itself, or runs a version without guests; name members of version 0.4.0 or newer in peer.join`;
   return new RingloadError('conflict', message);
