@@ -1,9 +1,8 @@
 /** Errors as the hub's clients expect them, from its routes and from the serving threads. */
-import type { Middleware } from 'koa';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Field } from '../../base/http/header-map.ts';
 import { errorFor, type Principal } from '../../read/rights/principal.ts';
-import type { HttpState } from '../rest/context.ts';
+import type { HttpContext } from '../rest/context.ts';
 import { isUnreachable } from './patience.ts';
 
 const MESSAGE_FIELD = 'X-Error-Message';
@@ -11,10 +10,10 @@ const ONLY_READS =
   'HF_ENDPOINT is a Ringload peer, which only serves reads of models and data sets: use the hub itself for this call';
 
 /** For a request that no route has matched, such as an upload. Clients show this field to their user. */
-export const explainUnrouted: Middleware<HttpState> = (ctx, next) => {
+export function explainUnrouted(ctx: HttpContext, next: () => Promise<void>): Promise<void> {
   if (ctx.state.path.startsWith('/hf/')) ctx.set(MESSAGE_FIELD, ONLY_READS);
   return next();
-};
+}
 
 export function hubErrorFields(caller: Principal, thrown: unknown): Field[] {
   const { code, message } = toRingloadError(errorFor(caller, thrown));
