@@ -93,6 +93,13 @@ def test_batches_keep_the_order(expected: Expected) -> None:
         assert data == expected(path.removeprefix(f"{BUCKET}/"))
 
 
+def test_the_next_lists_are_asked_for_while_one_is_used() -> None:
+    for ahead in (1, 2):
+        paths = iter(PATHS[:10])
+        next(ringload.batches(paths, size=1, ahead=ahead))
+        assert next(paths) == PATHS[1 + ahead]
+
+
 def test_a_missing_file_is_an_error_in_its_place(expected: Expected) -> None:
     wanted: list[Wanted] = [PATHS[5], f"{BUCKET}/none", (PATHS[6], 3, 10)]
     first, missing, part = ringload.read_many(wanted, errors="return")

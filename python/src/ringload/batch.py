@@ -161,7 +161,8 @@ def _ahead(
     held: dict[str, Hold] = {}
     try:
         while True:
-            while len(begun) < ahead and (some := list(islice(paths, size))):
+            # One of them is given out, and `ahead` stay.
+            while len(begun) <= ahead and (some := list(islice(paths, size))):
                 held |= {each.path: each for each in holds_on(peers, some)}
                 begun.append(pool.submit(read_many, some, errors=errors, peer=peers))  # type: ignore[arg-type]
             if not begun:
