@@ -28,6 +28,19 @@ test('foreign paths: a text ends where the first of them begins', (t) => {
   t.is(shown('mounts: file:///data'), 'mounts: …');
 });
 
+test('foreign paths: those on a web server are hidden too, and its bare address is not', (t) => {
+  const shown = (text: string): string =>
+    textFor({ name: 'a', role: 'read', paths: ['http://web:81/a'] }, text).replace(/….*/, '…');
+  for (const text of ["'http://web:81/a/x' is gone", 'http://web:81, http://peer:1/ are slow']) {
+    t.is(shown(text), text);
+  }
+  t.is(
+    shown('rules pin 5 (http://web:81/a, http://web:81/b/x)'),
+    'rules pin 5 (http://web:81/a, …',
+  );
+  t.is(shown('https://web/a failed'), '…');
+});
+
 test('foreign paths: jobs, events, mounts, health, audit and errors name none', async (t) => {
   t.timeout(120_000);
   await using folder = await tempFolder('foreign-paths');

@@ -67,8 +67,11 @@ export function partsOf(principal: Principal, root: string): readonly string[] {
 // where they leave the peer. A path may contain any character and has no end that could be found, so a
 // text is cut where the first foreign path begins.
 
-/** The beginning of a path, up to where prose usually goes on. Endpoints of stores are no paths. */
-const PATH = /\b(?!https?:)[a-z][a-z0-9]*:\/\/[^\s,;:'")]*/g;
+/**
+ * The beginning of a path, up to where prose usually goes on. A web address that names only a server is
+ * no path, but the endpoint of a store or of a peer.
+ */
+const PATH = /\b(?:https?:\/\/[^\s/]*\/[^\s,;:'")]+|(?!https?:)[a-z][a-z0-9]*:\/\/[^\s,;:'")]*)/g;
 /** What follows a path in prose, or leads to one below it. */
 const END = /^(?:$|[/\s,;:'")]|\.(?:\s|$))/;
 const CUT = '… [other paths are not shown]';
