@@ -167,6 +167,10 @@ test.serial('cache: a load keeps what it loaded for a time, also over restarts',
     (await peer.api.json<{ jobId: string }>('POST', '/v1/jobs', { path, ...more })).jobId;
   const rules = async (): Promise<{ rules: readonly unknown[] }> =>
     peer.api.json('GET', '/v1/cache/rules');
+  await t.throwsAsync(load(pathOf(first.keys[0] ?? ''), { keep: '1h', replicas: 9 }), {
+    message: /replicas|copies/,
+  });
+  t.deepEqual((await rules()).rules, [], 'a load that is refused pins nothing');
   await cluster.waitForState(await load(first.path, { keep: '1h' }), 'SUCCEEDED');
   t.like(await rules(), { rules: [{ path: first.path, pinned: true }] });
   await peer.restart();

@@ -77,8 +77,6 @@ export class NodeJobService implements JobService {
     const { keepMs, ...submitted } = checked;
     if (keepMs !== undefined) await this.#options.refuseOversized?.(submitted);
     const isOwned = keepMs !== undefined && spec.owner !== undefined;
-    // Before the load, so that nothing of it is evicted while it runs.
-    if (keepMs !== undefined && !isOwned) await this.#keep(checked.paths ?? [checked.path], keepMs);
     await this.#options.untilNumbered?.(submitted);
     const command = {
       kind: 'job.submit',
@@ -90,6 +88,8 @@ export class NodeJobService implements JobService {
     } as const;
     const result = (await proposer.commit(command)) as SubmitResult;
     failpoint('job.submit.committed');
+    // After the submit, so that a load that is refused pins nothing.
+    if (keepMs !== undefined && !isOwned) await this.#keep(checked.paths ?? [checked.path], keepMs);
     if (result.outcome !== 'already-running') return result;
     // From the leader, because this peer may not know the job yet.
     const joined = await this.status({ id: result.jobId });
