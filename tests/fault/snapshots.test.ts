@@ -6,6 +6,7 @@ import { LEASE_MS } from '../../src/write/changes/read-lease.ts';
 import type { ScheduleStatus } from '../../src/http/contract/setup-services.ts';
 import { sha256 } from '../support/faulty-origin.ts';
 import { sharedByTests } from '../support/shared.ts';
+import { metricOf } from './expect.ts';
 import { followerOf } from './members.ts';
 import { numbered, SnapshotStage } from './snapshot-stage.ts';
 import { SEGMENT_BYTES } from './stage.ts';
@@ -76,7 +77,7 @@ test.serial(
     await world.put(['paused/a'], 'one');
     await world.publish(root, { replicas: 'all' });
     await world.put(['paused/a'], 'two');
-    await world.publish(root, { replicas: 'all' });
+    const two = await world.publish(root, { replicas: 'all' });
     const paused = await followerOf(world.stage);
     // The second read is served by a thread alone.
     t.deepEqual(
@@ -89,6 +90,24 @@ test.serial(
     const read = world.read(paused, 'paused/a');
     paused.resume();
     t.is(await read, 'one');
+
+    await world.put(['paused/a'], 'unpublished');
+    paused.pause();
+    const others = world.peers.filter((peer) => peer !== paused);
+    await world.stage.cluster.waitFor(async () => {
+      const links = await Promise.all(others.map((peer) => metricOf(peer, 'ringload_peer_links')));
+      return links.every((count) => count < others.length);
+    }, 'the others to close their links to the paused peer');
+    t.is((await world.run(['snapshot', 'rollback', root, two.id], leader)).exitCode, 0);
+    // It wakes up to reads and to closed links at once, and new links take a moment.
+    for (const other of others) world.stage.cluster.spoil(other, paused, { latencyMs: 200 });
+    const reads = Array.from({ length: 20 }, (_, at) =>
+      delay(30 * at).then(() => world.read(paused, 'paused/a')),
+    );
+    world.stage.cluster.resetLinks();
+    await delay(300);
+    paused.resume();
+    t.deepEqual(new Set(await Promise.all(reads)), new Set(['two']));
   },
 );
 

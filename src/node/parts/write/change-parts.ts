@@ -29,6 +29,7 @@ import type { ClusterParts } from '../../../cluster/membership/cluster-parts.ts'
 import type { Metrics } from '../../../admin/obs/metrics.ts';
 import { catchUpWithin } from '../../../admin/services/catch-up.ts';
 import { votersSeen } from '../../../admin/services/health-service.ts';
+import type { StallWatch } from '../../../base/stall-watch.ts';
 import { hasLinks } from '../../../stores/table.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';
 import type { Closer } from '../../closer.ts';
@@ -40,10 +41,13 @@ import { knowsStart } from '../../../cluster/state/records/member.ts';
 const STAT_TIMEOUT_MS = 20_000;
 /** A reader of a root waits so long for a slow leader or an election, and is not shown another state. */
 const LEADER_WAIT_MS = 20_000;
+/** The others close their links to a peer that stands still. It needs so long at most for new ones. */
+const RELINK_MS = 5000;
 
 interface Context {
   readonly local: Pick<LocalParts, 'clock' | 'timers' | 'identity' | 'catalog' | 'stores'> & {
     readonly shared?: Pick<SharedRecords, 'reserve' | 'release'>;
+    readonly stalls?: Pick<StallWatch, 'stalls'>;
   };
   readonly cluster: ClusterParts;
   readonly files: ChangeFiles;
@@ -113,7 +117,11 @@ export function openChangeParts(context: Context): ChangeParts {
     queue,
     lease,
     catchUp: () =>
-      catchUpWithin({ ...cluster, clock }, LEADER_WAIT_MS, () => mayReachLeader(cluster)),
+      catchUpWithin(
+        { ...cluster, clock },
+        LEADER_WAIT_MS,
+        () => mayReachLeader(cluster) || hasJustWoken(local),
+      ),
   });
   const laterWrites = new SnapshotWrites(changes, logger);
   compat?.orderUnsent(queue);
@@ -227,6 +235,11 @@ function mayReachLeader({ self, ring, leader }: ClusterParts): boolean {
   const known = leader();
   if (known !== undefined && known !== self && isReachable(known)) return true;
   return 2 * members.filter(isReachable).length > members.length;
+}
+
+function hasJustWoken({ stalls, clock }: Context['local']): boolean {
+  const last = stalls?.stalls().at(-1);
+  return last !== undefined && clock.nowMs() - last.endMs < RELINK_MS;
 }
 
 function takesWrites(stores: UnderStores, mount: string): boolean {
