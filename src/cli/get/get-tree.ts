@@ -143,7 +143,7 @@ export async function getTree(context: CliContext, request: TreeRequest): Promis
   if (files.length + folders.length + failedCount === 0) {
     const message = syncs
       ? `${root} lists no file`
-      : `no file of ${root} is cached: load it, or use --sync`;
+      : `no file of ${root} is loaded: load it, or use --sync`;
     throw new RingloadError('not_found', message);
   }
   return failedCount === 0 ? 0 : 1;

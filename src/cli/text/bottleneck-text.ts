@@ -13,6 +13,13 @@ const TEXTS: Readonly<Record<Bottleneck, string>> = {
   setting: `a setting: ${SETTINGS}`,
 };
 
+const WORDS: Readonly<Partial<Record<Bottleneck, string>>> = { line: 'network', processor: 'CPU' };
+
+/** For the cell of a table. */
+export function bottleneckWord(bottleneck: Bottleneck): string {
+  return WORDS[bottleneck] ?? bottleneck;
+}
+
 /** Completes "limited by …". Undefined: the status does not tell. */
 export function bottleneckText({
   bottleneck,

@@ -1,6 +1,6 @@
 /** The report of one job for people, in Ringload's own layout: figures, peers, failures. */
 import { selectionText } from '../../base/model/copies.ts';
-import { bottleneckText } from './bottleneck-text.ts';
+import { bottleneckText, bottleneckWord } from './bottleneck-text.ts';
 import {
   type Certificate,
   type FailedFile,
@@ -238,7 +238,7 @@ function peerTable(peers: readonly PeerRow[]): string[] {
         formatSize(peer.ufsBytes),
         formatSize(peer.copiedBytes),
         formatCount(peer.inflightTaskCount),
-        ...(hasLimits ? [printable(peer.bottleneck ?? '-')] : []),
+        ...(hasLimits ? [peer.bottleneck ? printable(bottleneckWord(peer.bottleneck)) : '-'] : []),
         ...(hasAbsences ? [printable(peer.absence ?? '-')] : []),
       ]),
     ),

@@ -111,7 +111,7 @@ function evictionTable(evictions: readonly PlannedEviction[]): string[] {
           formatSize(bytes),
         ]),
     ),
-    ...(rest > 0 ? [`… and ${plural(rest, 'folder')} more`] : []),
+    ...(rest > 0 ? [`… and ${plural(rest, 'directory', 'directories')} more`] : []),
   ];
 }
 

@@ -104,7 +104,7 @@ export class HubRepositories {
       const repository = await openFolder(reader, name, folder);
       if (repository) return repository;
       if (failure.code !== 'ufs_not_found') {
-        const message = `repository ${name.id}: no file of ${folder} is cached: load it first`;
+        const message = `repository ${name.id}: no file of ${folder} is loaded: load it first`;
         if (failure.code === 'forbidden') throw new RingloadError('ufs_not_found', message);
         failure = new RingloadError('path_not_mounted', message);
       }

@@ -75,7 +75,7 @@ function mountLines({ mounts, unanswered }: MountList, nameOf: NameOf): string[]
   const notes = [...troubles, ...silent];
   return [
     ...tableLines(
-      ['STORE', 'SOURCE', 'STORE', 'BUCKET', 'SETTINGS'],
+      ['STORE', 'SOURCE', 'STATE', 'BUCKET', 'SETTINGS'],
       mounts.map((mount) => [
         printable(mount.path),
         mount.source,
