@@ -8,10 +8,12 @@ import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { NO_FUSE } from '../tests/fuse/folder.ts';
 import { tempFolder } from '../tests/support/temp-folder.ts';
+import { numberOf } from './support/flags.ts';
 import { type DataSet, makeOnce, runToEnd, sourceOf } from './support/fuse/data-set.ts';
-import { SYSTEMS } from './support/fuse/mounts.ts';
+import { type System, SYSTEMS } from './support/fuse/mounts.ts';
 import { readNextFrom } from './support/page-cache.ts';
-import { hostLine, printTable } from './support/report.ts';
+import { median } from './support/pairs.ts';
+import { hostLine, printTable, spread } from './support/report.ts';
 
 export const question =
   'Does a mounted folder keep the accelerator of DLIO busy, as a local disk does?';
@@ -21,9 +23,13 @@ interface Metric {
   readonly train_throughput_samples_per_second: readonly number[];
 }
 
+const NAMES = ['ringload', 'local'] as const;
+type Name = (typeof NAMES)[number];
+
 const OPTIONS = {
   count: { type: 'string', default: '12000' },
   epochs: { type: 'string', default: '2' },
+  rounds: { type: 'string', default: '3' },
   readers: { type: 'string', default: '2' },
   from: { type: 'string', default: 'disk' },
   folder: { type: 'string' },
@@ -56,6 +62,7 @@ const RETINANET = {
 export async function run(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: OPTIONS });
   const { from } = values;
+  const roundCount = numberOf('rounds', values.rounds);
   const program = resolve(values.dlio, 'bin/dlio_benchmark');
   if (NO_FUSE !== undefined) throw new Error(`this benchmark needs ${NO_FUSE}`);
   if (!existsSync(program)) throw new Error(`${program} is missing: run bench/install-dlio.sh`);
@@ -92,35 +99,55 @@ export async function run(args: readonly string[]): Promise<void> {
   };
   await makeOnce(sourceOf(set), () => dlio(sourceOf(set), join(temp.path, 'generated'), false));
 
-  const rows = [['', 'epoch', 'utilisation %', 'files/s', `at least ${PASSING_PERCENT} %`]];
-  const firstRates: number[] = [];
-  for (const name of ['ringload', 'local'] as const) {
-    const system = await SYSTEMS[name].start(set);
-    try {
-      for (const folder of system.cacheDirs) await readNextFrom(from, folder);
-      await using mount = await system.mount();
-      await dlio(mount.path, join(temp.path, name), true);
-    } finally {
-      await system[Symbol.asyncDispose]?.();
+  const metrics: Record<Name, Metric[]> = { ringload: [], local: [] };
+  const systems = new Map<Name, System>();
+  try {
+    for (const name of NAMES) systems.set(name, await SYSTEMS[name].start(set));
+    for (let round = 1; round <= roundCount; round++) {
+      for (const [name, system] of systems) {
+        for (const folder of system.cacheDirs) await readNextFrom(from, folder);
+        await using mount = await system.mount();
+        const output = join(temp.path, `${name}-${round}`);
+        await dlio(mount.path, output, true);
+        const summary = await readFile(join(output, 'summary.json'), 'utf8');
+        const { metric } = JSON.parse(summary) as { metric: Metric };
+        metrics[name].push(metric);
+        console.error(
+          `round ${round}: ${name} ${ratesOf(metric).map(Math.round).join(', ')} files/s`,
+        );
+      }
     }
-    const summary = await readFile(join(temp.path, name, 'summary.json'), 'utf8');
-    const { metric } = JSON.parse(summary) as { metric: Metric };
-    const rates = metric.train_throughput_samples_per_second;
-    firstRates.push(rates[0] ?? Number.NaN);
-    for (const [index, percent] of metric.train_au_percentage.entries()) {
+  } finally {
+    for (const system of systems.values()) await system[Symbol.asyncDispose]?.();
+  }
+  printEpochs(metrics, Number(values.epochs));
+  const firstRate = (metric?: Metric): number => (metric && ratesOf(metric)[0]) ?? Number.NaN;
+  const ratios = metrics.ringload.map((own, at) => firstRate(own) / firstRate(metrics.local[at]));
+  console.log(
+    `\n${hostLine()}\n${count} files, first read from ${from} by ${values.readers} processes`,
+  );
+  console.log(`dlio ratio=${median(ratios).toFixed(3)} cpu_ratio=- limit=none`);
+}
+
+/** Files a second, by epoch. */
+function ratesOf(metric: Metric): readonly number[] {
+  return metric.train_throughput_samples_per_second;
+}
+
+function printEpochs(metrics: Readonly<Record<Name, readonly Metric[]>>, epochCount: number): void {
+  const rows = [['', 'epoch', 'utilisation %', 'files/s', `at least ${PASSING_PERCENT} %`]];
+  for (const name of NAMES) {
+    for (let epoch = 0; epoch < epochCount; epoch++) {
+      const percents = metrics[name].map((it) => it.train_au_percentage[epoch] ?? Number.NaN);
+      const rates = metrics[name].map((it) => ratesOf(it)[epoch] ?? Number.NaN);
       rows.push([
         SYSTEMS[name].title,
-        String(index + 1),
-        percent.toFixed(1),
-        rates[index]?.toFixed(0) ?? '-',
-        percent >= PASSING_PERCENT ? 'yes' : 'NO',
+        String(epoch + 1),
+        spread(percents, 1),
+        spread(rates, 0),
+        median(percents) >= PASSING_PERCENT ? 'yes' : 'NO',
       ]);
     }
   }
   printTable(rows);
-  const [own = Number.NaN, local = Number.NaN] = firstRates;
-  console.log(
-    `\n${hostLine()}\n${count} files, first read from ${from} by ${values.readers} processes`,
-  );
-  console.log(`dlio ratio=${(own / local).toFixed(3)} cpu_ratio=- limit=none`);
 }

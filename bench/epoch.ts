@@ -21,7 +21,7 @@ import { fastFolder, isNginxInstalled, startNginx, WORKERS_AS_PEER } from './sup
 import { type PassResult, readOnce } from './support/one-pass.ts';
 import { readNextFrom } from './support/page-cache.ts';
 import { median } from './support/pairs.ts';
-import { hostLine, printTable } from './support/report.ts';
+import { hostLine, printTable, spread } from './support/report.ts';
 import { readOnceByTorch } from './support/torch-pass.ts';
 import { cpuSeconds } from './support/usage.ts';
 import { isWrkInstalled } from './support/wrk.ts';
@@ -225,8 +225,8 @@ function report(
 ): void {
   const [own = []] = samples.values();
   const nginx = [...samples].find(([{ name }]) => name === 'nginx')?.[1] ?? own;
-  const over = (runs: readonly Sample[], figure: (sample: Sample) => number): number =>
-    median(runs.map((sample, index) => figure(sample) / figure(nginx[index] ?? sample)));
+  const over = (runs: readonly Sample[], figure: (sample: Sample) => number): number[] =>
+    runs.map((sample, index) => figure(sample) / figure(nginx[index] ?? sample));
   if (json) {
     const contenders = [...samples].map(([{ name }, runs]) => ({ name, runs }));
     console.log(
@@ -236,19 +236,20 @@ function report(
     printTable([
       ['', 'reads/s', 'CPU us/read', 'p50 ms', 'p99 ms', '/ nginx'],
       ...[...samples].map(([{ name }, runs]) => {
-        const middle = (figure: (sample: Sample) => number): number => median(runs.map(figure));
+        const cell = (digits: number, figure: (sample: Sample) => number): string =>
+          spread(runs.map(figure), digits);
         return [
           name,
-          middle(rateOf).toFixed(0),
-          (1e6 * middle(cpuPerRead)).toFixed(0),
-          middle((sample) => sample.p50Ms).toFixed(2),
-          middle((sample) => sample.p99Ms).toFixed(2),
-          over(runs, rateOf).toFixed(2),
+          cell(0, rateOf),
+          cell(0, (sample) => 1e6 * cpuPerRead(sample)),
+          cell(2, (sample) => sample.p50Ms),
+          cell(2, (sample) => sample.p99Ms),
+          spread(over(runs, rateOf), 2),
         ];
       }),
     ]);
     console.log(`\n${[hostLine(), ...notes].join('\n')}`);
   }
-  const [ratio, cpuRatio] = [over(own, rateOf), over(own, cpuPerRead)];
+  const [ratio, cpuRatio] = [median(over(own, rateOf)), median(over(own, cpuPerRead))];
   console.log(`epoch ratio=${ratio.toFixed(3)} cpu_ratio=${cpuRatio.toFixed(3)} limit=none`);
 }

@@ -3,6 +3,7 @@
  * read once an epoch. Hits are the bytes that the store is not asked for, so a busy host changes nothing.
  *
  * `--ways s3` leaves out the folder, which needs FUSE. `--sizes` and `--loads` choose rows too.
+ * Each of the `--rounds` has a new cluster, and so another ring.
  */
 import { randomBytes, randomInt } from 'node:crypto';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -14,7 +15,8 @@ import type { JobStatus } from '../src/load/job/report/job-status.ts';
 import { metricOf } from '../tests/fault/expect.ts';
 import { Cluster } from '../tests/support/cluster.ts';
 import { Folder } from '../tests/fuse/folder.ts';
-import { hostLine, printTable } from './support/report.ts';
+import { numberOf } from './support/flags.ts';
+import { hostLine, printTable, spread } from './support/report.ts';
 
 export const question = 'How much of an epoch hits when the data is larger than the caches?';
 
@@ -31,7 +33,16 @@ const OPTIONS = {
   ways: { type: 'string', default: 's3,folder' },
   loads: { type: 'string', default: 'none,fit' },
   epochs: { type: 'string', default: '2' },
+  rounds: { type: 'string', default: '3' },
 } as const;
+
+type Options = ReturnType<typeof parseArgs<{ options: typeof OPTIONS }>>['values'];
+
+interface Row {
+  readonly labels: readonly string[];
+  /** Shares of the hits in shuffled epochs and in the same order, and of the other path that is left. */
+  readonly shares: readonly number[];
+}
 
 interface Setting {
   readonly cluster: Cluster;
@@ -42,14 +53,30 @@ interface Setting {
 
 export async function run(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: OPTIONS });
+  const roundCount = numberOf('rounds', values.rounds);
+  const rounds: Row[][] = [];
+  while (rounds.length < roundCount) rounds.push(await runRound(values));
+  const lines = (rounds[0] ?? []).map(({ labels, shares }, row) => [
+    ...labels,
+    ...shares.map((_, column) =>
+      spread(
+        rounds.map((rows) => 100 * (rows[row]?.shares[column] ?? Number.NaN)),
+        1,
+      ),
+    ),
+  ]);
+  const columns = ['data', 'read by', 'load', 'share of the room %'];
+  printTable([[...columns, 'shuffled %', 'same order %', 'other path %'], ...lines]);
+  console.log(`hits from the second epoch on, or with --fit from the first; ${hostLine()}`);
+}
+
+async function runRound(values: Options): Promise<Row[]> {
   const cacheBytes = Number(values['cache-mib']) * MIB;
   const capacityCount = (PEER_COUNT * cacheBytes) / FILE_BYTES;
   const otherCount = Math.round(capacityCount / 16);
   const home = await mkdtemp(join(tmpdir(), 'ringload-epochs-'));
   const root = join(home, 'epochs');
-  const rows = [
-    ['data', 'read by', 'load', 'share of the room', 'shuffled', 'same order', 'other path'],
-  ];
+  const rows: Row[] = [];
   try {
     await writeFiles(join(root, 'other'), otherCount);
     await using cluster = await Cluster.start({
@@ -68,7 +95,7 @@ export async function run(args: readonly string[]): Promise<void> {
       const count = Math.round(Number(size) * capacityCount);
       await writeFiles(join(root, 'data'), count);
       const setting = { cluster, root, count, epochCount: Number(values.epochs) };
-      const share = percent((capacityCount - otherCount) / count);
+      const share = ((100 * (capacityCount - otherCount)) / count).toFixed(1);
       for (const way of values.ways.split(',')) {
         for (const fit of values.loads.split(',').map((name) => name === 'fit')) {
           const hits = [
@@ -76,15 +103,9 @@ export async function run(args: readonly string[]): Promise<void> {
             await hitsOf(setting, way, fit, false),
           ];
           const left = await cachedFilesOf(cluster, `file://${root}/other`);
-          rows.push([
-            `${size} x`,
-            way,
-            fit ? '--fit' : 'none',
-            share,
-            ...hits,
-            percent(left / otherCount),
-          ]);
-          console.error(rows.at(-1)?.join(' | '));
+          const labels = [`${size} x`, way, fit ? '--fit' : 'none', share];
+          rows.push({ labels, shares: [...hits, left / otherCount] });
+          console.error([...labels, ...hits.map((it) => it.toFixed(3))].join(' | '));
         }
       }
       await rm(join(root, 'data'), { recursive: true });
@@ -92,8 +113,7 @@ export async function run(args: readonly string[]): Promise<void> {
   } finally {
     await rm(home, { recursive: true, force: true });
   }
-  printTable(rows);
-  console.log(`hits from the second epoch on, or with --fit from the first; ${hostLine()}`);
+  return rows;
 }
 
 /** Begins with nothing of the data cached. */
@@ -102,7 +122,7 @@ async function hitsOf(
   way: string,
   fit: boolean,
   isShuffled: boolean,
-): Promise<string> {
+): Promise<number> {
   const { cluster, root, count, epochCount } = setting;
   const path = `file://${root}/data`;
   const headers = { 'content-type': 'application/json' };
@@ -137,7 +157,7 @@ async function hitsOf(
   if (!fit) await epoch();
   let storeBytes = 0;
   for (let done = 1; done < epochCount; done++) storeBytes += await epoch();
-  return percent(1 - storeBytes / ((epochCount - 1) * count * FILE_BYTES));
+  return 1 - storeBytes / ((epochCount - 1) * count * FILE_BYTES);
 }
 
 async function load(cluster: Cluster, request: object): Promise<JobStatus> {
@@ -157,10 +177,6 @@ async function cachedFilesOf(cluster: Cluster, path: string): Promise<number> {
 async function storeBytesOf({ peers }: Cluster): Promise<number> {
   const counts = await Promise.all(peers.map((peer) => metricOf(peer, 'ringload_ufs_bytes_total')));
   return counts.reduce((sum, count) => sum + count, 0);
-}
-
-function percent(share: number): string {
-  return `${(100 * share).toFixed(1)} %`;
 }
 
 function nameOf(number: number): string {

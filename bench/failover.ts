@@ -9,7 +9,7 @@ import { NumberedObjects } from '../tests/support/sample-objects.ts';
 import { startSampleStore } from '../src/cli/sample/sample-store.ts';
 import { Cluster, DEFAULT_PROGRAM } from '../tests/support/cluster.ts';
 import { median } from './support/pairs.ts';
-import { hostLine, printTable } from './support/report.ts';
+import { hostLine, printTable, spread } from './support/report.ts';
 
 export const question = 'How long does a load stand still when its leader is killed?';
 
@@ -41,15 +41,26 @@ export async function run(args: readonly string[]): Promise<void> {
     const program = join(resolve(against), 'cli/main.js');
     otherRows.push(await killOnce(count, bytesPerSecond, owner, program));
   }
+  const lineOf = (name: string, runs: readonly Row[]): string[] => [
+    name,
+    spread(
+      runs.map((row) => row.standstillMs / 1_000),
+      2,
+    ),
+    spread(
+      runs.map((row) => row.restMs / 1_000),
+      2,
+    ),
+    spread(
+      runs.map((row) => row.repeatedMb),
+      1,
+    ),
+  ];
   printTable([
     ['run', 'standstill s', 'kill to end s', 'fetched again MB', 'end'],
-    ...rows.map((row, index) => [
-      String(index + 1),
-      (row.standstillMs / 1_000).toFixed(2),
-      (row.restMs / 1_000).toFixed(2),
-      row.repeatedMb.toFixed(1),
-      row.state,
-    ]),
+    ...rows.map((row, index) => [...lineOf(String(index + 1), [row]), row.state]),
+    lineOf('all', rows),
+    ...(against === undefined ? [] : [lineOf(against, otherRows)]),
   ]);
   console.log(`\n${hostLine()}`);
   console.log(

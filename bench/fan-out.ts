@@ -15,8 +15,7 @@ import { Namespaces } from '../tests/extended/support/namespaces.ts';
 import { Child } from '../tests/support/child.ts';
 import { Cluster } from '../tests/support/cluster.ts';
 import { waitFor } from '../tests/support/wait-for.ts';
-import { median } from './support/pairs.ts';
-import { hostLine, printTable } from './support/report.ts';
+import { hostLine, printTable, spread } from './support/report.ts';
 
 export const question = 'How near to what their links allow do copies reach all peers?';
 
@@ -86,15 +85,13 @@ export async function run(args: readonly string[]): Promise<void> {
     };
     lines.push(...(await measure(setting)));
   }
-  const columns = ['', 'peers', 'links allow s', 'Ringload s', 'ratio', 'min, max'];
+  const columns = ['', 'peers', 'links allow s', 'Ringload s', 'ratio'];
   printTable([[...columns, 'most in', 'most out', 'store read', 'direct s'], ...lines]);
   console.log(`\n${hostLine()}`);
   const { mbit, congestion, rounds } = values;
-  console.log(
-    `${mbit} Mbit/s each way with ${congestion}; medians of ${rounds} rounds, direct once`,
-  );
+  console.log(`${mbit} Mbit/s each way with ${congestion}; medians of ${rounds} rounds`);
   console.log('most in, most out: bytes on the busiest link of a peer, beside an equal share');
-  const worst = Math.max(...lines.map((line) => Number(line[4]) || 0));
+  const worst = Math.max(...lines.map((line) => Number.parseFloat(line[4] ?? '') || 0));
   console.log(`fan-out ratio=${worst.toFixed(3)} cpu_ratio=none limit=none`);
 }
 
@@ -151,7 +148,9 @@ async function lineOf(row: Row, bed: Bed): Promise<string[]> {
   const allowedSeconds = (8 * shareBytes) / bitsPerSecond;
   // Earlier builds do not know `all`.
   const all: 'all' | number = bed.program === undefined ? 'all' : peerCount;
+  const isDirect = row.isOnAll && bed.contenders.includes('direct');
   const loads: Load[] = [];
+  const directSeconds: number[] = [];
   for (let round = 0; cluster && round < bed.roundCount; round++) {
     const request = {
       path: `s3://data/${row.name}-${round}`,
@@ -160,21 +159,20 @@ async function lineOf(row: Row, bed: Bed): Promise<string[]> {
     loads.push(await load(request, allowedSeconds, { network, cluster }));
     console.error(`${request.path} on ${peerCount} peers: ${JSON.stringify(loads.at(-1))}`);
   }
-  const ratios = loads.map(({ seconds }) => seconds / allowedSeconds);
-  const middle = (figure: (load: Load) => number, digits = 2): string =>
-    loads.length > 0 ? median(loads.map(figure)).toFixed(digits) : '-';
-  const isDirect = row.isOnAll && bed.contenders.includes('direct');
+  for (let round = 0; isDirect && round < bed.roundCount; round++)
+    directSeconds.push(await fetchDirectly(row, bed));
+  const cell = (figure: (load: Load) => number, digits = 2): string =>
+    spread(loads.map(figure), digits);
   return [
     row.name,
     String(peerCount),
     allowedSeconds.toFixed(2),
-    middle(({ seconds }) => seconds),
-    middle(({ seconds }) => seconds / allowedSeconds),
-    loads.length > 0 ? `${Math.min(...ratios).toFixed(2)}, ${Math.max(...ratios).toFixed(2)}` : '-',
-    middle(({ inBytes }) => inBytes / shareBytes),
-    middle(({ outBytes }) => outBytes / shareBytes),
-    middle(({ amplification }) => amplification, 3),
-    isDirect ? (await fetchDirectly(row, bed)).toFixed(2) : '-',
+    cell(({ seconds }) => seconds),
+    cell(({ seconds }) => seconds / allowedSeconds),
+    cell(({ inBytes }) => inBytes / shareBytes),
+    cell(({ outBytes }) => outBytes / shareBytes),
+    cell(({ amplification }) => amplification, 3),
+    spread(directSeconds, 2),
   ];
 }
 

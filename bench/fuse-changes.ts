@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util';
 import { Folder, load, ringload } from '../tests/fuse/folder.ts';
 import { Cluster } from '../tests/support/cluster.ts';
 import { tempFolder } from '../tests/support/temp-folder.ts';
-import { hostLine, printTable } from './support/report.ts';
+import { hostLine, printTable, spread } from './support/report.ts';
 
 export const question = 'How soon does a load, a write or a free show in a mount?';
 
@@ -63,10 +63,7 @@ export async function run(args: readonly string[]): Promise<void> {
   } finally {
     watcher.kill();
   }
-  const rows = [...delays].map(([name, all]) => {
-    all.sort((a, b) => a - b);
-    return [name, ...[all[all.length >> 1], all.at(-1)].map((ms = 0) => ms.toFixed(0))];
-  });
-  printTable([['after the response to a', 'median, ms', 'longest, ms'], ...rows]);
+  const rows = [...delays].map(([name, all]) => [name, spread(all, 0)]);
+  printTable([['after the response to a', 'ms'], ...rows]);
   console.log(hostLine());
 }

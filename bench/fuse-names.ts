@@ -1,61 +1,65 @@
 /**
  * `--files N` (1,000,000): one directory of a store is listed through a mount, and the daemon is killed.
- * `--table N` (10,000,000): the table of nodes alone, which takes seconds where a listing takes a quarter of an hour.
+ * Each of the `--rounds` (3) has a new peer and a new mount.
+ * `--table N` (10,000,000): the table of nodes alone, once. It takes seconds where a listing takes a quarter of an hour.
  */
-import { closeSync, openSync, readFileSync } from 'node:fs';
+import { closeSync, openSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { directoryFacts, NodeTable } from '../src/fuse/nodes/node-table.ts';
 import { Folder } from '../tests/fuse/folder.ts';
 import { Cluster } from '../tests/support/cluster.ts';
 import { tempFolder } from '../tests/support/temp-folder.ts';
+import { numberOf } from './support/flags.ts';
 import { imageKey, IMAGES_ROOT, startImages } from './support/many-images.ts';
-import { hostLine, printTable } from './support/report.ts';
+import { type Figure, hostLine, printFigures } from './support/report.ts';
+import { peakBytes } from './support/usage.ts';
 
 export const question = 'How much memory does a mount need for millions of names?';
-
-const megabytes = (bytes: number): string => `${(bytes / 1e6).toFixed(0)} MB`;
 
 export async function run(args: readonly string[]): Promise<void> {
   const options = {
     files: { type: 'string', default: '1000000' },
     table: { type: 'string', default: '10000000' },
+    rounds: { type: 'string', default: '3' },
   } as const;
   const { values } = parseArgs({ args: [...args], options });
-  if (Number(values.table) > 0) printTable(await tableAlone(Number(values.table)));
-  if (Number(values.files) > 0) printTable(await throughMount(Number(values.files)));
+  const [fileCount, nodeCount] = [Number(values.files), Number(values.table)];
+  const roundCount = numberOf('rounds', values.rounds);
+  if (nodeCount > 0)
+    printFigures(`${nodeCount} nodes, the table alone`, [await tableAlone(nodeCount)]);
+  if (fileCount > 0) {
+    const rounds: Figure[][] = [];
+    while (rounds.length < roundCount) rounds.push(await throughMount(fileCount));
+    printFigures(`${fileCount} names in one directory`, rounds);
+  }
   console.log(hostLine());
 }
 
-function peakBytes(pid: number): number {
-  return 1024 * Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]);
-}
-
-async function throughMount(count: number): Promise<string[][]> {
+async function throughMount(count: number): Promise<Figure[]> {
   await using store = await startImages(count, 100);
   await using cluster = await Cluster.start({ timers: 'default', peers: 1, mounts: [store.mount] });
   await using folder = await Folder.mount(cluster.peers[0]?.restUrl ?? '', IMAGES_ROOT);
   const idle = await folder.status();
-  const idleBytes = peakBytes(idle.daemonPid);
+  const idleBytes = await peakBytes([idle.daemonPid]);
   const listed = await folder.sh('ls -f "$M" | wc -l', { deadlineS: 3600 });
   if (Number(listed) !== count + 2) throw new Error(`the mount lists ${listed.trim()} names`);
   const full = await folder.status();
-  const rows = [
-    [`${count} names in one directory`, ''],
-    ['keeper, peak', megabytes(peakBytes(folder.pid ?? 0))],
-    ['daemon, idle', megabytes(idleBytes)],
-    ['daemon, peak', megabytes(peakBytes(full.daemonPid))],
-    ['file of the table', megabytes(full.tableBytes)],
-    ['daemon, CPU a name', `${((1000 * (full.cpuMs - idle.cpuMs)) / count).toFixed(1)} µs`],
+  const figures: Figure[] = [
+    ['keeper, peak MB', (await peakBytes([folder.pid ?? 0])) / 1e6, 0],
+    ['daemon, idle MB', idleBytes / 1e6, 0],
+    ['daemon, peak MB', (await peakBytes([full.daemonPid])) / 1e6, 0],
+    ['file of the table, MB', full.tableBytes / 1e6, 0],
+    ['daemon, CPU µs a name', (1000 * (full.cpuMs - idle.cpuMs)) / count, 1],
   ];
   const killedMs = performance.now();
   await folder.sh(
     `exec 3<"$M/${imageKey(0).slice(5)}"; kill -9 ${full.daemonPid}; wc -c <&3; cat <&3`,
   );
-  return [...rows, ['a read after kill -9', `${(performance.now() - killedMs).toFixed(0)} ms`]];
+  return [...figures, ['a read after kill -9, ms', performance.now() - killedMs, 0]];
 }
 
-async function tableAlone(count: number): Promise<string[][]> {
+async function tableAlone(count: number): Promise<Figure[]> {
   await using folder = await tempFolder('nodes');
   const fd = openSync(join(folder.path, 'table'), 'w+');
   const cpuMs = (): number => (process.cpuUsage().user + process.cpuUsage().system) / 1000;
@@ -72,10 +76,9 @@ async function tableAlone(count: number): Promise<string[][]> {
   if (new NodeTable(fd, 's3://bench', 0).count !== count) throw new Error('nodes are missing');
   closeSync(fd);
   return [
-    [`${count} nodes, the table alone`, ''],
-    ['growth of memory', megabytes(grownBytes)],
-    ['file of the table', megabytes(table.sizeBytes)],
-    ['CPU a node', `${((1000 * (filledMs - startMs)) / count).toFixed(1)} µs`],
-    ['CPU to read it back', `${(cpuMs() - filledMs).toFixed(0)} ms`],
+    ['growth of memory, MB', grownBytes / 1e6, 0],
+    ['file of the table, MB', table.sizeBytes / 1e6, 0],
+    ['CPU µs a node', (1000 * (filledMs - startMs)) / count, 1],
+    ['CPU ms to read it back', cpuMs() - filledMs, 0],
   ];
 }

@@ -19,7 +19,7 @@ import {
 import { isInstalled, type Mount, type System, SYSTEMS } from './support/fuse/mounts.ts';
 import { type Medium, readNextFrom } from './support/page-cache.ts';
 import { median } from './support/pairs.ts';
-import { hostLine, printTable } from './support/report.ts';
+import { hostLine, printTable, spread } from './support/report.ts';
 import { cpuSeconds, peakBytes, resetPeaks, threadSeconds } from './support/usage.ts';
 
 export const question = 'How fast does unchanged training code read a mounted folder?';
@@ -260,6 +260,7 @@ function report(set: DataSet, rows: readonly Row[], all: readonly Sample[], note
     const columns: Record<string, (sample: Sample) => number> = {
       [`${unit === 'file' ? 'files' : unit}/s`]: (sample) => unitCount / sample.seconds,
       [`CPU µs/${unit}`]: (sample) => (1e6 * cpuOf(sample)) / unitCount,
+      'of it mount': (sample) => (1e6 * sample.mountCpuSeconds) / unitCount,
       'of it peers': (sample) => (1e6 * sample.peersCpuSeconds) / unitCount,
       'busiest thread': (sample) => (1e6 * sample.busiestThreadSeconds) / unitCount,
       'thread of requests': (sample) => (1e6 * sample.firstThreadSeconds) / unitCount,
@@ -270,7 +271,7 @@ function report(set: DataSet, rows: readonly Row[], all: readonly Sample[], note
       peers: (sample) => sample.peersPeakBytes / 1e6,
     };
     const cells = (name: Name): string[] =>
-      Object.values(columns).map((figure) => shown(median(samplesOf(name).map(figure)), 0));
+      Object.values(columns).map((figure) => spread(samplesOf(name).map(figure), 0));
     console.log();
     printTable([
       [row.title, ...Object.keys(columns)],
@@ -284,22 +285,29 @@ function report(set: DataSet, rows: readonly Row[], all: readonly Sample[], note
     if (best === undefined) continue;
     for (const name of names.filter((each) => each === 'ringload' || each === 'cluster')) {
       const theirs = samplesOf(best);
-      const ratioOf = (figure: (sample: Sample) => number): number =>
-        median(samplesOf(name).map((own, pair) => figure(own) / figure(theirs[pair] ?? own)));
-      const [rate, cpu] = [ratioOf(({ seconds }) => 1 / seconds), ratioOf(cpuOf)];
-      const add = (what: string, ratio: number, aim: string, isMet: boolean): void => {
+      const ratiosOf = (figure: (sample: Sample) => number): number[] =>
+        samplesOf(name).map((own, pair) => figure(own) / figure(theirs[pair] ?? own));
+      const [rates, cpus] = [ratiosOf(({ seconds }) => 1 / seconds), ratiosOf(cpuOf)];
+      const [rate, cpu] = [median(rates), median(cpus)];
+      const add = (what: string, ratios: readonly number[], aim: string, isMet: boolean): void => {
         const title = `${row.title}, ${SYSTEMS[name].title}: ${what}`;
-        aims.push([title, SYSTEMS[best].title, shown(ratio, 2), aim, isMet ? 'met' : 'MISSED']);
+        aims.push([title, SYSTEMS[best].title, spread(ratios, 2), aim, isMet ? 'met' : 'MISSED']);
       };
-      add('rate', rate, `≥ ${row.aim.rate}`, rate >= row.aim.rate);
+      add('rate', rates, `≥ ${row.aim.rate}`, rate >= row.aim.rate);
       if (row.aim.cpu === undefined) continue;
-      add('CPU', cpu, `≤ ${row.aim.cpu.toFixed(2)}`, cpu <= row.aim.cpu);
+      add('CPU', cpus, `≤ ${row.aim.cpu.toFixed(2)}`, cpu <= row.aim.cpu);
       if (name === 'ringload' && row.name === 'epoch') Object.assign(closing, { rate, cpu });
       if (!isLarge(row)) continue;
       const limit = (what: string, aim: number, figure: (sample: Sample) => number): void => {
-        const value = median(samplesOf(name).map(figure));
+        const values = samplesOf(name).map(figure);
         const title = `${row.title}, ${SYSTEMS[name].title}: ${what}`;
-        aims.push([title, '', shown(value, 2), `≤ ${aim}`, value <= aim ? 'met' : 'MISSED']);
+        aims.push([
+          title,
+          '',
+          spread(values, 2),
+          `≤ ${aim}`,
+          median(values) <= aim ? 'met' : 'MISSED',
+        ]);
       };
       limit('fetched', LARGE_AIMS.fetched, ({ fetchedBytes }) => fetchedBytes / totalBytes);
       limit(
@@ -312,9 +320,6 @@ function report(set: DataSet, rows: readonly Row[], all: readonly Sample[], note
   console.log();
   if (aims.length > 1) printTable(aims);
   console.log(`\n${[hostLine(), ...notes].join('\n')}`);
-  console.log(`fuse ratio=${shown(closing.rate, 3)} cpu_ratio=${shown(closing.cpu, 3)} limit=none`);
-}
-
-function shown(value: number, digits: number): string {
-  return Number.isFinite(value) ? Math.max(0, value).toFixed(digits) : '-';
+  const shown = (ratio: number): string => (Number.isFinite(ratio) ? ratio.toFixed(3) : '-');
+  console.log(`fuse ratio=${shown(closing.rate)} cpu_ratio=${shown(closing.cpu)} limit=none`);
 }

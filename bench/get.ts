@@ -8,7 +8,7 @@ import { tempFolder } from '../tests/support/temp-folder.ts';
 import { runToEnd } from './support/fuse/data-set.ts';
 import { readNextFrom } from './support/page-cache.ts';
 import { median } from './support/pairs.ts';
-import { hostLine, printTable } from './support/report.ts';
+import { hostLine, printTable, spread } from './support/report.ts';
 
 export const question = 'How fast is a loaded directory copied to a local disk, beside s5cmd?';
 
@@ -96,17 +96,20 @@ export async function run(args: readonly string[]): Promise<void> {
         rounds.push({ own, alone, synced });
       }
       const rate = (key: 'own' | 'alone' | 'synced'): string =>
-        median(rounds.map((round) => round[key])).toFixed(0);
-      const ratio = (key: 'alone' | 'synced'): number =>
-        median(rounds.map((round) => round.own / round[key]));
-      ratios.push(ratio('synced'));
+        spread(
+          rounds.map((round) => round[key]),
+          0,
+        );
+      const ratiosTo = (key: 'alone' | 'synced'): number[] =>
+        rounds.map((round) => round.own / round[key]);
+      ratios.push(median(ratiosTo('synced')));
       rows.push([
         `${count} files of ${sizeBytes / 1024} KiB`,
         rate('own'),
         rate('synced'),
-        ratio('synced').toFixed(2),
+        spread(ratiosTo('synced'), 2),
         rate('alone'),
-        ratio('alone').toFixed(2),
+        spread(ratiosTo('alone'), 2),
       ]);
     }
   } finally {

@@ -14,7 +14,7 @@ import { Cluster } from '../tests/support/cluster.ts';
 import type { Peer } from '../tests/support/peer-process.ts';
 import { waitFor } from '../tests/support/wait-for.ts';
 import { median } from './support/pairs.ts';
-import { hostLine, printTable } from './support/report.ts';
+import { type Figure, hostLine, printFigures, printTable } from './support/report.ts';
 
 export const question =
   'How fast do new guests get a model, and what does their coming and going cost?';
@@ -30,8 +30,6 @@ interface Bed {
   readonly network: Namespaces;
   readonly bitsPerSecond: number;
 }
-
-type Figures = Readonly<Record<string, number>>;
 
 export async function run(args: readonly string[]): Promise<void> {
   const hostCongestion = await readFile('/proc/sys/net/ipv4/tcp_congestion_control', 'utf8');
@@ -67,7 +65,7 @@ export async function run(args: readonly string[]): Promise<void> {
     const setting = { guestCount: Number(values.guests), bitsPerSecond: 1e6 * Number(values.mbit) };
     await onBed({ ...setting, congestion: values.congestion, sets }, async (bed) => {
       for (const [name, measure] of onLinks) {
-        const rounds: Figures[] = [];
+        const rounds: Figure[][] = [];
         for (let round = 0; round < roundCount; round++) {
           const path = `s3://data/${name}-${round}`;
           rounds.push(await measure(bed, path, sizes[name]!));
@@ -76,8 +74,10 @@ export async function run(args: readonly string[]): Promise<void> {
             unlessLines,
           );
         }
-        printRounds(name, rounds);
-        if (name === 'new') ratio = median(rounds.map((each) => each['ratio']!));
+        printFigures(name, rounds);
+        console.log();
+        const ratios = rounds.flat().filter(([figure]) => figure === 'ratio');
+        if (name === 'new') ratio = median(ratios.map(([, value]) => value));
       }
     });
     console.log(`${values.mbit} Mbit/s each way with ${values.congestion}; ${roundCount} rounds`);
@@ -90,18 +90,6 @@ export async function run(args: readonly string[]): Promise<void> {
 /** A free responds with lines of JSON. */
 function unlessLines(thrown: unknown): void {
   if (!(thrown instanceof SyntaxError)) throw thrown;
-}
-
-function printRounds(name: string, rounds: readonly Figures[]): void {
-  const lines = Object.keys(rounds[0] ?? {}).map((figure) => {
-    const all = rounds.map((round) => round[figure]!);
-    return [
-      figure,
-      ...[median(all), Math.min(...all), Math.max(...all)].map((it) => it.toFixed(3)),
-    ];
-  });
-  printTable([[name, 'median', 'min', 'max'], ...lines]);
-  console.log();
 }
 
 async function printJoins(counts: readonly number[]): Promise<void> {
@@ -176,7 +164,7 @@ async function storeBytesOf(peers: readonly Peer[]): Promise<number> {
 }
 
 /** The ring has the model. Timed from the start of the guests' processes until the last one has all of it. */
-async function newGuests(bed: Bed, path: string, bytes: number): Promise<Figures> {
+async function newGuests(bed: Bed, path: string, bytes: number): Promise<Figure[]> {
   const { cluster, network, bitsPerSecond } = bed;
   const { peers, guests } = cluster;
   await Promise.all(guests.map((guest) => guest.stop()));
@@ -196,19 +184,21 @@ async function newGuests(bed: Bed, path: string, bytes: number): Promise<Figures
   await Promise.all(guests.map((guest) => untilHas(guest, path)));
   const seconds = (performance.now() - beganMs) / 1000;
   const shares = (await sent()).map((count, at) => (count - before[at]!) / bytes);
-  return {
-    'one link needs s': linkSeconds,
-    seconds,
-    'of them until all serve': startSeconds,
-    ratio: seconds / linkSeconds,
-    'models sent by the ring': shares.slice(0, PEER_COUNT).reduce((sum, share) => sum + share),
-    'most sent by a guest': Math.max(...shares.slice(PEER_COUNT)),
-    'store read': ((await storeBytesOf([...peers, ...guests])) - readBefore) / bytes,
-  };
+  const ringShare = shares.slice(0, PEER_COUNT).reduce((sum, share) => sum + share);
+  return [
+    ['one link needs s', linkSeconds, 1],
+    ['seconds', seconds, 1],
+    ['of them until all serve', startSeconds, 1],
+    ['ratio', seconds / linkSeconds, 2],
+    ['ratio without the start', (seconds - startSeconds) / linkSeconds, 2],
+    ['models sent by the ring', ringShare, 2],
+    ['most sent by a guest', Math.max(...shares.slice(PEER_COUNT)), 2],
+    ['store read', ((await storeBytesOf([...peers, ...guests])) - readBefore) / bytes, 3],
+  ];
 }
 
 /** A load for the guests, of which one ends every 5 s, by SIGKILL and SIGTERM in turn, and an empty one starts. */
-async function replaced(bed: Bed, path: string, bytes: number): Promise<Figures> {
+async function replaced(bed: Bed, path: string, bytes: number): Promise<Figure[]> {
   const { cluster } = bed;
   const { peers, guests } = cluster;
   await limitLinks(bed);
@@ -232,13 +222,13 @@ async function replaced(bed: Bed, path: string, bytes: number): Promise<Figures>
   }
   const { elapsedMs, pass, guests: tally } = await ended;
   readBytes += await storeBytesOf([...peers, ...guests]);
-  return {
-    seconds: elapsedMs / 1000,
-    'guests replaced': replacedCount,
-    'guests at the start': tally?.count ?? 0,
-    'of them complete': tally?.completeCount ?? 0,
-    'changes of the epoch': (await peers[0]!.api.cluster()).epoch - epoch,
-    passes: pass,
-    'store read': readBytes / bytes,
-  };
+  return [
+    ['seconds', elapsedMs / 1000, 1],
+    ['guests replaced', replacedCount, 0],
+    ['guests at the start', tally?.count ?? 0, 0],
+    ['of them complete', tally?.completeCount ?? 0, 0],
+    ['changes of the ring', (await peers[0]!.api.cluster()).epoch - epoch, 0],
+    ['passes', pass, 0],
+    ['store read', readBytes / bytes, 3],
+  ];
 }

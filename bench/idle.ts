@@ -4,9 +4,10 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { Cluster } from '../tests/support/cluster.ts';
 import type { Peer } from '../tests/support/peer-process.ts';
 import { metricOf } from '../tests/fault/expect.ts';
+import { numberOf } from './support/flags.ts';
 import { startOrigin, type Origin } from './support/origin.ts';
 import { median } from './support/pairs.ts';
-import { hostLine, printTable } from './support/report.ts';
+import { type Figure, hostLine, printFigures } from './support/report.ts';
 import { cpuSeconds, residentBytes } from './support/usage.ts';
 
 export const question = 'What do the peers of an idle cluster cost?';
@@ -18,12 +19,27 @@ const WAVE_COUNT = 10;
 const OBJECT_BYTES = 64 * 1024;
 const DEADLINE_MS = 300_000;
 
+interface Setting {
+  readonly peers: number;
+  readonly seconds: number;
+  readonly isMesh: boolean;
+}
+
+interface Round {
+  /** Of the median peer. */
+  readonly cpuPercent: number;
+  readonly megabytes: number;
+  readonly figures: readonly Figure[];
+}
+
 export async function run(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({
     args: [...args],
     options: {
       seconds: { type: 'string', default: '30' },
       peers: { type: 'string', default: '3' },
+      /** Each has a new cluster. */
+      rounds: { type: 'string', default: '3' },
       /** Objects that are loaded at the end, with two copies. */
       count: { type: 'string', default: '1000' },
       /** Every peer keeps all links, for comparison. */
@@ -33,10 +49,23 @@ export async function run(args: readonly string[]): Promise<void> {
   const seconds = Number(values.seconds);
   const peers = Number(values.peers);
   const count = Number(values.count);
+  const roundCount = numberOf('rounds', values.rounds);
   await using origin = await startOrigin({ count, sizeBytes: OBJECT_BYTES });
-  const env = {
-    ...(values.mesh && { RINGLOAD_LIVENESS_MESH_MAX_PEERS: peers }),
-  };
+  const rounds: Round[] = [];
+  while (rounds.length < roundCount)
+    rounds.push(await runRound(origin, { peers, seconds, isMesh: values.mesh }));
+  printFigures(
+    `${peers} peers`,
+    rounds.map(({ figures }) => figures),
+  );
+  console.log(`\n${hostLine()}\n${seconds} s, default settings, one mount, no requests`);
+  const cpu = median(rounds.map((each) => each.cpuPercent)).toFixed(2);
+  const megabytes = median(rounds.map((each) => each.megabytes)).toFixed(0);
+  console.log(`idle cpu_percent=${cpu} resident_mb=${megabytes}`);
+}
+
+async function runRound(origin: Origin, { peers, seconds, isMesh }: Setting): Promise<Round> {
+  const env = isMesh ? { RINGLOAD_LIVENESS_MESH_MAX_PEERS: peers } : {};
   const startMs = performance.now();
   await using cluster = await Cluster.start({
     timers: 'default',
@@ -58,7 +87,7 @@ export async function run(args: readonly string[]): Promise<void> {
     DEADLINE_MS,
   );
   const upSeconds = (performance.now() - startMs) / 1000;
-  console.log(`${peers} peers up after ${upSeconds.toFixed(0)} s, in term ${view.term}`);
+  console.error(`${peers} peers up after ${upSeconds.toFixed(0)} s, in term ${view.term}`);
 
   await delay(SETTLE_MS);
   const usage = (): Promise<number[]> =>
@@ -77,37 +106,45 @@ export async function run(args: readonly string[]): Promise<void> {
   const { members } = await first.api.cluster();
   const roleOf = ({ advertisedAddress }: Peer) =>
     members.find(({ address }) => address === advertisedAddress)?.role;
-  const rows = (['leader', 'voter', 'learner'] as const).flatMap((role) => {
+  const byRole = (['leader', 'voter', 'learner'] as const).flatMap((role): Figure[] => {
     const own = samples.filter(({ peer }) => roleOf(peer) === role);
     if (own.length === 0) return [];
     // The kernel counts in hundredths of a second, so a mean is finer than a median.
     const cpu = own.reduce((sum, each) => sum + each.cpu, 0) / own.length;
-    const links = median(own.map((each) => each.links));
-    const megabytes = median(own.map((each) => each.megabytes));
-    return [[role, String(own.length), cpu.toFixed(2), String(links), megabytes.toFixed(0)]];
+    return [
+      [`${role}: peers`, own.length, 0],
+      [`${role}: CPU % of a core`, cpu, 2],
+      [`${role}: links`, median(own.map((each) => each.links)), 0],
+      [`${role}: resident MB`, median(own.map((each) => each.megabytes)), 0],
+    ];
   });
-  printTable([['', 'peers', 'CPU % of a core', 'links', 'resident MB'], ...rows]);
-  await load(cluster, origin);
-  console.log(`\n${hostLine()}\n${seconds} s, default settings, one mount, no requests`);
-  const cpu = median(samples.map((each) => each.cpu)).toFixed(2);
-  const megabytes = median(samples.map((each) => each.megabytes)).toFixed(0);
-  console.log(`idle cpu_percent=${cpu} resident_mb=${megabytes}`);
+  const megabytes = median(samples.map((each) => each.megabytes));
+  const figures: Figure[] = [
+    ['all up after, s', upSeconds, 1],
+    ['term when all are up', view.term, 0],
+    ...byRole,
+    ['resident MB of the median peer', megabytes, 0],
+    ...(await load(cluster, origin)),
+  ];
+  return { cpuPercent: median(samples.map((each) => each.cpu)), megabytes, figures };
 }
 
-async function load(cluster: Cluster, origin: Origin): Promise<void> {
+async function load(cluster: Cluster, origin: Origin): Promise<Figure[]> {
   const startMs = performance.now();
   const id = await cluster.submit({
     path: origin.path,
     replicas: Math.min(2, cluster.peers.length),
   });
   const { amplification } = await cluster.waitForState(id, 'SUCCEEDED', DEADLINE_MS);
-  const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
+  const seconds = (performance.now() - startMs) / 1000;
   const { term } = await cluster.waitFor(
     () => cluster.peers[0]!.api.cluster(),
     'the status',
     DEADLINE_MS,
   );
-  console.log(
-    `\n${origin.count} objects loaded in ${seconds} s, amplification ${String(amplification)}, in term ${term}`,
-  );
+  return [
+    [`load of ${origin.count} objects, s`, seconds, 1],
+    ['read amplification', amplification ?? Number.NaN, 3],
+    ['term after the load', term, 0],
+  ];
 }

@@ -12,7 +12,7 @@ import { waitFor } from '../tests/support/wait-for.ts';
 import { numberOf } from './support/flags.ts';
 import { type Origin, ORIGIN_BUCKET, startOrigin } from './support/origin.ts';
 import { median } from './support/pairs.ts';
-import { hostLine, printTable } from './support/report.ts';
+import { hostLine, printTable, spread } from './support/report.ts';
 import { isWrkInstalled, runWrk } from './support/wrk.ts';
 
 export const question = 'What do loads and readers do to Raft, and to reads of what is not cached?';
@@ -154,15 +154,11 @@ function report(wanted: Wanted, outcomes: ReadonlyMap<string, readonly Outcome[]
     'miss under load at p50, ms': ({ busy }) => quantile(busy, 0.5),
     'miss under load at p99, ms': missMs,
   };
-  const cellOf = (values: readonly number[]): string => {
-    const [middle, ...ends] = [median(values), Math.min(...values), Math.max(...values)];
-    return `${middle.toFixed(0)} (${ends.map((end) => end.toFixed(0)).join(' to ')})`;
-  };
   printTable([
-    ['median (spread)', ...outcomes.keys()],
+    ['', ...outcomes.keys()],
     ...Object.entries(figures).map(([name, figure]) => [
       name,
-      ...[...outcomes.values()].map((rounds) => cellOf(rounds.map(figure))),
+      ...[...outcomes.values()].map((rounds) => spread(rounds.map(figure), 0)),
     ]),
   ]);
   const what =

@@ -12,7 +12,7 @@ import { ufsDependencies } from '../tests/support/ufs-dependencies.ts';
 import { waitFor } from '../tests/support/wait-for.ts';
 import { runLoneLoad } from './support/lone-leader.ts';
 import { median } from './support/pairs.ts';
-import { hostLine, printTable } from './support/report.ts';
+import { hostLine, printTable, spread } from './support/report.ts';
 
 export const question = 'How fast is a bucket listed whose every page takes 30 ms?';
 
@@ -55,14 +55,15 @@ export async function run(args: readonly string[]): Promise<void> {
     return;
   }
   const row = (name: string, listings: readonly Listing[]): string[] => {
-    const middle = (figure: (listing: Listing) => number): number => median(listings.map(figure));
+    const cell = (digits: number, figure: (listing: Listing) => number): string =>
+      spread(listings.map(figure), digits);
     return [
       name,
-      middle(({ seconds }) => count / seconds).toFixed(0),
-      middle(({ seconds }) => seconds).toFixed(2),
-      middle(({ cpuSeconds }) => (1e6 * cpuSeconds) / count).toFixed(1),
-      middle(({ callCount }) => callCount).toFixed(0),
-      middle(({ parallelMaxCount }) => parallelMaxCount).toFixed(0),
+      cell(0, ({ seconds }) => count / seconds),
+      cell(2, ({ seconds }) => seconds),
+      cell(1, ({ cpuSeconds }) => (1e6 * cpuSeconds) / count),
+      cell(0, ({ callCount }) => callCount),
+      cell(0, ({ parallelMaxCount }) => parallelMaxCount),
     ];
   };
   printTable([

@@ -11,7 +11,7 @@ import { Ring } from '../src/ring/ring.ts';
 import { Cluster } from '../tests/support/cluster.ts';
 import { type Origin, ORIGIN_BUCKET, startOrigin } from './support/origin.ts';
 import { median } from './support/pairs.ts';
-import { hostLine, printTable } from './support/report.ts';
+import { hostLine, printTable, spread } from './support/report.ts';
 import { cpuSeconds } from './support/usage.ts';
 
 export const question = 'How fast do three peers warm a data set, with one copy and with two?';
@@ -159,7 +159,6 @@ function report(origin: Origin, samples: readonly Sample[]): void {
     [
       '',
       'seconds',
-      'min, max',
       'MB/s loaded',
       'MB/s stored',
       'CPU-s/GB stored',
@@ -168,19 +167,16 @@ function report(origin: Origin, samples: readonly Sample[]): void {
     ],
     ...[1, 2].flatMap((replicas) =>
       builds.map((build) => {
-        const all = of(replicas, build);
-        const times = all.map(({ seconds }) => seconds);
-        const time = median(times);
-        const cpu = median(all.map((sample) => sample.cpuSeconds));
+        const cell = (digits: number, figure: (sample: Sample) => number): string =>
+          spread(of(replicas, build).map(figure), digits);
         return [
           `replicas ${replicas}, ${build.name}`,
-          time.toFixed(2),
-          `${Math.min(...times).toFixed(2)}, ${Math.max(...times).toFixed(2)}`,
-          (totalMb / time).toFixed(0),
-          ((replicas * totalMb) / time).toFixed(0),
-          ((1e3 * cpu) / (replicas * totalMb)).toFixed(2),
-          ((1e6 * cpu) / origin.count).toFixed(0),
-          Math.max(...all.map(({ amplification }) => amplification)).toFixed(3),
+          cell(2, ({ seconds }) => seconds),
+          cell(0, ({ seconds }) => totalMb / seconds),
+          cell(0, ({ seconds }) => (replicas * totalMb) / seconds),
+          cell(2, (sample) => (1e3 * sample.cpuSeconds) / (replicas * totalMb)),
+          cell(0, (sample) => (1e6 * sample.cpuSeconds) / origin.count),
+          cell(3, ({ amplification }) => amplification),
         ];
       }),
     ),

@@ -9,7 +9,7 @@ import { namesOf, numberOf } from './support/flags.ts';
 import { ORIGIN_BUCKET } from './support/origin.ts';
 import { type Contender, measure, median, type Sample } from './support/pairs.ts';
 import { peerContender } from './support/peer-contender.ts';
-import { closingLine, hostLine, printTable } from './support/report.ts';
+import { closingLine, hostLine, printTable, spread } from './support/report.ts';
 import {
   CRT,
   installedTools,
@@ -187,33 +187,21 @@ function printRow(
   );
   const lines = [...runs].map(([contender, all]) => {
     if (all.length === 0) return [contender, `over ${limitSeconds}`];
-    const middle = (digits: number, figure: (run: Run) => number): string =>
-      median(all.map(figure)).toFixed(digits);
-    const times = all.map(({ seconds }) => seconds);
+    const cell = (digits: number, figure: (run: Run) => number): string =>
+      spread(all.map(figure), digits);
     return [
       contender,
-      median(times).toFixed(2),
-      `${Math.min(...times).toFixed(2)}, ${Math.max(...times).toFixed(2)}`,
-      middle(2, ({ cpuSeconds }) => cpuSeconds),
-      middle(0, ({ peakBytes }) => peakBytes / 1e6),
-      middle(0, ({ store }) => store.atOnceCount),
-      middle(3, ({ store }) => store.sentBytes / (count * sizeBytes)),
-      middle(0, ({ store }) => store.badCount),
-      middle(2, ({ store }) => store.cpuSeconds),
+      cell(2, ({ seconds }) => seconds),
+      cell(2, ({ cpuSeconds }) => cpuSeconds),
+      cell(0, ({ peakBytes }) => peakBytes / 1e6),
+      cell(0, ({ store }) => store.atOnceCount),
+      cell(3, ({ store }) => store.sentBytes / (count * sizeBytes)),
+      cell(0, ({ store }) => store.badCount),
+      cell(2, ({ store }) => store.cpuSeconds),
     ];
   });
   printTable([
-    [
-      '',
-      'seconds',
-      'min, max',
-      'CPU s',
-      'peak MB',
-      'at once',
-      'amplification',
-      'bad met',
-      'store CPU s',
-    ],
+    ['', 'seconds', 'CPU s', 'peak MB', 'at once', 'amplification', 'bad met', 'store CPU s'],
     ...lines,
     ['the store allows', allowedSeconds(row).toFixed(2)],
   ]);

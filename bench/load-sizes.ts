@@ -18,7 +18,7 @@ import { namesOf, numberOf } from './support/flags.ts';
 import { ORIGIN_BUCKET } from './support/origin.ts';
 import { type Contender, measure, median, type Sample } from './support/pairs.ts';
 import { peerContender, type PeerContenderOptions } from './support/peer-contender.ts';
-import { closingLine, hostLine, printTable } from './support/report.ts';
+import { closingLine, hostLine, printTable, spread } from './support/report.ts';
 import { fioContender, installedTools, plainContender } from './support/tools.ts';
 
 export const question = 'What does a load onto a disk cost, by the size and number of its objects?';
@@ -213,19 +213,17 @@ function readAndFree(peer: Peer): () => Promise<void> {
 function printRow(name: string, row: Row, samples: ReadonlyMap<string, Sample[]>): void {
   console.log(`\n${name}: ${row.count} × ${row.sizeBytes} bytes\n`);
   const lines = [...samples].map(([contender, all]) => {
-    const middle = (digits: number, figure: (sample: Sample) => number): string =>
-      median(all.map(figure)).toFixed(digits);
-    const times = all.map(({ seconds }) => seconds);
+    const cell = (digits: number, figure: (sample: Sample) => number): string =>
+      spread(all.map(figure), digits);
     return [
       contender,
-      median(times).toFixed(2),
-      `${Math.min(...times).toFixed(2)}, ${Math.max(...times).toFixed(2)}`,
-      middle(0, ({ bytes, seconds }) => bytes / seconds / 1e6),
-      middle(0, ({ cpuSeconds }) => (1e6 * cpuSeconds) / row.count),
-      middle(0, ({ peakBytes }) => peakBytes / 1e6),
+      cell(2, ({ seconds }) => seconds),
+      cell(0, ({ bytes, seconds }) => bytes / seconds / 1e6),
+      cell(0, ({ cpuSeconds }) => (1e6 * cpuSeconds) / row.count),
+      cell(0, ({ peakBytes }) => peakBytes / 1e6),
     ];
   });
-  printTable([['', 'seconds', 'min, max', 'MB/s', 'CPU µs an object', 'peak MB'], ...lines]);
+  printTable([['', 'seconds', 'MB/s', 'CPU µs an object', 'peak MB'], ...lines]);
 }
 
 function closingOf(name: string, samples: ReadonlyMap<string, Sample[]>): string {

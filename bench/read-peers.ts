@@ -6,8 +6,7 @@ import { randomInt } from 'node:crypto';
 import { parseArgs } from 'node:util';
 import { type PassResult, readOnce } from './support/one-pass.ts';
 import { startOrigin } from './support/origin.ts';
-import { median } from './support/pairs.ts';
-import { hostLine, printTable } from './support/report.ts';
+import { hostLine, printTable, spread } from './support/report.ts';
 import { startSystems } from './support/systems/start-systems.ts';
 import type { CacheSystem } from './support/systems/system.ts';
 import { cpuSeconds } from './support/usage.ts';
@@ -64,15 +63,17 @@ export async function run(args: readonly string[]): Promise<void> {
   printTable([
     ['', 'reads/s', 'GB/s', 'CPU us/read', 'p50 ms', 'p99 ms', 'first / this'],
     ...[...samples].map(([name, runs]) => {
-      const middle = (figure: (sample: Sample) => number): number => median(runs.map(figure));
+      const cell = (digits: number, figure: (sample: Sample) => number): string =>
+        spread(runs.map(figure), digits);
       return [
         name,
-        middle(rateOf).toFixed(0),
-        ((middle(rateOf) * sizeBytes) / 1e9).toFixed(2),
-        (1e6 * middle((sample) => sample.cpuSeconds / count)).toFixed(0),
-        middle((sample) => sample.p50Ms).toFixed(2),
-        middle((sample) => sample.p99Ms).toFixed(2),
-        median(runs.map((sample, round) => rateOf(own[round] ?? sample) / rateOf(sample))).toFixed(
+        cell(0, rateOf),
+        cell(2, (sample) => (rateOf(sample) * sizeBytes) / 1e9),
+        cell(0, (sample) => (1e6 * sample.cpuSeconds) / count),
+        cell(2, (sample) => sample.p50Ms),
+        cell(2, (sample) => sample.p99Ms),
+        spread(
+          runs.map((sample, round) => rateOf(own[round] ?? sample) / rateOf(sample)),
           2,
         ),
       ];
@@ -81,7 +82,7 @@ export async function run(args: readonly string[]): Promise<void> {
   console.log('');
   printTable([
     ['', 'loaded objects/s'],
-    ...[...loads].map(([name, rates]) => [name, median(rates).toFixed(0)]),
+    ...[...loads].map(([name, rates]) => [name, spread(rates, 0)]),
   ]);
   console.log(`\n${hostLine()}`);
   console.log(

@@ -13,7 +13,7 @@ import { type Origin, ORIGIN_BUCKET, startOrigin } from './support/origin.ts';
 import { besideWork, loadOn, OTHER_BUCKET, OTHER_WORK } from './support/other-work.ts';
 import { readNextFrom } from './support/page-cache.ts';
 import { median } from './support/pairs.ts';
-import { hostLine, printTable } from './support/report.ts';
+import { hostLine, printTable, spread } from './support/report.ts';
 import { cpuSeconds, secondsOfNamed } from './support/usage.ts';
 import { runWrkOnObjects } from './support/wrk.ts';
 
@@ -76,20 +76,18 @@ export async function run(args: readonly string[]): Promise<void> {
     const rows = await measureSet(origin, folder, [ALONE, ...works], values);
     if (values.folder === undefined) await rm(folder, { recursive: true });
     const [nginx, own] = rows as [Row, Row];
-    ratios.push(ratioOf(own, nginx));
+    ratios.push(median(ratiosOf(own, nginx)));
     for (const row of rows) {
-      const middle = (key: keyof Row['samples'][number]): number =>
-        median(row.samples.map((sample) => sample[key]));
+      const cell = (key: keyof Row['samples'][number], digits: number, factor = 1): string =>
+        spread(
+          row.samples.map((sample) => factor * sample[key]),
+          digits,
+        );
       const alone = rows.find(({ peer }) => peer === row.peer) ?? row;
       table.push([
         `${count} x ${kib} KiB, ${[row.name, row.work].filter(Boolean).join(', ')}`,
-        ...[
-          middle('rate').toFixed(0),
-          middle('cpuUs').toFixed(1),
-          (100 * middle('besideShare')).toFixed(1),
-          middle('p99Ms').toFixed(1),
-        ],
-        ...[ratioOf(row, nginx).toFixed(2), ratioOf(row, alone).toFixed(2)],
+        ...[cell('rate', 0), cell('cpuUs', 1), cell('besideShare', 1, 100), cell('p99Ms', 1)],
+        ...[spread(ratiosOf(row, nginx), 2), spread(ratiosOf(row, alone), 2)],
       ]);
     }
   }
@@ -98,8 +96,8 @@ export async function run(args: readonly string[]): Promise<void> {
   console.log(`read-sweep ratio=${Math.min(...ratios).toFixed(3)} cpu_ratio=- limit=none`);
 }
 
-function ratioOf(row: Row, other: Row): number {
-  return median(row.samples.map(({ rate }, at) => rate / (other.samples[at]?.rate ?? rate)));
+function ratiosOf(row: Row, other: Row): number[] {
+  return row.samples.map(({ rate }, at) => rate / (other.samples[at]?.rate ?? rate));
 }
 
 /** nginx is the first row, and this build without other work the second. */

@@ -19,7 +19,7 @@ import { waitFor } from '../tests/support/wait-for.ts';
 import { isNginxInstalled, WORKERS_AS_PEER } from './support/nginx.ts';
 import { type Origin, ORIGIN_BUCKET, startOrigin } from './support/origin.ts';
 import { median } from './support/pairs.ts';
-import { hostLine, printTable } from './support/report.ts';
+import { hostLine, printTable, spread } from './support/report.ts';
 import { cpuSeconds } from './support/usage.ts';
 import {
   isWrkInstalled,
@@ -305,8 +305,8 @@ function report(
   json: boolean,
 ): void {
   const [peer = [], nginx = []] = samples.values();
-  const over = (own: readonly Sample[], figure: (sample: Sample) => number): number =>
-    median(own.map((sample, index) => figure(sample) / figure(nginx[index] ?? sample)));
+  const over = (runs: readonly Sample[], figure: (sample: Sample) => number): number[] =>
+    runs.map((sample, index) => figure(sample) / figure(nginx[index] ?? sample));
   if (json) {
     const contenders = [...samples].map(([{ name }, runs]) => ({ name, runs }));
     console.log(
@@ -316,21 +316,25 @@ function report(
     printTable([
       ['', 'GB/s', 'requests/s', 'CPU-s/GB', 'p50 ms', 'p99 ms', '/ nginx', 'p99 / nginx'],
       ...[...samples].map(([{ name }, runs]) => {
-        const middle = (figure: (sample: Sample) => number): number => median(runs.map(figure));
+        const cell = (digits: number, figure: (sample: Sample) => number): string =>
+          spread(runs.map(figure), digits);
         return [
           name,
-          middle(rateOf).toFixed(2),
-          middle((sample) => sample.requestCount / sample.seconds).toFixed(0),
-          middle(cpuPerGb).toFixed(2),
-          middle((sample) => sample.p50Ms).toFixed(2),
-          middle((sample) => sample.p99Ms).toFixed(2),
-          over(runs, rateOf).toFixed(2),
-          over(runs, (sample) => sample.p99Ms).toFixed(2),
+          cell(2, rateOf),
+          cell(0, (sample) => sample.requestCount / sample.seconds),
+          cell(2, cpuPerGb),
+          cell(2, (sample) => sample.p50Ms),
+          cell(2, (sample) => sample.p99Ms),
+          spread(over(runs, rateOf), 2),
+          spread(
+            over(runs, (sample) => sample.p99Ms),
+            2,
+          ),
         ];
       }),
     ]);
     console.log(`\n${[hostLine(), ...notes].join('\n')}`);
   }
-  const [ratio, cpuRatio] = [over(peer, rateOf), over(peer, cpuPerGb)];
+  const [ratio, cpuRatio] = [median(over(peer, rateOf)), median(over(peer, cpuPerGb))];
   console.log(`read ratio=${ratio.toFixed(3)} cpu_ratio=${cpuRatio.toFixed(3)} limit=none`);
 }

@@ -11,8 +11,7 @@ import { cachedPath, fillCache } from '../tests/support/fill-cache.ts';
 import { freePort } from '../tests/support/free-port.ts';
 import { Peer } from '../tests/support/peer-process.ts';
 import { tempFolder } from '../tests/support/temp-folder.ts';
-import { median } from './support/pairs.ts';
-import { hostLine, printTable } from './support/report.ts';
+import { hostLine, printTable, spread } from './support/report.ts';
 import { cpuSeconds, residentBytes } from './support/usage.ts';
 
 export const question = 'How soon does a peer serve again after it was killed?';
@@ -77,13 +76,14 @@ export async function run(args: readonly string[]): Promise<void> {
 }
 
 function figures(samples: readonly Sample[]): string[] {
-  const middle = (figure: (sample: Sample) => number): number => median(samples.map(figure));
+  const cell = (digits: number, figure: (sample: Sample) => number): string =>
+    spread(samples.map(figure), digits);
   return [
-    (middle((sample) => sample.readsMs) / 1000).toFixed(2),
-    (middle((sample) => sample.loadsMs) / 1000).toFixed(2),
-    (middle((sample) => sample.firstReadMs) / 1000).toFixed(2),
-    middle((sample) => sample.cpuSeconds).toFixed(2),
-    (middle((sample) => sample.memoryBytes) / 1e6).toFixed(0),
+    cell(2, (sample) => sample.readsMs / 1000),
+    cell(2, (sample) => sample.loadsMs / 1000),
+    cell(2, (sample) => sample.firstReadMs / 1000),
+    cell(2, (sample) => sample.cpuSeconds),
+    cell(0, (sample) => sample.memoryBytes / 1e6),
   ];
 }
 

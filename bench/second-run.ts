@@ -13,11 +13,16 @@ import { cleanEnvironment } from '../tests/support/child.ts';
 import { DEFAULT_PROGRAM } from '../tests/support/cluster.ts';
 import { tempFolder } from '../tests/support/temp-folder.ts';
 import { median } from './support/pairs.ts';
-import { hostLine, printTable } from './support/report.ts';
+import { type Figure, hostLine, printFigures } from './support/report.ts';
 
 export const question = 'What does a second `ringload run` with the same --cache-dir cost?';
 
 const TICKS_PER_SECOND = 100;
+
+interface Cost {
+  readonly cpuSeconds: number;
+  readonly figures: readonly Figure[];
+}
 
 export async function run(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({
@@ -38,7 +43,7 @@ export async function run(args: readonly string[]): Promise<void> {
   const programs = new Map([['this build', DEFAULT_PROGRAM]]);
   if (values.against) programs.set(values.against, join(resolve(values.against), 'cli/main.js'));
 
-  const start = async (program: string, cache: number): Promise<number[]> => {
+  const start = async (program: string, cache: number): Promise<Cost> => {
     const [beganMs, { requestCount }] = [performance.now(), store.totals()];
     const words = [
       ...['run', '--quiet', '--cache-dir', `cache-${cache}`, '--cache-size', '1GiB'],
@@ -60,13 +65,19 @@ export async function run(args: readonly string[]): Promise<void> {
     const requests = store.totals().requestCount - requestCount;
     child.stdin.end();
     await exited;
-    return [seconds, cpu, requests];
+    const figures: Figure[] = [
+      ['seconds', seconds, 2],
+      ['CPU seconds', cpu, 2],
+      ...[...used].map(([name, own]): Figure => [`of them ${name}`, own, 2]),
+      ['store requests', requests, 0],
+    ];
+    return { cpuSeconds: cpu, figures };
   };
 
   const builds = [...programs].map(([name, program]) => ({
     name,
     program,
-    rounds: [] as number[][],
+    rounds: [] as Cost[],
   }));
   for (let round = 0; round <= Number(values.rounds); round++) {
     for (const [at, { program, rounds }] of builds.entries()) {
@@ -75,18 +86,16 @@ export async function run(args: readonly string[]): Promise<void> {
       if (round > 0) rounds.push(cost);
     }
   }
-  const medians = builds.map(({ rounds }) =>
-    [0, 1, 2].map((column) => median(rounds.map((cost) => cost[column] ?? 0))),
-  );
-  printTable([
-    ['', 'seconds', 'CPU seconds', 'store requests'],
-    ...builds.map(({ name }, at) => [
+  for (const { name, rounds } of builds) {
+    printFigures(
       name,
-      ...(medians[at] ?? []).map((value, column) => value.toFixed(column < 2 ? 2 : 0)),
-    ]),
-  ]);
-  console.log(`\n${hostLine()}\n${values.objects} objects of 4 KiB in the sample store`);
-  const ratio = (medians[0]?.[1] ?? 0) / (medians.at(-1)?.[1] ?? 0);
+      rounds.map(({ figures }) => figures),
+    );
+    console.log();
+  }
+  console.log(`${hostLine()}\n${values.objects} objects of 4 KiB in the sample store`);
+  const medians = builds.map(({ rounds }) => median(rounds.map(({ cpuSeconds }) => cpuSeconds)));
+  const ratio = (medians[0] ?? 0) / (medians.at(-1) ?? 0);
   console.log(`second-run cpu_ratio=${ratio.toFixed(2)}`);
 }
 

@@ -6,8 +6,7 @@ import type { ScheduleStatus } from '../src/http/contract/setup-services.ts';
 import { Cluster } from '../tests/support/cluster.ts';
 import { FaultyOrigin } from '../tests/support/faulty-origin.ts';
 import type { Peer } from '../tests/support/peer-process.ts';
-import { median } from './support/pairs.ts';
-import { hostLine, printTable } from './support/report.ts';
+import { hostLine, printTable, spread } from './support/report.ts';
 import { cpuSeconds } from './support/usage.ts';
 
 export const question = 'Which costs of a snapshot grow with its files?';
@@ -55,7 +54,12 @@ export async function run(args: readonly string[]): Promise<void> {
       .sort(([a], [b]) => a.localeCompare(b, 'en', { numeric: true }))
       .map(([name, costs]) => [
         name,
-        ...figures.map((figure) => median(costs.map((cost) => cost[figure])).toFixed(0)),
+        ...figures.map((figure) =>
+          spread(
+            costs.map((cost) => cost[figure]),
+            0,
+          ),
+        ),
       ]),
   ]);
   console.log(

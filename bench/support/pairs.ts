@@ -42,7 +42,7 @@ export interface PairsOptions {
   readonly others?: readonly Contender[];
   /** What the machine can do at best, run once in each pair. */
   readonly limit?: Contender;
-  /** 5 or more for figures that are quoted. */
+  /** 3 or more for figures that are quoted. */
   readonly pairs: number;
 }
 

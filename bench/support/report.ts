@@ -3,9 +3,42 @@ import { cpus, loadavg, release, totalmem } from 'node:os';
 import { type Comparison, type Sample, cpuPerUnit, median, rateOf } from './pairs.ts';
 
 const COLUMNS = [
-  ...['', 'MB/s', 'objects/s', 'CPU-s/GB', 'CPU us/object', 'peak MB'],
-  ...['seconds (median, min, max)', 'first / this'],
+  '',
+  'MB/s',
+  'objects/s',
+  'CPU-s/GB',
+  'CPU us/object',
+  'peak MB',
+  'seconds',
+  'first / this',
 ];
+
+/**
+ * A figure as every benchmark prints it: the median, with the lowest and the highest round, as in
+ * `5.5 (5.3–5.9)`. A single round has no brackets, and a figure that was not measured is `-`.
+ */
+export function spread(rounds: readonly number[], digits: number): string {
+  if (rounds.length === 0 || !rounds.every(Number.isFinite)) return '-';
+  // Rounded first, so that a tiny negative difference is not printed as -0.
+  const text = (value: number): string => Number(value.toFixed(digits)).toFixed(digits);
+  const middle = text(median(rounds));
+  if (rounds.length === 1) return middle;
+  return `${middle} (${text(Math.min(...rounds))}–${text(Math.max(...rounds))})`;
+}
+
+/** What one round has measured, and with how many decimals it is printed. */
+export type Figure = readonly [name: string, value: number, digits: number];
+
+/** A line for each figure, with its {@link spread}. */
+export function printFigures(title: string, rounds: readonly (readonly Figure[])[]): void {
+  const all = rounds.flat();
+  const digitsByName = new Map(all.map(([name, , digits]) => [name, digits]));
+  const lines = [...digitsByName].map(([name, digits]) => {
+    const values = all.filter(([other]) => other === name).map(([, value]) => value);
+    return [name, spread(values, digits)];
+  });
+  printTable([[title, ''], ...lines]);
+}
 
 /** With `json`, one document in place of the table; the closing line stays the last line. */
 export function printReport(
@@ -40,7 +73,7 @@ export function closingLine(name: string, { ratio, cpuRatio, limitRatio }: Compa
 function ratioTo(samples: readonly Sample[], comparison: Comparison): string {
   const [subject = []] = comparison.samples.values();
   const ratios = subject.map((own, index) => rateOf(own) / rateOf(samples[index] ?? own));
-  return median(ratios).toFixed(2);
+  return spread(ratios, 2);
 }
 
 function documentOf(name: string, comparison: Comparison, notes: readonly string[]): unknown {
@@ -57,19 +90,17 @@ function documentOf(name: string, comparison: Comparison, notes: readonly string
 }
 
 function figures(samples: readonly Sample[]): string[] {
-  const middle = (figure: (sample: Sample) => number): number => median(samples.map(figure));
-  const seconds = samples.map((sample) => sample.seconds);
+  const cell = (digits: number, figure: (sample: Sample) => number): string =>
+    spread(samples.map(figure), digits);
   const hasBytes = samples.some(({ bytes }) => bytes > 0);
-  const peak = middle((sample) => sample.peakBytes);
+  const hasPeak = samples.some(({ peakBytes }) => peakBytes > 0);
   return [
-    hasBytes ? middle((sample) => sample.bytes / sample.seconds / 1e6).toFixed(0) : '-',
-    middle((sample) => sample.objects / sample.seconds).toFixed(0),
-    hasBytes ? (1e9 * middle(cpuPerUnit)).toFixed(2) : '-',
-    (1e6 * middle((sample) => sample.cpuSeconds / sample.objects)).toFixed(0),
-    peak > 0 ? (peak / 1e6).toFixed(0) : '-',
-    [median(seconds), Math.min(...seconds), Math.max(...seconds)]
-      .map((value) => value.toFixed(2))
-      .join(', '),
+    hasBytes ? cell(0, ({ bytes, seconds }) => bytes / seconds / 1e6) : '-',
+    cell(0, ({ objects, seconds }) => objects / seconds),
+    hasBytes ? cell(2, (sample) => 1e9 * cpuPerUnit(sample)) : '-',
+    cell(0, ({ cpuSeconds, objects }) => (1e6 * cpuSeconds) / objects),
+    hasPeak ? cell(0, ({ peakBytes }) => peakBytes / 1e6) : '-',
+    cell(2, ({ seconds }) => seconds),
   ];
 }
 

@@ -9,9 +9,9 @@ import { join } from 'node:path';
 import { Child, cleanEnvironment } from '../../tests/support/child.ts';
 import { waitFor } from '../../tests/support/wait-for.ts';
 import type { LoadBenchmark } from './load.ts';
-import { cpuPerUnit, median, runPairs, type Contender, type Sample } from './pairs.ts';
+import { cpuPerUnit, runPairs, type Contender, type Sample } from './pairs.ts';
 import { peerContender, type LoadSource } from './peer-contender.ts';
-import { printReport } from './report.ts';
+import { printReport, spread } from './report.ts';
 import { installedTools, programContender, versionOf } from './tools.ts';
 
 /** Of a row that loads each object as one segment. Only then is the MD5 of an S3 object compared. */
@@ -65,7 +65,7 @@ export async function runStoreLoads(
       const ratios = samplesOf(own).map(
         (each, at) => cpuPerUnit(each) / cpuPerUnit(samplesOf(base)[at] ?? each),
       );
-      return `CPU of ${own.name} / ${base.name}: ${median(ratios).toFixed(2)}`;
+      return `CPU of ${own.name} / ${base.name}: ${spread(ratios, 2)}`;
     };
     const [md5Base, ...withMd5] = peers.filter((peer) => peer.name.includes(' with MD5'));
     const ratios = [
