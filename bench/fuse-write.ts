@@ -11,8 +11,8 @@ import { parseArgs } from 'node:util';
 import { forEachAtOnce } from '../src/base/limits/work-limit.ts';
 import { Folder } from '../tests/fuse/folder.ts';
 import { Cluster } from '../tests/support/cluster.ts';
-import { type Contender, median, runPairs } from './support/pairs.ts';
-import { printReport } from './support/report.ts';
+import { type Contender, runPairs } from './support/pairs.ts';
+import { printReport, spread } from './support/report.ts';
 
 export const question = 'How long does a large file take through a folder, beside a direct upload?';
 
@@ -46,11 +46,12 @@ export async function run(args: readonly string[]): Promise<void> {
     const [peer] = cluster.peers;
     await using folder = await Folder.mount(peer?.restUrl ?? '', 's3://bench', ['--write']);
     const { daemonPid } = await folder.status();
+    let fileCount = 0;
     const write = (count: number): Promise<string> =>
       folder.sh(
         `python3 -c "
 import os, time
-data, fd = os.urandom(${writeBytes}), os.open('$M/file', os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
+data, fd = os.urandom(${writeBytes}), os.open('$M/file-${fileCount++}', os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
 began = time.monotonic()
 for _ in range(${count}): os.write(fd, data)
 print(time.monotonic() - began); os.close(fd)"`,
@@ -71,7 +72,7 @@ print(time.monotonic() - began); os.close(fd)"`,
     const comparison = await runPairs({ subject, yardstick, pairs: Number(values.pairs) });
     const notes = [
       `${values.mib} MiB in writes of ${values['write-kib']} KiB; the store takes ${values['store-mibps']} MiB/s`,
-      `the writes alone took ${median(writeSeconds).toFixed(2)} s; with the close, ${(1 / comparison.ratio).toFixed(2)} × the direct upload`,
+      `the writes alone took ${spread(writeSeconds, 2)} s; with the close, ${(1 / comparison.ratio).toFixed(2)} × the direct upload`,
     ];
     printReport('fuse-write', comparison, notes, { json: values.json });
   } finally {

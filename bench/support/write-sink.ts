@@ -1,23 +1,32 @@
 /**
- * A process that takes the writes of S3, keeps nothing, and prints its port. All connections share the
- * bytes per second of its argument.
+ * A process that takes the writes of S3, keeps only their sizes, and prints its port. All connections
+ * share the bytes per second of its argument.
  */
 import { once } from 'node:events';
-import { createServer, type IncomingMessage } from 'node:http';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 
 /** The line may be so far ahead, or behind: timers are coarse. */
 const SLACK_MS = 10;
+const MODIFIED = new Date().toUTCString();
 const bytesPerMs = Number(process.argv[2]) / 1000;
 let freeAtMs = 0;
+/** By path. A FUSE mount asks for a file after its upload in parts, and sends it again if it is missing. */
+const sizes = new Map<string, number>();
+/** By path: the bytes of the parts of the open upload. */
+const partBytes = new Map<string, number>();
 
-async function receive(request: IncomingMessage): Promise<void> {
+/** @returns the length of the body */
+async function receive(request: IncomingMessage): Promise<number> {
+  let length = 0;
   for await (const chunk of request as AsyncIterable<Buffer>) {
+    length += chunk.length;
     const nowMs = performance.now();
     freeAtMs = Math.max(freeAtMs, nowMs - SLACK_MS) + chunk.length / bytesPerMs;
     if (freeAtMs > nowMs + SLACK_MS) await delay(freeAtMs - nowMs);
   }
+  return length;
 }
 
 function documentFor({ method, url = '' }: IncomingMessage): string {
@@ -29,10 +38,28 @@ function documentFor({ method, url = '' }: IncomingMessage): string {
     : '<Result><UploadId>1</UploadId></Result>';
 }
 
+function respond(request: IncomingMessage, length: number, response: ServerResponse): void {
+  const { method, url = '' } = request;
+  const [path = '', query = ''] = url.split('?');
+  const isOfUpload = query.includes('uploadId=');
+  const receivedBytes = partBytes.get(path) ?? 0;
+  if (method === 'PUT' && isOfUpload) partBytes.set(path, receivedBytes + length);
+  else if (method === 'PUT') sizes.set(path, length);
+  else if (method === 'POST' && isOfUpload) sizes.set(path, receivedBytes);
+  else if (method === 'POST') partBytes.delete(path);
+  else if (method === 'DELETE' && !isOfUpload) sizes.delete(path);
+  const size = sizes.get(path);
+  response.setHeader('etag', '"1"');
+  if (method !== 'HEAD') response.writeHead(200).end(documentFor(request));
+  else if (size === undefined) response.writeHead(404).end();
+  else response.writeHead(200, { 'content-length': size, 'last-modified': MODIFIED }).end();
+}
+
 const server = createServer((request, response) => {
-  const status = request.method === 'HEAD' ? 404 : 200;
   receive(request).then(
-    () => response.writeHead(status, { etag: '"1"' }).end(documentFor(request)),
+    (length) => {
+      respond(request, length, response);
+    },
     () => response.destroy(),
   );
 }).listen(0, '127.0.0.1');

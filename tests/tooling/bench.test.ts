@@ -7,10 +7,11 @@ import { promisify } from 'node:util';
 import test from 'ava';
 import { FarServer, type FarTotals, keyOf, TOTALS_PATH } from '../../bench/support/far-server.ts';
 import { type Contender, median, runPairs } from '../../bench/support/pairs.ts';
-import { closingLine } from '../../bench/support/report.ts';
+import { closingLine, spread } from '../../bench/support/report.ts';
 import { cpuSeconds, peakBytes } from '../../bench/support/usage.ts';
 import { Child } from '../support/child.ts';
 import { requires } from '../support/requires.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 const onLinux = requires(platform === 'linux' ? undefined : 'Linux (reads /proc)');
 
@@ -19,6 +20,33 @@ test('bench: the median of an even number of values lies between the middle two'
   t.is(median([4, 1, 3, 2]), 2.5);
   t.is(median([7]), 7);
   t.true(Number.isNaN(median([])));
+});
+
+test('bench: a figure is the median with the lowest and the highest round', (t) => {
+  t.is(spread([5.91, 5.26, 5.5], 1), '5.5 (5.3–5.9)');
+  t.is(spread([900, 10_000, 2_000], 0), '2000 (900–10000)');
+  t.is(spread([-1e-9, 0], 1), '0.0 (0.0–0.0)');
+  t.is(spread([7], 2), '7.00');
+  t.is(spread([], 0), '-');
+  t.is(spread([1, Number.NaN, 3], 0), '-');
+});
+
+test('bench: the store of fuse-write has an object once its upload is complete', async (t) => {
+  const args = ['build/bench/support/write-sink.js', '1e9'];
+  const sink = await Child.start({ command: process.execPath, args });
+  t.teardown(() => sink.stop());
+  const port = await waitFor(() => /^\d+$/m.exec(sink.logs())?.[0], { what: 'the port' });
+  const send = async (method: string, query = '', body: string | null = null) => {
+    const response = await fetch(`http://127.0.0.1:${port}/bench/file${query}`, { method, body });
+    await response.text();
+    return response;
+  };
+  await send('POST', '?uploads');
+  for (const part of [1, 2]) await send('PUT', `?partNumber=${part}&uploadId=1`, 'abc');
+  t.is((await send('HEAD')).status, 404);
+  await send('POST', '?uploadId=1', '<CompleteMultipartUpload/>');
+  const { status, headers } = await send('HEAD');
+  t.deepEqual([status, headers.get('etag'), headers.get('content-length')], [200, '"1"', '6']);
 });
 
 onLinux('bench: contenders take turns, and ratios are taken pair by pair', async (t) => {
