@@ -127,7 +127,7 @@ function applyAny(state: ClusterState, given: Command): Applied {
   if (applied.state.format >= CHANGES_FORMAT) return { ...applied, state: switched(applied.state) };
   const { state: next, result } = withOldFree(state, applied);
   const isOfWriters = command.kind === 'changes.add' || command.kind.startsWith('member.');
-  const changes = isOfWriters ? withOldMounts(state, next) : withOldNumbers(state, next);
+  const changes = isOfWriters ? withOldMounts(state, next, command) : withOldNumbers(state, next);
   const mayOwe = command.kind === 'job.finish';
   if (changes === next.changes && !mayOwe) return { state: next, result };
   const owed = mayOwe ? owedOf(next) : changes.owed;
@@ -156,9 +156,15 @@ function withOldNumbers(before: ClusterState, next: ClusterState): ChangeLog {
   return { ...next.changes, recent, last: last + count, revision: revision + Math.sign(count) };
 }
 
-function withOldMounts({ changes: before }: ClusterState, { changes }: ClusterState): ChangeLog {
-  if (changes.mounts === before.mounts) return changes;
-  const added = changes.mounts.filter((mount) => !before.mounts.includes(mount));
+/** The mounts of a group count even if a newer group of its writer has overtaken it. */
+function withOldMounts(
+  { changes: before }: ClusterState,
+  { changes }: ClusterState,
+  command: Command,
+): ChangeLog {
+  const named = command.kind === 'changes.add' ? command.mounts : [];
+  const added = named.filter((mount) => !before.mounts.includes(mount));
+  if (added.length === 0 && changes.mounts === before.mounts) return changes;
   return { ...changes, mounts: added.length > 0 ? [...before.mounts, ...added] : before.mounts };
 }
 

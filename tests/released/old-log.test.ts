@@ -83,6 +83,16 @@ requires(missingFor(PREVIOUS))(
       if (at % 200 === 50) current.restore(released.serialize());
       if (at % 200 === 150) released.restore(current.serialize());
     }
+    const overtaken = {
+      kind: 'changes.order',
+      writer: 'p1',
+      generation: 0,
+      sequence: 0,
+      mounts: ['s3://c'],
+    };
+    const none = { begun: [], open: [], written: [], removed: [], trees: [] };
+    for (const state of [released, current]) state.apply(JSON.stringify({ ...overtaken, ...none }));
+    t.deepEqual(numbersOf(current.current), numbersOf(released.current));
     const { changes, lastFree, lastSnapshot } = current.current;
     t.true(changes.last > 100 && lastFree > 50 && lastSnapshot > 10);
   },
