@@ -1,6 +1,7 @@
 import test from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { SeededRandom, randomInt } from '../../../src/base/random.ts';
+import { DEFAULT_PEER_LIMITS } from '../../../src/cluster/links/limits.ts';
 import type { LinkStatus } from '../../../src/cluster/peer-network.ts';
 import { errorOf, linkedPair } from './support/peer-network-compliance.ts';
 import { allLinked, drainMicrotasks, idOf, isLinked, mesh, MemoryWorld } from './support/world.ts';
@@ -217,6 +218,9 @@ async function runChaos(seed: number): Promise<ChaosOutcome> {
   }
   world.hub.heal();
   world.hub.setFaults({ lossRate: 0, duplicateRate: 0, reorder: false });
+  // A link that has ended at one side only still counts at the other one, until it is found dead.
+  const calmMs = world.clock.nowMs() + DEFAULT_PEER_LIMITS.deadAfterMs;
+  await world.until('dead links to be found', () => world.clock.nowMs() > calmMs);
   await world.until(
     'peace',
     () => allLinked([...running.values()]) && outcome.ended === outcome.asked,

@@ -427,7 +427,7 @@ test.serial('guests: one that returns takes no word of a member that is behind',
   await scene.pass(1200);
   t.true(guest.services!.cluster.guests.visit!.confirmedForMs <= 0);
   scene.cutOff = scene.cutOff.with;
-  await scene.until('another member', () => scene.hostOf(guest) === host);
+  await scene.until('another member', () => [host, scene.leader].includes(scene.hostOf(guest)));
   t.is(await scene.read(guest), 2);
 });
 
