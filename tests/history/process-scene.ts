@@ -141,9 +141,9 @@ export class ProcessScene implements Scene, AsyncDisposable {
     await this.cluster.waitFor(() => api.json('POST', '/v1/schedules', request), 'a schedule');
   }
 
-  async publish(directory: string): Promise<string> {
+  async publish(directory: string, replicas: number): Promise<string> {
     const path = `${this.#store.root}/${directory}`;
-    const id = await this.cluster.submit({ path, replicas: 2, snapshot: true, keepSnapshots: 4 });
+    const id = await this.cluster.submit({ path, replicas, snapshot: true, keepSnapshots: 4 });
     await this.cluster.waitForState(id, 'SUCCEEDED');
     const target = `/v1/snapshots?path=${encodeURIComponent(path)}`;
     return this.cluster.waitFor(async () => {

@@ -11,7 +11,7 @@ export interface SnapshotTarget extends Target {
   /** Changes the store itself. */
   store(key: string, bytes: Buffer): void;
   /** Loads the directory with a snapshot, and resolves to the id of that. @throws if the load fails */
-  publish(directory: string): Promise<string>;
+  publish(directory: string, copies: number): Promise<string>;
   rollBack(directory: string, id: string): Promise<void>;
 }
 
@@ -25,6 +25,11 @@ export interface PublisherOptions {
   readonly watchLeader: (peer: number) => () => boolean;
 }
 
+interface Snapshot {
+  readonly id: string;
+  readonly value: Value;
+}
+
 export const PUBLISHED = 'published';
 const NAMES = ['a', 'b', 'c', 'd'];
 
@@ -34,14 +39,14 @@ export class Publisher {
   readonly #steps = new Timeline();
   readonly #stored = new Set<Value>();
   /** The newest two. */
-  #snapshots: { readonly id: string; readonly value: Value }[] = [];
+  #snapshots: readonly Snapshot[] = [];
 
   constructor(options: PublisherOptions) {
     this.#options = options;
   }
 
   /** Resolves when a load of a new version has SUCCEEDED. */
-  async publish(): Promise<void> {
+  async publish(copies = 2): Promise<void> {
     const { target, contents, count } = this.#options;
     const value = contents.next();
     this.#stored.add(value);
@@ -50,7 +55,7 @@ export class Publisher {
     await target.sleep(200);
     this.#steps.add(value);
     for (;;) {
-      const id = await target.publish(PUBLISHED).catch(() => undefined);
+      const id = await target.publish(PUBLISHED, copies).catch(() => undefined);
       if (id === undefined) {
         count('snapshots.failed');
         await target.sleep(200);
@@ -59,7 +64,7 @@ export class Publisher {
       this.#snapshots = [...this.#snapshots.slice(-1), { id, value }];
       this.#steps.promise(this.#steps.position);
       count('snapshots');
-      void this.#readEverywhere();
+      void this.#readEverywhere(this.#snapshots);
       return;
     }
   }
@@ -73,14 +78,15 @@ export class Publisher {
     this.#steps.promise(this.#steps.position);
     this.#snapshots = [newer];
     this.#options.count('rollbacks');
-    await this.#readEverywhere();
+    // A rollback changes nothing below the path of a snapshot.
+    await this.#readEverywhere([]);
   }
 
-  /** Reads one file, below the root or below the own path of a snapshot. */
-  async read(peer: number): Promise<void> {
+  /** Reads one file, below the root or below the own path of one of the snapshots. */
+  async read(peer: number, snapshots = this.#snapshots): Promise<void> {
     const { target, contents, random, verdict, watchLeader } = this.#options;
     const name = NAMES[randomInt(random, NAMES.length)]!;
-    const own = this.#snapshots[randomInt(random, 2 * NAMES.length)];
+    const own = snapshots[randomInt(random, 2 * NAMES.length)];
     const key = own ? `${PUBLISHED}/.snapshot/${own.id}/${name}` : `${PUBLISHED}/${name}`;
     const [promised, reachedLeader] = [this.#steps.promisedAt(peer), watchLeader(peer)];
     const value = contents.valueIn(await target.read(peer, key));
@@ -102,7 +108,9 @@ export class Publisher {
   }
 
   /** Right after a step is the likeliest moment for the state before it. */
-  async #readEverywhere(): Promise<void> {
-    await Promise.allSettled(readersOf(this.#options.target).map((peer) => this.read(peer)));
+  async #readEverywhere(snapshots: readonly Snapshot[]): Promise<void> {
+    await Promise.allSettled(
+      readersOf(this.#options.target).map((peer) => this.read(peer, snapshots)),
+    );
   }
 }

@@ -149,14 +149,15 @@ export class Rounds implements Weather {
     return () => !struck.isStoreAway || struck.peers.size === 0;
   }
 
-  async begin(): Promise<void> {
+  /** @param copies of the first snapshots */
+  async begin(copies?: number): Promise<void> {
     for (const key of KEYS) this.#scene.store(key, this.#contents.bytesOf(this.#contents.next()));
     this.#checker.settle();
     await this.#scene.schedule(SCHEDULED, {});
     await this.#scene.schedule(VERSIONED, { snapshot: true });
     // Two, so that the first round can roll back.
-    await this.#publisher.publish();
-    await this.#publisher.publish();
+    await this.#publisher.publish(copies);
+    await this.#publisher.publish(copies);
   }
 
   async play({ faults, forMs, hasFrees }: Round): Promise<void> {

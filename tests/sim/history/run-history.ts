@@ -56,7 +56,8 @@ export async function runHistory(
     const round: DirectedRound | undefined = directed && DIRECTED_ROUNDS[directed](scene);
     const hasGuests = round ? round.isOfGuest : seed % 2 === 1;
     if (hasGuests) await scene.addGuests(2);
-    await rounds.begin();
+    // A peer that lacks a file has to ask others, and may catch up meanwhile.
+    await rounds.begin(round && scene.peerCount);
     if (!directed && seed % 3 === 0) await scene.declareImmutable();
     if (round) return rounds.playDirected(round);
     const { random } = tally;

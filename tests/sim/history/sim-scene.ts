@@ -143,8 +143,8 @@ export class SimScene extends SimCluster implements Scene {
     await this.#waitFor(set, 'a rule');
   }
 
-  async publish(directory: string): Promise<string> {
-    await this.#load({ ...this.#specOf(directory, 2), ...SNAPSHOT });
+  async publish(directory: string, copies: number): Promise<string> {
+    await this.#load({ ...this.#specOf(directory, copies), ...SNAPSHOT });
     return this.world.history.state.snapshots.get(pathOf(directory))!.current;
   }
 
