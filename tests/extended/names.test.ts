@@ -135,6 +135,11 @@ const STRANGERS: readonly (readonly [
         mounts: ['s3://elsewhere,endpoint=http://127.0.0.1:9,credentials=anonymous'],
         env: { RINGLOAD_CLUSTER_SECRET: SECRET },
       });
+      // A lone peer that holds nothing would give up its cluster for the one that calls it.
+      await other.peers[0]?.api.json('POST', '/v1/cache/rules', {
+        path: 's3://elsewhere/a',
+        pinned: true,
+      });
       const target = { host: '127.0.0.1', port: other.peers[0]?.restPort ?? 0 };
       const proxy = await TcpProxy.start({ host: FOREIGN_HOST, port, target });
       return {

@@ -62,14 +62,17 @@ export const PLANTED_BUGS: readonly HuntedBug[] = [
     name: 'acknowledged before it is stored',
     mode: 'liveness',
     breaks: 'L1',
-    plant: replaced(SegmentLoader.prototype, 'load', (original) => {
-      return function (this: SegmentLoader, request, signal) {
-        const loading = original.call(this, request, signal);
-        if (request.job === undefined) return loading;
-        loading.catch(() => undefined);
-        const { key, lengthBytes, job } = request;
-        const segment = { key, lengthBytes, crc32c: 1, loadedBy: job };
-        return Promise.resolve({ segment, filled: true, own: true });
+    plant: replaced(SegmentLoader.prototype, 'loadAll', (original) => {
+      return function (this: SegmentLoader, requests, onLoaded) {
+        const isOfJob = requests.every(({ job }) => job !== undefined);
+        original.call(this, requests, isOfJob ? () => undefined : (onLoaded as () => void));
+        if (!isOfJob) return;
+        const early = requests.map((request) => {
+          const { key, lengthBytes, job } = request;
+          const segment = { key, lengthBytes, crc32c: 1, loadedBy: job };
+          return { request, outcome: { segment, filled: true, own: true } };
+        });
+        queueMicrotask(() => onLoaded(early));
       };
     }),
   },
