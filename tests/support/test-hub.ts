@@ -10,6 +10,8 @@ import { freePort } from './free-port.ts';
 
 /** From this size on the file store has a file. */
 export const LARGE_BYTES = 10_000;
+/** A peer without retries fails the request that meets the close of an idle connection. */
+const KEPT_OPEN = { keepAliveTimeout: 120_000 };
 const API =
   /^\/api\/(models|datasets)\/(.+?)(?:\/(revision|tree|commits)\/([^/]+)|\/(refs|auth-check))?$/;
 const RESOLVE = /^\/(.+?)\/resolve\/([^/]+)\/(.+)$/;
@@ -80,10 +82,10 @@ export class TestHub implements AsyncDisposable {
   private constructor(ports: readonly number[]) {
     this.#ports = ports;
     this.#servers = [
-      createServer((request, response) => {
+      createServer(KEPT_OPEN, (request, response) => {
         this.#respond(request, response);
       }),
-      createServer((request, response) => {
+      createServer(KEPT_OPEN, (request, response) => {
         this.#answerAtFileStore(request, response);
       }),
     ];
