@@ -85,6 +85,8 @@ test.serial('growth: a leader without followers refuses loads when its log is fu
     },
   });
   await waitForRoles(stage, ['voter', 'voter', 'voter']);
+  // The first load of a principal changes the format of the cluster, which needs the followers.
+  await (await stage.load(stage.addFiles({ count: 1 }))).succeeds();
   const leader = await stage.cluster.waitForLeader();
   const followers = stage.cluster.peers.filter((peer) => peer !== leader);
   for (const follower of followers) follower.pause();
