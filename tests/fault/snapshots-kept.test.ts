@@ -2,7 +2,7 @@
 import { rm } from 'node:fs/promises';
 import test from 'ava';
 import { KIB, MIB } from '../../src/base/units.ts';
-import type { Peer } from '../support/peer-process.ts';
+import { type Peer, WITH_TLS } from '../support/peer-process.ts';
 import { inTurns, metricOf } from './expect.ts';
 import { memberIdOf, ONE_VOTER, waitForRoles, waitUntilInOrder } from './members.ts';
 import { numbered, SnapshotStage } from './snapshot-stage.ts';
@@ -173,7 +173,8 @@ test.serial('snapshots: a new member serves nothing until it knows them', async 
   const adding = cluster.addPeer();
   await cluster.waitFor(() => cluster.peers.length === 2, 'the new peer');
   const [first, late] = world.peers;
-  cluster.spoil(first, late, { latencyMs: 700 });
+  // With TLS a call takes three round trips, which have to fit into its deadline.
+  cluster.spoil(first, late, { latencyMs: WITH_TLS ? 400 : 700 });
   let response: string | number | undefined;
   await cluster.waitFor(async () => {
     response = await world.read(late, 'ds/file').catch(() => undefined);
