@@ -138,10 +138,10 @@ export function expectFewFetches(
 }
 
 /**
- * Requests that peers have sent again, because the origin held them for seconds. They have brought no
- * bytes. Released builds send none again.
+ * Requests that peers have sent again, because the origin held them for seconds or sent far too slowly.
+ * Released builds send none again.
  */
-export async function replacedCountOf({ cluster }: Stage): Promise<number> {
+export async function replacedCountOf({ cluster }: Pick<Stage, 'cluster'>): Promise<number> {
   const name = 'ringload_connections_replaced_total';
   return sum(
     await Promise.all(cluster.peers.map(async (peer) => (await metricOf(peer, name)) || 0)),

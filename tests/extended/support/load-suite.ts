@@ -6,6 +6,7 @@ import { ListObjectsV2Command } from '@aws-sdk/client-s3';
 import { ObjectSet, type VirtualObject } from '../../../src/cli/sample/object-set.ts';
 import { bytesOf } from '../../support/sample-objects.ts';
 import { comparePaths } from '../../../src/stores/path.ts';
+import { replacedCountOf } from '../../fault/expect.ts';
 import { requires } from '../../support/requires.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
 import { BUCKET, LOCKED_BUCKET, LoadWorld } from './load-world.ts';
@@ -23,6 +24,8 @@ export interface LoadSuite {
 
 const MIB = 1024 * 1024;
 const SEGMENT_BYTES = 64 * 1024;
+/** In the buffers of the proxy and of the sockets. */
+const UNDER_WAY_MAX_BYTES = 8 * MIB;
 const KEY_MAX_BYTES = 1_024;
 
 /** Declares the suite and gives access to its world, for further tests of that server. */
@@ -61,8 +64,13 @@ export function testLoads(suite: LoadSuite): () => LoadWorld {
       });
       // More where a helper fetched for an owner that did not keep pace, which then copied it.
       t.true(job.counters.copiedBytes >= totalBytes, `${job.counters.copiedBytes} bytes copied`);
-      t.is(origin.bytes, totalBytes, 'bytes that left the server');
-      t.deepEqual(origin.repeated, []);
+      // What was under way on a connection that a peer has replaced for being slow is sent again.
+      const replacedCount = await replacedCountOf(world);
+      const extraBytes = origin.bytes - totalBytes;
+      const told = `${extraBytes} more bytes left the server, on ${replacedCount} replaced connections`;
+      t.true(extraBytes >= 0 && extraBytes <= replacedCount * UNDER_WAY_MAX_BYTES, told);
+      t.true(origin.repeated.length <= replacedCount, origin.repeated.join('\n'));
+      t.log(told);
 
       const reading = await world.originReadsOf(async () => {
         for (const peer of world.cluster.peers) {
