@@ -69,7 +69,7 @@ export const PLANTED_BUGS: readonly HuntedBug[] = [
         if (!isOfJob) return;
         const early = requests.map((request) => {
           const { key, lengthBytes, job } = request;
-          const segment = { key, lengthBytes, crc32c: 1, loadedBy: job };
+          const segment = { key, lengthBytes, crc32c: 1, loadedBy: job! };
           return { request, outcome: { segment, filled: true, own: true } };
         });
         queueMicrotask(() => onLoaded(early));
