@@ -1,6 +1,6 @@
 /**
- * `npm run campaign -- --minutes N [--seed S] [--only PATTERN]`: what `.ci/run` has no time for. 150
- * minutes on two cores reach every part. It stops in time and ends with what it did not reach. The seed
+ * `npm run campaign -- --minutes N [--seed S] [--only PATTERN]`: what `.ci/run` has no time for. On two
+ * cores, all parts need over three hours. It stops in time and ends with what it did not reach. The seed
  * decides which random runs are made; without one it is drawn, and printed. `--only` runs the parts
  * whose names match a regular expression.
  */
@@ -124,9 +124,9 @@ const consensusCount = Math.ceil(minutes * 25);
 const ALONE = [
   // With the seed of `npm cit`, which has to find them.
   { name: 'planted defects', command: ['env', '-u', 'SEED', ...npm('planted')], seconds: 360 },
-  { name: 'random tests, all cases of this seed', suite: suite('deep'), seconds: 400 },
-  { name: 'crash points, every hit', command: npm('failpoints'), seconds: 500 },
-  { name: 'members, crowds and lines that fail', suite: extended(...others), seconds: 500 },
+  { name: 'random tests, all cases of this seed', suite: suite('deep'), seconds: 750 },
+  { name: 'crash points, every hit', command: npm('failpoints'), seconds: 750 },
+  { name: 'members, crowds and lines that fail', suite: extended(...others), seconds: 850 },
   { name: 'every kind of partition', programs: ['nftables'], suite: inFull('netns'), seconds: 220 },
   { name: 'reading without sendfile, all stories', suite: inFull('copying'), seconds: 150 },
   { name: 'every way to install', suite: inFull('package'), seconds: 180 },
@@ -134,12 +134,12 @@ const ALONE = [
   {
     name: 'faults without lane threads',
     suite: inFull('fault', { FAULT_LANES: 'off' }),
-    seconds: 950,
+    seconds: 1200,
   },
   {
     name: 'faults with tokens and TLS',
     suite: inFull('fault', { FAULT_TOKENS: 'on', FAULT_TLS: 'on' }),
-    seconds: 1000,
+    seconds: 1400,
   },
 ].map((part) => ({ ...part, isAlone: true }));
 
