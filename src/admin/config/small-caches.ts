@@ -38,7 +38,7 @@ export function sizesOfSmallCache(
 }
 
 /** Why a directory holds much less data than its size, and what to do. Undefined if it does not. */
-export function shortfallOf(
+export function unusableRoomOf(
   capacityBytes: number,
   sizes: { readonly regionSizeBytes: number; readonly segmentSizeBytes: number },
 ): { readonly reason: string; readonly remedy: string } | undefined {

@@ -15,7 +15,7 @@ import type { FileSegmentCache } from '../../cache/io/file-segment-cache.ts';
 import { lockLevel } from '../../cache/io/catalogue/open-level.ts';
 import { openFileSegmentCache } from '../../cache/io/open-file-segment-cache.ts';
 import { keptFreeBytes } from '../../admin/config/disk-shares.ts';
-import { shortfallOf } from '../../admin/config/small-caches.ts';
+import { unusableRoomOf } from '../../admin/config/small-caches.ts';
 import { openFileLimit } from '../../admin/config/system-limits.ts';
 import { Bandwidth } from '../../load/fill/limits/bandwidth.ts';
 import { DemandCount } from '../../load/fill/limits/demand-count.ts';
@@ -139,9 +139,8 @@ export async function openLocalParts(
   const paths = directories.map(({ path }) => path);
   await lockCacheDirectories(paths, closer, logger);
   for (const { path, capacityBytes } of directories) {
-    const shortfall = shortfallOf(capacityBytes, { ...config.load, regionSizeBytes });
-    if (shortfall)
-      logger.info('a cache directory holds less than its size', { path, ...shortfall });
+    const unusable = unusableRoomOf(capacityBytes, { ...config.load, regionSizeBytes });
+    if (unusable) logger.info('a cache directory holds less than its size', { path, ...unusable });
   }
   const demands = new DemandCount();
   const cache = await openFileSegmentCache({

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { SharedCount } from '../../../../src/load/job/owner/executor.ts';
+import { SharedCount } from '../../../../src/load/job/owner/shared-count.ts';
 import { settle } from '../../fill/support.ts';
 
 test('shared count: one at a time, and the answer is younger than the question', async (t) => {
