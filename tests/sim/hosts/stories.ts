@@ -100,7 +100,9 @@ export const STORIES = {
 
   'the status names a snapshot with one copy or lost files, until they are back': async (scene) => {
     await scene.begin(3, 2);
-    const [first, second] = scene.chance.shuffled(scene.living);
+    // A peer that is alone in one of two zones has a copy of everything, so it must not be the survivor.
+    const survivor = scene.chance.pick([scene.living[0], scene.living[2]]);
+    const [first, second] = scene.chance.shuffled(scene.living.filter((it) => it !== survivor));
     const expectRisk = async (test: (lost: number, single: number) => boolean): Promise<void> => {
       await scene.advance(20_000);
       const [risk, ...more] = await scene.risks();
