@@ -211,14 +211,22 @@ export function growthBetween(small: readonly Step[], large: readonly Step[]): s
   return large.flatMap(({ name, nonVoter, busiestNonVoter }, at) => {
     if (!name.startsWith('idle')) return [];
     const before = small[at]!;
-    const pairs = {
-      packets: [before.nonVoter.packetsPerSecond, nonVoter.packetsPerSecond],
-      'most packets': [before.busiestNonVoter.packetsPerSecond, busiestNonVoter.packetsPerSecond],
-      'most links': [before.busiestNonVoter.openLinks, busiestNonVoter.openLinks],
-    };
+    const mostBefore = before.busiestNonVoter;
     // The margin is for pings that fall into the measured time or not.
-    return Object.entries(pairs).flatMap(([what, [was = 0, is = 0]]) =>
-      is > 1.15 * was ? [`${name}: ${what} of a non-voter grow from ${was} to ${is}`] : [],
-    );
+    const grows = (what: string, was: number, is: number, usual = 0): string[] =>
+      is > Math.max(1.15 * was, usual)
+        ? [`${name}: ${what} of a non-voter grow from ${was} to ${is}`]
+        : [];
+    return [
+      // The median of a few non-voters is chance: a rate that one of them has is no growth.
+      ...grows(
+        'packets',
+        before.nonVoter.packetsPerSecond,
+        nonVoter.packetsPerSecond,
+        mostBefore.packetsPerSecond,
+      ),
+      ...grows('most packets', mostBefore.packetsPerSecond, busiestNonVoter.packetsPerSecond),
+      ...grows('most links', mostBefore.openLinks, busiestNonVoter.openLinks),
+    ];
   });
 }
