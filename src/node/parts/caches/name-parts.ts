@@ -4,6 +4,7 @@ import type { ReadLease } from '../../../write/changes/read-lease.ts';
 import type { FileReader } from '../../../read/engine/file-reader.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
+import { reachesMajority } from '../cluster/quorum.ts';
 import type { Translations } from '../../earlier-releases.ts';
 
 interface Context extends Wiring {
@@ -23,7 +24,7 @@ export function openNames(context: Context): KnownNames {
   };
   // A minority may have missed a write that was not ordered, and cannot learn of it.
   const mayHaveMissedWrites = (path: string): boolean =>
-    (lease.leftMs <= 0 || 2 * reachable().length <= ring.readPlacement().members.length) &&
+    (lease.leftMs <= 0 || !reachesMajority(cluster)) &&
     lease.mounts.some((mount) => isAtOrBelow(mount, path) || isAtOrBelow(path, mount));
   const names = new KnownNames({
     state,

@@ -5,7 +5,7 @@
 import { linkResolver } from '../../../read/rights/link-rights.ts';
 import { withTimeout } from '../../../base/clock.ts';
 import { toRingloadError } from '../../../base/errors.ts';
-import { type PeerId, isGuestId } from '../../../base/ids.ts';
+import { isGuestId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { SharedRecords } from '../../../cache/index/shared-records.ts';
 import { ChangeGroups } from '../../../write/changes/change-groups.ts';
@@ -28,11 +28,11 @@ import type { LaterWrites } from '../../../read/snapshots/written-files.ts';
 import type { ClusterParts } from '../../../cluster/membership/cluster-parts.ts';
 import type { Metrics } from '../../../admin/obs/metrics.ts';
 import { catchUpWithin } from '../../../admin/services/catch-up.ts';
-import { votersSeen } from '../../../admin/services/health-service.ts';
 import type { StallWatch } from '../../../base/stall-watch.ts';
 import { hasLinks } from '../../../stores/table.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';
 import type { Closer } from '../../closer.ts';
+import { mayReachLeader, reachesMajority } from '../cluster/quorum.ts';
 import type { LocalParts } from '../local-parts.ts';
 import type { Translations } from '../../earlier-releases.ts';
 import { shareLease } from '../../../write/changes/guest-leases.ts';
@@ -217,24 +217,6 @@ function openWrites(
     },
   });
   return { queue, writes };
-}
-
-function reachesMajority({ self, ring, state, consensus }: ClusterParts): boolean {
-  const { count, reachableCount } = votersSeen({
-    self,
-    members: [...state.current.members.values()],
-    isLinked: (peer: PeerId) => ring.readPlacement().isReachable(peer),
-    voters: consensus.status().voters,
-  });
-  return 2 * reachableCount > count;
-}
-
-/** Whether this peer reaches a leader, or enough members to get one. */
-function mayReachLeader({ self, ring, leader }: ClusterParts): boolean {
-  const { members, isReachable } = ring.readPlacement();
-  const known = leader();
-  if (known !== undefined && known !== self && isReachable(known)) return true;
-  return 2 * members.filter(isReachable).length > members.length;
 }
 
 function hasJustWoken({ stalls, clock }: Context['local']): boolean {
