@@ -113,9 +113,10 @@ export async function storeOffered(
 ): Promise<OfferOutcome> {
   const taken: FileRecord[] = [];
   const kept: FileRecord[] = [];
-  for (const offered of records) {
+  const stored = await catalog.getAll(records.map(nameOf));
+  for (const [at, offered] of records.entries()) {
     if (isFreed(offered)) continue;
-    const found = await catalog.get(nameOf(offered));
+    const found = stored[at];
     const known = found && isFreed(found) ? undefined : found;
     const merged = known ? mergeRecords(known, offered, orderOf) : offered;
     if (merged !== known) taken.push(merged);

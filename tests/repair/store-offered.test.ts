@@ -71,3 +71,14 @@ test('take over: of the same content the word of the later load counts', async (
   t.deepEqual(await storeOffered(catalog, [since], orderOf), { taken: [since], kept: [] });
   t.deepEqual(await storeOffered(catalog, [early], orderOf), { taken: [], kept: [since] });
 });
+
+test('take over: an offer of many records reads the catalogue once', async (t) => {
+  const catalog = new MemoryFileCatalog();
+  const [get, getAll] = [catalog.get.bind(catalog), catalog.getAll.bind(catalog)];
+  let readCount = 0;
+  catalog.get = (path) => (readCount++, get(path));
+  catalog.getAll = (paths) => (readCount++, getAll(paths));
+  const records = ['/a', '/b', '/c'].map((path) => recordOf(path));
+  t.deepEqual((await storeOffered(catalog, records, orderOf)).taken, records);
+  t.is(readCount, 1);
+});

@@ -30,11 +30,13 @@ export interface ChangedEntry {
   readonly heldBy: readonly JobId[];
 }
 
+/** Returns `known` itself if the change adds nothing to it. */
 export function changedEntry(
   known: ChangedEntry | undefined,
   { record, holder, isNew }: EntryChange,
 ): ChangedEntry {
   if (!known) return { record, heldBy: holder === undefined ? [] : [holder] };
+  if (!isNew && known.heldBy.at(-1) === holder) return known;
   const heldBy = holder === undefined ? known.heldBy : withHolder(known.heldBy, holder);
   return { record: isNew ? record : known.record, heldBy };
 }

@@ -294,6 +294,7 @@ export class LevelFileCatalog implements FileCatalog {
         entries.set(path, after);
         steps.push({ before, after });
       });
+      if (steps.every(({ before, after }) => before === after)) return undefined;
       const changed = [...entries.values()];
       return {
         operations: changed.map(putOf),

@@ -41,6 +41,8 @@ export interface RoundParts extends HeldParts {
 
 interface Move {
   readonly item: HeldItem;
+  /** Peers that are to hold the item: its owners, or stand-ins for those that refuse it. */
+  holders: readonly PeerId[];
   /** Peers that hold the item for the pass. */
   readonly holding: Set<PeerId>;
   /** Peers whose disks have no room for it. */
@@ -112,6 +114,7 @@ export class MoveRound {
     const owners = ownersOfCopies(this.#to, item.place, options);
     let stayers = owners;
     for (const ring of this.#from) {
+      if (stayers.length === 0) break;
       const before = new Set(ring && ownersOfCopies(ring, item.place, options));
       stayers = stayers.filter((peer) => before.has(peer));
     }
@@ -123,18 +126,21 @@ export class MoveRound {
       if (options.on && offering.length > 0 && !offering.includes(self)) return undefined;
     }
     const trusted = stayers.slice(options.replicaCount + 1);
-    return { item, holding: new Set([self, ...trusted]), refusing: new Set() };
+    return { item, holders: owners, holding: new Set([self, ...trusted]), refusing: new Set() };
   }
 
-  #holdersOf({ item, refusing }: Move): readonly PeerId[] {
-    return holdersOf(this.#to, item.place, this.#request.options, (peer) => refusing.has(peer));
+  #noteRefusal(move: Move, peer: PeerId): void {
+    const { item, refusing } = move;
+    refusing.add(peer);
+    this.fullPeers.add(peer);
+    move.holders = holdersOf(this.#to, item.place, this.#request.options, (it) => refusing.has(it));
   }
 
   /** A refusal brings a stand-in, which gets the next offer. */
   async #place(moves: readonly Move[]): Promise<boolean> {
     for (;;) {
       const byPeer = groupBy(moves, (move) =>
-        this.#holdersOf(move).filter(
+        move.holders.filter(
           (peer) => !move.holding.has(peer) && !move.refusing.has(peer) && !this.#failed.has(peer),
         ),
       );
@@ -150,12 +156,11 @@ export class MoveRound {
       );
       this.#signal.throwIfAborted();
     }
-    const placed = moves.filter((move) => {
-      const holders = this.#holdersOf(move);
+    const placed = moves.filter(({ holders, holding }) => {
       const areEnough = holders.length >= this.#request.options.replicaCount;
-      return areEnough && holders.every((peer) => move.holding.has(peer));
+      return areEnough && holders.every((peer) => holding.has(peer));
     });
-    const spare = placed.filter((move) => !this.#holdersOf(move).includes(this.#parts.self));
+    const spare = placed.filter(({ holders }) => !holders.includes(this.#parts.self));
     await this.#release(spare.map(({ item }) => item));
     return placed.length === moves.length;
   }
@@ -180,8 +185,8 @@ export class MoveRound {
       this.#signal.throwIfAborted();
       reply = await this.#parts.offer(to, offer);
     }
-    for (const position of reply.refused) ofSegments[position]?.refusing.add(to);
-    if (reply.refused.length > 0) this.fullPeers.add(to);
+    for (const move of reply.refused.flatMap((at) => ofSegments[at] ?? []))
+      this.#noteRefusal(move, to);
     for (const { holding, refusing } of moves) if (!refusing.has(to)) holding.add(to);
   }
 

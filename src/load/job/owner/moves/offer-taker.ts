@@ -2,6 +2,8 @@
  * Takes what another peer offers in a round of moves: copies the segments from it, stores the records, and
  * holds both for the pass. The store is never read. The copies bypass the queue of tasks, so slow fetches do
  * not hold them up.
+ *
+ * Each change of the ring begins the offers anew, so what the pass holds here already has to cost little.
  */
 import { RingloadError } from '../../../../base/errors.ts';
 import type { PeerId } from '../../../../base/ids.ts';
@@ -17,9 +19,10 @@ import type { SegmentCache } from '../../../../cache/segment-cache.ts';
 import type { SegmentLoader } from '../../../fill/segment-loader.ts';
 import { leaseOf, shareOf, type MoveOffer, type OfferedSegment } from '../../protocol.ts';
 import type { JobTallies } from '../job-tallies.ts';
+import type { HeldParts } from './held-items.ts';
 
 export interface TakerParts {
-  readonly cache: Pick<SegmentCache, 'lease'>;
+  readonly cache: Pick<SegmentCache, 'lease'> & Pick<HeldParts['cache'], 'leasesOf'>;
   readonly catalog: FileCatalog;
   readonly loader: Pick<SegmentLoader, 'load'>;
   readonly tallies: JobTallies;
@@ -45,11 +48,14 @@ export async function takeOffer(
   const files = [...records, ...segments.map(({ key }) => key)];
   if (!files.every(({ path }) => parts.mayStore({ path, afterFree })))
     throw new RingloadError('overloaded', 'this peer must first remove freed files from its cache');
+  const lease = leaseOf(offer);
+  const lacking = segments.filter(({ key }) => !parts.cache.leasesOf(key).includes(lease));
   const [areStored] = await Promise.all([
-    Promise.all(segments.map((segment) => copy(parts, from, offer, segment, signal))),
+    Promise.all(lacking.map((segment) => copy(parts, from, offer, segment, signal))),
     holdRecords(parts, offer),
   ]);
-  const stored = segments.filter((_, at) => areStored[at]);
+  const refused = new Set(lacking.filter((_, at) => !areStored[at]));
+  const stored = segments.filter((segment) => !refused.has(segment));
   const ofSnapshot = stored.flatMap(({ record, key }) =>
     record ? { record, indexes: [key.index] } : [],
   );
@@ -58,13 +64,13 @@ export async function takeOffer(
   // The lease of the pass comes last, because it counts in the inventory.
   const isHeld =
     kept.every((indexes) => indexes.length > 0) &&
-    stored.every(({ key }) => parts.cache.lease(key, leaseOf(offer)));
+    stored.every(({ key }) => parts.cache.lease(key, lease));
   if (!isHeld)
     throw new RingloadError(
       'cache_io',
       'a segment was evicted before it could be protected from eviction',
     );
-  return areStored.flatMap((isStored, at) => (isStored ? [] : at));
+  return segments.flatMap((segment, at) => (refused.has(segment) ? at : []));
 }
 
 /** False if the disk is too full. */
