@@ -33,12 +33,15 @@ onLinux('few links: they open on demand; a cut path, a dead peer and a dead lead
     t.log(`${what} after ${Math.round(performance.now() - startMs)} ms`);
   };
   const leader = await cluster.waitForLeader();
-  const learners = await cluster.waitFor(async () => {
-    const { members } = await leader.api.cluster();
-    const addresses = members.flatMap(({ role, address }) => (role === 'learner' ? address : []));
-    const found = cluster.peers.filter((peer) => addresses.includes(peer.advertisedAddress));
-    return found.length === PEER_COUNT - 3 && (found as [Peer, Peer, ...Peer[]]);
-  }, 'three voters');
+  const waitForLearners = (): Promise<[Peer, Peer, ...Peer[]]> =>
+    cluster.waitFor(async () => {
+      const { members } = await currentView(stage);
+      const addresses = members.flatMap(({ role, address }) => (role === 'learner' ? address : []));
+      const running = cluster.runningPeers;
+      const found = running.filter((peer) => addresses.includes(peer.advertisedAddress));
+      return found.length === running.length - 3 && (found as [Peer, Peer, ...Peer[]]);
+    }, 'three voters');
+  let learners = await waitForLearners();
   const linksOf = (peer: Peer): Promise<number> => metricOf(peer, 'ringload_peer_links');
   const haveFewLinks = async (): Promise<boolean> =>
     (await Promise.all(learners.map(linksOf))).every((count) => count <= 3);
@@ -92,6 +95,8 @@ onLinux('few links: they open on demand; a cut path, a dead peer and a dead lead
     const { members } = await currentView(stage);
     return members.filter(({ state }) => state === 'up').length === PEER_COUNT - 1;
   }, 'a verdict on the old leader');
+  // One of them gets the vote of the dead leader, and with it more links.
+  learners = await waitForLearners();
   await cluster.waitFor(haveFewLinks, 'few links under the new leader');
   note('failover');
 });
