@@ -165,6 +165,8 @@ requires(mountMissing())(
     t.is((await statfs(volume.path)).bavail, 0);
     release();
     await first.succeeds();
+    // A full disk may still accept writes to the cache's files. The peer would then evict for the second.
+    await runInside(['--peer', address, 'cache', 'pin', first.files.path]);
     const second = await stage.load(stage.addFiles({ count: 4 }), { replicas: 2 });
     for (const load of [first, second]) {
       const { warning, amplification } = await load.succeeds();
