@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# Runs the benchmarks and simulators that docs/benchmarks.md cites, one after the other, on the Node of
-# the wheel. Each benchmark has at least three rounds. On two cores they take well over two hours.
+# Runs the benchmarks and simulators that docs/benchmarks cites, one after the other, on the Node of
+# the wheel. Each benchmark has at least three rounds. On two cores they take about two hours.
 # `bench/all.sh PATTERN` runs the lines that match. bench/README.md says what has to be installed.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # `npm run test:released` builds it.
 released_0_2=.cache/released/7894ce9/dist
-# The data of read-sweep takes up to 10 GB of memory, so it is removed after each line.
+# The data of read-sweep takes several GB of memory, so it is removed after each line.
 sweep=/dev/shm/ringload-sweep-$$
 trap 'rm -rf "$sweep"' EXIT
 
@@ -20,6 +20,7 @@ runs=(
   'load-sizes --rounds 3 --rows 64k,330k,1m,256m --scale 0.5'
   "fuse --pairs 3 --only ringload,remote,juicefs,local --rows $fuse_rows --large-mib 512"
   "read-sweep $read_flags --sets 16x4000,128x4000,1024x500"
+  'load-far --rounds 3 --limit-s 12'
 
   # Beside other systems.
   "read $read_flags --size-kib 64 --count 4000 --only 'S3,nginx,S3 via another peer,REST,hub'"
@@ -35,7 +36,6 @@ runs=(
   'fuse-write --pairs 3'
   'get --pairs 3'
   'read-peers --pairs 3 --tools "ringload,alluxio,juicefs,nginx cache" --count 4000'
-  'load-far --rounds 3 --limit-s 12'
 
   # Ringload by itself.
   "writes --pairs 3 --against $released_0_2"
@@ -50,19 +50,17 @@ runs=(
   'isolation --rounds 3 --files 3'
   'idle --rounds 3 --peers 3 --seconds 10'
   'idle --rounds 3 --peers 30 --seconds 10'
-  'failover --runs 10 --count 1000'
-
-  # The long ones, with the least important at the end.
+  'failover --runs 5 --count 1000'
   'guests --rounds 3 --rows new,replaced'
   'fan-out --rounds 3 --peers 4,8 --rows data-set,model'
   'load-small --pairs 3 --count 4000 --store all'
   'load-large --pairs 3 --count 2 --size-mib 256 --store all'
-  "$small_files --count 20000"
-  "$small_files --count 200000"
+  "$small_files --count 5000"
+  "$small_files --count 50000"
   'fuse-names --rounds 3 --table 0'
   'snapshots --rounds 3'
-  "read-sweep $read_flags --sets 4x4000,4x1000000 --folder $sweep"
-  'dlio --rounds 3 --count 6000'
+  "read-sweep $read_flags --sets 4x4000,4x200000 --folder $sweep"
+  'dlio --rounds 3 --count 2000'
 
   # From here on nothing is timed, so the host may do other work.
   'epochs --rounds 3 --ways s3'
@@ -72,7 +70,7 @@ runs=(
 # Their results follow from their seed, so each runs once.
 simulators=(
   'sim:cache'
-  'sim:fleet -- --peers 10,100,1000 --seed 29'
+  'sim:fleet -- --peers 10,100,1000 --seed 51'
 )
 
 # A benchmark leaves out a contender that is not installed, so a whole run checks for all of them first.
