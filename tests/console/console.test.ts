@@ -1,5 +1,8 @@
 /** People use the console: a load by hand, a leader that dies while they watch, errors, names with markup. */
+import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import type { Page, Route } from 'playwright-core';
 import { hashOf } from '../../src/http/auth/access-list.ts';
@@ -246,6 +249,25 @@ declare('console: errors say what is wrong and what helps', async (t) => {
   stage.origin.script();
   await page.getByRole('button', { name: 'Load the failed files again' }).click();
   await page.getByText('done', { exact: true }).waitFor();
+});
+
+declare('console: an answer that breaks off is reported', async (t) => {
+  await using dying = createServer((_request, response) => {
+    response.write('{', () => response.socket?.end());
+  }).listen(0, '127.0.0.1');
+  await once(dying, 'listening');
+  const url = `http://127.0.0.1:${(dying.address() as AddressInfo).port}/`;
+  const peer = stage.cluster.peers[0]!.api.url;
+  const page = await enter(peer);
+  await page.route(/v1\/cache\/(?:check|usage)/, (route) => route.continue({ url }));
+  // The first reads a stream of lines, the second one value.
+  for (const place of [`data?path=${encodeURIComponent('s3://origin/')}`, 'usage']) {
+    await page.goto(`${peer}/#/${place}`);
+    await page.reload();
+    await page.getByText('This peer does not answer').first().waitFor();
+  }
+  await page.close();
+  t.deepEqual(browser.errors, []);
 });
 
 declare('console: the address for S3 clients is copied, and a peer answers there', async (t) => {

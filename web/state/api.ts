@@ -11,9 +11,9 @@ export type Entry = 'open' | 'wants-token' | 'refuses-token';
 
 export const entry = new Cell<Entry>('open');
 
-/** An answer other than 2xx, or none at all. */
+/** An answer other than 2xx, a part of an answer, or none at all. */
 export class Refusal extends Error {
-  /** As in `Problem.code`; `unreachable` if no answer came. */
+  /** As in `Problem.code`; `unreachable` if no whole answer came. */
   readonly code: string;
   readonly status: number;
 
@@ -44,7 +44,7 @@ export function useToken(token: string): void {
 /** @throws Refusal */
 export async function ask<T>(path: string, request: Request = {}): Promise<T> {
   const response = await send(path, request);
-  return (await response.json()) as T;
+  return JSON.parse(await response.text().catch(unreachable)) as T;
 }
 
 /** The values of an answer that is a stream of JSON lines. @throws Refusal, also for an `error` line */
@@ -76,10 +76,7 @@ export async function send(path: string, request: Request): Promise<Response> {
     cache: 'no-store',
     ...(body && { body: JSON.stringify(body) }),
     ...(signal && { signal }),
-  }).catch((thrown: unknown) => {
-    if (signal?.aborted === true) throw thrown;
-    throw new Refusal('unreachable', 0, 'this peer does not answer');
-  });
+  }).catch(unreachable);
   if (response.ok) return response;
   if (response.status === 401) {
     // The refusal says nothing about a token that was entered while the request was under way.
@@ -87,6 +84,17 @@ export async function send(path: string, request: Request): Promise<Response> {
     entry.set(token === null ? 'wants-token' : 'refuses-token');
   }
   throw await refusalOf(response);
+}
+
+/** For a connection that fails, before the answer or within it. */
+function unreachable(thrown: unknown): never {
+  if (isAbort(thrown)) throw thrown;
+  throw new Refusal('unreachable', 0, 'this peer does not answer');
+}
+
+/** Whether the page itself has ended the request. */
+export function isAbort(thrown: unknown): boolean {
+  return thrown instanceof DOMException && thrown.name === 'AbortError';
 }
 
 async function refusalOf(response: Response): Promise<Refusal> {
@@ -99,6 +107,7 @@ async function refusalOf(response: Response): Promise<Refusal> {
   }
 }
 
+/** @throws Refusal */
 export async function* textLines(response: Response): AsyncGenerator<string, void, undefined> {
   // Without a pipe, whose own promises nobody could catch when the connection breaks.
   const reader = response.body?.getReader();
@@ -107,7 +116,7 @@ export async function* textLines(response: Response): AsyncGenerator<string, voi
   let rest = '';
   try {
     for (;;) {
-      const { done, value } = await reader.read();
+      const { done, value } = await reader.read().catch(unreachable);
       if (done) break;
       const lines = (rest + decoder.decode(value, { stream: true })).split('\n');
       rest = lines.pop() ?? '';

@@ -1,6 +1,6 @@
 /** Answers for one component: asked when it appears, and again when it says so. */
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
-import { ask, Refusal } from './api.ts';
+import { ask, isAbort, Refusal } from './api.ts';
 import type { Answer } from './polled.ts';
 
 export interface Asked<T> extends Answer<T> {
@@ -59,7 +59,7 @@ export function useDeed(): Deed {
       .catch((thrown: unknown) => {
         if (thrown instanceof Refusal) setError(thrown);
         // The page was left while the work went on.
-        else if (!(thrown instanceof DOMException && thrown.name === 'AbortError')) throw thrown;
+        else if (!isAbort(thrown)) throw thrown;
       })
       .finally(() => {
         busy.current = false;
