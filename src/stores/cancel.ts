@@ -22,6 +22,7 @@ export class Scope {
   readonly #controller = new StopController();
   #signal: AbortSignal | undefined;
   readonly #undo = new Set<() => void>();
+  #restart: (() => void) | undefined;
 
   constructor(action: string, sources: readonly StopSignal[]) {
     this.action = action;
@@ -58,6 +59,21 @@ export class Scope {
     };
     this.#undo.add(lift);
     return lift;
+  }
+
+  /** As {@link limit}, for a call of many steps: each {@link progress} starts the time again. */
+  limitSilence(clock: Clock, timeoutMs: number): void {
+    let lift = this.limit(clock, timeoutMs);
+    this.#restart = () => {
+      lift();
+      lift = this.limit(clock, timeoutMs);
+    };
+    this.#undo.add(() => (this.#restart = undefined));
+  }
+
+  /** The store has answered a step of the call. */
+  progress(): void {
+    this.#restart?.();
   }
 
   /**

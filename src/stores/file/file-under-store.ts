@@ -5,6 +5,9 @@
  * followed. `names.ts` says which keys files have whose names are not UTF-8. `versions.ts` says what the
  * version of a file is. A read checks the version before the first and before the last chunk. A change is
  * missed if the writer keeps the size and either restores the mtime or writes within the same clock tick.
+ *
+ * A page of a listing may need any number of directories, so its deadline counts from the last answer
+ * of the file system.
  */
 import type { BigIntStats } from 'node:fs';
 import { lstat, statfs, type FileHandle } from 'node:fs/promises';
@@ -182,7 +185,7 @@ export class FileUnderStore implements UnderStore {
     timeoutMs = this.#limits.requestTimeoutMs,
   ): Promise<T> {
     const scope = openScope(action, signal, this.#closing.signal);
-    scope.limit(this.#dependencies.clock, timeoutMs);
+    scope.limitSilence(this.#dependencies.clock, timeoutMs);
     try {
       return await work(scope);
     } catch (thrown) {
@@ -272,7 +275,7 @@ export class FileUnderStore implements UnderStore {
     // A page without objects would look like an empty directory to a request for one object.
     const isFull = (): boolean => Math.max(unlisted.length, gaps.length) >= UNLISTED_MAX_COUNT;
     while (!done && objects.length === 0 && !failed && !isFull()) {
-      const found = await scope.race(walk.take(limit, scope.signal));
+      const found = await scope.race(walk.take(limit, scope));
       const last = found.at(-1);
       if (last) cursor = `${root}/${textOf(last.key)}`;
       done = found.length < limit;
@@ -360,7 +363,7 @@ export class FileUnderStore implements UnderStore {
     });
     for (;;) {
       const leftCount = limit - objects.length - groups.length;
-      const taken = await scope.race(walk.take(Math.max(1, leftCount), scope.signal));
+      const taken = await scope.race(walk.take(Math.max(1, leftCount), scope));
       const found = taken.filter(({ key }) => key.startsWith(wanted));
       const isOver = taken.length < leftCount || taken.length === 0;
       const isPast = taken.some(({ key }) => key > wanted && !key.startsWith(wanted));
@@ -411,6 +414,7 @@ export class FileUnderStore implements UnderStore {
         described.push(isForeign ? leftOut(one.path, LEADS_TO_OTHERS) : one);
         if ('isExcluded' in one) this.#leftOut.add(one.path, one.error.message);
       }
+      scope.progress();
     }
     return described;
   }

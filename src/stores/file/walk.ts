@@ -12,6 +12,7 @@
  */
 import type { Dirent } from 'node:fs';
 import { lstat, opendir } from 'node:fs/promises';
+import type { Scope } from '../cancel.ts';
 import { bytesOf, LEADS_TO_OTHERS, targetOf, UNFINISHED_PREFIX, unlessMissing } from './folder.ts';
 import { keyOfName, nameOfKey } from './names.ts';
 
@@ -55,6 +56,9 @@ export interface WalkOptions {
   readonly wallMs?: () => number;
   readonly chunkMaxCount?: number;
 }
+
+/** The request for which the walk reads. */
+type Call = Pick<Scope, 'stop' | 'progress'>;
 
 interface Frame {
   /** Key relative to the top of the walk, with a slash at its end. Empty for the top. */
@@ -102,13 +106,13 @@ export class FileWalk {
   }
 
   /**
-   * Up to `limit` finds; fewer only at the end of the walk, or once `signal` has aborted.
+   * Up to `limit` finds; fewer only at the end of the walk, or once the call has aborted.
    * @throws the errors of opendir for the top, and those that may pass
    */
-  async take(limit: number, signal: AbortSignal): Promise<readonly Found[]> {
+  async take(limit: number, call: Call): Promise<readonly Found[]> {
     const found: Found[] = [];
-    while (found.length < limit && !signal.aborted) {
-      const one = this.#nextHere() ?? (await this.#nextElsewhere(signal));
+    while (found.length < limit && !call.stop.aborted) {
+      const one = this.#nextHere() ?? (await this.#nextElsewhere(call));
       if (!one) break;
       found.push(one);
     }
@@ -151,15 +155,15 @@ export class FileWalk {
   }
 
   /** Enters and leaves directories until there is a next file. */
-  async #nextElsewhere(signal: AbortSignal): Promise<Found | undefined> {
-    while (!signal.aborted) {
+  async #nextElsewhere(call: Call): Promise<Found | undefined> {
+    while (!call.stop.aborted) {
       const frame = this.#frames.at(-1);
       const name = frame?.chunk.names[frame.next];
       if (this.#pending) {
-        const found = await this.#enter(this.#pending);
+        const found = await this.#enter(this.#pending, call);
         if (found) return found;
       } else if (!frame) return undefined;
-      else if (name === undefined) await this.#refillOrLeave(frame);
+      else if (name === undefined) await this.#refillOrLeave(frame, call);
       else {
         frame.next++;
         const { links } = frame.chunk;
@@ -177,7 +181,7 @@ export class FileWalk {
     return undefined;
   }
 
-  async #enter(place: Omit<Frame, 'chunk' | 'next'>): Promise<Found | undefined> {
+  async #enter(place: Omit<Frame, 'chunk' | 'next'>, call: Call): Promise<Found | undefined> {
     const { skipTo, prefix } = place;
     if (skipTo === PAST_ALL) {
       this.#pending = undefined;
@@ -190,7 +194,7 @@ export class FileWalk {
     let chunk = EMPTY;
     let unreadable: Found | undefined;
     try {
-      chunk = await this.#read(place.location, isWanted);
+      chunk = await this.#read(place.location, isWanted, call);
     } catch (thrown) {
       const { code = '' } = thrown as NodeJS.ErrnoException;
       if (prefix === '') throw thrown;
@@ -203,18 +207,18 @@ export class FileWalk {
     return chunk.isEmpty && this.#options.namesEmpty ? { kind: 'empty', key: prefix } : unreadable;
   }
 
-  async #refillOrLeave(frame: Frame): Promise<void> {
+  async #refillOrLeave(frame: Frame, call: Call): Promise<void> {
     const last = frame.chunk.names.at(-1);
     if (!frame.chunk.isTruncated || last === undefined) {
       this.#frames.pop();
       return;
     }
-    frame.chunk = await this.#read(frame.location, (name) => name > last);
+    frame.chunk = await this.#read(frame.location, (name) => name > last, call);
     frame.next = 0;
   }
 
   /** The first names of a directory that `isWanted` accepts, in order. */
-  async #read(location: string, isWanted: (name: string) => boolean): Promise<Chunk> {
+  async #read(location: string, isWanted: (name: string) => boolean, call: Call): Promise<Chunk> {
     const mtimeNs = await this.#settledMtimeOf(location);
     const links = new Map<string, Link>();
     let names: string[] = [];
@@ -234,15 +238,15 @@ export class FileWalk {
       for (const name of links.keys()) if (bound !== undefined && name > bound) links.delete(name);
     };
     const resolve = async (): Promise<void> => {
-      for (const [name, link] of await this.#resolve(location, unresolved)) {
+      for (const [name, link] of await this.#resolve(location, unresolved, call)) {
         if (add(name)) links.set(name, link);
       }
       unresolved = [];
       cut();
     };
-    let isEmpty = true;
+    let entryCount = 0;
     for await (const entry of await openDirectory(location)) {
-      isEmpty = false;
+      if (++entryCount % READ_AHEAD_COUNT === 0) call.progress();
       if (entry.name.startsWith(UNFINISHED_PREFIX)) continue;
       const name = keyOfName(entry.name);
       if (entry.isFile()) add(name);
@@ -253,9 +257,11 @@ export class FileWalk {
       }
       cut();
     }
+    call.progress();
     if (unresolved.length > 0) await resolve();
     names.sort(byteOrder);
     if (names.length > this.#chunkMaxCount) isTruncated = true;
+    const isEmpty = entryCount === 0;
     return { names: names.slice(0, this.#chunkMaxCount), links, isTruncated, isEmpty, mtimeNs };
   }
 
@@ -272,6 +278,7 @@ export class FileWalk {
   async #resolve(
     directory: string,
     names: readonly string[],
+    call: Call,
   ): Promise<readonly (readonly [name: string, link: Link])[]> {
     const { way, mayEnter } = this.#options;
     const mount = way[0] ?? '';
@@ -289,6 +296,7 @@ export class FileWalk {
           resolved.push([`${name}/`, { location: target.location }]);
         else if (target.kind === 'left-out') resolved.push([name, target]);
       }
+      call.progress();
     }
     return resolved;
   }

@@ -6,6 +6,7 @@ import { promisify } from 'node:util';
 
 import test from 'ava';
 
+import { Scope } from '../../../src/stores/cancel.ts';
 import { FileUnderStore } from '../../../src/stores/file/file-under-store.ts';
 import { FileWalk } from '../../../src/stores/file/walk.ts';
 import { codeOf, listAll, read } from '../../conformance/under-store.ts';
@@ -142,7 +143,7 @@ test('file walk: a directory larger than a chunk is walked in order, from any pl
   }
   const walked = async (after: string): Promise<string[]> => {
     const walk = new FileWalk({ way: [folder.mount], after, chunkMaxCount: 3 });
-    const found = await walk.take(names.length + 1, never);
+    const found = await walk.take(names.length + 1, new Scope('walk', []));
     return found.map(({ key }) => key);
   };
   t.deepEqual(await walked(''), names);

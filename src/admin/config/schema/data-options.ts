@@ -185,7 +185,8 @@ export const ufs = z.strictObject({
     advanced: true,
   }),
   listTimeoutMs: durationMs({
-    description: 'Time for a whole listing page or stat.',
+    description:
+      'Time for a whole listing page or stat. In a `file://` store, it counts from the last answer of the file system.',
     default: MINUTE_MS,
     min: 10,
     max: HOUR_MS,
