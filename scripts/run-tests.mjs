@@ -11,6 +11,7 @@
  * that crash. A missing plan, results short of the plan, no test at all, and a non-zero exit
  * without a failed line count as one failure.
  */
+import { spawnSync } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { globby } from 'globby';
@@ -25,6 +26,12 @@ const REPAIR = new URL('repair-ava-tap.mjs', import.meta.url).href;
 const ONE_FILE = fileURLToPath(new URL('one-file.js', import.meta.url));
 const AVA = 'node_modules/ava/entrypoints/cli.mjs';
 const KEPT_STDERR_LINES = 200;
+/**
+ * A new mount namespace copies every mount, and a FUSE mount lives until its last copy is gone. So where
+ * the host allows it, each file has mounts of its own, which the namespaces of other files cannot copy.
+ */
+const OWN_MOUNTS =
+  spawnSync('unshare', ['--mount', 'true']).status === 0 ? ['unshare', '--mount'] : [];
 
 /**
  * @typedef {object} Suite
@@ -77,7 +84,7 @@ async function runFile(file, { settings, avaArgs = [], env, untilMs, deadlineMs 
   const startMs = performance.now();
   const timeIsOver = { ...emptyTally(), skipped: 1, skips: [`${name}: the time was over`] };
   if (startMs >= untilMs) return timeIsOver;
-  const command = [process.execPath, ...FRUGAL_V8, '--import', REPAIR, AVA];
+  const command = [...OWN_MOUNTS, process.execPath, ...FRUGAL_V8, '--import', REPAIR, AVA];
   const { child, ended } = startGroup([...command, '--tap', '--config', ONE_FILE, ...avaArgs], {
     deadlineMs: Math.min(deadlineMs, untilMs - startMs),
     env: {

@@ -1,7 +1,8 @@
-import { execFile } from 'node:child_process';
-import { mkdir, symlink, writeFile } from 'node:fs/promises';
+import { execFile, spawnSync } from 'node:child_process';
+import { mkdir, readlink, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { requires } from '../support/requires.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 
 interface Run {
@@ -53,6 +54,15 @@ test('runner: counts what passed and ends with the plain closing line', async (t
   t.is(run.code, 0);
   t.regex(run.stdout, /✔ t\/deep\/b: 2 passed/);
 });
+
+requires(spawnSync('unshare', ['--mount', 'true']).status === 0 ? undefined : 'mount namespaces')(
+  'runner: a file has mounts of its own, which other files cannot copy',
+  async (t) => {
+    const body = `import { readlinkSync } from 'node:fs';
+test('own', (t) => t.not(readlinkSync('/proc/self/ns/mnt'), '${await readlink('/proc/self/ns/mnt')}'));`;
+    t.is((await runFiles(t, { 'a.test.js': body })).lastLine, '1 passed, 0 failed');
+  },
+);
 
 test('runner: shows a failure in full and exits with 1', async (t) => {
   const run = await runFiles(t, {
