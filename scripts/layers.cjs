@@ -1,5 +1,5 @@
 /**
- * The layers of `src/`. `.dependency-cruiser.cjs` turns these tables into rules, `eslint.config.js`
+ * The layers of `src/`. `.dependency-cruiser.cjs` turns these tables into rules, `oxlint.config.js`
  * takes the core from them, and `tests/tooling/layers.test.ts` plants a violation of every kind.
  */
 'use strict';

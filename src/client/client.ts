@@ -44,7 +44,9 @@ const PLAN_EXTRA_MS = 60_000;
 
 /** What a job loads; the API uses it to identify the job. */
 export type LoadSource =
-  { readonly path: string } | { readonly paths: readonly string[] } | { readonly index: string };
+  | { readonly path: string }
+  | { readonly paths: readonly string[] }
+  | { readonly index: string };
 
 /** Body of `POST /v1/jobs`. It has exactly one of `path`, `paths` and `index`. */
 export type SubmitRequest = ValueOf<typeof jobs.jobRequest>;

@@ -7,7 +7,6 @@ import {
   type Entry,
   HardState as LibraryHardState,
   Message,
-  type MessageType,
   Snapshot,
   SnapshotMetadata,
   ridnone,
@@ -99,7 +98,7 @@ export function fromLibraryMessage(message: Message): WireMessage {
 
 export function toLibraryMessage(message: WireMessage): Message {
   return new Message({
-    type: message.type as MessageType,
+    type: message.type,
     to: String(message.to),
     from: String(message.from),
     term: message.term,

@@ -28,8 +28,8 @@ async function rendered(...flags: string[]): Promise<string> {
 
 function setupFiles(manifests: string): { readonly script: string; readonly setup: Buffer } {
   const { data, binaryData } = parseAllDocuments(manifests)
-    .find((each) => each.getIn(['metadata', 'name']) === 'ringload-setup')
-    ?.toJS() as Record<'data' | 'binaryData', Record<string, string>>;
+    .find((each) => each.getIn(['metadata', 'name']) === 'ringload-setup')!
+    .toJS() as Record<'data' | 'binaryData', Record<string, string>>;
   return { script: data['apply.sh']!, setup: Buffer.from(binaryData['cluster.yaml']!, 'base64') };
 }
 
@@ -92,7 +92,7 @@ requires(missing)('chart: each peer gets the labels of its number', async (t) =>
   const labels = [{ label: 'team=a', peers: [0, 11] }, { label: 'gpu/model=x' }];
   const manifests = await rendered('--set-json', `peerLabels=${JSON.stringify(labels)}`);
   const set = parseAllDocuments(manifests).find((each) => each.get('kind') === 'StatefulSet');
-  const { command, args } = set?.toJS().spec.template.spec.containers[0] as Record<
+  const { command, args } = set!.toJS().spec.template.spec.containers[0] as Record<
     'command' | 'args',
     string[]
   >;

@@ -50,7 +50,8 @@ interface Replacement {
 export interface Round {
   /** `other` is a second peer, so that no quorum of three is left. */
   readonly faults: readonly (
-    readonly [PeerFault | Replacement, 'leader' | 'follower' | 'other' | number] | 'store'
+    | readonly [PeerFault | Replacement, 'leader' | 'follower' | 'other' | number]
+    | 'store'
   )[];
   readonly forMs: number;
   /** Files are also changed directly in the store, and freed. */

@@ -32,7 +32,7 @@ test('closer: a part that fails, in whatever way, does not keep the others open'
   closer.add('throws', () => {
     throw new Error('broken');
   });
-  // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- what if
+  // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- what if
   closer.add('rejects with nothing', () => Promise.reject(undefined));
   closer.add('last', () => void closed.push('last'));
   await closer.close();

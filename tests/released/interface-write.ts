@@ -8,7 +8,7 @@
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
-import { format } from 'prettier';
+import { format } from 'oxfmt';
 import { exportedTypes } from './interface-types.ts';
 import { currentInterface, differences, type Fact, type Facts } from './interface.ts';
 
@@ -27,8 +27,8 @@ await write('interface-exports.ts', exportedTypes(fileURLToPath(new URL('../../'
 
 async function write(name: string, text: string): Promise<void> {
   const url = new URL(name, FOLDER);
-  const options = { filepath: fileURLToPath(url), printWidth: 100, singleQuote: true };
-  await writeFile(url, await format(text, options));
+  const options = { printWidth: 100, singleQuote: true };
+  await writeFile(url, (await format(name, text, options)).code);
   console.log(`wrote tests/released/${name}`);
 }
 

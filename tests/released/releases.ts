@@ -100,6 +100,9 @@ type Locked = Record<
   { readonly version?: string; readonly integrity?: string } | undefined
 >;
 
+/** The linter and the formatter of the releases, which a build does not need. */
+const CHECKERS = /^node_modules\/(?:@?typescript-eslint(?:\/|$)|(?:ts-api-utils|prettier)$)/;
+
 /** The packages of this checkout serve when it has each one of the release, in the same place. */
 function installPackages(folder: string): void {
   const [own, released] = ['.', folder].map((root) => {
@@ -109,7 +112,7 @@ function installPackages(folder: string): void {
   const isThere = (place: string): boolean =>
     own[place]?.version === released[place]?.version &&
     own[place]?.integrity === released[place]?.integrity;
-  const places = Object.keys(released).filter((place) => place !== '');
+  const places = Object.keys(released).filter((place) => place !== '' && !CHECKERS.test(place));
   if (places.every(isThere)) symlinkSync(resolve('node_modules'), join(folder, 'node_modules'));
   else execFileSync('npm', ['ci'], { cwd: folder });
 }

@@ -8,7 +8,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { format } from 'prettier';
+import { format } from 'oxfmt';
 import { tempFolder } from '../support/temp-folder.ts';
 import { releasedProgram, RELEASES } from './releases.ts';
 import { onStoredData, storedFilesOf } from './stored-data.ts';
@@ -27,6 +27,6 @@ for (const [path, digests] of Object.entries(responses.files)) {
 }
 await writeFile(
   files.answers,
-  await format(JSON.stringify(responses), { parser: 'json', printWidth: 100 }),
+  (await format(files.answers, JSON.stringify(responses), { printWidth: 100 })).code,
 );
 console.log(`wrote ${files.archive} and ${files.answers}`);

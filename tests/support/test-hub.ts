@@ -104,7 +104,9 @@ export class TestHub implements AsyncDisposable {
   /** @returns the new commit, which has these files and no others */
   commit(id: string, given: Readonly<Record<string, string | Buffer>>, ref = 'main'): string {
     const files = new Map(Object.entries(given).map(([path, text]) => [path, this.#blobOf(text)]));
-    const sha = createHash('sha1').update(`${id} ${this.#commitCount++}`).digest('hex');
+    const sha = createHash('sha1')
+      .update(`${id} ${this.#commitCount++}`)
+      .digest('hex');
     const commit = { sha, files, paths: [...files.keys()] };
     const repository: Repository = this.#repositories.get(id) ?? { commits: [], refs: new Map() };
     repository.commits.unshift(commit);

@@ -3,9 +3,11 @@ import { join } from 'node:path';
 import test from 'ava';
 import { projectCopy } from './project-copy.ts';
 
-interface FileResult {
-  readonly filePath: string;
-  readonly messages: readonly { readonly ruleId: string | null; readonly line: number }[];
+interface Diagnostic {
+  readonly filename: string;
+  /** As `plugin(rule)`. */
+  readonly code: string;
+  readonly labels: readonly { readonly span: { readonly line: number } }[];
 }
 
 /** Each line of a core file, and the rule that has to object to it. */
@@ -30,11 +32,22 @@ const IN_THE_CORE: readonly (readonly [line: string, rule: string | undefined])[
 
 const ANYWHERE: readonly (readonly [line: string, rule: string | undefined])[] = [
   ['const work = async (): Promise<number> => 1;', undefined],
-  ['work();', '@typescript-eslint/no-floating-promises'],
-  ['[1].forEach(async () => { await work(); });', '@typescript-eslint/no-misused-promises'],
-  ['export const loose: any = 1;', '@typescript-eslint/no-explicit-any'],
+  ['work();', 'no-floating-promises'],
+  ['[1].forEach(async () => { await work(); });', 'no-misused-promises'],
+  ['export const loose: any = 1;', 'no-explicit-any'],
   ['export const now = Date.now();', undefined],
   ["console.log('x');", 'no-console'],
+  ['export const slow = { ...{ a: 1 }, b: 2 };', 'no-spread-literal'],
+  [
+    'export const known = (name: string): boolean => name !== undefined;',
+    'no-unnecessary-condition',
+  ],
+];
+
+const IN_A_TEST: readonly (readonly [line: string, rule: string | undefined])[] = [
+  ["import test from 'ava';", undefined],
+  ["test.only('alone', (t) => { t.pass(); });", 'no-only-test'],
+  ["test('loose', (t) => { t.is(JSON.parse('{}').a, [1][0]!); });", undefined],
 ];
 
 test('lint: the core may not reach clock, randomness, process or network, and io files may', async (t) => {
@@ -44,28 +57,30 @@ test('lint: the core may not reach clock, randomness, process or network, and io
     'src/cache/planted.ts': core,
     'src/cache/io/planted.ts': core,
     'src/node/planted.ts': ANYWHERE.map(([line]) => line).join('\n'),
+    'tests/planted.test.ts': IN_A_TEST.map(([line]) => line).join('\n'),
   };
   await using folder = await projectCopy(files);
-  const eslint = join(process.cwd(), 'node_modules/eslint/bin/eslint.js');
+  const oxlint = join(process.cwd(), 'node_modules/oxlint/bin/oxlint');
   const stdout = await new Promise<string>((resolve) => {
     execFile(
       process.execPath,
-      [eslint, '--format', 'json', '--no-cache', ...Object.keys(files)],
+      [oxlint, '--config', 'oxlint.config.js', '--format', 'json', ...Object.keys(files)],
       { cwd: folder.path, maxBuffer: 64 * 1024 * 1024 },
       // Errors found mean exit code 1.
       (_error, output) => resolve(output),
     );
   });
-  const results = JSON.parse(stdout) as readonly FileResult[];
-  const rulesOf = (path: string, line: number): (string | null)[] =>
-    (results.find(({ filePath }) => filePath.endsWith(path))?.messages ?? [])
-      .filter((message) => message.line === line)
-      .map(({ ruleId }) => ruleId);
+  const { diagnostics } = JSON.parse(stdout) as { diagnostics: readonly Diagnostic[] };
+  const rulesOf = (path: string, line: number): (string | undefined)[] =>
+    diagnostics
+      .filter(({ filename, labels }) => filename === path && labels[0]?.span.line === line)
+      .map(({ code }) => /\((.*)\)/.exec(code)?.[1]);
 
   const expectations = [
-    { path: '/src/cache/planted.ts', lines: IN_THE_CORE },
-    { path: '/src/cache/io/planted.ts', lines: IN_THE_CORE.map(([line]) => [line, undefined]) },
-    { path: '/src/node/planted.ts', lines: ANYWHERE },
+    { path: 'src/cache/planted.ts', lines: IN_THE_CORE },
+    { path: 'src/cache/io/planted.ts', lines: IN_THE_CORE.map(([line]) => [line, undefined]) },
+    { path: 'src/node/planted.ts', lines: ANYWHERE },
+    { path: 'tests/planted.test.ts', lines: IN_A_TEST },
   ] as const;
   for (const { path, lines } of expectations) {
     for (const [index, [line, rule]] of lines.entries()) {

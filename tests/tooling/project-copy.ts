@@ -7,7 +7,7 @@ const COPIED = [
   'scripts',
   'package.json',
   'tsconfig.json',
-  'eslint.config.js',
+  'oxlint.config.js',
   '.dependency-cruiser.cjs',
 ];
 

@@ -49,7 +49,8 @@ interface Order {
 
 /** What the handler of a peer returned or threw. */
 type Outcome = { readonly peer: PeerId } & (
-  { readonly response: unknown } | { readonly error: WireError }
+  | { readonly response: unknown }
+  | { readonly error: WireError }
 );
 
 type Handler = (request: unknown, from: PeerId) => unknown;

@@ -45,7 +45,8 @@ export interface VictimRequest extends PlaceRequest {
  * must be kept.
  */
 export type VictimChoice =
-  { readonly kind: 'victim'; readonly region: Region } | { readonly kind: 'busy' | 'full' };
+  | { readonly kind: 'victim'; readonly region: Region }
+  | { readonly kind: 'busy' | 'full' };
 
 /**
  * Bytes that alignment can waste when `movedSpace` bytes are moved: up to one page before the large

@@ -7,7 +7,13 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 
 export type SampleOperation =
-  'get' | 'head' | 'list' | 'head-bucket' | 'location' | 'list-buckets' | 'unsupported';
+  | 'get'
+  | 'head'
+  | 'list'
+  | 'head-bucket'
+  | 'location'
+  | 'list-buckets'
+  | 'unsupported';
 
 export interface SampleRequest {
   readonly operation: SampleOperation;

@@ -27,7 +27,8 @@ export interface Bucket {
   readonly name: string;
   /** The bytes `[offset, offset + length)` of an object. Default: random ones. */
   readonly contentOf?:
-    ((object: VirtualObject, offset: number, length: number) => Iterable<Uint8Array>) | undefined;
+    | ((object: VirtualObject, offset: number, length: number) => Iterable<Uint8Array>)
+    | undefined;
   readonly objects: ObjectSource;
   /** The stored checksum of an object, which responses contain as in S3. Absent: no checksums. */
   readonly checksums?: ((object: VirtualObject) => ObjectChecksums | undefined) | undefined;

@@ -120,7 +120,7 @@ type ParsedInput<Input extends Parameters> = { [Name in keyof Input]: z.output<I
 export function route<
   Name extends RouteName,
   Result,
-  // eslint-disable-next-line @typescript-eslint/no-empty-object-type -- a route without parameters
+  // oxlint-disable-next-line typescript/no-empty-object-type -- a route without parameters
   Input extends Parameters = {},
   Value = never,
   Sent = never,

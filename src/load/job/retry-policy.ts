@@ -39,7 +39,14 @@ export function haveExpired({ code, details }: WireError): boolean {
  * a new version. `refetch`: fetch once more, but only once. `fail-file`, `fail-job`: a retry cannot help.
  */
 export type FailureClass =
-  'retry' | 'elsewhere' | 'wait' | 'renew' | 'restat' | 'refetch' | 'fail-file' | 'fail-job';
+  | 'retry'
+  | 'elsewhere'
+  | 'wait'
+  | 'renew'
+  | 'restat'
+  | 'refetch'
+  | 'fail-file'
+  | 'fail-job';
 
 export function classify(error: WireError): FailureClass {
   if (error.details?.['final'] === true) return 'fail-file';

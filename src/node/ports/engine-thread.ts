@@ -276,7 +276,8 @@ function isOneSegmentHere(path: string): boolean {
 
 /** Where the S3 port serves the file: at one target, or at none. */
 function targetsOf(path: string): string[] {
-  return [...buckets.values()].flatMap(({ name, mounts: [{ base = '' } = {}] }) =>
-    path.startsWith(base) ? [`/${name}/${encodeURIComponent(path.slice(base.length))}`] : [],
-  );
+  return [...buckets.values()].flatMap(({ name, mounts }) => {
+    const base = mounts[0]?.base ?? '';
+    return path.startsWith(base) ? [`/${name}/${encodeURIComponent(path.slice(base.length))}`] : [];
+  });
 }

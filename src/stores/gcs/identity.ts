@@ -101,7 +101,8 @@ export function googleTokens(
       get(url, { agent: false, headers, signal }, resolve).on('error', reject);
     }).catch(() => undefined);
     const token = (response && (await json(response).catch(() => undefined))) as
-      { access_token?: string; expires_in?: number } | undefined;
+      | { access_token?: string; expires_in?: number }
+      | undefined;
     if (response?.headers['metadata-flavor'] !== 'Google') {
       throw none(`no metadata server responds at ${host}`);
     }

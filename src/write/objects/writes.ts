@@ -31,7 +31,8 @@ export interface Body {
   readonly sizeBytes: number;
   /** Without a value, the framing brings it after the last byte. */
   readonly checksum?:
-    { readonly name: ChecksumName; readonly value: string | undefined } | undefined;
+    | { readonly name: ChecksumName; readonly value: string | undefined }
+    | undefined;
   /** In hex digits. */
   readonly sha256?: string | undefined;
   /** In base64. The store checks it. */

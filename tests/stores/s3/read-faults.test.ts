@@ -47,10 +47,7 @@ interface Case {
 /** The first version of what is read. */
 const LISTED = { key: KEY, version: 1, sizeBytes: SIZE, mtimeMs: 0 };
 
-const status = (
-  code: number,
-  s3Code?: string,
-): Extract<FaultAction, { readonly kind: 'status' }> =>
+const status = (code: number, s3Code?: string): Extract<FaultAction, { readonly kind: 'status' }> =>
   s3Code === undefined
     ? { kind: 'status', status: code, body: '<html>proxy</html>' }
     : { kind: 'status', status: code, code: s3Code };

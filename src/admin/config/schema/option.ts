@@ -8,7 +8,14 @@ import * as z from 'zod';
 
 /** Determines how text from a flag or the environment is parsed, and how a value is printed. */
 export type OptionKind =
-  'text' | 'integer' | 'number' | 'bytes' | 'duration' | 'boolean' | 'choice' | 'list';
+  | 'text'
+  | 'integer'
+  | 'number'
+  | 'bytes'
+  | 'duration'
+  | 'boolean'
+  | 'choice'
+  | 'list';
 
 /**
  * Sources that may set an option. A secret comes from the environment, or from a file that another

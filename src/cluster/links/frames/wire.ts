@@ -37,7 +37,13 @@ export interface Hello extends RemotePeer {
 
 /** Why a wire ended; `closed` and `drained` are orderly ends. */
 export type WireEnd =
-  'bad_frame' | 'silent' | 'backlog' | 'replaced' | 'lost' | 'closed' | 'drained';
+  | 'bad_frame'
+  | 'silent'
+  | 'backlog'
+  | 'replaced'
+  | 'lost'
+  | 'closed'
+  | 'drained';
 
 export interface WireEvents {
   onFrame(frame: Frame): void;

@@ -48,7 +48,8 @@ export interface UpgradeRequest {
   readonly knowsSecret?: boolean;
   /** Undefined in the first of the two upgrade requests. */
   readonly challengeResponse:
-    { readonly challenge: string; readonly proofs: readonly string[] } | undefined;
+    | { readonly challenge: string; readonly proofs: readonly string[] }
+    | undefined;
 }
 
 /** The peer that sent the challenge. A proof made for it is valid for no other peer. */

@@ -41,7 +41,8 @@ export interface WsAcceptorOptions extends WsDiallerOptions {
 
 /** The secret that the caller has proved; undefined when no secret is configured. */
 type Proved =
-  { readonly secret: undefined } | { readonly secret: KeyObject; readonly transcript: Transcript };
+  | { readonly secret: undefined }
+  | { readonly secret: KeyObject; readonly transcript: Transcript };
 
 type Judgement =
   | { readonly kind: 'welcome'; readonly asked: UpgradeRequest; readonly proved: Proved }

@@ -47,7 +47,12 @@ export interface RecordedSpec extends Copies, LastingFilters {
 }
 
 export type RecordedState =
-  'WAITING' | 'RUNNING' | 'VERIFYING' | 'SUCCEEDED' | 'FAILED' | 'STOPPED';
+  | 'WAITING'
+  | 'RUNNING'
+  | 'VERIFYING'
+  | 'SUCCEEDED'
+  | 'FAILED'
+  | 'STOPPED';
 
 /** What one peer did for one job, over all starts of the peer. */
 export interface PeerTally {

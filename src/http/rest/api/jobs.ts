@@ -165,7 +165,8 @@ function listedRefOf({
   index,
   alias,
 }: Readonly<Record<'path' | 'index' | 'alias', string | undefined>>):
-  Exclude<JobRef, { readonly id: JobId }> | undefined {
+  | Exclude<JobRef, { readonly id: JobId }>
+  | undefined {
   if ([path, index, alias].filter((given) => given !== undefined).length > 1) {
     throw invalidArgument('parameters path, index, alias: use one of them');
   }

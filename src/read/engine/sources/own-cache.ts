@@ -13,7 +13,8 @@ export interface OwnCache {
   fill(request: FillRequest, signal: AbortSignal): Promise<void>;
   /** Only for a guest: brings the whole segment from other peers, and tells where its bytes came from. */
   readonly copy?:
-    ((slice: SegmentSlice, signal: AbortSignal) => Promise<'peer' | 'ufs'>) | undefined;
+    | ((slice: SegmentSlice, signal: AbortSignal) => Promise<'peer' | 'ufs'>)
+    | undefined;
 }
 
 /** For the main thread. */

@@ -254,7 +254,7 @@ class HandedResponse extends ServerResponse {
   override end(chunk?: unknown): this {
     const body = bytesOf((chunk ?? '') as Chunk);
     this.#isBegun = true;
-    // eslint-disable-next-line @typescript-eslint/no-deprecated -- `writableEnded` reads it
+    // oxlint-disable-next-line typescript/no-deprecated -- `writableEnded` reads it
     this.finished = true;
     if (!this.#written) this.#exchange.sendWhole({ ...this.#head, body });
     void this.#written?.then(() => {

@@ -179,7 +179,8 @@ export interface PieceEnd {
   readonly sentBytes: number;
   /** Absent: all of it was sent. */
   readonly fault?:
-    Exclude<SendEnd, { kind: 'sent' }> | { readonly kind: 'broken'; readonly error: WireError };
+    | Exclude<SendEnd, { kind: 'sent' }>
+    | { readonly kind: 'broken'; readonly error: WireError };
 }
 
 /** The port that a message takes along. Whoever drops the message has to close it. */
