@@ -8,10 +8,8 @@ import { resolve } from 'node:path';
 import { runParts } from './parts.mjs';
 import { extended, npm, suite, withInstalls } from './part-commands.mjs';
 
-const LIMIT_S = 85 * 60;
+const LIMIT_S = 88 * 60;
 const FIRST = { name: 'npm cit', command: ['npm', 'cit'], isAlone: true, maySkip: true };
-
-const CHECKS = { name: 'checks', command: npm('check'), isBackground: true, after: FIRST.name };
 
 // First those whose files take turns, last those that are short or only compute: none is left to run
 // alone for long.
@@ -27,6 +25,7 @@ const OTHERS = [
     programs: ['python-readers', 'fuse'],
     suite: suite('released'),
   },
+  { name: 'checks', command: npm('check') },
   { name: 'more unit tests', suite: suite('unit-more') },
   { name: 'mounted folders', programs: ['fuse', 'seaweedfs'], suite: suite('fuse') },
   {
@@ -77,5 +76,5 @@ const OTHERS = [
   },
 ];
 
-const PARTS = [FIRST, ...withInstalls(OTHERS), CHECKS];
+const PARTS = [FIRST, ...withInstalls(OTHERS)];
 await runParts(PARTS, { limitS: LIMIT_S, atOnceCount: Infinity, areAllNeeded: true });

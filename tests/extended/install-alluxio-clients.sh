@@ -4,28 +4,13 @@
 # them are then declared skipped.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+source tests/extended/support/from-pypi.sh
 
 # 1.1.17 is also the newest release of alluxiofs.
-versions='alluxiofs==1.1.17 alluxio==1.0.0'
 home=.cache/alluxio-clients
 
-skip() {
-  printf 'SKIPPED alluxio clients: %s\n' "$1"
-  exit 0
+from_pypi "$home" alluxiofs==1.1.17 alluxio==1.0.0 || exit 0
+"$home/bin/python" -c 'import alluxio, alluxiofs' >/dev/null 2>&1 || {
+  printf 'SKIPPED alluxio clients: the packages cannot be imported on this machine\n'
+  rm -rf "$home"
 }
-
-if [ "$(cat "$home/.versions" 2>/dev/null)" = "$versions" ]; then
-  printf '%s are installed\n' "$versions"
-  exit 0
-fi
-
-command -v python3 >/dev/null || skip 'python3 is not installed'
-rm -rf "$home"
-python3 -m venv "$home" >/dev/null 2>&1 || skip 'python3 -m venv failed (is python3-venv installed?)'
-# shellcheck disable=SC2086
-log=$("$home/bin/pip" install --quiet --no-compile --disable-pip-version-check --no-input $versions 2>&1) ||
-  skip "pip install failed: $(tail -n 1 <<<"$log")"
-"$home/bin/python" -c 'import alluxio, alluxiofs' >/dev/null 2>&1 ||
-  skip 'the packages cannot be imported on this machine'
-printf '%s\n' "$versions" >"$home/.versions"
-printf 'installed %s\n' "$versions"

@@ -4,6 +4,7 @@
 # declared skipped.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+source tests/extended/support/from-pypi.sh
 
 home=$PWD/.cache/committers
 packages=(orbax-checkpoint==0.12.13 jax==0.10.2 pyspark==4.3.0)
@@ -14,7 +15,4 @@ skip() {
 }
 
 command -v java >/dev/null || skip 'Spark needs Java 17 or newer'
-[ -x "$home/bin/pip" ] || python3 -m venv "$home" >/dev/null 2>&1 || skip 'python3 -m venv failed'
-log=$("$home/bin/pip" install --quiet --no-compile --disable-pip-version-check --no-input "${packages[@]}" 2>&1) ||
-  skip "pip install failed: $(tail -n 1 <<<"$log")"
-printf 'installed %s\n' "${packages[*]}"
+from_pypi "$home" "${packages[@]}" || exit 0

@@ -4,21 +4,20 @@
 # are then declared skipped.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+source tests/extended/support/from-pypi.sh
 
 home=$PWD/.cache/folder-programs
 packages=(datasets==5.2.0 filelock h5py lmdb numpy)
 
 skip() {
-  printf 'SKIPPED %s fsx: %s\n' "${packages[*]}" "$1"
+  printf 'SKIPPED fsx: %s\n' "$1"
   exit 0
 }
 
-[ -x "$home/bin/pip" ] || python3 -m venv "$home" >/dev/null 2>&1 || skip 'python3 -m venv failed'
-log=$("$home/bin/pip" install --quiet --no-compile --disable-pip-version-check --no-input "${packages[@]}" 2>&1) ||
-  skip "pip install failed: $(tail -n 1 <<<"$log")"
+from_pypi "$home" "${packages[@]}" || exit 0
 if [ ! -x "$home/bin/fsx" ]; then
   command -v cargo >/dev/null || skip 'cargo is not installed'
   log=$(cargo install --quiet --locked --debug --root "$home" fsx@0.3.2 2>&1) ||
     skip "cargo install failed: $(tail -n 1 <<<"$log")"
 fi
-printf 'installed %s fsx\n' "${packages[*]}"
+printf 'installed fsx\n'

@@ -4,6 +4,7 @@
 # impossible: their tests are then declared skipped.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+source tests/extended/support/from-pypi.sh
 
 home=$PWD/.cache/hub-libraries
 packages=(huggingface_hub==2.8.0 transformers==5.27.1 sentence-transformers==6.3.0 datasets==5.2.0 accelerate==1.16.0)
@@ -13,11 +14,9 @@ skip() {
   exit 0
 }
 
-if ! "$home/bin/pip" show --quiet torchvision 2>/dev/null; then
+if ! compgen -G "$home/conda-meta/torchvision-*" >/dev/null; then
   command -v micromamba >/dev/null || skip 'micromamba is not installed'
   log=$(micromamba create --yes --quiet --prefix "$home" --channel conda-forge python=3.11 pip pytorch-cpu torchvision 2>&1) ||
     skip "micromamba failed: $(tail -n 1 <<<"$log")"
 fi
-log=$("$home/bin/pip" install --quiet --no-compile --disable-pip-version-check --no-input "${packages[@]}" 2>&1) ||
-  skip "pip install failed: $(tail -n 1 <<<"$log")"
-printf 'installed %s\n' "${packages[*]}"
+from_pypi "$home" "${packages[@]}" || exit 0

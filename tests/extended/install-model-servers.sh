@@ -18,6 +18,7 @@ skip() {
 
 [ -x "$base/bin/transformers" ] || tests/extended/install-hub-libraries.sh
 [ -x "$base/bin/transformers" ] || skip 'PyTorch is not installed'
+# Not uv, which would install another PyTorch beside that of the base.
 [ -x "$home/bin/pip" ] || "$base/bin/python" -m venv --system-site-packages "$home"
 log=$("$home/bin/pip" install --quiet --no-compile --disable-pip-version-check --no-input "${packages[@]}" 2>&1) ||
   skip "pip install failed: $(tail -n 1 <<<"$log")"

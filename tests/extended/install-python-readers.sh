@@ -4,6 +4,7 @@
 # the tests that need them are then declared skipped.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+source tests/extended/support/from-pypi.sh
 
 tests/extended/install-python-package.sh
 home=.cache/python-package
@@ -11,10 +12,6 @@ home=.cache/python-package
 libraries=(s3fs==2026.9.0 boto3==1.43.117 pandas pyarrow polars==2.1.0 obstore==0.12.1 smart_open
   duckdb==1.5.5 duckdb-extension-httpfs==1.5.5)
 
-if log=$("$home/bin/pip" install --quiet --no-compile --disable-pip-version-check --no-input "${libraries[@]}" 2>&1); then
-  touch "$home/readers"
-  printf 'installed %s\n' "${libraries[*]}"
-else
-  rm -f "$home/readers"
-  printf 'SKIPPED %s: pip install failed: %s\n' "${libraries[*]}" "$(tail -n 1 <<<"$log")"
-fi
+rm -f "$home/readers"
+[ -x "$home/bin/pip" ] && from_pypi "$home" "${libraries[@]}" || exit 0
+touch "$home/readers"
