@@ -144,7 +144,7 @@ async function checkDirectory(
     throw invalidArgument(`${path} is a file: mount the directory above it`);
   }
   if (needsFiles) throw new RingloadError('ufs_not_found', `${path} has no files`);
-  context.terminal.message(printable(`ringload: ${path} has no files`));
+  context.terminal.message(printable(`ringload: ${path} has no files yet, so the mount is empty`));
 }
 
 async function checkWritable(context: CliContext, path: string): Promise<void> {

@@ -15,5 +15,5 @@ export function lookupCostOf({
 }: Pick<PathUsage, 'path' | 'hits' | 'misses' | 'storeLookups'>): string | undefined {
   if (Math.min(hits, storeLookups - misses) < NOTED_MIN_COUNT) return undefined;
   const [lookupText, hitText] = [storeLookups, hits].map((count) => count.toLocaleString('en-US'));
-  return `${path} was read through and not loaded, or has files that were written or lost since its load, so a hit waits for a HEAD at the store: ${lookupText} HEADs beside ${hitText} hits`;
+  return `${path} was read through and not loaded, or has files that were written or lost since its load, so hits have waited for a HEAD at the store since the peers started: ${lookupText} HEADs beside ${hitText} hits`;
 }

@@ -41,7 +41,7 @@ export function changingError({ path }: JobSpec): WireError {
 
 /** A snapshot deletes for its readers whatever it lacks, so that has to be deleted in the store. */
 export function unprovedError({ path }: JobSpec, file: string): RingloadError {
-  const message = `no snapshot of ${path} was made: the current one has ${file}, which is not listed and may still exist; mount its file system, or run 'ringload cache free' on what was deleted`;
+  const message = `no snapshot of ${path} was made: the current one has ${file}, which is not listed and may still exist; mount its file system, or, if it was deleted, remove the empty directory or run 'ringload cache free' on the file`;
   return new RingloadError('conflict', message);
 }
 
