@@ -13,6 +13,8 @@
  * - Down without a trial, when the endpoint refuses requests: to what it has accepted. The way back has
  *   small steps until refusals have ended, because other peers want the same room. Also when the event
  *   loop is so late that Raft would suffer.
+ * - Back up to the start, when all places are in use and nothing arrives. The requests for a few objects
+ *   that hang would otherwise hold up all others.
  *
  * The rate of a round is what one request brings in its time, times the requests under way. Bytes divided
  * by the length of the round would be off by up to a half, because requests that began together end
@@ -59,6 +61,8 @@ const DISK_SHARE = 1 / 3;
 /** Delays of the event loop: a sign of a queue, and a danger for heartbeats. */
 export const LATE_MS = 50;
 const VERY_LATE_MS = 250;
+/** Requests that bring nothing for so long must not hold up others. */
+export const STALLED_MS = 4000;
 const HOLD_MAX_ROUNDS = 8;
 const TRIAL_MIN_COUNT = 2;
 /** The share of refusals that the limit settles at: some are needed to notice when there is more room. */
@@ -85,6 +89,8 @@ interface Part {
   requestMs: number;
   leastRate: number;
   mostRate: number;
+  /** Requests under way in the last sample. */
+  lastCount: number;
 }
 
 export class RequestLimit {
@@ -98,6 +104,7 @@ export class RequestLimit {
   /** A bound from outside. The value that was found stays, and applies again without it. */
   cap = Infinity;
   readonly #bounds: LimitBounds;
+  readonly #startValue: number;
   #value: number;
   #sum = emptySample();
   /** By the thread that runs the requests. */
@@ -122,7 +129,7 @@ export class RequestLimit {
 
   constructor(bounds: LimitBounds) {
     this.#bounds = bounds;
-    this.#value = Math.min(bounds.startCount, bounds.maxCount);
+    this.#value = this.#startValue = Math.min(bounds.startCount, bounds.maxCount);
   }
 
   /** Need not be a whole number; see `RequestMeter`. */
@@ -156,6 +163,12 @@ export class RequestLimit {
     if (sample.elapsedMs === 0) return;
     this.#noteSilence(sample);
     const { elapsedMs } = this.#addPart(sample, source);
+    if (this.#isHeldUp()) {
+      this.#value = this.#startValue;
+      this.#trial = undefined;
+      this.#beginRound();
+      return;
+    }
     if (sum.headCount > 0) {
       this.#headMs = sum.headMs / sum.headCount;
       this.#askedBytes = sum.askedBytes / sum.headCount;
@@ -168,9 +181,20 @@ export class RequestLimit {
     this.byteRate = (1000 * sum.bytes) / elapsedMs;
     this.diskShare = sum.diskMs / Math.max(1, sum.requestMs);
     this.#judge(this.#round(), elapsedMs);
+    this.#beginRound();
+  }
+
+  #beginRound(): void {
     this.#sum = emptySample();
     this.#parts.clear();
     this.#lateMs = 0;
+  }
+
+  #isHeldUp(): boolean {
+    if (this.#silentMs < STALLED_MS || this.#value >= this.#startValue) return false;
+    if (this.isRefused || this.#sum.refusedCount > 0) return false;
+    const count = [...this.#parts.values()].reduce((sum, { lastCount }) => sum + lastCount, 0);
+    return count >= FULL_SHARE * this.#value;
   }
 
   /** No round ends while an endpoint sends nothing, so the CPU would keep the blame for its outage. */
@@ -186,9 +210,11 @@ export class RequestLimit {
       requestMs: 0,
       leastRate: Infinity,
       mostRate: 0,
+      lastCount: 0,
     };
     part.elapsedMs += elapsedMs;
     part.requestMs += requestMs;
+    part.lastCount = requestMs / elapsedMs;
     part.leastRate = Math.min(part.leastRate, bytes / elapsedMs);
     part.mostRate = Math.max(part.mostRate, bytes / elapsedMs);
     this.#parts.set(source, part);
@@ -262,7 +288,7 @@ export class RequestLimit {
     this.#set(
       Math.max(leastCount, used * Math.max(factor, hasRoom ? Math.min(2, calm.ms / CALM.ms) : 0)),
     );
-    if (hasRoom && this.#value >= Math.min(this.#bounds.maxCount, this.#bounds.startCount)) {
+    if (hasRoom && this.#value >= this.#startValue) {
       this.#set(Math.ceil(this.#value));
       this.#calm = undefined;
     }

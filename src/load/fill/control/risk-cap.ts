@@ -7,8 +7,10 @@
  * under way as it completes in a few seconds.
  *
  * That must not slow down a store that limits each connection. There a request is as fast among many as
- * among few, and the cap has a floor that grows as long as this holds.
+ * among few, and the cap has a floor that grows as long as this holds. Requests that hang
+ * do not count: nothing is lost with them.
  */
+import { STALLED_MS } from './request-limit.ts';
 import type { Sample } from './request-meter.ts';
 
 /** A request should take no longer. */
@@ -17,8 +19,6 @@ const SHORT_MS = 4000;
 const START_COUNT = 2;
 /** A round ends early when it shows that requests are short. */
 const ROUND_MS = { quick: 100, usual: 2000 } as const;
-/** Requests that bring nothing for so long must not hold up others. */
-const STALLED_MS = 4000;
 /** Rates of a request that differ by less count as equal. */
 const TOLERANCE = 1.25;
 /** So many times fewer requests show whether they have shared a line. */
@@ -36,12 +36,18 @@ interface Findings {
   peak: { readonly count: number; readonly rate: number };
 }
 
+interface Round extends Pick<Sample, 'bytes' | 'requestMs' | 'waitedMs'> {
+  readonly sinceMs: number;
+}
+
 export class RiskCap {
   /** Infinite while the cap is not in force. */
   value: number;
   /** The size of the requests that bring most bytes. */
   #askedBytes = 0;
-  #round: { readonly sinceMs: number; bytes: number; requestMs: number } | undefined;
+  #round: Round | undefined;
+  /** Requests that have stalled, and still bring nothing. */
+  #hangingCount = 0;
   #found: Findings | undefined;
 
   constructor(isInForce: boolean) {
@@ -53,25 +59,37 @@ export class RiskCap {
     if (!isInForce) {
       this.value = Infinity;
       this.#round = this.#found = undefined;
+      this.#hangingCount = 0;
       return;
     }
-    const round = (this.#round ??= { sinceMs: nowMs - sample.elapsedMs, bytes: 0, requestMs: 0 });
+    const sinceMs = nowMs - sample.elapsedMs;
+    const round = (this.#round ??= { sinceMs, bytes: 0, requestMs: 0, waitedMs: 0 });
     round.bytes += sample.bytes;
     round.requestMs += sample.requestMs;
+    round.waitedMs += sample.waitedMs;
     const elapsedMs = nowMs - round.sinceMs;
     if (round.bytes === 0 || round.requestMs === 0) {
       if (round.requestMs === 0) this.#round = undefined;
-      else if (elapsedMs >= STALLED_MS) [this.value, this.#round] = [2 * this.value, undefined];
+      else if (elapsedMs >= STALLED_MS) {
+        [this.value, this.#round] = [2 * this.value, undefined];
+        this.#hangingCount = Math.round(round.requestMs / elapsedMs);
+      }
       return;
     }
-    const [count, rate] = [round.requestMs / elapsedMs, round.bytes / round.requestMs];
+    const silentCount = Math.max(0, Math.round((round.requestMs - round.waitedMs) / elapsedMs));
+    const hangingCount = Math.min(this.#hangingCount, silentCount);
+    const requestMs =
+      hangingCount > 0
+        ? Math.max(1, round.waitedMs, round.requestMs - hangingCount * elapsedMs)
+        : round.requestMs;
+    const [count, rate] = [requestMs / elapsedMs, round.bytes / requestMs];
     const tookMs = this.#askedBytes / rate;
     if (elapsedMs < (4 * tookMs < SHORT_MS ? ROUND_MS.quick : ROUND_MS.usual)) return;
-    this.#round = undefined;
+    [this.#round, this.#hangingCount] = [undefined, hangingCount];
     const floorCount = this.#floorAfter({ count, rate }, tookMs, nowMs);
     const shortCount = Math.round((Math.max(1, count) * SHORT_MS) / tookMs);
     const mostCount = Math.max(START_COUNT, Math.ceil(GROWTH * count));
-    this.value = Math.max(floorCount, Math.min(mostCount, shortCount));
+    this.value = hangingCount + Math.max(floorCount, Math.min(mostCount, shortCount));
   }
 
   #noteSizes({ askedBytes, headCount }: Sample): void {

@@ -1,6 +1,7 @@
 /** The controller of requests in worlds that no test host has. */
 import test from 'ava';
 import { KIB, MIB } from '../../../../src/base/units.ts';
+import { RequestLimit } from '../../../../src/load/fill/control/request-limit.ts';
 import { emptySample } from '../../../../src/load/fill/control/request-meter.ts';
 import { VirtualWorld, type Conditions } from './virtual-world.ts';
 
@@ -106,6 +107,25 @@ test('controller: it goes down when the event loop becomes late, although that c
   const silence = { ...emptySample(), elapsedMs: 50, requestMs: 500, failedMs: 500 };
   for (let step = 0; step < 60; step++) world.peer.limit.take(silence, world.peer, 0);
   t.is(world.peer.limit.bottleneck, 'store', 'an outage of the store is not blamed on the CPU');
+});
+
+test('controller: a few requests that hang do not keep all places of a lowered limit', (t) => {
+  const limit = new RequestLimit({ startCount: 16, maxCount: 100 });
+  const pass = (durationMs: number, { bytes = 0, refusedCount = 0, count = Infinity }): number => {
+    for (let ms = 0; ms < durationMs; ms += 50) {
+      const requestMs = 50 * Math.min(count, limit.value);
+      const heads = bytes > 0 && { headCount: 4, askedBytes: bytes, waitedMs: requestMs };
+      const sample = { ...emptySample(), elapsedMs: 50, requestMs, bytes, refusedCount, ...heads };
+      limit.take(sample, 'thread', 60);
+    }
+    return limit.value;
+  };
+  t.is(pass(20_000, { bytes: MIB }), 2, 'the event loop is late, and fewer requests bring as much');
+  t.is(pass(10_000, { count: 1 }), 2, 'a place is free');
+  t.is(pass(5_000, {}), 16);
+  t.is(pass(60_000, {}), 16, 'a store that is down gets no more than from a new peer');
+  const refused = pass(2_000, { refusedCount: 8 });
+  t.true(refused < 16 && pass(10_000, {}) === refused, 'a store has asked for fewer');
 });
 
 test('controller: an upper bound holds, and is named', (t) => {

@@ -69,3 +69,19 @@ test('risk cap: a new peer soon has all its requests at a fast store, and at a s
     t.is(world.pass(ms, true).count, WANTED_COUNT);
   }
 });
+
+test('risk cap: requests that hang take no places from the others', (t) => {
+  const cap = new RiskCap(true);
+  const [hangingCount, bytes] = [3, 65_536];
+  let doneCount = 0;
+  // One further request at a time, which takes a sample's time.
+  for (let nowMs = 50; nowMs <= 30_000; nowMs += 50) {
+    const hanging = { ...emptySample(), elapsedMs: 50, requestMs: 50 * hangingCount };
+    const other = { requestMs: 50 * (hangingCount + 1), bytes, waitedMs: 50, askedBytes: bytes };
+    const isDue = nowMs % 2500 === 0;
+    const runs = isDue && cap.value > hangingCount;
+    cap.take(runs ? { ...hanging, ...other, headCount: 1 } : hanging, nowMs, true);
+    if (runs) doneCount++;
+  }
+  t.is(doneCount, 11, 'all but the first, which is due before the others count as stalled');
+});
