@@ -58,7 +58,5 @@ for (const [name, paths] of groups) {
 export default {
   ...unit,
   files: [`${FOLDER}/*.mjs`, ...unit.files, ...joined.map((path) => `!${builtOf(path)}`)],
-  // The tests of a file take turns, so the first of many long ones ends late.
-  timeout: '5m',
   sortTestFiles: longestFirst(['on-virtual-time', 'stores', 'cli', 'sim/', 'joined/']),
 };

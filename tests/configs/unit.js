@@ -13,7 +13,7 @@ export default {
     '!build/tests/tooling/package.test.js',
     ...CI_ONLY.map((name) => `!build/tests/${name}.test.js`),
   ],
-  timeout: '60s',
+  timeout: '5m',
   sortTestFiles: longestFirst([
     'stores/s3/read-faults',
     'sim/',

@@ -268,6 +268,7 @@ story('a guest has hung up if its end was closed, and not after a reset', async 
   const member = await world.start({ name: 'a' });
   const guest = await world.start({ name: 'guest001-8' });
   const proxy = await TcpProxy.to(member.address);
+  t.teardown(() => proxy.close());
   const hungUp: string[] = [];
   member.network.onGuestHangUp((id) => hungUp.push(id));
   const isOpen = () => member.network.linkTo(guest.id)?.connected === true;
@@ -276,7 +277,7 @@ story('a guest has hung up if its end was closed, and not after a reset', async 
   proxy.reset();
   await world.until('the next link', () => member.network.counters.linksOpened === 2);
   t.deepEqual(hungUp, []);
-  await proxy.close();
+  proxy.hangUp();
   await world.until('its end', () => !isOpen());
   t.deepEqual(hungUp, [guest.id]);
 });
