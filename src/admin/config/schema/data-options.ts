@@ -186,7 +186,7 @@ export const ufs = z.strictObject({
   }),
   listTimeoutMs: durationMs({
     description:
-      'Time for a whole listing page or stat. In a `file://` store, it counts from the last answer of the file system.',
+      'Time for a whole listing page or stat. For a directory on a file system, it counts from the last answer of that file system.',
     default: MINUTE_MS,
     min: 10,
     max: HOUR_MS,
