@@ -6,6 +6,9 @@
  * the next way is alike (another owner), it is also tried after the time within which nearly all
  * requests get their response. A silent way stays in the race: when no other way has the bytes, it is
  * waited for.
+ *
+ * `not_found` of a way is never the result. It says that one cache lacks the bytes, but a client would
+ * take it for a missing file.
  */
 import type { Clock, Timer } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
@@ -65,7 +68,7 @@ export interface OpeningOptions<Opened extends Closable> {
   readonly takeHedge: () => boolean;
   /** @returns true when no other way can succeed */
   readonly onFailed: (error: RingloadError) => boolean;
-  /** The error when there is no way at all. */
+  /** The error when no way gives a reason. */
   readonly failure: () => RingloadError;
 }
 
@@ -88,7 +91,7 @@ export class Opening<Opened extends Closable> {
     this.#options = options;
   }
 
-  /** @throws the error of the last way; the signal's reason */
+  /** @throws the error that no other way can mend, or else the last one; the signal's reason */
   first(): Promise<Opened> {
     const { signal } = this.#options;
     return new Promise<Opened>((resolve, reject) => {
@@ -172,7 +175,7 @@ export class Opening<Opened extends Closable> {
   #failed(attempt: Try, error: RingloadError): void {
     if (this.#isOver) return;
     this.#leave(attempt);
-    this.#failure = error;
+    if (!this.#isFinal && error.code !== 'not_found') this.#failure = error;
     this.#isFinal ||= this.#options.onFailed(error);
     this.#goOn();
   }

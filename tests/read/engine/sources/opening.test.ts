@@ -134,6 +134,21 @@ test('opening: what no other way can mend ends it', async (t) => {
   t.deepEqual(ways.asked, ['a at 0']);
 });
 
+test('opening: a way that lacks the bytes is never the reason, and a final reason stays', async (t) => {
+  const outcomeOf = (late: ErrorCode, early: ErrorCode): Promise<string> => {
+    const ways = new Ways();
+    ways.hedges = 0;
+    ways.isHopeless = (code) => code === 'ufs_changed';
+    return ways.open(
+      ways.way('a', { ms: 9000, code: late }),
+      ways.way('b', { ms: 1, code: early }),
+    );
+  };
+  t.is(await outcomeOf('not_found', 'ufs_unavailable'), 'ufs_unavailable at 9000');
+  t.is(await outcomeOf('not_found', 'not_found'), 'ufs_bad_response at 9000');
+  t.is(await outcomeOf('peer_unreachable', 'ufs_changed'), 'ufs_changed at 9000');
+});
+
 test('opening: silence gives way to the next one after its patience', async (t) => {
   const ways = new Ways();
   ways.hedges = 0;

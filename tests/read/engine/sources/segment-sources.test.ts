@@ -1,5 +1,6 @@
 /** Peers that are late, silent, or break, on virtual time. */
 import test from 'ava';
+import { sleep } from '../../../../src/base/clock.ts';
 import { RingloadError, type ErrorCode } from '../../../../src/base/errors.ts';
 import { jobId, peerId, type PeerId } from '../../../../src/base/ids.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
@@ -121,6 +122,23 @@ test('segment sources: a silent owner is waited for when the under store is gone
     );
   t.deepEqual(await readAll(world), bytesOf(SIZE));
 });
+
+for (const code of ['ufs_unavailable', 'ufs_changed'] as const satisfies ErrorCode[]) {
+  test(`segment sources: a late owner without the segment does not hide ${code}`, async (t) => {
+    const world = new ReadWorld(['me', 'p2', 'p3']);
+    world.ring = ['p2', 'p3', 'me'].map(peerId);
+    const record = await world.file(bytesOf(SEGMENT), []);
+    world.under.onCall = () => {
+      throw new RingloadError(code, 'of the store');
+    };
+    world.onAsked = (question) =>
+      question === 'p2 segment' ? sleep(world.clock, 20_000) : undefined;
+    const slice = { record, index: 0, offset: 0, length: SEGMENT };
+    const first = world.sources.pieces(slice, new AbortController().signal).next();
+    await t.throwsAsync(passing(world, first), { code });
+    t.true(world.clock.nowMs() >= 20_000, 'the owner might have had it');
+  });
+}
 
 test('segment sources: an owner that cannot read it through is followed by the next, then by us', async (t) => {
   for (const code of [
