@@ -20,9 +20,30 @@ for (const release of RELEASES) {
       const released = JSON.parse(await readFile(answers, 'utf8')) as Answers;
       const current = await onStoredData('read', PROGRAM, folder.path);
       t.true(Object.keys(released.files).length > 5);
-      t.deepEqual(knownPart(current, released), released);
+      t.deepEqual(knownPart(withoutStandIns(current, released), released), released);
     },
   );
+}
+
+/**
+ * While a peer has not started yet, the others may give its files of snapshots to a further peer.
+ * Each of these files is one segment.
+ */
+function withoutStandIns(current: Answers, released: Answers): Answers {
+  const roots = released.snapshots?.snapshots.map(({ root }) => `${root}/`) ?? [];
+  const standIns: string[] = [];
+  const cached = current.cached.map((file) => {
+    const stored = released.cached.find(({ path }) => path === file.path);
+    if (!stored || !roots.some((root) => file.path.startsWith(root))) return file;
+    const further = Object.keys(file.peerBytes).filter((id) => !(id in stored.peerBytes));
+    standIns.push(...further);
+    const copyCount = file.replicaBytes.length - further.length;
+    return { ...file, replicaBytes: file.replicaBytes.slice(0, copyCount) };
+  });
+  const segmentCounts = current.segmentCounts.map(
+    (count, at) => count - standIns.filter((id) => id === current.members[at]?.id).length,
+  );
+  return { ...current, cached, segmentCounts };
 }
 
 /** `current` without the members that the release did not have. */

@@ -35,7 +35,7 @@ export type Written = Readonly<Record<string, string>>;
 /** What has to be the same after an upgrade. */
 export interface Answers {
   readonly placement: unknown;
-  readonly members: readonly object[];
+  readonly members: readonly { readonly id: string }[];
   /** Without what a job's leader counts anew. */
   readonly jobs: readonly Partial<JobStatus>[];
   readonly rules: readonly object[];
@@ -59,7 +59,7 @@ export interface Answers {
     readonly listings: Readonly<Record<string, number>>;
   };
   /** From 0.3.0 on. */
-  readonly snapshots?: unknown;
+  readonly snapshots?: { readonly snapshots: readonly { readonly root: string }[] };
   /** From 0.3.0 on: what a job does on the `--cache-dir` of an earlier one. */
   readonly run?: RunOutcome;
 }
