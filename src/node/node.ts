@@ -99,6 +99,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     ...base,
     local: { ...opened, stores },
     cluster,
+    config,
     files: openChangeFiles(dataDir, cluster.membership.clusterId, logger),
     compat: compat && closer.own('data of earlier releases', compat),
   });

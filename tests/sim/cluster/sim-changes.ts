@@ -40,6 +40,7 @@ export function memoryChangeFiles(): ChangeFiles {
 export function openSimChanges(parts: {
   readonly local: Parameters<typeof openChangeParts>[0]['local'];
   readonly cluster: ClusterParts;
+  readonly config: Parameters<typeof openChangeParts>[0]['config'];
   readonly files: ChangeFiles;
   readonly closer: Closer;
 }): SimChanges {

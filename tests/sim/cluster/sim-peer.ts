@@ -280,6 +280,7 @@ export class SimPeer {
     const order = openSimChanges({
       local: opened,
       cluster,
+      config: config.config,
       files: this.changeFiles,
       closer,
     });

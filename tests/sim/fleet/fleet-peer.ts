@@ -162,6 +162,7 @@ export class FleetPeer {
     const order = openSimChanges({
       local: opened,
       cluster,
+      config: this.#around.config,
       files: this.changeFiles,
       closer,
     });

@@ -43,8 +43,8 @@ export class SimScene extends SimCluster implements Scene {
   readonly #doomed = new Set<Life>();
   #listener: (key: string, bytes: Uint8Array | undefined) => void = () => undefined;
 
-  constructor(seed: number, log?: (line: string) => void) {
-    super(seed, GROUND, log ? { log } : {});
+  constructor(seed: number, log?: (line: string) => void, electionTicks = GROUND.electionTicks) {
+    super(seed, { ...GROUND, electionTicks }, log ? { log } : {});
     this.#chance = new Chance(seed, 20);
     this.peerCount = seed % 4 === 0 ? 5 : 3;
     this.world.ufs.takesWrites = true;

@@ -28,6 +28,7 @@ import type { LaterWrites } from '../../../read/snapshots/written-files.ts';
 import type { ClusterParts } from '../../../cluster/membership/cluster-parts.ts';
 import type { Metrics } from '../../../admin/obs/metrics.ts';
 import { catchUpWithin } from '../../../admin/services/catch-up.ts';
+import type { ConsensusTuning } from '../../../raft/options.ts';
 import type { StallWatch } from '../../../base/stall-watch.ts';
 import { hasLinks } from '../../../stores/table.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';
@@ -40,7 +41,9 @@ import { knowsStart } from '../../../cluster/state/records/member.ts';
 
 const STAT_TIMEOUT_MS = 20_000;
 /** A reader of a root waits so long for a slow leader or an election, and is not shown another state. */
-const LEADER_WAIT_MS = 20_000;
+const LEADER_WAIT_MIN_MS = 20_000;
+/** The same in election timeouts, if that is longer. On a busy host one election takes up to six. */
+const LEADER_WAIT_TIMEOUT_COUNT = 10;
 /** The others close their links to a peer that stands still. It needs so long at most for new ones. */
 const RELINK_MS = 5000;
 
@@ -50,6 +53,7 @@ interface Context {
     readonly stalls?: Pick<StallWatch, 'stalls'>;
   };
   readonly cluster: ClusterParts;
+  readonly config: { readonly raft: Pick<ConsensusTuning, 'electionTicks' | 'tickMs'> };
   readonly files: ChangeFiles;
   /** Absent: all peers and all stored data are of this version. */
   readonly compat?: Translations | undefined;
@@ -71,7 +75,7 @@ export interface ChangeParts {
 }
 
 export function openChangeParts(context: Context): ChangeParts {
-  const { local, cluster, files, compat, metrics, closer, logger } = context;
+  const { local, cluster, config, files, compat, metrics, closer, logger } = context;
   const { stores, clock } = local;
   const { ring, state, changes } = cluster;
   const catalog = new SweptCatalog(local.catalog, changes, files.swept.stored);
@@ -119,7 +123,7 @@ export function openChangeParts(context: Context): ChangeParts {
     catchUp: () =>
       catchUpWithin(
         { ...cluster, clock },
-        LEADER_WAIT_MS,
+        leaderWaitMs(config),
         () => mayReachLeader(cluster) || hasJustWoken(local),
       ),
   });
@@ -217,6 +221,10 @@ function openWrites(
     },
   });
   return { queue, writes };
+}
+
+function leaderWaitMs({ raft }: Context['config']): number {
+  return Math.max(LEADER_WAIT_MIN_MS, LEADER_WAIT_TIMEOUT_COUNT * raft.electionTicks * raft.tickMs);
 }
 
 function hasJustWoken({ stalls, clock }: Context['local']): boolean {
