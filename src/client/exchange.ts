@@ -13,6 +13,7 @@ import type { Agent as HttpsAgent } from 'node:https';
 import type { Readable } from 'node:stream';
 import { urlToHttpOptions } from 'node:url';
 import { type ErrorCode, type ErrorDetails, isErrorCode, RingloadError } from '../base/errors.ts';
+import { TIMEOUT_HEADER } from '../base/http/write-headers.ts';
 import { addressOf } from './peer-list.ts';
 
 /** Far larger than any response about a job (1,000 failed files); protects against a faulty peer. */
@@ -107,6 +108,8 @@ export class Exchanger {
     const token = this.#token();
     if (token !== undefined) headers['authorization'] = `Bearer ${token}`;
     if (request.body !== undefined) headers['content-type'] = 'application/json';
+    if (request.method !== 'GET' && request.method !== 'HEAD')
+      headers[TIMEOUT_HEADER] = String(Math.ceil(limits.headersTimeoutMs));
     const url = new URL(origin);
     const https = url.protocol === 'https:' ? await import('node:https') : undefined;
     if (https) this.#https ??= new https.Agent({ ...AGENT_OPTIONS, ca: this.#ca });

@@ -125,6 +125,33 @@ test.serial('snapshots: a slow or dead leader shows nobody unpublished bytes', a
   leader.resume();
 });
 
+test.serial(
+  'snapshots: a peer that wakes does not run a load that another one has run',
+  async (t) => {
+    const { cluster } = world.stage;
+    const root = world.pathOf('late');
+    await world.put(['late/a'], 'published');
+    const leader = await cluster.waitForLeader();
+    const paused = await followerOf(world.stage);
+    const submitCount = async (): Promise<number> => {
+      const lines = (await paused.api.metrics()).matchAll(
+        /^ringload_http_requests_total\{route="\/v1\/jobs",method="POST".* (\d+)$/gm,
+      );
+      return [...lines].reduce((sum, [, count]) => sum + Number(count), 0);
+    };
+    const earlierCount = await submitCount();
+    paused.pause();
+    const peers = [paused, leader].map(({ restUrl }) => new URL(restUrl).host).join();
+    t.is((await world.run(['load', root, '--snapshot', '--peer', peers], leader)).exitCode, 0);
+    const job = await leader.api.newestJobOf(root);
+    await world.put(['late/a'], 'unpublished');
+    paused.resume();
+    await cluster.waitFor(async () => (await submitCount()) > earlierCount, 'the late submit');
+    t.like(await leader.api.newestJobOf(root), { id: job?.id, state: 'SUCCEEDED' });
+    t.deepEqual(await world.readAll(['late/a']), ['published']);
+  },
+);
+
 test.serial('snapshots: own paths, listings, and what the store has under .snapshot', async (t) => {
   const [peer] = world.peers;
   const root = world.pathOf('names/ds');

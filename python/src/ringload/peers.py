@@ -137,6 +137,9 @@ class Peers:
         url = f"{target}?{urlencode(query)}" if query else target
         data = None if body is None else json.dumps(body).encode()
         sent = {**self._headers, **(headers or {})}
+        if method not in ("GET", "HEAD"):
+            # A peer that wakes from a longer pause must not do what another one has done meanwhile.
+            sent["X-Ringload-Timeout-Ms"] = str(round(READ_TIMEOUT_S * 1000))
         if data is not None:
             sent["Content-Type"] = "application/json"
         failure: RingloadError | None = None

@@ -2,10 +2,13 @@
 import { randomUUID } from 'node:crypto';
 import type { Middleware } from 'koa';
 import { foreignNameIn, isFromForeignPage, unknownNameMessage } from '../auth/foreign-page.ts';
-import { RingloadError } from '../../base/errors.ts';
+import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import { WRITE_STALL_MAX_MS } from '../../base/http/closing.ts';
+import { TIMEOUT_HEADER } from '../../base/http/write-headers.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { HttpDeps, HttpState, PortRole } from './context.ts';
+import type { StallWatch } from '../../base/stall-watch.ts';
+import { quoted } from '../../load/job/spec/canonical-path.ts';
+import type { HttpContext, HttpDeps, HttpState, PortRole } from './context.ts';
 import { parseTarget, Query } from './query.ts';
 import { replyProblem } from './reply.ts';
 
@@ -92,6 +95,22 @@ export function checkRequest(deps: HttpDeps, port: PortRole): HttpMiddleware {
     }
     await next();
   };
+}
+
+/**
+ * A request waits in the system's buffers while this process stands still. If its client has given up
+ * meanwhile and has asked another peer, the change would happen twice, and could undo later changes. A
+ * client that is still there repeats the request, and has at least half of its timeout left for that.
+ * @throws overloaded
+ */
+export function refuseAbandoned(ctx: HttpContext, stalls: Pick<StallWatch, 'justStalledMs'>): void {
+  const timeout = ctx.get(TIMEOUT_HEADER);
+  if (timeout === '') return;
+  if (!/^[1-9]\d{0,14}$/.test(timeout))
+    throw invalidArgument(`${TIMEOUT_HEADER} ${quoted(timeout)} must be a whole number above 0`);
+  if (stalls.justStalledMs(Number(timeout) / 2) < Number(timeout)) return;
+  const message = 'this peer has stood still for longer than the timeout of the request: try again';
+  throw new RingloadError('overloaded', message);
 }
 
 /** The innermost middleware, which runs only if no route matched. */

@@ -292,6 +292,7 @@ export function openServices(context: Context): Services {
   const app = createHttpApp(services, {
     logger,
     clock,
+    stalls: local.stalls,
     version: context.version,
     hosts: ownNames(context.loaded.config),
     repositories,

@@ -44,13 +44,11 @@ const STAT_TIMEOUT_MS = 20_000;
 const LEADER_WAIT_MIN_MS = 20_000;
 /** The same in election timeouts, if that is longer. On a busy host one election takes up to six. */
 const LEADER_WAIT_TIMEOUT_COUNT = 10;
-/** The others close their links to a peer that stands still. It needs so long at most for new ones. */
-const RELINK_MS = 5000;
 
 interface Context {
   readonly local: Pick<LocalParts, 'clock' | 'timers' | 'identity' | 'catalog' | 'stores'> & {
     readonly shared?: Pick<SharedRecords, 'reserve' | 'release'>;
-    readonly stalls?: Pick<StallWatch, 'stalls'>;
+    readonly stalls?: Pick<StallWatch, 'justStalledMs'>;
   };
   readonly cluster: ClusterParts;
   readonly config: { readonly raft: Pick<ConsensusTuning, 'electionTicks' | 'tickMs'> };
@@ -227,9 +225,9 @@ function leaderWaitMs({ raft }: Context['config']): number {
   return Math.max(LEADER_WAIT_MIN_MS, LEADER_WAIT_TIMEOUT_COUNT * raft.electionTicks * raft.tickMs);
 }
 
-function hasJustWoken({ stalls, clock }: Context['local']): boolean {
-  const last = stalls?.stalls().at(-1);
-  return last !== undefined && clock.nowMs() - last.endMs < RELINK_MS;
+/** The others close their links to a peer that stands still, and new ones take a moment. */
+function hasJustWoken({ stalls }: Context['local']): boolean {
+  return (stalls?.justStalledMs() ?? 0) > 0;
 }
 
 function takesWrites(stores: UnderStores, mount: string): boolean {
