@@ -1,13 +1,21 @@
 /**
  * A folder on S3. The store is the S3 port of another peer, whose files and open uploads a script sees
- * in `$S`. `$M` reaches its peer through a relay that can lose a response.
+ * in `$S`. `$M` reaches its peer through relays that can lose a response: the one that it is given, and
+ * another that it takes for the peer. So it has no way around them, whichever has failed last.
  */
 import { once } from 'node:events';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { mkdir, rename } from 'node:fs/promises';
-import { createServer, request, type Server } from 'node:http';
+import {
+  createServer,
+  request,
+  type IncomingMessage,
+  type Server,
+  type ServerResponse,
+} from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
+import { createInterface } from 'node:readline';
 import ava from 'ava';
 import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
@@ -29,10 +37,11 @@ def sent(name): return read(T + '/sent').decode().split().count(name)
 let disk: TempFolder;
 let store: Cluster;
 let cluster: Cluster;
-let relay: Server;
+const relays: Server[] = [];
 let folder: Folder;
 let second: Folder;
-const relayed = (): string => `http://127.0.0.1:${(relay.address() as AddressInfo).port}`;
+const addressOf = (relay: Server): string => `127.0.0.1:${(relay.address() as AddressInfo).port}`;
+const relayed = (): string => `http://${addressOf(relays[0]!)}`;
 const opened: AsyncDisposable[] = [];
 
 async function kept<T extends AsyncDisposable>(opening: Promise<T>): Promise<T> {
@@ -48,7 +57,8 @@ async function kept<T extends AsyncDisposable>(opening: Promise<T>): Promise<T> 
  * end of an upload is treated as AWS treats it after another write of its key.
  */
 function startRelay(target: string): Server {
-  return createServer((incoming, outgoing) => {
+  // An idle connection that it closes could meet a request, whose part would be sent twice.
+  return createServer({ keepAliveTimeout: 0 }, (incoming, outgoing) => {
     const { method, headers, url = '' } = incoming;
     if (url.startsWith('/v1/writes/rename') && existsSync(join(folder.scratch, 'delay'))) {
       outgoing.writeHead(404, { 'content-type': 'application/problem+json' });
@@ -77,7 +87,8 @@ function startRelay(target: string): Server {
       const lose = changes ? join(folder.scratch, 'lose') : '';
       if (!existsSync(lose)) {
         outgoing.writeHead(response.statusCode ?? 500, response.headers).flushHeaders();
-        response.pipe(outgoing);
+        if (url.startsWith('/v1/files/changes')) passChanges(response, outgoing);
+        else response.pipe(outgoing);
         return;
       }
       const script = readFileSync(lose, 'utf8');
@@ -95,6 +106,16 @@ function startRelay(target: string): Server {
   }).listen(0, '127.0.0.1');
 }
 
+/** The ring in them names the second relay. */
+function passChanges(changes: IncomingMessage, outgoing: ServerResponse): void {
+  const [own, relay] = [cluster.peers[0]!.advertisedAddress, addressOf(relays[1]!)];
+  outgoing.once('close', () => changes.destroy());
+  createInterface(changes)
+    .on('line', (line) => outgoing.write(`${line.replaceAll(`"${own}"`, `"${relay}"`)}\n`))
+    .on('error', () => outgoing.destroy())
+    .on('close', () => outgoing.end());
+}
+
 ava.before(async () => {
   if (MISSING !== undefined) return;
   disk = await kept(tempFolder('fuse-s3'));
@@ -104,14 +125,15 @@ ava.before(async () => {
   const endpoint = `endpoint=${store.peers[0]!.s3Url},region=local,credentials=anonymous`;
   cluster = await start(`s3://bucket,${endpoint},writes=through`);
   const peer = cluster.peers[0]!.restUrl;
-  await once((relay = startRelay(peer)), 'listening');
+  relays.push(startRelay(peer), startRelay(peer));
+  await Promise.all(relays.map((relay) => once(relay, 'listening')));
   folder = await kept(Folder.mount(relayed(), 's3://bucket', ['--write']));
   second = await kept(Folder.mount(peer, 's3://bucket', ['--write']));
 });
 
 ava.after.always(async () => {
   for (const each of opened) await each[Symbol.asyncDispose]();
-  (relay as Server | undefined)?.close().closeAllConnections();
+  for (const relay of relays) relay.close().closeAllConnections();
 });
 
 /** Stories run one after the other, because they count the store's uploads. */
@@ -247,18 +269,11 @@ os.rename('${bucket}', '${away}'); os.write(fd, b'line'); fails(errno.EIO, os.cl
   });
 });
 
-/** A mount asks the relay last after it has failed, so each story has its own. */
 function lostStory(title: string, source: string): void {
-  test(`after a lost response, ${title}`, async (t) => {
-    const helpers = `
-def lose(then=''): write(os.environ['LOSE'], then.encode())
-def synced(fd): os.fsync(fd); assert not os.path.exists(os.environ['LOSE'])`;
-    const result = await inTurn(async () => {
-      await using own = await Folder.mount(relayed(), 's3://bucket', ['--write']);
-      return await python(helpers + source, own, { LOSE: join(folder.scratch, 'lose') });
-    });
-    t.like(result, { code: 0, stderr: '' });
-  });
+  const helpers = `
+def lose(then=''): write(T + '/lose', then.encode())
+def synced(fd): os.fsync(fd); assert not os.path.exists(T + '/lose')`;
+  story(`after a lost response, ${title}`, helpers + source);
 }
 
 lostStory(
