@@ -1,11 +1,6 @@
 /** An under store of any number of objects, computed when they are listed and never stored. */
-import type {
-  ListPage,
-  ListRequest,
-  ObjectChecksum,
-  UfsObject,
-  UnderStore,
-} from '../../src/stores/under-store.ts';
+import type { ObjectChecksum } from '../../src/stores/object-sums.ts';
+import type { ListPage, ListRequest, UfsObject, UnderStore } from '../../src/stores/under-store.ts';
 
 const OBJECTS_PER_FOLDER = 10_000;
 

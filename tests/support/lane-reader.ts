@@ -12,7 +12,8 @@ import { BandwidthBuckets } from '../../src/load/fill/limits/bandwidth-buckets.t
 import { DemandCount } from '../../src/load/fill/limits/demand-count.ts';
 import { ExtentMover } from '../../src/load/fill/io/lanes/extent-mover.ts';
 import { LaneThreads } from '../../src/load/fill/io/lanes/lane-threads.ts';
-import type { DirectRequest, RangeRequest, UnderStore } from '../../src/stores/under-store.ts';
+import type { DirectRequest, RangeRequest } from '../../src/stores/range-reads.ts';
+import type { UnderStore } from '../../src/stores/under-store.ts';
 import { tempFolder } from './temp-folder.ts';
 import { newControl } from './request-control.ts';
 

@@ -1,4 +1,4 @@
-import type { ResponseWatch } from '../../src/stores/under-store.ts';
+import type { ResponseWatch } from '../../src/stores/range-reads.ts';
 
 /** Waits so long for everything, and then for a byte of a body. */
 export function patientWatch(deadlineMs: number): ResponseWatch {

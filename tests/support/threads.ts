@@ -11,7 +11,8 @@ import { systemClock } from '../../src/node/system.ts';
 import { handleSources, type MainSources } from '../../src/node/ports/source-calls.ts';
 import type { FileSource } from '../../src/read/engine/door.ts';
 import type { MarkedFile } from '../../src/read/engine/records/file-finder.ts';
-import type { RangeRequest, UnderStores } from '../../src/stores/under-store.ts';
+import type { RangeRequest } from '../../src/stores/range-reads.ts';
+import type { UnderStores } from '../../src/stores/under-store.ts';
 import { portRules } from '../../src/http/server.ts';
 import {
   startClientServer,

@@ -4,7 +4,8 @@ import type { Clock } from '../../base/clock.ts';
 import type { Metrics, UfsOperation } from '../obs/metrics.ts';
 import { isOwnFile } from '../../stores/table.ts';
 import type { StoreWriter, UploadWriter } from '../../stores/store-writer.ts';
-import type { DirectReads, UnderStore } from '../../stores/under-store.ts';
+import type { DirectReads } from '../../stores/range-reads.ts';
+import type { UnderStore } from '../../stores/under-store.ts';
 import { overriding } from '../../stores/wrap-stores.ts';
 import { isAwayBy } from './mount-health.ts';
 

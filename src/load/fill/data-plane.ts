@@ -8,7 +8,7 @@ import { toRingloadError, type RingloadError } from '../../base/errors.ts';
 import type { CombinableSum } from '../../base/checksums/crc-combine.ts';
 import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { Extent, SegmentChecksums, SegmentKey } from '../../cache/segment-cache.ts';
-import type { RangeRequest } from '../../stores/under-store.ts';
+import type { RangeRequest } from '../../stores/range-reads.ts';
 import type { Admission } from './limits/bandwidth.ts';
 import type { FillTrail, KeptBlocks } from './fill-trail.ts';
 import type { Urgency } from './urgency.ts';

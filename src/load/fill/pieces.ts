@@ -5,7 +5,8 @@
  * takes the next one. So a source that breaks is replaced at the byte that was reached.
  */
 import { RingloadError } from '../../base/errors.ts';
-import type { RangeRequest, UnderStores } from '../../stores/under-store.ts';
+import type { RangeRequest } from '../../stores/range-reads.ts';
+import type { UnderStores } from '../../stores/under-store.ts';
 
 /** Where bytes are sent to. */
 export interface Outlet {

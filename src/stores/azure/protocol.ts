@@ -2,7 +2,7 @@
 import { RingloadError } from '../../base/errors.ts';
 import type { WriteField } from '../store-writer.ts';
 import { attributesIn, type ObjectAttributes } from '../../base/model/object-attributes.ts';
-import type { RangeRequest } from '../under-store.ts';
+import type { RangeRequest } from '../range-reads.ts';
 import type { ResponseHead } from '../../base/net/http-head.ts';
 import { badResponse, CHANGED, FORBIDDEN, forbidden, INVALID, NO_BUCKET } from '../kit/failures.ts';
 import { throttled, unauthorized, type StoreDialect } from '../kit/failures.ts';

@@ -15,18 +15,17 @@ import { lstat, statfs, type FileHandle } from 'node:fs/promises';
 import { RingloadError } from '../../base/errors.ts';
 import { browseByList, isWithinLimit } from '../browse.ts';
 import { throwIfCancelled, type Scope } from '../cancel.ts';
-import {
-  checkRange,
-  type BrowsePage,
-  type BrowseRequest,
-  type LinkLimit,
-  type ListingGap,
-  type ListPage,
-  type ListRequest,
-  type RangeRequest,
-  type UfsObject,
-  type UnderStore,
-  type UnlistedPath,
+import { checkRange, type RangeRequest } from '../range-reads.ts';
+import type {
+  BrowsePage,
+  BrowseRequest,
+  LinkLimit,
+  ListingGap,
+  ListPage,
+  ListRequest,
+  UfsObject,
+  UnderStore,
+  UnlistedPath,
 } from '../under-store.ts';
 import { checkMount, UFS_DEFAULT_LIMITS, type UfsLimits } from '../mounts.ts';
 import { comparePaths, isAmong, lastOf } from '../path.ts';

@@ -14,7 +14,8 @@
 import { createHash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
 import { RingloadError, type ErrorCode } from '../../base/errors.ts';
-import type { RangeRequest, UfsObject } from '../under-store.ts';
+import type { RangeRequest } from '../range-reads.ts';
+import type { UfsObject } from '../under-store.ts';
 import { onMainThread, type UnderStoreDependencies } from '../dependencies.ts';
 import type { FileMount } from './kind.ts';
 

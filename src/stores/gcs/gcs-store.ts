@@ -1,7 +1,8 @@
 /** Google Cloud Storage as an under store: listings and descriptions of objects. */
 import { RingloadError } from '../../base/errors.ts';
 import { comparePaths, parsePath } from '../path.ts';
-import type { ObjectChecksum, ObjectProperties, UfsObject } from '../under-store.ts';
+import type { ObjectChecksum } from '../object-sums.ts';
+import type { ObjectProperties, UfsObject } from '../under-store.ts';
 import type { UnderStoreDependencies } from '../dependencies.ts';
 import { isObject, isText, jsonOf, listOf, memberOf, membersOf } from '../kit/json.ts';
 import { KeyStore, type KeyEntry, type KeyQuery } from '../kit/key-store.ts';

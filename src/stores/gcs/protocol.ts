@@ -8,7 +8,7 @@
 import { RingloadError } from '../../base/errors.ts';
 import { fitInRecord } from '../../base/model/object-attributes.ts';
 import type { Failure } from '../retry.ts';
-import type { RangeRequest } from '../under-store.ts';
+import type { RangeRequest } from '../range-reads.ts';
 import type { ResponseHead } from '../../base/net/http-head.ts';
 import { BearerTokens } from '../kit/bearer-tokens.ts';
 import { onMainThread, type UnderStoreDependencies } from '../dependencies.ts';

@@ -19,7 +19,8 @@ import { RingloadError } from '../../base/errors.ts';
 import { MIB } from '../../base/units.ts';
 import { Scope, throwIfCancelled } from '../cancel.ts';
 import { parsePath } from '../path.ts';
-import type { RangeRequest, UfsObject } from '../under-store.ts';
+import type { RangeRequest } from '../range-reads.ts';
+import type { UfsObject } from '../under-store.ts';
 import type { MountOf } from '../kind.ts';
 import type { UnderStoreDependencies } from '../dependencies.ts';
 import {

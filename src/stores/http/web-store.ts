@@ -16,15 +16,13 @@ import { SharedResults } from '../../base/collections/shared-results.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import { Scope } from '../cancel.ts';
-import {
-  checkRange,
-  type BrowsePage,
-  type BrowseRequest,
-  type ListPage,
-  type ListRequest,
-  type RangeMover,
-  type RangeRequest,
-  type UfsObject,
+import { checkRange, type RangeMover, type RangeRequest } from '../range-reads.ts';
+import type {
+  BrowsePage,
+  BrowseRequest,
+  ListPage,
+  ListRequest,
+  UfsObject,
 } from '../under-store.ts';
 import { lacksValidator } from '../validators.ts';
 import type { MountOf } from '../kind.ts';

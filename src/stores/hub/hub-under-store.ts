@@ -13,7 +13,7 @@ import type { StopSignal } from '../../base/stop-signal.ts';
 import type { MountConfig } from '../mounts.ts';
 import { comparePaths, parsePath } from '../path.ts';
 import { fileIn, firstAfter, infoAttributes, versionOf } from '../repository-index.ts';
-import { checkRange, type RangeMover, type RangeRequest } from '../under-store.ts';
+import { checkRange, type RangeMover, type RangeRequest } from '../range-reads.ts';
 import type { ApiResponse, ListPage, ListRequest, UfsObject } from '../under-store.ts';
 import { onMainThread, openScope, type UnderStoreDependencies } from '../dependencies.ts';
 import { HttpStore } from '../kit/http-store.ts';

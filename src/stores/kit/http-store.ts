@@ -8,17 +8,14 @@ import { RingloadError } from '../../base/errors.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { Scope, throwIfCancelled } from '../cancel.ts';
 import { UFS_DEFAULT_LIMITS, type MountConfig, type UfsLimits } from '../mounts.ts';
+import type { ObjectChecksum } from '../object-sums.ts';
 import {
   checkRange,
   type DirectReads,
-  type ListPage,
-  type ListRequest,
-  type ObjectChecksum,
   type RangeMover,
   type RangeRequest,
-  type UfsObject,
-  type UnderStore,
-} from '../under-store.ts';
+} from '../range-reads.ts';
+import type { ListPage, ListRequest, UfsObject, UnderStore } from '../under-store.ts';
 import { openScope, type UnderStoreDependencies } from '../dependencies.ts';
 import type { Failure } from '../retry.ts';
 import { inDoubt, isRefusal, isUnable, leftUntouched } from '../write-outcome.ts';

@@ -5,7 +5,9 @@
 import type { SumAlgorithm } from '../../base/checksums/crc-combine.ts';
 import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { Failure } from '../retry.ts';
-import type { ObjectSum, RangeRequest, UfsObject } from '../under-store.ts';
+import type { ObjectSum } from '../object-sums.ts';
+import type { RangeRequest } from '../range-reads.ts';
+import type { UfsObject } from '../under-store.ts';
 import type { ResponseHead } from '../../base/net/http-head.ts';
 import { badResponse, type StoreDialect } from './failures.ts';
 

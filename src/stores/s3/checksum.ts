@@ -6,7 +6,7 @@
  * So MD5 is checked only if the mount asks for it.
  */
 import { COMBINABLE_SUMS } from '../../base/checksums/crc-combine.ts';
-import type { ObjectChecksum, ObjectSum } from '../under-store.ts';
+import type { ObjectChecksum, ObjectSum } from '../object-sums.ts';
 import { sumOf, type Headers, type StoreProtocol } from '../kit/protocol.ts';
 
 const HEADERS = {

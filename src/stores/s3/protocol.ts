@@ -7,7 +7,7 @@
 import { RingloadError } from '../../base/errors.ts';
 import { attributesIn, fitInRecord } from '../../base/model/object-attributes.ts';
 import type { Failure } from '../retry.ts';
-import type { RangeRequest } from '../under-store.ts';
+import type { RangeRequest } from '../range-reads.ts';
 import type { ResponseHead } from '../../base/net/http-head.ts';
 import { bareEtag, conditionHeader, isTimeVersion, versionFrom } from '../kit/etags.ts';
 import { badResponse } from '../kit/failures.ts';

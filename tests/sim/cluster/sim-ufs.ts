@@ -8,10 +8,10 @@ import type { PeerId } from '../../../src/base/ids.ts';
 import { throwIfCancelled } from '../../../src/stores/cancel.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
 import { comparePaths, isAtOrBelow } from '../../../src/stores/path.ts';
+import type { RangeRequest } from '../../../src/stores/range-reads.ts';
 import type {
   ListPage,
   ListRequest,
-  RangeRequest,
   UfsObject,
   UnderStore,
   UnderStores,

@@ -7,16 +7,15 @@
 import { RingloadError } from '../../../src/base/errors.ts';
 import { browseByList } from '../../../src/stores/browse.ts';
 import { throwIfCancelled } from '../../../src/stores/cancel.ts';
-import {
-  checkRange,
-  type BrowsePage,
-  type BrowseRequest,
-  type ListPage,
-  type ListRequest,
-  type ObjectChecksum,
-  type RangeRequest,
-  type UfsObject,
-  type UnderStore,
+import type { ObjectChecksum } from '../../../src/stores/object-sums.ts';
+import { checkRange, type RangeRequest } from '../../../src/stores/range-reads.ts';
+import type {
+  BrowsePage,
+  BrowseRequest,
+  ListPage,
+  ListRequest,
+  UfsObject,
+  UnderStore,
 } from '../../../src/stores/under-store.ts';
 import { MemoryWriter } from './memory-writer.ts';
 import { comparePaths, isAtOrBelow } from '../../../src/stores/path.ts';

@@ -9,13 +9,8 @@ import {
 import { pathsUpwards } from '../../../cluster/state/rule-book.ts';
 import { isWithinLimit, sortedObjects } from '../../../stores/browse.ts';
 import { isAtOrBelow, comparePaths } from '../../../stores/path.ts';
-import type {
-  UnderStores,
-  LinkLimit,
-  RangeRequest,
-  UnderStore,
-  UfsObject,
-} from '../../../stores/under-store.ts';
+import type { RangeRequest } from '../../../stores/range-reads.ts';
+import type { UnderStores, LinkLimit, UnderStore, UfsObject } from '../../../stores/under-store.ts';
 import { checkRootPath } from '../spec/canonical-path.ts';
 import { PathLines } from '../spec/path-lines.ts';
 import { PathList } from '../spec/path-list.ts';

@@ -42,7 +42,7 @@ import { knowsStart } from '../../../cluster/state/records/member.ts';
 const STAT_TIMEOUT_MS = 20_000;
 /** A reader of a root waits so long for a slow leader or an election, and is not shown another state. */
 const LEADER_WAIT_MIN_MS = 20_000;
-/** The same in election timeouts, if that is longer. On a busy host one election takes up to six. */
+/** Or so many election timeouts, if that is longer: a busy host notices a dead leader after up to six. */
 const LEADER_WAIT_TIMEOUT_COUNT = 10;
 
 interface Context {

@@ -1,6 +1,6 @@
 /** What all stores need to send a request through a lane: its endpoint, its timeouts, its head. */
 import type { UfsLimits } from '../../mounts.ts';
-import type { ResponseWatch, DirectEndpoint } from '../../under-store.ts';
+import type { ResponseWatch, DirectEndpoint } from '../../range-reads.ts';
 import { proxyHeaders } from '../../../base/net/endpoint.ts';
 import { hostOf, type StoreNetwork } from './sockets.ts';
 

@@ -16,7 +16,7 @@ import { RingloadError } from '../../../base/errors.ts';
 import { invariant } from '../../../base/invariant.ts';
 import { GIB, MIB } from '../../../base/units.ts';
 import { Scope, throwIfCancelled } from '../../cancel.ts';
-import type { RangeRequest } from '../../under-store.ts';
+import type { RangeRequest } from '../../range-reads.ts';
 
 const IDLE_MS = 120_000;
 /** A spool counts with its file's size, within bounds that leave room for 4 to 64 spools. */

@@ -11,7 +11,7 @@ import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { sleep } from '../../../base/clock.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { invariant } from '../../../base/invariant.ts';
-import type { RangeRequest } from '../../under-store.ts';
+import type { RangeRequest } from '../../range-reads.ts';
 import type { StopSignal } from '../../../base/stop-signal.ts';
 import { cancellation, Scope } from '../../cancel.ts';
 import type { UfsLimits } from '../../mounts.ts';

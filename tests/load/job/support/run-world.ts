@@ -35,7 +35,8 @@ import {
 } from '../../../../src/load/job/protocol.ts';
 import type { RunEffect, RunEvent } from '../../../../src/load/job/leader/run/run-events.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../../src/load/job/spec/spec.ts';
-import type { ListPage, ObjectChecksum, UfsObject } from '../../../../src/stores/under-store.ts';
+import type { ObjectChecksum } from '../../../../src/stores/object-sums.ts';
+import type { ListPage, UfsObject } from '../../../../src/stores/under-store.ts';
 
 export const SEGMENT_BYTES = 100;
 

@@ -7,7 +7,7 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { SumAlgorithm } from '../../../../base/checksums/crc-combine.ts';
-import { SLOW_CONNECTION } from '../../../../stores/under-store.ts';
+import { SLOW_CONNECTION } from '../../../../stores/range-reads.ts';
 import { HEAD_MAX_BYTES, type ResponseHead } from '../../../../base/net/http-head.ts';
 import type {
   BodyTaker,

@@ -10,7 +10,7 @@ import type {
   DirectRequest,
   MoveOutcome,
   RangeMover,
-} from '../../../../stores/under-store.ts';
+} from '../../../../stores/range-reads.ts';
 import type { BucketShare } from '../../limits/bandwidth-buckets.ts';
 import type { KeptBlocks } from '../../fill-trail.ts';
 import { checksumsOf } from '../../../../cache/io/checksums/checksummer.ts';

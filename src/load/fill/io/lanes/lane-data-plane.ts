@@ -15,9 +15,8 @@ import type {
   DirectReads,
   RangeListeners,
   RangeRequest,
-  UnderStore,
-  UnderStores,
-} from '../../../../stores/under-store.ts';
+} from '../../../../stores/range-reads.ts';
+import type { UnderStore, UnderStores } from '../../../../stores/under-store.ts';
 import {
   tellEnd,
   type DataPlane,

@@ -1,7 +1,8 @@
 /** Messages between the main thread and a lane thread. Plain values: they are cloned. */
 import type { Share } from '../../../../base/collections/fair-queue.ts';
 import type { CombinableSum } from '../../../../base/checksums/crc-combine.ts';
-import type { ResponseWatch, DirectRequest, ObjectSum } from '../../../../stores/under-store.ts';
+import type { ObjectSum } from '../../../../stores/object-sums.ts';
+import type { ResponseWatch, DirectRequest } from '../../../../stores/range-reads.ts';
 import type { ResponseHead } from '../../../../base/net/http-head.ts';
 import type { BucketShare } from '../../limits/bandwidth-buckets.ts';
 import type { Sample } from '../../control/request-meter.ts';

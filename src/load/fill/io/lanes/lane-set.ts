@@ -5,7 +5,7 @@
  */
 import { isOutOfDescriptors } from '../../../../base/limits/descriptors.ts';
 import { COMMON_SHARE, FairQueue } from '../../../../base/collections/fair-queue.ts';
-import { SLOW_CONNECTION, type DirectEndpoint } from '../../../../stores/under-store.ts';
+import { SLOW_CONNECTION, type DirectEndpoint } from '../../../../stores/range-reads.ts';
 import type { ConnectionPool } from '../../../../base/net/io/connection-pool.ts';
 import type { HttpConnection } from '../../../../base/net/io/http-connection.ts';
 import { emptySample, RequestMeter } from '../../control/request-meter.ts';

@@ -14,7 +14,7 @@ import { areFailpointsArmed } from '../../../../base/failpoint.ts';
 import { inGroups } from '../../../../base/threads/in-groups.ts';
 import { partReceived } from '../../data-plane.ts';
 import type { Logger } from '../../../../base/logger.ts';
-import type { DirectEndpoint } from '../../../../stores/under-store.ts';
+import type { DirectEndpoint } from '../../../../stores/range-reads.ts';
 import { nameOf } from '../../../../base/net/endpoint.ts';
 import type { RequestControl } from '../../control/request-control.ts';
 import type { RequestLimit } from '../../control/request-limit.ts';

@@ -5,7 +5,7 @@
  */
 import { performance } from 'node:perf_hooks';
 import { parentPort, workerData } from 'node:worker_threads';
-import type { DirectEndpoint } from '../../../../stores/under-store.ts';
+import type { DirectEndpoint } from '../../../../stores/range-reads.ts';
 import { nameOf } from '../../../../base/net/endpoint.ts';
 import { ConnectionPool } from '../../../../base/net/io/connection-pool.ts';
 import { BandwidthBuckets } from '../../limits/bandwidth-buckets.ts';

@@ -6,8 +6,8 @@ import type {
   DirectRequest,
   MoveOutcome,
   RangeMover,
-} from '../../../../stores/under-store.ts';
-import { SLOW_CONNECTION } from '../../../../stores/under-store.ts';
+} from '../../../../stores/range-reads.ts';
+import { SLOW_CONNECTION } from '../../../../stores/range-reads.ts';
 import { peerEndpoint } from '../../../../base/net/endpoint.ts';
 import { formatSegmentRequest, TAIL_HEADER } from '../../peers/segment-request.ts';
 import type { FillSource } from '../../data-plane.ts';

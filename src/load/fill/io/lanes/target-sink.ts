@@ -9,7 +9,7 @@
 import { createReadStream } from 'node:fs';
 import type { SumAlgorithm } from '../../../../base/checksums/crc-combine.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../../../cache/segment-cache.ts';
-import type { ObjectSum } from '../../../../stores/under-store.ts';
+import type { ObjectSum } from '../../../../stores/object-sums.ts';
 import { TrailMemory } from '../../trail-memory.ts';
 import { ExtraSum } from '../../../../base/io/running-sum.ts';
 import { crc32cOf } from '../../../../cache/io/checksums/folding-memory.ts';

@@ -3,7 +3,8 @@
  * the client. It also charges reads and copies to the bandwidth limit, which the main thread keeps.
  */
 import type { MessagePort } from 'node:worker_threads';
-import type { RangeRequest, UnderStores } from '../../../../stores/under-store.ts';
+import type { RangeRequest } from '../../../../stores/range-reads.ts';
+import type { UnderStores } from '../../../../stores/under-store.ts';
 import type { BucketShare } from '../../limits/bandwidth-buckets.ts';
 import type { Admission, Bandwidth, FillToLimit } from '../../limits/bandwidth.ts';
 import { exactly, type Piece } from '../../pieces.ts';

@@ -6,7 +6,7 @@
  * Pure. Adding is XOR, so the order does not matter. Each segment must be added exactly once.
  */
 import { carrySum, type CombinableSum } from '../../../../base/checksums/crc-combine.ts';
-import type { ObjectChecksum } from '../../../../stores/under-store.ts';
+import type { ObjectChecksum } from '../../../../stores/object-sums.ts';
 
 export class OriginCheck {
   readonly #expected: bigint;

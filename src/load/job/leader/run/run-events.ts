@@ -11,7 +11,8 @@ import type {
   JobCheckpoint,
   KeptFiles,
 } from '../../../../cluster/state/records/job-record.ts';
-import type { ObjectChecksum, UfsObject } from '../../../../stores/under-store.ts';
+import type { ObjectChecksum } from '../../../../stores/object-sums.ts';
+import type { UfsObject } from '../../../../stores/under-store.ts';
 import type { FailedFile } from '../../report/job-status.ts';
 import type { JobPage } from '../../listing/root-pages.ts';
 import type { Placement } from '../../placement.ts';

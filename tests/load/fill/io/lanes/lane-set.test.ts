@@ -9,7 +9,7 @@ import { LaneSet, UNWRITTEN_MAX_BYTES } from '../../../../../src/load/fill/io/la
 import { PageBuffers } from '../../../../../src/load/fill/io/lanes/page-buffers.ts';
 import { TargetFiles } from '../../../../../src/load/fill/io/lanes/target-files.ts';
 import { ConnectionPool } from '../../../../../src/base/net/io/connection-pool.ts';
-import { SLOW_CONNECTION } from '../../../../../src/stores/under-store.ts';
+import { SLOW_CONNECTION } from '../../../../../src/stores/range-reads.ts';
 import { waitFor } from '../../../../support/wait-for.ts';
 
 const LENGTH = 1024 * 1024;

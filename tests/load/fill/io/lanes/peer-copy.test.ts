@@ -1,6 +1,6 @@
 import test from 'ava';
 import { copyFromPeer } from '../../../../../src/load/fill/io/lanes/peer-copy.ts';
-import { type RangeMover, SLOW_CONNECTION } from '../../../../../src/stores/under-store.ts';
+import { type RangeMover, SLOW_CONNECTION } from '../../../../../src/stores/range-reads.ts';
 
 test('a peer that is silent on a second connection too is left to its timeout', async (t) => {
   let requestCount = 0;

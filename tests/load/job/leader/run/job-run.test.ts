@@ -1,7 +1,7 @@
 import test from 'ava';
 import { carrySum, formatSum } from '../../../../../src/base/checksums/crc-combine.ts';
 import { peerId } from '../../../../../src/base/ids.ts';
-import type { ObjectChecksum } from '../../../../../src/stores/under-store.ts';
+import type { ObjectChecksum } from '../../../../../src/stores/object-sums.ts';
 import { OVERTAKEN_MAX_COUNT } from '../../../../../src/load/job/leader/run/pass-proof.ts';
 import { MOVE_AFTER_MS } from '../../../../../src/load/job/leader/run/pass-moves.ts';
 import { RunWorld, RUN_LIMITS, type WorldOptions } from '../../support/run-world.ts';

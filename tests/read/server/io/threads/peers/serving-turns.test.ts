@@ -24,7 +24,7 @@ import {
 } from '../../../../../../src/read/server/io/threads/peers/peer-exchange.ts';
 import { ServingTurns } from '../../../../../../src/read/server/io/threads/sending/serving-turns.ts';
 import { SourceFiles } from '../../../../../../src/read/server/io/threads/sending/source-files.ts';
-import type { DirectRequest } from '../../../../../../src/stores/under-store.ts';
+import type { DirectRequest } from '../../../../../../src/stores/range-reads.ts';
 import { tempFolder } from '../../../../../support/temp-folder.ts';
 import { waitFor } from '../../../../../support/wait-for.ts';
 import { keyOf } from '../../../../../load/fill/support.ts';
