@@ -12,6 +12,12 @@ export const suite = (config, ...paths) => ({
 /** Files of `tests/extended`. */
 export const extended = (...names) => suite('extended', ...names.map((name) => `extended/${name}`));
 
+const behind = (name, part) => ({ ...part, after: [...(part.after ?? []), name] });
+
+/** The parts, of which each begins when the one before it has ended. */
+export const inTurn = (parts) =>
+  parts.map((part, place) => (place === 0 ? part : behind(parts[place - 1].name, part)));
+
 /**
  * The parts, with one more that installs their `programs`, each once. An installer
  * that cannot do its work says SKIPPED, and the tests that need it are skipped by name.
@@ -25,6 +31,6 @@ export function withInstalls(parts, how) {
   const command = ['node', 'scripts/install-programs.mjs', ...names];
   return [
     { name, command, ...how },
-    ...parts.map((part) => (part.programs ? { ...part, after: name } : part)),
+    ...parts.map((part) => (part.programs ? behind(name, part) : part)),
   ];
 }

@@ -8,11 +8,11 @@
  * does not keep the next from running.
  *
  * First come the parts that run alone, then the others side by side, then those that take the rest of
- * the time. They all share one budget (`budget.mjs`), in which an earlier part goes first. Beside them,
- * the parts of the background run one after the other, on the CPU time that is left.
+ * the time. Beside them, the parts of the background run one after the other, on the CPU time that is
+ * left. The run ends with the time that each part took.
  */
 import { writeFileSync } from 'node:fs';
-import { Budget, CORES } from './budget.mjs';
+import { cpus } from 'node:os';
 import { startGroup } from './process-group.mjs';
 import { addTally, close, emptyTally } from './steps.mjs';
 
@@ -27,8 +27,7 @@ import { addTally, close, emptyTally } from './steps.mjs';
  * @property {boolean} [isBackground] has no deadlines, and gets the CPU time that others leave
  * @property {boolean} [takesRest] gets `--minutes`: its share of the time that the others have left.
  *   They leave it its `seconds` at least.
- * @property {string} [after] name of a part that has to end before this one begins
- * @property {boolean} [maySkip] where all parts are needed: a later part runs the tests that it skips
+ * @property {readonly string[]} [after] names of the parts that have to end before this one begins
  */
 
 const CLOSING_LINE = /^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?$/gm;
@@ -63,7 +62,7 @@ export async function runParts(
   const ends = new Map(parts.map(({ name }) => [name, newEnd()]));
   const takingRest = parts.filter(({ takesRest }) => takesRest);
   const backgroundOutputs = [];
-  const budget = new Budget();
+  const startCpuS = hostCpuS();
   let statedS = 0;
   let takenS = 0;
 
@@ -75,30 +74,25 @@ export async function runParts(
       );
       return;
     }
-    const rank = parts.indexOf(part);
     const untilMs = performance.now() + deadlineS * 1000;
-    const command = () => runCommand(part, { untilMs, neededS, isShown });
-    const cores = part.isAlone || part.takesRest ? Infinity : CORES.usual;
     const result = await (part.suite
-      ? runSuitePart(part, { budget, rank, untilMs })
-      : part.isBackground
-        ? command()
-        : budget.run({ cores, rank }, command));
+      ? runSuitePart(part, untilMs)
+      : runCommand(part, { untilMs, neededS, isShown }));
     if (part.isBackground) backgroundOutputs.push(result.output);
     else {
       if (!isShown && result.output) console.log(result.output);
       statedS += part.seconds ?? 0;
       takenS += result.seconds;
     }
-    addTally(tally, areAllNeeded && !part.maySkip ? withoutSkips(result.tally) : result.tally);
+    addTally(tally, areAllNeeded ? withoutSkips(result.tally) : result.tally);
     const where = part.isBackground ? ', in the background' : '';
-    lines.push(`${passedS().toFixed(0).padStart(5)} s  ${part.name}${where}`);
+    lines.push(timeLine([result.seconds, result.cpuS, passedS()], part.name + where));
   };
   const runInTurns = (list, laneCount) => {
     const waiting = list.values();
     const lane = async () => {
       for (const part of waiting) {
-        if (part.after !== undefined) await ends.get(part.after).promise;
+        for (const name of part.after ?? []) await ends.get(name).promise;
         const keptS = part.isBackground ? 0 : sum(takingRest.map(({ seconds }) => seconds));
         const slowness = Math.max(1, statedS > 0 ? takenS / statedS : 1);
         await run(part, {
@@ -132,10 +126,17 @@ export async function runParts(
   const background = parts.filter(({ isBackground }) => isBackground);
   await Promise.all([runForeground(), runInTurns(background, 1)]);
   for (const output of backgroundOutputs) console.log(output);
-  console.log(`\nThe parts took ${(passedS() / 60).toFixed(1)} minutes together, and ended after:`);
-  for (const line of lines) console.log(`  ${line}`);
+  console.log(['\n    took     CPU   ended    part', ...lines].join('\n'));
+  const [minutes, cpuS] = [(passedS() / 60).toFixed(1), (hostCpuS() - startCpuS).toFixed(0)];
+  console.log(`The run took ${minutes} minutes, in which the host used ${cpuS} s of CPU.`);
   close(tally);
 }
+
+const timeLine = (times, name) =>
+  `${times.map((seconds) => `${seconds.toFixed(0)} s`.padStart(8)).join('')}    ${name}`;
+
+/** Unlike the time of a part, this includes daemons, which nobody waits for. */
+const hostCpuS = () => sum(cpus().map(({ times }) => times.user + times.nice + times.sys)) / 1000;
 
 const sum = (numbers) => numbers.reduce((total, each) => total + each, 0);
 
@@ -151,12 +152,12 @@ function withoutSkips({ passed, failed, skipped, failures, skips }) {
   return { ...emptyTally(), passed, failed: failed + skipped, failures: [...failures, ...notRun] };
 }
 
-async function runSuitePart({ suite }, run) {
+async function runSuitePart({ suite }, untilMs) {
   const startMs = performance.now();
   // Not earlier: the first part of `.ci/run` installs the packages that the runner needs.
   const { runSuite } = await import('./run-tests.mjs');
-  const tally = await runSuite(suite, run);
-  return { tally, seconds: (performance.now() - startMs) / 1000 };
+  const { tally, cpuS } = await runSuite(suite, untilMs);
+  return { tally, cpuS, seconds: (performance.now() - startMs) / 1000 };
 }
 
 /** @param {{ isShown: boolean }} options whether the output is printed as it comes */
@@ -175,9 +176,9 @@ async function runCommand({ name, command, isBackground }, { untilMs, neededS, i
   };
   child.stdout.setEncoding('utf8').on('data', take);
   child.stderr.setEncoding('utf8').on('data', take);
-  const { end, isCutOff } = await ended;
+  const { end, isCutOff, cpuS } = await ended;
   const seconds = (performance.now() - startMs) / 1000;
-  const ran = { seconds, output: title + output.trimEnd() };
+  const ran = { seconds, cpuS, output: title + output.trimEnd() };
   if (isCutOff && seconds < STUCK_FACTOR * neededS) {
     const tally = emptyTally();
     tally.skipped++;

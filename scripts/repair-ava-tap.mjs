@@ -6,23 +6,12 @@
  * - Of a stack it prints the first line, which is one of ava's own: the line of the test is lost.
  *
  * With another version of ava this may find nothing to mend; the runner then still counts right.
- *
- * On Linux it also ends the stream with the CPU time of ava and its children.
  */
-import { existsSync, readFileSync } from 'node:fs';
-
 const FRAMES_SHOWN = 5;
 const FOREIGN_FRAME = /node_modules\/ava\/|\(?node:internal\//;
 
 // ava passes these on to each test file, which needs neither this module nor a reporter.
 process.execArgv = [];
-
-process.once('exit', () => {
-  if (!existsSync('/proc/self/stat')) return;
-  const fields = readFileSync('/proc/self/stat', 'latin1').split(') ').at(-1).split(' ');
-  const ticks = fields.slice(11, 15).reduce((sum, field) => sum + Number(field), 0);
-  process.stdout.write(`# cpu ${Math.round(ticks / 100)}\n`);
-});
 
 const { default: TapReporter } = await import('../node_modules/ava/lib/reporters/tap.js').catch(
   () => ({ default: undefined }),

@@ -3,9 +3,9 @@
  *
  *   node scripts/run-tests.mjs CONFIG… [-- FILES AND AVA OPTIONS]
  *
- * Each file gets an ava of its own, within the run's budget (`budget.mjs`). So a file that hangs or
- * crashes ends no other. A config may export `coresOf(file)` and `deadlineMsOf(file)`; its `concurrency`
- * is an upper bound.
+ * Each file gets an ava of its own, so a file that hangs or crashes ends no other. Files run one at a
+ * time, unless the config has a `concurrency`. A config may also export `deadlineMsOf(file)`, and
+ * `groupOf(file)`: files with the same group are joined, and run as one file (`joined-files.mjs`).
  *
  * Result lines of the TAP stream are counted, ava's own sums are not trusted: they leave out files
  * that crash. A missing plan, results short of the plan, no test at all, and a non-zero exit
@@ -15,8 +15,8 @@ import { spawnSync } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { globby } from 'globby';
-import { Budget, CORES } from './budget.mjs';
 import { isMain } from './is-main.mjs';
+import { joinFiles } from './joined-files.mjs';
 import { startGroup } from './process-group.mjs';
 import { addTally, close, closingLine, emptyTally, FRUGAL_V8 } from './steps.mjs';
 
@@ -39,28 +39,28 @@ const OWN_MOUNTS =
  * @property {readonly string[]} [files] only these of its files
  * @property {readonly string[]} [avaArgs]
  * @property {NodeJS.ProcessEnv} [env]
+ * @property {number} [concurrency] in place of the config's
  */
 
 /**
  * Prints the result of each file when it has ended.
  *
  * @param {Suite} suite
- * @param {object} run
- * @param {Budget} run.budget
- * @param {number} [run.rank] in the budget
- * @param {number} [run.untilMs] by `performance.now()`: a file that has not ended then is skipped
- * @returns {Promise<import('./steps.mjs').Tally>}
+ * @param {number} [untilMs] by `performance.now()`: a file that has not ended then is skipped
+ * @returns {Promise<{ tally: import('./steps.mjs').Tally, cpuS: number }>}
  */
-export async function runSuite(suite, { budget, rank, untilMs = Infinity }) {
+export async function runSuite(suite, untilMs = Infinity) {
   const {
     default: config,
-    coresOf = () => CORES.usual,
     deadlineMsOf = () => undefined,
+    groupOf = () => undefined,
   } = await import(pathToFileURL(suite.config).href);
-  const { sortTestFiles, concurrency = Infinity, ...settings } = config;
+  const { sortTestFiles, concurrency = 1, ...settings } = config;
   const all = await globby(config.files);
   const chosen = suite.files && new Set(await globby(suite.files));
-  const files = all.filter((file) => chosen?.has(file) ?? true).sort(sortTestFiles);
+  const wanted = all.filter((file) => chosen?.has(file) ?? true).sort();
+  const files = joinFiles(wanted, groupOf, suite.config).sort(sortTestFiles);
+  let cpuS = 0;
   const tally = emptyTally();
   const missing = suite.files?.filter((file) => !/[*{]/.test(file) && !all.includes(file)) ?? [];
   if (files.length === 0 || missing.length > 0) {
@@ -71,19 +71,20 @@ export async function runSuite(suite, { budget, rank, untilMs = Infinity }) {
   const lane = async () => {
     for (const file of waiting) {
       const deadlineMs = deadlineMsOf(file) ?? FILE_DEADLINE_MS;
-      const work = () => runFile(file, { ...suite, settings, untilMs, deadlineMs });
-      addTally(tally, await budget.run({ cores: coresOf(file), rank }, work));
+      const result = await runFile(file, { ...suite, settings, untilMs, deadlineMs });
+      addTally(tally, result.tally);
+      cpuS += result.cpuS;
     }
   };
-  await Promise.all(Array.from({ length: Math.min(concurrency, files.length) }, lane));
-  return tally;
+  await Promise.all(Array.from({ length: suite.concurrency ?? concurrency }, lane));
+  return { tally, cpuS };
 }
 
 async function runFile(file, { settings, avaArgs = [], env, untilMs, deadlineMs }) {
-  const name = file.replace(/^build\/tests\/|(\.test)?\.m?js$/g, '');
+  const name = file.replace(/^build\/(tests|joined)\/|(\.test)?\.m?js$/g, '');
   const startMs = performance.now();
   const timeIsOver = { ...emptyTally(), skipped: 1, skips: [`${name}: the time was over`] };
-  if (startMs >= untilMs) return timeIsOver;
+  if (startMs >= untilMs) return { tally: timeIsOver, cpuS: 0 };
   const command = [...OWN_MOUNTS, process.execPath, ...FRUGAL_V8, '--import', REPAIR, AVA];
   const { child, ended } = startGroup([...command, '--tap', '--config', ONE_FILE, ...avaArgs], {
     deadlineMs: Math.min(deadlineMs, untilMs - startMs),
@@ -101,11 +102,11 @@ async function runFile(file, { settings, avaArgs = [], env, untilMs, deadlineMs 
   });
   const tap = new TapReader(name);
   const lines = createInterface({ input: child.stdout }).on('line', (line) => tap.line(line));
-  const [{ end, isCutOff }] = await Promise.all([
+  const [{ end, isCutOff, cpuS }] = await Promise.all([
     ended,
     new Promise((resolve) => lines.on('close', resolve)),
   ]);
-  const { tally, shown, cpuS } = tap;
+  const { tally, shown } = tap;
   if (isCutOff && untilMs - startMs < deadlineMs) addTally(tally, timeIsOver);
   else {
     const defect = isCutOff ? `no end within ${deadlineMs} ms` : tap.defect(end);
@@ -115,18 +116,16 @@ async function runFile(file, { settings, avaArgs = [], env, untilMs, deadlineMs 
     }
   }
   const seconds = ((performance.now() - startMs) / 1000).toFixed(0);
-  const cost = `${seconds} s${cpuS === undefined ? '' : `, ${cpuS} s of CPU`}`;
+  const cost = `${seconds} s${cpuS === 0 ? '' : `, ${cpuS.toFixed(0)} s of CPU`}`;
   const result = `  ${tally.failed > 0 ? '✘' : '✔'} ${name}: ${closingLine(tally)} (${cost})`;
   console.log([...shown, result].join('\n'));
-  return tally;
+  return { tally, cpuS };
 }
 
 /** Counts the result lines of one TAP stream, and keeps each failure with all that belongs to it. */
 class TapReader {
   tally = emptyTally();
   shown = [];
-  /** Of ava and all processes that it has waited for. */
-  cpuS = undefined;
   #plan = undefined;
   #results = 0;
   #isInFailure = false;
@@ -145,8 +144,7 @@ class TapReader {
     }
     const plan = /^1\.\.(\d+)$/.exec(line);
     if (plan) this.#plan = Number(plan[1]);
-    this.cpuS ??= /^# cpu (\d+)$/.exec(line)?.[1];
-    if (plan || /^(TAP version|# (tests|pass|fail|skip|cpu) )/.test(line))
+    if (plan || /^(TAP version|# (tests|pass|fail|skip) )/.test(line))
       this.#isInFailure = false;
     else if (this.#isInFailure && line !== '') this.shown.push(`  ${line}`);
   }
@@ -189,11 +187,9 @@ if (isMain(import.meta.url)) {
     ...(files.length > 0 && { files }),
     avaArgs: rest.filter((word) => !files.includes(word)),
   };
-  const budget = new Budget();
   const tally = emptyTally();
-  const suites = args
-    .slice(0, cut)
-    .map((config, rank) => runSuite({ config, ...chosen }, { budget, rank }));
-  for (const suite of await Promise.all(suites)) addTally(tally, suite);
+  for (const config of args.slice(0, cut)) {
+    addTally(tally, (await runSuite({ config, ...chosen })).tally);
+  }
   close(tally);
 }

@@ -69,7 +69,7 @@ function capture([program, ...args]) {
 
 /**
  * Options of Node for linters and for ava, which run much code a few times each. Compiling less of it,
- * and collecting garbage without helper threads, saves a third of their processor time. Programs under
- * test do not get them.
+ * and collecting garbage seldom and without helper threads, saves a third of their CPU time. Programs
+ * under test do not get them.
  */
-export const FRUGAL_V8 = ['--no-turbo-inlining', '--single-threaded-gc'];
+export const FRUGAL_V8 = ['--no-turbo-inlining', '--single-threaded-gc', '--min-semi-space-size=32'];

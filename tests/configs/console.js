@@ -2,6 +2,5 @@
 export default {
   files: ['build/tests/console/**/*.test.js'],
   timeout: '2m',
-  concurrency: 1,
   workerThreads: false,
 };

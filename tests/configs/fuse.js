@@ -1,11 +1,4 @@
-import { FRUGAL_V8 } from '../../scripts/steps.mjs';
+import fault from './fault.js';
 
-export { coresOf } from './cores.js';
-
-/** Real mounts of real peers. `npm cit` runs `first-mount` with its fault stories. */
-export default {
-  files: ['build/tests/fuse/*.test.js'],
-  timeout: '3m',
-  workerThreads: false,
-  nodeArguments: FRUGAL_V8,
-};
+/** Real mounts of real peers, under faults or with peers of their own. */
+export default { ...fault, files: ['build/tests/fuse/{,campaign/}*.test.js'] };

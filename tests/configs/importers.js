@@ -24,5 +24,3 @@ export function withImporters(paths) {
   }
   return found;
 }
-
-export const builtOf = (path) => `build/${path.replace(/\.ts$/, '.js')}`;

@@ -1,9 +1,6 @@
-export { coresOf } from './cores.js';
-
 /** Peers in network namespaces of their own: needs root and nftables. */
 export default {
   files: ['build/tests/extended/netns-*.test.js'],
   timeout: '10m',
-  concurrency: 1,
   workerThreads: false,
 };

@@ -2,6 +2,5 @@
 export default {
   files: ['build/tests/tooling/package.test.js'],
   timeout: '10m',
-  concurrency: 1,
   workerThreads: false,
 };

@@ -1,8 +1,7 @@
-import { CI_ONLY } from './ci-only.js';
+import { CORE, FURTHER } from './unit-shares.js';
+import unit, { without } from './unit.js';
 
-/** The unit tests that `npm cit` leaves to `.ci/run`. */
-export default {
-  files: CI_ONLY.map((name) => `build/tests/${name}.test.js`),
-  timeout: '5m',
-  workerThreads: true,
-};
+export { groupOf } from './unit-groups.js';
+
+/** The unit tests that `.ci/run` adds to those of `npm cit`. */
+export default { ...unit, files: [...unit.files, ...without([...CORE, ...FURTHER])] };

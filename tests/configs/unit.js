@@ -1,29 +1,24 @@
+import { availableParallelism } from 'node:os';
 import { longestFirst } from '../../scripts/longest-first.mjs';
-import { CI_ONLY } from './ci-only.js';
 
+export { groupOf } from './unit-groups.js';
+
+/** @param {readonly string[]} paths below `tests/` and without their ending */
+export const filesOf = (paths) => paths.map((path) => `build/tests/${path}.test.js`);
+export const without = (paths) => filesOf(paths).map((glob) => `!${glob}`);
+
+const OF_OTHER_SUITES = [
+  '{console,extended,fault,features,long,released}/**/*',
+  'fuse/*',
+  'fuse/campaign/*',
+  'tooling/package',
+];
+
+/** All unit tests and simulations. `unit-shares.js` says which run has which of them. */
 export default {
-  files: [
-    'build/tests/**/*.test.js',
-    '!build/tests/console/**',
-    '!build/tests/fault/**',
-    '!build/tests/fuse/**',
-    '!build/tests/extended/**',
-    '!build/tests/long/**',
-    '!build/tests/released/!(interface).test.js',
-    '!build/tests/tooling/package.test.js',
-    ...CI_ONLY.map((name) => `!build/tests/${name}.test.js`),
-  ],
+  files: [...filesOf(['**/*']), ...without(OF_OTHER_SUITES)],
   timeout: '5m',
-  sortTestFiles: longestFirst([
-    'stores/s3/read-faults',
-    'sim/',
-    'cli/content',
-    'cli/wait',
-    'conformance/',
-    'tooling/',
-    'stores/',
-    'read/server/io/',
-    'base/tls/',
-  ]),
+  concurrency: availableParallelism(),
+  sortTestFiles: longestFirst(['on-virtual-time', 'sim/', 'joined/']),
   workerThreads: true,
 };

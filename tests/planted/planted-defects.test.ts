@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
-import { matchesGlob } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import test from 'ava';
+import { globby } from 'globby';
 import { PLANTED_DEFECTS } from './planted-defects.ts';
 
 test('planted defects: each names one place of the source, and tests that exist', (t) => {
@@ -16,12 +16,13 @@ test('planted defects: each names one place of the source, and tests that exist'
   }
 });
 
-test('planted defects: their tests are among those of npm cit', async (t) => {
-  const config = pathToFileURL('tests/configs/unit.js').href;
-  const { files } = ((await import(config)) as { default: { files: string[] } }).default;
-  const leftOut = files.filter((glob) => glob.startsWith('!')).map((glob) => glob.slice(1));
-  const isLeftOut = (path: string): boolean =>
-    leftOut.some((glob) => matchesGlob(`build/tests/${path}`, glob));
-  t.true(isLeftOut('fault/leader.test.js'));
+test('planted defects: their tests are among the unit tests of .ci/run', async (t) => {
+  const files = new Set<string>();
+  for (const name of ['unit-core', 'unit-more']) {
+    const config = await import(pathToFileURL(`tests/configs/${name}.js`).href);
+    for (const file of await globby(config.default.files as string[])) files.add(file);
+  }
+  const isLeftOut = (path: string): boolean => !files.has(`build/tests/${path}`);
+  t.true(isLeftOut('ring/balance.test.js'));
   t.deepEqual(PLANTED_DEFECTS.flatMap(({ tests }) => tests).filter(isLeftOut), []);
 });

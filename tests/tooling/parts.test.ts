@@ -8,11 +8,10 @@ interface Part {
   /** A line of JavaScript. */
   readonly does: string;
   readonly seconds?: number;
-  readonly maySkip?: boolean;
   readonly isAlone?: boolean;
   readonly isBackground?: boolean;
   readonly takesRest?: boolean;
-  readonly after?: string;
+  readonly after?: readonly string[];
 }
 
 interface Run {
@@ -95,9 +94,9 @@ test('parts: the background runs beside one that is alone, yields to it, and is 
       does: `fs.renameSync(${first}, ${begun}); setTimeout(fs.mkdirSync, 500, ${last});
         console.log('niceness', os.getPriority()); ${passes}`,
       isBackground: true,
-      after: 'first',
+      after: ['first'],
     },
-    { name: 'other', does: `fs.statSync(${last}); ${passes}`, after: 'behind' },
+    { name: 'other', does: `fs.statSync(${last}); ${passes}`, after: ['first', 'behind'] },
   ]);
   t.is(run.lastLine, '4 passed, 0 failed');
   const [own = 0, lowered] = [...run.stdout.matchAll(/^niceness (.*)/gm)].map(([, n]) => Number(n));
@@ -117,6 +116,18 @@ test('parts: those that take the rest share it, and the others leave them their 
   t.is(run.lastLine, '2 passed, 0 failed, 1 skipped');
   // The first has ended at once, so all is left for the second.
   t.deepEqual(run.stdout.match(/--minutes \d+/g), ['--minutes 28', '--minutes 58']);
+});
+
+test('parts: each has its own CPU time in the closing table, with that of its children', async (t) => {
+  const passes = says('1 passed, 0 failed');
+  const spins = 'while (process.cpuUsage().user + process.cpuUsage().system < 2e6);';
+  const run = await runParts([
+    { name: 'busy', does: `child_process.spawnSync(process.execPath, ['-e', '${spins}']); ${passes}` },
+    { name: 'idle', does: passes },
+  ]);
+  const rows = [...run.stdout.matchAll(/^ +\d+ s +(\d+) s +\d+ s +(?:busy|idle)$/gm)];
+  const [busyS = NaN, idleS = NaN] = rows.map(([, cpuS]) => Number(cpuS));
+  t.true(busyS >= 2 && idleS < busyS, run.stdout);
 });
 
 test('parts: a failure does not keep the next part from running, and is named', async (t) => {
@@ -145,13 +156,13 @@ test('parts: no closing line, or a bad end behind a good one, is a failure', asy
 test('parts: where all are needed, none is left out, and a skipped test has failed', async (t) => {
   const run = await runParts(
     [
-      { name: 'first', does: says('1 passed, 0 failed, 1 skipped'), maySkip: true },
+      { name: 'first', does: says('1 passed, 0 failed') },
       { name: 'long', does: says('2 passed, 0 failed'), seconds: 5000 },
       { name: 'no tool', does: says('4 passed, 0 failed, 3 skipped') },
     ],
     { limitS: 1000, areAllNeeded: true },
   );
-  t.is(run.lastLine, '7 passed, 3 failed, 1 skipped');
+  t.is(run.lastLine, '7 passed, 3 failed');
   t.is(run.code, 1);
   t.regex(run.stdout, /✘ not run: no tool: 3/);
 });

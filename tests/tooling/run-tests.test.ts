@@ -25,7 +25,8 @@ async function runFiles(
   await writeFile(join(folder.path, 'package.json'), '{"type":"module"}');
   await writeFile(
     join(folder.path, 'ava.config.js'),
-    `export default { files: ['t/**/*.test.js'], timeout: '${timeout}', concurrency: 1 };`,
+    `export default { files: ['t/**/*.test.js'], timeout: '${timeout}' };
+    export const groupOf = (file) => (file.includes('joined') ? { name: 'group' } : undefined);`,
   );
   for (const [name, body] of Object.entries(files)) {
     await writeFile(join(folder.path, 't', name), `import test from 'ava';\n${body}`);
@@ -63,6 +64,18 @@ test('own', (t) => t.not(readlinkSync('/proc/self/ns/mnt'), '${await readlink('/
     t.is((await runFiles(t, { 'a.test.js': body })).lastLine, '1 passed, 0 failed');
   },
 );
+
+test('runner: the files of a group share one process, and other files do not', async (t) => {
+  const isNumber = (place: number): string =>
+    `test.serial('${place}', (t) => t.is((globalThis.count = (globalThis.count ?? 0) + 1), ${place}));`;
+  const run = await runFiles(t, {
+    'joined-a.test.js': isNumber(1),
+    'joined-b.test.js': isNumber(2),
+    'other.test.js': isNumber(1),
+  });
+  t.is(run.lastLine, '3 passed, 0 failed');
+  t.regex(run.stdout, /\/group: 2 passed/);
+});
 
 test('runner: shows a failure in full and exits with 1', async (t) => {
   const run = await runFiles(t, {

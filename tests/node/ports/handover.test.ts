@@ -11,7 +11,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
 import test from 'ava';
 import Koa from 'koa';
-import { Client, type Dispatcher } from 'undici';
+import { buildConnector, Client, type Dispatcher } from 'undici';
 import { hashOf } from '../../../src/http/auth/access-list.ts';
 import { fileIdOf } from '../../../src/http/alluxio/worker/file-id.ts';
 import { CertificateFiles } from '../../support/certificate-files.ts';
@@ -37,11 +37,16 @@ let ca = '';
 let peer: TestNode;
 let other: TestNode;
 let writeAccess: (...names: string[]) => Promise<void>;
-const accepted: Socket[] = [];
+const accepted: { socket: Socket; clientPort: number | undefined }[] = [];
+/** Tells the connections of the tests from those that the peers make to each other at any time. */
+const clientPorts = new Set<number | undefined>();
 
 sharedByTests(
   async () => {
-    subscribe('net.server.socket', (event) => accepted.push((event as { socket: Socket }).socket));
+    subscribe('net.server.socket', (event) => {
+const { socket } = event as { socket: Socket };
+accepted.push({ socket, clientPort: socket.remotePort });
+});
     folder = await tempFolder('handover');
     const mount = join(folder.path, 'share');
     repository = join(mount, 'org/model');
@@ -92,7 +97,15 @@ type Options = Partial<Omit<Dispatcher.RequestOptions, 'headers'>> & { headers?:
 /** One connection. */
 function clientOf(port: 'rest' | 'worker' = 'rest', scheme = 'http'): Client & AsyncDisposable {
   const address = port === 'rest' ? peer.node.restAddress : peer.node.workerAddress?.slice(7);
-  const client = new Client(`${scheme}://${address ?? ''}`, { connect: { ca } });
+  const open = buildConnector({ ca });
+  const client = new Client(`${scheme}://${address ?? ''}`, {
+    connect: (options, done) => {
+      open(options, (...result) => {
+        clientPorts.add(result[1]?.localPort);
+        done(...result);
+      });
+    },
+  });
   return Object.assign(client, { [Symbol.asyncDispose]: () => client.destroy() });
 }
 
@@ -117,10 +130,15 @@ const byId =
 const routedCount = (): number =>
   peer.logger.lines.filter(({ message }) => message === 'answered').length;
 
-/** What the main threads write to the connections that they accept from now on. */
+/** What the main threads write to the tests' connections that they accept from now on. */
 function watchMainThreads(): () => number {
   const from = accepted.length;
-  return () => accepted.slice(from).reduce((sum, { bytesWritten }) => sum + bytesWritten, 0);
+  clientPorts.clear();
+  return () => {
+    const own = accepted.slice(from).filter(({ clientPort }) => clientPorts.has(clientPort));
+    if (own.length === 0) throw new Error('no connection of the test was accepted');
+    return own.reduce((sum, { socket }) => sum + socket.bytesWritten, 0);
+  };
 }
 
 for (const scheme of ['http', 'https']) {
@@ -383,6 +401,7 @@ test.serial(
     ] as const) {
       const writtenBytes = watchMainThreads();
       const socket = connect({ port: Number(peer.node.restAddress.split(':')[1]), noDelay: true });
+      socket.once('connect', () => clientPorts.add(socket.localPort));
       for (const packet of packets) {
         await new Promise((resolve) => socket.write(packet, resolve));
         await nextTurn();

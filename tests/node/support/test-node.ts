@@ -6,16 +6,12 @@ import type { Environment } from '../../../src/admin/config/sources/text-sources
 import { createNode, type Node } from '../../../src/node/node.ts';
 import { Metrics } from '../../../src/admin/obs/metrics.ts';
 import { PeerApi } from '../../support/peer-api.ts';
+import { TIMERS } from '../../support/timers.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { RecordingLogger } from './fakes.ts';
 
-/** Short timers, so that an election takes half a second. */
-const FAST: Environment = {
-  RINGLOAD_RAFT_TICK_MS: '50',
-  RINGLOAD_LIVENESS_PING_INTERVAL_MS: '200',
-  RINGLOAD_LIVENESS_LINK_TIMEOUT_MS: '1500',
-  RINGLOAD_LIVENESS_SUSPECT_AFTER_MS: '2500',
-  RINGLOAD_LIVENESS_DOWN_AFTER_MS: '8000',
+const SETTINGS: Environment = {
+  ...Object.fromEntries(Object.entries(TIMERS.steady).map(([name, value]) => [name, String(value)])),
   RINGLOAD_CACHE_REGION_SIZE_BYTES: '1MiB',
   RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: '64KiB',
   RINGLOAD_PEER_REST_PORT: '0',
@@ -43,7 +39,7 @@ export async function startNode(options: TestNodeOptions): Promise<TestNode> {
   await mkdir(mount, { recursive: true });
   const loaded = await loadConfig({
     env: {
-      ...FAST,
+      ...SETTINGS,
       RINGLOAD_PEER_DATA_DIR: dataDir,
       RINGLOAD_PEER_JOIN: members.join(','),
       RINGLOAD_UFS_MOUNTS: `file://${mount}`,

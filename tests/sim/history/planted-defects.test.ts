@@ -7,7 +7,7 @@ import { GuestHost } from '../../../src/cluster/membership/guests/guest-host.ts'
 import { ChangeQueue } from '../../../src/write/changes/change-queue.ts';
 import { ChangesInForce } from '../../../src/write/changes/changes-in-force.ts';
 import { Currency } from '../../../src/read/engine/records/currency.ts';
-import { sampleOf } from '../../support/depth.ts';
+import { sampled, sampleOf } from '../../support/depth.ts';
 import { seeds } from '../../support/seed.ts';
 import { replaced } from '../cluster/planted-bugs.ts';
 import { DIRECTED_ROUNDS, runHistory, type Directed } from './run-history.ts';
@@ -126,7 +126,7 @@ for (const directed of Object.keys(DIRECTED_ROUNDS) as Directed[]) {
   });
 }
 
-for (const { name, directed, plant } of DEFECTS) {
+for (const { name, directed, plant } of sampled(DEFECTS.slice(0, 1), DEFECTS.slice(1))) {
   test.serial(`histories: the checker finds that ${name}`, async (t) => {
     t.timeout(600_000);
     t.teardown(plant());

@@ -8,6 +8,7 @@ import { ChangesInForce } from '../../../../src/write/changes/changes-in-force.t
 import type { ChangeDraft, ChangeGroup } from '../../../../src/cluster/state/records/changes.ts';
 import { parseState, serializeState } from '../../../../src/cluster/state/cluster-state.ts';
 import type { Command } from '../../../../src/cluster/state/commands.ts';
+import { sampleOf } from '../../../support/depth.ts';
 import { World } from '../support.ts';
 import { SnapshotWrites } from '../../../../src/write/changes/snapshot-writes.ts';
 import { LATER_MAX_CHARS } from '../../../../src/cluster/state/apply/later-writes.ts';
@@ -99,17 +100,19 @@ test('changes: a write outdates the names of earlier loads, and a removal does n
   t.deepEqual(outdated(createdAtMs + 1), []);
 });
 
-test('changes: a million writes leave a bounded state, which forgets none and spares other places', (t) => {
+const WRITE_COUNT = sampleOf(1_000_000);
+
+test('changes: very many writes leave a bounded state, which forgets none and spares other places', (t) => {
   const { world, changes } = open();
   // Most go to a few directories, and every 50th to one of its own.
   const pathOf = (n: number): string =>
     n % 50 === 0 ? `s3://b/runs/${n % 7}/${n}/out` : `s3://b/logs${n % 3 === 0 ? '' : '/x'}/${n}`;
-  for (let first = 1; first <= 1_000_000; first += 1000) {
+  for (let first = 1; first <= WRITE_COUNT; first += 1000) {
     const paths = Array.from({ length: 1000 }, (_, at) => pathOf(first + at));
     world.value(group(first, { changes: written(...paths) }));
   }
   const { last, recent, marks } = changes.log;
-  t.is(last, 1_000_000);
+  t.is(last, WRITE_COUNT);
   t.true(recent.length <= RECENT_MAX_COUNT && marks.length <= MARK_MAX_COUNT);
   const text = serializeState(world.state);
   t.true(text.length < 650_000, `${text.length} bytes`);
