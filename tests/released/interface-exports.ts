@@ -18,6 +18,7 @@ export type ReleasedExports = [
       timeoutMs: number;
       signal?: AbortSignal;
       onNotice?: (text: string) => void;
+      explainsTimeouts?: boolean;
     },
     ringload.ClientOptions,
     Required<ringload.ClientOptions>
@@ -32,8 +33,10 @@ export type ReleasedExports = [
       clusterId: string;
       term: number;
       epoch: number;
+      guests?: readonly unknown[];
       fullDisks?: readonly unknown[];
       openRest?: readonly unknown[];
+      snapshotsAtRisk?: readonly unknown[];
       differences?: readonly unknown[];
       troubles?: readonly unknown[];
       leaderId?: string;
@@ -155,6 +158,7 @@ export type ReleasedExports = [
       id: string;
       spec: object;
       scheduleId?: string;
+      snapshotId?: string;
       state: string;
       queuePlace?: number;
       warning?: string;
@@ -172,6 +176,7 @@ export type ReleasedExports = [
       retryQueueLength: number;
       peers: readonly unknown[];
       missedPeers?: readonly unknown[];
+      guests?: object;
       amplification?: number;
       trafficIncomplete: boolean;
       digest?: string;
@@ -275,7 +280,7 @@ export type ReleasedExports = [
     ringload.RingloadError,
     Required<ringload.RingloadError>
   >,
-  Gives<{ jobId: string; outcome: string }, ringload.SubmitAnswer, Required<ringload.SubmitAnswer>>,
+  Gives<object, ringload.SubmitAnswer, Required<ringload.SubmitAnswer>>,
   Takes<
     {
       keep?: string;

@@ -2,8 +2,9 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { requires } from '../support/requires.ts';
+import { tempFolder } from '../support/temp-folder.ts';
 import { differences, type Facts } from './interface.ts';
-import { folderOf, missingFor, nameOf, releasesFrom } from './releases.ts';
+import { missingFor, nameOf, releasesFrom, unpack } from './releases.ts';
 
 const PACKAGE = 'python/src/ringload';
 const missingPython = spawnSync('python3', ['--version']).status === 0 ? undefined : 'python3';
@@ -11,8 +12,10 @@ const missingPython = spawnSync('python3', ['--version']).status === 0 ? undefin
 for (const release of releasesFrom('2cd6583')) {
   requires(missingPython ?? missingFor(release))(
     `released interface: functions, classes and parameters of the Python package of ${nameOf(release)}`,
-    (t) => {
-      const released = factsOf(join(folderOf(release), PACKAGE));
+    async (t) => {
+      await using folder = await tempFolder('python');
+      unpack(release, [PACKAGE], folder.path);
+      const released = factsOf(join(folder.path, PACKAGE));
       t.like(released, { __init__: { load: { defaults: { replicas: '1' } } } });
       t.deepEqual(differences(released, factsOf(PACKAGE)), []);
     },

@@ -10,6 +10,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync } 
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
+import { sampled } from '../support/depth.ts';
 import type { PeerParts } from './mixed-cluster.ts';
 
 export interface Release {
@@ -41,6 +42,11 @@ export const RELEASES: readonly Release[] = [
     commit: 'b5c644eca6702d090b159777713ee351b4729309',
     version: '0.3.0',
   },
+  // Cluster state 7, the catalogue's space `#`, the cache of a guest.
+  {
+    commit: 'd181bcccdca601b4e531c516cba0db5c6747fead',
+    version: '0.4.0',
+  },
 ];
 
 /** The only release whose peers run in one cluster with those of this build. */
@@ -51,11 +57,20 @@ const PARTS = [
   'cluster/membership/announcer',
   'node/parts/cluster/form-cluster',
   'cluster/membership/consensus/replicated-state',
+  'compat/old-log',
 ];
 
 /** The releases from the one of that name on. */
 export function releasesFrom(name: string): readonly Release[] {
   return RELEASES.slice(RELEASES.findIndex((release) => nameOf(release) === name));
+}
+
+/** Those of the releases that a test may build: the previous one, and in the campaign all. */
+export function buildable(releases: readonly Release[]): readonly Release[] {
+  return sampled(
+    [PREVIOUS],
+    releases.filter((release) => release !== PREVIOUS),
+  );
 }
 
 export function nameOf({ commit }: Release): string {
@@ -64,7 +79,6 @@ export function nameOf({ commit }: Release): string {
 
 /** What is missing to build the release; undefined when nothing is. */
 export function missingFor(release: Release): string | undefined {
-  if (existsSync(placeOf(release))) return undefined;
   try {
     execFileSync('git', ['cat-file', '-e', `${release.commit}^{commit}`], { stdio: 'ignore' });
     return undefined;
@@ -77,6 +91,12 @@ function placeOf(release: Release): string {
   return resolve('.cache/released', nameOf(release));
 }
 
+/** Writes the release's files that match the pathspecs of git into the folder. */
+export function unpack({ commit }: Release, pathspecs: readonly string[], folder: string): void {
+  const archive = execFileSync('git', ['archive', commit, ...pathspecs], { maxBuffer: 2 ** 30 });
+  execFileSync('tar', ['-x', '-C', folder], { input: archive });
+}
+
 /** Folder of the release's source, with the program in `dist/`. */
 export function folderOf(release: Release): string {
   const folder = placeOf(release);
@@ -84,8 +104,7 @@ export function folderOf(release: Release): string {
   const draft = `${folder}.${String(process.pid)}`;
   mkdirSync(draft, { recursive: true });
   try {
-    const archive = execFileSync('git', ['archive', release.commit], { maxBuffer: 2 ** 30 });
-    execFileSync('tar', ['-x', '-C', draft], { input: archive });
+    unpack(release, [':!tests', ':!docs', ':!bench'], draft);
     installPackages(draft);
     execFileSync(process.execPath, ['scripts/build.mjs'], { cwd: draft });
     renameSync(draft, folder);

@@ -21,7 +21,10 @@ await using folder = await tempFolder('stored');
 const written = await onStoredData('write', program, folder.path);
 execFileSync('tar', ['-czf', files.archive, '-C', folder.path, '.']);
 const responses = await onStoredData('read', program, folder.path);
-for (const [path, digests] of Object.entries(responses.files)) {
+const { guest, readThrough = {} } = responses;
+if (guest?.copiedBytes !== 0) throw new Error('the guest has not kept its cache');
+const served = [responses.files, readThrough, guest.files];
+for (const [path, digests] of served.flatMap((each) => Object.entries(each))) {
   if (digests.some((digest) => digest !== written[path]))
     throw new Error(`${path} is not as stored`);
 }

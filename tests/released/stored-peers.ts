@@ -1,6 +1,6 @@
 /**
- * Three peers on stored data, in a network namespace that this process was started in: there the
- * addresses in the data are free, and nothing listens that the peers could load from.
+ * Three members and a guest on stored data, in a network namespace that this process was started in:
+ * there the addresses in the data are free, and nothing listens that the peers could load from.
  *
  *   stored-peers.js write PROGRAM FOLDER    loads files and leaves the peers' data in FOLDER
  *   stored-peers.js read PROGRAM FOLDER     opens that data and tells what the peers answer
@@ -62,6 +62,20 @@ export interface Answers {
   readonly snapshots?: { readonly snapshots: readonly { readonly root: string }[] };
   /** From 0.3.0 on: what a job does on the `--cache-dir` of an earlier one. */
   readonly run?: RunOutcome;
+  /** From 0.4.0 on: as `files`, for those that no load has. Only the space `#` has their versions. */
+  readonly readThrough?: Answers['files'];
+  /** From 0.4.0 on. */
+  readonly guest?: GuestOutcome;
+}
+
+/** What a guest does on the cache that it has kept. */
+interface GuestOutcome {
+  /** Digests of the files that a load has selected it for. */
+  readonly files: Answers['files'];
+  /** What these reads have found in its own cache. */
+  readonly hitBytes: number;
+  /** What it has copied since its start. */
+  readonly copiedBytes: number;
 }
 
 interface RunOutcome {
@@ -101,10 +115,16 @@ const MOUNTED = `${ROOT}/mounted`;
 /** Its name at the S3 port. */
 const MOUNTED_BUCKET = 'second';
 const SNAPSHOTS = `${ROOT}/snapshots`;
+const SEGMENT_BYTES = 64 * KIB;
+/** Sizes by key. */
+const FOR_GUEST = { 'for-guest/small': 3_000, 'for-guest/large': 2 * SEGMENT_BYTES + 99 };
+const READ_THROUGH = { 'immutable/small': 2_500, 'immutable/large': SEGMENT_BYTES + 77 };
+const GUEST_LABEL = 'pool=guests';
 const FIRST_PORT = 19_999;
 const PEER_COUNT = 3;
 const DEADLINE_MS = 120_000;
-const SEGMENT_BYTES = 64 * KIB;
+/** Nothing listens there. */
+const NO_STORE = 'http://127.0.0.1:9';
 const SETTINGS = {
   RINGLOAD_CACHE_REGION_SIZE_BYTES: '128KiB',
   RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: String(SEGMENT_BYTES),
@@ -120,6 +140,7 @@ const ACCESS_FILE = join(folder, 'access.yaml');
 const NOTES_FILE = join(folder, 'notes.json');
 const SETUP_FILE = join(folder, 'cluster.yaml');
 const RUN_CACHE = join(folder, 'run');
+const GUEST_DATA = join(folder, 'guest');
 if (task === 'write') await writeAccessFile();
 const notes = existsSync(NOTES_FILE)
   ? (JSON.parse(await readFile(NOTES_FILE, 'utf8')) as Notes)
@@ -162,8 +183,9 @@ async function write(): Promise<Written> {
   await using origin = await FaultyOrigin.start();
   const peers = peersOf(origin.endpoint);
   const [first, second, last] = peers as [Peer, Peer, Peer];
+  const guest = peerOf(PEER_COUNT, origin.endpoint);
   try {
-    for (const peer of peers) {
+    for (const peer of [...peers, guest]) {
       await mkdir(peer.dataDir, { recursive: true });
       await peer.start();
       await peer.waitReady();
@@ -210,6 +232,13 @@ async function write(): Promise<Written> {
     await setRule({ path: `${ROOT}/failed`, priority: 'low', quota: '1GiB' });
     await setRule({ path: `${ROOT}/elsewhere`, freshness: 'always', ttl: '7d' });
 
+    await setRule({ path: `${ROOT}/immutable`, freshness: 'immutable' });
+    for (const [key, size] of Object.entries({ ...FOR_GUEST, ...READ_THROUGH })) put(key, size);
+    const selected = await first.api.submit({ path: `${ROOT}/for-guest`, on: GUEST_LABEL });
+    await ends(first, selected.jobId, 'SUCCEEDED');
+    await untilFilled(guest);
+    await readThroughAt(peers);
+
     await using other = await FaultyOrigin.start();
     const mount = { path: MOUNTED, endpoint: other.endpoint, credentials: { kind: 'anonymous' } };
     const named = { ...mount, bucket: MOUNTED_BUCKET, writes: 'through' };
@@ -236,6 +265,7 @@ async function write(): Promise<Written> {
       }
       await load(first, `mounted/${name}`, 'SUCCEEDED', 'all');
     }
+    await guest.stop();
     other.script({
       when: ({ method }) => method === 'DELETE',
       action: { kind: 'status', status: 204 },
@@ -268,7 +298,7 @@ async function write(): Promise<Written> {
     await runJob();
     return written;
   } finally {
-    await Promise.all(peers.map((peer) => peer.stop()));
+    await Promise.all([...peers, guest].map((peer) => peer.stop()));
   }
 }
 
@@ -348,17 +378,21 @@ async function free(peer: Peer, path: string): Promise<void> {
 }
 
 async function read(): Promise<Answers> {
-  // Nothing listens there.
-  const peers = peersOf('http://127.0.0.1:9');
+  const peers = peersOf(NO_STORE);
   const found = await summaryTimes();
   try {
     for (const peer of peers) await peer.start();
     for (const peer of peers) await peer.waitReady(DEADLINE_MS);
     const responses = await settledAnswers(peers);
+    const withGuest = existsSync(GUEST_DATA) && {
+      readThrough: await readThroughAt(peers),
+      guest: await readAtGuest(),
+    };
     const left = await summaryTimes();
     const summaries = [...found.keys()].filter((name) => left.get(name) === found.get(name));
     return {
       ...responses,
+      ...withGuest,
       summaries,
       ...(notes && { access: await accessOf(peers[0]!, notes) }),
       ...(existsSync(SETUP_FILE) && { setup: await setupOf(peers[0]!) }),
@@ -369,6 +403,67 @@ async function read(): Promise<Answers> {
     };
   } finally {
     await Promise.all(peers.map((peer) => peer.stop()));
+  }
+}
+
+function readThroughAt(peers: readonly Peer[]): Promise<Answers['files']> {
+  return digestsAt(
+    peers,
+    Object.keys(READ_THROUGH).map((key) => `${ROOT}/${key}`),
+  );
+}
+
+async function digestsAt(
+  peers: readonly Peer[],
+  paths: readonly string[],
+): Promise<Answers['files']> {
+  const files: Record<string, string[]> = {};
+  for (const path of paths) {
+    files[path] = [];
+    for (const peer of peers) files[path].push(sha256(await peer.api.readFile(path)));
+  }
+  return files;
+}
+
+async function untilFilled(guest: Peer): Promise<void> {
+  await waitFor(() => guest.api.json('GET', `/readyz?path=${ROOT}/for-guest`), {
+    what: 'the guest to have its files',
+    deadlineMs: DEADLINE_MS,
+    context: () => guest.logs(),
+  });
+}
+
+async function readAtGuest(): Promise<GuestOutcome> {
+  const guest = peerOf(PEER_COUNT, NO_STORE);
+  const sumOf = async (series: string): Promise<number> =>
+    (await guest.api.metrics())
+      .split('\n')
+      .filter((line) => line.startsWith(`ringload_${series}`))
+      .reduce((sum, line) => sum + Number(line.split(' ').at(-1)), 0);
+  const sizeBytes = Object.values(FOR_GUEST).reduce((sum, size) => sum + size);
+  const untilCounted = (series: string): Promise<unknown> =>
+    waitFor(async () => (await sumOf(series)) >= sizeBytes, {
+      what: `the files of the guest in ${series}`,
+      deadlineMs: DEADLINE_MS,
+      context: () => guest.logs(),
+    });
+  try {
+    await guest.start();
+    await untilFilled(guest);
+    // Only the selection in the cluster state makes it keep them.
+    await untilCounted('guest_selected_bytes{state="kept"}');
+    const files = await digestsAt(
+      [guest],
+      Object.keys(FOR_GUEST).map((key) => `${ROOT}/${key}`),
+    );
+    await untilCounted('read_bytes_total');
+    return {
+      files,
+      hitBytes: await sumOf('read_bytes_total{result="hit"}'),
+      copiedBytes: await sumOf('load_bytes_total'),
+    };
+  } finally {
+    await guest.stop();
   }
 }
 
@@ -415,7 +510,10 @@ async function setupOf(peer: Peer): Promise<NonNullable<Answers['setup']>> {
   return { schedules, applied: JSON.parse(applied), listings };
 }
 
-type Settled = Omit<Answers, 'summaries' | 'access' | 'setup' | 'snapshots' | 'run'>;
+type Settled = Omit<
+  Answers,
+  'summaries' | 'access' | 'setup' | 'snapshots' | 'run' | 'readThrough' | 'guest'
+>;
 
 /** When all members are up and have put their copies in order, and answers no longer change. */
 async function settledAnswers(peers: readonly Peer[]): Promise<Settled> {
@@ -454,11 +552,10 @@ async function answersOf(peers: readonly Peer[]): Promise<Settled> {
   const whole = cached.filter(
     ({ sizeBytes, replicaBytes }) => (replicaBytes[0] ?? 0) === sizeBytes,
   );
-  const files: Record<string, string[]> = {};
-  for (const { path } of whole) {
-    files[path] = [];
-    for (const peer of peers) files[path].push(sha256(await peer.api.readFile(path)));
-  }
+  const files = await digestsAt(
+    peers,
+    whole.map(({ path }) => path),
+  );
   return {
     placement,
     members: members.map(({ id, address, dataEndpoint, state, weight, zone, labels, share }) => {
@@ -500,24 +597,31 @@ function sha256(bytes: Buffer): string {
 }
 
 function peersOf(endpoint: string): Peer[] {
-  const ports = Array.from({ length: PEER_COUNT }, (_, index) => FIRST_PORT + index);
+  return Array.from({ length: PEER_COUNT }, (_, index) => peerOf(index, endpoint));
+}
+
+/** The guest comes after the members. */
+function peerOf(index: number, endpoint: string): Peer {
   const shift = `const{now}=Date;Date.now=()=>now()+${String(CLOCK_OFFSET_MS)}`;
   const clock = `--import=data:text/javascript,${encodeURIComponent(shift)}`;
-  return ports.map((restPort, index) => {
-    const dataDir = join(folder, `peer-${index}`);
-    return new Peer({
-      ...{ index, program, dataDir, restPort },
-      dataPort: restPort + 100,
-      s3Port: restPort + 200,
-      join: ports.filter((port) => port < restPort).map((port) => `127.0.0.1:${port}`),
-      mounts: [`${ROOT},endpoint=${endpoint},credentials=anonymous`],
-      args: ['--cache-dir', `${join(dataDir, 'cache')}=16MiB`],
-      env: {
-        ...SETTINGS,
-        ...notes?.settings?.[index],
-        ...(notes && { RINGLOAD_ACCESS_FILE: ACCESS_FILE, NODE_OPTIONS: clock }),
-      },
-      ...(notes && { token: notes.adminToken }),
-    });
+  const isGuest = index === PEER_COUNT;
+  const dataDir = isGuest ? GUEST_DATA : join(folder, `peer-${index}`);
+  const restPort = FIRST_PORT + index;
+  return new Peer({
+    ...{ index, program, dataDir, restPort },
+    dataPort: restPort + 100,
+    s3Port: restPort + 200,
+    join: Array.from({ length: index }, (_, at) => `127.0.0.1:${FIRST_PORT + at}`),
+    mounts: [`${ROOT},endpoint=${endpoint},credentials=anonymous`],
+    args: [
+      ...['--cache-dir', `${join(dataDir, 'cache')}=16MiB`],
+      ...(isGuest ? ['--guest', '--label', GUEST_LABEL] : []),
+    ],
+    env: {
+      ...SETTINGS,
+      ...notes?.settings?.[index],
+      ...(notes && { RINGLOAD_ACCESS_FILE: ACCESS_FILE, NODE_OPTIONS: clock }),
+    },
+    ...(notes && { token: notes.adminToken }),
   });
 }
