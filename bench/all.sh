@@ -5,7 +5,7 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-# `npm run test:released` builds it.
+# `TEST_DEPTH=all npm run test:released` builds it.
 released_0_2=.cache/released/7894ce9/dist
 # The data of read-sweep takes several GB of memory, so it is removed after each line.
 sweep=/dev/shm/ringload-sweep-$$

@@ -1,4 +1,4 @@
-/** The clients of every release, as they were built, use one cluster of this build. */
+/** The clients of the previous release, and in the campaign those of all, use one cluster of this build. */
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
@@ -12,10 +12,10 @@ import { requires } from '../support/requires.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
 import {
+  buildable,
   folderOf,
   missingFor,
   nameOf,
-  PREVIOUS,
   releasedProgram,
   RELEASES,
   releasesFrom,
@@ -61,7 +61,7 @@ async function outputOf(words: readonly string[], env: NodeJS.ProcessEnv = {}): 
   return stdout;
 }
 
-for (const release of RELEASES) {
+for (const release of buildable(RELEASES)) {
   const name = nameOf(release);
 
   requires(missingFor(release))(
@@ -121,7 +121,7 @@ assert [entry["size"] for entry in fs.ls(path)] == [len(each) for each in stored
 assert fs.cat_file(paths[0], 70000, 140000) == stored[0][70000:140000]
 print(ringload.__version__)`;
 
-for (const release of releasesFrom('2cd6583')) {
+for (const release of buildable(releasesFrom('2cd6583'))) {
   const name = nameOf(release);
   requires(NO_PYTHON ?? missingFor(release))(
     `clients of ${name}: the Python package loads, lists and reads`,
@@ -148,24 +148,29 @@ async function untilPlaced(folder: Folder, local: string): Promise<void> {
   );
 }
 
-requires(NO_FUSE ?? missingFor(PREVIOUS))(
-  `a folder reads the cache of a peer of ${nameOf(PREVIOUS)} by itself`,
-  async (t) => {
-    const { path, local } = await addDirectory('old-peer');
-    await using old = await Cluster.start({
-      peers: 1,
-      mounts: [path],
-      program: releasedProgram(PREVIOUS),
-    });
-    await old.waitForState(await old.submit({ path }), 'SUCCEEDED');
-    await using folder = await Folder.mount(old.peers[0]!.restUrl, path);
-    await folder.sh('ls "$M"');
-    await untilPlaced(folder, local);
-    t.is((await folder.status()).counters.failedRequests, 0);
-  },
-);
+/** Their peers and folders have the local socket. */
+const WITH_PLACES = releasesFrom('b5c644e');
 
-for (const release of releasesFrom('7894ce9')) {
+for (const release of buildable(WITH_PLACES)) {
+  requires(NO_FUSE ?? missingFor(release))(
+    `a folder reads the cache of a peer of ${nameOf(release)} by itself`,
+    async (t) => {
+      const { path, local } = await addDirectory(`peer-${nameOf(release)}`);
+      await using old = await Cluster.start({
+        peers: 1,
+        mounts: [path],
+        program: releasedProgram(release),
+      });
+      await old.waitForState(await old.submit({ path }), 'SUCCEEDED');
+      await using folder = await Folder.mount(old.peers[0]!.restUrl, path);
+      await folder.sh('ls "$M"');
+      await untilPlaced(folder, local);
+      t.is((await folder.status()).counters.failedRequests, 0);
+    },
+  );
+}
+
+for (const release of buildable(releasesFrom('7894ce9'))) {
   const name = nameOf(release);
   requires(NO_FUSE ?? missingFor(release))(
     `clients of ${name}: a folder lists, reads, writes, renames and removes`,
@@ -175,7 +180,7 @@ for (const release of releasesFrom('7894ce9')) {
       const program = releasedProgram(release);
       await using folder = await Folder.mount(peer, path, ['--write'], { program });
       await folder.sh('diff -r "$M" "$S"', { env: { S: local } });
-      if (release === PREVIOUS) await untilPlaced(folder, local);
+      if (WITH_PLACES.includes(release)) await untilPlaced(folder, local);
       await folder.sh('cp "$M/large" "$M/draft" && mv "$M/draft" "$M/copy" && rm "$M/small"');
       t.is(await folder.sh('ls "$M"'), 'copy\nlarge\n');
       t.true(FILES.large.equals(await readFile(join(local, 'copy'))));

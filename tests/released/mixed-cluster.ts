@@ -13,6 +13,7 @@ import type { ClusterState } from '../../src/cluster/state/cluster-state.ts';
 import type { Announcement } from '../../src/cluster/state/records/member.ts';
 import { Announcer } from '../../src/cluster/membership/announcer.ts';
 import { ReplicatedState } from '../../src/cluster/membership/consensus/replicated-state.ts';
+import { OLD_RULES } from '../../src/compat/old-log.ts';
 import { Closer } from '../../src/node/closer.ts';
 import { formCluster } from '../../src/node/parts/cluster/form-cluster.ts';
 import { MemoryPeerHub } from '../support/memory/memory-peer-network.ts';
@@ -25,12 +26,14 @@ export interface PeerParts {
   readonly Announcer: typeof Announcer;
   readonly formCluster: typeof formCluster;
   readonly ReplicatedState: typeof ReplicatedState;
+  readonly OLD_RULES: typeof OLD_RULES;
 }
 
 export const CURRENT: PeerParts = {
   Announcer,
   formCluster,
   ReplicatedState,
+  OLD_RULES,
 };
 
 const { config } = simConfig({ electionTicks: 10 }, { areFetchesFollowed: false });
@@ -178,7 +181,7 @@ export class MixedPeer {
           return Promise.resolve();
         },
       },
-      state: new parts.ReplicatedState(),
+      state: new parts.ReplicatedState(parts.OLD_RULES),
       closer,
       logger: silentLogger,
       giveUp: new AbortController().signal,

@@ -1,4 +1,4 @@
-/** Until the cluster changes its format, this version numbers a log as the previous release does. */
+/** This version numbers a log of format 6 as the previous release does. */
 import { jobId, peerId } from '../../src/base/ids.ts';
 import { randomInt, SeededRandom } from '../../src/base/random.ts';
 import { ReplicatedState } from '../../src/cluster/membership/consensus/replicated-state.ts';
@@ -73,7 +73,8 @@ requires(missingFor(PREVIOUS))(
       advice: '',
     });
     const random = new SeededRandom(SEED);
-    const released = new (await previousParts()).ReplicatedState();
+    const parts = await previousParts();
+    const released = new parts.ReplicatedState(parts.OLD_RULES);
     const current = new ReplicatedState(OLD_RULES);
     for (const state of [released, current]) state.restore(serializeState(world.state));
     for (let at = 10; at < 1500; at++) {

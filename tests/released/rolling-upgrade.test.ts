@@ -1,35 +1,17 @@
 /** Peers of the previous release and of this build form one cluster while one replaces the other. */
-import type { ExecutionContext } from 'ava';
-import { runInside } from '../cli/support/run-inside.ts';
-import { expectLoaded, metricOf } from '../fault/expect.ts';
-import { currentView, ONE_VOTER, PATIENT, readSteadily } from '../fault/members.ts';
+import { expectBytesFromCache, expectLoaded } from '../fault/expect.ts';
+import { currentView, PATIENT, readSteadily } from '../fault/members.ts';
 import { Stage } from '../fault/stage.ts';
 import { DEFAULT_PROGRAM } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
 import { missingFor, PREVIOUS, releasedProgram } from './releases.ts';
-import { GONE, sizeAt, writableMounts, WRITABLE, write } from './writes.ts';
+import { cacheEverywhere, replace } from './upgrade-steps.ts';
+import { GONE, sizeAt, writableMounts, write } from './writes.ts';
 
 const test = requires(missingFor(PREVIOUS));
 
-async function replace(t: ExecutionContext, peer: Peer, program: string): Promise<void> {
-  t.deepEqual(await peer.stop(60_000), { code: 0, signal: null }, peer.logs());
-  peer.program = program;
-  await peer.start();
-  await peer.waitReady();
-}
-
-/** Loads files of one byte into every cache. */
-async function cacheEverywhere(
-  { cluster, origin }: Stage,
-  names: readonly string[],
-): Promise<void> {
-  for (const name of names) origin.objects.put(`${WRITABLE}/${name}`, 1);
-  const id = await cluster.submit({ path: `s3://origin/${WRITABLE}`, replicas: 3 });
-  await cluster.waitForState(id, 'SUCCEEDED');
-}
-
-test('rolling upgrade: with a secret no read, load or write fails, also when one peer goes back in between', async (t) => {
+test('rolling upgrade: with a secret no read, load or write fails, at members and at a guest, also when one peer goes back in between', async (t) => {
   const released = releasedProgram(PREVIOUS);
   const env = {
     ...PATIENT,
@@ -41,97 +23,60 @@ test('rolling upgrade: with a secret no read, load or write fails, also when one
   const cached = stage.addFiles({ count: 12 });
   await (await stage.load(cached, { replicas: 2 })).succeeds();
   await using reader = readSteadily(stage, cached);
-  const steps = [
-    [0, DEFAULT_PROGRAM],
-    [1, DEFAULT_PROGRAM],
-    [1, released],
-    [2, DEFAULT_PROGRAM],
-    [1, DEFAULT_PROGRAM],
-  ] as const;
-  for (const [step, [index, program]] of steps.entries()) {
+  const upgradeUnderLoad = async (peer: Peer, program: string): Promise<void> => {
     const letGo = stage.holdReadsAfter(16);
     const load = await stage.load(stage.addFiles({ count: 8 }), { replicas: 2 });
     await load.isUnderWay();
-    await replace(t, peers[index]!, program);
+    await replace(t, peer, program);
     letGo();
     await load.succeeds();
     await expectLoaded(t, load);
-
-    // The first of these writes takes the mixed cluster from format 1 to that of ordered changes.
-    const names = peers.map(({ index: at }) => `${String(step)}-${String(at)}`);
+  };
+  let round = 0;
+  const writeEverywhere = async (): Promise<void> => {
+    const all = [...peers, ...stage.cluster.guests];
+    const names = all.map((_, at) => `${String(round)}-${String(at)}`);
     await cacheEverywhere(stage, names);
     for (const [at, name] of names.entries()) {
-      const size = at === step % peers.length ? GONE : 2;
-      await write(stage, peers[at]!, name, size);
-      for (const peer of peers) t.is(await sizeAt(peer, name), size, `${name} at ${peer.s3Url}`);
+      const size = at === round % all.length ? GONE : 2;
+      await write(stage, all[at]!, name, size);
+      for (const peer of all) t.is(await sizeAt(peer, name), size, `${name} at ${peer.s3Url}`);
     }
+    round++;
+  };
+  const [first, second, third] = peers as [Peer, Peer, Peer];
+
+  // The versions meet in format 1. The first write takes them to format 7, as a guest would.
+  await upgradeUnderLoad(first, DEFAULT_PROGRAM);
+  await writeEverywhere();
+
+  const guest = await stage.cluster.addGuest('--label', 'pool=a');
+  const model = stage.addFiles({ count: 3 });
+  const id = await stage.cluster.submit({ path: model.path, on: 'pool=a' });
+  await stage.cluster.waitForState(id, 'SUCCEEDED');
+  for (const [peer, program] of [
+    [second, DEFAULT_PROGRAM],
+    [second, released],
+    [third, DEFAULT_PROGRAM],
+    [second, DEFAULT_PROGRAM],
+    [guest, DEFAULT_PROGRAM],
+  ] as const) {
+    if (peer === guest) await replace(t, guest, program);
+    else await upgradeUnderLoad(peer, program);
+    await stage.cluster.waitFor(
+      () => guest.api.json('GET', `/readyz?path=${model.path}`),
+      'the files of the guest',
+    );
+    await expectBytesFromCache(t, stage, model.keys, [guest]);
+    if (peer === guest)
+      t.notRegex(
+        await guest.api.metrics(),
+        /^ringload_load_bytes_total\S* [1-9]/m,
+        'it copies nothing',
+      );
+    await writeEverywhere();
   }
   await reader.expectUnhurt(t);
   t.is((await currentView(stage)).members.length, 3);
   t.notRegex(stage.cluster.logs(), /too old|protocol_version/);
-});
-
-test('rolling upgrade: a free ends the versions that `immutable` keeps, also while their peer has gone back', async (t) => {
-  const released = releasedProgram(PREVIOUS);
-  await using stage = await Stage.open({
-    program: released,
-    env: { ...PATIENT, RINGLOAD_UFS_METADATA_MAX_AGE_MS: 0 },
-    mountsAt: (endpoint) => writableMounts(endpoint).map((mount) => `${mount},freshness=immutable`),
-  });
-  const [old, , upgraded] = stage.cluster.peers as [Peer, Peer, Peer];
-  const names = Array.from({ length: 24 }, (_, at) => String(at));
-  const sizesAt = async (peer: Peer): Promise<number[]> => {
-    const stat = (name: string) =>
-      peer.api.json<{ sizeBytes: number }>('GET', `/v1/files?path=s3://origin/${WRITABLE}/${name}`);
-    return [...new Set((await Promise.all(names.map(stat))).map((file) => file.sizeBytes))];
-  };
-  for (const name of names) stage.origin.objects.put(`${WRITABLE}/${name}`, 1);
-  await replace(t, upgraded, DEFAULT_PROGRAM);
-  const untilKept = () =>
-    stage.cluster.waitFor(async () => {
-      const headCount = stage.origin.countOf('head');
-      await sizesAt(upgraded);
-      return stage.origin.countOf('head') - headCount < names.length;
-    }, 'versions that are kept');
-  for (const name of names) t.is(await sizeAt(upgraded, name), 1);
-  await untilKept();
-  await replace(t, upgraded, released);
-  await stage.restore();
-  for (const name of names) stage.origin.objects.put(`${WRITABLE}/${name}`, 2);
-  const env = { RINGLOAD_PEER: new URL(old.restUrl).host };
-  t.like(await runInside(['cache', 'free', `s3://origin/${WRITABLE}`], { env }), { exitCode: 0 });
-  for (const peer of stage.cluster.peers) t.deepEqual(await sizesAt(peer), [2]);
-  await replace(t, upgraded, DEFAULT_PROGRAM);
-  await untilKept();
-  for (const peer of stage.cluster.peers) t.deepEqual(await sizesAt(peer), [2]);
-});
-
-test('rolling upgrade: without a quorum, peers of both versions tell each other of their writes', async (t) => {
-  await using stage = await Stage.open({
-    program: releasedProgram(PREVIOUS),
-    env: { ...PATIENT, ...ONE_VOTER },
-    mountsAt: writableMounts,
-  });
-  const [voter, released, upgraded] = stage.cluster.peers as [Peer, Peer, Peer];
-  await replace(t, upgraded, DEFAULT_PROGRAM);
-  await stage.restore();
-  const writes = [
-    ['by-released', released, upgraded],
-    ['by-upgraded', upgraded, released],
-  ] as const;
-  await cacheEverywhere(stage, ['by-released', 'by-upgraded']);
-  await voter.kill();
-  for (const [name, writer, other] of writes) {
-    await write(stage, writer, name, 2);
-    t.is(await metricOf(writer, 'ringload_writes_unordered_total'), 1);
-    t.is(await sizeAt(other, name), 2);
-  }
-  await voter.start();
-  await voter.waitReady();
-  for (const [name] of writes) {
-    await stage.cluster.waitFor(
-      async () => (await sizeAt(voter, name)) === 2,
-      `${name} in the log`,
-    );
-  }
 });

@@ -1,16 +1,16 @@
 /** Peers of this build meet those of the releases before the previous one. */
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { metricOf } from '../fault/expect.ts';
-import { ONE_VOTER } from '../fault/members.ts';
-import { Stage } from '../fault/stage.ts';
-import { DEFAULT_PROGRAM } from '../support/cluster.ts';
-import { Peer } from '../support/peer-process.ts';
-import { requires } from '../support/requires.ts';
-import { tempFolder } from '../support/temp-folder.ts';
-import { waitFor } from '../support/wait-for.ts';
-import { missingFor, PREVIOUS, releasedProgram, RELEASES } from './releases.ts';
-import { sizeAt, writableMounts, write } from './writes.ts';
+import { metricOf } from '../../fault/expect.ts';
+import { ONE_VOTER } from '../../fault/members.ts';
+import { Stage } from '../../fault/stage.ts';
+import { DEFAULT_PROGRAM } from '../../support/cluster.ts';
+import { Peer } from '../../support/peer-process.ts';
+import { requires } from '../../support/requires.ts';
+import { tempFolder } from '../../support/temp-folder.ts';
+import { waitFor } from '../../support/wait-for.ts';
+import { missingFor, PREVIOUS, releasedProgram, RELEASES } from '../releases.ts';
+import { sizeAt, writableMounts, write } from '../writes.ts';
 
 const OLD = RELEASES.slice(0, -1);
 const ADVICE = `upgrade the cluster to ${PREVIOUS.version} first`;
@@ -64,8 +64,8 @@ requires(OLD.map(missingFor).find(Boolean))(
 
     // One member skips a release. It refuses each of the others, and these go on.
     await startAs(early, DEFAULT_PROGRAM);
-    for (const [at, { version }] of OLD.entries()) {
-      const said = `peer ${cluster.peers[at]!.advertisedAddress} runs ${version}, which is too old`;
+    for (const at of OLD.keys()) {
+      const said = `peer ${cluster.peers[at]!.advertisedAddress} runs a release before 0.4.0, which is too old`;
       await early.waitForLog(new RegExp(`${said}.*${ADVICE}`));
     }
     await cluster.waitFor(

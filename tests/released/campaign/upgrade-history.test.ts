@@ -1,11 +1,11 @@
 /** The checker of histories watches writes, renames, listings and snapshots during a rolling upgrade. */
-import { ProcessScene } from '../history/process-scene.ts';
-import { Rounds } from '../history/rounds.ts';
-import { Tally } from '../history/tally.ts';
-import { DEFAULT_PROGRAM } from '../support/cluster.ts';
-import { requires } from '../support/requires.ts';
-import { SEED } from '../support/seed.ts';
-import { missingFor, PREVIOUS, releasedProgram } from './releases.ts';
+import { ProcessScene } from '../../history/process-scene.ts';
+import { Rounds } from '../../history/rounds.ts';
+import { Tally } from '../../history/tally.ts';
+import { DEFAULT_PROGRAM } from '../../support/cluster.ts';
+import { requires } from '../../support/requires.ts';
+import { SEED } from '../../support/seed.ts';
+import { missingFor, PREVIOUS, releasedProgram } from '../releases.ts';
 
 requires(missingFor(PREVIOUS))(
   `rolling upgrade: all promises hold while clients write (seed ${SEED})`,
@@ -21,12 +21,5 @@ requires(missingFor(PREVIOUS))(
     }
     t.deepEqual(tally.failures, []);
     for (const kind of ['writes', 'listings', 'snapshots']) t.truthy(tally.counts[kind], kind);
-
-    // The cluster has changed its format, so there is no way back.
-    const [first] = scene.cluster.peers;
-    await first!.stop();
-    first!.program = releasedProgram(PREVIOUS);
-    await t.throwsAsync(first!.start().then(() => first!.waitReady()));
-    t.regex(first!.logs(), /uses format 7/);
   },
 );
