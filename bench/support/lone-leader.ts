@@ -16,6 +16,7 @@ import { systemClock, systemRandom } from '../../src/node/system.ts';
 import type { UnderStore } from '../../src/stores/under-store.ts';
 import { idOf } from '../../tests/ring/fixtures.ts';
 import { NullOwners } from './null-owners.ts';
+import { NO_MOVES } from '../../tests/load/job/support/no-moves.ts';
 
 export interface LoneLoad {
   readonly store: UnderStore;
@@ -47,6 +48,7 @@ export async function runLoneLoad(load: LoneLoad): Promise<LoneLoadFigures> {
   const cpuBefore = process.cpuUsage();
   const { state, failure, checkpoint } = await new Promise<Verdict>((resolve, reject) => {
     const driver = new JobDriver({
+      ...NO_MOVES,
       start: {
         ref: { jobId: jobId('bench'), run: 1, term: term(1) },
         spec: { ...JOB_DEFAULTS, ...load.spec },

@@ -85,10 +85,7 @@ class NullOwner {
   store(batch: TaskBatch, tasks: readonly Task[]): ResultFrame {
     const { jobId, run, term, pass } = batch;
     const results = tasks.map((task) => this.#storeOne(task));
-    const bytes = this.#bytes;
-    const segmentCount = this.#segmentCount;
-    const tally = { segmentCount, storedBytes: bytes, ufsBytes: bytes, copiedBytes: 0 };
-    return { jobId, run, term, pass, results, tally, generation: 1 };
+    return { jobId, run, term, pass, results, tally: this.#tally(), generation: 1 };
   }
 
   #storeOne({ id, index, length, record }: Task): TaskResult {
@@ -100,8 +97,19 @@ class NullOwner {
     return { id, status: 'loaded', digest, recordDigest: this.#records.add(digestFor(~id)) };
   }
 
+  #tally(): InventoryReply['tally'] {
+    const bytes = this.#bytes;
+    return {
+      segmentCount: this.#segmentCount,
+      storedBytes: bytes,
+      ufsBytes: bytes,
+      copiedBytes: 0,
+    };
+  }
+
   inventory(): InventoryReply {
     return {
+      tally: this.#tally(),
       inventory: {
         segmentCount: this.#segmentCount,
         bytes: this.#bytes,

@@ -1,8 +1,7 @@
 /**
- * All that peers of 0.3.0 and the stored data of earlier releases need of the log of changes. The other
- * folders know only that log: this one translates to it and from it, and the simulators run without.
+ * All that the stored data of earlier releases and a cluster before format 7 need of the log of changes.
+ * The other folders know only that log: this one translates to it, and the simulators run without.
  */
-import type { Clock } from '../base/clock.ts';
 import type { PeerId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
 import type { ClusterParts } from '../cluster/membership/cluster-parts.ts';
@@ -11,11 +10,9 @@ import { CHANGES_FORMAT, type ChangeDraft } from '../cluster/state/records/chang
 import type { LaterWrites } from '../read/snapshots/written-files.ts';
 import { inSteps } from '../write/changes/change-groups.ts';
 import type { ChangeQueue } from '../write/changes/change-queue.ts';
-import type { StepParts } from '../write/changes/steps.ts';
-import { OLD_CALLS, OldWriters } from './old-calls.ts';
-import { isMixed } from './old-log.ts';
+import { OLD_CALLS } from './old-calls.ts';
+import { groupOf } from './old-log.ts';
 import { OldNotes, type WriteNote } from './old-notes.ts';
-import { besideOldSteps } from './old-steps.ts';
 import { StoredMarks, type StoredMarksOptions } from './stored-marks.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import { rootsOf } from '../cluster/state/records/job-record.ts';
@@ -33,14 +30,11 @@ export interface CompatOptions {
   readonly files: OldFiles;
   readonly catalog: StoredMarksOptions['catalog'];
   /** What the serving threads share. */
-  readonly shared: { forget(path: string): void; forgetAll(): void };
-  readonly clock: Clock;
+  readonly shared: { forget(path: string): void };
   readonly logger: Logger;
 }
 
 export class Compat {
-  /** In place of the calls of these names. */
-  readonly calls: OldWriters['calls'];
   readonly #options: CompatOptions;
   readonly #notes: OldNotes;
   #marks: StoredMarks | undefined;
@@ -49,14 +43,11 @@ export class Compat {
     const { cluster, files } = options;
     this.#options = options;
     const old = cluster.bindCalls(OLD_CALLS);
-    this.calls = new OldWriters({ ...cluster, old, state: () => cluster.state.current }).calls;
+    old.changesOrder.handle((group) =>
+      cluster.calls.changesAdd.ask(cluster.self, groupOf(cluster.state.current, group)),
+    );
     this.#notes = new OldNotes(old.writeNotes, files.notes);
-    this.#followState();
-  }
-
-  /** Peers of 0.3.0 take an open intent for no write below a snapshot, and load without waiting for its end. */
-  needsEnds(): boolean {
-    return this.#options.cluster.state.current.format < CHANGES_FORMAT;
+    this.#followFrees();
   }
 
   /** Waits until the state has this start of the peer, and so all loads. */
@@ -70,11 +61,6 @@ export class Compat {
       const changes = files.unsent.map((path) => this.#changeOf(state, path));
       void queue.addPatiently(inSteps(changes)).then(files.removeUnsent);
     });
-  }
-
-  steps(steps: StepParts): StepParts {
-    const { cluster, clock } = this.#options;
-    return besideOldSteps(steps, () => cluster.state.current, clock);
   }
 
   laterWrites(writes: LaterWrites): LaterWrites {
@@ -119,18 +105,16 @@ export class Compat {
     return members.filter((peer) => peer !== self && isReachable(peer));
   }
 
-  #followState(): void {
-    const { cluster, shared } = this.#options;
+  #followFrees(): void {
+    const { cluster } = this.#options;
     let before = cluster.state.current;
     cluster.state.onChange((state) => {
-      const { lastFree, format, members } = before;
+      const { lastFree, format } = before;
       // Such frees have no number in the log.
       if (format < CHANGES_FORMAT && state.lastFree > lastFree) {
         const roots = state.frees.flatMap(({ number, path }) => (number > lastFree ? path : []));
         cluster.changes.notice({ roots });
       }
-      const hasGoneBack = state.members !== members && isMixed(state) && !isMixed(before);
-      if (hasGoneBack && state.snapshots.size > 0) shared.forgetAll();
       before = state;
     });
   }

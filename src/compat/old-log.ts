@@ -1,20 +1,13 @@
 /**
  * The cluster state up to format 6, and its commands.
  *
- * Peers of 0.3.0 exchange the numbers of changes and frees with peers of this version, and a stored log was
- * numbered by their rules. So until the cluster uses format 7, frees count by themselves, steps and owed
- * removals take no number, and a mount that has taken a write goes on needing leases.
+ * A stored log was numbered by the rules of 0.3.0, and peers of 0.4.0 follow them until the cluster uses
+ * format 7. So until then frees count by themselves, steps and owed removals take no number, and a mount
+ * that has taken a write goes on needing leases.
  */
 import type { StateRules } from '../cluster/membership/consensus/replicated-state.ts';
-import type { Formatted } from '../cluster/membership/consensus/proposer.ts';
 import { apply } from '../cluster/state/apply/apply.ts';
 import { laterWritesOf } from '../cluster/state/apply/later-writes.ts';
-import {
-  FIRST_FORMAT,
-  formatNeededBy,
-  membersHolding,
-  membersWithout,
-} from '../cluster/state/cluster-format.ts';
 import {
   done,
   parseState,
@@ -24,7 +17,6 @@ import {
 import type { Command } from '../cluster/state/commands.ts';
 import {
   CHANGES_FORMAT,
-  isWrite,
   NO_CHANGES,
   type Change,
   type ChangeDraft,
@@ -36,7 +28,7 @@ import {
 } from '../cluster/state/records/changes.ts';
 import { unreachedBy } from '../cluster/state/records/job-record.ts';
 
-/** A group of changes as 0.3.0 has it. */
+/** A group of changes in format 6. */
 export interface OldGroup extends Omit<ChangeGroup, 'closed' | 'changes'> {
   readonly written: readonly string[];
   readonly removed: readonly string[];
@@ -55,53 +47,11 @@ type AnyCommand = Command | ImportCommand | ({ readonly kind: 'changes.order' } 
 
 type ImportingLog = ChangeLog & { readonly isImporting?: true };
 
-const OLD_FORMAT = 6;
-
 export const OLD_RULES: StateRules = { apply: applyAny, parse: parseAny };
-
-/** Whether some member does not read the log of changes. */
-export function isMixed(state: ClusterState): boolean {
-  return membersWithout(state, CHANGES_FORMAT).length > 0;
-}
 
 /** Whether the catalogues may have marks of writes below snapshots that the log lacks. */
 export function hasStoredMarks({ format, changes }: ClusterState): boolean {
   return format < CHANGES_FORMAT || (changes as ImportingLog).isImporting === true;
-}
-
-/** The command as all members read it that are not down. */
-export function forAllMembers(state: ClusterState, command: Command): Formatted {
-  if (membersHolding(state, CHANGES_FORMAT).length === 0)
-    return { command, format: formatNeededBy(command) };
-  switch (command.kind) {
-    case 'changes.add': {
-      const old: AnyCommand = { kind: 'changes.order', ...oldGroupOf(command) };
-      return { command: old as unknown as Command, format: OLD_FORMAT };
-    }
-    case 'snapshot.announce':
-      return { command, format: OLD_FORMAT };
-    case 'cache.free':
-      return { command, format: FIRST_FORMAT };
-    default:
-      return { command, format: formatNeededBy(command) };
-  }
-}
-
-export function oldGroupOf(group: ChangeGroup): OldGroup {
-  const { writer, generation, sequence, begun, open, mounts, changes } = group;
-  const pathsOf = (is: (change: ChangeDraft) => boolean): string[] =>
-    changes.filter(is).map(({ path }) => path);
-  return {
-    writer,
-    generation,
-    sequence,
-    begun,
-    open,
-    mounts,
-    written: pathsOf((change) => !change.isDeep && isWrite(change)),
-    removed: pathsOf((change) => !change.isDeep && !isWrite(change)),
-    trees: pathsOf((change) => change.isDeep === true),
-  };
 }
 
 /** An intent that an old group leaves out has ended. */

@@ -1,6 +1,6 @@
 /**
- * The marks that 0.3.0 keeps in every catalogue, one for each file that was written below the root of a
- * snapshot. Its log forgets these paths when it folds, and its peers take the marks from each other.
+ * The marks that every catalogue has in format 6, one for each file that was written below the root of a
+ * snapshot. That log forgets these paths when it folds, and peers take the marks from each other.
  *
  * So until the cluster uses format 7, this peer keeps marks too, and readers get them beside the changes.
  * Then the leader brings its marks into the log, and all peers delete theirs.

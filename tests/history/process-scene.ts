@@ -17,8 +17,6 @@ import type { RenameProgress } from '../../src/write/renames/renamer.ts';
 const SEGMENT_BYTES = 64 * KIB;
 const REQUEST_MAX_MS = 30_000;
 const LABEL = 'pool=a';
-/** A peer of 0.3.0 gives NoSuchKey for a read that has failed, if the last cache asked lacks the segment. */
-const MISSING_SEGMENT = /<Message>[^<]*segment/;
 
 type SnapshotList = Awaited<ReturnType<SnapshotService['list']>>;
 
@@ -244,14 +242,12 @@ export class ProcessScene implements Scene, AsyncDisposable {
 
   /** Undefined: a GET of a file that does not exist. */
   async #ask(peer: number, target: string, init: RequestInit = {}): Promise<Buffer | undefined> {
-    const { s3Url, program } = this.#hosts[peer]!;
+    const { s3Url } = this.#hosts[peer]!;
     const url = `${s3Url}/bucket${target}`;
     const response = await fetch(url, { ...init, signal: AbortSignal.timeout(REQUEST_MAX_MS) });
     const body = Buffer.from(await response.arrayBuffer());
     if (response.ok) return body;
-    const isFailure = program !== DEFAULT_PROGRAM && MISSING_SEGMENT.test(String(body));
-    if (init.method === undefined && body.includes('<Code>NoSuchKey<') && !isFailure)
-      return undefined;
+    if (init.method === undefined && body.includes('<Code>NoSuchKey<')) return undefined;
     throw new Error(`status ${response.status}: ${String(body)}`);
   }
 }

@@ -23,6 +23,7 @@ import {
 import { newMutes } from '../load/fill/support.ts';
 import { recordOf } from '../repair/support/world.ts';
 import { errorOf } from './support/fakes.ts';
+import { ZERO_TALLY } from '../../src/load/job/leader/progress/counters.ts';
 
 async function twoPeers(): Promise<{ world: MemoryWorld; a: TestPeer; b: TestPeer }> {
   const world = new MemoryWorld();
@@ -44,7 +45,7 @@ function ownerLink(peer: TestPeer, trace: string[]) {
       if (batch.run === 0) throw new RingloadError('stale_term', 'it is over');
       return { windowTasks: 4, windowBytes: 40 };
     },
-    inventory: () => Promise.resolve({ inventory: INVENTORY, generation: 3 }),
+    inventory: () => Promise.resolve({ inventory: INVENTORY, tally: ZERO_TALLY, generation: 3 }),
     recall: (from, { taskIds }) => trace.push(`${peer.id} gives ${taskIds.join()} back to ${from}`),
     cancel: (pass) => trace.push(`${peer.id} cancels ${pass.jobId}`),
   };
@@ -72,6 +73,7 @@ test('owner link: orders, results and questions go to the other peer and to ones
     });
     t.deepEqual(await world.settle(near.link.inventory(to.id, PASS)), {
       inventory: INVENTORY,
+      tally: ZERO_TALLY,
       generation: 3,
     });
     await world.settle(near.link.sendResults(to.id, PASS as unknown as ResultFrame));

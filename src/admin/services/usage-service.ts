@@ -44,7 +44,7 @@ export class NodeUsageService implements UsageService {
     const results = [...responses.values()];
     const cached = results.flatMap((response) => response.cached);
     const reads = results.flatMap((each) => each.reads).filter((r) => isShown(r.principal));
-    const lookups = results.flatMap((response) => response.lookups ?? []);
+    const lookups = results.flatMap((response) => response.lookups);
     const paths = this.#paths({ cached, reads, lookups }, isShown)
       .filter(({ path }) => mayUse(viewer, path))
       .filter(

@@ -5,11 +5,11 @@
  * - Payloads are JSON values. A response of `undefined` travels as `null`.
  * - A peer that calls itself runs its handler directly: nothing is copied, and no deadline applies.
  * - A peer of the previous release ignores a message that it does not know, and responds to such a call
- *   with `method_not_allowed`: see {@link ifUnknown}.
+ *   with `method_not_allowed`.
  * - The same request to many peers travels through a tree, see `relay-tree.ts`. Its handler has to
  *   be safe to run twice.
  */
-import { RingloadError, toRingloadError } from '../errors.ts';
+import { RingloadError } from '../errors.ts';
 import type { PeerId } from '../ids.ts';
 import { RelayTree, type TreeOptions } from './relay-tree.ts';
 
@@ -204,12 +204,4 @@ export async function gather<Response>(
     if (outcome?.status === 'fulfilled') responses.set(peer, outcome.value);
   }
   return { responses, failed: peers.filter((peer) => !responses.has(peer)) };
-}
-
-/** For `catch`: falls back to another way if the peer does not know the call. */
-export function ifUnknown<T>(fallBack: () => Promise<T>): (thrown: unknown) => Promise<T> {
-  return (thrown) => {
-    if (toRingloadError(thrown).code !== 'method_not_allowed') throw thrown;
-    return fallBack();
-  };
 }

@@ -53,7 +53,7 @@ import type { RenameProgress } from '../../write/renames/renamer.ts';
 
 type Records = readonly FileRecord[];
 /** The peer may have to read the records of ten million files, or all index files of its cache. */
-const WHOLE_CACHE_MS = 600_000;
+export const WHOLE_CACHE_MS = 600_000;
 
 export const PEER_CALLS = {
   // Raft
@@ -182,8 +182,6 @@ export const PEER_CALLS = {
     'repair.keepSegments',
     10_000,
   ),
-  /** The same for whole files, with peers of 0.3.0. */
-  repairKeep: call<Records, readonly (readonly number[])[]>('repair.keep', WHOLE_CACHE_MS),
   /** The deadline is enough to read the segments from a slow disk that is in use. */
   verifyCheck: call<readonly SegmentList[], readonly SegmentCheck[]>('verify.check', 300_000),
   verifyRestore: call<RestoreOrder, readonly Restored[]>('verify.restore', 300_000),

@@ -5,7 +5,6 @@
  * log: it holds for one process only, and has to be known without a quorum too.
  */
 import { sleep, type Clock } from '../../base/clock.ts';
-import { toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { spareVoterCount } from '../../base/model/quorum.ts';
 import type { Consensus } from '../../raft/consensus.ts';
@@ -71,7 +70,7 @@ export class StoppingPeers {
     }
     while (clock.nowMs() < untilMs) {
       const to = leader();
-      const mayEnd = to && (await calls.stopping.ask(to, process).catch(ofOldLeader));
+      const mayEnd = to && (await calls.stopping.ask(to, process).catch(() => undefined));
       if (mayEnd === true || !this.#mayGain(mayEnd === false)) return;
       await sleep(clock, POLL_MS);
     }
@@ -104,9 +103,4 @@ export class StoppingPeers {
     const mayVotersDo = voters.length !== 3 || role === 'leader';
     return staying.some(({ raftId }) => mayVotersDo || !voters.includes(raftId));
   }
-}
-
-/** A leader of 0.3.0 takes no vote from a peer that stops. */
-function ofOldLeader(thrown: unknown): true | undefined {
-  return toRingloadError(thrown).code === 'method_not_allowed' || undefined;
 }

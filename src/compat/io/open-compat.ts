@@ -1,11 +1,10 @@
 /** What a peer takes from this folder. */
 import { Compat, type CompatOptions } from '../compat.ts';
-import { forAllMembers, OLD_RULES } from '../old-log.ts';
+import { OLD_RULES } from '../old-log.ts';
 import { openOldFiles } from './old-files.ts';
 
 export const COMPAT = {
   rules: OLD_RULES,
-  translate: forAllMembers,
   open: (dataDir: string, parts: Omit<CompatOptions, 'files'>): Compat =>
     new Compat({ ...parts, files: openOldFiles(dataDir, parts.logger) }),
 };

@@ -111,7 +111,7 @@ export interface TaskOptions extends Copies {
    * Absent: no fetch is followed.
    */
   readonly followMinBytes?: number;
-  /** The leader switches records: see {@link TaskResult.isReplacing}. Owners of 0.3.0 need it. */
+  /** Only owners of 0.4.0 read it: without it they never report {@link TaskResult.isReplacing}. */
   readonly switchesRecords?: true;
   /** No loaded data may be evicted for these segments. */
   readonly isSparing?: true;
@@ -192,8 +192,8 @@ export interface InventoryReply {
   readonly hasLostRoom?: true;
   /** The part of which the peer is no owner by the ring. */
   readonly beyondRing?: ExpectedInventory;
-  /** As in {@link ResultFrame}: moves have no frames. Absent in responses of 0.3.0. */
-  readonly tally?: TallyCounts;
+  /** As in {@link ResultFrame}: moves have no frames. */
+  readonly tally: TallyCounts;
   readonly generation: number;
 }
 

@@ -66,11 +66,11 @@ export class SnapshotKeeper {
   }
 
   /**
-   * Keeps those of these segments of snapshots that this peer has. Without `indexes`: of the whole file.
+   * Keeps those of these segments of snapshots that this peer has.
    * @returns the indexes that are kept, for each file
    */
   async keep(
-    files: readonly { readonly record: FileRecord; readonly indexes?: readonly number[] }[],
+    files: readonly { readonly record: FileRecord; readonly indexes: readonly number[] }[],
   ): Promise<number[][]> {
     const { catalog, state } = this.#options;
     const kept: number[][] = [];

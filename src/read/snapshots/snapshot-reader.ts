@@ -54,8 +54,6 @@ export interface KnownSteps {
   readonly ensure: () => Promise<void>;
   /** True when this peer has applied all that was committed before the call. */
   readonly catchUp: () => Promise<boolean>;
-  /** Whether the serving threads may show a root by themselves. */
-  readonly isShared: () => boolean;
 }
 
 export interface SnapshotParts {
@@ -196,7 +194,7 @@ export class SnapshotReader extends FileReader {
     const { stores, shared, currency, onFound } = this.#options;
     stores.storeOf(path);
     const place = snapshotPlaceOf(path);
-    const mark = place || steps.isShared() ? shared?.marks.now(hashOfText(path)) : undefined;
+    const mark = shared?.marks.now(hashOfText(path));
     const set = snapshotSetAt(state(), path);
     const snapshot = place ? this.#snapshotAt(place) : set && currentOf(set);
     if (!snapshot || (!place && set && (await writes.has(snapshot, path)))) {

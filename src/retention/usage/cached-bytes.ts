@@ -20,8 +20,7 @@ export interface CachedBytes {
 export interface PeerUsage {
   readonly cached: readonly CachedBytes[];
   readonly reads: readonly BookedReads[];
-  /** Absent from peers of 0.3.0. */
-  readonly lookups?: readonly BookedLookups[];
+  readonly lookups: readonly BookedLookups[];
 }
 
 export interface CachedBytesOptions {

@@ -44,7 +44,6 @@ export function openSteps({ state, queue, lease, catchUp: ask }: StepsOptions): 
   return {
     knownForMs,
     catchUp,
-    isShared: () => true,
     ensure: async () => {
       lease.want();
       if (knownForMs() <= 0) await catchUp();

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
-import { call, callBinder, ifUnknown, message } from '../../../src/base/calls/peer-call.ts';
+import { call, callBinder, message } from '../../../src/base/calls/peer-call.ts';
 import { errorOf } from '../../node/support/fakes.ts';
 import { allLinked, idOf, MemoryWorld, mesh } from '../links/support/world.ts';
 
@@ -58,10 +58,9 @@ test('peer calls: asking all names the late, the old and the unreachable peers',
   );
   t.deepEqual(failed, [late.id, old.id, idOf('gone')]);
 
-  const orElse = ({ id }: typeof a) =>
-    world.settle(a.find.ask(id, { key: 'k' }).catch(ifUnknown(() => Promise.resolve('else'))));
-  t.is(await orElse(old), 'else');
-  t.is((await errorOf(orElse(late))).code, 'deadline_exceeded');
+  const errorAt = ({ id }: typeof a) => errorOf(world.settle(a.find.ask(id, { key: 'k' })));
+  t.is((await errorAt(old)).code, 'method_not_allowed');
+  t.is((await errorAt(late)).code, 'deadline_exceeded');
   await world.close();
 });
 

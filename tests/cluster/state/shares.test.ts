@@ -76,7 +76,7 @@ for (const [name, [count, next]] of Object.entries(LIMITS)) {
     const full = w.state;
     t.deepEqual(['bob', 'ann'].map(countOf), [Math.ceil(count / 4), 0]);
     w.state = { ...full, format: SHARES_FORMAT - 1 };
-    t.is(countOf('bob'), 0, 'as peers of 0.3.0 apply it');
+    t.is(countOf('bob'), 0, 'as a log before format 7 is applied');
   });
 }
 

@@ -49,7 +49,6 @@ export interface PodContainer {
   readonly volumeMounts?: readonly {
     readonly name: string;
     readonly mountPath: string;
-    /** In the chart of 0.3.0. */
     readonly subPath?: string;
   }[];
 }

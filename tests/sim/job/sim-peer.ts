@@ -29,6 +29,7 @@ import { Executor, type ExecutorLimits } from '../../../src/load/job/owner/execu
 import type { RunLimits } from '../../../src/load/job/leader/run/run-contract.ts';
 import type { LeaderTransport, OwnerTransport } from '../../../src/load/job/protocol.ts';
 import type { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
+import { NO_MOVES } from '../../load/job/support/no-moves.ts';
 
 export interface SimNetwork {
   /** The peer behind a data endpoint, if it can be reached from `from` now. */
@@ -109,6 +110,7 @@ export class SimPeer {
       },
     });
     this.coordinator = new Coordinator({
+      ...NO_MOVES,
       stores,
       owners: network.owners(this.id),
       commit: (command) => commit(this, command),

@@ -91,7 +91,7 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: RINGLOAD_PEER_ADVERTISE_HOST
               value: $(POD_NAME).{{ include "ringload.peerDomain" . }}
-            # The settings peer.revision and peer.rejoinAfterRemoval, under names that an image of 0.3.0 ignores.
+            # The settings peer.revision and peer.rejoinAfterRemoval.
             - name: POD_REVISION
               valueFrom: { fieldRef: { fieldPath: "metadata.labels['controller-revision-hash']" } }
             - name: POD_REJOINS_AFTER_REMOVAL

@@ -105,7 +105,7 @@ const KUBERNETES_LINK =
   /^RINGLOAD_(?:[A-Z0-9_]+_)?(?:SERVICE_HOST|SERVICE_PORT(?:_[A-Z0-9_]+)?|PORT_\d+_(?:TCP|UDP|SCTP)(?:_(?:PROTO|PORT|ADDR))?)$/;
 const KUBERNETES_URL = /^(?:tcp|udp|sctp):\/\//;
 
-/** The chart's names for options. It also runs images of 0.3.0, which refuse unknown `RINGLOAD_…` names. */
+/** The names by which the chart sets these options, also that of 0.4.0. */
 const NAMES_IN_CHART = {
   POD_REJOINS_AFTER_REMOVAL: 'RINGLOAD_PEER_REJOIN_AFTER_REMOVAL',
   POD_REVISION: 'RINGLOAD_PEER_REVISION',

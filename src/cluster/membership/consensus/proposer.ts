@@ -39,12 +39,6 @@ const FREED_ALONE_MAX_COUNT = 50;
 /** Deadline of a change that a client asks for. */
 export const COMMIT_DEADLINE_MS = 15_000;
 
-/** A command as it goes into the log, and the cluster format that it needs. */
-export interface Formatted {
-  readonly command: Command;
-  readonly format: number;
-}
-
 export interface ProposerOptions {
   readonly consensus: Consensus;
   readonly calls: PeerCalls;
@@ -55,8 +49,6 @@ export interface ProposerOptions {
   readonly state: () => ClusterState;
   /** Absent: no principal has limits. */
   readonly limitsOf?: LimitsOf;
-  /** May give the command a form that older members read. Absent: it stays as it is. */
-  readonly translate?: ((state: ClusterState, command: Command) => Formatted) | undefined;
 }
 
 export class Proposer {
@@ -111,9 +103,8 @@ export class Proposer {
    * Appends the command to the log of this peer only, and only while it leads: for orders that a
    * deposed leader must not give.
    */
-  async commitAsLeader(given: Command): Promise<void> {
-    const { command, format } = this.#formatted(given);
-    unwrap(await this.#propose(command, format));
+  async commitAsLeader(command: Command): Promise<void> {
+    unwrap(await this.#propose(command, formatNeededBy(command)));
   }
 
   /** @throws conflict while some member is too old for commands of that format */
@@ -132,16 +123,11 @@ export class Proposer {
     return limits ? { ...command, limits: { owner, ...limits } } : command;
   }
 
-  #formatted(command: Command): Formatted {
-    const { translate, state } = this.#options;
-    return translate?.(state(), command) ?? { command, format: formatNeededBy(command) };
-  }
-
-  #attempt(given: Command, leftMs: number): Promise<CommandResult> {
+  #attempt(command: Command, leftMs: number): Promise<CommandResult> {
     const { leader, self, calls } = this.#options;
     const to = leader();
     if (to === undefined) throw new RingloadError('no_leader', 'no leader is known');
-    const { command, format } = this.#formatted(given);
+    const format = formatNeededBy(command);
     // Why one long attempt: it ends when the leadership does, and a retry would append a second copy.
     if (to === self) return this.#propose(command, format, leftMs);
     const deadlineMs = Math.min(calls.propose.deadlineMs, leftMs);
@@ -163,10 +149,7 @@ export class Proposer {
     await this.#useFormat(command.limits ? Math.max(format, OWNERS_FORMAT) : format, deadlineMs);
     const owner = command.kind === 'cache.free' ? command.owner : accountOf(state(), command);
     if (state().format < SHARES_FORMAT && isPrincipal(owner)) {
-      // While some member is too old for shares, the command does without.
-      await this.#useFormat(SHARES_FORMAT, deadlineMs).catch((thrown: unknown) => {
-        if (toRingloadError(thrown).code !== 'conflict') throw thrown;
-      });
+      await this.#useFormat(SHARES_FORMAT, deadlineMs);
     }
     const preparing = this.prepare(command);
     if (preparing) await preparing;

@@ -5,7 +5,7 @@
  * Only the host knows its guests, in its memory. One that stops asking is forgotten.
  */
 import { pollUntil, sleep, within, type Clock, type Timer } from '../../../base/clock.ts';
-import { RingloadError, toRingloadError } from '../../../base/errors.ts';
+import { RingloadError } from '../../../base/errors.ts';
 import { isGuestId, logIndex, type LogIndex, type PeerId } from '../../../base/ids.ts';
 import { isSelected } from '../../../base/model/copies.ts';
 import { randomInt, type Random } from '../../../base/random.ts';
@@ -143,13 +143,7 @@ export class GuestHost {
   async #welcome(): Promise<Welcome> {
     const { self, state, proposer, random } = this.#options;
     if (!state.current.guests) {
-      await proposer
-        .commit({ kind: 'guests.expect', selectors: [] }, COMMIT_DEADLINE_MS)
-        .catch((thrown: unknown) => {
-          const { code, message } = toRingloadError(thrown);
-          if (code !== 'conflict') throw thrown;
-          throw new RingloadError('peer_refused', `join as a guest: ${message}`);
-        });
+      await proposer.commit({ kind: 'guests.expect', selectors: [] }, COMMIT_DEADLINE_MS);
     }
     const { clusterId, members } = state.current;
     if (clusterId === undefined) throw new RingloadError('no_leader', 'this peer is still joining');

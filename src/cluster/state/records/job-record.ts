@@ -167,7 +167,7 @@ export interface JobCheckpoint {
   readonly lastPassCounters?: Readonly<Record<string, number>>;
   readonly tallies: Readonly<Record<PeerId, PeerTally>>;
   readonly expected: Readonly<Record<PeerId, ExpectedInventory>>;
-  /** Not with the verdict, and not from a leader of 0.3.0. */
+  /** Not with the verdict, and not in a checkpoint that 0.3.0 has stored. */
   readonly moves?: MovesCheckpoint;
   /** Owners whose disks were full, so that other peers hold some of their segments. */
   readonly fullPeers?: readonly PeerId[];

@@ -63,7 +63,7 @@ export class TaskRecords {
     if (followed.length > 0) await Promise.all(followed.map(askSource));
     // A file of one segment is whole with it.
     const partial = homed.filter(({ task, record }) => task.length < record.sizeBytes);
-    if (partial.length > 0 && batch.options.switchesRecords) {
+    if (partial.length > 0) {
       await Promise.all(
         partial.map(async (work) => (work.isReplacing = await this.old.isReplacedBy(work))),
       );

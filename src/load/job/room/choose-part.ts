@@ -2,7 +2,6 @@
  * Chooses the part that a load with `fit` caches: lists everything, adds up for each owner the bytes of each
  * step (`base/model/part.ts`), and takes the largest part for which every owner has room.
  */
-import { ifUnknown } from '../../../base/calls/peer-call.ts';
 import { ownersOfCopies } from '../../../base/model/copies.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
@@ -78,9 +77,7 @@ export async function choosePart(
       : sparing;
   const owners = reachable.map(([peer, demand]): [PeerId, PartDemand] => [peer, demand.toJSON()]);
   const askExtra = ([peer, demand]: [PeerId, PartDemand]): Promise<PartDemand['steps']> =>
-    insist(() =>
-      calls.roomExtra.ask(peer, { spec, demand, part }).catch(ifUnknown(() => Promise.resolve([]))),
-    );
+    insist(() => calls.roomExtra.ask(peer, { spec, demand, part }));
   const extras = part < WHOLE_PART ? await Promise.all(owners.map(askExtra)) : [];
   const extraBytes = oneCopyOf(extras, one.steps, all.steps);
   const fit = {

@@ -1,8 +1,8 @@
 /** Opens what keeps the snapshots of this peer: their leases, the rescue of last copies, and their count. */
-import { ifUnknown } from '../../../base/calls/peer-call.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { ClusterParts } from '../../../cluster/membership/cluster-parts.ts';
+import { WHOLE_CACHE_MS } from '../../../cluster/membership/peer-calls.ts';
 import { SnapshotCauses } from '../../../cluster/membership/snapshot-causes.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import type { ReadLink } from '../../../read/engine/sources/read-link.ts';
@@ -53,13 +53,10 @@ export function openSnapshotCare(context: CareContext): SnapshotCare {
     holds: (peer, keys) => readLink.holds(peer, keys),
     copy: calls.repairCopy.ask,
     handOver: calls.repairHandOver.ask,
-    keep: (peer: PeerId, files: readonly FileSegments[]) => {
-      if (peer === self) return keeper.keep(files);
-      const records = files.map(({ record }) => record);
-      return calls.repairKeepSegments
-        .ask(peer, files, keepDeadlineMs)
-        .catch(ifUnknown(() => calls.repairKeep.ask(peer, records, keepDeadlineMs)));
-    },
+    keep: (peer: PeerId, files: readonly FileSegments[]) =>
+      peer === self
+        ? keeper.keep(files)
+        : calls.repairKeepSegments.ask(peer, files, keepDeadlineMs),
   });
   const view = {
     self,
@@ -76,7 +73,7 @@ export function openSnapshotCare(context: CareContext): SnapshotCare {
     isStopping: (peer) => cluster.stopping.isStopping(peer),
     release: (space, findSpare) => keeper.release(space, findSpare),
   });
-  const network = networkWith(calls.repairKeep.deadlineMs);
+  const network = networkWith(WHOLE_CACHE_MS);
   const census = new Census({
     ...view,
     network: { ...network, scan: (peer, request) => readLink.listAt(peer, request) },
@@ -90,9 +87,6 @@ export function openSnapshotCare(context: CareContext): SnapshotCare {
     for (const part of [causes, rescue, census]) part.close();
   });
   calls.repairKeepSegments.handle((files) => rescue.take(() => keeper.keep(files)));
-  calls.repairKeep.handle((records) =>
-    rescue.take(() => keeper.keep(records.map((record) => ({ record })))),
-  );
   return { keeper, rescue, census, network };
 }
 

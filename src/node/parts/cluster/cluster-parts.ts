@@ -74,7 +74,6 @@ export async function openClusterParts(context: Context): Promise<OpenedCluster>
     expect,
     ground,
     state,
-    translate: EARLIER_RELEASES?.translate,
   });
   const { roll } = parts.guests;
   roll.declared = config.cluster.guestLabels;
@@ -91,12 +90,10 @@ export async function openClusterParts(context: Context): Promise<OpenedCluster>
     second.called(home);
   };
   invariant(links !== undefined, 'a cluster is formed over links');
-  const { clock } = context.local;
   const oldPeers = new OldPeers({
     ...parts,
     network: links,
     state: () => state.current,
-    clock,
     logger: context.logger,
   });
   closer.own('refusal of old peers', oldPeers);

@@ -25,7 +25,7 @@ import type { LocalParts } from '../local-parts.ts';
 import { OPEN_CALLS, PEER_CALLS } from '../../../cluster/membership/peer-calls.ts';
 import { HomeListener, HomeCalls } from '../../../cluster/membership/entering/home-calls.ts';
 import { LinkKeeper } from '../../../cluster/membership/link-keeper.ts';
-import { Proposer, type ProposerOptions } from '../../../cluster/membership/consensus/proposer.ts';
+import { Proposer } from '../../../cluster/membership/consensus/proposer.ts';
 import { hasLeft } from '../../../cluster/membership/leaving.ts';
 import { Recovery } from '../../../cluster/membership/consensus/recovery.ts';
 import { RaftLink } from '../../../cluster/membership/consensus/raft-link.ts';
@@ -74,7 +74,6 @@ export interface FormOptions extends EnterOptions {
   /** Must be new. */
   readonly state: ReplicatedState;
   readonly closer: Closer;
-  readonly translate?: ProposerOptions['translate'];
   /** Absent: no principal has limits. */
   readonly access?: Pick<AccessWatch, 'list'>;
   /** Characters of the cluster state in one message of a snapshot. Default 512 Ki. */
@@ -185,7 +184,6 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     ...shared,
     consensus,
     self,
-    translate: options.translate,
     limitsOf: (name) => options.access?.list?.limitsOf(name),
   });
   admitJoiners({

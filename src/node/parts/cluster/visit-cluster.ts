@@ -89,7 +89,6 @@ export async function visitCluster(
   const proposer = new Proposer({
     ...shared,
     state: readState,
-    translate: options.translate,
     limitsOf: (name) => options.access?.list?.limitsOf(name),
   });
   const ring = new RingView(self, readState, linkView(network, config.liveness, clock), zone);

@@ -132,7 +132,7 @@ export function openChangeParts(context: Context): ChangeParts {
     lease,
     currency,
     writes,
-    steps: compat?.steps(steps) ?? steps,
+    steps,
     laterWrites: compat?.laterWrites(laterWrites) ?? laterWrites,
     takeMounts: () => {
       lease.takeMounts();
@@ -156,14 +156,13 @@ function openLease({ guests, state }: ClusterParts, parts: ReadLeaseOptions): Re
 }
 
 function openWrites(
-  { local, cluster, files, compat, metrics, closer, logger }: Context,
+  { local, cluster, files, metrics, closer, logger }: Context,
   { line, writableMounts }: { readonly line: LeaderLine; readonly writableMounts: () => string[] },
   lease: ReadLease,
 ): { readonly queue: ChangeQueue; readonly writes: WriteOrder } {
   const { stores, clock, identity } = local;
-  const { self, ring, state, changes } = cluster;
+  const { self, ring, state, changes, calls } = cluster;
   const { generation } = identity;
-  const calls = { ...cluster.calls, ...compat?.calls };
   let sequence = 0;
   const parts = {
     self,
@@ -208,7 +207,7 @@ function openWrites(
       },
     }),
     // The leader may end the intents of a guest that still has a lease from its host.
-    mayLeaveEnds: () => !isGuestId(self) && lease.leftMs > 0 && compat?.needsEnds() !== true,
+    mayLeaveEnds: () => !isGuestId(self) && lease.leftMs > 0,
     targetsOf: async (paths) => {
       const links = paths.filter(hasLinks);
       const targets = await Promise.all(links.map((path) => resolve(path)));

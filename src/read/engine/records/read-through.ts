@@ -7,7 +7,7 @@
  * that it holds. A free deletes them. Those that a write has ended, or whose bytes have left the cache, go
  * in a walk that takes place whenever their number may have doubled.
  *
- * While that home is unreachable or runs 0.3.0, the reader asks the store as it does without a rule.
+ * While that home is unreachable, the reader asks the store as it does without a rule.
  */
 import { errorFields } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';

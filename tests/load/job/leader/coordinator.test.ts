@@ -14,6 +14,7 @@ import { MemoryUnderStore } from '../../../support/memory/memory-under-store.ts'
 import { World } from '../../../cluster/state/support.ts';
 import { settle } from '../../fill/support.ts';
 import { RUN_LIMITS } from '../support/run-world.ts';
+import { NO_MOVES } from '../support/no-moves.ts';
 
 const JOB = jobId('a');
 const P1 = peerId('p1');
@@ -35,6 +36,7 @@ function open({ runningMaxCount = 10 } = {}) {
     before: (_command: Command): Command | undefined => undefined,
   };
   const coordinator = new Coordinator({
+    ...NO_MOVES,
     stores: {
       mounts: [],
       storeOf: () => {

@@ -32,6 +32,7 @@ import { RUN_LIMITS } from '../support/run-world.ts';
 import { ManualClock } from '../../../support/memory/manual-clock.ts';
 import { MemoryUnderStore } from '../../../support/memory/memory-under-store.ts';
 import { endpointOf, openPlanPeer, type PlanPeer } from './plan-peer.ts';
+import { NO_MOVES } from '../support/no-moves.ts';
 
 export type Verdict = Extract<Command, { kind: 'job.finish' }>;
 
@@ -98,6 +99,7 @@ export class PlanCluster {
     this.#running.add(jobId);
     let verdict: Verdict | undefined;
     const driver = new JobDriver({
+      ...NO_MOVES,
       start: {
         ref: { jobId, run: 1, term: term(1) },
         spec,

@@ -132,8 +132,6 @@ export class RunWorld {
   batchFault: (to: PeerId) => 'lost' | 'taken' | undefined = () => undefined;
   /** What owners are asked to give back does not reach them. */
   losesRecalls = false;
-  /** False: the owners run 0.3.0. */
-  hasMoves = true;
   /** Ends a fill of a task before its time. */
   readonly #recalls = new Map<number, () => void>();
   readonly #accepts: (path: string) => boolean;
@@ -441,7 +439,7 @@ export class RunWorld {
     holder: JobId,
     files: readonly AskedFile[],
   ): Promise<LackingReply | undefined> {
-    if (!reachable || !this.hasMoves) return undefined;
+    if (!reachable) return undefined;
     const records = await catalog.getAll(files.map(({ path }) => path));
     const leased = leases.get(holder) ?? new Map<string, bigint>();
     leases.set(holder, leased);
@@ -643,7 +641,6 @@ export class RunWorld {
   async #move(from: PeerId, request: MoveRequest): Promise<MoveReply | WireError> {
     const source = this.owners.get(from);
     if (!source?.reachable) return { code: 'peer_unreachable', message: 'away' };
-    if (!this.hasMoves) return { code: 'method_not_allowed', message: 'of 0.3.0' };
     const ring = this.#ringOf(request.to);
     const holder = leaseOf(request);
     const ownersOf = (path: string, index: number): ModelOwner[] =>
@@ -707,6 +704,7 @@ export class RunWorld {
           inventory,
           records,
           generation,
+          tally: { ...owner.tally },
           ...(ring && { beyondRing: beyond.toJSON() }),
         };
         if (run === this.run && !this.verdict) {

@@ -37,10 +37,8 @@ export interface DriverOptions {
   readonly afterChange?: number;
   readonly stores: UnderStores;
   readonly owners: OwnerTransport;
-  /** Absent: another pass follows a change of the owners, as with peers of 0.3.0. */
-  readonly askToMove?: (to: PeerId, request: MoveRequest) => Promise<MoveReply>;
-  /** Absent: a catch-up sends a task for everything, as to peers of 0.3.0. */
-  readonly askLacking?: (to: PeerId, request: LackingRequest) => Promise<LackingReply>;
+  readonly askToMove: (to: PeerId, request: MoveRequest) => Promise<MoveReply>;
+  readonly askLacking: (to: PeerId, request: LackingRequest) => Promise<LackingReply>;
   /** @throws stale_term or not_leader when this driver may not change the job any more. */
   readonly commit: (command: Command) => Promise<void>;
   readonly failures: FailureSink;

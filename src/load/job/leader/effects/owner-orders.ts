@@ -10,8 +10,6 @@ import type { PeerId } from '../../../../base/ids.ts';
 import { hasOneRoot } from '../../listing/roots.ts';
 import type { EffectContext, EffectOf } from './effect-context.ts';
 
-const NO_MOVES: WireError = { code: 'method_not_allowed', message: 'the owners make no moves' };
-
 export async function send(context: EffectContext, { to, batch }: EffectOf<'send'>): Promise<void> {
   try {
     const assigned = pausePoint('job.batch.assigned');
@@ -47,8 +45,8 @@ export async function askToMove(
   context: EffectContext,
   { to, request }: EffectOf<'ask-to-move'>,
 ): Promise<void> {
-  const asked = context.options.askToMove?.(to, { ...request, ...scopeOf(context) });
-  const reply = (await asked?.catch(toWireError)) ?? NO_MOVES;
+  const asked = context.options.askToMove(to, { ...request, ...scopeOf(context) });
+  const reply = await asked.catch(toWireError);
   context.dispatch({ kind: 'moved', from: to, round: request.round, reply });
 }
 

@@ -59,8 +59,7 @@ export class PassPages {
         last,
         part: run.fit?.part,
         placement: () => run.placement,
-        ask: async (to, files) =>
-          options.askLacking?.(to, { ...asked, files }).catch(() => undefined),
+        ask: (to, files) => options.askLacking(to, { ...asked, files }).catch(() => undefined),
       });
       dispatch({ kind: 'page', ...found });
     } catch (thrown) {

@@ -122,8 +122,6 @@ export class PassMoves {
     if (round?.ask.round !== number || !round.open.has(from)) return;
     if (isWireError(reply)) {
       round.open.set(from, nowMs + this.#options.retryMs);
-      // A peer of 0.3.0 has no moves.
-      if (reply.code === 'method_not_allowed') this.#end(true, nowMs);
     } else if (reply.state === 'running') {
       round.open.set(from, nowMs);
     } else {

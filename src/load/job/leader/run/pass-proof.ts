@@ -82,7 +82,7 @@ export class PassProof {
   take(from: PeerId, reply: InventoryReply, afterFree: number): Finding | undefined {
     const { start, owners, passes } = this.#options;
     const { generation, tally } = reply;
-    if (tally && owners.moves.hasMoved) passes.takeTally(from, { generation, tally });
+    if (owners.moves.hasMoved) passes.takeTally(from, { generation, tally });
     const expected = this.comparison.mismatch(from, reply, afterFree);
     if (!expected) return undefined;
     if (reply.hasLostRoom || ++this.#mismatchCount < start.limits.passMaxCount) return ANOTHER_PASS;

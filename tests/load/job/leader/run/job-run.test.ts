@@ -5,6 +5,7 @@ import type { ObjectChecksum } from '../../../../../src/stores/object-sums.ts';
 import { OVERTAKEN_MAX_COUNT } from '../../../../../src/load/job/leader/run/pass-proof.ts';
 import { MOVE_AFTER_MS } from '../../../../../src/load/job/leader/run/pass-moves.ts';
 import { RunWorld, RUN_LIMITS, type WorldOptions } from '../../support/run-world.ts';
+import { ZERO_TALLY } from '../../../../../src/load/job/leader/progress/counters.ts';
 
 const P = ['p1', 'p2', 'p3'].map(peerId);
 
@@ -272,22 +273,16 @@ async function joinedWorld(): Promise<RunWorld> {
   return world;
 }
 
-for (const [title, hasMoves, pass] of [
-  ['moves the settled copies', true, 1],
-  ['calls for a second one among owners of 0.3.0, which copies', false, 2],
-] as const) {
-  test(`job run: an epoch that changes during a pass ${title}`, async (t) => {
-    const world = await joinedWorld();
-    world.hasMoves = hasMoves;
-    t.true(await world.finish());
-    t.like(world.verdict, { state: 'SUCCEEDED', checkpoint: { pass, epoch: 2 } });
-    t.deepEqual(Object.keys(world.verdict!.checkpoint.expected), ['p0']);
-    for (let n = 0; n < 10; n += 1) t.is(world.fetchCountOf(`f${n}`), 1, `f${n}`);
-    for (const object of world.objects) t.true(world.holdersOf(object, 0).includes(peerId('p0')));
-    t.is(counter(world, 'loadedFiles'), 10);
-    t.is(counter(world, 'replicaBytes'), 500);
-  });
-}
+test('job run: an epoch that changes during a pass moves the settled copies', async (t) => {
+  const world = await joinedWorld();
+  t.true(await world.finish());
+  t.like(world.verdict, { state: 'SUCCEEDED', checkpoint: { pass: 1, epoch: 2 } });
+  t.deepEqual(Object.keys(world.verdict!.checkpoint.expected), ['p0']);
+  for (let n = 0; n < 10; n += 1) t.is(world.fetchCountOf(`f${n}`), 1, `f${n}`);
+  for (const object of world.objects) t.true(world.holdersOf(object, 0).includes(peerId('p0')));
+  t.is(counter(world, 'loadedFiles'), 10);
+  t.is(counter(world, 'replicaBytes'), 500);
+});
 
 test('job run: a copy that no move has brought is loaded by a catch-up', async (t) => {
   const world = await joinedWorld();
@@ -536,7 +531,7 @@ test('job run: an inventory of an earlier pass proves nothing about this one', a
     from: P[0] ?? peerId(''),
     pass: 7,
     afterFree: 0,
-    reply: { inventory, generation: 1 },
+    reply: { inventory, tally: ZERO_TALLY, generation: 1 },
   });
   t.true(await world.finish());
   t.is(world.verdict?.checkpoint.pass, 1);

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { peerId } from '../../../../../src/base/ids.ts';
 import { recordDigestText } from '../../../../../src/cache/digest.ts';
-import { InventorySum } from '../../../../../src/load/job/leader/progress/counters.ts';
+import { InventorySum, ZERO_TALLY } from '../../../../../src/load/job/leader/progress/counters.ts';
 import { judgeMoved } from '../../../../../src/load/job/leader/run/moved-inventories.ts';
 import type { InventoryReply } from '../../../../../src/load/job/protocol.ts';
 
@@ -28,7 +28,7 @@ function judge(peers: readonly string[]): string {
     const { recordCount, recordDigest: digest, ...inventory } = sumOf(items.replace('+', ''));
     const beyond = items.split('+')[1];
     const reply: InventoryReply = {
-      ...{ inventory, records: { recordCount, digest }, generation: 1 },
+      ...{ inventory, tally: ZERO_TALLY, records: { recordCount, digest }, generation: 1 },
       ...(beyond !== undefined && { beyondRing: sumOf(beyond) }),
     };
     return [peerId(`p${at}`), reply] as const;
