@@ -56,7 +56,8 @@ const PATH_SETTINGS = {
   ...(WITHOUT_LANES && { RINGLOAD_LANES_THREAD_COUNT: '0' }),
   ...(WITHOUT_SENDFILE && { RINGLOAD_CACHE_SENDFILE: 'off' }),
 };
-const UNKNOWN_TO_RELEASES = Object.fromEntries(
+const BEFORE_0_4 = /\/\.cache\/released\/(?:07978d1|2cd6583|7894ce9|b5c644e)\//;
+const UNKNOWN_BEFORE_0_4 = Object.fromEntries(
   Object.keys(PATIENCE_SETTINGS).map((name) => [name, undefined]),
 );
 
@@ -187,7 +188,7 @@ export class Peer {
         ...PATH_SETTINGS,
         RINGLOAD_S3_PORT: String(this.#options.s3Port ?? 0),
         ...env,
-        ...(this.program.includes('/.cache/released/') && UNKNOWN_TO_RELEASES),
+        ...(BEFORE_0_4.test(this.program) && UNKNOWN_BEFORE_0_4),
         ...this.settings,
       }),
       cwd: join(this.dataDir, '..'),

@@ -9,7 +9,7 @@ const BRISK_LOADS = {
 /** How long a process may stand still under `steady` timers. */
 export const STEADY_PATIENCE_MS = 8_000;
 
-/** The released builds do not have these settings. */
+/** Releases before 0.4.0 do not have these settings. */
 export const PATIENCE_SETTINGS = {
   RINGLOAD_LIVENESS_PEER_PATIENCE_MS: STEADY_PATIENCE_MS,
   RINGLOAD_UFS_PATIENCE_MS: STEADY_PATIENCE_MS,
