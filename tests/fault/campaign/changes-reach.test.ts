@@ -1,0 +1,102 @@
+/** Which files a write changes: also those whose symbolic links lead to it, and none if it is not sent. */
+import test from 'ava';
+import { mkdir, rename, symlink, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { tempFolder, type TempFolder } from '../../support/temp-folder.ts';
+import { sharedByTests } from '../../support/shared.ts';
+import { Stage } from '../stage.ts';
+import { GONE, read, writableMount, write } from '../written-files.ts';
+
+let folder: TempFolder;
+let stage: Stage;
+let mount: string;
+
+sharedByTests(
+  async () => {
+    folder = await tempFolder('changes-reach');
+    mount = join(folder.path, 'data');
+    await mkdir(mount);
+    stage = await Stage.open({ mountsAt: () => [writableMount(mount)] });
+  },
+  async () => {
+    await stage?.[Symbol.asyncDispose]();
+    await folder?.[Symbol.asyncDispose]();
+  },
+);
+
+/** The files `real/f` and `real/other`, and links to them. */
+async function linkedFiles(name: string): Promise<void> {
+  await mkdir(join(mount, name, 'real'), { recursive: true });
+  for (const file of ['f', 'other']) await writeFile(join(mount, name, 'real', file), 'old');
+  const links = { latest: 'real/f', chained: 'latest', current: 'real', beside: 'real/other' };
+  for (const [link, target] of Object.entries(links))
+    await symlink(target, join(mount, name, link));
+}
+
+async function load(name: string): Promise<void> {
+  const id = await stage.cluster.submit({ path: `file://${mount}/${name}`, replicas: 2 });
+  await stage.cluster.waitForState(id, 'SUCCEEDED');
+}
+
+/** What the peers have of these keys, each text once. */
+async function texts(name: string, ...keys: string[]): Promise<string[]> {
+  const reads = stage.cluster.peers.flatMap((peer) =>
+    keys.map(async (key) => {
+      const text = await read(peer, `${name}/${key}`);
+      return text.includes('<Error>') ? 'fails' : text;
+    }),
+  );
+  return [...new Set(await Promise.all(reads))].sort();
+}
+
+async function withoutStore(work: () => Promise<void>): Promise<void> {
+  await rename(mount, `${mount}.away`);
+  await work().finally(() => rename(`${mount}.away`, mount));
+}
+
+for (const isLoaded of [true, false]) {
+  const name = isLoaded ? 'loaded' : 'unloaded';
+  test.serial(`changes: ${name} links show what is written to their target`, async (t) => {
+    await linkedFiles(name);
+    if (isLoaded) await load(name);
+    const ways = ['latest', 'chained', 'current/f', 'real/f'];
+    t.deepEqual(await texts(name, ...ways), ['old']);
+    for (const text of ['new', 'newer', GONE, 'back']) {
+      await write(stage.cluster.peers[0]!, `${name}/real/f`, text);
+      t.deepEqual(await texts(name, ...ways), [text]);
+    }
+  });
+}
+
+test.serial('changes: a write that replaces a link shows in the links through it', async (t) => {
+  await linkedFiles('chain');
+  await load('chain');
+  t.deepEqual(await texts('chain', 'chained'), ['old']);
+  await write(stage.cluster.peers[1]!, 'chain/latest', 'new');
+  t.deepEqual(await texts('chain', 'chained', 'latest'), ['new']);
+  t.deepEqual(await texts('chain', 'real/f', 'current/f'), ['old']);
+});
+
+test.serial('changes: without the store, only the links to a written file fail', async (t) => {
+  await linkedFiles('away');
+  await load('away');
+  await write(stage.cluster.peers[2]!, 'away/real/f', 'new');
+  await withoutStore(async () => {
+    t.deepEqual(await texts('away', 'latest', 'current/f'), ['fails']);
+    t.deepEqual(await texts('away', 'beside', 'current/other'), ['old']);
+  });
+});
+
+test.serial('changes: writes that cannot reach the store leave its files cached', async (t) => {
+  await linkedFiles('unsent');
+  await load('unsent');
+  const writer = stage.cluster.peers[0]!;
+  await withoutStore(async () => {
+    for (const text of ['new', GONE])
+      await t.throwsAsync(write(writer, 'unsent/real/f', text), { message: /: 503 / });
+    const body = '<Delete><Object><Key>unsent/real/other</Key></Object></Delete>';
+    const response = await fetch(`${writer.s3Url}/data?delete`, { method: 'POST', body });
+    t.regex(await response.text(), /<Error>/);
+    t.deepEqual(await texts('unsent', 'real/f', 'real/other', 'latest'), ['old']);
+  });
+});
