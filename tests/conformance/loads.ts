@@ -12,6 +12,7 @@ import { Cluster } from '../support/cluster.ts';
 import { PeerAnswerError } from '../support/peer-api.ts';
 import type { StoreServer } from '../support/stores/store-server.ts';
 import { putAll, type ServerSuite } from './server-suite.ts';
+import { sampleOf } from '../support/depth.ts';
 
 const SEGMENT_BYTES = 1024 * 1024;
 const BUCKET = 'conform';
@@ -23,8 +24,20 @@ interface Story {
   readonly suite: ServerSuite;
   readonly server: StoreServer;
   readonly cluster: Cluster;
+  /** The name of the mount at the S3 port. */
+  readonly bucket: string;
 }
 
+/** The part of the story that disturbs no peer and waits for no store. @returns the loaded files */
+export async function expectLoads(story: Story): Promise<Map<string, Buffer>> {
+  const files = await firstLoad(story);
+  await atTheS3Port(story, files);
+  await changedFiles(story, files);
+  if (story.server.damage && story.suite.hasChecksums) await damagedFiles(story);
+  return files;
+}
+
+/** The whole story, on a cluster of its own. */
 export function testLoads(suite: ServerSuite): void {
   test.serial(`${suite.name}: a load keeps its promises`, async (t) => {
     t.timeout(300_000);
@@ -33,12 +46,9 @@ export function testLoads(suite: ServerSuite): void {
       mounts: [`${server.mount},bucket=${BUCKET}`],
       env: server.env,
     });
-    const story = { t, suite, server, cluster };
-    const files = await firstLoad(story);
-    await atTheS3Port(story, files);
-    await changedFiles(story, files);
+    const story = { t, suite, server, cluster, bucket: BUCKET };
+    const files = await expectLoads(story);
     await changeOfLeader(story);
-    if (server.damage && suite.hasChecksums) await damagedFiles(story);
     if (server.throttle) await announcedWait(story);
     await storeAway(story, files);
   });
@@ -77,7 +87,10 @@ async function firstLoad(story: Story): Promise<Map<string, Buffer>> {
     ['data/large', 3 * SEGMENT_BYTES + 17],
     ['data/empty', 0],
     [(suite.keyOf ?? String)('data/odd name+ü%41.txt'), 5],
-    ...Array.from({ length: 40 }, (_, i) => [`data/small/${i % 3}/${i}`, 1000 + i] as const),
+    ...Array.from(
+      { length: sampleOf(40) },
+      (_, i) => [`data/small/${i % 3}/${i}`, 1000 + i] as const,
+    ),
   ]);
   const bytes = [...files.values()].reduce((sum, { length }) => sum + length, 0);
   const sentBefore = server.sentBytes ?? 0;
@@ -103,7 +116,10 @@ async function firstLoad(story: Story): Promise<Map<string, Buffer>> {
 }
 
 /** The keys below `data/`, as an S3 client lists them, by what follows the root. */
-async function keysAtS3Port({ server, cluster }: Story, files?: ReadonlyMap<string, Buffer>) {
+async function keysAtS3Port(
+  { server, cluster, bucket }: Story,
+  files?: ReadonlyMap<string, Buffer>,
+) {
   const client = new S3Client({
     endpoint: cluster.peers[2]!.s3Url,
     region: 'us-east-1',
@@ -117,14 +133,14 @@ async function keysAtS3Port({ server, cluster }: Story, files?: ReadonlyMap<stri
   };
   const [mount = ''] = server.mount.split(',');
   const prefix = `${server.root}/`.slice(mount.replace(/\/*$/, '/').length);
-  const command = new ListObjectsV2Command({ Bucket: BUCKET, Prefix: `${prefix}data/` });
+  const command = new ListObjectsV2Command({ Bucket: bucket, Prefix: `${prefix}data/` });
   const keys = ((await client.send(command)).Contents ?? []).map(({ Key = '' }) =>
     Key.slice(prefix.length),
   );
   const wrong: string[] = [];
   for (const [key, bytes] of files ?? []) {
     const { Body, LastModified } = await client.send(
-      new GetObjectCommand({ Bucket: BUCKET, Key: prefix + key }),
+      new GetObjectCommand({ Bucket: bucket, Key: prefix + key }),
     );
     if (!bytes.equals(await Body!.transformToByteArray()) || !LastModified) wrong.push(key);
   }

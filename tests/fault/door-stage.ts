@@ -1,6 +1,6 @@
 /** Three peers with every door open, an access file, and the two stores behind the doors. */
 import { createCipheriv, createHash } from 'node:crypto';
-import { writeFile } from 'node:fs/promises';
+import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hashOf } from '../../src/http/auth/access-list.ts';
 import type { SegmentPlacement } from '../../src/http/contract/services.ts';
@@ -113,7 +113,16 @@ function principalOf(name: string, more: object): object {
   return { name, tokens: [`sha256:${hashOf(name)}`], keys: [`${keyId}:${secret}`], ...more };
 }
 
-export async function openDoorStage() {
+export type DoorStage = Awaited<ReturnType<typeof openDoorStage>>;
+
+/** Beside what the doors need. */
+interface More {
+  readonly principals?: readonly object[];
+  readonly mounts?: readonly string[];
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+export async function openDoorStage(more: More = {}) {
   const folder = await tempFolder('doors');
   const accessFile = join(folder.path, 'access.yaml');
   const principals = [
@@ -121,12 +130,22 @@ export async function openDoorStage() {
     principalOf('reader', { role: 'read', paths: ['s3://origin', 'hf://org'] }),
     principalOf('outsider', { role: 'read', paths: ['s3://origin/elsewhere'] }),
   ];
-  await writeFile(accessFile, JSON.stringify(principals), { mode: 0o600 });
+  /** As editors save: the new file takes the place of the old one. */
+  const admit = async (further: readonly object[]): Promise<void> => {
+    await writeFile(`${accessFile}.new`, JSON.stringify([...principals, ...further]), {
+      mode: 0o600,
+    });
+    await rename(`${accessFile}.new`, accessFile);
+  };
+  await admit(more.principals ?? []);
   const hub = await TestHub.start();
   const workerPorts = [await freePort(), await freePort(), await freePort()];
   const stage = await Stage.open({
     token: 'admin',
-    mountsAt: () => [`hf://org,endpoint=${hub.url},credentials=anonymous,bucket=models`],
+    mountsAt: () => [
+      `hf://org,endpoint=${hub.url},credentials=anonymous,bucket=models`,
+      ...(more.mounts ?? []),
+    ],
     env: {
       RINGLOAD_LIVENESS_DOWN_AFTER_MS: 600_000,
       RINGLOAD_ACCESS_FILE: accessFile,
@@ -137,6 +156,7 @@ export async function openDoorStage() {
       RINGLOAD_LOAD_THROTTLE_PATIENCE_MS: 600_000,
       RINGLOAD_WORKER_ENABLED: true,
       RINGLOAD_WORKER_PAGE_SIZE_BYTES: 4 * SEGMENT_BYTES,
+      ...more.env,
     },
     envOf: (index) => ({ RINGLOAD_WORKER_PORT: String(workerPorts[index]) }),
   });
@@ -148,6 +168,8 @@ export async function openDoorStage() {
   const ids = await Promise.all(cluster.peers.map(async ({ api }) => (await api.self()).id));
   const stores: Record<Door['store'], Store> = { s3: s3Store(stage.origin), hub: hubStore(hub) };
   return {
+    stage,
+    admit,
     cluster,
     hub,
     stores,

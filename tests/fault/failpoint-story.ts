@@ -38,6 +38,8 @@ export interface Crash {
   readonly nth: number | undefined;
   /** Bring the dead peer back at once, or when the jobs have ended without it. */
   readonly restart: 'at once' | 'after the jobs';
+  /** By default the store responds late, so that what a job does periodically happens several times. */
+  readonly isStorePrompt?: boolean;
 }
 
 export interface Played {
@@ -92,7 +94,7 @@ class CrashStory {
     const isSmall = this.#crash.row.story === 'load';
     const { epoch } = await currentView(this.#stage);
     const sets = this.#addSets(isSmall ? 2 : 8);
-    if (isSmall) this.#stage.slowReads(20);
+    if (isSmall && this.#crash.isStorePrompt !== true) this.#stage.slowReads(20);
     for (const peer of this.#stage.cluster.peers) {
       if (peer !== this.#victim) this.#evicted.set(peer, await evictionsOf(peer));
       this.#repaired.set(peer, await repairedCountOf(peer));

@@ -5,8 +5,9 @@ import test from 'ava';
 import { sharedByTests } from '../support/shared.ts';
 import { type CrashRow, LEADER_ROWS, OWNER_ROWS, uncovered } from './failpoint-rows.ts';
 import { CRASH_STAGE } from './failpoint-stage.ts';
-import { play } from './failpoint-story.ts';
+import { play, type Crash } from './failpoint-story.ts';
 import { Stage } from './stage.ts';
+import { IS_CAMPAIGN, sampled } from '../support/depth.ts';
 
 let stage: Stage;
 sharedByTests(
@@ -28,16 +29,18 @@ function rowOf(point: string): CrashRow {
   return row;
 }
 
-for (const [point, nth, restart] of [
-  ['job.submit.committed', 2, 'at once'],
-  ['job.results.received', 3, 'after the jobs'],
-  ['raft.snapshot.renamed', 1, 'at once'],
-  ['cache.record.appended', 3, 'after the jobs'],
-  ['catalog.batch.begin', 2, 'at once'],
-] as const) {
+for (const [point, nth, restart] of sampled<[string, number, Crash['restart']]>(
+  [['job.submit.committed', 2, 'at once']],
+  [
+    ['job.results.received', 3, 'after the jobs'],
+    ['raft.snapshot.renamed', 1, 'at once'],
+    ['cache.record.appended', 3, 'after the jobs'],
+    ['catalog.batch.begin', 2, 'at once'],
+  ],
+)) {
   const row = rowOf(point);
   test.serial(`failpoints: the ${row.role} dies at ${point}, hit ${nth}`, async (t) => {
-    const { died } = await play(t, stage, { row, nth, restart });
+    const { died } = await play(t, stage, { row, nth, restart, isStorePrompt: !IS_CAMPAIGN });
     t.true(died, 'the failpoint was not reached');
   });
 }

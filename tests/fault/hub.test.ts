@@ -8,6 +8,7 @@ import type { Peer } from '../support/peer-process.ts';
 import { SUITE_TOKEN } from '../support/suite-token.ts';
 import { TestHub } from '../support/test-hub.ts';
 import { inSteps, sharedByTests } from '../support/shared.ts';
+import { IS_CAMPAIGN } from '../support/depth.ts';
 
 const SEGMENT_BYTES = 256 * 1024;
 const WEIGHTS = randomBytes(16 * SEGMENT_BYTES + 5);
@@ -203,24 +204,30 @@ step('hub: what is gated or missing is told as the hub tells it', async (t) => {
   }
 });
 
-step('hub: another cluster has this one as its mirror', async (t) => {
-  await using second = await Cluster.start({
-    peers: 1,
-    mounts: [`hf://org,endpoint=${nextPeer().restUrl}/hf`],
-    env: { ...(SUITE_TOKEN && { HF_TOKEN: SUITE_TOKEN }) },
+if (IS_CAMPAIGN) {
+  step('hub: another cluster has this one as its mirror', async (t) => {
+    await using second = await Cluster.start({
+      peers: 1,
+      mounts: [`hf://org,endpoint=${nextPeer().restUrl}/hf`],
+      env: { ...(SUITE_TOKEN && { HF_TOKEN: SUITE_TOKEN }) },
+    });
+    const sentBytes = hub.sentBytes;
+    const jobId = await second.submit({ path: 'hf://org/model@v1', segmentSize: SEGMENT_BYTES });
+    t.like((await second.waitForState(jobId, 'SUCCEEDED')).counters, {
+      loadedFiles: 4,
+      uncheckedFiles: 0,
+    });
+    const [peer] = second.peers;
+    t.true((await bytesAt(`org/model/resolve/${commits['v1']}/weights`, peer)).equals(WEIGHTS));
+    t.like(await (await get('api/models/org/model/revision/v1', 'GET', peer)).json(), INFO);
+    t.is(
+      (await bytesAt('former/name/resolve/v1/vocab.txt', peer)).toString(),
+      'a b',
+      'not mounted',
+    );
+    t.is(hub.sentBytes, sentBytes);
   });
-  const sentBytes = hub.sentBytes;
-  const jobId = await second.submit({ path: 'hf://org/model@v1', segmentSize: SEGMENT_BYTES });
-  t.like((await second.waitForState(jobId, 'SUCCEEDED')).counters, {
-    loadedFiles: 4,
-    uncheckedFiles: 0,
-  });
-  const [peer] = second.peers;
-  t.true((await bytesAt(`org/model/resolve/${commits['v1']}/weights`, peer)).equals(WEIGHTS));
-  t.like(await (await get('api/models/org/model/revision/v1', 'GET', peer)).json(), INFO);
-  t.is((await bytesAt('former/name/resolve/v1/vocab.txt', peer)).toString(), 'a b', 'not mounted');
-  t.is(hub.sentBytes, sentBytes);
-});
+}
 
 step('hub: all of it is served without the hub, after a restart', async (t) => {
   t.timeout(180_000);

@@ -1,10 +1,7 @@
-/** The leader dies or leaves while a job lists and loads. */
-import test, { type ExecutionContext } from 'ava';
-import { byDirectory, listingsIn } from '../support/own-order.ts';
-import type { Peer } from '../support/peer-process.ts';
+/** The leader dies or leaves while a job loads. */
+import test from 'ava';
 import { sharedByTests } from '../support/shared.ts';
 import { expectFewFetches, expectLoaded } from './expect.ts';
-import type { Load } from './load.ts';
 import { PARALLEL_FETCHES, Stage } from './stage.ts';
 
 let stage: Stage;
@@ -20,83 +17,30 @@ test.serial.beforeEach(async () => {
   await stage.restore();
 });
 
-/** The leader is gone; tells how long until another one leads and until the job goes on. */
-async function measureOutage(
-  t: ExecutionContext,
-  load: Load,
-  leader: Peer,
-  fell: () => unknown,
-): Promise<void> {
-  const before = await load.status();
-  const startMs = performance.now();
-  await fell();
-  await stage.cluster.waitForLeader({ other: leader });
-  const ledMs = performance.now() - startMs;
-  const far = (status: typeof before): number =>
-    1e12 * status.pass + status.counters.listedFiles + status.counters.loadedBytes;
-  await load.reaches(
-    (status) =>
-      status.term > before.term && (far(status) > far(before) || status.state === 'SUCCEEDED'),
-    'more than before the leader went',
-  );
-  const progressMs = performance.now() - startMs;
-  t.log(`another leader after ${ms(ledMs)}, more progress after ${ms(progressMs)}`);
-}
-const ms = (time: number): string => `${Math.round(time)} ms`;
-
-test.serial('leader: kill -9 while listing loses no file and lists none twice', async (t) => {
-  const data = stage.addFiles({ count: 100, sizeBytes: 5_000 });
-  stage.slowListing(250, 10);
-  const load = await stage.load(data, { replicas: 2 });
-  const leader = await stage.cluster.waitForLeader();
-  const seen = await load.reaches(({ counters }) => counters.listedFiles >= 20, 'two pages');
-  t.false(seen.listingDone);
-  await measureOutage(t, load, leader, () => leader.kill());
-  await load.succeeds();
-  await expectLoaded(t, load);
-  expectFewFetches(t, load, { repeatedMaxCount: 2 * PARALLEL_FETCHES });
-});
-
-test.serial('leader: kill -9 while listing directory by directory loses no file', async (t) => {
-  const data = stage.addFiles({ count: 100, sizeBytes: 5_000 });
-  // The store lists this key after those of the directory.
-  const late = `${data.prefix}dir-late`;
-  stage.origin.objects.put(late, 5_000);
-  const order = { arrange: byDirectory, knowsStartAfter: true, pageMaxKeys: 10, delayMs: 250 };
-  stage.script(listingsIn(order, stage.origin.objects));
-  const load = await stage.load({ ...data, keys: [...data.keys, late] }, { replicas: 2 });
-  const leader = await stage.cluster.waitForLeader();
-  const seen = await load.reaches(({ counters }) => counters.listedFiles >= 20, 'two pages');
-  t.false(seen.listingDone);
-  await measureOutage(t, load, leader, () => leader.kill());
-  await load.succeeds();
-  await expectLoaded(t, load);
-});
-
 test.serial('leader: kill -9 while loading costs at most what was in flight', async (t) => {
   const data = stage.addFiles({ count: 24 });
-  stage.slowReads(200);
+  const release = stage.holdReadsAfter(PARALLEL_FETCHES);
   const load = await stage.load(data, { replicas: 2 });
   const leader = await stage.cluster.waitForLeader();
-  await load.isUnderWay();
-  await measureOutage(t, load, leader, () => leader.kill());
-  await load.succeeds();
+  const before = await load.isUnderWay();
+  await leader.kill();
+  release();
+  t.true((await load.succeeds()).term > before.term);
   await expectLoaded(t, load);
   expectFewFetches(t, load, { repeatedMaxCount: 3 * PARALLEL_FETCHES });
 });
 
 test.serial('leader: SIGTERM hands over, ends with 0, and the job goes on', async (t) => {
-  const data = stage.addFiles({ count: 24 });
-  stage.slowReads(200);
+  const data = stage.addFiles({ count: 8 });
+  const release = stage.holdReadsAfter(PARALLEL_FETCHES);
   const load = await stage.load(data, { replicas: 2 });
   const leader = await stage.cluster.waitForLeader();
-  await load.isUnderWay();
-  let ending: ReturnType<Peer['stop']> | undefined;
-  await measureOutage(t, load, leader, () => {
-    ending = leader.stop(20_000);
-  });
+  const before = await load.isUnderWay();
+  const ending = leader.stop(20_000);
+  await stage.cluster.waitForLeader({ other: leader });
+  release();
   t.deepEqual(await ending, { code: 0, signal: null });
   t.notRegex(leader.logs(), /not handed over/);
-  await load.succeeds();
+  t.true((await load.succeeds()).term > before.term);
   await expectLoaded(t, load);
 });

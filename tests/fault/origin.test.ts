@@ -10,7 +10,6 @@ import { type HttpProxyServer, PROXY_SECRET, startHttpProxy } from '../support/h
 import type { Peer } from '../support/peer-process.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { sharedByTests } from '../support/shared.ts';
-import { sampled } from '../support/depth.ts';
 import {
   expectBytes,
   expectExactAccounting,
@@ -19,6 +18,7 @@ import {
   segmentCountOf,
 } from './expect.ts';
 import { PARALLEL_FETCHES, SEGMENT_BYTES, Stage, type FileSet } from './stage.ts';
+import { inCampaign } from '../support/campaign.ts';
 
 /** Its mount takes credentials from the standard chain: here, from an endpoint for containers. */
 const SIGNED = 'signed/';
@@ -87,13 +87,8 @@ const PASSING: readonly [title: string, rule: Omit<FaultRule, 'operation' | 'key
 ];
 
 // Single reads meet each of these faults in `stores/s3/read-faults.test.ts`.
-const isOfAKind = ([title]: (typeof PASSING)[number]): boolean =>
-  /burst|reset|another range/.test(title);
-for (const [title, rule] of sampled(
-  PASSING.filter(isOfAKind),
-  PASSING.filter((each) => !isOfAKind(each)),
-)) {
-  test.serial(`origin: ${title} does not fail a load`, async (t) => {
+for (const [title, rule] of PASSING) {
+  inCampaign(`origin: ${title} does not fail a load`, async (t) => {
     const data = stage.addFiles({ count: 8, sizeBytes: 4 * SEGMENT_BYTES });
     stage.script(gets(data, rule));
     const load = await stage.load(data, { replicas: 2 });
@@ -139,7 +134,7 @@ function everyNth(n: number): () => boolean {
   return () => ++count % n === 0;
 }
 
-test.serial(
+inCampaign(
   'origin: a tenth of 503 all along costs no byte twice and few requests (L2)',
   async (t) => {
     const data = stage.addFiles({ count: 24, sizeBytes: 4 * SEGMENT_BYTES });
@@ -177,7 +172,7 @@ test.serial(
   },
 );
 
-test.serial('origin: an object that changes and shrinks is counted by its new size', async (t) => {
+inCampaign('origin: an object that changes and shrinks is counted by its new size', async (t) => {
   const data = stage.addFiles({ count: 4 });
   const [changed = ''] = data.keys;
   stage.script({
@@ -192,7 +187,7 @@ test.serial('origin: an object that changes and shrinks is counted by its new si
   await expectLoaded(t, load);
 });
 
-test.serial('origin: an object that grows is counted by its new size', async (t) => {
+inCampaign('origin: an object that grows is counted by its new size', async (t) => {
   const data = stage.addFiles({ count: 4 });
   const [changed = ''] = data.keys;
   const sizeBytes = 13 * SEGMENT_BYTES + 1;
@@ -203,7 +198,7 @@ test.serial('origin: an object that grows is counted by its new size', async (t)
   await expectLoaded(t, load);
 });
 
-test.serial('origin: an object that never stops changing fails alone as ufs_changed', async (t) => {
+inCampaign('origin: an object that never stops changing fails alone as ufs_changed', async (t) => {
   const data = stage.addFiles({ count: 4 });
   const [restless = ''] = data.keys;
   stage.script({ operation: 'get', key: restless, action: { kind: 'change' } });
@@ -238,7 +233,7 @@ const REFUSALS: readonly (readonly [FaultAction, code: ErrorCode, says: RegExp])
   [{ kind: 'status', status: 400, code: 'InvalidRequest' }, 'ufs_forbidden', /InvalidRequest/],
 ];
 
-test.serial(
+inCampaign(
   'origin: each refused key fails with its own reason, the others are loaded',
   async (t) => {
     const data = stage.addFiles({ count: 8 });
@@ -266,7 +261,7 @@ test.serial(
   },
 );
 
-test.serial(
+inCampaign(
   'origin: a bucket that goes in the middle of a job fails it with that reason',
   async (t) => {
     const data = stage.addFiles({ count: 14 });
@@ -293,7 +288,7 @@ test.serial(
   },
 );
 
-test.serial('origin: a key that no path can name fails alone', async (t) => {
+inCampaign('origin: a key that no path can name fails alone', async (t) => {
   const data = stage.addFiles({ count: 4 });
   const unnameable = `${data.prefix}a\0b`;
   stage.origin.objects.put(unnameable, 100);
@@ -307,22 +302,24 @@ test.serial('origin: a key that no path can name fails alone', async (t) => {
   await expectBytes(t, stage, data.keys);
 });
 
-test.serial(
+inCampaign(
   'origin: a listing that is refused half way fails the job, counted so far',
   async (t) => {
     const data = stage.addFiles({ count: 40, sizeBytes: 1_000 });
     stage.origin.pageMaxKeys = 10;
     const refused = { kind: 'status', status: 403, code: 'AccessDenied' } as const;
-    const delayed = { kind: 'delay', delayMs: 500 } as const;
+    let release = (): void => undefined;
+    const until = new Promise<void>((resolve) => (release = resolve));
     const isFurther: FaultRule['when'] = ({ query }) =>
       (query.get('start-after') ?? '') >= data.prefix;
     stage.script(
-      { operation: 'list', when: isFurther, nth: 1, action: delayed },
+      { operation: 'list', when: isFurther, nth: 1, action: { kind: 'hold', until } },
       { operation: 'list', when: isFurther, action: refused },
     );
     const load = await stage.load(data);
     const listing = await load.reaches(({ counters }) => counters.listedFiles > 0, 'a page listed');
     t.true(listing.counters.listedFiles < data.keys.length, 'progress shows what is listed so far');
+    release();
     const status = await load.fails();
     t.is(status.failure?.code, 'ufs_forbidden');
     const { listedFiles, loadedFiles, failedFiles } = status.counters;
@@ -331,7 +328,7 @@ test.serial(
   },
 );
 
-test.serial('origin: pages of a listing that fail now and then cost no file', async (t) => {
+inCampaign('origin: pages of a listing that fail now and then cost no file', async (t) => {
   const data = stage.addFiles({ count: 36, sizeBytes: 1_000 });
   stage.origin.pageMaxKeys = 7;
   const faults: readonly FaultAction[] = [
@@ -359,7 +356,7 @@ test.serial('origin: a load through a proxy reads every byte once', async (t) =>
   t.false(stage.cluster.logs().includes(PROXY_SECRET));
 });
 
-test.serial('origin: redirects lead a load nowhere', async (t) => {
+inCampaign('origin: redirects lead a load nowhere', async (t) => {
   let trapCount = 0;
   const trap = createServer((_request, response) => {
     trapCount++;
@@ -382,21 +379,25 @@ test.serial('origin: redirects lead a load nowhere', async (t) => {
   t.is(trapCount, 0);
 });
 
-test.serial(
+inCampaign(
   'origin: credentials that rotate in the middle of a job are renewed, unseen',
   async (t) => {
-    const data = stage.addFiles({ count: 12, below: SIGNED });
+    const data = stage.addFiles({ count: 16, below: SIGNED });
+    let getCount = 0;
+    let release = (): void => undefined;
+    const until = new Promise<void>((resolve) => (release = resolve));
     // What was valid is refused from one moment on, as when a role's session ends.
     stage.script(
       {
         when: ({ headers }) => !headers.authorization?.includes(`=${credentials.keyId}/`),
         action: { kind: 'status', status: 400, code: 'ExpiredToken' },
       },
-      gets(data, { action: { kind: 'delay', delayMs: 50 } }),
+      gets(data, { when: () => ++getCount > PARALLEL_FETCHES, action: { kind: 'hold', until } }),
     );
     const load = await stage.load(data, { replicas: 2 });
     await load.isUnderWay();
     credentials.rotate();
+    release();
     await load.succeeds();
     stage.calm();
     await expectLoaded(t, load);
@@ -433,7 +434,7 @@ test.serial('origin: a load with expired credentials waits until a tool renews t
   await expectLoaded(t, load);
 });
 
-test.serial('origin: a source of credentials that died is what the job names', async (t) => {
+inCampaign('origin: a source of credentials that died is what the job names', async (t) => {
   const data = stage.addFiles({ count: 4, below: SIGNED });
   credentials.mood = 'dead';
   credentials.rotate();
@@ -452,7 +453,7 @@ test.serial('origin: a source of credentials that died is what the job names', a
   await expectLoaded(t, load);
 });
 
-test.serial('origin: a deleted object fails alone, and a retry loads the rest', async (t) => {
+inCampaign('origin: a deleted object fails alone, and a retry loads the rest', async (t) => {
   const data = stage.addFiles({ count: 6 });
   const [gone = '', ...others] = data.keys;
   stage.script({ operation: 'get', key: gone, nth: 1, action: { kind: 'delete' } });
@@ -496,7 +497,7 @@ test.serial('origin: a forbidden key fails alone, and is loaded when it is allow
   await expectLoaded(t, load);
 });
 
-test.serial('origin: credentials that are refused fail the job with that reason', async (t) => {
+inCampaign('origin: credentials that are refused fail the job with that reason', async (t) => {
   const data = stage.addFiles({ count: 6 });
   const refused = { kind: 'status', status: 403, code: 'InvalidAccessKeyId' } as const;
   stage.script(gets(data, { action: refused }));
@@ -515,7 +516,7 @@ test.serial('origin: credentials that are refused fail the job with that reason'
   t.true(stage.cluster.peers.every(({ running }) => running));
 });
 
-test.serial('origin: dead for reads, every file fails and none counts as loaded', async (t) => {
+inCampaign('origin: dead for reads, every file fails and none counts as loaded', async (t) => {
   const data = stage.addFiles({ count: 4, sizeBytes: SEGMENT_BYTES });
   stage.script(gets(data, { action: { kind: 'status', status: 503, code: 'SlowDown' } }));
   const load = await stage.load(data);

@@ -11,6 +11,7 @@ import {
 } from './expect.ts';
 import { expectResident } from './held.ts';
 import { PARALLEL_FETCHES, SEGMENT_BYTES, Stage } from './stage.ts';
+import { inCampaign } from '../support/campaign.ts';
 
 let stage: Stage;
 sharedByTests(
@@ -27,14 +28,15 @@ test.serial.beforeEach(async () => {
 });
 
 test.serial('owner: kill -9 in the middle of its segments moves its work', async (t) => {
-  const data = stage.addFiles({ count: 24 });
-  stage.slowReads(250);
+  const data = stage.addFiles({ count: 8 });
+  const release = stage.holdReadsAfter(PARALLEL_FETCHES);
   const load = await stage.load(data, { replicas: 2 });
   const leader = await stage.cluster.waitForLeader();
   const owner = stage.cluster.runningPeers.find((peer) => peer !== leader);
   const before = await load.isUnderWay();
   const startMs = performance.now();
   await owner?.kill();
+  release();
   const ended = await load.succeeds();
   t.log(`ended ${Math.round(performance.now() - startMs)} ms after the owner died`);
   t.is(ended.epoch, before.epoch, 'the dead owner keeps its place on the ring');
@@ -49,7 +51,7 @@ test.serial('owner: kill -9 in the middle of its segments moves its work', async
   await expectLoaded(t, again);
 });
 
-test.serial(
+inCampaign(
   'owner: kill -9 during a load with one copy costs the segments of that peer',
   async (t) => {
     const data = stage.addFiles({ count: 24 });
@@ -74,14 +76,15 @@ test.serial(
   },
 );
 
-test.serial('owner: kill -9 and a restart at once lose no segment', async (t) => {
+inCampaign('owner: kill -9 and a restart at once lose no segment', async (t) => {
   const data = stage.addFiles({ count: 24 });
-  stage.slowReads(250);
+  const release = stage.holdReadsAfter(PARALLEL_FETCHES);
   const load = await stage.load(data, { replicas: 2 });
   const leader = await stage.cluster.waitForLeader();
   const owner = stage.cluster.runningPeers.find((peer) => peer !== leader);
   await load.isUnderWay();
   await owner?.restart();
+  release();
   await load.succeeds();
   // Its links may be up, and its inventory given, before it answers clients.
   await owner?.waitReady();
@@ -89,12 +92,13 @@ test.serial('owner: kill -9 and a restart at once lose no segment', async (t) =>
 });
 
 test.serial('owner: all peers restarted in the middle of a job finish it', async (t) => {
-  const data = stage.addFiles({ count: 24 });
-  stage.slowReads(250);
+  const data = stage.addFiles({ count: 8 });
+  const release = stage.holdReadsAfter(PARALLEL_FETCHES);
   const load = await stage.load(data, { replicas: 2 });
   await load.isUnderWay();
   const fetchedBefore = stage.origin.getsBelow(data.prefix).length;
   await Promise.all(stage.cluster.peers.map((peer) => peer.kill()));
+  release();
   const startMs = performance.now();
   await Promise.all(stage.cluster.peers.map((peer) => peer.start()));
   const status = await load.reaches(() => true, 'an answer of a new leader');
@@ -107,7 +111,7 @@ test.serial('owner: all peers restarted in the middle of a job finish it', async
   await expectLoaded(t, load);
 });
 
-test.serial('owner: a peer that joins in the middle of a job gets its share', async (t) => {
+inCampaign('owner: a peer that joins in the middle of a job gets its share', async (t) => {
   const data = stage.addFiles({ count: 24 });
   const release = stage.holdReadsAfter(3 * PARALLEL_FETCHES);
   const load = await stage.load(data, { replicas: 2 });
@@ -161,4 +165,13 @@ test.serial('reads: go on without quorum and without the origin', async (t) => {
     [id],
   );
   t.true(survivor.running);
+});
+
+test.serial('restarts: SIGTERM ends every peer of a cluster with 0', async (t) => {
+  const leader = await stage.cluster.waitForLeader();
+  const followers = stage.cluster.peers.filter((peer) => peer !== leader);
+  for (const peer of [...followers, leader]) {
+    t.deepEqual(await peer.stop(8_000), { code: 0, signal: null }, peer.logs());
+    t.notRegex(peer.logs(), /not closed cleanly/);
+  }
 });

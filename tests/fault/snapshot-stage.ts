@@ -22,7 +22,10 @@ export class SnapshotStage implements AsyncDisposable {
   static async open(options: StageOptions = {}): Promise<SnapshotStage> {
     const folder = await tempFolder('snapshots');
     await mkdir(join(folder.path, BUCKET));
-    const mountsAt = (): string[] => [`file://${folder.path}/${BUCKET},writes=through`];
+    const mountsAt = (endpoint: string): string[] => [
+      ...(options.mountsAt?.(endpoint) ?? []),
+      `file://${folder.path}/${BUCKET},writes=through`,
+    ];
     const env = { RINGLOAD_UFS_RETRY_MAX_COUNT: 0, ...options.env };
     return new SnapshotStage(await Stage.open({ ...options, mountsAt, env }), folder);
   }

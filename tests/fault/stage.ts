@@ -3,10 +3,11 @@
  * starts a load, does something to peers, network, disk or origin, and says what must hold.
  *
  *   const data = stage.addFiles({ count: 24 });
- *   stage.slowReads(150);
+ *   const release = stage.holdReadsAfter(16);
  *   const load = await stage.load(data, { replicas: 2 });
- *   await load.reaches(isPartlyLoaded);
+ *   await load.isUnderWay();
  *   await (await stage.cluster.waitForLeader()).kill();
+ *   release();
  *   await load.succeeds();
  *   await expectLoaded(t, load);
  *
@@ -115,7 +116,7 @@ export class Stage implements AsyncDisposable {
     return { path, prefix, keys: [...keys, `${prefix}empty`, `${prefix}odd`] };
   }
 
-  /** Every request for bytes takes so much longer, until the script changes. */
+  /** Every request for bytes takes so much longer, until the script changes. For the campaign only. */
   slowReads(delayMs: number): void {
     this.origin.script({ operation: 'get', action: { kind: 'delay', delayMs } });
   }

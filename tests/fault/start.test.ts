@@ -9,6 +9,7 @@ import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { sharedByTests } from '../support/shared.ts';
 import { Stage } from './stage.ts';
+import { inCampaign } from '../support/campaign.ts';
 
 const PROGRAM = join(process.cwd(), 'build/program/cli/main.js');
 const START_DEADLINE_MS = 60_000;
@@ -73,24 +74,24 @@ async function newPeerArgs(name: string): Promise<string[]> {
   return ['--data-dir', place(name), '--rest-port', String(await freePort()), '--cache-dir', cache];
 }
 
-test('start: an unknown configuration key is refused and named', async (t) => {
+test.serial('start: an unknown configuration key is refused and named', async (t) => {
   const file = place('ringload.yaml');
   await writeFile(file, 'peer:\n  restPort: 0\n  dataDri: /somewhere\n');
   expectRefusal(t, await serve(t, '--config', file), /dataDri.*dataDir|dataDri/);
 });
 
-test('start: a value out of its range is refused and named', async (t) => {
+inCampaign('start: a value out of its range is refused and named', async (t) => {
   expectRefusal(t, await serve(t, '--rest-port', '70000'), /rest-port|restPort/);
 });
 
-test('start: a port in use is refused, its owner goes on', async (t) => {
+test.serial('start: a port in use is refused, its owner goes on', async (t) => {
   const port = String(onlyPeer().restPort);
   const args = ['--data-dir', place('second'), '--rest-port', port];
   expectRefusal(t, await serve(t, ...args), new RegExp(port));
   t.true(await onlyPeer().api.ready());
 });
 
-test('start: a data directory in use is refused, its owner goes on', async (t) => {
+test.serial('start: a data directory in use is refused, its owner goes on', async (t) => {
   const peer = onlyPeer();
   const identity = join(peer.dataDir, 'identity.json');
   const before = await readFile(identity, 'utf8');
@@ -101,31 +102,34 @@ test('start: a data directory in use is refused, its owner goes on', async (t) =
   t.true(await peer.api.ready());
 });
 
-test('start: a cache directory in use is refused, whoever crashed lets go of it', async (t) => {
-  const shared = place('shared-cache');
-  const argsOf = async (name: string): Promise<string[]> => {
-    const args = await newPeerArgs(name);
-    return [...args.slice(0, -1), `${shared}=512MiB`];
-  };
-  const isServing = (child: Child): Promise<unknown> =>
-    waitFor(() => /ready to serve/.test(child.logs()), {
-      what: 'a peer to be ready',
-      deadlineMs: START_DEADLINE_MS,
-      context: () => child.logs(),
-    });
-  const owner = await start(t, ...(await argsOf('first-of-two')));
-  await isServing(owner);
-  const attempt = await serve(t, ...(await argsOf('second-of-two')));
-  expectRefusal(t, attempt, /cache directory .*shared-cache: another process uses it/);
-  t.is(owner.exit, undefined, 'its owner goes on');
-  owner.kill('SIGKILL');
-  await owner.exited;
-  const heir = await start(t, ...(await argsOf('second-of-two')));
-  await isServing(heir);
-  t.notRegex(heir.logs(), /cannot lock/);
-});
+inCampaign(
+  'start: a cache directory in use is refused, whoever crashed lets go of it',
+  async (t) => {
+    const shared = place('shared-cache');
+    const argsOf = async (name: string): Promise<string[]> => {
+      const args = await newPeerArgs(name);
+      return [...args.slice(0, -1), `${shared}=512MiB`];
+    };
+    const isServing = (child: Child): Promise<unknown> =>
+      waitFor(() => /ready to serve/.test(child.logs()), {
+        what: 'a peer to be ready',
+        deadlineMs: START_DEADLINE_MS,
+        context: () => child.logs(),
+      });
+    const owner = await start(t, ...(await argsOf('first-of-two')));
+    await isServing(owner);
+    const attempt = await serve(t, ...(await argsOf('second-of-two')));
+    expectRefusal(t, attempt, /cache directory .*shared-cache: another process uses it/);
+    t.is(owner.exit, undefined, 'its owner goes on');
+    owner.kill('SIGKILL');
+    await owner.exited;
+    const heir = await start(t, ...(await argsOf('second-of-two')));
+    await isServing(heir);
+    t.notRegex(heir.logs(), /cannot lock/);
+  },
+);
 
-test('start: a data directory of another cluster is refused', async (t) => {
+inCampaign('start: a data directory of another cluster is refused', async (t) => {
   // A cluster of one, founded and stopped; its directory is then used to join another one.
   const args = await newPeerArgs('foreign');
   const founder = await start(t, ...args);
@@ -143,7 +147,7 @@ test('start: a data directory of another cluster is refused', async (t) => {
   t.is(members.length, 1);
 });
 
-test('start: while a peer waits to join, every request is answered', async (t) => {
+test.serial('start: while a peer waits to join, every request is answered', async (t) => {
   const args = await newPeerArgs('lonely');
   const port = args[args.indexOf('--rest-port') + 1] ?? '';
   const nobody = `127.0.0.1:${await freePort()}`;

@@ -251,6 +251,10 @@ export class Cluster implements AsyncDisposable {
     this.peers.splice(this.peers.indexOf(peer), 1);
   }
 
+  get token(): string | undefined {
+    return this.#options.token;
+  }
+
   /** Whether a stall of the host leaves the counts of requests exact. */
   get isSteady(): boolean {
     return (this.#options.timers ?? 'steady') === 'steady';

@@ -1,16 +1,15 @@
 /** Limits of bandwidth over real peers: what the origin sends in the time that a load takes. */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
+import test from 'ava';
 import { MIB } from '../../../src/base/units.ts';
 import { NumberedObjects } from '../../support/sample-objects.ts';
 import { startSampleStore } from '../../../src/cli/sample/sample-store.ts';
 import { Cluster } from '../../support/cluster.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
+import { expectRate } from '../rate.ts';
 
 const LIMIT_BPS = 8 * MIB;
-/** Sockets hold some of what a limit has not let through yet, and a limit saves up a little. */
-const AHEAD_SECONDS = 1;
 
 function originOf(count: number) {
   const objects = new NumberedObjects({ prefix: 'o', count, sizeBytes: MIB });
@@ -19,14 +18,6 @@ function originOf(count: number) {
 
 const mountOf = (endpoint: string): string =>
   `s3://limited,endpoint=${endpoint},region=us-east-1,credentials=anonymous`;
-
-/** No least rate: a busy host loads more slowly than the limit allows. */
-function expectRate(t: ExecutionContext, given: { bytes: number; ms: number; bps: number }): void {
-  const seconds = given.ms / 1000;
-  const what = `${given.bytes} bytes in ${seconds.toFixed(1)} s at ${given.bps} a second`;
-  t.log(what);
-  t.true(given.bytes <= given.bps * (seconds + AHEAD_SECONDS) * 1.05, what);
-}
 
 test.serial('bandwidth: three peers share the limit of their cluster', async (t) => {
   await using origin = await originOf(64);

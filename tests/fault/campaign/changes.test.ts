@@ -2,12 +2,12 @@
 import test from 'ava';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Peer } from '../../support/peer-process.ts';
 import { tempFolder, type TempFolder } from '../../support/temp-folder.ts';
 import { sharedByTests } from '../../support/shared.ts';
 import { inTurns, metricOf } from '../expect.ts';
 import { Stage } from '../stage.ts';
 import { GONE, oldFiles, textsAt, writableMount, write } from '../written-files.ts';
+import { load, roles } from '../writers.ts';
 
 let folder: TempFolder;
 let stage: Stage;
@@ -26,30 +26,15 @@ test.serial.beforeEach(async () => {
   await stage.restore();
 });
 
-async function load(name: string, replicas: number): Promise<void> {
-  const { cluster } = stage;
-  const id = await cluster.submit({ path: `file://${folder.path}/${name}`, replicas });
-  await cluster.waitFor(async () => {
-    const state = (await cluster.status(id))?.state;
-    return state === 'SUCCEEDED' || state === 'FAILED';
-  }, 'the load to end');
-}
-
-async function roles(): Promise<{ leader: Peer; writer: Peer; other: Peer }> {
-  const leader = await stage.cluster.waitForLeader();
-  const [writer, other] = stage.cluster.peers.filter((peer) => peer !== leader) as [Peer, Peer];
-  return { leader, writer, other };
-}
-
 test.serial('changes: a restart forgets no write that came while loads ran', async (t) => {
-  const { writer, other } = await roles();
+  const { writer, other } = await roles(stage);
   const keys = await oldFiles(folder.path, 'raced', 150);
-  await load('raced', 3);
+  await load(stage, folder, 'raced', 3);
   const writes = { areDone: false };
   const writing = inTurns(keys, 6, (key) => write(writer, key, 'new')).finally(() => {
     writes.areDone = true;
   });
-  while (!writes.areDone) await load('raced', 3);
+  while (!writes.areDone) await load(stage, folder, 'raced', 3);
   await writing;
   t.deepEqual(await textsAt(other, keys), ['new']);
   await other.restart();
@@ -60,10 +45,10 @@ test.serial('changes: a restart forgets no write that came while loads ran', asy
 test.serial(
   'changes: a peer that was away brings nothing back, also without the writer',
   async (t) => {
-    const { leader, writer, other } = await roles();
+    const { leader, writer, other } = await roles(stage);
     const keys = await oldFiles(folder.path, 'away', 20);
     const [replaced, deleted] = [keys.slice(0, 10), keys.slice(10)];
-    await load('away', 2);
+    await load(stage, folder, 'away', 2);
     await other.kill();
     await Promise.all(keys.map((key) => write(writer, key, replaced.includes(key) ? 'new' : GONE)));
     await writer.kill();
@@ -85,29 +70,11 @@ test.serial(
 );
 
 test.serial(
-  'changes: the serving threads of a paused peer serve nothing old when it goes on',
-  async (t) => {
-    const { writer, other } = await roles();
-    const keys = await oldFiles(folder.path, 'paused', 20);
-    await load('paused', 3);
-    t.deepEqual(await textsAt(other, keys), ['old']);
-    other.pause();
-    await Promise.all(keys.map((key) => write(writer, key, 'new')));
-    // The requests wait in open connections, ahead of what the leader has sent.
-    const reading = textsAt(other, keys);
-    await write(writer, 'paused/more', 'new');
-    other.resume();
-    t.deepEqual(await reading, ['new']);
-    t.is(await metricOf(writer, 'ringload_writes_unordered_total'), 0);
-  },
-);
-
-test.serial(
   'changes: a write without a quorum is ordered after a restart of its writer',
   async (t) => {
-    const { leader, writer, other } = await roles();
+    const { leader, writer, other } = await roles(stage);
     const keys = await oldFiles(folder.path, 'alone', 5);
-    await load('alone', 3);
+    await load(stage, folder, 'alone', 3);
     const UNORDERED = 'x-ringload-unordered';
     const path = `file://${folder.path}/alone/rest`;
     const atRest = async (method: string, route: string, more = '', body?: string) => {

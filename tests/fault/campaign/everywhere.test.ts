@@ -1,15 +1,17 @@
-/** Copies on every peer, and on every peer with a label. */
-import { execFile } from 'node:child_process';
-import type { ExecutionContext } from 'ava';
+/** Copies on selected peers, while peers join, change their labels and die. */
 import type { ScheduleStatus } from '../../../src/http/contract/setup-services.ts';
-import type { JobStatus } from '../../../src/load/job/report/job-status.ts';
-import { DEFAULT_PROGRAM } from '../../support/cluster.ts';
-import type { Peer } from '../../support/peer-process.ts';
-import { SUITE_CLIENT } from '../../support/suite-token.ts';
 import { inSteps, sharedByTests } from '../../support/shared.ts';
-import { expectBytes, pathOf, segmentCountOf } from '../expect.ts';
+import { expectBytes, pathOf } from '../expect.ts';
 import { memberIdOf, waitUntilInOrder } from '../members.ts';
 import { type FileSet, SEGMENT_BYTES, Stage } from '../stage.ts';
+import {
+  type Loaded,
+  peer,
+  ringload,
+  load,
+  fullHolders,
+  expectVerified,
+} from '../selected-peers.ts';
 
 const LABELS = ['', 'team=a,gpu=yes', 'team=a', 'team=a'];
 
@@ -17,10 +19,6 @@ let stage: Stage;
 /** Loaded onto all peers, and onto those of the team. */
 let shared: Loaded;
 let ofTeam: Loaded;
-
-interface Loaded extends FileSet {
-  readonly status: JobStatus;
-}
 
 sharedByTests(
   async () => {
@@ -30,11 +28,15 @@ sharedByTests(
       envOf: (index) => ({ RINGLOAD_PEER_LABELS: LABELS[index] ?? '' }),
     });
     await labelsAre(LABELS.slice(0, 3).map((labels) => labels.split(',').sort().join(',')));
+    shared = await load(stage, stage.addFiles({ count: 4 }), { replicas: 'all' });
+    const files = stage.addFiles({ count: 4 });
+    await load(stage, files, { on: 'team=a,gpu=yes' });
+    ofTeam = await load(stage, files, { on: 'team=a' });
+    await load(stage, files, {});
+    await waitUntilInOrder(stage);
   },
   () => stage?.[Symbol.asyncDispose](),
 );
-
-const peer = (index: number): Peer => stage.cluster.peers[index]!;
 
 function labelsAre(wanted: readonly string[]): Promise<unknown> {
   return stage.cluster.waitFor(async () => {
@@ -48,36 +50,9 @@ function labelsAre(wanted: readonly string[]): Promise<unknown> {
   }, 'the labels to be known');
 }
 
-function ringload(...args: string[]): Promise<{ code: unknown; text: string }> {
-  const env = { ...SUITE_CLIENT, RINGLOAD_PEER: peer(0).restUrl };
-  return new Promise((resolve) => {
-    execFile(process.execPath, [DEFAULT_PROGRAM, ...args], { env }, (error, out, err) => {
-      resolve({ code: error?.code ?? 0, text: out + err });
-    });
-  });
-}
-
-async function load(files: FileSet, options: object): Promise<Loaded> {
-  const id = await stage.cluster.submit({ path: files.path, ...options });
-  return { ...files, status: await stage.cluster.waitForState(id, 'SUCCEEDED') };
-}
-
-/** The indexes of the peers that hold every segment of the files. */
-async function fullHolders({ keys }: FileSet): Promise<number[]> {
-  const placements = await Promise.all(keys.map((key) => peer(0).api.placement(pathOf(key))));
-  const segments = placements.flatMap((placement) => placement.segments);
-  const holders: number[] = [];
-  for (const each of stage.cluster.runningPeers) {
-    const id = await memberIdOf(each);
-    if (segments.every(({ residentOn }) => residentOn.some((on) => on === id)))
-      holders.push(each.index);
-  }
-  return holders;
-}
-
 function heldBy(files: FileSet, indexes: readonly number[]): Promise<unknown> {
   return stage.cluster.waitFor(
-    async () => (await fullHolders(files)).join() === indexes.join(),
+    async () => (await fullHolders(stage, files)).join() === indexes.join(),
     `${files.path} to be whole on the peers ${indexes.join()}`,
   );
 }
@@ -90,49 +65,10 @@ function storeAway(): () => number {
   return () => count;
 }
 
-async function expectVerified(t: ExecutionContext, { status }: Loaded): Promise<void> {
-  const { code, text } = await ringload('job', 'verify', status.id);
-  t.is(code, 0, text);
-}
-
 const step = inSteps('everywhere: copies follow loads, labels, joins, frees and deaths');
 
-step('everywhere: all peers get a copy, and the store is read once', async (t) => {
-  shared = await load(stage.addFiles({ count: 4 }), { replicas: 'all' });
-  const { spec, counters, certificate } = shared.status;
-  t.like(spec, { replicaCount: 1, on: ['*'] });
-  t.is(counters.ufsBytes, counters.listedBytes);
-  t.is(counters.replicaBytes, 3 * counters.listedBytes);
-  const whole = [segmentCountOf(stage, shared.keys), shared.keys.length];
-  t.deepEqual(
-    certificate?.peers.map((each) => [each.segmentCount, each.recordCount]),
-    [whole, whole, whole],
-  );
-  t.deepEqual(await fullHolders(shared), [0, 1, 2]);
-});
-
-step('everywhere: a label selects peers, and later loads only add copies', async (t) => {
-  const files = stage.addFiles({ count: 4 });
-  const first = await ringload('load', files.path, '--on', 'team=a,gpu=yes');
-  t.regex(first.text, /on every peer with gpu=yes,team=a/);
-  t.deepEqual(await fullHolders(files), [1]);
-  ofTeam = await load(files, { on: 'team=a' });
-  t.is(ofTeam.status.counters.ufsBytes, 0);
-  t.deepEqual(await fullHolders(files), [1, 2]);
-  await load(files, {});
-  await waitUntilInOrder(stage);
-  for (const each of stage.cluster.peers) {
-    t.deepEqual((await each.api.placement(pathOf(files.keys[0]!))).record.on, [
-      'gpu=yes,team=a',
-      'team=a',
-    ]);
-  }
-  await expectVerified(t, ofTeam);
-  t.regex((await ringload('cluster', 'status')).text, /LABELS[^]* gpu=yes,team=a\n/);
-});
-
 step('everywhere: a schedule needs no job while nothing changes', async (t) => {
-  const { api } = peer(0);
+  const { api } = peer(stage, 0);
   const request = { path: ofTeam.path, on: 'team=a', every: '1s' };
   const { jobId } = await api.json<{ jobId: string }>('POST', '/v1/schedules', request);
   const { endedAtMs = 0 } = await stage.cluster.waitForState(jobId, 'SUCCEEDED');
@@ -146,11 +82,13 @@ step('everywhere: a schedule needs no job while nothing changes', async (t) => {
 
 step('everywhere: an unknown label and too much data are refused', async (t) => {
   const large = stage.addFiles({ count: 1, sizeBytes: 1100 * SEGMENT_BYTES });
-  await t.throwsAsync(peer(0).api.submit({ path: large.path, on: 'team=b' }), {
+  await t.throwsAsync(peer(stage, 0).api.submit({ path: large.path, on: 'team=b' }), {
     message: /on team=b: no live peer has this label; the peers have gpu=yes, team=a/,
   });
-  const tooSmall = new RegExp(`of each cache, but peer ${peer(1).advertisedAddress} has only \\d+`);
-  const plan = await ringload('load', large.path, '--on', 'gpu=yes', '--plan');
+  const tooSmall = new RegExp(
+    `of each cache, but peer ${peer(stage, 1).advertisedAddress} has only \\d+`,
+  );
+  const plan = await ringload(stage, 'load', large.path, '--on', 'gpu=yes', '--plan');
   t.regex(plan.text, tooSmall);
   const id = await stage.cluster.submit({ path: large.path, on: 'gpu=yes' });
   t.regex((await stage.cluster.waitForState(id, 'FAILED')).failure?.message ?? '', tooSmall);
@@ -164,7 +102,7 @@ step('everywhere: a peer that joins later gets its copies while the store is awa
   await waitUntilInOrder(stage);
   t.is(readCount(), 0);
   stage.calm();
-  await expectVerified(t, shared);
+  await expectVerified(stage, t, shared);
 });
 
 step(
@@ -175,39 +113,39 @@ step(
       [0, 'team=a'],
       [3, 'team=b'],
     ] as const) {
-      peer(index).settings = { RINGLOAD_PEER_LABELS: labels };
-      await peer(index).restart('stop');
+      peer(stage, index).settings = { RINGLOAD_PEER_LABELS: labels };
+      await peer(stage, index).restart('stop');
     }
     await labelsAre(['team=a', 'gpu=yes,team=a', 'team=a', 'team=b']);
     await heldBy(ofTeam, [0, 1, 2, 3]);
     await waitUntilInOrder(stage);
     t.is(readCount(), 0);
     stage.calm();
-    const former = await memberIdOf(peer(3));
+    const former = await memberIdOf(peer(stage, 3));
     const placements = await Promise.all(
-      ofTeam.keys.map((key) => peer(3).api.placement(pathOf(key))),
+      ofTeam.keys.map((key) => peer(stage, 3).api.placement(pathOf(key))),
     );
     const owners = placements.flatMap(({ segments }) => segments.map((each) => each.owners));
     t.true(owners.every(([, ...selected]) => selected.every((id) => id !== former)));
-    await expectVerified(t, ofTeam);
+    await expectVerified(stage, t, ofTeam);
   },
 );
 
 step('everywhere: a load with fewer copies leaves no old version on selected peers', async (t) => {
   const key = ofTeam.keys[0]!;
   stage.origin.objects.put(key, SEGMENT_BYTES + 1);
-  await load(ofTeam, {});
+  await load(stage, ofTeam, {});
   await waitUntilInOrder(stage);
   await expectBytes(t, stage, [key]);
-  t.is((await peer(1).api.placement(pathOf(key))).record.on, undefined);
+  t.is((await peer(stage, 1).api.placement(pathOf(key))).record.on, undefined);
 });
 
 step('everywhere: a free removes all copies, and a restart brings none back', async (t) => {
-  t.is((await ringload('cache', 'free', ofTeam.path)).code, 0);
-  await peer(2).restart('stop');
+  t.is((await ringload(stage, 'cache', 'free', ofTeam.path)).code, 0);
+  await peer(stage, 2).restart('stop');
   await stage.restore();
   await waitUntilInOrder(stage);
-  const { text } = await ringload('cache', 'check', ofTeam.path, '--json');
+  const { text } = await ringload(stage, 'cache', 'check', ofTeam.path, '--json');
   t.like(JSON.parse(text).report, {
     residentBytes: 0,
     states: { 'not-loaded': ofTeam.keys.length },
@@ -216,7 +154,7 @@ step('everywhere: a free removes all copies, and a restart brings none back', as
 
 step('everywhere: a load goes on without a selected peer that is killed', async (t) => {
   const leader = await stage.cluster.waitForLeader();
-  const victim = [peer(1), peer(2)].find((each) => each !== leader)!;
+  const victim = [peer(stage, 1), peer(stage, 2)].find((each) => each !== leader)!;
   const files = stage.addFiles({ count: 4 });
   const release = stage.holdReadsAfter(8);
   const id = await stage.cluster.submit({ path: files.path, on: 'team=a' });
@@ -227,7 +165,7 @@ step('everywhere: a load goes on without a selected peer that is killed', async 
   await victim.kill();
   release();
   await stage.cluster.waitForState(id, 'SUCCEEDED');
-  t.deepEqual(await fullHolders(files), [0, 3 - victim.index]);
+  t.deepEqual(await fullHolders(stage, files), [0, 3 - victim.index]);
   const readCount = storeAway();
   await victim.start();
   await victim.waitReady();
@@ -237,6 +175,6 @@ step('everywhere: a load goes on without a selected peer that is killed', async 
 
 step('everywhere: a peer reads its copies with all other peers and the store away', async (t) => {
   storeAway();
-  for (const index of [0, 1, 2]) await peer(index).kill();
-  await expectBytes(t, stage, shared.keys, [peer(3)]);
+  for (const index of [0, 1, 2]) await peer(stage, index).kill();
+  await expectBytes(t, stage, shared.keys, [peer(stage, 3)]);
 });

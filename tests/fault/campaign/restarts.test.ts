@@ -109,12 +109,3 @@ test.serial('restarts: a peer ends at SIGTERM though it still waits for a leader
   t.deepEqual(await last.stop(12_000), { code: 0, signal: null }, last.logs());
   await refused;
 });
-
-test.serial('restarts: SIGTERM ends every peer of a cluster with 0', async (t) => {
-  const leader = await stage.cluster.waitForLeader();
-  const followers = stage.cluster.peers.filter((peer) => peer !== leader);
-  for (const peer of [...followers, leader]) {
-    t.deepEqual(await peer.stop(8_000), { code: 0, signal: null }, peer.logs());
-    t.notRegex(peer.logs(), /not closed cleanly/);
-  }
-});

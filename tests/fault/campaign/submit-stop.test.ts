@@ -1,4 +1,4 @@
-/** One job however often it is submitted; a stop that is final; a resume that goes on. */
+/** A stop is final: the origin is watched for late fetches, and the leader dies. */
 import test from 'ava';
 import type { Peer } from '../../support/peer-process.ts';
 import { sharedByTests } from '../../support/shared.ts';
@@ -21,36 +21,6 @@ sharedByTests(
 );
 test.serial.beforeEach(async () => {
   await stage.restore();
-});
-
-test.serial('submit: the same path on all peers at once makes one job', async (t) => {
-  const data = stage.addFiles({ count: 8 });
-  stage.slowReads(100);
-  const request = { path: data.path, replicas: 2 };
-  const twice = [...stage.cluster.peers, ...stage.cluster.peers];
-  const responses = await Promise.all(twice.map(({ api }) => api.submit(request)));
-  t.is(new Set(responses.map(({ jobId }) => jobId)).size, 1);
-  t.is(responses.filter(({ outcome }) => outcome === 'created').length, 1);
-  t.is(responses.filter(({ outcome }) => outcome === 'already-running').length, twice.length - 1);
-  const load = await stage.load(data, { replicas: 2 });
-  t.true(responses.every(({ jobId }) => jobId === load.id));
-  await load.succeeds();
-  for (const { api } of stage.cluster.peers) t.is((await api.jobsOf(data.path)).length, 1);
-  await expectLoaded(t, load);
-  t.is(stage.origin.getsBelow(data.prefix).length, segmentCountOf(stage, data.keys));
-});
-
-test.serial('submit: a path without objects fails, also when the store was away', async (t) => {
-  const [{ api }] = stage.cluster.peers as [Peer];
-  const path = `${stage.addFiles({ count: 1 }).path}/nothing`;
-  const refused = await t.throwsAsync(api.submit({ path }), { message: /nothing exists at or/ });
-  t.log(refused?.message);
-  stage.script({ operation: 'list', action: { kind: 'status', status: 503, code: 'SlowDown' } });
-  const { jobId } = await api.submit({ path });
-  stage.calm();
-  const { failure } = await stage.cluster.waitForState(jobId, 'FAILED');
-  t.is(failure?.code, 'ufs_not_found');
-  t.is(failure?.message, `nothing exists at or below ${path}`);
 });
 
 /** Segments that the caches hold, each with one copy. */

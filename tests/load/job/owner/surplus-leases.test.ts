@@ -1,4 +1,4 @@
-/** Who gets room from whom, and who waits. `tests/fault/teams.test.ts` has it with real caches. */
+/** Who gets room from whom, and who waits. `tests/features/small/teams.test.ts` has it with real caches. */
 import test from 'ava';
 import { jobId, type JobId } from '../../../../src/base/ids.ts';
 import { silentLogger } from '../../../../src/base/logger.ts';

@@ -1,60 +1,17 @@
 /** Two teams share a cluster. One does its worst within its limits; the other one loads and reads. */
-import { join } from 'node:path';
 import test from 'ava';
 import { KIB, MIB } from '../../../src/base/units.ts';
 import type { Usage } from '../../../src/http/contract/schemas/usage.ts';
 import type { JobStatus } from '../../../src/load/job/report/job-status.ts';
 import { runInside } from '../../cli/support/run-inside.ts';
 import { PeerAnswerError, PeerApi } from '../../support/peer-api.ts';
-import { type TempFolder, tempFolder } from '../../support/temp-folder.ts';
 import { waitFor } from '../../support/wait-for.ts';
-import { sharedByTests } from '../../support/shared.ts';
-import { expectResident } from '../held.ts';
-import { type FileSet, Stage } from '../stage.ts';
+import { expectResident } from '../../fault/held.ts';
+import type { FileSet } from '../../fault/stage.ts';
+import { stage, tokens } from './cluster.ts';
+import { inCampaign } from '../../support/campaign.ts';
 
 const FILE_BYTES = 256 * KIB;
-const PLACE_COUNT = 2;
-
-let folder: TempFolder;
-let stage: Stage;
-const tokens = new Map<string, string>();
-
-sharedByTests(
-  async () => {
-    folder = await tempFolder('teams');
-    const file = join(folder.path, 'access.yaml');
-    const principals = {
-      ops: '--role admin',
-      greedy: '--role load --path s3://origin/g --max-kept 4MiB --max-jobs 3 --max-schedules 2',
-      calm: '--role load --path s3://origin/c',
-      modest: '--role load --path s3://origin/m --max-kept 4MiB',
-    };
-    for (const [name, flags] of Object.entries(principals)) {
-      const { stdout } = await runInside([
-        'access',
-        'token',
-        name,
-        ...flags.split(' '),
-        '--file',
-        file,
-      ]);
-      tokens.set(name, stdout.trim());
-    }
-    stage = await Stage.open({
-      cacheCapacity: '16MiB',
-      token: tokens.get('ops') ?? '',
-      env: {
-        RINGLOAD_ACCESS_FILE: file,
-        RINGLOAD_CACHE_REGION_SIZE_BYTES: '512KiB',
-        RINGLOAD_LOAD_MAX_RUNNING_JOBS: PLACE_COUNT,
-      },
-    });
-  },
-  async () => {
-    await stage[Symbol.asyncDispose]();
-    await folder[Symbol.asyncDispose]();
-  },
-);
 
 /** At each of the running peers in turn. */
 function as(name: string, at = 0): PeerApi {
@@ -193,7 +150,7 @@ test.serial(
   },
 );
 
-test.serial('teams: of a load with fit, only the part counts toward maxKept', async (t) => {
+inCampaign('teams: of a load with fit, only the part counts toward maxKept', async (t) => {
   const request = { path: filesOf('m', 8 * MIB).path, keep: '1d', replicas: 2 };
   t.like(await load('modest', { ...request, fit: '6MiB' }), {
     failure: { code: 'limit_exceeded' },
@@ -208,11 +165,9 @@ test.serial('teams: of a load with fit, only the part counts toward maxKept', as
   t.falsy(paths[0]?.pins[0]?.lifted);
 });
 
-test.serial(
+inCampaign(
   'teams: a load that crawls gives up its room beyond maxKept, and succeeds',
   async (t) => {
-    const { jobs } = await as('ops').json<{ jobs: JobStatus[] }>('GET', '/v1/jobs');
-    for (const { id } of jobs) await as('ops').stop(id);
     const large = filesOf('g', 27 * MIB);
     let release = (): void => undefined;
     const until = new Promise<void>((resolve) => (release = resolve));

@@ -1,8 +1,8 @@
 /** The disk lies, and the disk is full. */
 import test from 'ava';
-import type { Peer } from '../../support/peer-process.ts';
-import { sharedByTests } from '../../support/shared.ts';
-import { flipBit } from '../damage.ts';
+import type { Peer } from '../support/peer-process.ts';
+import { sharedByTests } from '../support/shared.ts';
+import { flipBit } from './damage.ts';
 import {
   expectBytes,
   expectBytesFromCache,
@@ -10,9 +10,10 @@ import {
   expectLoaded,
   metricOf,
   pathOf,
-} from '../expect.ts';
-import { expectResident } from '../held.ts';
-import { SEGMENT_BYTES, Stage } from '../stage.ts';
+} from './expect.ts';
+import { expectResident } from './held.ts';
+import { SEGMENT_BYTES, Stage } from './stage.ts';
+import { inCampaign } from '../support/campaign.ts';
 
 let stage: Stage;
 sharedByTests(
@@ -45,7 +46,7 @@ async function corruptCount(): Promise<number> {
   return (await Promise.all(counts)).reduce((sum, count) => sum + count, 0);
 }
 
-test.serial('disk: a flipped bit is never served, another copy is', async (t) => {
+inCampaign('disk: a flipped bit is never served, another copy is', async (t) => {
   const data = stage.addFiles({ count: 3 });
   const [key = ''] = data.keys;
   await (await stage.load(data, { replicas: 2 })).succeeds();
@@ -90,7 +91,7 @@ test.serial(
   },
 );
 
-test.serial('disk: where every copy has a flipped bit, the segment is fetched again', async (t) => {
+inCampaign('disk: where every copy has a flipped bit, the segment is fetched again', async (t) => {
   const data = stage.addFiles({ count: 3 });
   const [key = ''] = data.keys;
   await (await stage.load(data)).succeeds();
@@ -106,7 +107,7 @@ test.serial('disk: where every copy has a flipped bit, the segment is fetched ag
   t.is((await corruptCount()) - corruptBefore, 1);
 });
 
-test.serial('disk: a load that verifies finds a flipped bit and repairs it', async (t) => {
+inCampaign('disk: a load that verifies finds a flipped bit and repairs it', async (t) => {
   const data = stage.addFiles({ count: 3 });
   const [key = ''] = data.keys;
   await (await stage.load(data, { replicas: 2 })).succeeds();
@@ -132,7 +133,7 @@ test.serial('cache: a load that cannot fit fails with cache_full, and peers go o
   await expectLoaded(t, next);
 });
 
-test.serial(
+inCampaign(
   'cache: a load too tight for the ring succeeds or names what found no room',
   async (t) => {
     // Of 48 MiB of cache 45 can be used, and a ring never divides 44 MiB evenly.
@@ -157,7 +158,7 @@ test.serial(
   },
 );
 
-test.serial('cache: a load keeps what it loaded for a time, also over restarts', async (t) => {
+inCampaign('cache: a load keeps what it loaded for a time, also over restarts', async (t) => {
   const sizeBytes = 8 * SEGMENT_BYTES;
   const first = stage.addFiles({ count: 40, sizeBytes });
   const second = stage.addFiles({ count: 60, sizeBytes });
@@ -187,15 +188,4 @@ test.serial('cache: a load keeps what it loaded for a time, also over restarts',
   await load(second.keys.map(pathOf)[0] ?? '', { keep: '1s' });
   await cluster.waitFor(async () => (await rules()).rules.length === 0, 'the rule to end');
   await cluster.waitForState(await load(second.path), 'SUCCEEDED');
-});
-
-test.serial('cache: a second load evicts what the first one left', async (t) => {
-  const sizeBytes = 8 * SEGMENT_BYTES;
-  const first = stage.addFiles({ count: 40, sizeBytes });
-  const second = stage.addFiles({ count: 48, sizeBytes });
-  await (await stage.load(first)).succeeds();
-  const load = await stage.load(second);
-  await load.succeeds();
-  await expectLoaded(t, load);
-  await expectBytes(t, stage, first.keys);
 });

@@ -10,25 +10,17 @@ import { comparePaths } from '../../../src/stores/path.ts';
 import { runInside } from '../../cli/support/run-inside.ts';
 import { ODD_KEYS, S3_ONLY_ODD_KEYS } from '../../support/odd-keys.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
-import { sharedByTests } from '../../support/shared.ts';
-import { expectLoaded, pathOf } from '../expect.ts';
-import { SEGMENT_BYTES, Stage, type FileSet } from '../stage.ts';
+import { expectLoaded, pathOf } from '../../fault/expect.ts';
+import { SEGMENT_BYTES, type FileSet } from '../../fault/stage.ts';
+import { stage } from './cluster.ts';
+import { inCampaign } from '../../support/campaign.ts';
 
 const KEY_MAX_BYTES = 1_024;
 /** Sizes at both sides of what decides how a file is kept. */
 const SIZES = [0, 1, 77, SEGMENT_BYTES - 1, SEGMENT_BYTES, SEGMENT_BYTES + 1];
 
-let stage: Stage;
-sharedByTests(
-  async () => {
-    // Each run of the program in this process listens for signals, as a process of its own would.
-    process.setMaxListeners(0);
-    stage = await Stage.open({ peers: 2 });
-  },
-  async () => {
-    await stage[Symbol.asyncDispose]();
-  },
-);
+// Each run of the program in this process listens for signals, as a process of its own would.
+process.setMaxListeners(0);
 
 /** The keys below a prefix, each with its content at the origin. */
 function put(prefix: string, names: readonly string[]): FileSet {
@@ -122,7 +114,7 @@ test.serial(
   },
 );
 
-test.serial(
+inCampaign(
   'odd keys: each is a path that can be loaded by itself; Alluxio takes some for patterns',
   async (t) => {
     const data = put('one/', [...ODD_KEYS, ...S3_ONLY_ODD_KEYS]);

@@ -2,19 +2,10 @@
 import { readFile, rm } from 'node:fs/promises';
 import test from 'ava';
 import { MIB } from '../../../src/base/units.ts';
-import { sharedByTests } from '../../support/shared.ts';
-import { SnapshotStage } from '../snapshot-stage.ts';
+import { world, VACANT } from './cluster.ts';
+import { inCampaign } from '../../support/campaign.ts';
 
-let world: SnapshotStage;
-
-sharedByTests(
-  async () => {
-    world = await SnapshotStage.open({ peers: 2 });
-  },
-  () => world?.[Symbol.asyncDispose](),
-);
-
-test.serial('snapshots: a load without a file fails, and changes nothing', async (t) => {
+inCampaign('snapshots: a load without a file fails, and changes nothing', async (t) => {
   const root = world.pathOf('empty');
   await world.put(['empty/a.bin'], 'one');
   const snapshot = await world.publish(root);
@@ -28,15 +19,12 @@ test.serial('snapshots: a load without a file fails, and changes nothing', async
   t.regex(plan.stdout, /no snapshot of .* no file matches/);
 
   // A submit refuses an empty directory, but not an empty mount.
-  const failed = await world.stage.cluster.waitForState(
-    await world.submit('s3://origin'),
-    'FAILED',
-  );
-  t.regex(failed.failure?.message ?? '', /no snapshot of s3:\/\/origin .* lists no file/);
-  t.deepEqual(await world.snapshots('s3://origin'), []);
+  const failed = await world.stage.cluster.waitForState(await world.submit(VACANT), 'FAILED');
+  t.regex(failed.failure?.message ?? '', /no snapshot of s3:\/\/origin\/vacant .* lists no file/);
+  t.deepEqual(await world.snapshots(VACANT), []);
 });
 
-test.serial('snapshots: none is made without files whose deletion is not proved', async (t) => {
+inCampaign('snapshots: none is made without files whose deletion is not proved', async (t) => {
   const root = world.pathOf('gap');
   const [kept, away] = ['gap/a.bin', 'gap/volume/b.bin'];
   await world.put([kept, away], 'one');
@@ -53,7 +41,7 @@ test.serial('snapshots: none is made without files whose deletion is not proved'
   t.deepEqual(await world.readAll([away]), [404]);
 });
 
-test.serial('snapshots: their end brings back no file that they have hidden', async (t) => {
+inCampaign('snapshots: their end brings back no file that they have hidden', async (t) => {
   const root = world.pathOf('end');
   const [kept, last, filtered] = ['end/a.bin', 'end/sub/last.bin', 'end/b.txt'];
   await world.put([kept, last, filtered], 'one');
@@ -76,9 +64,9 @@ test.serial('snapshots: their end brings back no file that they have hidden', as
   t.is((await world.run(['cache', 'check', world.pathOf(kept)])).exitCode, 0);
 });
 
-test.serial('snapshots: a plain schedule does not silently take their place', async (t) => {
-  const root = world.pathOf('every');
-  await world.put(['every/a'], 'one');
+inCampaign('snapshots: a plain schedule does not silently take their place', async (t) => {
+  const root = world.pathOf('hourly');
+  await world.put(['hourly/a'], 'one');
   t.is((await world.run(['load', root, '--snapshot', '--every', '1h'])).exitCode, 0);
   const refused = await world.run(['load', root, '--every', '2h']);
   t.not(refused.exitCode, 0);
@@ -120,7 +108,7 @@ test.serial('snapshots: cache check of an own path counts the files of that one'
   t.regex((await world.run(['cache', 'check', own])).stderr, /was removed/);
 });
 
-test.serial('snapshots: get of a directory asks for --recursive', async (t) => {
+inCampaign('snapshots: get of a directory asks for --recursive', async (t) => {
   const root = world.pathOf('get');
   await world.put(['get/sub/a'], 'one');
   const { path: own } = await world.publish(root);
@@ -130,7 +118,7 @@ test.serial('snapshots: get of a directory asks for --recursive', async (t) => {
   t.regex(await get(`${root}/none`), /has no file/);
 });
 
-test.serial('snapshots: a copy from an own path has the bytes of that snapshot', async (t) => {
+inCampaign('snapshots: a copy from an own path has the bytes of that snapshot', async (t) => {
   const [peer] = world.peers;
   const root = world.pathOf('copy');
   const text = Array.from({ length: MIB }, (_, at) => at).join('');
@@ -159,7 +147,7 @@ test.serial('snapshots: a copy from an own path has the bytes of that snapshot',
   t.regex(await put('copy/b', `${own}/a`), /was removed/);
 });
 
-test.serial(
+inCampaign(
   'snapshots: the job of a schedule lists the store once, and what has changed',
   async (t) => {
     const { origin, cluster } = world.stage;
@@ -208,7 +196,7 @@ test.serial(
   },
 );
 
-test.serial('snapshots: a directory is listed while it has a file', async (t) => {
+inCampaign('snapshots: a directory is listed while it has a file', async (t) => {
   const [peer] = world.peers;
   await world.put(['level/a/1', 'level/a/2', 'level/b/1', 'level/c/1', 'level/cc'], 'one');
   const own = world.keyOf(await world.publish(world.pathOf('level')));

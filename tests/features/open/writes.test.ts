@@ -2,27 +2,10 @@
 import test from 'ava';
 import { mkdir, rename, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { tempFolder, type TempFolder } from '../../support/temp-folder.ts';
-import { sharedByTests } from '../../support/shared.ts';
-import { Stage } from '../stage.ts';
-import { GONE, read, writableMount, write } from '../written-files.ts';
-
-let folder: TempFolder;
-let stage: Stage;
-let mount: string;
-
-sharedByTests(
-  async () => {
-    folder = await tempFolder('changes-reach');
-    mount = join(folder.path, 'data');
-    await mkdir(mount);
-    stage = await Stage.open({ mountsAt: () => [writableMount(mount)] });
-  },
-  async () => {
-    await stage?.[Symbol.asyncDispose]();
-    await folder?.[Symbol.asyncDispose]();
-  },
-);
+import { GONE, read, write } from '../../fault/written-files.ts';
+import { stage, writable as mount } from './cluster.ts';
+import { inCampaign } from '../../support/campaign.ts';
+import { sampled } from '../../support/depth.ts';
 
 /** The files `real/f` and `real/other`, and links to them. */
 async function linkedFiles(name: string): Promise<void> {
@@ -54,7 +37,7 @@ async function withoutStore(work: () => Promise<void>): Promise<void> {
   await work().finally(() => rename(`${mount}.away`, mount));
 }
 
-for (const isLoaded of [true, false]) {
+for (const isLoaded of sampled([true], [false])) {
   const name = isLoaded ? 'loaded' : 'unloaded';
   test.serial(`changes: ${name} links show what is written to their target`, async (t) => {
     await linkedFiles(name);
@@ -68,7 +51,7 @@ for (const isLoaded of [true, false]) {
   });
 }
 
-test.serial('changes: a write that replaces a link shows in the links through it', async (t) => {
+inCampaign('changes: a write that replaces a link shows in the links through it', async (t) => {
   await linkedFiles('chain');
   await load('chain');
   t.deepEqual(await texts('chain', 'chained'), ['old']);
@@ -77,7 +60,7 @@ test.serial('changes: a write that replaces a link shows in the links through it
   t.deepEqual(await texts('chain', 'real/f', 'current/f'), ['old']);
 });
 
-test.serial('changes: without the store, only the links to a written file fail', async (t) => {
+inCampaign('changes: without the store, only the links to a written file fail', async (t) => {
   await linkedFiles('away');
   await load('away');
   await write(stage.cluster.peers[2]!, 'away/real/f', 'new');
@@ -87,7 +70,7 @@ test.serial('changes: without the store, only the links to a written file fail',
   });
 });
 
-test.serial('changes: writes that cannot reach the store leave its files cached', async (t) => {
+inCampaign('changes: writes that cannot reach the store leave its files cached', async (t) => {
   await linkedFiles('unsent');
   await load('unsent');
   const writer = stage.cluster.peers[0]!;
