@@ -118,6 +118,8 @@ export type DoorStage = Awaited<ReturnType<typeof openDoorStage>>;
 /** Beside what the doors need. */
 interface More {
   readonly principals?: readonly object[];
+  /** Of the peers, by index. */
+  readonly zones?: readonly string[];
   readonly mounts?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -158,7 +160,10 @@ export async function openDoorStage(more: More = {}) {
       RINGLOAD_WORKER_PAGE_SIZE_BYTES: 4 * SEGMENT_BYTES,
       ...more.env,
     },
-    envOf: (index) => ({ RINGLOAD_WORKER_PORT: String(workerPorts[index]) }),
+    envOf: (index) => ({
+      RINGLOAD_WORKER_PORT: String(workerPorts[index]),
+      ...(more.zones && { RINGLOAD_PEER_ZONE: more.zones[index] ?? '' }),
+    }),
   });
   await stage.restore();
   await waitUntilInOrder(stage);

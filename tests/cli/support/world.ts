@@ -186,7 +186,7 @@ export class World {
           respond(() => {
             this.removed.push(`${id} ${force ? 'forced' : 'drained'}`);
           }),
-        place: () => Promise.reject(new Error('tests/fault/zones.test.ts has this command')),
+        place: () => Promise.reject(new Error('features/secured/zones.test.ts has this command')),
         recover: () => Promise.reject(new RingloadError('conflict', 'it has a quorum')),
       },
       cache: this.cache,

@@ -11,7 +11,7 @@ test.serial('mounts: the commands add and remove one on all peers at once', asyn
   const { peers } = stage.cluster;
   const expectRefused = async (): Promise<void> => {
     for (const { api } of peers)
-      await t.throwsAsync(api.readFile(path), { message: /path_not_mounted/ });
+      await t.throwsAsync(api.readFile(path), { message: /400.*lies outside every store/ });
   };
   await expectRefused();
   t.like(await cli(stage, 'mount', 'add', server.mount, 'bucket=added'), { exitCode: 0 });

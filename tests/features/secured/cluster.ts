@@ -1,4 +1,4 @@
-/** The cluster of this folder: three peers with an access file, and every door open. */
+/** The cluster of this folder: three peers in two zones, an access file, and every door open. */
 import test from 'ava';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -41,6 +41,7 @@ sharedByTests(
     doors = await openDoorStage({
       principals: [ops, viewer, trainer],
       mounts: [`file://${lists}`],
+      zones: ['a', 'a', 'b'],
       env: { RINGLOAD_S3_ANONYMOUS: 'auto' },
     });
     ({ stage } = doors);

@@ -1,13 +1,13 @@
 /** Four peers in two zones: where copies lie, which bytes cross, the changeover, and the loss of a zone. */
 import test, { type ExecutionContext } from 'ava';
-import type { PlacementChange } from '../../src/http/contract/services.ts';
-import type { LoadPlan } from '../../src/load/job/report/load-plan.ts';
-import { runInside } from '../cli/support/run-inside.ts';
-import type { Peer } from '../support/peer-process.ts';
-import { inSteps, sharedByTests } from '../support/shared.ts';
-import { expectBytes, metricOf, pathOf } from './expect.ts';
-import { currentView, waitUntilInOrder } from './members.ts';
-import { type FileSet, SEGMENT_BYTES, Stage } from './stage.ts';
+import type { PlacementChange } from '../../../src/http/contract/services.ts';
+import type { LoadPlan } from '../../../src/load/job/report/load-plan.ts';
+import { runInside } from '../../cli/support/run-inside.ts';
+import type { Peer } from '../../support/peer-process.ts';
+import { inSteps, sharedByTests } from '../../support/shared.ts';
+import { expectBytes, metricOf, pathOf } from '../expect.ts';
+import { currentView, waitUntilInOrder } from '../members.ts';
+import { type FileSet, SEGMENT_BYTES, Stage } from '../stage.ts';
 
 const ZONES = ['a', 'a', 'b', 'b'];
 let stage: Stage;
