@@ -1,8 +1,9 @@
 /** A member is removed: it hands over its data and its vote, and ends. */
 import test from 'ava';
 import { expectBytesFromCache } from './expect.ts';
-import { currentView, memberIdOf, waitForRoles } from './members.ts';
+import { currentView, waitForRoles } from './members.ts';
 import { Stage } from './stage.ts';
+import { cli } from './commands.ts';
 
 test.serial('membership: the only voter of two leaves, the other one takes over', async (t) => {
   await using stage = await Stage.open({ peers: 2 });
@@ -12,7 +13,8 @@ test.serial('membership: the only voter of two leaves, the other one takes over'
   const data = stage.addFiles({ count: 8 });
   await (await stage.load(data)).succeeds();
   const fetchesBefore = stage.origin.countOf('get');
-  await heir.api.removeMember(await memberIdOf(founder));
+  const drain = ['cluster', 'drain', founder.advertisedAddress, '--peer', heir.restUrl];
+  t.like(await cli(stage, ...drain), { exitCode: 0 });
   await stage.cluster.waitFor(() => !founder.running, 'the founder to end', 60_000);
   t.deepEqual(await founder.stop(), { code: 0, signal: null });
   const view = await currentView(stage);

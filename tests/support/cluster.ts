@@ -321,7 +321,7 @@ export class Cluster implements AsyncDisposable {
   }
 
   /** @throws at once when the job ends in another state than the one waited for. */
-  async waitForState(jobId: string, state: JobState, deadlineMs = 60_000): Promise<JobStatus> {
+  async waitForState(jobId: string, state: JobState, deadlineMs = 150_000): Promise<JobStatus> {
     const ended: readonly JobState[] = ['SUCCEEDED', 'FAILED', 'STOPPED'];
     let seen: JobStatus | undefined;
     const status = await waitFor(

@@ -49,6 +49,8 @@ sharedByTests(
       env: {
         ...Object.fromEntries([...servers.values()].flatMap(({ env }) => Object.entries(env))),
         RINGLOAD_UFS_RETRY_MAX_COUNT: 3,
+        // Tasks that leave a slow owner make further copies and requests.
+        RINGLOAD_LOAD_SLOW_AFTER_MS: 600_000,
         // Its lines tell which requests have reached the main thread.
         RINGLOAD_LOG_LEVEL: 'debug',
       },

@@ -42,7 +42,11 @@ sharedByTests(
       principals: [ops, viewer, trainer],
       mounts: [`file://${lists}`],
       zones: ['a', 'a', 'b'],
-      env: { RINGLOAD_S3_ANONYMOUS: 'auto' },
+      env: {
+        RINGLOAD_S3_ANONYMOUS: 'auto',
+        // Tasks that leave a slow owner make further copies and requests.
+        RINGLOAD_LOAD_SLOW_AFTER_MS: '10m',
+      },
     });
     ({ stage } = doors);
     peers = stage.cluster.peers as typeof peers;

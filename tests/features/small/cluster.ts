@@ -53,6 +53,8 @@ sharedByTests(
         RINGLOAD_ACCESS_FILE: file,
         RINGLOAD_CACHE_REGION_SIZE_BYTES: '512KiB',
         RINGLOAD_LOAD_MAX_RUNNING_JOBS: PLACE_COUNT,
+        // Tasks that leave a slow owner make further copies and requests.
+        RINGLOAD_LOAD_SLOW_AFTER_MS: 600_000,
       },
     });
     await stage.restore();

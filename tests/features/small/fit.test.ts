@@ -25,7 +25,7 @@ test.serial('fit: a load that cannot fit evicts and pins nothing, and names --fi
   const other = await loadOther();
   const pinned = filesOf(stage, 20, MIB);
   const { path } = filesOf(stage, 32, MIB);
-  await load(stage, { path: pinned.path, keep: '1h' });
+  await load(stage, { path: pinned.path, keep: '1h', segmentSize: '512KiB' });
   const { failure, counters } = await load(stage, { path }, 'FAILED');
   t.regex(
     `${failure?.code} ${failure?.message}`,
