@@ -53,6 +53,11 @@ function usageOf(name: string, holds: (usage: Usage) => unknown, what: string): 
   return waitFor(probe, { what, deadlineMs: 60_000, context: () => JSON.stringify(last) });
 }
 
+/** The principals in the metrics that this one gets. */
+const namesIn = async (name: string): Promise<string[]> => [
+  ...new Set((await as(name).metrics()).match(/(?<=principal=")\w+/g)?.sort()),
+];
+
 async function readAll(name: string, { keys }: FileSet): Promise<void> {
   for (const [at, key] of keys.entries()) await as(name, at).readFile(`s3://origin/${key}`);
 }
@@ -60,6 +65,7 @@ async function readAll(name: string, { keys }: FileSet): Promise<void> {
 test.serial(
   'teams: one does its worst within its limits, and the loads and reads of the other go on',
   async (t) => {
+    const namesBefore = await namesIn('ops');
     const kept = filesOf('c', 2 * MIB);
     t.like(await load('calm', { path: kept.path, keep: '1d' }), {
       state: 'SUCCEEDED',
@@ -130,11 +136,8 @@ test.serial(
     t.log(stdout);
     t.regex(stdout, new RegExp(`suspended .* greedy +${won.path}\n`));
     t.regex(stdout, /of 4.00 MiB +3 of 3 +2 of 2 .* greedy\n/);
-    const namesIn = async (name: string): Promise<string[]> => [
-      ...new Set((await as(name).metrics()).match(/(?<=principal=")\w+/g)?.sort()),
-    ];
     t.deepEqual(await Promise.all(['ops', 'calm', 'no token'].map(namesIn)), [
-      ['calm', 'greedy'],
+      [...namesBefore, 'calm', 'greedy'].sort(),
       ['calm'],
       [],
     ]);
