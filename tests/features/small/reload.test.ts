@@ -27,7 +27,7 @@ async function loadInPart(name: string, sizeBytes: number, heldAt: number, expec
   stage.calm();
 }
 
-test.serial('the part of a version that never got the record goes with the next one', async (t) => {
+inCampaign('the part of a version that never got the record goes with the next one', async (t) => {
   await pin(stage, pathOf('part'));
   // Without its first segment the file has no record at all.
   await loadInPart('part', 5 * SEGMENT_BYTES, 0, 3 * 4);
@@ -44,7 +44,7 @@ test.serial('the part of a version that never got the record goes with the next 
   await comesTo(stage, 3);
 });
 
-inCampaign('a response that has begun gets its version to the end', async (t) => {
+test.serial('a response that has begun gets its version to the end', async (t) => {
   const request = { segmentSize: '512KiB' };
   const files = put(stage, 'read', 1, 24 * MIB);
   const small = put(stage, 'read-beside', 1, 100);
