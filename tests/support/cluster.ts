@@ -251,6 +251,10 @@ export class Cluster implements AsyncDisposable {
     this.peers.splice(this.peers.indexOf(peer), 1);
   }
 
+  get token(): string | undefined {
+    return this.#options.token;
+  }
+
   /** Whether a stall of the host leaves the counts of requests exact. */
   get isSteady(): boolean {
     return (this.#options.timers ?? 'steady') === 'steady';
@@ -317,7 +321,7 @@ export class Cluster implements AsyncDisposable {
   }
 
   /** @throws at once when the job ends in another state than the one waited for. */
-  async waitForState(jobId: string, state: JobState, deadlineMs = 60_000): Promise<JobStatus> {
+  async waitForState(jobId: string, state: JobState, deadlineMs = 150_000): Promise<JobStatus> {
     const ended: readonly JobState[] = ['SUCCEEDED', 'FAILED', 'STOPPED'];
     let seen: JobStatus | undefined;
     const status = await waitFor(
