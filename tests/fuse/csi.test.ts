@@ -14,6 +14,7 @@ import type { DaemonStatus } from '../../src/fuse/settings.ts';
 import { ObjectSet } from '../../src/cli/sample/object-set.ts';
 import { errorReply } from '../../src/cli/sample/s3-response.ts';
 import { type SampleStore, startSampleStore } from '../../src/cli/sample/sample-store.ts';
+import { inCampaignWith } from '../support/campaign.ts';
 import { CertificateAuthority } from '../support/certificates.ts';
 import type { Child } from '../support/child.ts';
 import { Cluster } from '../support/cluster.ts';
@@ -30,6 +31,7 @@ interface PodEvent {
 }
 
 const test = requires(NO_NODE);
+const further = inCampaignWith(NO_NODE);
 /** Driver and mounter have it, and must not use it. */
 const OWN = { RINGLOAD_TOKEN: 'token-of-admin' };
 
@@ -195,56 +197,62 @@ test('csi: a pod without privileges reads its inline volume, with its own token'
   t.deepEqual(await readdir(join(node.dir, 'tokens')), []);
 });
 
-test('csi: a volume that asks for more than a path is refused, and leaves nothing', async (t) => {
-  const path = rootOf('sets');
-  const mount = (options: object) => ({ fields: { volumeCapability: options } });
-  const cases: [Partial<PodVolume>, RegExp][] = [
-    [{ attributes: { path, peer: 'x', stateDir: '/' } }, /^INVALID.*attribute 'peer', 'stateDir'/],
-    [{ attributes: {} }, /^INVALID.*path must be a path of a store/],
-    [{ attributes: { path: folder.path } }, /^INVALID.*path must be a path of a store/],
-    [{ attributes: { path: `file://${folder.path}` } }, /^INVALID.*mount/],
-    [{ attributes: { path: `${path}/mistyped` } }, /mistyped has no files/],
-    [{ attributes: { path: `${path}/own/1`, load: 'true' } }, /^INVALID.*is a file/],
-    [{ attributes: { path, load: 'yes' } }, /^INVALID.*load must be "true" or "false"/],
-    [{ attributes: { path, dirMode: '4755' } }, /^INVALID.*dirMode must be three octal.*4755/],
-    [{ attributes: { path, replicas: '2' } }, /^INVALID.*replicas needs load/],
-    [
-      { attributes: { path, load: 'true', replicas: 'all', on: 'team=x' } },
-      /on team=x: no live peer/,
-    ],
-    [
-      { attributes: { path, load: 'true', on: 'team' } },
-      /^INVALID.*on needs load, and must be LABEL=/,
-    ],
-    [{ attributes: { path, snapshot: 'newest' } }, /^INVALID.*snapshot must be current.*newest/],
-    [{ attributes: { path, snapshot: '1', load: 'true' } }, /^INVALID.*snapshot excludes load/],
-    [{ attributes: { path, keepWritten: 'true' } }, /^INVALID.*keepWritten needs write/],
-    [{ attributes: { path, write: 'true' } }, /^FAILED_PRECONDITION.*csi\.write=true/],
-    [mount({ mount: { mountFlags: ['suid', 'token=token-of-x'] } }), /remove 'suid', 'token'$/],
-    [mount({ mount: { fsType: 'ext4' } }), /^INVALID.*fsType/],
-    [mount({ block: {} }), /^INVALID.*Filesystem/],
-    [{ fields: { targetPath: join(node.dir, 'pods/../data') } }, /^INVALID.*is not below/],
-    [{ fields: { secrets: { key: 'token-of-x' } } }, /^INVALID.*needs the key token/],
-    [{ token: 'token-of-x\nmore' }, /^INVALID.*one line/],
-    [{ token: 'token-of-x' }, /^UNAUTHENTICATED/],
-    [{ fields: { secrets: {} } }, /^UNAUTHENTICATED.*nodePublishSecretRef/],
-    [{ attributes: { path, load: 'true' }, fields: { secrets: {} } }, /^UNAUTHENTICATED/],
-    [{ attributes: { path, load: 'true' }, token: 'token-of-guest' }, /^PERMISSION_DENIED: load/],
-    [{ persistent: 'others' }, /^PERMISSION_DENIED.*must be in the namespace of the pod/],
-    [{ persistent: 'team', fields: { volumeId: 'x' } }, /^PERMISSION_DENIED.*another handle/],
-    [{ persistent: 'hidden' }, /^UNAVAILABLE.*API server: no access/],
-  ];
-  for (const [change, expected] of cases) {
-    const volume = volumeOf('refused', change);
-    const outcome = await node.publish(volume);
-    t.regex(outcome, expected);
-    t.notRegex(outcome, /token-of/);
-    t.false(existsSync(node.targetOf(volume)));
-  }
-  t.deepEqual(await node.devices(), []);
-  t.deepEqual(await readdir(join(node.dir, 'tokens')), []);
-  t.regex((await ringload(['csi', 'driver', '--token-file', 'x'])).stderr, /no --token-file/);
-});
+further(
+  'csi: a volume that asks for more than a path is refused, and leaves nothing',
+  async (t) => {
+    const path = rootOf('sets');
+    const mount = (options: object) => ({ fields: { volumeCapability: options } });
+    const cases: [Partial<PodVolume>, RegExp][] = [
+      [
+        { attributes: { path, peer: 'x', stateDir: '/' } },
+        /^INVALID.*attribute 'peer', 'stateDir'/,
+      ],
+      [{ attributes: {} }, /^INVALID.*path must be a path of a store/],
+      [{ attributes: { path: folder.path } }, /^INVALID.*path must be a path of a store/],
+      [{ attributes: { path: `file://${folder.path}` } }, /^INVALID.*mount/],
+      [{ attributes: { path: `${path}/mistyped` } }, /mistyped has no files/],
+      [{ attributes: { path: `${path}/own/1`, load: 'true' } }, /^INVALID.*is a file/],
+      [{ attributes: { path, load: 'yes' } }, /^INVALID.*load must be "true" or "false"/],
+      [{ attributes: { path, dirMode: '4755' } }, /^INVALID.*dirMode must be three octal.*4755/],
+      [{ attributes: { path, replicas: '2' } }, /^INVALID.*replicas needs load/],
+      [
+        { attributes: { path, load: 'true', replicas: 'all', on: 'team=x' } },
+        /on team=x: no live peer/,
+      ],
+      [
+        { attributes: { path, load: 'true', on: 'team' } },
+        /^INVALID.*on needs load, and must be LABEL=/,
+      ],
+      [{ attributes: { path, snapshot: 'newest' } }, /^INVALID.*snapshot must be current.*newest/],
+      [{ attributes: { path, snapshot: '1', load: 'true' } }, /^INVALID.*snapshot excludes load/],
+      [{ attributes: { path, keepWritten: 'true' } }, /^INVALID.*keepWritten needs write/],
+      [{ attributes: { path, write: 'true' } }, /^FAILED_PRECONDITION.*csi\.write=true/],
+      [mount({ mount: { mountFlags: ['suid', 'token=token-of-x'] } }), /remove 'suid', 'token'$/],
+      [mount({ mount: { fsType: 'ext4' } }), /^INVALID.*fsType/],
+      [mount({ block: {} }), /^INVALID.*Filesystem/],
+      [{ fields: { targetPath: join(node.dir, 'pods/../data') } }, /^INVALID.*is not below/],
+      [{ fields: { secrets: { key: 'token-of-x' } } }, /^INVALID.*needs the key token/],
+      [{ token: 'token-of-x\nmore' }, /^INVALID.*one line/],
+      [{ token: 'token-of-x' }, /^UNAUTHENTICATED/],
+      [{ fields: { secrets: {} } }, /^UNAUTHENTICATED.*nodePublishSecretRef/],
+      [{ attributes: { path, load: 'true' }, fields: { secrets: {} } }, /^UNAUTHENTICATED/],
+      [{ attributes: { path, load: 'true' }, token: 'token-of-guest' }, /^PERMISSION_DENIED: load/],
+      [{ persistent: 'others' }, /^PERMISSION_DENIED.*must be in the namespace of the pod/],
+      [{ persistent: 'team', fields: { volumeId: 'x' } }, /^PERMISSION_DENIED.*another handle/],
+      [{ persistent: 'hidden' }, /^UNAVAILABLE.*API server: no access/],
+    ];
+    for (const [change, expected] of cases) {
+      const volume = volumeOf('refused', change);
+      const outcome = await node.publish(volume);
+      t.regex(outcome, expected);
+      t.notRegex(outcome, /token-of/);
+      t.false(existsSync(node.targetOf(volume)));
+    }
+    t.deepEqual(await node.devices(), []);
+    t.deepEqual(await readdir(join(node.dir, 'tokens')), []);
+    t.regex((await ringload(['csi', 'driver', '--token-file', 'x'])).stderr, /no --token-file/);
+  },
+);
 
 test('csi: a pod waits for one load across the calls of kubelet, and sees its progress', async (t) => {
   const attributes = { path: 's3://bucket/slow', load: 'true' };
@@ -277,7 +285,7 @@ test('csi: a pod waits for one load across the calls of kubelet, and sees its pr
   t.is(await node.unpublish(volume), 'OK');
 });
 
-test('csi: a failed load says why, and the pod starts when the path is loaded', async (t) => {
+further('csi: a failed load says why, and the pod starts when the path is loaded', async (t) => {
   const path = 's3://bucket/broken';
   const volume = volumeOf('unlucky', { attributes: { path, load: 'true' } });
   const outcome = await node.publish(volume);
@@ -290,37 +298,40 @@ test('csi: a failed load says why, and the pod starts when the path is loaded', 
   t.is(await node.unpublish(volume), 'OK');
 });
 
-test('csi: a volume stays on its snapshot, also through a repair, and releases it', async (t) => {
-  const path = rootOf('versions');
-  const publish = async (text: string): Promise<void> => {
-    await mkdir(join(folder.path, 'store/versions'), { recursive: true });
-    await writeFile(join(folder.path, 'store/versions/file'), text);
-    await cluster.waitForState(await cluster.submit({ path, snapshot: true }), 'SUCCEEDED');
-  };
-  const holders = async (): Promise<number[]> => {
-    const { api: rest } = cluster.peers[0]!;
-    const list = await rest.json<{ snapshots: { holders: unknown[] }[] }>('GET', '/v1/snapshots');
-    return list.snapshots.map((each) => each.holders.length);
-  };
-  const attributes = { path, snapshot: 'current' };
-  const [early, late] = [volumeOf('early', { attributes }), volumeOf('late', { attributes })];
-  await publish('first');
-  t.is(await node.publish(early), 'OK');
-  await publish('the second');
-  t.deepEqual([await node.publish(early), await node.publish(late)], ['OK', 'OK']);
-  t.is(await read(early, 'cat "$M/file"'), 'first');
-  t.is(await read(late, 'cat "$M/file"'), 'the second');
-  t.deepEqual(await holders(), [1, 1]);
-  t.is(await node.unpublish(late), 'OK');
-  t.deepEqual(await holders(), [1, 0]);
+further(
+  'csi: a volume stays on its snapshot, also through a repair, and releases it',
+  async (t) => {
+    const path = rootOf('versions');
+    const publish = async (text: string): Promise<void> => {
+      await mkdir(join(folder.path, 'store/versions'), { recursive: true });
+      await writeFile(join(folder.path, 'store/versions/file'), text);
+      await cluster.waitForState(await cluster.submit({ path, snapshot: true }), 'SUCCEEDED');
+    };
+    const holders = async (): Promise<number[]> => {
+      const { api: rest } = cluster.peers[0]!;
+      const list = await rest.json<{ snapshots: { holders: unknown[] }[] }>('GET', '/v1/snapshots');
+      return list.snapshots.map((each) => each.holders.length);
+    };
+    const attributes = { path, snapshot: 'current' };
+    const [early, late] = [volumeOf('early', { attributes }), volumeOf('late', { attributes })];
+    await publish('first');
+    t.is(await node.publish(early), 'OK');
+    await publish('the second');
+    t.deepEqual([await node.publish(early), await node.publish(late)], ['OK', 'OK']);
+    t.is(await read(early, 'cat "$M/file"'), 'first');
+    t.is(await read(late, 'cat "$M/file"'), 'the second');
+    t.deepEqual(await holders(), [1, 1]);
+    t.is(await node.unpublish(late), 'OK');
+    t.deepEqual(await holders(), [1, 0]);
 
-  mounter.kill('SIGKILL');
-  await mounter.exited;
-  mounter = await node.startMounter(peer(), OWN);
-  t.is(await node.publish(early), 'OK');
-  t.is(await read(early, 'cat "$M/file"'), 'first');
-  t.is(await node.unpublish(early), 'OK');
-});
+    mounter.kill('SIGKILL');
+    await mounter.exited;
+    mounter = await node.startMounter(peer(), OWN);
+    t.is(await node.publish(early), 'OK');
+    t.is(await read(early, 'cat "$M/file"'), 'first');
+    t.is(await node.unpublish(early), 'OK');
+  },
+);
 
 test('csi: mounts outlive the driver; those of a dead mounter are repaired or unpublished', async (t) => {
   const [volume, idle] = [volumeOf('reader', { persistent: 'team' }), volumeOf('idle')];
@@ -397,7 +408,7 @@ test('csi: a pod of any user writes, and its open files survive a new token', as
   t.is(await node.unpublish(volume), 'OK');
 });
 
-test('csi: a volume has its modes, also after the repair of a mount that hangs', async (t) => {
+further('csi: a volume has its modes, also after the repair of a mount that hangs', async (t) => {
   const attributes = { path: rootOf('sets'), fileMode: '555', dirMode: '0711' };
   const volume = volumeOf('modes', { attributes });
   const modes = (): Promise<string> => read(volume, 'stat -c %a "$M/own/1" "$M/own"');

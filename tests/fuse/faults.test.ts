@@ -2,14 +2,16 @@
 import { randomBytes } from 'node:crypto';
 import { copyFile, mkdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { inCampaignWith } from '../support/campaign.ts';
 import { Cluster, DEFAULT_PROGRAM } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { startS3 } from '../support/stores/s3.ts';
 import type { StoreServer } from '../support/stores/store-server.ts';
 import { TcpProxy } from '../support/tcp-proxy.ts';
-import { Folder, isRunning, load, NO_FUSE, ringload, run } from './folder.ts';
+import { Folder, isRunning, load, NO_FUSE, ringload, run, SHORT_TIMEOUT } from './folder.ts';
 
 const withFuse = requires(NO_FUSE);
+const further = inCampaignWith(NO_FUSE);
 const FILE_COUNT = 24;
 
 /** Fills `data` in the store and at `$T/copy`. */
@@ -105,7 +107,7 @@ withFuse('readers go on across kill -9 of the daemon, with requests under way', 
   t.regex(await readers.stop(), kernel.resends ? /^$/ : /^(E[A-Z]+\n)+$/);
 });
 
-withFuse('without resending, requests of a dead daemon fail, and the rest goes on', async (t) => {
+further('without resending, requests of a dead daemon fail, and the rest goes on', async (t) => {
   await using world = await onePeer();
   const { folder, store, proxy, peer } = world;
   await folder.tryMount(peer, store.root, [], { env: { RINGLOAD_FUSE_RESEND: 'off' } });
@@ -119,7 +121,7 @@ withFuse('without resending, requests of a dead daemon fail, and the rest goes o
   await folder.sh('diff -r "$M/data" "$T/copy"');
 });
 
-withFuse('an upgrade keeps open files, and a program that does not start is EIO', async (t) => {
+further('an upgrade keeps open files, and a program that does not start is EIO', async (t) => {
   await using world = await onePeer();
   const { folder, store, peer } = world;
   const program = join(folder.scratch, 'ringload.mjs');
@@ -174,7 +176,7 @@ withFuse(
   async (t) => {
     await using world = await onePeer();
     const { folder, store, proxy, peer, cluster } = world;
-    await folder.tryMount(peer, store.root, ['--timeout', '4s', '--refresh', '1h']);
+    await folder.tryMount(peer, store.root, ['--timeout', SHORT_TIMEOUT, '--refresh', '1h']);
     await folder.sh('ls "$M/data"; cmp "$M/data/1" "$T/copy/1"; cmp "$M/data/2" "$T/copy/2"');
     proxy.set('both', { silent: true });
     const failures = await Promise.all(
@@ -229,7 +231,7 @@ withFuse('readers go on while peers stand still or die, without store and leader
   await store.start();
 });
 
-withFuse('a mount above a loaded directory finds it while the store is silent', async (t) => {
+further('a mount above a loaded directory finds it while the store is silent', async (t) => {
   await using store = await startS3('d/');
   const [address = '', port = ''] = /127\.0\.0\.1:(\d+)/.exec(store.mount) ?? [];
   await using proxy = await TcpProxy.start({ target: { host: '127.0.0.1', port: Number(port) } });

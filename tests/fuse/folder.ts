@@ -13,6 +13,7 @@ import { listFuseMounts, system, unmountDevice } from '../../src/fuse/kernel/sys
 import { cleanEnvironment } from '../support/child.ts';
 import { type Cluster, DEFAULT_PROGRAM } from '../support/cluster.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
+import { STEADY_PATIENCE_MS } from '../support/timers.ts';
 import { waitFor } from '../support/wait-for.ts';
 
 export interface Result {
@@ -29,6 +30,9 @@ export interface RunOptions {
   /** The `cli/main.js` of another build. */
   readonly program?: string;
 }
+
+/** The `--timeout` of a test that lets a request run into it. Other requests meet it on a busy host. */
+export const SHORT_TIMEOUT = `${STEADY_PATIENCE_MS / 1000}s`;
 
 /** What this host lacks for a mount; undefined if nothing. */
 export const NO_FUSE = ((): string | undefined => {

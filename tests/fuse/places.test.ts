@@ -16,14 +16,17 @@ import { LocalPeers } from '../../src/fuse/places/local-peers.ts';
 import { closeAll, PlaceLink } from '../../src/fuse/places/place-link.ts';
 import { Counters } from '../../src/fuse/settings.ts';
 import { type PlaceOffer, socketPathOf, type WantedPlace } from '../../src/base/net/places.ts';
+import { inCampaignWith } from '../support/campaign.ts';
 import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { TcpProxy } from '../support/tcp-proxy.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { Folder, isRunning, lacks, load, NO_FUSE, ringload, run } from './folder.ts';
+import { untilPlaced } from './local-reads.ts';
 
 const withFuse = requires(NO_FUSE);
+const further = inCampaignWith(NO_FUSE);
 const PATIENCE_MS = 20_000;
 
 /** Peers whose store is a directory with these files, all loaded. */
@@ -72,35 +75,14 @@ async function stage(
   };
 }
 
-/** Reads a file past the page cache until the daemon takes all of it from the regions. */
-async function untilPlaced(folder: Folder, name: string, sizeBytes: number): Promise<void> {
-  await waitFor(
-    async () => {
-      const before = (await folder.status()).counters.placedBytes;
-      await folder.sh(
-        `dd if="$M/${name}" iflag=direct bs=300k status=none | cmp - "$T/copy/${name}"`,
-      );
-      return (await folder.status()).counters.placedBytes - before >= sizeBytes;
-    },
-    { what: `${name} to be read from the regions`, deadlineMs: PATIENCE_MS },
-  );
-}
-
-withFuse(
-  'a folder reads the caches of all peers of its host, also after a restart and damage',
+further(
+  'a folder reads the caches of its host after a restart, in a snapshot and after damage',
   async (t) => {
     const large = randomBytes(9 * MIB + 77);
-    const small = Array.from(
-      { length: 300 },
-      (_, index) => [`small/${index}`, randomBytes(331 * index)] as const,
-    );
-    await using set = await stage(2, { large, ...Object.fromEntries(small) });
+    await using set = await stage(2, { large });
     await using folder = await Folder.mount(set.restUrl, set.root);
     await folder.sh(`ln -s "${set.disk}/data" "$T/copy"`);
     await untilPlaced(folder, 'large', large.length);
-    const before = (await folder.status()).counters.placedBytes;
-    await folder.sh('diff -r "$M/small" "$T/copy/small"');
-    t.true((await folder.status()).counters.placedBytes > before);
 
     await set.cluster.peers[1]!.restart();
     await untilPlaced(folder, 'large', large.length);
@@ -186,7 +168,7 @@ function openBelow(folder: string): number {
   }).length;
 }
 
-withFuse(
+further(
   'places come with a listing, count when they are read, and end with what vouches for them',
   async (t) => {
     const files = Object.fromEntries(
@@ -249,7 +231,7 @@ withFuse(
   },
 );
 
-withFuse(
+further(
   'a folder reads the right bytes where others have taken the place of listed files',
   async (t) => {
     const filesIn = (folder: string, count: number, sizeBytes: number) =>
@@ -373,30 +355,27 @@ except ConnectionError: print(False)`;
   },
 );
 
-withFuse(
-  'another program at the socket gets no token, and a peer may go without one',
-  async (t) => {
-    const socket = `@ringload-test-${randomBytes(8).toString('hex')}`;
-    const server = createServer((client) => client.once('data', () => client.end('"guess"\n')));
-    await once(server.listen(socketPathOf(socket)), 'listening');
-    t.is(
-      await PlaceLink.open({ socket, challenge: 'challenge', proof: 'proof' }, PATIENCE_MS),
-      undefined,
-    );
-    server.close();
+further('another program at the socket gets no token, and a peer may go without one', async (t) => {
+  const socket = `@ringload-test-${randomBytes(8).toString('hex')}`;
+  const server = createServer((client) => client.once('data', () => client.end('"guess"\n')));
+  await once(server.listen(socketPathOf(socket)), 'listening');
+  t.is(
+    await PlaceLink.open({ socket, challenge: 'challenge', proof: 'proof' }, PATIENCE_MS),
+    undefined,
+  );
+  server.close();
 
-    await using set = await stage(
-      1,
-      { file: randomBytes(3 * MIB) },
-      { RINGLOAD_CACHE_LOCAL_SOCKET: 'off' },
-    );
-    await using folder = await Folder.mount(set.restUrl, set.root);
-    await folder.sh(`cmp "$M/file" "${set.disk}/data/file"`);
-    t.like((await folder.status()).counters, { placedBytes: 0, failedRequests: 0 });
-  },
-);
+  await using set = await stage(
+    1,
+    { file: randomBytes(3 * MIB) },
+    { RINGLOAD_CACHE_LOCAL_SOCKET: 'off' },
+  );
+  await using folder = await Folder.mount(set.restUrl, set.root);
+  await folder.sh(`cmp "$M/file" "${set.disk}/data/file"`);
+  t.like((await folder.status()).counters, { placedBytes: 0, failedRequests: 0 });
+});
 
-withFuse('a socket with a path serves a folder, also after its peer was killed', async (t) => {
+further('a socket with a path serves a folder, also after its peer was killed', async (t) => {
   await using sockets = await tempFolder();
   const socket = join(sockets.path, 'peer-0');
   const env = { RINGLOAD_CACHE_LOCAL_SOCKET: socket };
@@ -427,7 +406,7 @@ withFuse(
   },
 );
 
-withFuse('a folder behind a balancer finds each guest that starts on its host', async (t) => {
+further('a folder behind a balancer finds each guest that starts on its host', async (t) => {
   const large = randomBytes(3 * MIB);
   // Without its socket the member is as one on another host.
   await using set = await stage(1, { large }, { RINGLOAD_CACHE_LOCAL_SOCKET: 'off' });

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { ownCpus } from '../../src/cli/run/cpus.ts';
 import { SEGMENT_PATH } from '../../src/load/fill/peers/segment-request.ts';
 import { listFuseMounts, unmountDevice } from '../../src/fuse/kernel/system.ts';
+import { inCampaignWith } from '../support/campaign.ts';
 import { Child, cleanEnvironment } from '../support/child.ts';
 import { DEFAULT_PROGRAM } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
@@ -17,6 +18,7 @@ import { waitFor } from '../support/wait-for.ts';
 import { NO_FUSE } from './folder.ts';
 
 const test = requires(NO_FUSE);
+const further = inCampaignWith(NO_FUSE);
 const SAME = 'diff -r "$M" copy && echo same';
 /** Scripts tell that they run, and wait for a file. */
 const STARTED = 'echo "started $RINGLOAD_PEER $RINGLOAD_TOKEN"';
@@ -120,7 +122,7 @@ function said(job: Child, pattern: RegExp): Promise<RegExpExecArray> {
   });
 }
 
-test('run: two jobs share a host, not their data; signals are for the command', async (t) => {
+further('run: two jobs share a host, not their data; signals are for the command', async (t) => {
   await using site = await openSite();
   const flags = ['--cache-dir', 'kept'];
   const traps = `trap 'echo usr1' USR1; trap '${after('go')}; ${SAME}; exit 7' TERM`;
@@ -219,7 +221,7 @@ test('run: the tasks of a step have one cluster, which stays for the last of the
   await site.untilClean();
 });
 
-test('run: a host of a list that cannot start ends the job on all hosts', async (t) => {
+further('run: a host of a list that cannot start ends the job on all hosts', async (t) => {
   await using site = await openSite();
   await site.touch('file');
   const hosts = ['--hosts', '127.0.0.1,127.0.0.2', '--job', 'test', '--host'];
@@ -233,7 +235,7 @@ test('run: a host of a list that cannot start ends the job on all hosts', async 
   await site.untilClean();
 });
 
-test('run: tasks or hosts whose options differ are all refused', async (t) => {
+further('run: tasks or hosts whose options differ are all refused', async (t) => {
   await using site = await openSite();
   const task = (local: number): Promise<Child> =>
     site.start(String(local), [], STARTED, {
@@ -257,50 +259,53 @@ test('run: tasks or hosts whose options differ are all refused', async (t) => {
   await site.untilClean();
 });
 
-test('run: in 8 GiB of addresses a job stays on its snapshot, saves, and reads the hub', async (t) => {
-  await using site = await openSite();
-  await using hub = await TestHub.start();
-  hub.commit('org/model', { 'config.json': 'loaded' });
-  hub.commit('org/other', { 'config.json': 'read through' });
-  const large = randomBytes(30_000_000);
-  await site.store.put('large', large);
-  await writeFile(site.at('copy/large'), large);
-  await mkdir(site.at('saved'));
-  const flags = [
-    ...[
-      '--snapshot',
-      '--hub',
-      '--load',
-      `hf://org/model,endpoint=${hub.url}`,
-      '--mount',
-      'mnt-hub',
-    ],
-    ...['--write', `file://${site.at('saved')}`, '--write-mount', 'mnt-out'],
-  ];
-  const script = `${STARTED}; ${after('go')}; ${SAME}
+further(
+  'run: in 8 GiB of addresses a job stays on its snapshot, saves, and reads the hub',
+  async (t) => {
+    await using site = await openSite();
+    await using hub = await TestHub.start();
+    hub.commit('org/model', { 'config.json': 'loaded' });
+    hub.commit('org/other', { 'config.json': 'read through' });
+    const large = randomBytes(30_000_000);
+    await site.store.put('large', large);
+    await writeFile(site.at('copy/large'), large);
+    await mkdir(site.at('saved'));
+    const flags = [
+      ...[
+        '--snapshot',
+        '--hub',
+        '--load',
+        `hf://org/model,endpoint=${hub.url}`,
+        '--mount',
+        'mnt-hub',
+      ],
+      ...['--write', `file://${site.at('saved')}`, '--write-mount', 'mnt-out'],
+    ];
+    const script = `${STARTED}; ${after('go')}; ${SAME}
     for name in model other; do
       curl -fsSL -H "Authorization: Bearer $HF_TOKEN" "$HF_ENDPOINT/org/$name/resolve/main/config.json"; echo
     done
     cp copy/large mnt-out/new && mv mnt-out/new mnt-out/step-1 && echo done >> mnt-out/log`;
-  const limit = (gibibytes: number): string[] => ['prlimit', `--as=${gibibytes * 2 ** 30}`];
-  const job = await site.start('1', flags, script, {}, limit(8));
-  await said(job, /^started/m);
-  await site.store.put('file 1', Buffer.from('newer'));
-  await site.store.put('new', Buffer.from('newer'));
-  await site.store.delete('file 2');
-  await site.touch('go');
-  t.is((await job.exited).code, 0, job.logs());
-  t.regex(job.logs(), /^same\nloaded\nread through$/m);
-  t.true(large.equals(await readFile(site.at('saved/step-1'))));
-  t.is(await readFile(site.at('saved/log'), 'utf8'), 'done\n');
-  await site.untilClean();
+    const limit = (gibibytes: number): string[] => ['prlimit', `--as=${gibibytes * 2 ** 30}`];
+    const job = await site.start('1', flags, script, {}, limit(8));
+    await said(job, /^started/m);
+    await site.store.put('file 1', Buffer.from('newer'));
+    await site.store.put('new', Buffer.from('newer'));
+    await site.store.delete('file 2');
+    await site.touch('go');
+    t.is((await job.exited).code, 0, job.logs());
+    t.regex(job.logs(), /^same\nloaded\nread through$/m);
+    t.true(large.equals(await readFile(site.at('saved/step-1'))));
+    t.is(await readFile(site.at('saved/log'), 'utf8'), 'done\n');
+    await site.untilClean();
 
-  const refused = await site.start('2', [], STARTED, {}, limit(3));
-  t.is((await refused.exited).code, 78);
-  t.regex(refused.logs(), /address space is limited to 3072 MiB.*ulimit -v/);
-});
+    const refused = await site.start('2', [], STARTED, {}, limit(3));
+    t.is((await refused.exited).code, 78);
+    t.regex(refused.logs(), /address space is limited to 3072 MiB.*ulimit -v/);
+  },
+);
 
-test('run: the end waits for a log, and names one that the store does not take', async (t) => {
+further('run: the end waits for a log, and names one that the store does not take', async (t) => {
   await using site = await openSite();
   const saving = async (name: string, script: string): Promise<Child> => {
     await mkdir(site.at(name));
@@ -324,21 +329,26 @@ test('run: the end waits for a log, and names one that the store does not take',
   await site.untilClean();
 });
 
-test('run: a process that outlives the command may finish its file, or is reported', async (t) => {
-  await using site = await openSite();
-  await mkdir(site.at('saved'));
-  const flags = ['--write', `file://${site.at('saved')}`, '--write-mount', 'mnt-out'];
-  const script = `(while kill -0 $$ 2>/dev/null; do sleep 0.1; done; sleep 0.2; echo last) | tee mnt-out/tee &
+further(
+  'run: a process that outlives the command may finish its file, or is reported',
+  async (t) => {
+    await using site = await openSite();
+    await mkdir(site.at('saved'));
+    const flags = ['--write', `file://${site.at('saved')}`, '--write-mount', 'mnt-out'];
+    const script = `(while kill -0 $$ 2>/dev/null; do sleep 0.1; done; sleep 0.2; echo last) | tee mnt-out/tee &
     (echo half; sleep 600) | tee mnt-out/cut >/dev/null &
     until [ -s mnt-out/cut ]; do sleep 0.1; done`;
-  const job = await site.start('1', flags, script);
-  t.is((await job.exited).code, 0, job.logs());
-  t.is(await readFile(site.at('saved/tee'), 'utf8'), 'last\n');
-  t.deepEqual(job.logs().match(/(?<=last changes to file:.*\/saved\/)\w+(?= are lost)/g), ['cut']);
-  await site.untilClean();
-});
+    const job = await site.start('1', flags, script);
+    t.is((await job.exited).code, 0, job.logs());
+    t.is(await readFile(site.at('saved/tee'), 'utf8'), 'last\n');
+    t.deepEqual(job.logs().match(/(?<=last changes to file:.*\/saved\/)\w+(?= are lost)/g), [
+      'cut',
+    ]);
+    await site.untilClean();
+  },
+);
 
-test('run: a mount that takes writes ends with its steward', async (t) => {
+further('run: a mount that takes writes ends with its steward', async (t) => {
   await using site = await openSite();
   await mkdir(site.at('saved'));
   const flags = ['--write', `file://${site.at('saved')}`, '--write-mount', 'mnt-out'];
@@ -352,24 +362,27 @@ test('run: a mount that takes writes ends with its steward', async (t) => {
   await site.untilClean();
 });
 
-test('run: a host whose command fails leaves its part of a snapshot to the others', async (t) => {
-  await using site = await openSite();
-  const flags = ['--snapshot', '--hosts', '127.0.0.1,127.0.0.2', '--job', 'test', '--host'];
-  const [staying, failing] = await Promise.all([
-    site.start('1', [...flags, '127.0.0.1'], `${STARTED}; ${after('go')}; ${SAME}`),
-    site.start('2', [...flags, '127.0.0.2'], `${after('fail')}; exit 3`),
-  ]);
-  await said(staying, /^started/m);
-  await site.touch('fail');
-  t.is((await failing.exited).code, 3, failing.logs());
-  await site.store.put('new', Buffer.from('newer'));
-  await site.touch('go');
-  t.is((await staying.exited).code, 0, staying.logs());
-  t.regex(staying.logs(), /^same$/m);
-  await site.untilClean();
-});
+further(
+  'run: a host whose command fails leaves its part of a snapshot to the others',
+  async (t) => {
+    await using site = await openSite();
+    const flags = ['--snapshot', '--hosts', '127.0.0.1,127.0.0.2', '--job', 'test', '--host'];
+    const [staying, failing] = await Promise.all([
+      site.start('1', [...flags, '127.0.0.1'], `${STARTED}; ${after('go')}; ${SAME}`),
+      site.start('2', [...flags, '127.0.0.2'], `${after('fail')}; exit 3`),
+    ]);
+    await said(staying, /^started/m);
+    await site.touch('fail');
+    t.is((await failing.exited).code, 3, failing.logs());
+    await site.store.put('new', Buffer.from('newer'));
+    await site.touch('go');
+    t.is((await staying.exited).code, 0, staying.logs());
+    t.regex(staying.logs(), /^same$/m);
+    await site.untilClean();
+  },
+);
 
-test('run: a failed start names the cause and the way out', async (t) => {
+further('run: a failed start names the cause and the way out', async (t) => {
   await using site = await openSite();
   const failure = async (flags: string[], env = {}, prefix: string[] = []): Promise<string> => {
     const job = await site.start('1', flags, STARTED, env, prefix);

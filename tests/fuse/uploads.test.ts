@@ -17,15 +17,17 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import ava from 'ava';
+import { inCampaignWith } from '../support/campaign.ts';
 import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { seedOf } from '../support/seed.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
-import { Folder, lacks, NO_FUSE, ringload } from './folder.ts';
+import { Folder, lacks, NO_FUSE, ringload, SHORT_TIMEOUT } from './folder.ts';
 import { DRAWN_WRITES, PRELUDE } from './scripts.ts';
 
 const MISSING = NO_FUSE ?? lacks('python3');
 const test = requires(MISSING);
+const further = inCampaignWith(MISSING);
 const HELPERS = `
 import glob
 T, PART = os.environ['T'], 16 * 2**20
@@ -152,10 +154,14 @@ function python(source: string, at: Folder, more: NodeJS.ProcessEnv = {}) {
   return at.try(`M="$M/${name}"; mkdir "$M"; python3 -c "$SOURCE"`, { env, deadlineS: 170 });
 }
 
-function story(title: string, source: string): void {
-  test(title, async (t) => {
+function story(title: string, source: string, declare = test): void {
+  declare(title, async (t) => {
     t.like(await inTurn(() => python(source, folder)), { code: 0, stderr: '' }, folder.log());
   });
+}
+
+function furtherStory(title: string, source: string): void {
+  story(title, source, further);
 }
 
 story(
@@ -178,7 +184,7 @@ assert stored('to') == data and stored('from') is None; until(lambda: not upload
 `,
 );
 
-story(
+furtherStory(
   'parts that went ahead do not lose against a write that came before the close',
   `
 data = os.urandom(PART + 1)
@@ -206,7 +212,7 @@ fd = begin('c'); os.ftruncate(fd, 1); os.close(fd); until(lambda: not uploads())
 `,
 );
 
-story(
+furtherStory(
   'a file or its directory is renamed while its parts go ahead',
   `
 head, tail = os.urandom(PART + 1), os.urandom(PART)
@@ -221,7 +227,7 @@ until(lambda: not uploads()); same((sorted(os.listdir('.')), stored('d/a')), (['
 `,
 );
 
-story(
+furtherStory(
   'a mount that renames by itself deletes only the version that it has copied',
   `
 def before_delete(name): write(T + '/delay', f'printf 2 >> "{N}/{name}"'.encode())
@@ -232,7 +238,7 @@ same((stored('c'), stored('d')), (b'12', b'1'))
 );
 
 for (const signal of ['SIGHUP', 'SIGTERM']) {
-  test(`${signal} to the keeper leaves no parts of an open file in the store`, async (t) => {
+  further(`${signal} to the keeper leaves no parts of an open file in the store`, async (t) => {
     const source = `
 import json
 write('a', b'old'); fd = create('a'); os.write(fd, bytes(PART + 1)); until(parts)
@@ -252,7 +258,7 @@ if '${signal}' == 'SIGHUP': write('a', b'new'); same(stored('a'), b'new')
 
 test('output that waits for the store is named, and keeps the folder mounted', async (t) => {
   await inTurn(async () => {
-    const flags = ['--write', '--timeout', '3s'];
+    const flags = ['--write', '--timeout', SHORT_TIMEOUT];
     await using own = await Folder.mount(cluster.peers[0]!.restUrl, 's3://bucket', flags);
     const [bucket, away] = [join(disk.path, 'bucket'), join(disk.path, 'away')];
     const source = `
@@ -269,11 +275,11 @@ os.rename('${bucket}', '${away}'); os.write(fd, b'line'); fails(errno.EIO, os.cl
   });
 });
 
-function lostStory(title: string, source: string): void {
+function lostStory(title: string, source: string, declare = test): void {
   const helpers = `
 def lose(then=''): write(T + '/lose', then.encode())
 def synced(fd): os.fsync(fd); assert not os.path.exists(T + '/lose')`;
-  story(`after a lost response, ${title}`, helpers + source);
+  story(`after a lost response, ${title}`, helpers + source, declare);
 }
 
 lostStory(
@@ -291,6 +297,7 @@ lostStory(
 write('a', bytes(PART)); fd = os.open('a', os.O_WRONLY | os.O_APPEND)
 os.write(fd, b'1'); lose(); synced(fd); os.close(fd); same(stored('a')[PART:], b'1')
 `,
+  further,
 );
 
 lostStory(
@@ -299,6 +306,7 @@ lostStory(
 write('a', b'old'); fd = os.open('a', os.O_RDWR)
 os.write(fd, b'O'); lose(); synced(fd); os.write(fd, b'L'); os.close(fd); same(stored('a'), b'OLd')
 `,
+  further,
 );
 
 lostStory(
@@ -308,9 +316,10 @@ write('a', b'old'); fd = os.open('a', os.O_RDWR)
 os.write(fd, b'O'); lose(f'printf theirs > "{N}/a"'); fails(errno.ESTALE, os.fsync, fd)
 fails(errno.ESTALE, os.close, fd); same(stored('a'), b'theirs')
 `,
+  further,
 );
 
-story(
+furtherStory(
   'S3 refuses to continue a version that another host has replaced',
   `
 for name, head in ('small', b'head '), ('large', bytes(PART - 1)):
@@ -322,7 +331,7 @@ until(lambda: not uploads())
 `,
 );
 
-test('drawn calls of several processes give the results of a local directory', async (t) => {
+further('drawn calls of several processes give the results of a local directory', async (t) => {
   const env = { DRAWN_SEED: String(seedOf(t)) };
   t.like(await inTurn(() => python(DRAWN_WRITES, second, env)), { code: 0, stderr: '' });
 });

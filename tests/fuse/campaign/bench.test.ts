@@ -1,9 +1,9 @@
 /** `npm run bench -- fuse` with a few files. */
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { requires } from '../support/requires.ts';
-import { tempFolder } from '../support/temp-folder.ts';
-import { lacks, NO_FUSE, run } from './folder.ts';
+import { requires } from '../../support/requires.ts';
+import { tempFolder } from '../../support/temp-folder.ts';
+import { lacks, NO_FUSE, run } from '../folder.ts';
 
 requires(NO_FUSE ?? lacks('python3'))(
   'the benchmark prints each ratio beside its aim, and fails on a wrong byte',

@@ -1,33 +1,59 @@
 /** A folder that stays on one snapshot, with real mounts of real peers. */
-import { rm } from 'node:fs/promises';
+import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { constants } from 'node:os';
-import { SnapshotStage } from '../fault/snapshot-stage.ts';
-import { requires } from '../support/requires.ts';
-import { waitFor } from '../support/wait-for.ts';
-import { Folder, NO_FUSE, ringload } from './folder.ts';
+import { dirname, join } from 'node:path';
+import type { SnapshotStatus } from '../../../src/http/contract/snapshot-services.ts';
+import { waitFor } from '../../support/wait-for.ts';
+import { Folder, ringload } from '../../fuse/folder.ts';
+import { cluster, disk, peer, withFuse } from './cluster.ts';
 
-const test = requires(NO_FUSE);
 const KEYS = ['set/a', 'set/sub/b', 'set/sub/c', 'set/unread'];
 
-test('fuse: a folder stays on its snapshot, holds it, and fails when it is gone', async (t) => {
-  await using scene = await SnapshotStage.open({ timers: 'quick' });
-  const [root, peer] = [scene.pathOf('set'), scene.peers[0].restUrl];
+const fileOf = (key: string): string => join(disk.path, key);
+const command = (words: readonly string[]) => ringload([...words, '--peer', peer()]);
+
+/** Replaces these files directly in the store. */
+async function put(keys: readonly string[], text: string): Promise<void> {
+  for (const key of keys) {
+    await mkdir(dirname(fileOf(key)), { recursive: true });
+    await writeFile(fileOf('set.new'), text);
+    await rename(fileOf('set.new'), fileOf(key));
+  }
+}
+
+async function snapshots(path: string): Promise<SnapshotStatus[]> {
+  const { api } = cluster.peers[0]!;
+  const target = `/v1/snapshots?path=${encodeURIComponent(path)}`;
+  return (await api.json<{ snapshots: SnapshotStatus[] }>('GET', target)).snapshots;
+}
+
+/** Loads the path, and returns its current snapshot. */
+async function publish(path: string, fields: object): Promise<SnapshotStatus> {
+  await cluster.waitForState(
+    await cluster.submit({ path, snapshot: true, ...fields }),
+    'SUCCEEDED',
+  );
+  return (await snapshots(path)).find(({ current }) => current)!;
+}
+
+withFuse('fuse: a folder stays on its snapshot, holds it, and fails when it is gone', async (t) => {
+  const root = `file://${fileOf('set')}`;
   const holders = async (): Promise<number[]> =>
-    (await scene.snapshots(root)).map((each) => each.holders.length);
-  await scene.put(KEYS, 'one');
+    (await snapshots(root)).map((each) => each.holders.length);
+  await put(KEYS, 'one');
   await using folder = await Folder.create();
   const refusal = async (path: string, ...flags: string[]): Promise<string> =>
-    (await folder.tryMount(peer, path, ['--snapshot', 'current', ...flags])).stderr;
+    (await folder.tryMount(peer(), path, ['--snapshot', 'current', ...flags])).stderr;
   t.regex(await refusal(root), /has no snapshot 'current'/);
-  const first = await scene.publish(root, { keepSnapshots: 1 });
+  const first = await publish(root, { keepSnapshots: 1 });
   t.regex(await refusal(root, '--write'), /a snapshot is read-only/);
   t.regex(await refusal(`${root}/a`), /is a file/);
   t.deepEqual(await holders(), [0]);
 
   t.is(await refusal(root), '');
-  await using below = await Folder.mount(peer, `${root}/sub`, ['--snapshot', first.id]);
-  await scene.put([...KEYS, 'set/new'], 'two');
-  await scene.publish(root, { keepSnapshots: 1 });
+  await using below = await Folder.mount(peer(), `${root}/sub`, ['--snapshot', first.id]);
+  await put([...KEYS, 'set/new'], 'two');
+  await publish(root, { keepSnapshots: 1 });
   t.deepEqual(await holders(), [2, 0]);
   t.is(await below.sh('cat "$M"/*'), 'oneone');
   process.kill(below.pid!, 'SIGTERM');
@@ -39,7 +65,7 @@ test('fuse: a folder stays on its snapshot, holds it, and fails when it is gone'
   t.regex((await folder.try('touch "$M/x"')).stderr, /Read-only file system/);
   t.is((await folder.status()).state, 'connected');
 
-  t.is((await scene.run(['snapshot', 'remove', root, first.id, '--force'])).exitCode, 0);
+  t.is((await command(['snapshot', 'remove', root, first.id, '--force'])).code, 0);
   await folder.until('! cat "$M/unread" "$M/new" 2>"$T/why"; grep -q "Input/output" "$T/why"');
   await folder.until('grep -q \'"state":"lost"\' "$M/~ringload-status"');
   await folder.until('! cat "$M/a"');
@@ -47,7 +73,7 @@ test('fuse: a folder stays on its snapshot, holds it, and fails when it is gone'
   t.regex(folder.log(), /the snapshot is gone/);
 
   // On the root, open files keep their versions for as long as any snapshot has them.
-  await using live = await Folder.mount(peer, root, ['--read-ahead', '0']);
+  await using live = await Folder.mount(peer(), root, ['--read-ahead', '0']);
   const reader = live.js(`
     import { setTimeout as delay } from 'node:timers/promises';
     const { O_RDONLY, O_DIRECT } = fs.constants;
@@ -66,10 +92,10 @@ test('fuse: a folder stays on its snapshot, holds it, and fails when it is gone'
     await live.sh(`touch "$T/go-${number}"`);
   };
   await step(1, async () => {
-    await scene.publish(root, { keepSnapshots: 3 });
-    await scene.put(KEYS, 'three');
-    await rm(scene.fileOf('set/new'));
-    await scene.publish(root, { keepSnapshots: 3 });
+    await publish(root, { keepSnapshots: 3 });
+    await put(KEYS, 'three');
+    await rm(fileOf('set/new'));
+    await publish(root, { keepSnapshots: 3 });
     await live.until('test "$(cat "$M/a")" = three && ! test -e "$M/new"');
   });
   // Two snapshots have those versions.
@@ -77,8 +103,8 @@ test('fuse: a folder stays on its snapshot, holds it, and fails when it is gone'
     [2, 1],
     [3, 0],
   ] as const) {
-    const remove = async () => ['snapshot', 'remove', root, (await scene.snapshots(root))[at]!.id];
-    await step(number, async () => t.is((await scene.run(await remove())).exitCode, 0));
+    const remove = async () => ['snapshot', 'remove', root, (await snapshots(root))[at]!.id];
+    await step(number, async () => t.is((await command(await remove())).code, 0));
   }
   const stale = -constants.errno.ESTALE;
   t.is(await reader, `two,two\ntwo,two\n${stale},${stale}\n`);

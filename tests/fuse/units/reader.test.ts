@@ -2,12 +2,12 @@
 import test from 'ava';
 import { randomBytes } from 'node:crypto';
 import { constants } from 'node:fs';
-import { randomInt, SeededRandom } from '../../src/base/random.ts';
-import { KIB, MIB } from '../../src/base/units.ts';
-import type { FuseRequest } from '../../src/fuse/kernel/channel.ts';
-import { directoryFacts, type Node, type NodeTable } from '../../src/fuse/nodes/node-table.ts';
-import { Reader } from '../../src/fuse/reading/reader.ts';
-import { Counters } from '../../src/fuse/settings.ts';
+import { randomInt, SeededRandom } from '../../../src/base/random.ts';
+import { KIB, MIB } from '../../../src/base/units.ts';
+import type { FuseRequest } from '../../../src/fuse/kernel/channel.ts';
+import { directoryFacts, type Node, type NodeTable } from '../../../src/fuse/nodes/node-table.ts';
+import { Reader } from '../../../src/fuse/reading/reader.ts';
+import { Counters } from '../../../src/fuse/settings.ts';
 
 const CONTENT = randomBytes(24 * MIB + 4_321);
 const NODE = {

@@ -1,40 +1,38 @@
 /** The ways to make a mount, who may read it, and what a host that cannot mount is told. */
-import { chmod, cp, mkdir, symlink, writeFile } from 'node:fs/promises';
+import { cp, mkdir, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { hashOf } from '../../src/http/auth/access-list.ts';
-import { wordsOfFstab } from '../../src/cli/commands/fuse.ts';
-import { CertificateFiles } from '../support/certificate-files.ts';
-import { Child, cleanEnvironment } from '../support/child.ts';
-import { Cluster, DEFAULT_PROGRAM } from '../support/cluster.ts';
-import { requires } from '../support/requires.ts';
-import { startS3 } from '../support/stores/s3.ts';
-import { Folder, lacks, load, NO_FUSE, ringload, run } from './folder.ts';
+import { wordsOfFstab } from '../../../src/cli/commands/fuse.ts';
+import { inCampaignWith } from '../../support/campaign.ts';
+import { Child, cleanEnvironment } from '../../support/child.ts';
+import { DEFAULT_PROGRAM } from '../../support/cluster.ts';
+import { requires } from '../../support/requires.ts';
+import { Folder, lacks, ringload, run } from '../../fuse/folder.ts';
+import { cluster, MISSING, store } from './cluster.ts';
 
 const NOT_ROOT = process.getuid?.() === 0 ? undefined : 'root';
-const asRoot = requires(NO_FUSE ?? NOT_ROOT ?? lacks('fusermount3', 'setpriv', 'unshare'));
-const withUsers = requires(NO_FUSE ?? NOT_ROOT ?? lacks('setpriv'));
+const asRoot = requires(MISSING ?? NOT_ROOT ?? lacks('fusermount3', 'setpriv', 'unshare'));
+const withUsers = inCampaignWith(MISSING ?? NOT_ROOT ?? lacks('setpriv'));
 const NOBODY = ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups'];
 
 asRoot('a mount is made by root, by a user and by a line of fstab', async (t) => {
-  await using store = await startS3('a,b c/');
-  await using cluster = await Cluster.start({ peers: 1, mounts: [store.mount] });
+  const root = `${store.root}/a,b c`;
   await using folder = await Folder.create();
   const { scratch, path } = folder;
   const peer = cluster.peers[0]!.restUrl;
   // Without `max_read`, a kernel with large pages sends reads of several blocks.
   const read =
     'grep -F "${M// /\\\\040}" /proc/self/mounts | grep -q max_read=1048576 && cat "$M/file"; stat -c " %u %g" "$M/file"';
-  await store.put('file', Buffer.from('bytes'));
+  await store.put('a,b c/file', Buffer.from('bytes'));
 
   // Root, in the foreground.
   const flags = ['--peer', peer, '--uid', '7', '--gid', '8'];
-  const args = [DEFAULT_PROGRAM, 'fuse', 'mount', store.root, path, ...flags, '--foreground'];
+  const args = [DEFAULT_PROGRAM, 'fuse', 'mount', root, path, ...flags, '--foreground'];
   const child = await Child.start({ command: process.execPath, args, env: cleanEnvironment() });
   folder.pid = child.pid;
   await cluster.waitFor(() => child.logs().includes(' is at '), 'the mount');
   t.is(await folder.sh(read), 'bytes 7 8\n');
   t.regex((await folder.try(read, { prefix: NOBODY })).stderr, /Permission denied/);
-  t.regex((await folder.tryMount(peer, store.root)).stderr, /is mounted at/);
+  t.regex((await folder.tryMount(peer, root)).stderr, /is mounted at/);
   const unmount = `"${process.execPath}" "${DEFAULT_PROGRAM}" fuse unmount "$M"`;
   t.regex((await folder.try(`exec 3<"$M/file"; ${unmount}`)).stderr, /is in use.*--lazy/);
   t.is((await child.stop()).code, 0);
@@ -61,7 +59,7 @@ asRoot('a mount is made by root, by a user and by a line of fstab', async (t) =>
       ringload() { ${NOBODY.join(' ')} env PATH="\${SEARCH:-$PATH}" "${node}" "${program}" "$@"; }
       trap 'umount -l "$M" 2>/dev/null || true' EXIT
       ringload fuse mount "$ROOT" "$M" --peer ${peer} --log-file "$T/user.log" -q; ${script}`,
-      { prefix: ['unshare', '-m'], env: { ROOT: store.root, ...env } },
+      { prefix: ['unshare', '-m'], env: { ROOT: root, ...env } },
     );
   await mkdir(join(scratch, 'dev'));
   const user = await asUser(`
@@ -81,7 +79,7 @@ asRoot('a mount is made by root, by a user and by a line of fstab', async (t) =>
   // `mount` runs the program that the type names.
   const escaped = (text: string): string => text.replaceAll(' ', '\\040');
   const options = `peer=${peer},allow_other,uid=5,log_file=${folder.logFile},_netdev,nofail,nodiratime,ro,write`;
-  const line = `${escaped(store.root)} ${escaped(path)} fuse.ringload ${options} 0 0\n`;
+  const line = `${escaped(root)} ${escaped(path)} fuse.ringload ${options} 0 0\n`;
   await writeFile(join(scratch, 'fstab'), line);
   await symlink(program, join(scratch, 'bin/ringload'));
   const mounted = await folder.sh(
@@ -101,7 +99,7 @@ asRoot('a mount is made by root, by a user and by a line of fstab', async (t) =>
   t.throws(() => flagsOf('rw,remount'), { message: /remount: .*unmount it/ });
 
   // A host without the device, and wrong arguments.
-  const words = [process.execPath, DEFAULT_PROGRAM, 'fuse', 'mount', store.root, path, ...flags];
+  const words = [process.execPath, DEFAULT_PROGRAM, 'fuse', 'mount', root, path, ...flags];
   const hidden = [
     'unshare',
     '-m',
@@ -113,76 +111,22 @@ asRoot('a mount is made by root, by a user and by a line of fstab', async (t) =>
   const without = await run([...words, '--log-file', folder.logFile], { prefix: hidden });
   t.regex(without.stderr, /\/dev\/fuse is missing.*modprobe fuse.*--device \/dev\/fuse/);
   t.is(without.code, 78);
-  t.regex((await folder.tryMount(peer, `${store.root}/file`)).stderr, /is a file/);
+  t.regex((await folder.tryMount(peer, `${root}/file`)).stderr, /is a file/);
   t.regex((await folder.tryMount(peer, 's3://other')).stderr, /path_not_mounted/);
-  t.regex(
-    (await ringload(['fuse', 'mount', store.root, `${path}/none`])).stderr,
-    /create it first/,
-  );
+  t.regex((await ringload(['fuse', 'mount', root, `${path}/none`])).stderr, /create it first/);
   t.false(folder.isMounted);
 });
 
 // The kernel drops a response with attributes that a notification of a change has overtaken.
 withUsers('a new mount is open to users before the kernel has asked for its mode', async (t) => {
-  await using store = await startS3('d/');
-  await using cluster = await Cluster.start({ peers: 1, mounts: [store.mount] });
+  const root = `${store.root}/open`;
   await using folder = await Folder.create();
-  await store.put('file', Buffer.from('bytes'));
+  await store.put('open/file', Buffer.from('bytes'));
   const flags = ['--peer', cluster.peers[0]!.restUrl, '--allow-other', '--foreground'];
-  const args = [DEFAULT_PROGRAM, 'fuse', 'mount', store.root, folder.path, ...flags];
+  const args = [DEFAULT_PROGRAM, 'fuse', 'mount', root, folder.path, ...flags];
   const child = await Child.start({ command: process.execPath, args, env: cleanEnvironment() });
   folder.pid = child.pid;
   await cluster.waitFor(() => child.logs().includes(' is at '), 'the mount');
   t.is(await folder.sh('stat --cached=always -c %a "$M"'), '755\n');
   t.is(await folder.sh('cat "$M/file"', { prefix: NOBODY }), 'bytes');
-});
-
-requires(NO_FUSE)('a mount shows what its token may read, over TLS', async (t) => {
-  await using store = await startS3('d/');
-  await using folder = await Folder.create();
-  const access = join(folder.scratch, 'access.yaml');
-  const principal = (name: string, rest: string): string =>
-    `- {name: ${name}, ${rest}, tokens: ["sha256:${hashOf(`token-of-${name}`)}"]}\n`;
-  const principals = [
-    principal('admin', 'role: admin'),
-    principal('trainer', `role: read, paths: ["${store.root}/sets/own"]`),
-  ];
-  await writeFile(access, principals.join(''));
-  await chmod(access, 0o600);
-  const certificates = await CertificateFiles.write(folder.scratch);
-  await using cluster = await Cluster.start({
-    peers: 1,
-    mounts: [store.mount],
-    token: 'token-of-admin',
-    env: { ...certificates.env, RINGLOAD_ACCESS_FILE: access },
-  });
-  const keys = ['top', 'sets/other/secret', ...[1, 2, 3, 4, 5, 6].map((n) => `sets/own/${n}`)];
-  for (const key of keys) await store.put(key, Buffer.from(key.slice(-1)));
-  const peer = `https://127.0.0.1:${cluster.peers[0]!.restPort}`;
-  const flags = ['--ca-file', certificates.caFile, '--refresh', '1h'];
-  const env = { RINGLOAD_TOKEN: 'token-of-trainer' };
-  t.is((await folder.tryMount(peer, store.root, flags, { env: { RINGLOAD_TOKEN: 'no' } })).code, 5);
-  t.is((await folder.tryMount(peer, `${store.root}/sets/other`, flags, { env })).code, 5);
-  t.is((await folder.tryMount(peer, store.root, flags, { env })).stderr, '');
-  const seen = await folder.sh('cd "$M"; cat sets/own/1; ls . sets; cat sets/own/*');
-  t.is(seen, '1.:\nsets\n\nsets:\nown\n123456');
-  for (const key of keys.slice(0, 2)) {
-    t.regex((await folder.try(`cat "$M/${key}"`)).stderr, /Permission denied/);
-  }
-  t.notRegex(JSON.stringify(await folder.status()) + folder.log(), /token-of/);
-
-  // Of a load above its paths it learns, and of one beside them it does not.
-  await load(cluster, `${store.root}/sets/other`);
-  await store.put('sets/own/1', Buffer.from('new'));
-  await load(cluster, store.root);
-  await folder.until('grep new "$M/sets/own/1"');
-  t.is((await folder.status()).counters.changes, 1);
-
-  await writeFile(access, principal('admin', 'role: admin'));
-  await folder.until('cat "$M/sets/own/none" || grep disconnected "$M/~ringload-status"');
-  const status = await folder.try(
-    `"${process.execPath}" "${DEFAULT_PROGRAM}" fuse status "$M" > "$T/out"`,
-  );
-  t.like(status, { code: 1, stderr: '' });
-  t.regex(await folder.sh('cat "$T/out"'), /disconnected +\?\/1/);
 });

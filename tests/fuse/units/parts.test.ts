@@ -5,19 +5,19 @@ import { closeSync, ftruncateSync, openSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import type { PeerId } from '../../src/base/ids.ts';
-import { silentLogger } from '../../src/base/logger.ts';
-import { BatchBody } from '../../src/client/batch-body.ts';
-import { directoryFacts, type NodeFacts, NodeTable } from '../../src/fuse/nodes/node-table.ts';
-import { ON_SELECTED } from '../../src/client/peer-choice.ts';
-import { Peers } from '../../src/client/peers.ts';
-import { readU64, statfsResponse } from '../../src/fuse/kernel/protocol.ts';
-import { helperFailure } from '../../src/fuse/kernel/system.ts';
-import { Counters, type FuseSettings } from '../../src/fuse/settings.ts';
-import { FRAMES } from '../../src/http/contract/batch-formats.ts';
-import { segmentKey } from '../../src/ring/hash-points.ts';
-import { Ring } from '../../src/ring/ring.ts';
-import { tempFolder } from '../support/temp-folder.ts';
+import type { PeerId } from '../../../src/base/ids.ts';
+import { silentLogger } from '../../../src/base/logger.ts';
+import { BatchBody } from '../../../src/client/batch-body.ts';
+import { directoryFacts, type NodeFacts, NodeTable } from '../../../src/fuse/nodes/node-table.ts';
+import { ON_SELECTED } from '../../../src/client/peer-choice.ts';
+import { Peers } from '../../../src/client/peers.ts';
+import { readU64, statfsResponse } from '../../../src/fuse/kernel/protocol.ts';
+import { helperFailure } from '../../../src/fuse/kernel/system.ts';
+import { Counters, type FuseSettings } from '../../../src/fuse/settings.ts';
+import { FRAMES } from '../../../src/http/contract/batch-formats.ts';
+import { segmentKey } from '../../../src/ring/hash-points.ts';
+import { Ring } from '../../../src/ring/ring.ts';
+import { tempFolder } from '../../support/temp-folder.ts';
 
 const fileFacts = (parentId: number, path: string, version = '"1"'): NodeFacts => ({
   ...directoryFacts(parentId, path, false, 5),

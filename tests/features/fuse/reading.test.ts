@@ -1,48 +1,21 @@
-/** What programs see in a mount of a healthy cluster. The tests share two peers, each in a directory of its own. */
-import test from 'ava';
+/** What programs see in a mount of a healthy cluster. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
-import { randomInt, SeededRandom } from '../../src/base/random.ts';
-import { shownName } from '../../src/fuse/nodes/names.ts';
-import { Cluster } from '../support/cluster.ts';
-import { ODD_KEYS, S3_ONLY_ODD_KEYS } from '../support/odd-keys.ts';
-import { requires } from '../support/requires.ts';
-import { seedOf } from '../support/seed.ts';
-import { startS3 } from '../support/stores/s3.ts';
-import type { StoreServer } from '../support/stores/store-server.ts';
-import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
-import { TestHub } from '../support/test-hub.ts';
-import { Folder, lacks, load, NO_FUSE, ringload } from './folder.ts';
+import { randomInt, SeededRandom } from '../../../src/base/random.ts';
+import { shownName } from '../../../src/fuse/nodes/names.ts';
+import { inCampaignWith } from '../../support/campaign.ts';
+import { ODD_KEYS, S3_ONLY_ODD_KEYS } from '../../support/odd-keys.ts';
+import { requires } from '../../support/requires.ts';
+import { seedOf } from '../../support/seed.ts';
+import { Folder, lacks, load, ringload } from '../../fuse/folder.ts';
+import { cluster, disk, further, hub, MISSING, peer, store, withFuse } from './cluster.ts';
 
 const MiB = 1024 * 1024;
 const SIZES = String.raw`find . -type f -printf '%p %s\n' -o -printf '%p/\n' | sort`;
-const withFuse = requires(NO_FUSE);
-let store: StoreServer;
-let hub: TestHub;
-let disk: TempFolder;
-let cluster: Cluster;
-
-if (NO_FUSE === undefined) {
-  test.before(async () => {
-    [store, hub, disk] = await Promise.all([startS3('d/'), TestHub.start(), tempFolder()]);
-    const mounts = [
-      store.mount,
-      `hf://org,endpoint=${hub.url},credentials=anonymous`,
-      `file://${disk.path},writes=through,bucket=disk`,
-    ];
-    const env = { RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: '2MiB' };
-    cluster = await Cluster.start({ peers: 2, mounts, env });
-  });
-  test.after.always(async () => {
-    for (const part of [cluster, store, hub, disk]) await part[Symbol.asyncDispose]();
-  });
-}
-
-const peer = (): string => cluster.peers[0]!.restUrl;
 const command = (...words: string[]) => ringload([...words, '--peer', peer()]);
 
 /** A directory of the store, a local copy of it at `$T/copy`, and a folder for its mount. */
@@ -70,7 +43,7 @@ async function stage(name: string) {
   };
 }
 
-requires(NO_FUSE ?? lacks('rsync'))('tar, rsync and find see a local copy', async (t) => {
+requires(MISSING ?? lacks('rsync'))('tar, rsync and find see a local copy', async (t) => {
   await using set = await stage('tools');
   for (let count = 0; count < 1100; count++) {
     await set.put(`${count % 50 === 0 ? `class ${count}` : 'flat'}/${count}`, randomBytes(count));
@@ -94,7 +67,7 @@ requires(NO_FUSE ?? lacks('rsync'))('tar, rsync and find see a local copy', asyn
   t.is(counters.failedRequests, 0);
 });
 
-requires(NO_FUSE ?? lacks('fio'))(
+inCampaignWith(MISSING ?? lacks('fio'))(
   'fio verifies what it has written, and notices damage',
   async (t) => {
     const root = `file://${disk.path}/fio`;
@@ -152,14 +125,14 @@ withFuse('every odd key has exactly one name, which a new mount can open', async
   t.regex((await unlisted.try(`cat "$M/${'k'.repeat(256)}"`)).stderr, /name too long/);
 });
 
-withFuse('a directory beside a file of its name has an alias across two pages', async (t) => {
+further('a directory beside a file of its name has an alias across two pages', async (t) => {
   for (const key of ['a', 'a/inner']) await store.put(`pages/${key}`, Buffer.from(key));
   for (let count = 0; count < 1200; count++) await store.put(`pages/a-${count}`, Buffer.alloc(0));
   await using folder = await Folder.mount(peer(), `${store.root}/pages`);
   t.is(await folder.sh('ls "$M" | uniq | wc -l; cat "$M/a" "$M"/a~*/inner'), '1202\naa/inner');
 });
 
-withFuse('drawn operations give the same results as in a local directory', async (t) => {
+further('drawn operations give the same results as in a local directory', async (t) => {
   const random = new SeededRandom(seedOf(t));
   const pick = <T>(values: readonly T[]): T => values[randomInt(random, values.length)]!;
   const sizes = [0, 1, 4096, 70_000, MiB - 1, MiB, MiB + 1, 2 * MiB + 4097, 5 * MiB];
@@ -338,7 +311,7 @@ withFuse('a file that is read in order, or touched all over, is read ahead', asy
   t.is((await counters()).aheadScatteredBytes, 0);
 });
 
-withFuse('many readers get their own bytes, also with little memory for read-ahead', async (t) => {
+further('many readers get their own bytes, also with little memory for read-ahead', async (t) => {
   await using set = await stage('crowded');
   for (let count = 0; count < 6; count++) await set.put(`large${count}`, randomBytes(9 * MiB + 5));
   for (let count = 0; count < 200; count++) await set.put(`${count}`, randomBytes(1 + 997 * count));
@@ -372,7 +345,7 @@ withFuse('small files come in batches, for a walk and for an epoch', async (t) =
   }
 });
 
-requires(NO_FUSE ?? lacks('python3'))('a mapped file never shows another version', async (t) => {
+withFuse('a mapped file never shows another version', async (t) => {
   await using set = await stage('mapped');
   await set.put('model', Buffer.alloc(8 * MiB, 'a'));
   await load(cluster, set.root);
@@ -396,7 +369,7 @@ print(old[-1:])`;
   t.is(await mapping, "b'a'\n{98} b'a'\nBUS\n");
 });
 
-withFuse('with peers that report no changes, names are trusted for --refresh', async (t) => {
+further('with peers that report no changes, names are trusted for --refresh', async (t) => {
   const older = createServer((incoming, response) => {
     if (incoming.url?.startsWith('/v1/files/changes')) return void response.writeHead(404).end();
     const { method, headers } = incoming;
