@@ -8,6 +8,7 @@ import type { Page, Route } from 'playwright-core';
 import { hashOf } from '../../src/http/auth/access-list.ts';
 import { runInside } from '../cli/support/run-inside.ts';
 import { Stage } from '../fault/stage.ts';
+import { inCampaignWith } from '../support/campaign.ts';
 import { requires } from '../support/requires.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
 import { TestHub } from '../support/test-hub.ts';
@@ -28,7 +29,6 @@ sharedByTests(
     const principal = `- {name: person, role: admin, tokens: ["sha256:${hashOf(TOKEN)}"]}\n`;
     await writeFile(file, principal, { mode: 0o600 });
     stage = await Stage.open({
-      timers: 'quick',
       token: TOKEN,
       env: {
         RINGLOAD_ACCESS_FILE: file,
@@ -87,8 +87,9 @@ function progressOf(page: Page, path: string): Promise<number> {
 }
 
 const declare = requires(noBrowser);
+const further = inCampaignWith(noBrowser);
 
-declare('console: a late refusal of a request without a token does not ask again', async (t) => {
+further('console: a late refusal of a request without a token does not ask again', async (t) => {
   const page = await browser.page(stage.cluster.peers[0]!.api.url);
   const held: Route[] = [];
   await page.getByLabel('Token').waitFor();
@@ -173,18 +174,19 @@ declare('console: a snapshot is made, shown with its holder, and rolled back to'
 
 declare('console: a load is started by hand and watched until it is done', async (t) => {
   const data = stage.addFiles({ count: 12 });
-  stage.slowReads(120);
+  const release = stage.holdReadsAfter(40);
   const page = await enter(stage.cluster.peers[0]!.api.url);
   await page.getByRole('heading', { name: 'All is well' }).waitFor();
   await startLoad(page, data.path, '2', /^It fits: .* will be loaded$/);
   t.true((await progressOf(page, data.path)) < 100);
+  release();
   await page.getByText('done', { exact: true }).waitFor();
   stage.origin.script();
   await goTo(page, 'Cluster');
   await page.locator('.loaded-row', { hasText: data.path }).getByText('all there').waitFor();
 });
 
-declare('console: a mount of the hub is named, opens, and its files have no date', async (t) => {
+further('console: a mount of the hub is named, opens, and its files have no date', async (t) => {
   await using hub = await TestHub.start();
   hub.commit('org/model', { 'config.json': '{}' });
   const { api } = stage.cluster.peers[0]!;
@@ -208,7 +210,7 @@ declare('console: a mount of the hub is named, opens, and its files have no date
   await api.json('DELETE', '/v1/mounts?path=hf://org');
 });
 
-declare('console: the leader dies while a load is watched at another peer', async (t) => {
+further('console: the leader dies while a load is watched at another peer', async (t) => {
   const data = stage.addFiles({ count: 40 });
   stage.slowReads(250);
   const leader = await stage.cluster.waitForLeader();
@@ -251,7 +253,7 @@ declare('console: errors say what is wrong and what helps', async (t) => {
   await page.getByText('done', { exact: true }).waitFor();
 });
 
-declare('console: an answer that breaks off is reported', async (t) => {
+further('console: an answer that breaks off is reported', async (t) => {
   await using dying = createServer((_request, response) => {
     response.write('{', () => response.socket?.end());
   }).listen(0, '127.0.0.1');

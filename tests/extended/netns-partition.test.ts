@@ -2,6 +2,8 @@
  * Partitions by the kernel: five peers in network namespaces, packets dropped between them while
  * they load, then healed. Under each cut: at most one leader a term, terms that do not race, a
  * leader within ten election time-outs after healing, and a job that ends truthfully.
+ *
+ * `.ci/run` has the first story alone, with timers that a busy host does not disturb.
  */
 import { readdirSync, readlinkSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -16,11 +18,11 @@ import type { Peer } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { sharedByTests } from '../support/shared.ts';
-import { IS_CAMPAIGN, sampled } from '../support/depth.ts';
+import { IS_CAMPAIGN } from '../support/depth.ts';
 import { Namespaces } from './support/namespaces.ts';
 
-/** Ten of the longest: ten ticks of 50 ms, doubled by chance at most. */
-const TEN_ELECTIONS_MS = 10 * 1_000;
+/** Ten of the longest: ten ticks of 50 ms, or forty of 100 ms, doubled by chance at most. */
+const TEN_ELECTIONS_MS = 10 * (IS_CAMPAIGN ? 1_000 : 8_000);
 /** Long enough for silence to be seen, elections held and members judged down. */
 const CUT_MS = 4_000;
 
@@ -34,6 +36,14 @@ const CONTROL_MAX_BYTES = 2 * MIB;
 /** Idle connections that a peer may keep more than at the beginning, when it had few. */
 const SPARE_SOCKETS = 60;
 
+/** Beside the `quick` timers of the campaign. */
+const QUICK_SETTINGS = {
+  RINGLOAD_LOAD_SLOW_AFTER_MS: 1_000,
+  // As a cluster has it by default: a slow line delays a heartbeat for a second or two.
+  RINGLOAD_LIVENESS_SUSPECT_AFTER_MS: 3_000,
+  RINGLOAD_LIVENESS_DOWN_AFTER_MS: 6_000,
+};
+
 interface Scene {
   readonly stage: Stage;
   readonly net: Namespaces;
@@ -46,6 +56,8 @@ interface Story {
   readonly act: (t: ExecutionContext, scene: Scene, load: Load) => Promise<void>;
   /** Of the load that runs meanwhile. Default 24. */
   readonly fileCount?: number;
+  /** The origin holds the rest of the load until healing. Default: it is only slow. */
+  readonly holdsLoad?: boolean;
   /** Terms that may pass. */
   readonly termsMaxCount: number;
   /** False: nothing is dropped. Default true. */
@@ -66,16 +78,13 @@ sharedByTests(
     if (missing !== undefined) return;
     net = await Namespaces.create(5);
     stage = await Stage.open({
-      timers: 'quick',
+      timers: IS_CAMPAIGN ? 'quick' : 'steady',
       peers: 5,
       places: net.places,
       originHost: net.originHost,
       env: {
         RINGLOAD_CLUSTER_SECRET: 'a-secret-of-the-namespaces',
-        RINGLOAD_LOAD_SLOW_AFTER_MS: 1_000,
-        // As a cluster has it by default: a slow line delays a heartbeat for a second or two.
-        RINGLOAD_LIVENESS_SUSPECT_AFTER_MS: 3_000,
-        RINGLOAD_LIVENESS_DOWN_AFTER_MS: 6_000,
+        ...(IS_CAMPAIGN && QUICK_SETTINGS),
       },
     });
     sockets = undefined;
@@ -88,16 +97,20 @@ sharedByTests(
   },
 );
 
-function story(title: string, { act, termsMaxCount, drops = true, fileCount = 24 }: Story): void {
+function story(title: string, options: Story): void {
+  const { act, termsMaxCount, drops = true, fileCount = 24, holdsLoad = false } = options;
   inNamespaces(`namespaces: ${title}`, async (t) => {
     const scene = await openScene();
     sockets ??= socketCounts(scene.stage);
     const watch = new LeaderWatch(scene.stage.cluster);
+    const release = holdsLoad ? scene.stage.holdReadsAfter(PARALLEL_FETCHES) : undefined;
+    if (!holdsLoad) scene.stage.slowReads(250);
     try {
       const load = await begin(scene, fileCount);
       await act(t, scene, load);
       if (drops) t.true((await scene.net.droppedCount()) > 0, 'nothing was cut');
       const healedMs = await heal(scene);
+      release?.();
       await scene.stage.cluster.waitForLeader({ deadlineMs: TEN_ELECTIONS_MS });
       t.log(`a leader ${Math.round(performance.now() - healedMs)} ms after healing`);
       await load.succeeds(90_000);
@@ -105,6 +118,7 @@ function story(title: string, { act, termsMaxCount, drops = true, fileCount = 24
       await scene.stage.restore();
       await expectTrueEnd(t, scene, load);
     } finally {
+      release?.();
       await watch.stop();
       await heal(scene);
       await scene.stage.restore();
@@ -117,17 +131,20 @@ function story(title: string, { act, termsMaxCount, drops = true, fileCount = 24
   });
 }
 
-/** Of a kind that another story has, and that the simulator draws: only the campaign runs it. */
+/** A further fault of the network, which only the campaign runs. */
 function furtherStory(title: string, further: Story): void {
   if (IS_CAMPAIGN) story(title, further);
 }
 
 story('the leader alone', {
+  holdsLoad: true,
   act: async (t, { net, leader, others, stage }) => {
     net.partition([leader], others);
     await net.apply();
     const next = await stage.cluster.waitForLeader({ other: leader });
     t.not(next, leader);
+    const hasNoticed = async () => (await leader.api.cluster()).stale;
+    await stage.cluster.waitFor(hasNoticed, 'the old leader to miss its quorum');
     await expectCachedReads(t, stage, leader);
     t.true((await leader.api.cluster()).stale);
   },
@@ -145,7 +162,7 @@ furtherStory('a minority with the leader', {
   termsMaxCount: 5,
 });
 
-story('the leader can send and not receive', {
+furtherStory('the leader can send and not receive', {
   act: async (_t, { net, leader, others, stage }) => {
     for (const other of others) net.cut(other, leader);
     await net.apply();
@@ -165,7 +182,7 @@ furtherStory('the leader can receive and not send', {
   termsMaxCount: 6,
 });
 
-story('not transitive: the leader and one follower reach all but each other', {
+furtherStory('not transitive: the leader and one follower reach all but each other', {
   act: async (t, { net, leader, others, stage }) => {
     net.partition([leader], [others[0]]);
     await net.apply();
@@ -203,7 +220,7 @@ furtherStory('the leader is cut off and back every 100 ms', {
   termsMaxCount: 10,
 });
 
-story('links are up and data ports are closed', {
+furtherStory('links are up and data ports are closed', {
   act: async (_t, { net, leader, others }) => {
     for (const from of [leader, ...others]) {
       for (const to of [leader, ...others]) {
@@ -216,7 +233,7 @@ story('links are up and data ports are closed', {
   termsMaxCount: 1,
 });
 
-story('data ports are open and links of one owner are down', {
+furtherStory('data ports are open and links of one owner are down', {
   act: async (_t, { net, leader, others }) => {
     const [owner] = others;
     for (const other of [leader, ...others.slice(1)]) {
@@ -229,15 +246,13 @@ story('data ports are open and links of one owner are down', {
   termsMaxCount: 5,
 });
 
-for (const { percent, termsMaxCount } of sampled(
-  [{ percent: 30, termsMaxCount: 20 }],
-  [
-    // Links live through what TCP repairs in time.
-    { percent: 5, termsMaxCount: 3 },
-    { percent: 50, termsMaxCount: 20 },
-  ],
-)) {
-  story(`${percent} % of all packets are lost`, {
+for (const { percent, termsMaxCount } of [
+  { percent: 30, termsMaxCount: 20 },
+  // Links live through what TCP repairs in time.
+  { percent: 5, termsMaxCount: 3 },
+  { percent: 50, termsMaxCount: 20 },
+]) {
+  furtherStory(`${percent} % of all packets are lost`, {
     act: async (_t, { net }) => {
       net.lose(percent);
       await net.apply();
@@ -247,7 +262,7 @@ for (const { percent, termsMaxCount } of sampled(
   });
 }
 
-story('an owner behind 1 Mbit/s: what it is slow at is done by others', {
+furtherStory('an owner behind 1 Mbit/s: what it is slow at is done by others', {
   fileCount: 70,
   act: async (t, { net, others, stage }, load) => {
     const [slow] = others;
@@ -298,7 +313,7 @@ story('an owner behind 1 Mbit/s: what it is slow at is done by others', {
   drops: false,
 });
 
-story('a power cut: connections stay half open, nobody says goodbye', {
+furtherStory('a power cut: connections stay half open, nobody says goodbye', {
   act: async (t, { net, leader, others }) => {
     const [victim] = others;
     net.partition([victim], [leader, ...others.slice(1)]);
@@ -336,7 +351,6 @@ async function heal({ net, stage }: Scene): Promise<number> {
 /** A load that has much before it. */
 async function begin({ stage }: Scene, fileCount: number): Promise<Load> {
   const files = stage.addFiles({ count: fileCount });
-  stage.slowReads(250);
   const load = await stage.load(files, { replicas: 2 });
   await load.isUnderWay();
   return load;

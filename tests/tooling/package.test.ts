@@ -10,8 +10,8 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
 import { NO_FUSE } from '../fuse/folder.ts';
+import { inCampaign } from '../support/campaign.ts';
 import { Child, cleanEnvironment } from '../support/child.ts';
-import { IS_CAMPAIGN } from '../support/depth.ts';
 import { freePort } from '../support/free-port.ts';
 import { PeerApi } from '../support/peer-api.ts';
 import { tempFolder } from '../support/temp-folder.ts';
@@ -38,7 +38,7 @@ async function run(
   return stdout;
 }
 
-test.serial('package: a packed file installs a command that works', async (t) => {
+inCampaign('package: a packed file installs a command that works', async (t) => {
   await using folder = await tempFolder('package');
   const packed = await run('npm', ['pack', '--pack-destination', folder.path], {
     cwd: CHECKOUT,
@@ -65,16 +65,14 @@ test.serial('package: a packed file installs a command that works', async (t) =>
 });
 
 // npm packs a clone, and installs that file as above.
-if (IS_CAMPAIGN) {
-  test.serial('package: a git URL installs a command that works', async (t) => {
-    await using folder = await tempFolder('package');
-    const commit = await run('git', ['rev-parse', 'HEAD'], { cwd: CHECKOUT });
-    await install(folder.path, `git+file://${CHECKOUT}#${commit.trim()}`);
-    const { loaded, stored } = await loadAndRead(folder.path);
-    t.true(loaded === stored);
-    t.true(loaded.length > 0);
-  });
-}
+inCampaign('package: a git URL installs a command that works', async (t) => {
+  await using folder = await tempFolder('package');
+  const commit = await run('git', ['rev-parse', 'HEAD'], { cwd: CHECKOUT });
+  await install(folder.path, `git+file://${CHECKOUT}#${commit.trim()}`);
+  const { loaded, stored } = await loadAndRead(folder.path);
+  t.true(loaded === stored);
+  t.true(loaded.length > 0);
+});
 
 test.serial('package: the wheel and the tarball work on a host without Node', async (t) => {
   await using folder = await tempFolder('package');
