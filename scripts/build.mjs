@@ -11,12 +11,13 @@
  *
  * Compiled files whose source is gone are removed first: a deleted test must not go on running.
  */
-import { build as bundle } from 'esbuild';
+import { build as bundle, transform } from 'esbuild';
 import { spawnSync } from 'node:child_process';
 import {
   chmodSync,
   cpSync,
   existsSync,
+  mkdirSync,
   readdirSync,
   readFileSync,
   rmSync,
@@ -24,7 +25,7 @@ import {
   utimesSync,
   writeFileSync,
 } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join, relative } from 'node:path';
 
 const CONFIGURATION = [
   'package.json',
@@ -33,6 +34,9 @@ const CONFIGURATION = [
   'tsconfig.build.json',
   'scripts/build.mjs',
 ];
+const PROGRAM_SOURCES = ['src', 'web'];
+/** As esbuild prints an import of a source, with the part before its ending. */
+const RELATIVE_IMPORT = /((?:^(?:import|export|\})[^"'`\n]*|\bimport\(\s*)"\.[^"\n]*)\.ts"/gm;
 
 /** Loaded as they are: they bring compiled code. */
 const NATIVE_PACKAGES = ['classic-level', '@node-rs/crc32'];
@@ -82,30 +86,37 @@ const BANNER =
 const target = process.argv[2] === 'test' ? 'test' : 'build';
 const withTypes = process.argv.includes('types');
 const { outDir, sources, program } = {
-  build: { outDir: 'dist', sources: ['src', 'web'], program: 'dist' },
-  test: { outDir: 'build', sources: ['src', 'web', 'tests', 'bench'], program: 'build/program' },
+  build: { outDir: 'dist', sources: PROGRAM_SOURCES, program: 'dist' },
+  test: {
+    outDir: 'build',
+    sources: [...PROGRAM_SOURCES, 'tests', 'bench'],
+    program: 'build/program',
+  },
 }[target];
 const stamp = join(outDir, '.built');
+const builtMs = statSync(stamp, { throwIfNoEntry: false })?.mtimeMs ?? -Infinity;
+// A file that is moved over another one keeps its `mtimeMs`, and gets a new `ctimeMs`.
+const isYounger = (path) => statSync(path).ctimeMs >= builtMs;
+const isAllStale = withTypes || CONFIGURATION.some(isYounger);
+const hasChanged = (path) => isAllStale || isYounger(path);
 
-if (!isFresh() || withTypes) await build();
+if (sources.some(hasChangedBelow)) await build();
 
-function isFresh() {
-  if (!existsSync(stamp)) return false;
-  const builtMs = statSync(stamp).mtimeMs;
-  const folders = sources.filter((folder) => existsSync(folder));
-  const inside = folders.flatMap((folder) => filesBelow(folder));
-  return [...CONFIGURATION, ...folders, ...inside].every(
-    (path) => statSync(path).mtimeMs < builtMs,
-  );
+/** Folders count too: a deleted file changes only its folder. */
+function hasChangedBelow(folder) {
+  if (!existsSync(folder)) return false;
+  const names = ['.', ...readdirSync(folder, { recursive: true })];
+  return names.some((name) => hasChanged(join(folder, name)));
 }
 
 async function build() {
   const began = new Date();
+  const isProgramStale = PROGRAM_SOURCES.some(hasChangedBelow);
   rmSync(stamp, { force: true });
-  rmSync(target === 'test' ? program : outDir, { recursive: true, force: true });
+  if (isProgramStale) rmSync(program, { recursive: true, force: true });
   if (withTypes) writeDeclarations();
   if (target === 'test') await translateFiles();
-  await Promise.all([bundleProgram(), bundleConsole()]);
+  if (isProgramStale) await Promise.all([bundleProgram(), bundleConsole()]);
   if (process.exitCode) return;
   writeFileSync(stamp, '');
   // What was edited while it was translated is younger than this.
@@ -123,33 +134,33 @@ function writeDeclarations() {
   process.exitCode = tsc.status ?? 1;
 }
 
-/** One output for each source; imports keep their paths and end in `.js`. */
+/**
+ * One output for each changed source; imports keep their paths and end in `.js`. As entry points of one
+ * bundle, the files would cost time and memory by the square of their number.
+ */
 async function translateFiles() {
   prune(outDir);
-  await bundle({
-    entryPoints: sources.flatMap(filesBelow).filter((path) => path.endsWith('.ts')),
-    outdir: outDir,
-    outbase: '.',
-    bundle: true,
-    packages: 'external',
-    format: 'esm',
-    platform: 'node',
-    target: 'node20',
-    sourcemap: true,
-    logLevel: 'warning',
-    plugins: [
-      {
-        name: 'one output for each source',
-        setup(plugin) {
-          plugin.onResolve({ filter: /^\./ }, ({ path, kind }) =>
-            kind === 'entry-point'
-              ? undefined
-              : { path: path.replace(/\.ts$/, '.js'), external: true },
-          );
-        },
-      },
-    ],
-  });
+  const tsconfigRaw = readFileSync('tsconfig.json', 'utf8');
+  const translate = async (path) => {
+    const output = join(outDir, path.replace(/\.ts$/, '.js'));
+    if (existsSync(output) && !hasChanged(path)) return;
+    const { code, map } = await transform(readFileSync(path), {
+      loader: 'ts',
+      format: 'esm',
+      target: 'node20',
+      tsconfigRaw,
+      sourcefile: relative(dirname(output), path),
+      sourcemap: true,
+      sourcesContent: false,
+      logLevel: 'warning',
+    });
+    const link = `//# sourceMappingURL=${basename(output)}.map\n`;
+    mkdirSync(dirname(output), { recursive: true });
+    writeFileSync(output, code.replace(RELATIVE_IMPORT, '$1.js"') + link);
+    writeFileSync(`${output}.map`, map);
+  };
+  const paths = sources.flatMap(filesBelow).filter((path) => path.endsWith('.ts'));
+  await Promise.all(paths.map(translate));
   // The program looks for its version above itself, which is in `build/` for the tests.
   cpSync('package.json', join(outDir, 'package.json'));
 }
@@ -226,6 +237,7 @@ function workers() {
 function prune(directory) {
   if (!existsSync(directory)) return;
   for (const output of filesBelow(directory)) {
+    if (output.startsWith(`${program}/`)) continue;
     const stem = /^(.*)\.(?:js|js\.map)$/.exec(output.slice(directory.length + 1))?.[1];
     if (stem !== undefined && !existsSync(`${stem}.ts`)) rmSync(output);
   }

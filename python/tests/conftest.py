@@ -1,8 +1,9 @@
-"""The tests run against a cluster that ``tests/extended/python-package.test.ts`` starts.
+"""The tests run against a cluster that ``tests/features/clients/cluster.ts`` starts.
 
 ``RINGLOAD_PEER`` names its peers, ``TEST_STORE`` is the URL of the bucket behind them.
 ``TEST_CONTROL`` changes the bucket ``scratch``, and ``TEST_FOLDER`` is a mounted directory.
 ``TEST_WEB`` is a directory in the mount of a web server.
+``TEST_MORE_BUCKETS`` names the buckets that the cluster has for other tests.
 """
 
 from __future__ import annotations

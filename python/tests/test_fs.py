@@ -215,6 +215,7 @@ def test_a_store_whose_paths_have_a_host_and_port(fs: RingloadFileSystem) -> Non
 def test_the_root_leads_to_the_mounts(fs: RingloadFileSystem) -> None:
     folder, web = os.environ["TEST_FOLDER"], os.environ["TEST_WEB"].rpartition("/")[0]
     tops = [f"file://{folder}", "hf://org", web, "origin", "scratch"]
+    tops = sorted(tops + os.environ["TEST_MORE_BUCKETS"].split())
     for root in ("", "/", "ringload://"):
         assert fs.ls(root, detail=False) == tops and fs.isdir(root)
     assert all(fs.isdir(top) for top in tops)

@@ -15,13 +15,8 @@ skip() {
 }
 
 command -v python3 >/dev/null || skip 'python3 is not installed'
-[ -x "$home/bin/pip" ] || python3 -m venv "$home" >/dev/null 2>&1 ||
-  skip 'python3 -m venv failed (is python3-venv installed?)'
-pip=("$home/bin/pip" --quiet --disable-pip-version-check --no-input)
-from_pypi "$home" pytest==9.2.0 ruff==0.17.8 mypy==2.5.0 duckdb==1.5.5 || skip 'its tools are missing'
-rm -rf "$home/wheels"
+# `install-torch.sh` uses this pip.
+from_pypi "$home" pip pytest==9.2.0 ruff==0.17.8 mypy==2.5.0 duckdb==1.5.5 || skip 'its tools are missing'
 # A package that cannot be built is a fault of the package: this is no reason to skip.
-"${pip[@]}" wheel --no-deps --wheel-dir "$home/wheels" ./python
-"${pip[@]}" install --force-reinstall --no-deps "$home"/wheels/ringload-*.whl
-"${pip[@]}" install "$home"/wheels/ringload-*.whl
-printf 'installed %s\n' "$(basename "$home"/wheels/ringload-*.whl)"
+uv_install "$home" --reinstall-package ringload ./python
+printf 'installed the package ringload\n'

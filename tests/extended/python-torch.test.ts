@@ -11,7 +11,7 @@ import { requires } from '../support/requires.ts';
 import { seaweedFsMissing, startSeaweedFs } from '../support/seaweedfs.ts';
 import { tempFolder } from '../support/temp-folder.ts';
 import { writeCheckpoints } from './support/checkpoints.ts';
-import { PACKAGE_HOME, runPythonTests } from './support/python-tests.ts';
+import { openPythonStage, PACKAGE_HOME, runPythonTests } from './support/python-tests.ts';
 
 const libraries = join(PACKAGE_HOME, 'lib');
 const hasTorch =
@@ -29,7 +29,8 @@ requires(missing)(
   'python package: loaders of PyTorch with several workers and ranks',
   async (t) => {
     t.timeout(540_000);
-    await runPythonTests(t, 'torch_loaders.py');
+    await using stage = await openPythonStage();
+    await runPythonTests(t, stage.env, 'torch_loaders.py');
   },
 );
 

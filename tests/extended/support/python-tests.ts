@@ -16,10 +16,11 @@ import { errorReply } from '../../../src/cli/sample/s3-response.ts';
 import { startSampleStore } from '../../../src/cli/sample/sample-store.ts';
 import { CertificateFiles } from '../../support/certificate-files.ts';
 import { cleanEnvironment } from '../../support/child.ts';
-import { Cluster } from '../../support/cluster.ts';
+import { Cluster, type ClusterOptions } from '../../support/cluster.ts';
 import { startWebServer } from '../../support/stores/http.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
 import { TestHub } from '../../support/test-hub.ts';
+import { KEY_ID, SECRET } from './client-environment.ts';
 
 /** What `install-python-package.sh` makes. */
 export const PACKAGE_HOME = resolve('.cache/python-package');
@@ -78,64 +79,104 @@ async function startChangingStores(): Promise<
   };
 }
 
-/** @param paths files and folders below `python/tests` */
-export async function runPythonTests(t: ExecutionContext, ...paths: string[]): Promise<void> {
+export interface PythonStage extends AsyncDisposable {
+  readonly cluster: Cluster;
+  /** How clients reach the peers, and the variables that `python/tests/conftest.py` describes. */
+  readonly env: NodeJS.ProcessEnv;
+}
+
+type Additions = Partial<Pick<ClusterOptions, 'mounts' | 'env'>>;
+type Own = <Part extends AsyncDisposable>(part: Part) => Part;
+
+/** The peers and stores that `python/tests` expects. */
+export async function openPythonStage(more: Additions = {}): Promise<PythonStage> {
+  const parts: AsyncDisposable[] = [];
+  const own: Own = (part) => {
+    parts.unshift(part);
+    return part;
+  };
+  const dispose = async (): Promise<void> => {
+    for (const part of parts) await part[Symbol.asyncDispose]();
+  };
+  try {
+    return { ...(await startParts(own, more)), [Symbol.asyncDispose]: dispose };
+  } catch (thrown) {
+    await dispose();
+    throw thrown;
+  }
+}
+
+async function startParts(own: Own, more: Additions) {
   const objects = new ObjectSet([['large', LARGE_BYTES]]);
   for (let n = 0; n < SMALL_COUNT; n++) {
     const key = `small/${Math.floor(n / 100)}/${String(n).padStart(4, '0')}`;
     objects.put(key, (n * 7919) % 90_000);
   }
-  await using store = await startSampleStore({ bucket: BUCKET, objects });
-  await using folder = await tempFolder('python-package');
+  const store = own(await startSampleStore({ bucket: BUCKET, objects }));
+  const folder = own(await tempFolder('python-package'));
   const accessFile = join(folder.path, 'access.yaml');
   const principals = [
-    `- {name: trainer, role: load, tokens: ["sha256:${hashOf(TOKEN)}"]}`,
+    `- {name: trainer, role: load, tokens: ["sha256:${hashOf(TOKEN)}"], keys: ["${KEY_ID}:${SECRET}"]}`,
     `- {name: guest, role: read, tokens: ["sha256:${hashOf(GUEST_TOKEN)}"], paths: ["s3://${BUCKET}/small/3"]}`,
   ];
   await writeFile(accessFile, principals.join('\n'), { mode: 0o600 });
-  await using changing = await startChangingStores();
-  await using web = await startWebServer();
+  const changing = own(await startChangingStores());
+  const web = own(await startWebServer());
   for (const key of ['a.txt', 'deep/b c.txt']) await web.put(key, Buffer.from(key));
   const mounted = join(folder.path, 'mounted');
   await mkdir(mounted);
   const certificates = await CertificateFiles.write(folder.path);
-  await using cluster = await Cluster.start({
-    env: {
-      ...certificates.env,
-      RINGLOAD_TLS_REQUIRED: 'true',
-      RINGLOAD_ACCESS_FILE: accessFile,
-      RINGLOAD_UFS_METADATA_MAX_AGE_MS: 0,
-      RINGLOAD_UFS_RETRY_MAX_COUNT: 1,
-      RINGLOAD_UFS_RETRY_DELAY_MS: 10,
-    },
-    // Low limits, so that batches are split. Clients learn the one of the first peer.
-    envOf: (index) => ({
-      RINGLOAD_HTTP_BODY_MAX_BYTES: index === 1 ? '4KiB' : '16KiB',
-      RINGLOAD_PEER_LABELS: index === 0 ? 'team=a' : 'team=b',
+  const cluster = own(
+    await Cluster.start({
+      env: {
+        ...more.env,
+        ...certificates.env,
+        RINGLOAD_TLS_REQUIRED: 'true',
+        RINGLOAD_ACCESS_FILE: accessFile,
+        RINGLOAD_UFS_METADATA_MAX_AGE_MS: 0,
+        RINGLOAD_UFS_RETRY_MAX_COUNT: 1,
+        RINGLOAD_UFS_RETRY_DELAY_MS: 10,
+      },
+      // Low limits, so that batches are split. Clients learn the one of the first peer.
+      envOf: (index) => ({
+        RINGLOAD_HTTP_BODY_MAX_BYTES: index === 1 ? '4KiB' : '16KiB',
+        RINGLOAD_PEER_LABELS: index === 0 ? 'team=a' : 'team=b',
+      }),
+      mounts: [
+        `s3://${BUCKET},endpoint=${store.endpoint},credentials=anonymous`,
+        `file://${mounted}`,
+        web.mount,
+        ...changing.mounts,
+        ...(more.mounts ?? []),
+      ],
     }),
-    mounts: [
-      `s3://${BUCKET},endpoint=${store.endpoint},credentials=anonymous`,
-      `file://${mounted}`,
-      web.mount,
-      ...changing.mounts,
-    ],
-  });
+  );
+  const env = {
+    RINGLOAD_PEER: cluster.peers.map(({ restPort }) => `https://127.0.0.1:${restPort}`).join(),
+    RINGLOAD_CA_FILE: certificates.caFile,
+    RINGLOAD_TOKEN: TOKEN,
+    TEST_STORE: `${store.endpoint}/${BUCKET}`,
+    TEST_CONTROL: changing.control,
+    TEST_FOLDER: mounted,
+    TEST_WEB: web.root,
+    TEST_GUEST_TOKEN: GUEST_TOKEN,
+  };
+  return { cluster, env };
+}
+
+/** @param paths files and folders below `python/tests` */
+export async function runPythonTests(
+  t: ExecutionContext,
+  env: NodeJS.ProcessEnv,
+  ...paths: string[]
+): Promise<void> {
   const options = ['-q', '--color=no', '--tb=short', '-p', 'no:cacheprovider'];
   const files = paths.map((path) => resolve('python/tests', path));
   const { stdout } = await promisify(execFile)(
     join(PACKAGE_HOME, 'bin/python'),
     ['-m', 'pytest', ...options, ...files],
     {
-      env: cleanEnvironment({
-        RINGLOAD_PEER: cluster.peers.map(({ restPort }) => `https://127.0.0.1:${restPort}`).join(),
-        RINGLOAD_CA_FILE: certificates.caFile,
-        RINGLOAD_TOKEN: TOKEN,
-        TEST_STORE: `${store.endpoint}/${BUCKET}`,
-        TEST_CONTROL: changing.control,
-        TEST_FOLDER: mounted,
-        TEST_WEB: web.root,
-        TEST_GUEST_TOKEN: GUEST_TOKEN,
-      }),
+      env: cleanEnvironment(env),
       timeout: 500_000,
     },
   ).catch((error: unknown) => ({

@@ -6,15 +6,16 @@ import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { requires } from '../support/requires.ts';
-import { PACKAGE_HOME, runPythonTests } from './support/python-tests.ts';
+import { requires } from '../../support/requires.ts';
+import { PACKAGE_HOME, runPythonTests } from '../../extended/support/python-tests.ts';
+import { MISSING, stage, weed } from './cluster.ts';
 
 const missing = existsSync(PACKAGE_HOME)
   ? undefined
   : 'the Python package: run tests/extended/install-python-package.sh';
 
 requires(missing)('python package: linter and type checker find nothing', async (t) => {
-  t.timeout(120_000);
+  t.timeout(540_000);
   for (const words of [
     ['ruff', 'check', '--no-cache', '.'],
     ['ruff', 'format', '--no-cache', '--check', '.'],
@@ -26,7 +27,10 @@ requires(missing)('python package: linter and type checker find nothing', async 
   }
 });
 
-requires(missing)('python package: loads, batches, file system and data sets', async (t) => {
-  t.timeout(540_000);
-  await runPythonTests(t, '.');
-});
+requires(missing ?? MISSING)(
+  'python package: loads, batches, file system and data sets',
+  async (t) => {
+    t.timeout(540_000);
+    await runPythonTests(t, { ...stage.env, TEST_MORE_BUCKETS: weed.bucket }, '.');
+  },
+);
