@@ -40,6 +40,7 @@ class WithWritesToTheStore(RingloadFileSystem):
             control("DELETE", name)
 
 
+@pytest.mark.campaign
 class TestGet(AbstractFixtures, AbstractGetTests):
     @pytest.fixture
     def fs(self) -> RingloadFileSystem:

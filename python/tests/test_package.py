@@ -110,6 +110,7 @@ def test_a_missing_file_is_an_error_in_its_place(expected: Expected) -> None:
         next(ringload.batches([f"{BUCKET}/none"]))
 
 
+@pytest.mark.campaign
 def test_requests_are_split_by_the_limits_of_the_peers(expected: Expected) -> None:
     """More files than one request may name, and far more bytes than its body may have."""
     whole = expected("small/0/0001")

@@ -17,6 +17,7 @@ import { startSampleStore } from '../../../src/cli/sample/sample-store.ts';
 import { CertificateFiles } from '../../support/certificate-files.ts';
 import { cleanEnvironment } from '../../support/child.ts';
 import { Cluster, type ClusterOptions } from '../../support/cluster.ts';
+import { IS_CAMPAIGN } from '../../support/depth.ts';
 import { startWebServer } from '../../support/stores/http.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
 import { TestHub } from '../../support/test-hub.ts';
@@ -170,7 +171,8 @@ export async function runPythonTests(
   env: NodeJS.ProcessEnv,
   ...paths: string[]
 ): Promise<void> {
-  const options = ['-q', '--color=no', '--tb=short', '-p', 'no:cacheprovider'];
+  const options = ['-q', '--color=no', '--tb=short', '-p', 'no:cacheprovider', '--durations=5'];
+  if (!IS_CAMPAIGN) options.push('-m', 'not campaign');
   const files = paths.map((path) => resolve('python/tests', path));
   const { stdout } = await promisify(execFile)(
     join(PACKAGE_HOME, 'bin/python'),
@@ -183,5 +185,8 @@ export async function runPythonTests(
     stdout: `${String(error)}\n${(error as { stdout?: string }).stdout}`,
   }));
   t.log(stdout);
-  t.true(/^\d+ passed(?:, \d+ warnings?)? in /m.test(stdout), 'pytest names what failed, above');
+  t.true(
+    /^\d+ passed(?:, \d+ deselected)?(?:, \d+ warnings?)? in /m.test(stdout),
+    'pytest names what failed, above',
+  );
 }

@@ -9,7 +9,6 @@ import { randomInt, SeededRandom } from '../../../src/base/random.ts';
 import { shownName } from '../../../src/fuse/nodes/names.ts';
 import { inCampaignWith } from '../../support/campaign.ts';
 import { ODD_KEYS, S3_ONLY_ODD_KEYS } from '../../support/odd-keys.ts';
-import { requires } from '../../support/requires.ts';
 import { seedOf } from '../../support/seed.ts';
 import { Folder, lacks, load, ringload } from '../../fuse/folder.ts';
 import { cluster, disk, further, hub, MISSING, peer, store, withFuse } from './cluster.ts';
@@ -43,7 +42,7 @@ async function stage(name: string) {
   };
 }
 
-requires(MISSING ?? lacks('rsync'))('tar, rsync and find see a local copy', async (t) => {
+inCampaignWith(MISSING ?? lacks('rsync'))('tar, rsync and find see a local copy', async (t) => {
   await using set = await stage('tools');
   for (let count = 0; count < 1100; count++) {
     await set.put(`${count % 50 === 0 ? `class ${count}` : 'flat'}/${count}`, randomBytes(count));
@@ -325,7 +324,7 @@ further('many readers get their own bytes, also with little memory for read-ahea
   }
 });
 
-withFuse('small files come in batches, for a walk and for an epoch', async (t) => {
+further('small files come in batches, for a walk and for an epoch', async (t) => {
   await using set = await stage('small');
   for (let count = 0; count < 1000; count++) await set.put(`${count}`, randomBytes(5000));
   await load(cluster, set.root);
@@ -345,7 +344,7 @@ withFuse('small files come in batches, for a walk and for an epoch', async (t) =
   }
 });
 
-withFuse('a mapped file never shows another version', async (t) => {
+further('a mapped file never shows another version', async (t) => {
   await using set = await stage('mapped');
   await set.put('model', Buffer.alloc(8 * MiB, 'a'));
   await load(cluster, set.root);

@@ -283,7 +283,7 @@ same(os.pread(tail.fileno(), 99, 0), b'onetwo')
 `,
 );
 
-story(
+furtherStory(
   'shared mappings are one memory, and reach the store',
   `
 fd = create('a'); os.ftruncate(fd, 8192); view = mmap.mmap(fd, 8192); os.close(fd)
