@@ -197,7 +197,7 @@ overtaken('b', fd, lambda: (write(N + '/b', b'theirs'), os.unlink(N + '/b')))
 `,
 );
 
-story(
+furtherStory(
   'a file that is given up leaves the old object, and no open upload',
   `
 write('a', b'old'); data = bytes(PART + 1)

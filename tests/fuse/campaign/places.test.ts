@@ -6,27 +6,25 @@ import { mkdir, open, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
-import { silentLogger } from '../../src/base/logger.ts';
-import { MIB } from '../../src/base/units.ts';
-import { Peers } from '../../src/client/peers.ts';
-import { directoryFacts, type Node } from '../../src/fuse/nodes/node-table.ts';
-import { KIND } from '../../src/fuse/places/copier.ts';
-import type { Piece } from '../../src/fuse/places/copies.ts';
-import { LocalPeers } from '../../src/fuse/places/local-peers.ts';
-import { closeAll, PlaceLink } from '../../src/fuse/places/place-link.ts';
-import { Counters } from '../../src/fuse/settings.ts';
-import { type PlaceOffer, socketPathOf, type WantedPlace } from '../../src/base/net/places.ts';
-import { inCampaignWith } from '../support/campaign.ts';
-import { Cluster } from '../support/cluster.ts';
-import { requires } from '../support/requires.ts';
-import { TcpProxy } from '../support/tcp-proxy.ts';
-import { tempFolder } from '../support/temp-folder.ts';
-import { waitFor } from '../support/wait-for.ts';
-import { Folder, isRunning, lacks, load, NO_FUSE, ringload, run } from './folder.ts';
-import { untilPlaced } from './local-reads.ts';
+import { silentLogger } from '../../../src/base/logger.ts';
+import { MIB } from '../../../src/base/units.ts';
+import { Peers } from '../../../src/client/peers.ts';
+import { directoryFacts, type Node } from '../../../src/fuse/nodes/node-table.ts';
+import { KIND } from '../../../src/fuse/places/copier.ts';
+import type { Piece } from '../../../src/fuse/places/copies.ts';
+import { LocalPeers } from '../../../src/fuse/places/local-peers.ts';
+import { closeAll, PlaceLink } from '../../../src/fuse/places/place-link.ts';
+import { Counters } from '../../../src/fuse/settings.ts';
+import { type PlaceOffer, socketPathOf, type WantedPlace } from '../../../src/base/net/places.ts';
+import { Cluster } from '../../support/cluster.ts';
+import { requires } from '../../support/requires.ts';
+import { TcpProxy } from '../../support/tcp-proxy.ts';
+import { tempFolder } from '../../support/temp-folder.ts';
+import { waitFor } from '../../support/wait-for.ts';
+import { Folder, isRunning, lacks, load, NO_FUSE, ringload, run } from '../folder.ts';
+import { untilPlaced } from '../local-reads.ts';
 
 const withFuse = requires(NO_FUSE);
-const further = inCampaignWith(NO_FUSE);
 const PATIENCE_MS = 20_000;
 
 /** Peers whose store is a directory with these files, all loaded. */
@@ -75,7 +73,7 @@ async function stage(
   };
 }
 
-further(
+withFuse(
   'a folder reads the caches of its host after a restart, in a snapshot and after damage',
   async (t) => {
     const large = randomBytes(9 * MIB + 77);
@@ -168,7 +166,7 @@ function openBelow(folder: string): number {
   }).length;
 }
 
-further(
+withFuse(
   'places come with a listing, count when they are read, and end with what vouches for them',
   async (t) => {
     const files = Object.fromEntries(
@@ -231,7 +229,7 @@ further(
   },
 );
 
-further(
+withFuse(
   'a folder reads the right bytes where others have taken the place of listed files',
   async (t) => {
     const filesIn = (folder: string, count: number, sizeBytes: number) =>
@@ -355,27 +353,30 @@ except ConnectionError: print(False)`;
   },
 );
 
-further('another program at the socket gets no token, and a peer may go without one', async (t) => {
-  const socket = `@ringload-test-${randomBytes(8).toString('hex')}`;
-  const server = createServer((client) => client.once('data', () => client.end('"guess"\n')));
-  await once(server.listen(socketPathOf(socket)), 'listening');
-  t.is(
-    await PlaceLink.open({ socket, challenge: 'challenge', proof: 'proof' }, PATIENCE_MS),
-    undefined,
-  );
-  server.close();
+withFuse(
+  'another program at the socket gets no token, and a peer may go without one',
+  async (t) => {
+    const socket = `@ringload-test-${randomBytes(8).toString('hex')}`;
+    const server = createServer((client) => client.once('data', () => client.end('"guess"\n')));
+    await once(server.listen(socketPathOf(socket)), 'listening');
+    t.is(
+      await PlaceLink.open({ socket, challenge: 'challenge', proof: 'proof' }, PATIENCE_MS),
+      undefined,
+    );
+    server.close();
 
-  await using set = await stage(
-    1,
-    { file: randomBytes(3 * MIB) },
-    { RINGLOAD_CACHE_LOCAL_SOCKET: 'off' },
-  );
-  await using folder = await Folder.mount(set.restUrl, set.root);
-  await folder.sh(`cmp "$M/file" "${set.disk}/data/file"`);
-  t.like((await folder.status()).counters, { placedBytes: 0, failedRequests: 0 });
-});
+    await using set = await stage(
+      1,
+      { file: randomBytes(3 * MIB) },
+      { RINGLOAD_CACHE_LOCAL_SOCKET: 'off' },
+    );
+    await using folder = await Folder.mount(set.restUrl, set.root);
+    await folder.sh(`cmp "$M/file" "${set.disk}/data/file"`);
+    t.like((await folder.status()).counters, { placedBytes: 0, failedRequests: 0 });
+  },
+);
 
-further('a socket with a path serves a folder, also after its peer was killed', async (t) => {
+withFuse('a socket with a path serves a folder, also after its peer was killed', async (t) => {
   await using sockets = await tempFolder();
   const socket = join(sockets.path, 'peer-0');
   const env = { RINGLOAD_CACHE_LOCAL_SOCKET: socket };
@@ -406,7 +407,7 @@ withFuse(
   },
 );
 
-further('a folder behind a balancer finds each guest that starts on its host', async (t) => {
+withFuse('a folder behind a balancer finds each guest that starts on its host', async (t) => {
   const large = randomBytes(3 * MIB);
   // Without its socket the member is as one on another host.
   await using set = await stage(1, { large }, { RINGLOAD_CACHE_LOCAL_SOCKET: 'off' });

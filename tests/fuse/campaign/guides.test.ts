@@ -6,15 +6,15 @@
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import ava from 'ava';
-import { listFuseMounts, unmountDevice } from '../../src/fuse/kernel/system.ts';
-import { demoObjects } from '../../src/cli/sample/object-set.ts';
-import { readableBytes } from '../../src/cli/sample/readable.ts';
-import { startSampleStore } from '../../src/cli/sample/sample-store.ts';
-import { Cluster, DEFAULT_PROGRAM } from '../support/cluster.ts';
-import { requires } from '../support/requires.ts';
-import { tempFolder } from '../support/temp-folder.ts';
-import { TestHub } from '../support/test-hub.ts';
-import { Folder, lacks, NO_FUSE } from './folder.ts';
+import { listFuseMounts, unmountDevice } from '../../../src/fuse/kernel/system.ts';
+import { demoObjects } from '../../../src/cli/sample/object-set.ts';
+import { readableBytes } from '../../../src/cli/sample/readable.ts';
+import { startSampleStore } from '../../../src/cli/sample/sample-store.ts';
+import { Cluster, DEFAULT_PROGRAM } from '../../support/cluster.ts';
+import { requires } from '../../support/requires.ts';
+import { tempFolder } from '../../support/temp-folder.ts';
+import { TestHub } from '../../support/test-hub.ts';
+import { Folder, lacks, NO_FUSE } from '../folder.ts';
 
 const MISSING = NO_FUSE ?? lacks('python3', 'curl');
 const test = requires(MISSING);
