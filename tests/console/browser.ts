@@ -27,8 +27,12 @@ export class ConsoleBrowser implements AsyncDisposable {
     );
   }
 
-  /** A new window, without anything that another one has stored. */
+  /**
+   * A new window, without anything that another one has stored. Earlier windows are closed, since they
+   * would go on drawing.
+   */
   async page(url: string): Promise<Page> {
+    for (const earlier of this.#browser.contexts()) await earlier.close();
     const context = await this.#browser.newContext();
     context.setDefaultTimeout(60_000);
     const page = await context.newPage();

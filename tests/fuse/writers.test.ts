@@ -10,7 +10,7 @@ import { startAzure } from '../support/stores/azure.ts';
 import { startGcs } from '../support/stores/gcs.ts';
 import { startS3 } from '../support/stores/s3.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
-import { Folder, lacks, load, NO_FUSE, type Result } from './folder.ts';
+import { Folder, lacks, NO_FUSE, type Result } from './folder.ts';
 import { PRELUDE } from './scripts.ts';
 
 const MISSING = NO_FUSE ?? lacks('python3');

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { S3 } from '@aws-sdk/client-s3';
 import { sampled } from '../../support/depth.ts';
 import { Folder, load } from '../../fuse/folder.ts';
-import { cluster, disk, fetched, further, withFuse } from './cluster.ts';
+import { cluster, disk, fetched, further, weed, withFuse } from './cluster.ts';
 
 const MIB = 1024 * 1024;
 const KEEP = { 'x-ringload-keep': 'true' };
