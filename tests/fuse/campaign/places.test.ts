@@ -6,22 +6,23 @@ import { mkdir, open, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
-import { silentLogger } from '../../src/base/logger.ts';
-import { MIB } from '../../src/base/units.ts';
-import { Peers } from '../../src/client/peers.ts';
-import { directoryFacts, type Node } from '../../src/fuse/nodes/node-table.ts';
-import { KIND } from '../../src/fuse/places/copier.ts';
-import type { Piece } from '../../src/fuse/places/copies.ts';
-import { LocalPeers } from '../../src/fuse/places/local-peers.ts';
-import { closeAll, PlaceLink } from '../../src/fuse/places/place-link.ts';
-import { Counters } from '../../src/fuse/settings.ts';
-import { type PlaceOffer, socketPathOf, type WantedPlace } from '../../src/base/net/places.ts';
-import { Cluster } from '../support/cluster.ts';
-import { requires } from '../support/requires.ts';
-import { TcpProxy } from '../support/tcp-proxy.ts';
-import { tempFolder } from '../support/temp-folder.ts';
-import { waitFor } from '../support/wait-for.ts';
-import { Folder, isRunning, lacks, load, NO_FUSE, ringload, run } from './folder.ts';
+import { silentLogger } from '../../../src/base/logger.ts';
+import { MIB } from '../../../src/base/units.ts';
+import { Peers } from '../../../src/client/peers.ts';
+import { directoryFacts, type Node } from '../../../src/fuse/nodes/node-table.ts';
+import { KIND } from '../../../src/fuse/places/copier.ts';
+import type { Piece } from '../../../src/fuse/places/copies.ts';
+import { LocalPeers } from '../../../src/fuse/places/local-peers.ts';
+import { closeAll, PlaceLink } from '../../../src/fuse/places/place-link.ts';
+import { Counters } from '../../../src/fuse/settings.ts';
+import { type PlaceOffer, socketPathOf, type WantedPlace } from '../../../src/base/net/places.ts';
+import { Cluster } from '../../support/cluster.ts';
+import { requires } from '../../support/requires.ts';
+import { TcpProxy } from '../../support/tcp-proxy.ts';
+import { tempFolder } from '../../support/temp-folder.ts';
+import { waitFor } from '../../support/wait-for.ts';
+import { Folder, isRunning, lacks, load, NO_FUSE, ringload, run } from '../folder.ts';
+import { untilPlaced } from '../local-reads.ts';
 
 const withFuse = requires(NO_FUSE);
 const PATIENCE_MS = 20_000;
@@ -72,35 +73,14 @@ async function stage(
   };
 }
 
-/** Reads a file past the page cache until the daemon takes all of it from the regions. */
-async function untilPlaced(folder: Folder, name: string, sizeBytes: number): Promise<void> {
-  await waitFor(
-    async () => {
-      const before = (await folder.status()).counters.placedBytes;
-      await folder.sh(
-        `dd if="$M/${name}" iflag=direct bs=300k status=none | cmp - "$T/copy/${name}"`,
-      );
-      return (await folder.status()).counters.placedBytes - before >= sizeBytes;
-    },
-    { what: `${name} to be read from the regions`, deadlineMs: PATIENCE_MS },
-  );
-}
-
 withFuse(
-  'a folder reads the caches of all peers of its host, also after a restart and damage',
+  'a folder reads the caches of its host after a restart, in a snapshot and after damage',
   async (t) => {
     const large = randomBytes(9 * MIB + 77);
-    const small = Array.from(
-      { length: 300 },
-      (_, index) => [`small/${index}`, randomBytes(331 * index)] as const,
-    );
-    await using set = await stage(2, { large, ...Object.fromEntries(small) });
+    await using set = await stage(2, { large });
     await using folder = await Folder.mount(set.restUrl, set.root);
     await folder.sh(`ln -s "${set.disk}/data" "$T/copy"`);
     await untilPlaced(folder, 'large', large.length);
-    const before = (await folder.status()).counters.placedBytes;
-    await folder.sh('diff -r "$M/small" "$T/copy/small"');
-    t.true((await folder.status()).counters.placedBytes > before);
 
     await set.cluster.peers[1]!.restart();
     await untilPlaced(folder, 'large', large.length);
