@@ -25,7 +25,7 @@ import {
   utimesSync,
   writeFileSync,
 } from 'node:fs';
-import { basename, dirname, join, relative } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 
 const CONFIGURATION = [
   'package.json',
@@ -144,20 +144,20 @@ async function translateFiles() {
   const translate = async (path) => {
     const output = join(outDir, path.replace(/\.ts$/, '.js'));
     if (existsSync(output) && !hasChanged(path)) return;
-    const { code, map } = await transform(readFileSync(path), {
+    // ava reads the map of each module in each thread, which costs a tenth of its CPU time.
+    const sourcemap = path.startsWith('tests/') && 'inline';
+    const { code } = await transform(readFileSync(path), {
       loader: 'ts',
       format: 'esm',
       target: 'node20',
       tsconfigRaw,
       sourcefile: relative(dirname(output), path),
-      sourcemap: true,
+      sourcemap,
       sourcesContent: false,
       logLevel: 'warning',
     });
-    const link = `//# sourceMappingURL=${basename(output)}.map\n`;
     mkdirSync(dirname(output), { recursive: true });
-    writeFileSync(output, code.replace(RELATIVE_IMPORT, '$1.js"') + link);
-    writeFileSync(`${output}.map`, map);
+    writeFileSync(output, code.replace(RELATIVE_IMPORT, '$1.js"'));
   };
   const paths = sources.flatMap(filesBelow).filter((path) => path.endsWith('.ts'));
   await Promise.all(paths.map(translate));
@@ -238,7 +238,7 @@ function prune(directory) {
   if (!existsSync(directory)) return;
   for (const output of filesBelow(directory)) {
     if (output.startsWith(`${program}/`)) continue;
-    const stem = /^(.*)\.(?:js|js\.map)$/.exec(output.slice(directory.length + 1))?.[1];
+    const stem = /^(.*)\.js$/.exec(output.slice(directory.length + 1))?.[1];
     if (stem !== undefined && !existsSync(`${stem}.ts`)) rmSync(output);
   }
 }

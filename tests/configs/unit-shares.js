@@ -10,10 +10,11 @@ export const CORE = [
   'sim/cluster/*',
 ];
 
-/** For the campaign: large sizes of what a smaller test shows, and tests of the tests' own tools. */
+/** For the campaign: variants, large sizes, twins of simulated stories, and tests of the tests' tools. */
 export const FURTHER = [
   'http/rest/fuzz-openapi',
-  'node/{many-paths,missing-paths,drawn-stores}',
+  'http/s3/distant',
+  'node/{drawn-stores,free-away,many-paths,missing-paths,reload}',
   'ring/balance',
   'sim/cache/traces',
   'sim/fleet/fleet-sim',

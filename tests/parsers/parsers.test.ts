@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import test from 'ava';
-import { sampleOf } from '../support/depth.ts';
+import { IS_CAMPAIGN } from '../support/depth.ts';
 import { seeds } from '../support/seed.ts';
 import { PARSERS } from './table.ts';
 import type { TrialCounts, TrialOrder } from './trials.ts';
@@ -46,9 +46,11 @@ async function tried(order: TrialOrder): Promise<TrialCounts> {
   }
 }
 
+const SEED_COUNT = IS_CAMPAIGN ? 1000 : 125;
+
 for (const name of Object.keys(PARSERS)) {
   test.serial(`parsers: ${name}`, async (t) => {
-    const { acceptedCount, refusedCount } = await tried({ name, seeds: seeds(sampleOf(1000)) });
+    const { acceptedCount, refusedCount } = await tried({ name, seeds: seeds(SEED_COUNT) });
     t.log(`of the mutated inputs ${acceptedCount} were accepted, and ${refusedCount} refused`);
     // The few inputs of a replay may all go one way.
     t.true(acceptedCount + refusedCount < 1000 || (acceptedCount > 0 && refusedCount > 0));
