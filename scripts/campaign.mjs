@@ -1,11 +1,13 @@
 /**
- * `npm run campaign -- --minutes N [--seed S] [--only PATTERN]`: what `.ci/run` has no time for. On two
- * cores, all parts need over three hours. It stops in time and ends with what it did not reach. The seed
- * decides which random runs are made; without one it is drawn, and printed. `--only` runs the parts
- * whose names match a regular expression.
+ * `npm run campaign -- --minutes N [--seed S] [--only PATTERN]`: the combinations and variants of what
+ * `.ci/run` shows once. All parts together need many hours.
+ *
+ * It stops in time and ends with what it did not reach. The seed decides which random runs are made;
+ * without one it is drawn, and printed. `--only` runs the parts whose names match a regular expression.
  */
 import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { extended, npm, suite, withInstalls } from './part-commands.mjs';
 import { runParts } from './parts.mjs';
@@ -24,6 +26,22 @@ if (!(minutes > 0) || !Number.isSafeInteger(seed) || seed < 0) {
 
 /** Files of `tests/extended` by what they need; those that no row names need nothing. */
 const OTHER_PROGRAMS = {
+  'every S3 client': { seconds: 400, programs: ['s3-clients', 'fuse'], files: ['s3-clients'] },
+  'clients of the hub and of Alluxio, and libraries of Python': {
+    seconds: 300,
+    programs: ['hub-clients', 'alluxio-clients', 'python-readers'],
+    files: ['hub-clients', 'hub-xet', 'alluxio-clients', 'python-page'],
+  },
+  'PyTorch on a folder, and the loaders of models': {
+    seconds: 300,
+    programs: ['hub-libraries', 'model-servers', 'seaweedfs', 'fuse'],
+    files: ['fuse-torch', 'model-loaders'],
+  },
+  'Azurite and web servers as stores': {
+    seconds: 150,
+    programs: ['azurite', 'nginx'],
+    files: ['azurite', 'web-servers'],
+  },
   'other object stores': {
     seconds: 150,
     programs: ['seaweedfs', 'ceph-rgw', 's3-clients', 'fuse'],
@@ -94,26 +112,22 @@ const OTHER_PROGRAMS = {
     files: ['disk-failures', 'disk-power-cut', 'scarce', 'time'],
   },
 };
-const IN_CI = [
-  'alluxio-clients',
-  'azurite',
-  'fuse-torch',
-  'hub-clients',
-  'hub-xet',
-  'model-loaders',
-  'python-package',
-  'python-page',
-  's3-clients',
-  'web-servers',
-];
-const named = new Set([...IN_CI, ...Object.values(OTHER_PROGRAMS).flatMap(({ files }) => files)]);
+const named = new Set(Object.values(OTHER_PROGRAMS).flatMap(({ files }) => files));
 const others = readdirSync('tests/extended')
   .filter((name) => name.endsWith('.test.ts') && !name.startsWith('netns-'))
   .map((name) => name.slice(0, -'.test.ts'.length))
   .filter((name) => !named.has(name));
 
 const seedsOf = (count) => ['--seeds', `${seed}..${seed + count - 1}`];
-const inFull = (config, env) => ({ ...suite(config), env: { TEST_DEPTH: 'all', ...env } });
+const inFull = (config, env, ...paths) => ({
+  ...suite(config, ...paths),
+  env: { TEST_DEPTH: 'all', ...env },
+});
+/** Tests of FUSE on the Node in that folder. */
+const fuseOn = (folder, ...words) => [
+  ...['env', 'TEST_DEPTH=all', `PATH=${resolve(folder)}:${process.env.PATH}`],
+  ...npm('test:fuse', '--', ...words),
+];
 const clusterCount = Math.ceil(minutes * 10);
 const historyCount = Math.ceil(minutes / 2);
 const hostsCount = Math.ceil(minutes / 2);
@@ -122,34 +136,47 @@ const consensusCount = Math.ceil(minutes * 25);
 
 // Each keeps both cores busy, or has many real peers that are to be heard in time.
 const ALONE = [
-  // With the seed of `npm cit`, which has to find them.
+  // With the seed of `.ci/run`, which has to find them.
   { name: 'planted defects', command: ['env', '-u', 'SEED', ...npm('planted')], seconds: 360 },
-  { name: 'random tests, all cases of this seed', suite: suite('deep'), seconds: 750 },
+  { name: 'unit tests, all cases of this seed', programs: ['promtool', 'unit-tools'], suite: suite('deep'), seconds: 1800 },
+  { name: 'faults, all variants', suite: inFull('fault'), seconds: 2400 },
+  {
+    name: 'features, all variants',
+    programs: ['fuse', 'seaweedfs', 'boto3', 'python-readers'],
+    suite: inFull('features'),
+    seconds: 900,
+  },
+  { name: 'mounts, all variants', programs: ['fuse', 'seaweedfs'], suite: inFull('fuse'), seconds: 900 },
+  { name: 'the console, all variants', programs: ['chromium'], suite: inFull('console'), seconds: 150 },
+  { name: 'all releases', programs: ['python-readers', 'fuse'], suite: inFull('released'), seconds: 700 },
   { name: 'crash points, every hit', command: npm('failpoints'), seconds: 750 },
-  { name: 'members, crowds and lines that fail', suite: extended(...others), seconds: 850 },
+  { name: 'members, crowds and lines that fail', suite: extended(...others), seconds: 1700 },
   { name: 'every kind of partition', programs: ['nftables'], suite: inFull('netns'), seconds: 220 },
   { name: 'reading without sendfile, all stories', suite: inFull('copying'), seconds: 150 },
   { name: 'every way to install', suite: inFull('package'), seconds: 180 },
   { name: 'long stories', suite: suite('long'), seconds: 830 },
-  {
-    name: 'faults without lane threads',
-    suite: inFull('fault', { FAULT_LANES: 'off' }),
-    seconds: 1200,
-  },
-  {
-    name: 'faults with tokens and TLS',
-    suite: inFull('fault', { FAULT_TOKENS: 'on', FAULT_TLS: 'on' }),
-    seconds: 1400,
-  },
+  ...Object.entries({
+    'without lane threads': { FAULT_LANES: 'off' },
+    'with tokens and TLS': { FAULT_TOKENS: 'on', FAULT_TLS: 'on' },
+  }).flatMap(([how, env]) => [
+    { name: `features ${how}`, suite: inFull('features', env, 'features/{open,secured,small}/*'), seconds: 400 },
+    { name: `faults ${how}`, suite: inFull('fault', env), seconds: 2400 },
+  ]),
 ].map((part) => ({ ...part, isAlone: true }));
 
 // Two at a time, the longest first.
 const WITH_PROGRAMS = [
   {
-    name: 'every S3 client reads 5 GiB',
-    programs: ['s3-clients', 'fuse'],
-    suite: { ...extended('s3-clients'), env: { S3_CLIENTS_HUGE: 'all' } },
-    seconds: 400,
+    name: 'a peer and a folder on the newest Node',
+    programs: ['newest-node'],
+    command: fuseOn('.cache/newest-node', 'build/tests/fuse/first-mount.test.js'),
+    seconds: 15,
+  },
+  {
+    name: 'the local socket on the Node of the image',
+    programs: ['image-node'],
+    command: fuseOn('.cache/image-node/bin', 'build/tests/fuse/campaign/places.test.js', '--match=*at a guest*'),
+    seconds: 30,
   },
   ...Object.entries(OTHER_PROGRAMS).map(([name, { files, ...part }]) => ({
     ...part,
@@ -208,6 +235,7 @@ if (parts.length === 0) {
 }
 
 process.env.SEED = String(seed);
+process.env.S3_CLIENTS_HUGE = 'all';
 console.log(`campaign of ${minutes} minutes, seed ${seed}`);
 // Parts that begin together would build at the same time.
 for (const target of ['build', 'test']) {

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs from Debian what the unit tests need that `npm cit` skips on a host without it: BusyBox,
+# Installs from Debian what some unit tests outside `npm cit` need: BusyBox,
 # systemd-analyze and the system's Python.
 set -euo pipefail
 # shellcheck source=support/from-debian.sh
