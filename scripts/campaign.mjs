@@ -138,17 +138,37 @@ const consensusCount = Math.ceil(minutes * 25);
 const ALONE = [
   // With the seed of `.ci/run`, which has to find them.
   { name: 'planted defects', command: ['env', '-u', 'SEED', ...npm('planted')], seconds: 360 },
-  { name: 'unit tests, all cases of this seed', programs: ['promtool', 'unit-tools'], suite: suite('deep'), seconds: 1800 },
+  {
+    name: 'unit tests, all cases of this seed',
+    programs: ['promtool', 'unit-tools'],
+    suite: suite('deep'),
+    seconds: 1800,
+  },
   { name: 'faults, all variants', suite: inFull('fault'), seconds: 2400 },
   {
     name: 'features, all variants',
-    programs: ['fuse', 'seaweedfs', 'boto3', 'python-readers'],
+    programs: ['fuse', 'seaweedfs', 'boto3', 'python-package'],
     suite: inFull('features'),
     seconds: 900,
   },
-  { name: 'mounts, all variants', programs: ['fuse', 'seaweedfs'], suite: inFull('fuse'), seconds: 900 },
-  { name: 'the console, all variants', programs: ['chromium'], suite: inFull('console'), seconds: 150 },
-  { name: 'all releases', programs: ['python-readers', 'fuse'], suite: inFull('released'), seconds: 700 },
+  {
+    name: 'mounts, all variants',
+    programs: ['fuse', 'seaweedfs'],
+    suite: inFull('fuse'),
+    seconds: 900,
+  },
+  {
+    name: 'the console, all variants',
+    programs: ['chromium'],
+    suite: inFull('console'),
+    seconds: 150,
+  },
+  {
+    name: 'all releases',
+    programs: ['python-package', 'fuse'],
+    suite: inFull('released'),
+    seconds: 700,
+  },
   { name: 'crash points, every hit', command: npm('failpoints'), seconds: 750 },
   { name: 'members, crowds and lines that fail', suite: extended(...others), seconds: 1700 },
   { name: 'every kind of partition', programs: ['nftables'], suite: inFull('netns'), seconds: 220 },
@@ -159,7 +179,11 @@ const ALONE = [
     'without lane threads': { FAULT_LANES: 'off' },
     'with tokens and TLS': { FAULT_TOKENS: 'on', FAULT_TLS: 'on' },
   }).flatMap(([how, env]) => [
-    { name: `features ${how}`, suite: inFull('features', env, 'features/{open,secured,small}/*'), seconds: 400 },
+    {
+      name: `features ${how}`,
+      suite: inFull('features', env, 'features/{open,secured,small}/*'),
+      seconds: 400,
+    },
     { name: `faults ${how}`, suite: inFull('fault', env), seconds: 2400 },
   ]),
 ].map((part) => ({ ...part, isAlone: true }));
@@ -175,7 +199,11 @@ const WITH_PROGRAMS = [
   {
     name: 'the local socket on the Node of the image',
     programs: ['image-node'],
-    command: fuseOn('.cache/image-node/bin', 'build/tests/fuse/campaign/places.test.js', '--match=*at a guest*'),
+    command: fuseOn(
+      '.cache/image-node/bin',
+      'build/tests/fuse/campaign/places.test.js',
+      '--match=*at a guest*',
+    ),
     seconds: 30,
   },
   ...Object.entries(OTHER_PROGRAMS).map(([name, { files, ...part }]) => ({

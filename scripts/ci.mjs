@@ -13,8 +13,12 @@ const FIRST = { name: 'npm cit', command: ['npm', 'cit'], isAlone: true };
 const FAULTS = [
   { name: 'faults of peers and stores', suite: suite('fault', 'fault/!(leader)') },
   { name: 'reading without sendfile', suite: suite('copying', 'fault/reuse') },
-  { name: 'faults of mounts', programs: ['fuse', 'seaweedfs'], suite: suite('fuse', 'fuse/*') },
-  { name: 'a partition', programs: ['nftables'], suite: suite('netns', 'extended/netns-partition') },
+  { name: 'faults of mounts', programs: ['fuse'], suite: suite('fuse', 'fuse/*') },
+  {
+    name: 'a partition',
+    programs: ['nftables'],
+    suite: suite('netns', 'extended/netns-partition'),
+  },
   {
     name: 'releases and an upgrade',
     programs: ['python-package', 'fuse'],

@@ -144,8 +144,7 @@ class TapReader {
     }
     const plan = /^1\.\.(\d+)$/.exec(line);
     if (plan) this.#plan = Number(plan[1]);
-    if (plan || /^(TAP version|# (tests|pass|fail|skip) )/.test(line))
-      this.#isInFailure = false;
+    if (plan || /^(TAP version|# (tests|pass|fail|skip) )/.test(line)) this.#isInFailure = false;
     else if (this.#isInFailure && line !== '') this.shown.push(`  ${line}`);
   }
 

@@ -72,4 +72,8 @@ function capture([program, ...args]) {
  * and collecting garbage seldom and without helper threads, saves a third of their CPU time. Programs
  * under test do not get them.
  */
-export const FRUGAL_V8 = ['--no-turbo-inlining', '--single-threaded-gc', '--min-semi-space-size=32'];
+export const FRUGAL_V8 = [
+  '--no-turbo-inlining',
+  '--single-threaded-gc',
+  '--min-semi-space-size=32',
+];

@@ -122,7 +122,10 @@ test('parts: each has its own CPU time in the closing table, with that of its ch
   const passes = says('1 passed, 0 failed');
   const spins = 'while (process.cpuUsage().user + process.cpuUsage().system < 2e6);';
   const run = await runParts([
-    { name: 'busy', does: `child_process.spawnSync(process.execPath, ['-e', '${spins}']); ${passes}` },
+    {
+      name: 'busy',
+      does: `child_process.spawnSync(process.execPath, ['-e', '${spins}']); ${passes}`,
+    },
     { name: 'idle', does: passes },
   ]);
   const rows = [...run.stdout.matchAll(/^ +\d+ s +(\d+) s +\d+ s +(?:busy|idle)$/gm)];

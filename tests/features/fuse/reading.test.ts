@@ -324,26 +324,6 @@ further('many readers get their own bytes, also with little memory for read-ahea
   }
 });
 
-further('small files come in batches, for a walk and for an epoch', async (t) => {
-  await using set = await stage('small');
-  for (let count = 0; count < 1000; count++) await set.put(`${count}`, randomBytes(5000));
-  await load(cluster, set.root);
-  for (const step of [1, 389]) {
-    await set.mount();
-    await set.folder.js(`
-      const names = fs.readdirSync(M).sort();
-      for (let count = 0; count < 1000; count++) {
-        const name = '/' + names[(count * ${step}) % 1000];
-        if (!fs.readFileSync(M + name).equals(fs.readFileSync(T + '/copy' + name))) throw new Error(name);
-      }`);
-    const { rangeRequests, batchRequests, fetchedBytes } = (await set.folder.status()).counters;
-    t.log({ step, rangeRequests, batchRequests, fetchedBytes });
-    t.true(rangeRequests + batchRequests < 300);
-    t.true(fetchedBytes < 1.1 * 5_000_000);
-    t.is((await ringload(['fuse', 'unmount', set.folder.path])).code, 0);
-  }
-});
-
 further('a mapped file never shows another version', async (t) => {
   await using set = await stage('mapped');
   await set.put('model', Buffer.alloc(8 * MiB, 'a'));

@@ -44,9 +44,9 @@ const clientPorts = new Set<number | undefined>();
 sharedByTests(
   async () => {
     subscribe('net.server.socket', (event) => {
-const { socket } = event as { socket: Socket };
-accepted.push({ socket, clientPort: socket.remotePort });
-});
+      const { socket } = event as { socket: Socket };
+      accepted.push({ socket, clientPort: socket.remotePort });
+    });
     folder = await tempFolder('handover');
     const mount = join(folder.path, 'share');
     repository = join(mount, 'org/model');

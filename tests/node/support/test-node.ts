@@ -11,7 +11,9 @@ import { waitFor } from '../../support/wait-for.ts';
 import { RecordingLogger } from './fakes.ts';
 
 const SETTINGS: Environment = {
-  ...Object.fromEntries(Object.entries(TIMERS.steady).map(([name, value]) => [name, String(value)])),
+  ...Object.fromEntries(
+    Object.entries(TIMERS.steady).map(([name, value]) => [name, String(value)]),
+  ),
   RINGLOAD_CACHE_REGION_SIZE_BYTES: '1MiB',
   RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: '64KiB',
   RINGLOAD_PEER_REST_PORT: '0',

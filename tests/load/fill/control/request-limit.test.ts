@@ -16,7 +16,13 @@ const CLOUD: Conditions = {
   lineRate: 100 * GBIT,
 };
 
-for (const headMs of sampled([CLOUD.headMs], [[20, 40], [120, 180]])) {
+for (const headMs of sampled(
+  [CLOUD.headMs],
+  [
+    [20, 40],
+    [120, 180],
+  ],
+)) {
   test(`controller: 90 % of 100 Gbit within 5 s, first bytes after ${headMs.join(' to ')} ms`, (t) => {
     const world = new VirtualWorld({ ...CLOUD, headMs });
     world.pass(3000);
@@ -56,7 +62,13 @@ for (const objectBytes of [64 * KIB, 256 * KIB, 8 * MIB]) {
   });
 }
 
-for (const headMs of sampled([CLOUD.headMs], [[25, 35], [8, 12]])) {
+for (const headMs of sampled(
+  [CLOUD.headMs],
+  [
+    [25, 35],
+    [8, 12],
+  ],
+)) {
   test(`controller: 100 peers share 5,500 requests a second, first bytes after ${headMs.join(' to ')} ms`, (t) => {
     const conditions = { ...CLOUD, objectBytes: 64 * KIB, headMs, requestsPerSecond: 5500 };
     const world = new VirtualWorld(conditions, 100);
