@@ -20,6 +20,8 @@ for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.e
  *   CPU time with that of all processes that it has waited for, or 0 where the system does not tell.
  */
 export function startGroup([program, ...args], { deadlineMs, env }) {
+  // Children that this process has run in other ways belong to no group.
+  if (running.size === 0) takeCpuS();
   const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], detached: true, env });
   const { pid } = child;
   running.add(pid);
