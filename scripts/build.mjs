@@ -95,10 +95,11 @@ const { outDir, sources, program } = {
 }[target];
 const stamp = join(outDir, '.built');
 const builtMs = statSync(stamp, { throwIfNoEntry: false })?.mtimeMs ?? -Infinity;
-// A file that is moved over another one keeps its `mtimeMs`, and gets a new `ctimeMs`.
+// What is moved keeps its `mtimeMs`, and gets a new `ctimeMs`. The files in a moved folder keep both.
 const isYounger = (path) => statSync(path).ctimeMs >= builtMs;
 const isAllStale = withTypes || CONFIGURATION.some(isYounger);
-const hasChanged = (path) => isAllStale || isYounger(path);
+const hasChanged = (path) =>
+  isAllStale || (path !== '.' && (isYounger(path) || hasChanged(dirname(path))));
 
 if (sources.some(hasChangedBelow)) await build();
 
@@ -106,7 +107,7 @@ if (sources.some(hasChangedBelow)) await build();
 function hasChangedBelow(folder) {
   if (!existsSync(folder)) return false;
   const names = ['.', ...readdirSync(folder, { recursive: true })];
-  return names.some((name) => hasChanged(join(folder, name)));
+  return isAllStale || names.some((name) => isYounger(join(folder, name)));
 }
 
 async function build() {

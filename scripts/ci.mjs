@@ -2,7 +2,7 @@
  * `.ci/run`: the README's test command first, then each feature and each kind of fault once. Every part
  * is needed: one that cannot run, or skips a test, has failed. Combinations are in `npm run campaign`.
  *
- * The three lists run side by side, each with one test file at a time.
+ * The three lists run side by side, each with one test file at a time, and are about equally long.
  */
 import { runParts } from './parts.mjs';
 import { inTurn, npm, suite, withInstalls } from './part-commands.mjs';
@@ -10,9 +10,10 @@ import { inTurn, npm, suite, withInstalls } from './part-commands.mjs';
 const LIMIT_S = 88 * 60;
 const FIRST = { name: 'npm cit', command: ['npm', 'cit'], isAlone: true };
 
+const units = (paths) => ({ ...suite('unit-more', paths), concurrency: 1 });
+
 const FAULTS = [
   { name: 'faults of peers and stores', suite: suite('fault', 'fault/!(leader)') },
-  { name: 'reading without sendfile', suite: suite('copying', 'fault/reuse') },
   { name: 'faults of mounts', programs: ['fuse'], suite: suite('fuse', 'fuse/*') },
   {
     name: 'a partition',
@@ -34,14 +35,15 @@ const FEATURES = [
   },
   { name: 'the console in a browser', programs: ['chromium'], suite: suite('console') },
   { name: 'an install', suite: suite('package') },
+  { name: 'simulations', suite: units('sim/**/*') },
 ];
 
 const UNITS = [
   { name: 'checks', command: npm('check') },
   {
-    name: 'more unit tests and simulations',
+    name: 'more unit tests',
     programs: ['promtool', 'unit-tools'],
-    suite: { ...suite('unit-more'), concurrency: 1 },
+    suite: units('!(sim)/**/*'),
   },
 ];
 

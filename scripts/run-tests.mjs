@@ -3,6 +3,8 @@
  *
  *   node scripts/run-tests.mjs CONFIG… [-- FILES AND AVA OPTIONS]
  *
+ * A file may be named by its source, or by its place in `build`.
+ *
  * Each file gets an ava of its own, so a file that hangs or crashes ends no other. Files run one at a
  * time, unless the config has a `concurrency`. A config may also export `deadlineMsOf(file)`, and
  * `groupOf(file)`: files with the same group are joined, and run as one file (`joined-files.mjs`).
@@ -12,6 +14,7 @@
  * without a failed line count as one failure.
  */
 import { spawnSync } from 'node:child_process';
+import { relative } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { globby } from 'globby';
@@ -180,7 +183,9 @@ class TapReader {
 if (isMain(import.meta.url)) {
   const args = process.argv.slice(2);
   const cut = args.includes('--') ? args.indexOf('--') : args.length;
-  const rest = args.slice(cut + 1);
+  const rest = args
+    .slice(cut + 1)
+    .map((word) => word.replace(/^(?!-)(.*)\.ts$/, (_, stem) => `build/${relative('.', stem)}.js`));
   const files = rest.filter((word) => /\.m?js$/.test(word));
   const chosen = {
     ...(files.length > 0 && { files }),

@@ -12,7 +12,7 @@ const anyOf = (...patterns) => new RegExp(patterns.map(({ source }) => source).j
 const NEEDS_OWN_THREAD = anyOf(
   /'node:(?:v8|worker_threads)'|globalThis|failpoint|configureGlobal/,
   /process\.(?!execPath|pid|cwd|env\[)\w|process\.env\[.*\] = |delete process\./,
-  /\bt\.timeout\(|(?:test|serial)\.(?:before|after)|sharedByTests/,
+  /\bt\.timeout\(|(?:test|serial)\.(?:before|after|only)|sharedByTests/,
   /^(?:const [^=]* = (?:[\w.]+\()*)?await /,
 );
 /** Timers, sockets and other processes. */

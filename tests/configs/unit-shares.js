@@ -12,6 +12,8 @@ export const CORE = [
 
 /** For the campaign: variants, large sizes, twins of simulated stories, and tests of the tests' tools. */
 export const FURTHER = [
+  'cache/io/{every-fault,level-corruption,region-corruption}',
+  'cli/get-tree',
   'http/rest/fuzz-openapi',
   'http/s3/distant',
   'node/{drawn-stores,free-away,many-paths,missing-paths,reload}',
@@ -21,5 +23,5 @@ export const FURTHER = [
   'sim/raft/planted-bugs',
   'stores/s3/storm',
   'support-tests/*',
-  'tooling/{bench,layers,lint}',
+  'tooling/{bench,layers,lint,run-tests}',
 ];
