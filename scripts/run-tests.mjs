@@ -17,7 +17,7 @@ import { spawnSync } from 'node:child_process';
 import { relative } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { globby } from 'globby';
+import { globby, isDynamicPattern } from 'globby';
 import { isMain } from './is-main.mjs';
 import { joinFiles } from './joined-files.mjs';
 import { startGroup } from './process-group.mjs';
@@ -65,10 +65,12 @@ export async function runSuite(suite, untilMs = Infinity) {
   const files = joinFiles(wanted, groupOf, suite.config).sort(sortTestFiles);
   let cpuS = 0;
   const tally = emptyTally();
-  const missing = suite.files?.filter((file) => !/[*{]/.test(file) && !all.includes(file)) ?? [];
+  const missing =
+    suite.files?.filter((file) => !isDynamicPattern(file) && !all.includes(file)) ?? [];
   if (files.length === 0 || missing.length > 0) {
     tally.failed++;
     tally.failures.push(`${suite.config} has no file ${missing.join(', ')}`.trimEnd());
+    console.log(`  ✘ ${tally.failures[0]}`);
   }
   const waiting = files.values();
   const lane = async () => {
