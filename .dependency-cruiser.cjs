@@ -3,7 +3,6 @@
 
 const {
   IMPORTS,
-  EXCEPTIONS,
   WINGS,
   CORE,
   BESIDE_CORE,
@@ -35,8 +34,7 @@ function importRules(place, imports) {
   const types = imports.flatMap((entry) => /^types:(.*)/.exec(entry)?.[1] ?? []);
   const values = imports.filter((entry) => !entry.startsWith('types:'));
   const allowed = ['base', folderOf(place), ...values].map(at);
-  const apart = Object.keys(EXCEPTIONS).filter((other) => other !== place);
-  const from = { path: at(place), pathNot: apart.map(at) };
+  const from = { path: at(place) };
   const rule = error(
     `layer-${nameOf(place)}`,
     `src/${place} may import of ours only: ${['base', ...imports].join(', ')}`,
@@ -170,9 +168,6 @@ module.exports = {
       { path: PACKAGE, pathNot: NAMED_PACKAGES },
     ),
     ...FOLDERS.flatMap((folder) => importRules(folder, IMPORTS[folder])),
-    ...Object.entries(EXCEPTIONS).flatMap(([place, more]) =>
-      importRules(place, [...IMPORTS[folderOf(place)], ...more]),
-    ),
     ...Object.entries(WINGS).flatMap(([folder, wings]) => wingRules(folder, wings)),
     ...FOLDERS.map(ioRule),
     ...DYNAMIC_IN_CLI.map(dynamicRule),

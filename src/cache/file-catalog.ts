@@ -26,6 +26,11 @@ export interface FileRecord extends Copies {
   /** The job that wrote the record; absent when a reader caused it. */
   readonly loadedBy?: JobId;
   /**
+   * Change number of the newest pass that has found this version in the store. Absent if no load wrote the
+   * record, or one before cluster format 8.
+   */
+  readonly loadNumber?: number;
+  /**
    * Number of the newest free (a request to drop files from the cache) that was known when the
    * record was ordered. Only a later free removes the record. Absent: 0.
    */

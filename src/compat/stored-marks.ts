@@ -22,7 +22,7 @@ import { recordsBelow, scanIn } from '../read/snapshots/spaces.ts';
 import type { LaterWrites } from '../read/snapshots/written-files.ts';
 import { isAmong } from '../stores/path.ts';
 import { inPieces } from '../write/changes/change-groups.ts';
-import type { ChangesInForce } from '../write/changes/changes-in-force.ts';
+import type { ChangesInForce } from '../versions/changes-in-force.ts';
 import { hasStoredMarks, type ImportCommand } from './old-log.ts';
 
 export interface StoredMarksOptions {

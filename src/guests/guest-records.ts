@@ -17,7 +17,7 @@ import { isWithin, reachOf } from '../cluster/state/records/guests.ts';
 import { isActiveState } from '../cluster/state/records/job-record.ts';
 import { RootSet } from '../cluster/state/root-set.ts';
 import type { BorrowedRecords } from '../read/engine/records/record-search.ts';
-import type { ChangesInForce } from '../write/changes/changes-in-force.ts';
+import type { ChangesInForce } from '../versions/changes-in-force.ts';
 import { KEY_MAX_COUNT, type RingCopies } from './ring-copies.ts';
 
 /** The memory of the serving threads holds more. */

@@ -7,7 +7,7 @@ import { isInPart } from '../base/model/part.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import { segmentKeysOf, type SegmentCache } from '../cache/segment-cache.ts';
 import { isWithin } from '../cluster/state/records/guests.ts';
-import type { ChangesInForce } from '../write/changes/changes-in-force.ts';
+import type { ChangesInForce } from '../versions/changes-in-force.ts';
 
 const FILE_MAX_COUNT = 100_000;
 

@@ -3,7 +3,7 @@
  * version only, and opens only data of that version.
  */
 import type { Logger } from '../base/logger.ts';
-import type { ClusterParts } from '../cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../peers/cluster-parts.ts';
 import type { StateRules } from '../cluster/membership/consensus/replicated-state.ts';
 import { COMPAT } from '../compat/io/open-compat.ts';
 import type { LaterWrites } from '../read/snapshots/written-files.ts';

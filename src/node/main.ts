@@ -3,7 +3,7 @@ import { RingloadError, toRingloadError } from '../base/errors.ts';
 import { allowLinkLocal } from '../base/net/io/address-book.ts';
 import { readMountEnv, trimMountEnv } from '../admin/config/sources/text-sources.ts';
 import type { LoadedConfig } from '../admin/config/load.ts';
-import type { Home } from '../cluster/membership/peer-calls.ts';
+import type { Home } from '../cluster/membership/member-calls.ts';
 import { createLogger, type RootLogger } from '../admin/obs/logger.ts';
 import { Metrics } from '../admin/obs/metrics.ts';
 import { armFailpoints } from './failpoints.ts';

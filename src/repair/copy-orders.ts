@@ -16,7 +16,8 @@ import { crossesZones } from '../base/model/placement.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import { segmentKeyOf, segmentLengthOf } from '../cache/segment-cache.ts';
 import type { SegmentLoader } from '../load/fill/segment-loader.ts';
-import type { CopyOrder, CopyResult, RepairNetwork, RepairPlacement } from './repair-network.ts';
+import type { CopyOrder, CopyResult, RepairNetwork } from './repair-network.ts';
+import type { RepairPlacement } from '../base/model/repair-placement.ts';
 
 /** Maximum number of segments in one order. Small orders end soon, so the next one can start. */
 const ORDER_MAX_COUNT = 8;

@@ -11,7 +11,7 @@ import { toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
 import { segmentName, type SegmentKey } from '../cache/segment-cache.ts';
-import type { RepairPlacement } from './repair-network.ts';
+import type { RepairPlacement } from '../base/model/repair-placement.ts';
 
 export interface DamageWatchOptions {
   readonly placement: () => RepairPlacement;

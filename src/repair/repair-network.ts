@@ -1,7 +1,5 @@
-/** How a repairing peer reaches the other peers, and the rings that it compares. */
-import type { Copies } from '../base/model/copies.ts';
-import type { Epoch, PeerId } from '../base/ids.ts';
-import type { FileSegment, Owners } from '../base/model/placement.ts';
+/** How a repairing peer reaches the other peers. */
+import type { PeerId } from '../base/ids.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import type { SegmentKey } from '../cache/segment-cache.ts';
 
@@ -48,17 +46,4 @@ export interface RepairNetwork {
     peer: PeerId,
     files: readonly FileSegments[],
   ) => Promise<readonly (readonly number[])[]>;
-}
-
-export interface RepairPlacement extends Owners {
-  readonly epoch: Epoch;
-  /** The zone of a member; empty if it has none. Absent: no member has one. */
-  readonly zoneOf?: (peer: PeerId) => string;
-  /** The owners before the last ring change. Undefined when no earlier ring is known. */
-  ownersBefore(segment: FileSegment, copies: Copies): readonly PeerId[] | undefined;
-  /**
-   * Other peers that may hold a segment: its owners before the last ring change, and draining
-   * members. Only peers that are reachable or expected back.
-   */
-  formerOwnersOf(segment: FileSegment, count: number): readonly PeerId[];
 }

@@ -18,8 +18,9 @@ import { forEachAtOnce } from '../base/limits/work-limit.ts';
 import { nameOf, type FileCatalog, type FileRecord } from '../cache/file-catalog.ts';
 import { expectedCopies, type Amount, type RepairProgress } from './repair-progress.ts';
 import { bytesOf, placedAmong, planCopies, segmentCountOf, type CopyPlan } from './copy-orders.ts';
-import type { CopyResult, FileSegments, RepairNetwork, RepairPlacement } from './repair-network.ts';
-import { type JobOrder, storeOffered } from './record-order.ts';
+import type { CopyResult, FileSegments, RepairNetwork } from './repair-network.ts';
+import type { RepairPlacement } from '../base/model/repair-placement.ts';
+import { type JobOrder, storeOffered } from '../versions/record-order.ts';
 
 export interface PageOptions {
   readonly self: PeerId;

@@ -12,7 +12,7 @@ import { READ_THROUGH_SPACE, type FileRecord } from '../cache/file-catalog.ts';
 import { segmentLengthOf } from '../cache/segment-cache.ts';
 import { isInPart } from '../base/model/part.ts';
 import { segmentCountOf } from './copy-orders.ts';
-import type { RepairPlacement } from './repair-network.ts';
+import type { RepairPlacement } from '../base/model/repair-placement.ts';
 
 /** A number of segment copies, and their bytes. */
 export interface Amount {

@@ -2,7 +2,7 @@ import test from 'ava';
 import { callBinder } from '../../src/base/calls/peer-call.ts';
 import { isFrameType } from '../../src/cluster/links/frames/frame.ts';
 import { GUEST_CALLS } from '../../src/cluster/membership/guests/guest-calls.ts';
-import { PEER_CALLS } from '../../src/cluster/membership/peer-calls.ts';
+import { PEER_CALLS } from '../../src/peers/peer-calls.ts';
 import { OLD_CALLS } from '../../src/compat/old-calls.ts';
 import { COPY_CALLS } from '../../src/guests/copy-calls.ts';
 import { idOf } from '../cluster/links/support/world.ts';

@@ -9,7 +9,7 @@ import { serializeState } from '../../src/cluster/state/cluster-state.ts';
 import type { SnapshotRecord } from '../../src/cluster/state/records/snapshot-record.ts';
 import { OLD_RULES } from '../../src/compat/old-log.ts';
 import { StoredMarks } from '../../src/compat/stored-marks.ts';
-import { ChangesInForce } from '../../src/write/changes/changes-in-force.ts';
+import { ChangesInForce } from '../../src/versions/changes-in-force.ts';
 import { SnapshotWrites } from '../../src/write/changes/snapshot-writes.ts';
 import { World } from '../cluster/state/support.ts';
 import { MemoryFileCatalog } from '../support/memory/memory-file-catalog.ts';

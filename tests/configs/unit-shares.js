@@ -2,7 +2,7 @@
 
 /** The core, for `npm cit`. These tests need neither root nor any program but Node. */
 export const CORE = [
-  '{base,ring,raft,cluster,repair,retention,write,compat,docs,planted}/**/*',
+  '{base,ring,raft,cluster,versions,peers,repair,retention,write,compat,docs,planted}/**/*',
   'cache/*',
   'load/job/**/*',
   'load/fill/*',

@@ -464,7 +464,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: 'repair: what was freed comes back with a peer that was away',
     breaks: 'rules',
-    file: 'repair/record-order.ts',
+    file: 'versions/record-order.ts',
     find: 'if (isFreed(offered))',
     replace: 'if (false)',
     tests: ['repair/store-offered.test.js'],

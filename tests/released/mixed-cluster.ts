@@ -2,7 +2,7 @@
  * Peers of the previous release and of this build in one process, on virtual time: the state, the log and the
  * announcements of each are those of its version. Links and clock are shared.
  */
-import type { ClusterParts } from '../../src/cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../src/peers/cluster-parts.ts';
 import type { Identity } from '../../src/cluster/membership/membership.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import { peerId, type RaftId } from '../../src/base/ids.ts';

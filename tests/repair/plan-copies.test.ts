@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { epoch, peerId, type PeerId } from '../../src/base/ids.ts';
 import type { SegmentKey } from '../../src/cache/segment-cache.ts';
 import { planCopies, segmentCountOf, type CopyPlan } from '../../src/repair/copy-orders.ts';
-import type { RepairPlacement } from '../../src/repair/repair-network.ts';
+import type { RepairPlacement } from '../../src/base/model/repair-placement.ts';
 import { recordOf, SEGMENT_BYTES } from './support/world.ts';
 import { seedOf } from '../support/seed.ts';
 

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { MemoryFileCatalog } from '../support/memory/memory-file-catalog.ts';
-import { storeOffered } from '../../src/repair/record-order.ts';
+import { storeOffered } from '../../src/versions/record-order.ts';
 import { loadedBy, recordOf } from './support/world.ts';
 
 const orderOf = (job: string): number | undefined => ({ early: 0, late: 1 })[job];

@@ -3,7 +3,7 @@ import { randomInt, SeededRandom } from '../../src/base/random.ts';
 import type { PeerId } from '../../src/base/ids.ts';
 import { apply } from '../../src/cluster/state/apply/apply.ts';
 import { FreeTable, type FreeRecord } from '../../src/cluster/state/records/frees.ts';
-import { mergeRecords } from '../../src/repair/record-order.ts';
+import { mergeRecords } from '../../src/versions/record-order.ts';
 import { freePath } from '../../src/retention/free-path.ts';
 import type { FreeReport } from '../../src/retention/cache-report.ts';
 import { isAtOrBelow } from '../../src/stores/path.ts';

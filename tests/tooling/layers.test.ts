@@ -32,9 +32,10 @@ const PLANTED: readonly Planted[] = [
   ['stores', 'value cluster/state', 'layer-stores'],
   ['cluster/state', 'type load/job', 'layer-cluster'],
   ['cluster/links', 'value load/job', 'layer-cluster'],
-  ['cluster/membership', 'type load/job'],
-  ['cluster/membership', 'value load/job', 'layer-cluster-membership-types-only'],
-  ['cluster/membership', 'type http/rest', 'layer-cluster-membership'],
+  ['cluster/membership', 'type load/job', 'layer-cluster'],
+  ['peers', 'type load/job'],
+  ['peers', 'value load/job', 'layer-peers-types-only'],
+  ['versions', 'type read/engine', 'layer-versions'],
   ['load/fill/io', 'value raft', 'layer-load'],
   ['repair/verify', 'type load/job'],
   ['repair/verify', 'value load/job', 'layer-repair-types-only'],
@@ -127,7 +128,7 @@ function plant(): { texts: Record<string, string>; expected: Map<string, string 
 type Table = Readonly<Record<string, readonly string[]>>;
 
 const LAYERS = createRequire(import.meta.url)(join(process.cwd(), 'scripts/layers.cjs')) as Record<
-  'IMPORTS' | 'EXCEPTIONS' | 'WINGS' | 'IO_OF' | 'PACKAGES',
+  'IMPORTS' | 'WINGS' | 'IO_OF' | 'PACKAGES',
   Table
 > &
   Record<'CORE' | 'BESIDE_CORE' | 'IO' | 'WIRING' | 'DYNAMIC_IN_CLI', readonly string[]>;
@@ -164,8 +165,8 @@ test('layers: a planted violation of every kind is reported, and nothing else', 
 test('layers: every permission of the table is needed by an import', async (t) => {
   t.timeout(300_000);
   const { modules } = await cruise(process.cwd());
-  const { IMPORTS, EXCEPTIONS, IO_OF } = LAYERS;
-  const rows = [IMPORTS, EXCEPTIONS, IO_OF].flatMap((table) => Object.entries(table));
+  const { IMPORTS, IO_OF } = LAYERS;
+  const rows = [IMPORTS, IO_OF].flatMap((table) => Object.entries(table));
   const unused = rows.flatMap(([folder, imports]) => {
     const used = modules
       .filter(({ source }) => source.startsWith(`src/${folder}/`))

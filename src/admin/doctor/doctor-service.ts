@@ -16,9 +16,9 @@ import { checkCluster, checkSchedules, leastOffset } from './cluster-checks.ts';
 import { withHostCheck } from './host-checks.ts';
 import { checkLostFiles } from './lost-files.ts';
 import { checkReach } from './peer-checks.ts';
-import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { gather } from '../../base/calls/peer-call.ts';
-import type { DoctorReport } from '../../cluster/membership/peer-calls.ts';
+import type { DoctorReport } from '../../peers/peer-calls.ts';
 import type { Principal } from '../../read/rights/principal.ts';
 import { checkTeams } from './team-checks.ts';
 

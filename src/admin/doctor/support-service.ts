@@ -9,7 +9,7 @@ import type { Environment } from '../config/sources/text-sources.ts';
 import type { PeerReport, SupportService } from '../../http/contract/services.ts';
 import type { Metrics } from '../obs/metrics.ts';
 import { withoutSecrets } from '../obs/redact.ts';
-import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import type { MountConfig } from '../../stores/mounts.ts';
 
 const SECRET_VARIABLE =

@@ -13,7 +13,7 @@ import type {
   RemovedMount,
   SentSettings,
 } from '../../http/contract/services.ts';
-import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { canonicalRoot, isAtOrBelow } from '../../stores/path.ts';
 import type { LiveMounts } from './live-mounts.ts';
 

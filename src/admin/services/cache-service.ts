@@ -16,8 +16,8 @@ import {
   type FreeRequest,
   SubmittedFrees,
 } from '../../retention/free-path.ts';
-import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
-import { newestRecord, type JobOrder } from '../../repair/record-order.ts';
+import type { ClusterParts } from '../../peers/cluster-parts.ts';
+import { newestRecord, type JobOrder } from '../../versions/record-order.ts';
 import type { CheckRequest, CacheService } from '../../http/contract/services.ts';
 import { FreeExecutor } from '../../retention/free-executor.ts';
 import type { CheckEvent, FreeEvent, FreeStatus } from '../../retention/cache-report.ts';

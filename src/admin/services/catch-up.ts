@@ -1,7 +1,7 @@
 /** Lets any peer respond from its own copy of the state as if it were the leader. */
 import { pollUntil, sleep, type Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
-import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../peers/cluster-parts.ts';
 
 export interface CatchUpOptions extends Pick<ClusterParts, 'calls' | 'consensus' | 'leader'> {
   readonly clock: Clock;

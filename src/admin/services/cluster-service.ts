@@ -1,7 +1,7 @@
 /** Shows the cluster and carries out the requests of operators, on any peer. */
 import type { MountRecord } from '../../cluster/state/records/mount-record.ts';
-import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
-import type { RepairReport, PeerFacts } from '../../cluster/membership/peer-calls.ts';
+import type { ClusterParts } from '../../peers/cluster-parts.ts';
+import type { RepairReport, PeerFacts } from '../../peers/peer-calls.ts';
 import { type Clock, pollUntil } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { clusterId, type PeerId } from '../../base/ids.ts';

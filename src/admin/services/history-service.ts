@@ -8,9 +8,9 @@ import type {
 } from '../../http/contract/services.ts';
 import { History, type HistoryView, STEP_MS } from '../obs/history.ts';
 import type { Metrics } from '../obs/metrics.ts';
-import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { presentIds } from '../../cluster/state/records/member.ts';
-import type { PeerHistory } from '../../cluster/membership/peer-calls.ts';
+import type { PeerHistory } from '../../peers/peer-calls.ts';
 
 type View = HistoryView<HistorySeries>;
 

@@ -23,7 +23,7 @@ import { JobPreflight, type PreflightOptions } from '../../load/job/listing/job-
 import type { JobState, JobStatus } from '../../load/job/report/job-status.ts';
 import { shortfallOf } from '../../load/job/spec/shortfall.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
-import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { COMMIT_DEADLINE_MS } from '../../cluster/membership/consensus/proposer.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 import type { VerifyEvent } from '../../repair/verify/verify-report.ts';

@@ -23,7 +23,7 @@ import { keyOf } from '../../read/engine/sources/segment-slice.ts';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { livePathOf } from '../../base/model/snapshot-path.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
-import type { ChangesInForce } from '../../write/changes/changes-in-force.ts';
+import type { ChangesInForce } from '../../versions/changes-in-force.ts';
 
 const PAGE_MAX_COUNT = 1000;
 /** Of the paths that are remembered, and of the files of one of them. */

@@ -13,7 +13,7 @@ import { planLoad } from '../../load/job/plan/load-planner.ts';
 import type { PlanTransport } from '../../load/job/plan/planned-owners.ts';
 import type { LoadPlan } from '../../load/job/report/load-plan.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
-import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import type { RingView } from '../../cluster/membership/ring-view.ts';
 import type { ReadLink } from '../../read/engine/sources/read-link.ts';
 import { JobPreflight, type PreflightOptions } from '../../load/job/listing/job-preflight.ts';

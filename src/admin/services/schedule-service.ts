@@ -13,7 +13,7 @@ import { JobPreflight, type PreflightOptions } from '../../load/job/listing/job-
 import { hiddenWarnings } from '../../load/job/report/warnings.ts';
 import { shortfallOf } from '../../load/job/spec/shortfall.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
-import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { catchUp, type CatchUpOptions } from './catch-up.ts';
 import type { RecordedSpec } from '../../cluster/state/records/job-record.ts';
 

@@ -11,7 +11,7 @@ import {
 } from '../../cluster/state/records/snapshot-record.ts';
 import type { Command, StepCommand } from '../../cluster/state/commands.ts';
 import type { SnapshotService, SnapshotStatus } from '../../http/contract/snapshot-services.ts';
-import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import type { Census } from '../../repair/snapshots/census.ts';
 import type { StepParts } from '../../write/changes/steps.ts';
 import { catchUp, type CatchUpOptions } from './catch-up.ts';

@@ -13,7 +13,7 @@ import { pathsUpwards, type RuleBook } from '../../cluster/state/rule-book.ts';
 import { currentOf } from '../../cluster/state/records/snapshot-record.ts';
 import type { OwnerUsage, PathUsage, Usage } from '../../http/contract/schemas/usage.ts';
 import type { UsageService } from '../../http/contract/services.ts';
-import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../peers/cluster-parts.ts';
 
 export interface UsageServiceOptions extends Pick<ClusterParts, 'calls' | 'state'> {
   readonly reads: Pick<ReadBook, 'all' | 'lookups' | 'paths'>;

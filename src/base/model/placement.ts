@@ -1,5 +1,5 @@
 /** What all users of the ring know of it: readers, the scheduler of a job, repair and verification. */
-import type { PeerId } from '../ids.ts';
+import type { Epoch, PeerId } from '../ids.ts';
 
 /** How owners are chosen: clockwise on the ring, or spread over zones. */
 export const PLACEMENTS = ['ring', 'zones'] as const;
@@ -31,6 +31,44 @@ export interface Owners {
   /** The first `count` peers from the segment's point on. Absent: these are its owners. */
   readonly clockwiseOf?: ((segment: FileSegment, count: number) => readonly PeerId[]) | undefined;
   readonly isReachable: (peer: PeerId) => boolean;
+}
+
+/** The ring as the scheduler of a job sees it. */
+export interface Placement extends Pick<Owners, 'ownersOf' | 'selected' | 'clockwiseOf'> {
+  readonly epoch: Epoch;
+  /** Peers on the ring for which the next peers on the ring stand in. Absent: none. */
+  readonly missed?: ReadonlySet<PeerId>;
+  /** Each key has a second owner: see `load/job/leader/run/spare-copies.ts`. */
+  readonly hasSpares?: true;
+  /** All resident segments are on their owners. False while some may be on other peers. */
+  readonly isInOrder: boolean;
+  /** Selectors that need no member, because they are meant for guests. */
+  readonly forGuests?: readonly string[] | undefined;
+  /** The peers on the ring, missed or not, and those that drain. */
+  readonly peers: readonly PeerId[];
+  /** Peers on the ring. */
+  readonly memberCount: number;
+  /** Peers on the ring that are reachable. */
+  readonly reachableCount: number;
+  /** Bytes that all caches together can hold. */
+  readonly capacityBytes: number;
+  /** The zone of a member; empty if it has none. Absent: no member has one. */
+  readonly zoneOf?: (peer: PeerId) => string;
+  /** Whether the peer is on the ring. It may be alive or suspect. */
+  readonly isOnRing: (peer: PeerId) => boolean;
+  /**
+   * Whether the peer, on the ring or draining, sent a sign of life lately. The current state of its
+   * link does not count: otherwise each short break of a link would make other peers fetch its work
+   * a second time.
+   */
+  readonly isReachable: (peer: PeerId) => boolean;
+}
+
+/** The ring as readers see it. */
+export interface ReadPlacement extends Owners {
+  readonly self: PeerId;
+  /** The peers of each set of labels: a selector takes all of them or none. Absent: no labels. */
+  readonly labelGroups?: () => readonly (readonly PeerId[])[];
 }
 
 /**

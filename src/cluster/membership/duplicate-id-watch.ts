@@ -19,7 +19,7 @@ import { RingloadError } from '../../base/errors.ts';
 import type { PeerId, RaftId } from '../../base/ids.ts';
 import { gather } from '../../base/calls/peer-call.ts';
 import type { PeerAddress, PeerNetwork } from '../peer-network.ts';
-import type { AliveReply, PeerCalls } from './peer-calls.ts';
+import type { AliveReply, MemberCalls } from './member-calls.ts';
 
 const POLL_MS = 250;
 const WATCH_MS = 2000;
@@ -43,7 +43,7 @@ export interface DuplicateIdOptions {
   readonly self: PeerId;
   readonly raftId: RaftId;
   readonly network: PeerNetwork;
-  readonly calls: PeerCalls;
+  readonly calls: MemberCalls;
   /** The members to which this peer keeps links, as a twin would. */
   readonly others: () => readonly PeerAddress[];
   /** Silence after which a link is closed. */

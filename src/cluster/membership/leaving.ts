@@ -7,7 +7,7 @@ import type { ClusterState } from '../state/cluster-state.ts';
 import { isOnRing, isPresent, type Member } from '../state/records/member.ts';
 import type { PeerNetwork } from '../peer-network.ts';
 import type { RaftStatus } from '../../raft/consensus.ts';
-import type { PeerCalls } from './peer-calls.ts';
+import type { MemberCalls } from './member-calls.ts';
 
 /**
  * @param force allows a removal that loses copies, or that leaves fewer peers than some load needs
@@ -83,7 +83,7 @@ export class ForcedRemovals {
   readonly #waiting: Waiting[] = [];
   #isOpen = false;
 
-  constructor(calls: PeerCalls) {
+  constructor(calls: MemberCalls) {
     calls.forceOut.handle(({ id }, from) => this.#add(from, id));
   }
 
@@ -129,7 +129,7 @@ export class ForcedRemovals {
  */
 export async function forceOut(
   options: {
-    readonly calls: PeerCalls;
+    readonly calls: MemberCalls;
     readonly leader: () => PeerId | undefined;
     readonly clock: Clock;
   },

@@ -11,7 +11,7 @@ import { toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { PeerAddress } from '../peer-network.ts';
 import { isPresent, type Member } from '../state/records/member.ts';
-import type { PeerCalls, Place } from './peer-calls.ts';
+import type { MemberCalls, Place } from './member-calls.ts';
 
 const SEARCH_EVERY_MS = 1000;
 const ADDRESS_MAX_LENGTH = 512;
@@ -21,7 +21,7 @@ const BEHIND_MAX_COUNT = 8;
 
 export interface SearchOptions {
   readonly self: Place;
-  readonly calls: PeerCalls;
+  readonly calls: MemberCalls;
   /** `host:port` of the configured peers. */
   readonly addresses: readonly string[];
   /** Further `host:port` for the names among them. Never rejects. Absent: there are none. */

@@ -3,7 +3,7 @@ import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { raftId, type ClusterId, type PeerId, type RaftId } from '../../base/ids.ts';
 import { refusalOf } from '../refusal.ts';
 import type { Founding } from './entering/founding.ts';
-import type { PeerCalls } from './peer-calls.ts';
+import type { MemberCalls } from './member-calls.ts';
 
 export interface Identity {
   readonly peerId: PeerId;
@@ -30,7 +30,7 @@ export interface Membership {
  * @throws data_dir_foreign
  */
 export async function checkSameCluster(
-  calls: PeerCalls,
+  calls: MemberCalls,
   addresses: readonly string[],
   own: ClusterId,
 ): Promise<void> {

@@ -1,12 +1,5 @@
 /** The current ring and which of its members can be reached, as schedulers, readers and repair need it. */
 import { isSelected, ownersOfCopies } from '../../base/model/copies.ts';
-import {
-  crossesZones,
-  type FileSegment,
-  type Owners,
-  type PlacementKind,
-  type SelectedPeer,
-} from '../../base/model/placement.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { RingOwners } from '../../base/model/stand-ins.ts';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
@@ -14,10 +7,17 @@ import { groupBy } from '../../base/collections/group-by.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { isOnRing, isPresent, presentIds } from '../state/records/member.ts';
 import type { ClusterState } from '../state/cluster-state.ts';
-import type { Placement } from '../../load/job/placement.ts';
 import type { PeerNetwork } from '../peer-network.ts';
-import type { ReadPlacement } from '../../read/engine/sources/read-network.ts';
-import type { RepairPlacement } from '../../repair/repair-network.ts';
+import {
+  crossesZones,
+  type FileSegment,
+  type Owners,
+  type PlacementKind,
+  type SelectedPeer,
+  type Placement,
+  type ReadPlacement,
+} from '../../base/model/placement.ts';
+import type { RepairPlacement } from '../../base/model/repair-placement.ts';
 import { placementKey } from '../../ring/hash-points.ts';
 import { Ring, type PlainRing } from '../../ring/ring.ts';
 

@@ -11,13 +11,13 @@ import type { Consensus } from '../../raft/consensus.ts';
 import type { PeerNetwork } from '../peer-network.ts';
 import type { ClusterState } from '../state/cluster-state.ts';
 import type { Announcement } from '../state/records/member.ts';
-import type { PeerCalls } from './peer-calls.ts';
+import type { MemberCalls } from './member-calls.ts';
 
 type Process = Pick<Announcement, 'id' | 'generation'>;
 
 export interface StoppingPeersOptions {
   readonly self: Process;
-  readonly calls: Pick<PeerCalls, 'stopping'>;
+  readonly calls: Pick<MemberCalls, 'stopping'>;
   readonly network: PeerNetwork;
   readonly consensus: Pick<Consensus, 'status'>;
   readonly state: () => ClusterState;

@@ -1,7 +1,6 @@
 /** The ring and its members in a serving thread, which gets them from the main thread as plain values. */
 import type { PeerId } from '../../base/ids.ts';
-import { crossesZones, type FileSegment } from '../../base/model/placement.ts';
-import type { ReadPlacement } from '../../read/engine/sources/read-network.ts';
+import { crossesZones, type FileSegment, type ReadPlacement } from '../../base/model/placement.ts';
 import { Ring } from '../../ring/ring.ts';
 import { readPlacementOf, type RingNews } from './ring-view.ts';
 

@@ -19,7 +19,7 @@
 import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { FORMAT_2_SETTINGS } from '../../stores/settings.ts';
-import { CHANGES_FORMAT } from './records/changes.ts';
+import { CHANGES_FORMAT, LOADS_FORMAT } from './records/changes.ts';
 import type { Command } from './commands.ts';
 import { isPresent, type Announcement, type Member } from './records/member.ts';
 import type { MountChanges } from './records/mount-record.ts';
@@ -31,7 +31,7 @@ import { GUESTS_FORMAT } from './records/guests.ts';
 export const FIRST_FORMAT = 1;
 
 /** The newest format that this version reads and writes. */
-export const CLUSTER_FORMAT = 7;
+export const CLUSTER_FORMAT = 8;
 
 /** The oldest release that runs in one cluster with this version, and the newest format that it reads. */
 export const PREVIOUS_RELEASE = { version: '0.4.0', format: 7 } as const;
@@ -59,6 +59,7 @@ const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
   'guests.expect': GUESTS_FORMAT,
   'guests.forget': GUESTS_FORMAT,
   'job.claim': OWNERS_FORMAT,
+  'job.pass': LOADS_FORMAT,
   'pin.end': OWNERS_FORMAT,
   'pin.measure': OWNERS_FORMAT,
   'snapshot.announce': CHANGES_FORMAT,
@@ -79,6 +80,21 @@ export function formatNeededBy(command: Command): number {
   if (command.kind === 'cache.freed' && command.others) return 5;
   return FORMAT_OF_KIND[command.kind] ?? FIRST_FORMAT;
 }
+
+/**
+ * The format under which the command keeps all its promises. The cluster switches to it first if every
+ * running peer reads it. Otherwise the command is applied as the previous release applies it.
+ */
+export function formatWantedBy({ kind }: Command): number {
+  return STARTS_OF_LOADS.includes(kind) ? LOADS_FORMAT : FIRST_FORMAT;
+}
+
+const STARTS_OF_LOADS: readonly Command['kind'][] = [
+  'job.submit',
+  'job.retry',
+  'schedule.set',
+  'schedule.run',
+];
 
 function ownsPins(command: Command): boolean {
   if (command.kind === 'rule.set') return command.owner !== undefined;

@@ -89,6 +89,8 @@ type Change =
       readonly elapsedMs?: number;
     }
   | { readonly kind: 'job.retry'; readonly jobId: JobId; readonly atMs: number }
+  /** A pass is about to ask the store, and takes the next number of the log of changes. */
+  | { readonly kind: 'job.pass'; readonly jobId: JobId; readonly run: number; readonly term: Term }
   | {
       readonly kind: 'job.checkpoint';
       readonly jobId: JobId;

@@ -5,6 +5,7 @@
  * Every order carries (job, run, term, epoch). An owner refuses an order that is older than what it
  * knows.
  */
+import type { PassNumber } from '../../versions/pass-number.ts';
 import type { Bottleneck } from '../../base/model/bottleneck.ts';
 import { WEIGHTS, type Share } from '../../base/collections/fair-queue.ts';
 import type { Copies } from '../../base/model/copies.ts';
@@ -86,6 +87,7 @@ export interface TaskBatch extends PassRef {
   readonly afterFree?: number;
   /** Number of the newest change that the leader knew before it listed the files. Default 0. */
   readonly afterChange?: number;
+  readonly number?: PassNumber | undefined;
   /** Of a load that makes a snapshot: where the owner keeps the files of this pass. */
   readonly space?: string | undefined;
 }
@@ -303,6 +305,7 @@ export interface HashReply {
 
 /** A record that the pass holds already, with the result of the comparison of its file. */
 export interface ComparedRecord extends PassRef {
+  readonly number?: PassNumber | undefined;
   readonly record: FileRecord;
 }
 

@@ -1,7 +1,7 @@
 /** Opens what a guest has beside the parts of a member, and what a member does for the copies of guests. */
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import type { RulesInForce } from '../../cluster/state/rule-book.ts';
 import { COPY_CALLS } from '../../guests/copy-calls.ts';
 import { CopyTurns } from '../../guests/copy-turns.ts';

@@ -27,7 +27,7 @@ import { openKeptVersions } from './read-through-parts.ts';
 import { openReadBook } from './caches/usage-parts.ts';
 import { openGuestParts, type GuestParts } from './guest-parts.ts';
 import { jobOrderOf } from './caches/repair-parts.ts';
-import { newestRecord } from '../../repair/record-order.ts';
+import { newestRecord } from '../../versions/record-order.ts';
 
 /** Time to copy one segment. It is long because readers have priority. */
 const HOT_COPY_TIMEOUT_MS = 60_000;

@@ -1,6 +1,6 @@
 /** Opens the records of files that were read through. Works over any transport and any catalogue. */
 import type { Logger } from '../../base/logger.ts';
-import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import type { RulesInForce } from '../../cluster/state/rule-book.ts';
 import type { FileReader } from '../../read/engine/file-reader.ts';
 import type { KeptVersions } from '../../read/engine/records/file-finder.ts';

@@ -1,6 +1,6 @@
 /** Opens what the engine needs to serve snapshots. */
 import type { ReadLink } from '../../read/engine/sources/read-link.ts';
-import type { ClusterParts } from '../../cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { SnapshotNames } from '../../read/snapshots/snapshot-names.ts';
 import type { SnapshotParts } from '../../read/snapshots/snapshot-reader.ts';
 import { SnapshotSums } from '../../read/snapshots/snapshot-sums.ts';

@@ -19,11 +19,8 @@ import {
 import type { FilePage } from '../engine/door.ts';
 import type { LevelScan } from '../engine/records/level-scan.ts';
 import { listFiles, type LeftOut } from '../engine/records/names.ts';
-import {
-  recordAtHomes,
-  type ReadNetwork,
-  type ReadPlacement,
-} from '../engine/sources/read-network.ts';
+import { recordAtHomes, type ReadNetwork } from '../engine/sources/read-network.ts';
+import type { ReadPlacement } from '../../base/model/placement.ts';
 import { pagesOf } from '../../stores/browse.ts';
 import type { Run } from './runs.ts';
 import { sureCopiesOf, type SnapshotSums } from './snapshot-sums.ts';

@@ -2,7 +2,7 @@
 import type { PeerId } from '../../base/ids.ts';
 import type { Copies } from '../../base/model/copies.ts';
 import type { Owners } from '../../base/model/placement.ts';
-import type { RepairPlacement } from '../repair-network.ts';
+import type { RepairPlacement } from '../../base/model/repair-placement.ts';
 
 export interface KeptSnapshot {
   readonly root: string;

@@ -28,7 +28,8 @@ import {
 } from '../../cache/file-catalog.ts';
 import { segmentKeyOf, segmentLengthOf, type SegmentKey } from '../../cache/segment-cache.ts';
 import { segmentCountOf } from '../copy-orders.ts';
-import type { FileSegments, RepairNetwork, RepairPlacement } from '../repair-network.ts';
+import type { FileSegments, RepairNetwork } from '../repair-network.ts';
+import type { RepairPlacement } from '../../base/model/repair-placement.ts';
 import { pagesOf } from '../repairer.ts';
 import { firstOnRing } from '../../base/model/stand-ins.ts';
 import { hasSecondCopy, type KeptSnapshot, type SnapshotView } from './kept-snapshots.ts';

@@ -27,7 +27,7 @@ import { holdersOf, ownersWithout, type RingOwners } from '../../base/model/stan
 import { isInPart } from '../../base/model/part.ts';
 import { isSameContent, type FileRecord } from '../../cache/file-catalog.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
-import { newestRecord, type JobOrder } from '../record-order.ts';
+import { newestRecord, type JobOrder } from '../../versions/record-order.ts';
 import type { UfsObject } from '../../stores/under-store.ts';
 import {
   checkSegments,

@@ -5,7 +5,7 @@ import type { Logger } from '../../base/logger.ts';
 import type { Call } from '../../base/calls/peer-call.ts';
 import type { ChangeGroup } from '../../cluster/state/records/changes.ts';
 import { ChangeGroups, type ChangeGroupsOptions, type Step } from './change-groups.ts';
-import type { LeaderLine } from './leader-line.ts';
+import type { LeaderLine } from '../../versions/leases/leader-line.ts';
 
 const RETRY_MS = 50;
 const CUT_OFF_RETRY_MS = 250;

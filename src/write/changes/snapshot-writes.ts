@@ -7,7 +7,7 @@ import type { ChangeLog, LaterWrite } from '../../cluster/state/records/changes.
 import type { SnapshotRecord } from '../../cluster/state/records/snapshot-record.ts';
 import type { LaterWrites, WrittenRun } from '../../read/snapshots/written-files.ts';
 import { comparePaths, isAtOrBelow } from '../../stores/path.ts';
-import type { ChangesInForce } from './changes-in-force.ts';
+import type { ChangesInForce } from '../../versions/changes-in-force.ts';
 import type { Logger } from '../../base/logger.ts';
 
 type Numbered = Pick<SnapshotRecord, 'number'>;

@@ -11,7 +11,7 @@ import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { Command, StepCommand } from '../../cluster/state/commands.ts';
 import { SharedStat } from '../../read/engine/records/head-cache.ts';
 import type { ChangeQueue } from './change-queue.ts';
-import type { ReadLease } from './read-lease.ts';
+import type { ReadLease } from '../../versions/leases/read-lease.ts';
 import type { KnownSteps } from '../../read/snapshots/snapshot-reader.ts';
 
 export interface StepsOptions {

@@ -21,7 +21,7 @@ import {
 } from '../../cluster/state/records/changes.ts';
 import { inSteps } from './change-groups.ts';
 import type { ChangeQueue } from './change-queue.ts';
-import type { ChangesInForce } from './changes-in-force.ts';
+import type { ChangesInForce } from '../../versions/changes-in-force.ts';
 import type { Journal, Origin } from './journal.ts';
 
 /** Beyond so many paths, their mount stands for further ones. */

@@ -21,7 +21,7 @@ import { rootsOf, type RecordedSpec } from '../../cluster/state/records/job-reco
 import { RootSet } from '../../cluster/state/root-set.ts';
 import { inPieces, inSteps, type ChangeGroups, type Step } from './change-groups.ts';
 import type { ChangeQueue } from './change-queue.ts';
-import type { ChangesInForce } from './changes-in-force.ts';
+import type { ChangesInForce } from '../../versions/changes-in-force.ts';
 import { snapshotSetAt, type SnapshotState } from '../../cluster/state/records/snapshot-record.ts';
 
 /**

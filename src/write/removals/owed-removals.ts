@@ -15,8 +15,8 @@ import { leaseOf } from '../../load/job/protocol.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
 import { TaskSignals } from '../../load/job/task-signals.ts';
 import { OwedChanges, type Debtor } from '../../repair/owed-changes.ts';
-import type { ChangesInForce } from '../changes/changes-in-force.ts';
-import { nameOfOwed } from '../changes/missed-loads.ts';
+import type { ChangesInForce } from '../../versions/changes-in-force.ts';
+import { nameOfOwed } from '../../versions/missed-loads.ts';
 
 export interface OwedRemovalsOptions
   extends Debtor, AttemptsOptions, Pick<JobListerOptions, 'stores' | 'logger'> {

@@ -2,7 +2,7 @@ import test from 'ava';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { epoch, logIndex, type PeerId } from '../../../src/base/ids.ts';
 import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
-import type { RepairReport } from '../../../src/cluster/membership/peer-calls.ts';
+import type { RepairReport } from '../../../src/peers/peer-calls.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
 import { MemorySegmentCache } from '../../support/memory/memory-segment-cache.ts';
 import type { Command } from '../../../src/cluster/state/commands.ts';

@@ -12,7 +12,7 @@ import { withoutPeers } from '../../../src/load/job/placement.ts';
 import { lackOfSelected } from '../../../src/load/job/leader/feasibility.ts';
 import { parseJobSpec } from '../../../src/load/job/spec/parse-spec.ts';
 import { RingView } from '../../../src/cluster/membership/ring-view.ts';
-import { mergeRecords } from '../../../src/repair/record-order.ts';
+import { mergeRecords } from '../../../src/versions/record-order.ts';
 import { announcement, World } from '../../cluster/state/support.ts';
 import { recordOf } from '../../repair/support/world.ts';
 

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { AddressBook, MemberSearch } from '../../../src/cluster/membership/member-search.ts';
-import type { Place } from '../../../src/cluster/membership/peer-calls.ts';
+import type { Place } from '../../../src/cluster/membership/member-calls.ts';
 import { idOf } from '../../node/support/fakes.ts';
 import { allLinked, MemoryWorld } from '../links/support/world.ts';
 

@@ -1,7 +1,7 @@
 /** Dead hosts stay members for a while. However many they are, the living voters are the quorum. */
 import { setTimeout as delay } from 'node:timers/promises';
 import test from 'ava';
-import { LEASE_MS } from '../../../src/write/changes/read-lease.ts';
+import { LEASE_MS } from '../../../src/versions/leases/read-lease.ts';
 import type { Peer } from '../../support/peer-process.ts';
 import { followerOf, waitUntilInOrder } from '../members.ts';
 import { Stage } from '../stage.ts';

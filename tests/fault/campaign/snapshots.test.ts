@@ -1,7 +1,7 @@
 /** Snapshots while peers are paused, killed and restarted. */
 import { setTimeout as delay } from 'node:timers/promises';
 import test from 'ava';
-import { LEASE_MS } from '../../../src/write/changes/read-lease.ts';
+import { LEASE_MS } from '../../../src/versions/leases/read-lease.ts';
 import { sha256 } from '../../support/faulty-origin.ts';
 import { sharedByTests } from '../../support/shared.ts';
 import { metricOf } from '../expect.ts';

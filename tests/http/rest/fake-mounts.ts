@@ -4,11 +4,7 @@ import type { PeerId } from '../../../src/base/ids.ts';
 import { EMPTY_STATE } from '../../../src/cluster/state/cluster-state.ts';
 import type { Command } from '../../../src/cluster/state/commands.ts';
 import type { MountService } from '../../../src/http/contract/services.ts';
-import {
-  type MountFacts,
-  type PeerFacts,
-  peerCalls,
-} from '../../../src/cluster/membership/peer-calls.ts';
+import { type MountFacts, type PeerFacts, peerCalls } from '../../../src/peers/peer-calls.ts';
 import type { Proposer } from '../../../src/cluster/membership/consensus/proposer.ts';
 import { NodeMountService } from '../../../src/admin/mounts/mount-service.ts';
 import { systemClock } from '../../../src/node/system.ts';

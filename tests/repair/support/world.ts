@@ -9,9 +9,10 @@ import { silentLogger } from '../../../src/base/logger.ts';
 import type { FileRecord } from '../../../src/cache/file-catalog.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
 import type { SegmentKey } from '../../../src/cache/segment-cache.ts';
-import type { CopyOrder, CopyResult, RepairPlacement } from '../../../src/repair/repair-network.ts';
+import type { CopyOrder, CopyResult } from '../../../src/repair/repair-network.ts';
+import type { RepairPlacement } from '../../../src/base/model/repair-placement.ts';
 import { Repairer } from '../../../src/repair/repairer.ts';
-import { storeOffered } from '../../../src/repair/record-order.ts';
+import { storeOffered } from '../../../src/versions/record-order.ts';
 import { placementKey } from '../../../src/ring/hash-points.ts';
 import { Ring } from '../../../src/ring/ring.ts';
 

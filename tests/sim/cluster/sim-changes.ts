@@ -1,7 +1,7 @@
 /** The order of changes on a simulated peer, wired as production does. */
 import { silentLogger } from '../../../src/base/logger.ts';
 import type { Journal, JournalEntry } from '../../../src/write/changes/journal.ts';
-import type { ClusterParts } from '../../../src/cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../../src/peers/cluster-parts.ts';
 import type { Closer } from '../../../src/node/closer.ts';
 import { openChangeParts, type ChangeParts } from '../../../src/node/parts/write/change-parts.ts';
 import type { ChangeFiles } from '../../../src/write/changes/io/change-files.ts';

@@ -16,7 +16,7 @@ import { DemandCount } from '../../../src/load/fill/limits/demand-count.ts';
 import { SilentPeers } from '../../../src/load/fill/peers/silent-peers.ts';
 import { CLUSTER_FORMAT } from '../../../src/cluster/state/cluster-format.ts';
 import { Announcer } from '../../../src/cluster/membership/announcer.ts';
-import type { ClusterParts } from '../../../src/cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../../src/peers/cluster-parts.ts';
 import type { Identity } from '../../../src/cluster/membership/membership.ts';
 import { Closer } from '../../../src/node/closer.ts';
 import { NodeClusterService } from '../../../src/admin/services/cluster-service.ts';

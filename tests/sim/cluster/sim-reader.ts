@@ -1,6 +1,6 @@
 /** The reading side of a simulated peer, and its part in rules and frees, wired as production does. */
 import { silentLogger } from '../../../src/base/logger.ts';
-import type { ClusterParts } from '../../../src/cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../../src/peers/cluster-parts.ts';
 import { drainAwareCatalog } from '../../../src/node/parts/read-parts.ts';
 import { openKeptVersions } from '../../../src/node/parts/read-through-parts.ts';
 import type { Closer } from '../../../src/node/closer.ts';

@@ -18,7 +18,7 @@ import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
 import { SilentPeers } from '../../../src/load/fill/peers/silent-peers.ts';
 import { ReadLink } from '../../../src/read/engine/sources/read-link.ts';
 import { Announcer } from '../../../src/cluster/membership/announcer.ts';
-import type { ClusterParts } from '../../../src/cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../../src/peers/cluster-parts.ts';
 import type { Identity } from '../../../src/cluster/membership/membership.ts';
 import { ReplicatedState } from '../../../src/cluster/membership/consensus/replicated-state.ts';
 import { Closer } from '../../../src/node/closer.ts';

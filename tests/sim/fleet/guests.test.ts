@@ -5,7 +5,7 @@ import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
 import { progressView } from '../../../src/cli/progress/view.ts';
 import { isActiveState } from '../../../src/cluster/state/records/job-record.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
-import { GRANT_MS } from '../../../src/write/changes/lease-grants.ts';
+import { GRANT_MS } from '../../../src/versions/leases/lease-grants.ts';
 import { MemorySegmentCache } from '../../support/memory/memory-segment-cache.ts';
 import { readRange } from '../../support/read-range.ts';
 import { SEED } from '../../support/seed.ts';

@@ -13,11 +13,8 @@ import {
   type Identity,
   type Membership,
 } from '../../../src/cluster/membership/membership.ts';
-import {
-  type JoinReply,
-  OPEN_CALLS,
-  peerCalls,
-} from '../../../src/cluster/membership/peer-calls.ts';
+import { peerCalls } from '../../../src/peers/peer-calls.ts';
+import { type JoinReply, OPEN_CALLS } from '../../../src/cluster/membership/member-calls.ts';
 import { respondAsMember, enterCluster } from '../../../src/node/parts/cluster/enter-cluster.ts';
 import type { MemoryPeerHub } from '../../support/memory/memory-peer-network.ts';
 import { Life } from '../cluster/life.ts';

@@ -5,8 +5,8 @@
 import test from 'ava';
 import { GuestHost } from '../../../src/cluster/membership/guests/guest-host.ts';
 import { ChangeQueue } from '../../../src/write/changes/change-queue.ts';
-import { ChangesInForce } from '../../../src/write/changes/changes-in-force.ts';
-import { Currency } from '../../../src/read/engine/records/currency.ts';
+import { ChangesInForce } from '../../../src/versions/changes-in-force.ts';
+import { Currency } from '../../../src/versions/leases/currency.ts';
 import { sampled, sampleOf } from '../../support/depth.ts';
 import { seeds } from '../../support/seed.ts';
 import { replaced } from '../cluster/planted-bugs.ts';

@@ -1,6 +1,6 @@
 /** A reader of a snapshot directory outwaits an election, however long the settings make it. */
 import test from 'ava';
-import { LEASE_MS } from '../../../src/write/changes/read-lease.ts';
+import { LEASE_MS } from '../../../src/versions/leases/read-lease.ts';
 import { SEED } from '../../support/seed.ts';
 import { SimScene } from './sim-scene.ts';
 

@@ -19,7 +19,7 @@ import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/state/clust
 import type { Command, CommandResult } from '../../../src/cluster/state/commands.ts';
 import type { JobCheckpoint, JobRecord } from '../../../src/cluster/state/records/job-record.ts';
 import { isOnRing } from '../../../src/cluster/state/records/member.ts';
-import type { Placement } from '../../../src/load/job/placement.ts';
+import type { Placement } from '../../../src/base/model/placement.ts';
 import type { ResultFrame, TaskBatch } from '../../../src/load/job/protocol.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
 import { placementKey } from '../../../src/ring/hash-points.ts';

@@ -1,7 +1,7 @@
 /** The order of changes among three peers with real consensus, loads and repair, on virtual time. */
 import test, { type ExecutionContext } from 'ava';
 import type { RingloadError } from '../../../src/base/errors.ts';
-import { LEASE_MS } from '../../../src/write/changes/read-lease.ts';
+import { LEASE_MS } from '../../../src/versions/leases/read-lease.ts';
 import { RECENT_MAX_COUNT } from '../../../src/cluster/state/apply/apply-change.ts';
 import { JOB_DEFAULTS } from '../../../src/load/job/spec/spec.ts';
 import { MOUNT } from '../../sim/cluster/sim-ufs.ts';

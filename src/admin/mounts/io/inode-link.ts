@@ -5,7 +5,7 @@
  */
 import type { PeerId } from '../../../base/ids.ts';
 import { FAN_OUT } from '../../../base/calls/relay-tree.ts';
-import type { ClusterParts } from '../../../cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import type { InodeQuestion, OtherHosts } from '../../../stores/dependencies.ts';
 
 type Cluster = Pick<ClusterParts, 'self' | 'calls' | 'state' | 'ring' | 'leader'>;

@@ -5,7 +5,7 @@ import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import type { Command } from '../../../cluster/state/commands.ts';
 import type { MountService } from '../../../http/contract/services.ts';
 import type { SetupService } from '../../../http/contract/setup-services.ts';
-import type { ClusterParts } from '../../../cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import { catchUp, untilCaughtUp, type CatchUpOptions } from '../catch-up.ts';
 import { planSetup, setupOf, type PlanOptions } from './setup-plan.ts';
 

@@ -14,6 +14,7 @@ import { areZonesDue } from '../../state/apply/apply-member.ts';
 import {
   FIRST_FORMAT,
   formatNeededBy,
+  formatWantedBy,
   membersHolding,
   startsOf,
 } from '../../state/cluster-format.ts';
@@ -27,7 +28,7 @@ import { checkRoom } from '../../state/state-limits.ts';
 import type { Consensus } from '../../../raft/consensus.ts';
 import { JoinPace } from '../entering/join-pace.ts';
 import { refuseOldAnnouncement } from '../old-peers.ts';
-import type { PeerCalls } from '../peer-calls.ts';
+import type { MemberCalls } from '../member-calls.ts';
 import { redated } from './command-times.ts';
 
 const ADVICE = 'this version of Ringload is too old: install the one that the other peers run';
@@ -41,7 +42,7 @@ export const COMMIT_DEADLINE_MS = 15_000;
 
 export interface ProposerOptions {
   readonly consensus: Consensus;
-  readonly calls: PeerCalls;
+  readonly calls: MemberCalls;
   readonly clock: Clock;
   /** The leader that this peer knows of. */
   readonly leader: () => PeerId | undefined;
@@ -54,6 +55,8 @@ export interface ProposerOptions {
 export class Proposer {
   /** Runs on the leader before each command, and may commit another one first. */
   prepare: (command: Command) => Promise<void> | undefined = () => undefined;
+  /** Whether a guest runs the previous release. */
+  hasOldGuests: () => Promise<boolean> = () => Promise.resolve(false);
   readonly #options: ProposerOptions;
   #placing: Promise<unknown> | undefined;
   /** By the number of the free. */
@@ -151,12 +154,20 @@ export class Proposer {
     if (state().format < SHARES_FORMAT && isPrincipal(owner)) {
       await this.#useFormat(SHARES_FORMAT, deadlineMs);
     }
+    const wanted = formatWantedBy(command);
+    if (state().format < wanted && (await this.#isReadByAll(wanted)))
+      await this.#useFormat(wanted, deadlineMs);
     const preparing = this.prepare(command);
     if (preparing) await preparing;
     if (command.kind === 'cache.freed') return this.#appendFreed(command, deadlineMs);
     const result = await this.#append(command, deadlineMs);
     if (areZonesDue(state())) void this.#placeByZone();
     return result;
+  }
+
+  async #isReadByAll(format: number): Promise<boolean> {
+    const isHeld = (): boolean => membersHolding(this.#options.state(), format).length > 0;
+    return !isHeld() && !(await this.hasOldGuests()) && !isHeld();
   }
 
   /** Never rejects: the next command makes another attempt. */

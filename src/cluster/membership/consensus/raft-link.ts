@@ -11,11 +11,11 @@ import { raftId as asRaftId, type PeerId, type RaftId } from '../../../base/ids.
 import type { Logger } from '../../../base/logger.ts';
 import type { ClusterState } from '../../state/cluster-state.ts';
 import type { Consensus, RaftTransport, SnapshotSend } from '../../../raft/consensus.ts';
-import type { PeerCalls, RaftFrame, SnapshotPiece } from '../peer-calls.ts';
+import type { MemberCalls, RaftFrame, SnapshotPiece } from '../member-calls.ts';
 
 export interface RaftLinkOptions {
   readonly self: RaftId;
-  readonly calls: PeerCalls;
+  readonly calls: MemberCalls;
   readonly state: () => ClusterState;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -104,7 +104,7 @@ const KEEP_UNFINISHED_MS = 60_000;
 
 export interface SnapshotLinkOptions {
   readonly self: RaftId;
-  readonly calls: PeerCalls;
+  readonly calls: MemberCalls;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Takes a Raft message and the state that belongs to it. @throws while this peer cannot take it */

@@ -30,7 +30,7 @@ import {
   forceSnapshot,
   type StoredLog,
 } from '../../../raft/forced-snapshot.ts';
-import type { LogReport, PeerCalls, RecoveryPlan } from '../peer-calls.ts';
+import type { LogReport, MemberCalls, RecoveryPlan } from '../member-calls.ts';
 import { quorumOf } from '../../../base/model/quorum.ts';
 
 /**
@@ -46,7 +46,7 @@ export interface RecoveryOptions {
   readonly consensus: Consensus & { readonly log: StoredLog };
   readonly state: () => ClusterState;
   readonly network: PeerNetwork;
-  readonly calls: PeerCalls;
+  readonly calls: MemberCalls;
   readonly clock: Clock;
   readonly logger: Logger;
 }

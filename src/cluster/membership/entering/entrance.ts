@@ -14,7 +14,7 @@ import { jitter, type Random } from '../../../base/random.ts';
 import type { StopSignal } from '../../../base/stop-signal.ts';
 import type { ClusterState } from '../../state/cluster-state.ts';
 import { type Announcement, isPresent, type Member } from '../../state/records/member.ts';
-import type { MeetReply, JoinReply, PeerCalls } from '../peer-calls.ts';
+import type { MeetReply, JoinReply, MemberCalls } from '../member-calls.ts';
 import type { Proposer } from '../consensus/proposer.ts';
 import {
   agreementAfter,
@@ -29,7 +29,7 @@ import { isLastingRefusal, Prober, describeWait } from './prober.ts';
 import { FOUNDER_RAFT_ID } from '../membership.ts';
 
 export interface EntranceOptions {
-  readonly calls: PeerCalls;
+  readonly calls: MemberCalls;
   /** `host:port` of the peers that found or have founded the cluster; may name this peer. */
   readonly addresses: readonly string[];
   /** As in {@link FoundingView}. */
@@ -261,7 +261,7 @@ export class Entrance {
 
 /** The other side: a member has the cluster admit the peers that ask it. */
 export function admitJoiners(options: {
-  readonly calls: PeerCalls;
+  readonly calls: MemberCalls;
   readonly proposer: Proposer;
   readonly state: () => ClusterState;
   /** Called before the admission of a voter that was dropped. */

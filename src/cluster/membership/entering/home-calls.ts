@@ -7,7 +7,7 @@ import type { ClusterId } from '../../../base/ids.ts';
 import type { ClusterState } from '../../state/cluster-state.ts';
 import type { PeerAddress, PeerNetwork } from '../../peer-network.ts';
 import { FOUNDER_RAFT_ID } from '../membership.ts';
-import type { Home, PeerCalls } from '../peer-calls.ts';
+import type { Home, MemberCalls } from '../member-calls.ts';
 
 const CALL_EVERY_MS = 1000;
 /** The peer looks at every address that it is told, and a joiner is called like a lost peer. */
@@ -17,7 +17,7 @@ const MEMBER_MAX_COUNT = 100;
 export interface HomeCallsOptions {
   readonly clusterId: ClusterId;
   readonly network: PeerNetwork;
-  readonly calls: PeerCalls;
+  readonly calls: MemberCalls;
   /** `host:port` of this peer. */
   readonly address: string;
   /** The other members, as this peer knows them. */
@@ -63,7 +63,7 @@ export class HomeListener {
   /** Set by the part that can act on a call. */
   onHome: (home: Home) => void = () => undefined;
 
-  constructor(calls: PeerCalls) {
+  constructor(calls: MemberCalls) {
     calls.belong.handle((payload) => {
       const home = parseHome(payload);
       if (home) this.onHome(home);

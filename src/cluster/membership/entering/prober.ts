@@ -5,11 +5,11 @@ import { backoff, sleep, type Clock } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { jitter, type Random } from '../../../base/random.ts';
 import { refusalOf, REFUSALS } from '../../refusal.ts';
-import type { PeerCalls } from '../peer-calls.ts';
+import type { MemberCalls } from '../member-calls.ts';
 import { emptyPeers, type Proposal, type ProbeResult, type FoundingView } from './founding.ts';
 
 export interface ProberOptions {
-  readonly calls: PeerCalls;
+  readonly calls: MemberCalls;
   /** `host:port` of this peer. */
   readonly ownAddress: string;
   readonly clock: Clock;

@@ -12,12 +12,12 @@ import type { RaftId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { PeerAddress } from '../../peer-network.ts';
 import type { Announcement } from '../../state/records/member.ts';
-import type { PeerCalls } from '../peer-calls.ts';
+import type { MemberCalls } from '../member-calls.ts';
 
 export interface RejoinOptions {
   readonly announcement: Announcement;
   readonly raftId: RaftId;
-  readonly calls: Pick<PeerCalls, 'alive' | 'join'>;
+  readonly calls: Pick<MemberCalls, 'alive' | 'join'>;
   /** `host:port` of the peers that the configuration leads to. */
   readonly configured: () => Promise<readonly string[]>;
   readonly others: () => readonly PeerAddress[];

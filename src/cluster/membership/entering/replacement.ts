@@ -12,7 +12,7 @@ import type { ClusterState } from '../../state/cluster-state.ts';
 import type { MemberState } from '../../state/records/member.ts';
 import type { PeerAddress } from '../../peer-network.ts';
 import { forceOut } from '../leaving.ts';
-import type { PeerCalls } from '../peer-calls.ts';
+import type { MemberCalls } from '../member-calls.ts';
 
 const PROBE_INTERVAL_MS = 1000;
 const REMOVE_DEADLINE_MS = 5000;
@@ -24,7 +24,7 @@ export interface ReplacementOptions {
   /** The members when this peer joined. */
   readonly members: readonly PeerAddress[];
   readonly state: () => ClusterState;
-  readonly calls: PeerCalls;
+  readonly calls: MemberCalls;
   readonly leader: () => PeerId | undefined;
   readonly clock: Clock;
   readonly logger: Logger;

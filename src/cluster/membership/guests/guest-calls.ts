@@ -1,7 +1,7 @@
 /** What guests, their hosts and the leader ask of each other. The rules of `peer-calls.ts` apply. */
 import { call, type BoundCalls } from '../../../base/calls/peer-call.ts';
 import type { ClusterId, JobId, LogIndex, PeerId, RaftId, Term } from '../../../base/ids.ts';
-import type { Place } from '../peer-calls.ts';
+import type { Place } from '../member-calls.ts';
 
 /** A host keeps a request for news so long if it has none. */
 export const HOLD_MS = 1000;

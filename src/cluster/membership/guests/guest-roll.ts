@@ -12,8 +12,8 @@ import {
   unmatchedText,
 } from '../../../base/model/copies.ts';
 import type { StopSignal } from '../../../base/stop-signal.ts';
-import type { AwaitGuests } from '../../../load/job/leader/effects/guest-wait.ts';
 import type { PeerNetwork } from '../../peer-network.ts';
+import { PREVIOUS_RELEASE } from '../../state/cluster-format.ts';
 import type { Command } from '../../state/commands.ts';
 import { selectionOf } from '../../state/records/guests.ts';
 import type { RecordedSpec, GuestTally } from '../../state/records/job-record.ts';
@@ -37,6 +37,12 @@ const NAMED_MAX_COUNT = 16;
 const TICK_MS = 1000;
 /** The intents of a guest end when it had no link to the leader for so many ticks. */
 const SILENT_MAX_TICKS = 5;
+
+type AwaitGuests = (
+  pass: FilledPass,
+  onTally: (tally: GuestTally) => void,
+  signal: StopSignal,
+) => Promise<void>;
 
 export interface GuestRollOptions {
   readonly self: PeerId;
@@ -73,6 +79,11 @@ export class GuestRoll {
     const { responses } = await calls.list.askAll(this.#hosts(), null);
     const byId = new Map([...responses.values()].flat().map((guest) => [guest.id, guest]));
     return [...byId.values()].sort((a, b) => (a.address < b.address ? -1 : 1));
+  }
+
+  /** Whether a guest of the previous release follows the log, which a newer format would stop. */
+  async hasOldGuests(): Promise<boolean> {
+    return (await this.list()).some(({ version }) => version === PREVIOUS_RELEASE.version);
   }
 
   /** Those of the selectors that a declared label, a live guest or an earlier load stands for. */

@@ -11,19 +11,19 @@ import type { PinTimes } from '../consensus/command-times.ts';
 import { ForcedRemovals } from '../leaving.ts';
 import { LivenessJudge, type LivenessLimits } from './liveness-judge.ts';
 import { MemberPruning, type MemberLimits } from './member-pruning.ts';
-import type { RepairReport, PeerCalls } from '../peer-calls.ts';
-import { PlacementWatch } from './placement-watch.ts';
+import type { MemberCalls } from '../member-calls.ts';
+import { PlacementWatch, type PlacementWatchOptions } from './placement-watch.ts';
 import { StatePruning, type PruningLimits } from './state-pruning.ts';
 import { VoterKeeper, type VoterKeeperOptions, type VoterLimits } from './voter-keeper.ts';
 
 export type DutyLimits = LivenessLimits & PruningLimits & MemberLimits & VoterLimits;
 
 export interface LeaderDutiesOptions extends VoterKeeperOptions {
-  readonly calls: PeerCalls;
+  readonly calls: MemberCalls & PlacementWatchOptions['calls'];
   readonly commit: (command: Command) => Promise<void>;
   readonly pinTimes: PinTimes;
   readonly limits: DutyLimits;
-  readonly repairReport: () => RepairReport;
+  readonly repairReport: PlacementWatchOptions['report'];
 }
 
 const ROUND_MS = 200;

@@ -15,15 +15,23 @@ import { FAN_OUT } from '../../../base/calls/relay-tree.ts';
 import type { ClusterState } from '../../state/cluster-state.ts';
 import { isActiveState, type JobRecord } from '../../state/records/job-record.ts';
 import type { Member } from '../../state/records/member.ts';
-import type { PeerCalls, RepairReport } from '../peer-calls.ts';
+import type { Call } from '../../../base/calls/peer-call.ts';
 
 const PAUSE_MS_PER_MEMBER = 2;
 
+/** The fields of a member's `RepairReport` that show whether its repair has ended. */
+interface RepairState {
+  readonly epoch: number | undefined;
+  readonly idle: boolean;
+  readonly requestCount: number;
+  readonly appliedIndex: number;
+}
+
 export interface PlacementWatchOptions {
   readonly clock: Clock;
-  readonly calls: PeerCalls;
+  readonly calls: { readonly repairStatus: Pick<Call<null, RepairState>, 'askAll'> };
   readonly state: () => ClusterState;
-  readonly report: () => RepairReport;
+  readonly report: () => RepairState;
 }
 
 export class PlacementWatch {

@@ -87,6 +87,12 @@ export function withChanges(state: ClusterState, drafts: readonly ChangeDraft[])
   return { ...state, changes: { ...changes, ...kept, revision, last, recent, marks } };
 }
 
+/** Uses up the next number, `changes.last` of the result, for a change that names no file. */
+export function withNumber(state: ClusterState): ClusterState {
+  const { revision, last } = state.changes;
+  return { ...state, changes: { ...state.changes, revision: revision + 1, last: last + 1 } };
+}
+
 function withWriters(state: ClusterState, writers: readonly Writer[]): ClusterState {
   const all = [...new Set(writers.flatMap((writer) => writer.mounts))].sort();
   const known = state.changes.mounts;

@@ -25,6 +25,7 @@ import { isOnRing } from '../records/member.ts';
 import { RootSearch } from '../root-set.ts';
 import { isUsedUp, SHARES_FORMAT } from '../shares.ts';
 import { publish, snapshotObstacle, withNewRun } from './apply-snapshot.ts';
+import { withNumber } from './apply-change.ts';
 import { withOwedRemoval } from './apply-removal.ts';
 
 /** Most ended jobs that the state keeps; the oldest of the owner with the most are dropped first. */
@@ -201,6 +202,15 @@ function isStale(
   return !job || !isActiveState(job.state) || command.run !== job.run || command.term < job.term;
 }
 
+export function numberPass(state: ClusterState, command: CommandOf<'job.pass'>): Applied {
+  const job = state.jobs.get(command.jobId);
+  if (!job || isStale(job, command)) return refuse(state, 'stale_term', staleMessage(command));
+  const next = withNumber(state);
+  const { last } = next.changes;
+  const numbers = { first: job.numbers?.first ?? last, last };
+  return done(withJob(next, { ...job, term: command.term, numbers }), null);
+}
+
 export function checkpoint(state: ClusterState, command: CommandOf<'job.checkpoint'>): Applied {
   const job = state.jobs.get(command.jobId);
   if (!job || isStale(job, command)) return refuse(state, 'stale_term', staleMessage(command));
@@ -275,6 +285,7 @@ function startRun(job: JobRecord, atMs: number): JobRecord {
     runElapsedMs: _run,
     failure: _failure,
     digest: _digest,
+    numbers: _numbers,
     checkpoint: before,
     ...rest
   } = job;

@@ -5,7 +5,7 @@
 import { invariant, unreachable } from '../../../base/invariant.ts';
 import { addGroup, withoutLostWrites, forgetGuests } from './apply-change.ts';
 import { free, freed, withOvertakenFrees, withoutGoneMembers } from './apply-free.ts';
-import { checkpoint, finish, prune, retry, stop } from './apply-job.ts';
+import { checkpoint, finish, numberPass, prune, retry, stop } from './apply-job.ts';
 import {
   admitJoiner,
   announce,
@@ -88,6 +88,8 @@ function applyKind(state: ClusterState, command: Command): Applied {
       return followedBy(withOvertakenFrees, retry(state, command));
     case 'job.stop':
       return followedBy(withEndedRuns, stop(state, command));
+    case 'job.pass':
+      return numberPass(state, command);
     case 'job.checkpoint':
       return checkpoint(state, command);
     case 'job.finish':

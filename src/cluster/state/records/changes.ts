@@ -12,6 +12,8 @@ import { pathsUpwards } from '../rule-book.ts';
 
 /** The first cluster format with this log. */
 export const CHANGES_FORMAT = 7;
+/** The first cluster format in which loads take numbers of this log. */
+export const LOADS_FORMAT = 8;
 
 /** What a client does to the store through a peer. */
 export type WriteKind = 'write' | 'delete' | 'rename';

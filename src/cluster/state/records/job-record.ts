@@ -213,6 +213,11 @@ export interface JobRecord<Spec extends RecordedSpec = RecordedSpec> {
   readonly scheduleId?: string;
   /** `lastRun` of the state when the job was created; see `schedule-record.ts`. Absent: 0. */
   readonly afterRun?: number;
+  /**
+   * Change numbers of the first and the newest pass of this run. The run has asked the store nothing before
+   * the first. Absent: no pass has begun, or it began under an earlier cluster format.
+   */
+  readonly numbers?: { readonly first: number; readonly last: number };
   /** Of the snapshot that this run makes: see `snapshot-record.ts`. */
   readonly snapshotNumber?: number;
   readonly createdAtMs: number;

@@ -45,7 +45,7 @@ export function isBehind(schedule: ScheduleRecord, wallMs: number): boolean {
   return wallMs - lastSuccess.endedAtMs > 2 * (everyMs + lastSuccess.elapsedMs);
 }
 
-// Of two records of a file, that of the later job is in force (`repair/record-order.ts`), and a job that
+// Of two records of a file, that of the later job is in force (`versions/record-order.ts`), and a job that
 // the state has forgotten counts as the oldest. Jobs of schedules are forgotten before older jobs, so
 // their place in the order has to follow from their ids: these are UUIDs of version 8 that end in the
 // number of the run, and every job notes the number of the last run before it.

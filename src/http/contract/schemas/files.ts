@@ -38,6 +38,7 @@ const record = {
     'only this many ten-thousandths of the segments belong in the caches: see `fit`',
   ),
   loadedBy: optional(uuid()),
+  loadNumber: optional(count, 'number of the newest pass of a load that has found this version'),
   afterFree: optional(count, 'number of the newest free at the time of the load'),
   afterChange: optional(count, 'number of the newest write or removal at the time of the load'),
   isDoubted: optional(flag, 'the file may have changed since, so the store was asked'),

@@ -18,16 +18,18 @@ import { compileFilters } from '../spec/file-filter.ts';
 import type { DriverOptions, FailureSink } from './effects/effect-context.ts';
 import { JobDriver } from './job-driver.ts';
 import type { RunLimits } from './run/run-contract.ts';
-import type { Placement } from '../placement.ts';
+import type { Placement } from '../../../base/model/placement.ts';
 import type { ResultFrame } from '../protocol.ts';
 import { queueOf, type JobQueue } from './job-queue.ts';
 import type { RunListings } from './schedules/run-listings.ts';
 import type { JobSpec } from '../spec/spec.ts';
+import { LOADS_FORMAT } from '../../../cluster/state/records/changes.ts';
+import { passNumberOf, type PassNumber } from '../../../versions/pass-number.ts';
 import type { LimitsOf } from '../../../base/model/principal-limits.ts';
 
 export interface CoordinatorOptions extends Omit<
   DriverOptions,
-  'start' | 'failures' | 'onGiveUp' | 'listing' | 'claim'
+  'start' | 'failures' | 'onGiveUp' | 'listing' | 'claim' | 'takeNumber'
 > {
   /** Absent: each job of a schedule looks at every file. */
   readonly listings?: RunListings;
@@ -176,6 +178,7 @@ export class Coordinator {
         listing: this.#state && this.#options.listings?.listingFor(job, this.#state),
         failures: this.#options.failuresOf(job.id),
         afterChange: this.#state?.changes.last ?? 0,
+        takeNumber: () => this.#takeNumber(job, term),
         start: {
           ref: { jobId: job.id, run: job.run, term },
           spec,
@@ -209,6 +212,13 @@ export class Coordinator {
       this.#restartLater(job.id, term);
       void this.#failUndriveable(job, term, thrown);
     }
+  }
+
+  #takeNumber({ id: jobId, run }: JobRecord, term: Term): Promise<PassNumber> | undefined {
+    const before = this.#state;
+    if (!before || before.format < LOADS_FORMAT) return undefined;
+    const committed = this.#options.commit({ kind: 'job.pass', jobId, run, term });
+    return committed.then(() => passNumberOf(this.#state ?? before, jobId));
   }
 
   /**

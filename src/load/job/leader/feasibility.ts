@@ -4,7 +4,7 @@ import type { WireError } from '../../../base/errors.ts';
 import { formatSize } from '../../../base/units.ts';
 import { smallCachesAmong } from '../../../base/model/weights.ts';
 import { isOnRing, type Member } from '../../../cluster/state/records/member.ts';
-import type { Placement } from '../placement.ts';
+import type { Placement } from '../../../base/model/placement.ts';
 import type { JobCounters } from '../report/job-status.ts';
 import { noMatchWarning } from '../report/warnings.ts';
 import type { JobSpec } from '../spec/spec.ts';

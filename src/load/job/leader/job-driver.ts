@@ -8,7 +8,7 @@ import { toRingloadError, type WireError } from '../../../base/errors.ts';
 import { failpoint } from '../../../base/failpoint.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { FreeRecord } from '../../../cluster/state/records/frees.ts';
-import type { Placement } from '../placement.ts';
+import type { Placement } from '../../../base/model/placement.ts';
 import type { ResultFrame } from '../protocol.ts';
 import { TaskSignals } from '../task-signals.ts';
 import { Attempts } from './attempts.ts';
@@ -16,6 +16,7 @@ import { commitCheckpoint, commitVerdict } from './effects/commits.ts';
 import type { DriverOptions, EffectContext } from './effects/effect-context.ts';
 import { askChecksum, stat } from './effects/look-ups.ts';
 import { askInventory, askToMove, discard, hash, record, send } from './effects/owner-orders.ts';
+import { PassNumbers } from './effects/pass-numbers.ts';
 import { PassPages } from './effects/pass-pages.ts';
 import { removeDeleted } from './effects/removal.ts';
 import { JobLister } from './job-lister.ts';
@@ -36,6 +37,7 @@ export class JobDriver {
   readonly #attempts: Attempts;
   readonly #lister: JobLister;
   readonly #context: EffectContext;
+  readonly #numbers = new PassNumbers(() => this.#options.takeNumber?.());
   readonly #pages: PassPages;
   readonly #bottlenecks = new BottleneckWatch();
   #placement: Placement;
@@ -66,6 +68,7 @@ export class JobDriver {
       options,
       guests: awaitGuests && new GuestWait(awaitGuests),
       run: this.#run,
+      numbers: this.#numbers,
       lister: this.#lister,
       attempts: this.#attempts,
       signals: this.#signals,
@@ -201,9 +204,9 @@ export class JobDriver {
     const { owners, failures, logger, onDisplaced } = this.#options;
     switch (effect.kind) {
       case 'list':
-        return this.#pages.next(effect);
+        return this.#numbers.before(this.#run.pass, () => this.#pages.next(effect));
       case 'list-lacking':
-        return this.#pages.lacking(effect);
+        return this.#numbers.before(this.#run.pass, () => this.#pages.lacking(effect));
       case 'list-again':
         return this.#pages.again(effect);
       case 'remove-deleted':

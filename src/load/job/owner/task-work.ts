@@ -167,5 +167,6 @@ export function recordOf(batch: TaskBatch, task: Task): FileRecord {
   if (attributes) record.attributes = attributes;
   if (afterFree > 0) record.afterFree = afterFree;
   if (batch.afterChange) record.afterChange = batch.afterChange;
+  if (batch.number) record.loadNumber = batch.number.own;
   return record;
 }

@@ -14,7 +14,7 @@ import {
   lackOfRoom,
   weightAdvice,
 } from '../leader/feasibility.ts';
-import type { Placement } from '../placement.ts';
+import type { Placement } from '../../../base/model/placement.ts';
 import {
   hiddenWarnings,
   singleCopyWarnings,

@@ -1,10 +1,9 @@
 /** What a plan asks the owners, and the sums of their responses. */
 import { toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import { crossesZones } from '../../../base/model/placement.ts';
 import { segmentKeyOf, type SegmentKey } from '../../../cache/segment-cache.ts';
 import { recordOf, sourcesOf } from '../owner/task-work.ts';
-import type { Placement } from '../placement.ts';
+import { crossesZones, type Placement } from '../../../base/model/placement.ts';
 import { METADATA_ONLY_INDEX, type Task, type TaskBatch } from '../protocol.ts';
 import type { PlannedEviction } from '../report/load-plan.ts';
 import type { PlannedTask } from './planned-pass.ts';

@@ -11,7 +11,7 @@ import { spaceOf } from '../../../cache/regions/layout.ts';
 import { segmentLengthOf } from '../../../cache/segment-cache.ts';
 import type { Fit } from '../../../cluster/state/records/job-record.ts';
 import type { ListPage } from '../../../stores/under-store.ts';
-import type { Placement } from '../placement.ts';
+import type { Placement } from '../../../base/model/placement.ts';
 import { compileFilters } from '../spec/file-filter.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { RoomCalls } from './rooms.ts';

@@ -1,7 +1,7 @@
 /** Looks at the size of a load before it is submitted, for as long as its user may wait. */
 import { fromWireError, type WireError } from '../../../base/errors.ts';
 import { directoriesOf } from '../listing/roots.ts';
-import type { Placement } from '../placement.ts';
+import type { Placement } from '../../../base/model/placement.ts';
 import { CountedListing, type ListingOptions } from '../plan/counted-listing.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import { RoomCheck } from './room-check.ts';

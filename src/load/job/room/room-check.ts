@@ -10,7 +10,7 @@ import { spaceOf } from '../../../cache/regions/layout.ts';
 import { segmentLengthOf } from '../../../cache/segment-cache.ts';
 import type { UfsObject } from '../../../stores/under-store.ts';
 import { lackOfCapacity, lackOfRoom } from '../leader/feasibility.ts';
-import type { Placement } from '../placement.ts';
+import type { Placement } from '../../../base/model/placement.ts';
 import { compileFilters, type FileFilter } from '../spec/file-filter.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { RoomLimit, Rooms } from './rooms.ts';

@@ -1,6 +1,6 @@
 /** Opens the names that the caches know. */
 import { KnownNames } from '../../../read/engine/records/known-names.ts';
-import type { ReadLease } from '../../../write/changes/read-lease.ts';
+import type { ReadLease } from '../../../versions/leases/read-lease.ts';
 import type { FileReader } from '../../../read/engine/file-reader.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';

@@ -5,13 +5,13 @@ import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import { isActiveState } from '../../../cluster/state/records/job-record.ts';
 import { jobPositions } from '../../../cluster/state/records/schedule-record.ts';
 import { RuleBook } from '../../../cluster/state/rule-book.ts';
-import type { RepairReport } from '../../../cluster/membership/peer-calls.ts';
+import type { RepairReport } from '../../../peers/peer-calls.ts';
 import { DamageWatch } from '../../../repair/damage-watch.ts';
-import { type JobOrder, type OfferOutcome, storeOffered } from '../../../repair/record-order.ts';
+import { type JobOrder, type OfferOutcome, storeOffered } from '../../../versions/record-order.ts';
 import { Repairer } from '../../../repair/repairer.ts';
 import type { Pins } from '../../../repair/repair-page.ts';
 import { copySegments } from '../../../repair/copy-orders.ts';
-import { RepairCauses } from '../../../cluster/membership/repair-causes.ts';
+import { RepairCauses } from '../../../peers/repair-causes.ts';
 import { isRepaired, namesInSnapshots } from '../../../read/snapshots/spaces.ts';
 import { openSnapshotCare, type CareContext, type SnapshotCare } from './snapshot-care.ts';
 

@@ -1,9 +1,9 @@
 /** Opens what keeps the snapshots of this peer: their leases, the rescue of last copies, and their count. */
 import type { PeerId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
-import type { ClusterParts } from '../../../cluster/membership/cluster-parts.ts';
-import { WHOLE_CACHE_MS } from '../../../cluster/membership/peer-calls.ts';
-import { SnapshotCauses } from '../../../cluster/membership/snapshot-causes.ts';
+import type { ClusterParts } from '../../../peers/cluster-parts.ts';
+import { WHOLE_CACHE_MS } from '../../../peers/peer-calls.ts';
+import { SnapshotCauses } from '../../../peers/snapshot-causes.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import type { ReadLink } from '../../../read/engine/sources/read-link.ts';
 import { SnapshotKeeper } from '../../../read/snapshots/snapshot-keeper.ts';

@@ -9,7 +9,7 @@ import { VersionJudge } from '../../../retention/versions/version-judge.ts';
 import { isActiveState } from '../../../cluster/state/records/job-record.ts';
 import { isPresent } from '../../../cluster/state/records/member.ts';
 import { RulesInForce } from '../../../cluster/state/rule-book.ts';
-import type { ClusterParts } from '../../../cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import type { UnderStore, UnderStores } from '../../../stores/under-store.ts';
 import type { Closer } from '../../closer.ts';
 import type { LocalParts, OpenedLocalParts } from '../local-parts.ts';

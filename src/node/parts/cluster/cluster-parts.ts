@@ -8,7 +8,7 @@ import type { AccessWatch } from '../../../http/auth/io/access-watch.ts';
 import { CLUSTER_FORMAT } from '../../../cluster/state/cluster-format.ts';
 import type { Announcement } from '../../../cluster/state/records/member.ts';
 import { advertisedHost, tlsOf } from '../../../admin/config/trust.ts';
-import type { ClusterParts } from '../../../cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import { createPeerNetwork, type WsPeerNetwork } from '../../../cluster/links/ws-peer-network.ts';
 import { openFileLogStorage } from '../../../raft/io/file-log-storage.ts';
 import type { Closer } from '../../closer.ts';

@@ -10,7 +10,7 @@ import {
   type Identity,
   type Membership,
 } from '../../../cluster/membership/membership.ts';
-import type { PeerCalls } from '../../../cluster/membership/peer-calls.ts';
+import type { PeerCalls } from '../../../peers/peer-calls.ts';
 import type { PeerAddress } from '../../../cluster/peer-network.ts';
 import type { LocalParts } from '../local-parts.ts';
 import { repeat } from '../../../base/clock.ts';

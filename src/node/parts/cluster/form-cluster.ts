@@ -3,7 +3,7 @@
  * storage.
  */
 import type { ClusterId, PeerId } from '../../../base/ids.ts';
-import { ChangesInForce } from '../../../write/changes/changes-in-force.ts';
+import { ChangesInForce } from '../../../versions/changes-in-force.ts';
 import { isPresent, type Announcement, presentIds } from '../../../cluster/state/records/member.ts';
 import type { RingloadConfig } from '../../../admin/config/schema/schema.ts';
 import { admitJoiners } from '../../../cluster/membership/entering/entrance.ts';
@@ -22,7 +22,8 @@ import {
 } from '../../../cluster/membership/membership.ts';
 import { respondAsMember, enterCluster, type EnterOptions } from './enter-cluster.ts';
 import type { LocalParts } from '../local-parts.ts';
-import { OPEN_CALLS, PEER_CALLS } from '../../../cluster/membership/peer-calls.ts';
+import { PEER_CALLS } from '../../../peers/peer-calls.ts';
+import { OPEN_CALLS } from '../../../cluster/membership/member-calls.ts';
 import { HomeListener, HomeCalls } from '../../../cluster/membership/entering/home-calls.ts';
 import { LinkKeeper } from '../../../cluster/membership/link-keeper.ts';
 import { Proposer } from '../../../cluster/membership/consensus/proposer.ts';
@@ -36,7 +37,7 @@ import {
   refuseDuplicateId,
   DuplicateIdWatch,
 } from '../../../cluster/membership/duplicate-id-watch.ts';
-import type { ClusterParts } from '../../../cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import type { AccessWatch } from '../../../http/auth/io/access-watch.ts';
 import { callBinder } from '../../../base/calls/peer-call.ts';
 import { StoppingPeers } from '../../../cluster/membership/stopping.ts';
@@ -250,6 +251,7 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
   closer.own('guests', host);
   const roll = closer.own('roll of guests', new GuestRoll(ofGuests));
   proposer.prepare = (command) => roll.prepare(command);
+  proposer.hasOldGuests = () => roll.hasOldGuests();
   return {
     self,
     membership,

@@ -4,7 +4,7 @@
  */
 import { votersSeen } from '../../../admin/services/health-service.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import type { ClusterParts } from '../../../cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 
 export function reachesMajority({ self, ring, state, consensus }: ClusterParts): boolean {
   const { count, reachableCount } = votersSeen({

@@ -4,7 +4,7 @@
  */
 import { sharedSettings } from '../../../admin/config/load.ts';
 import { allowsAnonymousS3, isWildcard } from '../../../admin/config/trust.ts';
-import type { MountFacts, PeerFacts } from '../../../cluster/membership/peer-calls.ts';
+import type { MountFacts, PeerFacts } from '../../../peers/peer-calls.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';
 import { agreedStores } from '../../../admin/mounts/agreed-stores.ts';
 import { EndpointWatch } from '../../../admin/mounts/endpoint-watch.ts';

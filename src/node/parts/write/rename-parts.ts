@@ -8,7 +8,7 @@ import { catchUp } from '../../../admin/services/catch-up.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';
 import { overriding, wrapStores } from '../../../stores/wrap-stores.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
-import type { ClusterParts } from '../../../cluster/membership/cluster-parts.ts';
+import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 

@@ -32,7 +32,7 @@ import { livePathOf } from '../../../base/model/snapshot-path.ts';
 import { comparePaths, isAtOrBelow } from '../../../stores/path.ts';
 import type { ObjectPart, UfsObject, UnderStores } from '../../../stores/under-store.ts';
 import { checkValidatorKept } from '../../../stores/validators.ts';
-import type { Currency } from './currency.ts';
+import type { Currency } from '../../../versions/leases/currency.ts';
 import { HeadCache } from './head-cache.ts';
 import type { ReadThroughRecords, VersionRequest } from './read-through.ts';
 import { RecordSearch, type RecordSearchOptions } from './record-search.ts';

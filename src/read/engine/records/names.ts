@@ -10,7 +10,8 @@ import { browseStore } from '../../../stores/browse.ts';
 import { comparePaths, isAtOrBelow } from '../../../stores/path.ts';
 import type { BrowsePage, BrowseRequest, UnderStores } from '../../../stores/under-store.ts';
 import type { FilePage, NameLevel, NameSource } from '../door.ts';
-import type { ReadNetwork, ReadPlacement } from '../sources/read-network.ts';
+import type { ReadNetwork } from '../sources/read-network.ts';
+import type { ReadPlacement } from '../../../base/model/placement.ts';
 import { LevelFilter, scanLevel, type LevelScan } from './level-scan.ts';
 import type { Standing } from '../../../cluster/state/records/changes.ts';
 

@@ -6,13 +6,8 @@
 import type { PeerId } from '../../../base/ids.ts';
 import { isCorrupt, type FileCatalog, type FileRecord } from '../../../cache/file-catalog.ts';
 import type { Standing } from '../../../cluster/state/records/changes.ts';
-import {
-  isHome,
-  recordAtHomes,
-  recordsNear,
-  type ReadNetwork,
-  type ReadPlacement,
-} from '../sources/read-network.ts';
+import { isHome, recordAtHomes, recordsNear, type ReadNetwork } from '../sources/read-network.ts';
+import type { ReadPlacement } from '../../../base/model/placement.ts';
 
 export interface KnownChanges {
   standingOf(record: FileRecord): Standing;

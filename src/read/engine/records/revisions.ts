@@ -15,7 +15,8 @@ import { segmentKeyOf, type SegmentKey } from '../../../cache/segment-cache.ts';
 import type { Twin, Twins } from '../../../load/fill/load-request.ts';
 import { kindOf } from '../../../stores/table.ts';
 import type { FileReader } from '../file-reader.ts';
-import type { ReadNetwork, ReadPlacement } from '../sources/read-network.ts';
+import type { ReadNetwork } from '../sources/read-network.ts';
+import type { ReadPlacement } from '../../../base/model/placement.ts';
 
 export interface RevisionsOptions {
   readonly files: Pick<FileReader, 'list' | 'mayTrustCaches'>;

@@ -1,7 +1,7 @@
 /** How readers reach the other peers. The node implements it over links and data endpoints. */
 import { homesOf } from '../../../base/model/copies.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import { peersNear, type Owners } from '../../../base/model/placement.ts';
+import { peersNear, type ReadPlacement } from '../../../base/model/placement.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import type { SegmentKey } from '../../../cache/segment-cache.ts';
 import type { BodyWatch } from '../../../load/fill/peers/peer-segments.ts';
@@ -36,13 +36,6 @@ export interface SegmentNetwork {
     signal: AbortSignal,
     watch?: BodyWatch,
   ): Promise<Piece>;
-}
-
-/** The ring as readers see it. */
-export interface ReadPlacement extends Owners {
-  readonly self: PeerId;
-  /** The peers of each set of labels: a selector takes all of them or none. Absent: no labels. */
-  readonly labelGroups?: () => readonly (readonly PeerId[])[];
 }
 
 interface HomeSearch {

@@ -10,7 +10,7 @@ import type { Logger } from '../../../base/logger.ts';
 import { isInPart } from '../../../base/model/part.ts';
 import type { Piece, PieceReport, Pieces } from '../../../load/fill/pieces.ts';
 import { Opening, WayQueue } from './opening.ts';
-import type { ReadPlacement } from './read-network.ts';
+import type { ReadPlacement } from '../../../base/model/placement.ts';
 import { fillOf, keyOf, type SegmentSlice } from './segment-slice.ts';
 import {
   SourceWays,

@@ -9,7 +9,6 @@
  * A guest first copies the segment into its own cache. A segment outside the part that a load has chosen goes from the first way to the last one.
  */
 import { ownersOfCopies } from '../../../base/model/copies.ts';
-import { peersNear, type FileSegment } from '../../../base/model/placement.ts';
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
@@ -19,7 +18,8 @@ import type { OpenStoreRange, Piece } from '../../../load/fill/pieces.ts';
 import type { Way } from './opening.ts';
 import type { OwnCache } from './own-cache.ts';
 import { PeerReads, type SourceChoice } from './source-choice.ts';
-import type { ReadPlacement, SegmentNetwork } from './read-network.ts';
+import type { SegmentNetwork } from './read-network.ts';
+import { peersNear, type FileSegment, type ReadPlacement } from '../../../base/model/placement.ts';
 import { fillOf, keyOf, type SegmentSlice } from './segment-slice.ts';
 import { SharedFills } from './shared-fills.ts';
 

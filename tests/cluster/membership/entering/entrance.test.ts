@@ -4,7 +4,7 @@ import { clusterId, raftId, type PeerId } from '../../../../src/base/ids.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
 import { Entrance } from '../../../../src/cluster/membership/entering/entrance.ts';
 import type { Founding } from '../../../../src/cluster/membership/entering/founding.ts';
-import { type JoinReply, OPEN_CALLS } from '../../../../src/cluster/membership/peer-calls.ts';
+import { type JoinReply, OPEN_CALLS } from '../../../../src/cluster/membership/member-calls.ts';
 import { MemoryWorld } from '../../links/support/world.ts';
 import {
   announcementOf,

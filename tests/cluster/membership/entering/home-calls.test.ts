@@ -5,7 +5,7 @@ import {
   HomeListener,
   SecondCluster,
 } from '../../../../src/cluster/membership/entering/home-calls.ts';
-import type { Home } from '../../../../src/cluster/membership/peer-calls.ts';
+import type { Home } from '../../../../src/cluster/membership/member-calls.ts';
 import { ManualClock } from '../../../support/memory/manual-clock.ts';
 import {
   CLUSTER,

@@ -4,7 +4,7 @@ import {
   MARK_MAX_COUNT,
   RECENT_MAX_COUNT,
 } from '../../../../src/cluster/state/apply/apply-change.ts';
-import { ChangesInForce } from '../../../../src/write/changes/changes-in-force.ts';
+import { ChangesInForce } from '../../../../src/versions/changes-in-force.ts';
 import type { ChangeDraft, ChangeGroup } from '../../../../src/cluster/state/records/changes.ts';
 import { parseState, serializeState } from '../../../../src/cluster/state/cluster-state.ts';
 import type { Command } from '../../../../src/cluster/state/commands.ts';

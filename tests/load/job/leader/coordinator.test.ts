@@ -6,7 +6,7 @@ import { silentLogger } from '../../../../src/base/logger.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
 import type { Command } from '../../../../src/cluster/state/commands.ts';
 import { Coordinator } from '../../../../src/load/job/leader/coordinator.ts';
-import type { Placement } from '../../../../src/load/job/placement.ts';
+import type { Placement } from '../../../../src/base/model/placement.ts';
 import { leaseOf, type PassRef, type TaskBatch } from '../../../../src/load/job/protocol.ts';
 import { JOB_DEFAULTS } from '../../../../src/load/job/spec/spec.ts';
 import type { ListPage } from '../../../../src/stores/under-store.ts';

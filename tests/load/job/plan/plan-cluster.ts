@@ -19,7 +19,7 @@ import type { Command } from '../../../../src/cluster/state/commands.ts';
 import type { Member } from '../../../../src/cluster/state/records/member.ts';
 import { JobDriver } from '../../../../src/load/job/leader/job-driver.ts';
 import type { RunLimits } from '../../../../src/load/job/leader/run/run-contract.ts';
-import type { Placement } from '../../../../src/load/job/placement.ts';
+import type { Placement } from '../../../../src/base/model/placement.ts';
 import { planLoad } from '../../../../src/load/job/plan/load-planner.ts';
 import type { PlanTransport } from '../../../../src/load/job/plan/planned-owners.ts';
 import type { OwnerTransport, ResultFrame } from '../../../../src/load/job/protocol.ts';

@@ -19,7 +19,8 @@ import { JobRun } from '../../../../src/load/job/leader/run/job-run.ts';
 import type { RunLimits } from '../../../../src/load/job/leader/run/run-contract.ts';
 import { lackingPage } from '../../../../src/load/job/leader/catch-up/lacking-page.ts';
 import { InventorySum } from '../../../../src/load/job/leader/progress/counters.ts';
-import { withoutPeers, withSpares, type Placement } from '../../../../src/load/job/placement.ts';
+import { withoutPeers, withSpares } from '../../../../src/load/job/placement.ts';
+import type { Placement } from '../../../../src/base/model/placement.ts';
 import {
   leaseOf,
   METADATA_ONLY_INDEX,

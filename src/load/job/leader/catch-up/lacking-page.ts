@@ -7,7 +7,7 @@ import { forEachAtOnce } from '../../../../base/limits/work-limit.ts';
 import { ownersOfCopies } from '../../../../base/model/copies.ts';
 import { comparePaths } from '../../../../stores/path.ts';
 import type { ListPage, UfsObject } from '../../../../stores/under-store.ts';
-import type { Placement } from '../../placement.ts';
+import type { Placement } from '../../../../base/model/placement.ts';
 import { METADATA_ONLY_INDEX, type AskedFile, type LackingReply } from '../../protocol.ts';
 import type { FileFilter } from '../../spec/file-filter.ts';
 import type { JobSpec } from '../../spec/spec.ts';

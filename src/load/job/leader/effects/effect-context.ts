@@ -6,7 +6,7 @@ import type { Logger } from '../../../../base/logger.ts';
 import type { Random } from '../../../../base/random.ts';
 import type { Command } from '../../../../cluster/state/commands.ts';
 import type { UnderStores } from '../../../../stores/under-store.ts';
-import type { Placement } from '../../placement.ts';
+import type { Placement } from '../../../../base/model/placement.ts';
 import type {
   LackingReply,
   LackingRequest,
@@ -25,6 +25,8 @@ import type { RunStart } from '../run/run-contract.ts';
 import type { RunEffect, RunEvent } from '../run/run-events.ts';
 import type { RunListing } from '../schedules/run-listing.ts';
 import type { AwaitGuests, GuestWait } from './guest-wait.ts';
+import type { PassNumbers } from './pass-numbers.ts';
+import type { PassNumber } from '../../../../versions/pass-number.ts';
 
 /** Stores all failed files of a job. The run only appends to it and never reads it. */
 export interface FailureSink {
@@ -35,6 +37,8 @@ export interface DriverOptions {
   readonly start: RunStart;
   /** Number of the newest change of files before this driver asks the store anything. Default 0. */
   readonly afterChange?: number;
+  /** Commits the number of a pass that begins. Absent or undefined: the pass has no number. */
+  readonly takeNumber?: () => Promise<PassNumber> | undefined;
   readonly stores: UnderStores;
   readonly owners: OwnerTransport;
   readonly askToMove: (to: PeerId, request: MoveRequest) => Promise<MoveReply>;
@@ -68,6 +72,7 @@ export interface DriverOptions {
 export interface EffectContext {
   readonly options: DriverOptions;
   readonly run: Pick<JobRun, 'pass' | 'passRef' | 'fit' | 'counters' | 'listedBytes' | 'placement'>;
+  readonly numbers: Pick<PassNumbers, 'current'>;
   readonly lister: JobLister;
   readonly attempts: Attempts;
   readonly guests: GuestWait | undefined;

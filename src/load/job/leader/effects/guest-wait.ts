@@ -5,7 +5,7 @@
 import type { PeerId } from '../../../../base/ids.ts';
 import { StopController, type StopSignal } from '../../../../base/stop-signal.ts';
 import type { JobCheckpoint, GuestTally } from '../../../../cluster/state/records/job-record.ts';
-import type { Placement } from '../../placement.ts';
+import type { Placement } from '../../../../base/model/placement.ts';
 import type { PassRef } from '../../protocol.ts';
 import type { JobSpec } from '../../spec/spec.ts';
 

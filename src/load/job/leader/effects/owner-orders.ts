@@ -11,10 +11,11 @@ import { hasOneRoot } from '../../listing/roots.ts';
 import type { EffectContext, EffectOf } from './effect-context.ts';
 
 export async function send(context: EffectContext, { to, batch }: EffectOf<'send'>): Promise<void> {
+  const number = context.numbers.current;
   try {
     const assigned = pausePoint('job.batch.assigned');
     if (assigned) await assigned;
-    const acked = context.options.owners.sendBatch(to, stamped(context, batch));
+    const acked = context.options.owners.sendBatch(to, stamped(context, { ...batch, number }));
     failpoint('job.batch.sent');
     const ack = await acked;
     failpoint('job.batch.acked');
@@ -69,7 +70,9 @@ export async function hash(
 }
 
 export async function record(context: EffectContext, effect: EffectOf<'record'>): Promise<void> {
-  const compared = { ...context.run.passRef, record: stamped(context, effect.record) };
+  const number = context.numbers.current;
+  const numbered = { ...effect.record, ...(number && { loadNumber: number.own }) };
+  const compared = { ...context.run.passRef, number, record: stamped(context, numbered) };
   const error = await order(context, effect, () =>
     context.options.owners.record(effect.to, compared),
   );

@@ -18,7 +18,7 @@ import { backoff } from '../../../../base/clock.ts';
 import type { WireError } from '../../../../base/errors.ts';
 import type { PeerId } from '../../../../base/ids.ts';
 import { Fifo } from '../../fifo.ts';
-import type { Placement } from '../../placement.ts';
+import type { Placement } from '../../../../base/model/placement.ts';
 import type { HashedSegment, HashReply } from '../../protocol.ts';
 import { HashCheck, type PassFile } from './file-window.ts';
 import type { RunLimits } from '../run/run-contract.ts';

@@ -17,7 +17,7 @@ import type { JobId, PeerId } from '../../../../base/ids.ts';
 import { CORRUPT, type FileRecord } from '../../../../cache/file-catalog.ts';
 import type { ObjectChecksum } from '../../../../stores/object-sums.ts';
 import type { UfsObject } from '../../../../stores/under-store.ts';
-import type { Placement } from '../../placement.ts';
+import type { Placement } from '../../../../base/model/placement.ts';
 import type { JobSpec } from '../../spec/spec.ts';
 import type { PassFile } from './file-window.ts';
 import type { HashChecks } from './hash-checks.ts';

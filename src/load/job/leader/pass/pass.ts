@@ -20,7 +20,7 @@ import type { IncidentLog } from '../progress/incident-log.ts';
 import { OriginChecks, type ChecksumResponse } from './origin-checks.ts';
 import { PassAccount } from './pass-account.ts';
 import type { JobPage } from '../../listing/root-pages.ts';
-import type { Placement } from '../../placement.ts';
+import type { Placement } from '../../../../base/model/placement.ts';
 import {
   leaseOf,
   type HashReply,

@@ -20,7 +20,7 @@ import type {
   KeptFiles,
   PeerTally,
 } from '../../../../cluster/state/records/job-record.ts';
-import type { Placement } from '../../placement.ts';
+import type { Placement } from '../../../../base/model/placement.ts';
 import type { PassRef } from '../../protocol.ts';
 import type { FailedFile, JobCounters, TaskIncident } from '../../report/job-status.ts';
 import { lackOfCapacity, lackOfFiles, lackOfPeers, lackOfSelected } from '../feasibility.ts';

@@ -14,7 +14,7 @@
 import type { WireError } from '../../../../base/errors.ts';
 import type { PeerId } from '../../../../base/ids.ts';
 import { NO_EPOCH, type PassPlacement } from '../../../../cluster/state/records/job-record.ts';
-import type { Placement } from '../../placement.ts';
+import type { Placement } from '../../../../base/model/placement.ts';
 import type { MoveReply, MoveRequest } from '../../protocol.ts';
 import { isWireError } from './run-events.ts';
 

@@ -9,7 +9,7 @@ import type {
 import type { AssignerLimits } from '../tasks/assigner.ts';
 import type { FileFilter } from '../../spec/file-filter.ts';
 import type { FailedFile, JobCounters, TaskIncident } from '../../report/job-status.ts';
-import type { Placement } from '../../placement.ts';
+import type { Placement } from '../../../../base/model/placement.ts';
 import type { PassRef } from '../../protocol.ts';
 import type { JobSpec } from '../../spec/spec.ts';
 

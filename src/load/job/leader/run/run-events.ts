@@ -15,7 +15,7 @@ import type { ObjectChecksum } from '../../../../stores/object-sums.ts';
 import type { UfsObject } from '../../../../stores/under-store.ts';
 import type { FailedFile } from '../../report/job-status.ts';
 import type { JobPage } from '../../listing/root-pages.ts';
-import type { Placement } from '../../placement.ts';
+import type { Placement } from '../../../../base/model/placement.ts';
 import type {
   DiscardedFile,
   HashReply,

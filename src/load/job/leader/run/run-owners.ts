@@ -6,7 +6,8 @@
 import { hasSeveralCopies } from '../../../../base/model/copies.ts';
 import type { PeerId } from '../../../../base/ids.ts';
 import { NO_EPOCH, type PassPlacement } from '../../../../cluster/state/records/job-record.ts';
-import { withSpares, type Placement } from '../../placement.ts';
+import { withSpares } from '../../placement.ts';
+import type { Placement } from '../../../../base/model/placement.ts';
 import type { MoveRequest } from '../../protocol.ts';
 import { MOVE_AFTER_MS, PassMoves, type MoveAsk } from './pass-moves.ts';
 import type { RunStart } from './run-contract.ts';

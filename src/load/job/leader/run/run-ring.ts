@@ -4,7 +4,8 @@
  * Repair moves the copies to their owners when the job has ended. Pure.
  */
 import type { PeerId } from '../../../../base/ids.ts';
-import { type Placement, withoutPeers } from '../../placement.ts';
+import { withoutPeers } from '../../placement.ts';
+import type { Placement } from '../../../../base/model/placement.ts';
 
 const NOBODY: ReadonlySet<PeerId> = new Set();
 

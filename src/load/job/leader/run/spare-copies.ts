@@ -10,7 +10,7 @@
  */
 import { hasSeveralCopies } from '../../../../base/model/copies.ts';
 import type { PeerId } from '../../../../base/ids.ts';
-import type { Placement } from '../../placement.ts';
+import type { Placement } from '../../../../base/model/placement.ts';
 import type { JobSpec } from '../../spec/spec.ts';
 
 const GONE_MIN_COUNT = 2;

@@ -9,7 +9,7 @@
 import type { PeerId } from '../../../../base/ids.ts';
 import type { OwnerQueue } from './owner-queue.ts';
 import { NEARLY_DONE_COUNT, type OwnerLoad, type PaceLimits, PaceWatch } from './pace-watch.ts';
-import type { Placement } from '../../placement.ts';
+import type { Placement } from '../../../../base/model/placement.ts';
 import type { PassTasks } from './pass-tasks.ts';
 import { isFirstCopy, type PassTask, type Unit } from './unit.ts';
 

@@ -3,10 +3,10 @@
  * peers are reachable.
  */
 import { ownersOfCopies, type Copies } from '../../../../base/model/copies.ts';
-import { peersNear, type FileSegment } from '../../../../base/model/placement.ts';
 import { holdersOf } from '../../../../base/model/stand-ins.ts';
 import type { PeerId } from '../../../../base/ids.ts';
-import { hasSameOwners, type Placement } from '../../placement.ts';
+import { hasSameOwners } from '../../placement.ts';
+import { peersNear, type FileSegment, type Placement } from '../../../../base/model/placement.ts';
 import { hasChain, taskFor, type Unit } from './unit.ts';
 
 interface Shape extends Copies {

@@ -2,13 +2,13 @@
  * The limits that members share: the bandwidth of the cluster, and the messages with which the loads
  * of all peers give way to readers and to an overloaded store.
  */
-import { repeat, type Clock, type Timer } from '../../../base/clock.ts';
-import { RingloadError } from '../../../base/errors.ts';
-import type { PeerId, Term } from '../../../base/ids.ts';
-import type { ClusterState } from '../../state/cluster-state.ts';
-import { presentIds } from '../../state/records/member.ts';
-import type { Bandwidth } from '../../../load/fill/limits/bandwidth.ts';
-import type { DemandCount } from '../../../load/fill/limits/demand-count.ts';
+import { repeat, type Clock, type Timer } from '../base/clock.ts';
+import { RingloadError } from '../base/errors.ts';
+import type { PeerId, Term } from '../base/ids.ts';
+import type { ClusterState } from '../cluster/state/cluster-state.ts';
+import { presentIds } from '../cluster/state/records/member.ts';
+import type { Bandwidth } from '../load/fill/limits/bandwidth.ts';
+import type { DemandCount } from '../load/fill/limits/demand-count.ts';
 import {
   LEASE_DEADLINE_MS,
   LEASE_FORESIGHT_MS,
@@ -19,8 +19,8 @@ import {
   type LeaseId,
   type LeaseRequest,
 } from './lease-book.ts';
-import type { Consensus } from '../../../raft/consensus.ts';
-import type { PeerCalls } from '../peer-calls.ts';
+import type { Consensus } from '../raft/consensus.ts';
+import type { PeerCalls } from './peer-calls.ts';
 
 /** How often the rate is updated. Must not be longer than the delay that `LeaseBook` allows for. */
 const CHECK_INTERVAL_MS = 200;

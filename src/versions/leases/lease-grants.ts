@@ -9,7 +9,7 @@
 import { sleep, within, type Clock } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Call } from '../../base/calls/peer-call.ts';
-import type { ChangesInForce } from './changes-in-force.ts';
+import type { ChangesInForce } from '../changes-in-force.ts';
 import type { ChangeGroup } from '../../cluster/state/records/changes.ts';
 import type { Command } from '../../cluster/state/commands.ts';
 import { LEASE_MS } from './read-lease.ts';

@@ -8,13 +8,13 @@
  * `swept-changes.json` keeps how far this peer has come, so only a member that was away for long doubts
  * its records under the marks.
  */
-import { sleep, type Clock } from '../../base/clock.ts';
-import { errorFields } from '../../base/errors.ts';
-import type { Logger } from '../../base/logger.ts';
-import type { FileRecord } from '../../cache/file-catalog.ts';
+import { sleep, type Clock } from '../base/clock.ts';
+import { errorFields } from '../base/errors.ts';
+import type { Logger } from '../base/logger.ts';
+import type { FileRecord } from '../cache/file-catalog.ts';
 import type { ChangesInForce, LaterChanges } from './changes-in-force.ts';
 import type { SweptCatalog } from './swept-catalog.ts';
-import { groupBy } from '../../base/collections/group-by.ts';
+import { groupBy } from '../base/collections/group-by.ts';
 
 const PAGE_MAX_COUNT = 1000;
 /** A restart sweeps so many changes again. They are few enough for the state to have their paths. */

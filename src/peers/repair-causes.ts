@@ -1,10 +1,10 @@
 /** Tells repair what it has to check after a change of the cluster state. */
-import type { JobId } from '../../base/ids.ts';
-import type { ClusterState } from '../state/cluster-state.ts';
-import { isActiveState, rootsOf, type JobRecord } from '../state/records/job-record.ts';
-import { isOnRing } from '../state/records/member.ts';
-import type { Repairer } from '../../repair/repairer.ts';
-import { spaceOfPass } from '../state/records/snapshot-record.ts';
+import type { JobId } from '../base/ids.ts';
+import type { ClusterState } from '../cluster/state/cluster-state.ts';
+import { isActiveState, rootsOf, type JobRecord } from '../cluster/state/records/job-record.ts';
+import { isOnRing } from '../cluster/state/records/member.ts';
+import type { Repairer } from '../repair/repairer.ts';
+import { spaceOfPass } from '../cluster/state/records/snapshot-record.ts';
 
 type Repair = Pick<Repairer, 'request' | 'requestAfterJob'> & {
   readonly status: { readonly requestCount: number };

@@ -1,15 +1,15 @@
 import test from 'ava';
-import { ManualClock } from '../../../support/memory/manual-clock.ts';
-import { RingloadError } from '../../../../src/base/errors.ts';
-import { raftId, term } from '../../../../src/base/ids.ts';
-import type { Command } from '../../../../src/cluster/state/commands.ts';
-import type { Member } from '../../../../src/cluster/state/records/member.ts';
-import { serializeState } from '../../../../src/cluster/state/cluster-state.ts';
-import type { Coordinator } from '../../../../src/load/job/leader/coordinator.ts';
-import type { LeaderDuties } from '../../../../src/cluster/membership/leader/leader-duties.ts';
-import { Leadership } from '../../../../src/cluster/membership/leader/leadership.ts';
-import { ReplicatedState } from '../../../../src/cluster/membership/consensus/replicated-state.ts';
-import { RingView } from '../../../../src/cluster/membership/ring-view.ts';
+import { ManualClock } from '../support/memory/manual-clock.ts';
+import { RingloadError } from '../../src/base/errors.ts';
+import { raftId, term } from '../../src/base/ids.ts';
+import type { Command } from '../../src/cluster/state/commands.ts';
+import type { Member } from '../../src/cluster/state/records/member.ts';
+import { serializeState } from '../../src/cluster/state/cluster-state.ts';
+import type { Coordinator } from '../../src/load/job/leader/coordinator.ts';
+import type { LeaderDuties } from '../../src/cluster/membership/leader/leader-duties.ts';
+import { Leadership } from '../../src/peers/leadership.ts';
+import { ReplicatedState } from '../../src/cluster/membership/consensus/replicated-state.ts';
+import { RingView } from '../../src/cluster/membership/ring-view.ts';
 import {
   announcementOf,
   CLUSTER,
@@ -22,7 +22,7 @@ import {
   pass,
   RecordingLogger,
   stateOf,
-} from '../../../node/support/fakes.ts';
+} from '../node/support/fakes.ts';
 
 const MEMBERS = ['a', 'b', 'c'].map((name) => memberOf(name));
 

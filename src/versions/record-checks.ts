@@ -2,11 +2,11 @@
  * Compares the records that are flagged as doubted with the store, in the background. A record whose
  * version the store still has counts again. Any other is deleted, when no running load counts on it.
  */
-import { sleep, type Clock } from '../../base/clock.ts';
+import { sleep, type Clock } from '../base/clock.ts';
 import type { ChangesInForce } from './changes-in-force.ts';
 import type { SweptCatalog } from './swept-catalog.ts';
-import { nameOf, withTimeOf } from '../../cache/file-catalog.ts';
-import type { UfsObject } from '../../stores/under-store.ts';
+import { nameOf, withTimeOf } from '../cache/file-catalog.ts';
+import type { UfsObject } from '../stores/under-store.ts';
 
 /** Beyond so many paths, a walk through the catalogue finds the others. */
 const WAITING_MAX_COUNT = 10_000;

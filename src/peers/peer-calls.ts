@@ -3,91 +3,56 @@
  * deadline. Peers of the previous release use the same names and payloads, so a row never changes its
  * meaning; CONTRIBUTING.md tells what those peers do with a new row or field.
  */
-import type { AuditEntry } from '../../base/model/audit.ts';
-import type { DiskShortage } from '../../base/model/disk-shortage.ts';
-import type { SnapshotRisk } from '../../base/model/snapshot-risk.ts';
-import type { ClusterId, PeerId, RaftId } from '../../base/ids.ts';
-import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
+import type { AuditEntry } from '../base/model/audit.ts';
+import type { DiskShortage } from '../base/model/disk-shortage.ts';
+import type { SnapshotRisk } from '../base/model/snapshot-risk.ts';
+import type { PeerId } from '../base/ids.ts';
+import type { ObjectAttributes } from '../base/model/object-attributes.ts';
 import {
   call,
   callBinder,
   message,
   type BoundCalls,
   type CallTransport,
-} from '../../base/calls/peer-call.ts';
-import type { TreeOptions } from '../../base/calls/relay-tree.ts';
-import type { VersionRequest } from '../../read/engine/records/read-through.ts';
-import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
-import type { CacheUsage, SegmentCheck, SegmentKey } from '../../cache/segment-cache.ts';
-import type { VersionName } from '../../cache/index/open-reads.ts';
-import type { LevelScan } from '../../read/engine/records/level-scan.ts';
-import type { SpaceSum, SumRequest } from '../../read/snapshots/snapshot-sums.ts';
-import type { ReplacedReport } from '../../retention/versions/dead-versions.ts';
-import type { PeerUsage } from '../../retention/usage/cached-bytes.ts';
-import type { SpaceByRule } from '../../retention/usage/pin-meter.ts';
-import type { FreedAmounts, FreeStatus } from '../../retention/cache-report.ts';
-import type { PlacementKind } from '../../base/model/placement.ts';
-import type { ChangeGroup } from '../state/records/changes.ts';
-import type { Command, CommandResult } from '../state/commands.ts';
-import type { ExpectedInventory, JobRef } from '../state/records/job-record.ts';
-import type { Announcement } from '../state/records/member.ts';
-import type { MountRecord } from '../state/records/mount-record.ts';
-import type { KeptNote } from '../../write/objects/kept-writes.ts';
-import { type Lease, LEASE_DEADLINE_MS, type LeaseRequest } from './limits/lease-book.ts';
-import type { LargestParts, PartDemand } from '../../cache/plan/part-room.ts';
-import type { RoomLimit } from '../../load/job/room/rooms.ts';
-import type { JobSpec } from '../../load/job/spec/spec.ts';
-import type { PlannedResponses, PlannedOutcome } from '../../load/job/plan/planned-owners.ts';
-import type * as heir from '../../load/job/owner/inheritance.ts';
-import type * as task from '../../load/job/protocol.ts';
-import type { JobState, JobStatus } from '../../load/job/report/job-status.ts';
-import type { PeerAddress } from '../peer-network.ts';
-import type { LogEnd } from '../../raft/forced-snapshot.ts';
-import type { CopyOrder, CopyResult, FileSegments } from '../../repair/repair-network.ts';
-import type { Amount } from '../../repair/repair-progress.ts';
-import type { RepairStatus } from '../../repair/repairer.ts';
-import type { Restored, RestoreOrder, SegmentList } from '../../repair/verify/verify-network.ts';
-import type { Founding, Proposal } from './entering/founding.ts';
-import type { Rename } from '../state/records/renames.ts';
-import type { RenameProgress } from '../../write/renames/renamer.ts';
+} from '../base/calls/peer-call.ts';
+import type { TreeOptions } from '../base/calls/relay-tree.ts';
+import type { VersionRequest } from '../read/engine/records/read-through.ts';
+import type { FileRecord, ScanRequest } from '../cache/file-catalog.ts';
+import type { CacheUsage, SegmentCheck, SegmentKey } from '../cache/segment-cache.ts';
+import type { VersionName } from '../cache/index/open-reads.ts';
+import type { LevelScan } from '../read/engine/records/level-scan.ts';
+import type { SpaceSum, SumRequest } from '../read/snapshots/snapshot-sums.ts';
+import type { ReplacedReport } from '../retention/versions/dead-versions.ts';
+import type { PeerUsage } from '../retention/usage/cached-bytes.ts';
+import type { SpaceByRule } from '../retention/usage/pin-meter.ts';
+import type { FreedAmounts, FreeStatus } from '../retention/cache-report.ts';
+import type { PlacementKind } from '../base/model/placement.ts';
+import type { ChangeGroup } from '../cluster/state/records/changes.ts';
+import type { ExpectedInventory, JobRef } from '../cluster/state/records/job-record.ts';
+import type { MountRecord } from '../cluster/state/records/mount-record.ts';
+import type { KeptNote } from '../write/objects/kept-writes.ts';
+import { type Lease, LEASE_DEADLINE_MS, type LeaseRequest } from './lease-book.ts';
+import type { LargestParts, PartDemand } from '../cache/plan/part-room.ts';
+import type { RoomLimit } from '../load/job/room/rooms.ts';
+import type { JobSpec } from '../load/job/spec/spec.ts';
+import type { PlannedResponses, PlannedOutcome } from '../load/job/plan/planned-owners.ts';
+import type * as heir from '../load/job/owner/inheritance.ts';
+import type * as task from '../load/job/protocol.ts';
+import type { JobState, JobStatus } from '../load/job/report/job-status.ts';
+import type { CopyOrder, CopyResult, FileSegments } from '../repair/repair-network.ts';
+import type { Amount } from '../repair/repair-progress.ts';
+import type { RepairStatus } from '../repair/repairer.ts';
+import type { Restored, RestoreOrder, SegmentList } from '../repair/verify/verify-network.ts';
+import { MEMBER_CALLS } from '../cluster/membership/member-calls.ts';
+import type { Rename } from '../cluster/state/records/renames.ts';
+import type { RenameProgress } from '../write/renames/renamer.ts';
 
 type Records = readonly FileRecord[];
 /** The peer may have to read the records of ten million files, or all index files of its cache. */
 export const WHOLE_CACHE_MS = 600_000;
 
 export const PEER_CALLS = {
-  // Raft
-  raft: message<RaftFrame>('raft'),
-  snapshotPiece: call<SnapshotPiece, { next: number }>('raft.snapshotPiece', 10_000),
-  /** The deadline is short, so that the proposer has time left for another leader. */
-  propose: call<Command, CommandResult>('cluster.propose', 3000),
-  /** For commands of a newer format than the first, which the leader may not know. */
-  proposeInFormat: call<{ command: Command; format: number }, CommandResult>(
-    'cluster.proposeInFormat',
-    3000,
-  ),
-  /** Responds with the index that the leader has applied after a read barrier. */
-  readIndex: call<null, number>('cluster.readIndex', 2000),
-  transferLeadership: call<{ to: PeerId }>('cluster.transfer', 15_000),
-
-  // Members
-  /** It has no handler: the handshake shows whether the peer belongs to another cluster. */
-  hello: call<null>('cluster.hello', 2000),
-  /** Asks whether the peer belongs to a cluster, and may propose to found one. */
-  meet: call<Proposal | null, MeetReply>('cluster.meet', 2000),
-  join: call<Announcement, JoinReply>('cluster.join', 5000),
-  belong: call<Home>('cluster.belong', 2000),
-  /** The request has the caller's Raft id, or is null where the caller only wants a response. */
-  alive: call<{ raftId: RaftId } | null, AliveReply>('cluster.alive', 1000),
-  /** Tells that a process stops. The leader responds with whether it may end. */
-  stopping: call<Pick<Announcement, 'id' | 'generation'>, boolean>('cluster.stopping', 500),
-  /** The wall clock of a peer. */
-  date: call<null, number>('cluster.date', 500),
-  places: call<readonly Place[], readonly Place[]>('cluster.places', 2000),
-  forceOut: call<{ id: PeerId }>('cluster.forceOut', 5000),
-  logReport: call<null, LogReport>('cluster.logReport', 3000),
-  /** Without `lost` it changes nothing. */
-  recover: call<{ lost: readonly PeerId[] | undefined }, RecoveryPlan>('cluster.recover', 10_000),
+  ...MEMBER_CALLS,
 
   // Loads
   jobStatus: call<JobRef, JobStatus | undefined>('job.status', 3000),
@@ -218,83 +183,10 @@ export const PEER_CALLS = {
   supportFiles: call<null, readonly { name: string; text: string }[]>('support.report', 8000),
 };
 
-/** The calls that a peer may make before it is a member. */
-export const OPEN_CALLS: readonly string[] = (['join', 'alive', 'meet', 'belong'] as const).map(
-  (key) => PEER_CALLS[key].name,
-);
-
 export type PeerCalls = BoundCalls<typeof PEER_CALLS>;
 
 export function peerCalls(self: PeerId, network: CallTransport, tree?: TreeOptions): PeerCalls {
   return callBinder(self, network, tree)(PEER_CALLS);
-}
-
-/** The response is the number of characters that the receiver has without a gap. */
-export interface SnapshotPiece {
-  /** Raft number of the sender. */
-  readonly from: number;
-  /** The same for all pieces of one snapshot. */
-  readonly snapshot: string;
-  /** Characters of the state before this piece. */
-  readonly offset: number;
-  readonly text: string;
-  /** The Raft message; present in the last piece only. */
-  readonly message?: string;
-}
-
-export type MeetReply =
-  | { readonly isMember: true }
-  | { readonly isMember: false; readonly id: PeerId; readonly agreed: Founding | null };
-
-export interface RaftFrame {
-  readonly from: number;
-  readonly message: string;
-  /** How long the sender is likely to stall. Absent on a calm host. */
-  readonly delayMs?: number;
-}
-
-export interface JoinReply {
-  readonly clusterId: ClusterId;
-  readonly raftId: RaftId;
-  readonly members: readonly PeerAddress[];
-}
-
-/** The cluster to which a peer at some address belongs. */
-export interface Home {
-  readonly clusterId: ClusterId;
-  /** `host:port` of members, at least one. */
-  readonly addresses: readonly string[];
-}
-
-export interface AliveReply {
-  /** The process to which the member has a live link under the caller's id; absent without a link. */
-  readonly instance: string | undefined;
-  /** The cluster has removed the caller. */
-  readonly left: boolean;
-  /** The cluster has dropped the caller, which may ask to be admitted again. */
-  readonly isDropped?: boolean;
-  /** The leader that the member knows. */
-  readonly leader?: PeerAddress | undefined;
-}
-
-/** What a member reports for a recovery. */
-export interface LogReport extends LogEnd {
-  readonly id: PeerId;
-  readonly term: number;
-  readonly appliedIndex: number;
-  /** As of `appliedIndex`. */
-  readonly voters: readonly RaftId[];
-  readonly isLeader: boolean;
-  /** The peers to which it has a link. */
-  readonly linked: readonly PeerId[];
-}
-
-export interface RecoveryPlan {
-  /** The survivor whose state the cluster takes. */
-  readonly sourceId: PeerId;
-  readonly survivors: readonly (PeerAddress & { readonly lastIndex: number })[];
-  readonly lost: readonly (PeerAddress & { readonly reason: string })[];
-  readonly kept: Readonly<Record<'mounts' | 'rules' | 'schedules' | 'jobs', number>>;
 }
 
 export interface RepairReport extends RepairStatus {
@@ -355,10 +247,4 @@ export interface PeerHistory {
   readonly ageMs: number;
   /** Amounts by the name of their series, newest last. */
   readonly series: Readonly<Record<string, readonly (number | null)[]>>;
-}
-
-/** Where one process of a peer is reached. */
-export interface Place extends PeerAddress {
-  /** Start generation of that process: a later start may be elsewhere. */
-  readonly generation: number;
 }

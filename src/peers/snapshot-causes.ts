@@ -5,9 +5,9 @@
  * A member is *away* by the leader's verdict. Without a leader there is none, so a member is also away when
  * this peer has not reached it for the time after which it would be suspect.
  */
-import { repeat, type Clock, type Timer } from '../../base/clock.ts';
-import type { PeerId } from '../../base/ids.ts';
-import { isOnRing, isPresent } from '../state/records/member.ts';
+import { repeat, type Clock, type Timer } from '../base/clock.ts';
+import type { PeerId } from '../base/ids.ts';
+import { isOnRing, isPresent } from '../cluster/state/records/member.ts';
 import type { ClusterParts } from './cluster-parts.ts';
 
 export interface SnapshotCausesOptions extends Pick<ClusterParts, 'self' | 'state' | 'network'> {

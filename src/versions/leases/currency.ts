@@ -3,9 +3,9 @@
  * asks the store for the version. A silent store delays these reads once; until the store responds
  * again, they get what the peer last knew.
  */
-import { sleep, within, type Clock } from '../../../base/clock.ts';
-import { toRingloadError } from '../../../base/errors.ts';
-import { DEFAULT_TIMERS, type ShortTimers } from '../../../base/short-timers.ts';
+import { sleep, within, type Clock } from '../../base/clock.ts';
+import { toRingloadError } from '../../base/errors.ts';
+import { DEFAULT_TIMERS, type ShortTimers } from '../../base/short-timers.ts';
 
 const PROBE_PAUSE_MS = 250;
 

@@ -2,9 +2,9 @@
  * The one place that says whether the record of a file still holds: under the changes that this peer has
  * applied, and those that it was told of without a quorum. Whether these are all, its lease says.
  */
-import type { PeerId } from '../../base/ids.ts';
-import type { StopSignal } from '../../base/stop-signal.ts';
-import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import type { PeerId } from '../base/ids.ts';
+import type { StopSignal } from '../base/stop-signal.ts';
+import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import {
   isMarked,
   isOfFiles,
@@ -15,10 +15,10 @@ import {
   type ChangeMark,
   type OwedRemoval,
   type Standing,
-} from '../../cluster/state/records/changes.ts';
-import { FreeTable, type LoadedPath } from '../../cluster/state/records/frees.ts';
-import { pathsUpwards } from '../../cluster/state/rule-book.ts';
-import { isAtOrBelow } from '../../stores/path.ts';
+} from '../cluster/state/records/changes.ts';
+import { FreeTable, type LoadedPath } from '../cluster/state/records/frees.ts';
+import { pathsUpwards } from '../cluster/state/rule-book.ts';
+import { isAtOrBelow } from '../stores/path.ts';
 import { MissedLoads } from './missed-loads.ts';
 
 interface Source {

@@ -9,7 +9,7 @@
 import { sleep, type Clock } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { type Call } from '../../base/calls/peer-call.ts';
-import type { ChangesInForce } from './changes-in-force.ts';
+import type { ChangesInForce } from '../changes-in-force.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import type { LeaderLine } from './leader-line.ts';
 

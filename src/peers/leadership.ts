@@ -3,21 +3,21 @@
  * job coordinator and the leader's duties. It starts only after this peer has applied everything that was
  * committed before its term.
  */
-import { sleep, type Clock, type Timer } from '../../../base/clock.ts';
-import { toRingloadError } from '../../../base/errors.ts';
-import type { ClusterId, PeerId, Term } from '../../../base/ids.ts';
-import type { Logger } from '../../../base/logger.ts';
-import type { Command } from '../../state/commands.ts';
-import type { Announcement } from '../../state/records/member.ts';
-import type { Coordinator } from '../../../load/job/leader/coordinator.ts';
-import type { Placement } from '../../../load/job/placement.ts';
-import type { LinkStatus, PeerNetwork } from '../../peer-network.ts';
-import type { Consensus, RaftStatus } from '../../../raft/consensus.ts';
-import type { LeaderDuties } from './leader-duties.ts';
-import type { ReplicatedState } from '../consensus/replicated-state.ts';
-import type { RingView } from '../ring-view.ts';
-import { successorOf } from '../leaving.ts';
-import type { StoppingPeers } from '../stopping.ts';
+import { sleep, type Clock, type Timer } from '../base/clock.ts';
+import { toRingloadError } from '../base/errors.ts';
+import type { ClusterId, PeerId, Term } from '../base/ids.ts';
+import type { Logger } from '../base/logger.ts';
+import type { Command } from '../cluster/state/commands.ts';
+import type { Announcement } from '../cluster/state/records/member.ts';
+import type { Coordinator } from '../load/job/leader/coordinator.ts';
+import type { Placement } from '../base/model/placement.ts';
+import type { LinkStatus, PeerNetwork } from '../cluster/peer-network.ts';
+import type { Consensus, RaftStatus } from '../raft/consensus.ts';
+import type { LeaderDuties } from '../cluster/membership/leader/leader-duties.ts';
+import type { ReplicatedState } from '../cluster/membership/consensus/replicated-state.ts';
+import type { RingView } from '../cluster/membership/ring-view.ts';
+import { successorOf } from '../cluster/membership/leaving.ts';
+import type { StoppingPeers } from '../cluster/membership/stopping.ts';
 
 export interface LeadershipOptions {
   readonly consensus: Consensus;

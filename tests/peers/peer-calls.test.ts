@@ -1,8 +1,8 @@
 import test from 'ava';
-import { RingloadError } from '../../../src/base/errors.ts';
-import { call, callBinder, message } from '../../../src/base/calls/peer-call.ts';
-import { errorOf } from '../../node/support/fakes.ts';
-import { allLinked, idOf, MemoryWorld, mesh } from '../links/support/world.ts';
+import { RingloadError } from '../../src/base/errors.ts';
+import { call, callBinder, message } from '../../src/base/calls/peer-call.ts';
+import { errorOf } from '../node/support/fakes.ts';
+import { allLinked, idOf, MemoryWorld, mesh } from '../cluster/links/support/world.ts';
 
 const TABLE = {
   find: call<{ key: string }, object | undefined>('test.find', 1000),

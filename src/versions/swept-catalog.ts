@@ -9,14 +9,14 @@
  *
  * No sweep finds the symbolic links to a changed file. Their records are flagged as they are read.
  */
-import type { JobId } from '../../base/ids.ts';
+import type { JobId } from '../base/ids.ts';
 import type {
   FileCatalog,
   FileRecord,
   HeldRecord,
   RecordInventory,
   ScanRequest,
-} from '../../cache/file-catalog.ts';
+} from '../cache/file-catalog.ts';
 import type { ChangesInForce } from './changes-in-force.ts';
 
 export class SweptCatalog implements FileCatalog {

@@ -1,7 +1,7 @@
 import test from 'ava';
-import { jobId, term } from '../../../src/base/ids.ts';
-import { RepairCauses } from '../../../src/cluster/membership/repair-causes.ts';
-import { announcement, CHECKPOINT, World } from '../state/support.ts';
+import { jobId, term } from '../../src/base/ids.ts';
+import { RepairCauses } from '../../src/peers/repair-causes.ts';
+import { announcement, CHECKPOINT, World } from '../cluster/state/support.ts';
 
 interface Story {
   readonly state?: 'SUCCEEDED' | 'FAILED';

@@ -2,8 +2,8 @@ import test from 'ava';
 import fc from 'fast-check';
 import { jobId } from '../../src/base/ids.ts';
 import type { FileRecord } from '../../src/cache/file-catalog.ts';
-import { mergeRecords } from '../../src/repair/record-order.ts';
-import { loadedBy, recordOf } from './support/world.ts';
+import { mergeRecords } from '../../src/versions/record-order.ts';
+import { loadedBy, recordOf } from '../repair/support/world.ts';
 import { seedOf } from '../support/seed.ts';
 
 const JOBS = ['first', 'second', 'third'];

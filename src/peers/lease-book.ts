@@ -9,7 +9,7 @@
  * the meantime have run out ({@link LeaseHolder}). A new leader raises no rate until the leases of
  * the old leader have run out, so a change of leader keeps the invariant, too.
  */
-import type { PeerId, Term } from '../../../base/ids.ts';
+import type { PeerId, Term } from '../base/ids.ts';
 
 export const LEASE_MS = 1000;
 /** A member ignores a response that takes longer. */

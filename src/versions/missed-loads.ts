@@ -2,11 +2,11 @@
  * The loads that have ended without reaching a member. That member may have records which they have
  * replaced, so none of its records at their paths counts alone until it has taken the newer ones.
  */
-import type { JobId, PeerId } from '../../base/ids.ts';
-import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import type { OwedRemoval } from '../../cluster/state/records/changes.ts';
-import { reachOf } from '../../cluster/state/records/guests.ts';
-import { RootSet } from '../../cluster/state/root-set.ts';
+import type { JobId, PeerId } from '../base/ids.ts';
+import type { ClusterState } from '../cluster/state/cluster-state.ts';
+import type { OwedRemoval } from '../cluster/state/records/changes.ts';
+import { reachOf } from '../cluster/state/records/guests.ts';
+import { RootSet } from '../cluster/state/root-set.ts';
 
 interface MissedLoad {
   readonly name: string;

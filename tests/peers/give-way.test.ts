@@ -1,11 +1,11 @@
 import test from 'ava';
-import { peerId } from '../../../../src/base/ids.ts';
-import type { MessageHandler, CallTransport } from '../../../../src/base/calls/peer-call.ts';
-import { DemandCount } from '../../../../src/load/fill/limits/demand-count.ts';
-import { peerCalls } from '../../../../src/cluster/membership/peer-calls.ts';
-import { shareDemands } from '../../../../src/cluster/membership/limits/shared-limits.ts';
-import { World } from '../../state/support.ts';
-import { ManualClock } from '../../../support/memory/manual-clock.ts';
+import { peerId } from '../../src/base/ids.ts';
+import type { MessageHandler, CallTransport } from '../../src/base/calls/peer-call.ts';
+import { DemandCount } from '../../src/load/fill/limits/demand-count.ts';
+import { peerCalls } from '../../src/peers/peer-calls.ts';
+import { shareDemands } from '../../src/peers/shared-limits.ts';
+import { World } from '../cluster/state/support.ts';
+import { ManualClock } from '../support/memory/manual-clock.ts';
 
 test('demands: peers of the same host give way to a reader for a moment, others do not', (t) => {
   const world = new World().found('a', 'b', 'c');

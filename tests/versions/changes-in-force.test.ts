@@ -1,7 +1,7 @@
 import test from 'ava';
-import { peerId } from '../../../src/base/ids.ts';
-import { ChangesInForce } from '../../../src/write/changes/changes-in-force.ts';
-import { World } from '../../cluster/state/support.ts';
+import { peerId } from '../../src/base/ids.ts';
+import { ChangesInForce } from '../../src/versions/changes-in-force.ts';
+import { World } from '../cluster/state/support.ts';
 
 test('frees: a peer has let go of what it knows of, once the cluster knows that', (t) => {
   const cluster = new World().found('p1', 'p2');

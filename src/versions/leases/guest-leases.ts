@@ -9,7 +9,7 @@ import type { Call } from '../../base/calls/peer-call.ts';
 import { pollUntil, sleep, type Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
-import type { ChangesInForce } from './changes-in-force.ts';
+import type { ChangesInForce } from '../changes-in-force.ts';
 import { DRIFT_MAX_SHARE, GRANT_MS, onNewMounts } from './lease-grants.ts';
 import type { Grant, ReadLease } from './read-lease.ts';
 

@@ -1,0 +1,32 @@
+/**
+ * The number of a pass, and what it may replace. A pass that began after another one had ended has seen the
+ * store later, so its version wins. Of two passes that overlap, either may have seen a file later.
+ */
+import type { JobId } from '../base/ids.ts';
+import type { ClusterState } from '../cluster/state/cluster-state.ts';
+import { reachOf } from '../cluster/state/records/guests.ts';
+import { isActiveState } from '../cluster/state/records/job-record.ts';
+import { RootSearch } from '../cluster/state/root-set.ts';
+
+export interface PassNumber {
+  /** Its number in the log of changes. */
+  readonly own: number;
+  /** The passes with lower numbers than this one had ended when the pass began, or load other files. */
+  readonly overlapsFrom: number;
+}
+
+/** The number of the newest pass of a job, in a state in which that pass has not listed anything yet. */
+export function passNumberOf({ jobs }: Pick<ClusterState, 'jobs'>, id: JobId): PassNumber {
+  const job = jobs.get(id);
+  const own = job?.numbers?.last ?? 0;
+  const reach = job ? reachOf(job.spec) : [];
+  const search = new RootSearch(reach);
+  let overlapsFrom = own;
+  for (const other of jobs.values()) {
+    if (other === job || !other.numbers || !isActiveState(other.state)) continue;
+    const paths = reachOf(other.spec);
+    if (reach.includes('') || paths.includes('') || search.overlaps(paths))
+      overlapsFrom = Math.min(overlapsFrom, other.numbers.first);
+  }
+  return { own, overlapsFrom };
+}
