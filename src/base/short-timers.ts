@@ -21,6 +21,8 @@ export interface ShortTimers {
   readonly reportMs: number;
   /** A request to the store that gets nothing for so long goes on over another connection. */
   readonly silentRequestMs: number;
+  /** For the probe of a store that has been silent for `silentRequestMs`. Then the store is away. */
+  readonly probeMs: number;
   /** What a slow request has to gain by another connection. */
   readonly replacementGainMs: number;
   /** For a listing of the store, before the cached names are looked at. */
@@ -43,6 +45,7 @@ export function shortTimers({
     findMs: percent(peerMs, 10),
     reportMs: percent(peerMs, 25),
     silentRequestMs: storeMs,
+    probeMs: percent(storeMs, 300),
     replacementGainMs: percent(storeMs, 25),
     namesMs: percent(storeMs, 35),
     versionMs: percent(storeMs, 150),

@@ -1,12 +1,13 @@
 /**
- * Whether each mount's store can be reached from this peer. Every call to a store tells it; a remote store
- * that got no request for a minute is probed.
+ * What operators are told about each mount's store: the outcome of the last call, which may also be a refusal
+ * of the credentials. A remote store that got no request for a minute is probed. Readers go by `stores/reach.ts`.
  */
 import { sleep, withTimeout, type Clock, type Timer, repeat } from '../../base/clock.ts';
 import { toRingloadError, type ErrorCode, type RingloadError } from '../../base/errors.ts';
 import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import type { UnderStore, UnderStores } from '../../stores/under-store.ts';
 import { kindOf } from '../../stores/table.ts';
+import { isUnreachable, probeStore } from '../../stores/reach.ts';
 
 export interface StoreState {
   readonly isReachable: boolean;
@@ -34,6 +35,8 @@ const AWAY: readonly ErrorCode[] = [
 ];
 
 export class MountHealth {
+  /** Called for each call that the store has answered, with whatever result. */
+  onAnswer: ((mount: string) => void) | undefined;
   readonly #clock: Clock;
   readonly #heard = new Map<string, Heard>();
   readonly #probes = new Map<UnderStore, Promise<void>>();
@@ -69,6 +72,7 @@ export class MountHealth {
   note(mount: string, error?: RingloadError): void {
     // Such a call may not have reached the store.
     if (error?.code === 'cancelled' || error?.code === 'invalid_argument') return;
+    if (!error || !isUnreachable(error)) this.onAnswer?.(mount);
     const isAway = error !== undefined && isAwayBy(error);
     const atMs = this.#clock.nowMs();
     if (error?.code === 'ufs_forbidden' && this.#heard.get(mount)?.isRefused) return;
@@ -132,7 +136,7 @@ export class MountHealth {
     const known = this.#probes.get(store);
     if (known) return known;
     const probe = withTimeout(this.#clock, PROBE_TIMEOUT_MS, async (signal) => {
-      await (store.probe?.(signal) ?? store.list({ root: mount, limit: 1 }, signal));
+      await probeStore(store, mount, signal);
     })
       .catch((thrown: unknown) => {
         if (store === this.#storeOf(mount)) this.#noteProbe(mount, toRingloadError(thrown));

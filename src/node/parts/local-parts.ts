@@ -59,6 +59,7 @@ import { StallWatch } from '../../base/stall-watch.ts';
 import { processMs, processorTimes, systemClock, systemRandom } from '../system.ts';
 import { SegmentLoader } from '../../load/fill/segment-loader.ts';
 import { shortTimers, type ShortTimers } from '../../base/short-timers.ts';
+import { StoreReach } from '../../stores/reach.ts';
 
 export interface LocalParts {
   readonly clock: Clock;
@@ -70,6 +71,7 @@ export interface LocalParts {
   readonly catalog: FileCatalog;
   readonly cache: FileSegmentCache;
   readonly stores: UnderStores;
+  readonly reach: StoreReach;
   /** Absent: the main thread reads the ranges that go past the caches. */
   readonly openStoreRange: OpenStoreRange;
   /** A `HashSegment`. @param isOwn whether the order's endpoint is that of this peer */
@@ -190,6 +192,11 @@ export async function openLocalParts(
     peerMs: config.liveness.peerPatienceMs,
     storeMs: config.ufs.patienceMs,
   });
+  const reach = closer.own(
+    'probes of stores',
+    new StoreReach({ stores, clock: systemClock, timers }),
+  );
+  health.onAnswer = (mount) => reach.noteAnswer(mount);
   const limits = { descriptors, bandwidth, control, timers };
   const { plane, expectLoad, isDirect } = openDataPlane(options, {
     cache,
@@ -265,6 +272,7 @@ export async function openLocalParts(
     mounted: stores,
     storeThread,
     health,
+    reach,
     hosts,
     caches,
     client,

@@ -52,6 +52,7 @@ import { openSnapshotParts } from '../../../src/node/parts/snapshot-parts.ts';
 import type { RecordedSpec } from '../../../src/cluster/state/records/job-record.ts';
 import { openRenameParts, type RenameParts } from '../../../src/node/parts/write/rename-parts.ts';
 import { visitCluster } from '../../../src/node/parts/cluster/visit-cluster.ts';
+import { StoreReach } from '../../../src/stores/reach.ts';
 
 /** A started process, as far as it has got. */
 export interface Running {
@@ -268,6 +269,7 @@ export class SimPeer {
       catalog,
       cache,
       stores,
+      reach: new StoreReach({ stores, clock }),
       openStoreRange: rangesOf(stores),
       client,
       silentPeers,

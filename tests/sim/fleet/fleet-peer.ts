@@ -44,6 +44,7 @@ import { Chance } from '../raft/chance.ts';
 import { DEFAULT_TIMERS } from '../../../src/base/short-timers.ts';
 import { openSnapshotParts } from '../../../src/node/parts/snapshot-parts.ts';
 import { visitCluster } from '../../../src/node/parts/cluster/visit-cluster.ts';
+import { StoreReach } from '../../../src/stores/reach.ts';
 
 export const { config: CONFIG } = await loadConfig({ searchPaths: [] });
 
@@ -253,6 +254,7 @@ export class FleetPeer {
       catalog,
       cache: cache as unknown as FileSegmentCache,
       stores,
+      reach: new StoreReach({ stores, clock }),
       openStoreRange: rangesOf(stores),
       client,
       silentPeers,

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import type { Clock, Timer } from '../../../src/base/clock.ts';
 
 interface ManualTimer extends Timer {
@@ -54,6 +55,18 @@ export class ManualClock implements Clock {
       next.callback();
     }
     this.#nowMs = untilMs;
+  }
+
+  /** The result of work that waits for nothing but this clock, which moves from timer to timer. */
+  async until<T>(work: Promise<T>): Promise<T> {
+    const ended = Promise.allSettled([work]);
+    while (!(await Promise.race([ended, setImmediate(false)]))) {
+      const next = this.#takeDue(Infinity);
+      if (!next) throw new Error('the work waits, and no timer is set');
+      this.#nowMs = Math.max(this.#nowMs, next.dueMs);
+      next.callback();
+    }
+    return work;
   }
 
   /** Moves the clock and fires no timer, as for a process that stands still. */
