@@ -8,11 +8,13 @@ import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import {
   isMarked,
   isOfFiles,
+  isWrittenAfter,
   NO_CHANGES,
   type Change,
   type ChangeDraft,
   type ChangeLog,
   type ChangeMark,
+  type ListedAt,
   type OwedRemoval,
   type Standing,
 } from '../cluster/state/records/changes.ts';
@@ -167,10 +169,10 @@ export class ChangesInForce {
     return (this.#files.get(record.path) ?? 0) > (record.afterChange ?? 0) || this.isFreed(record);
   }
 
-  /** Whether a name at or below the path may have been written since a load of that submit time. */
-  isWrittenSince(submittedMs: number, path: string): boolean {
+  /** Whether a name at or below the path may have been written since a load has listed it. */
+  isWrittenSince(load: ListedAt, path: string): boolean {
     const { recent, marks } = this.log;
-    const isLater = ({ loadMs = -Infinity }: ChangeMark): boolean => loadMs >= submittedMs;
+    const isLater = (mark: ChangeMark): boolean => isWrittenAfter(mark, load);
     const isBelow = (other: string): boolean => isAtOrBelow(path, other);
     return (
       recent.some((change) => isLater(change) && isBelow(change.path)) ||

@@ -171,7 +171,14 @@ export class PathReadiness {
           .filter((each) => each.state === 'SUCCEEDED')
           .sort((a, b) => (a.endedAtMs ?? 0) - (b.endedAtMs ?? 0))
           .at(-1);
-    if (!job || job.spec.index !== undefined || changes.isWrittenSince(job.createdAtMs, root))
+    if (
+      !job ||
+      job.spec.index !== undefined ||
+      changes.isWrittenSince(
+        { afterChange: job.numbers?.first ?? 0, submittedMs: job.createdAtMs },
+        root,
+      )
+    )
       return undefined;
     if (!rootsOf(job.spec).every((path) => isWithin(root, path))) return undefined;
     const { loadedFiles = 0, skippedFiles = 0 } = job.checkpoint?.counters ?? {};

@@ -20,6 +20,7 @@ import {
   type JobRecord,
   type RecordedSpec,
 } from './records/job-record.ts';
+import type { PathRecord } from './records/loaded-paths.ts';
 import type { Member } from './records/member.ts';
 import type { MountRecord } from './records/mount-record.ts';
 import type { PinState } from './records/pin-record.ts';
@@ -45,6 +46,8 @@ export interface ClusterState extends SnapshotState, PinState {
   /** Dead members that were dropped to make room, oldest first. Each may come back. */
   readonly dropped: readonly Pick<Member, 'id' | 'raftId'>[];
   readonly jobs: ReadonlyMap<JobId, JobRecord>;
+  /** Absent before `LOADS_FORMAT`: read it with `loadedPathsOf`. */
+  readonly loadedPaths?: readonly PathRecord[];
   /** By path; the rule that was changed last is the last one. */
   readonly rules: ReadonlyMap<string, PathRule>;
   /** Number of the newest change that is a free; 0 before the first. */
@@ -138,6 +141,7 @@ export function serializeState(state: ClusterState): string {
     ...(state.placement !== 'ring' && { placement: state.placement }),
     ...(state.dropped.length > 0 && { dropped: state.dropped }),
     ...(state.changes.revision > 0 && { changes: state.changes }),
+    ...(state.loadedPaths && { loadedPaths: state.loadedPaths }),
     ...(state.renames.last > 0 && { renames: state.renames }),
     ...(state.mounts.size > 0 && { mounts: [...state.mounts.values()] }),
     ...(state.schedules.size > 0 && { schedules: [...state.schedules.values()] }),
@@ -170,6 +174,7 @@ export function parseState(serialized: string): ClusterState {
     lastFree?: number;
     frees?: FreeRecord[];
     changes?: ChangeLog;
+    loadedPaths?: PathRecord[];
     renames?: RenameLog;
     mounts?: MountRecord[];
     schedules?: ScheduleRecord[];
@@ -197,6 +202,7 @@ export function parseState(serialized: string): ClusterState {
     lastFree: raw.lastFree ?? 0,
     frees: raw.frees ?? [],
     changes: raw.changes ?? NO_CHANGES,
+    ...(raw.loadedPaths && { loadedPaths: raw.loadedPaths }),
     renames: raw.renames ?? NO_RENAMES,
     mounts: new Map((raw.mounts ?? []).map((mount) => [mount.path, mount])),
     schedules: new Map((raw.schedules ?? []).map((schedule) => [schedule.id, schedule])),

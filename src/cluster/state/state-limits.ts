@@ -12,9 +12,10 @@ import { MIB } from '../../base/units.ts';
 import { apply } from './apply/apply.ts';
 import type { ClusterState } from './cluster-state.ts';
 import type { Command, CommandOf } from './commands.ts';
-import { isActiveState, type JobRecord } from './records/job-record.ts';
+import { isActiveState } from './records/job-record.ts';
 import { isPresent } from './records/member.ts';
 import { accountOf } from './apply/owner-limits.ts';
+import { jobsSize, sizeOf } from './record-size.ts';
 import { isPrincipal } from './shares.ts';
 
 export interface StateLimits {
@@ -136,37 +137,4 @@ function checkFrees(
   if (isPrincipal(free.owner) && ownBytes <= shareOf(openFreesMaxBytes)) return;
   const message = `free ${path}: ${open.length} frees wait for members that are unreachable, with this one they take ${openBytes} bytes, the limit is ${openFreesMaxBytes}`;
   throw new RingloadError('conflict', message);
-}
-
-/**
- * Sizes of records in the cluster state, in bytes of their serialized form. States are immutable, so
- * each record is measured once, and a sum costs as little as looking at each record.
- */
-const known = new WeakMap<object, number>();
-const encoder = new TextEncoder();
-
-export function sizeOf(record: object): number {
-  let sizeBytes = known.get(record);
-  if (sizeBytes === undefined) {
-    sizeBytes = encoder.encode(JSON.stringify(record)).length;
-    known.set(record, sizeBytes);
-  }
-  return sizeBytes;
-}
-
-export function jobsSize(jobs: Iterable<JobRecord>): number {
-  let sizeBytes = 0;
-  for (const job of jobs) sizeBytes += jobSize(job);
-  return sizeBytes;
-}
-
-/** The spec is measured apart: it is the largest part, and each checkpoint replaces the others. */
-export function jobSize(job: JobRecord): number {
-  let sizeBytes = known.get(job);
-  if (sizeBytes === undefined) {
-    const { spec, ...rest } = job;
-    sizeBytes = sizeOf(spec) + encoder.encode(JSON.stringify(rest)).length;
-    known.set(job, sizeBytes);
-  }
-  return sizeBytes;
 }

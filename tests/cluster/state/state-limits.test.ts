@@ -6,9 +6,8 @@ import {
   checkRoom,
   STATE_LIMITS,
   type StateLimits,
-  jobsSize,
-  sizeOf,
 } from '../../../src/cluster/state/state-limits.ts';
+import { jobsSize, sizeOf } from '../../../src/cluster/state/record-size.ts';
 import { announcement, World } from './support.ts';
 
 const paths = (count: number, of: string): string[] =>

@@ -14,7 +14,8 @@ import type { ClusterState } from '../../state/cluster-state.ts';
 import type { Member } from '../../state/records/member.ts';
 import type { RaftStatus } from '../../../raft/consensus.ts';
 import { OPEN_FREE_MAX_COUNT } from '../../state/apply/apply-free.ts';
-import { sizeOf, STATE_LIMITS } from '../../state/state-limits.ts';
+import { sizeOf } from '../../state/record-size.ts';
+import { STATE_LIMITS } from '../../state/state-limits.ts';
 
 export const LEFT_MAX_COUNT = 100;
 /** So many dead members stay in the state for good, and all others for some minutes. */

@@ -9,7 +9,7 @@ import type { JobId } from '../../../base/ids.ts';
 import { MIB } from '../../../base/units.ts';
 import { isScheduled, type ClusterState } from '../../state/cluster-state.ts';
 import { isActiveState, type JobRecord } from '../../state/records/job-record.ts';
-import { jobSize } from '../../state/state-limits.ts';
+import { jobSize } from '../../state/record-size.ts';
 
 /** Most bytes of ended jobs. A job takes one to two KiB, and up to 64 KiB more with a list of paths. */
 export const ENDED_JOBS_MAX_BYTES = 16 * MIB;

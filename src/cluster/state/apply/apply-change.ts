@@ -4,6 +4,7 @@ import {
   directoryOf,
   isOfFiles,
   isWrite,
+  LOADS_FORMAT,
   writerAfter,
   writesOf,
   type Change,
@@ -69,11 +70,12 @@ export function withoutLostWrites(state: ClusterState): ClusterState {
 export function withChanges(state: ClusterState, drafts: readonly ChangeDraft[]): ClusterState {
   const { changes, jobs, lastSnapshot } = state;
   let { last, recent, marks } = changes;
-  const loadMs = newestLoadMs(jobs);
+  const orderOf = (lastWrite: number) =>
+    state.format >= LOADS_FORMAT ? { lastWrite } : jobs.size > 0 && { loadMs: newestLoadMs(jobs) };
   const added = drafts.map((draft): Change => {
-    const hasNames = jobs.size > 0 && (isWrite(draft) || draft.isDeep === true);
+    const hasNames = isWrite(draft) || draft.isDeep === true;
     const afterSnapshot = isWrite(draft) && lastSnapshot > 0 && { afterSnapshot: lastSnapshot };
-    return { ...draft, number: ++last, ...(hasNames && { loadMs }), ...afterSnapshot };
+    return { ...draft, number: ++last, ...(hasNames && orderOf(last)), ...afterSnapshot };
   });
   const trees = added.filter(({ isDeep }) => isDeep);
   if (added.length > trees.length) recent = recent.concat(added.filter(({ isDeep }) => !isDeep));
@@ -117,10 +119,15 @@ function laterOf(changes: readonly Change[]): LaterWrite[] {
   );
 }
 
-function markOf({ path, number, loadMs, isDeep }: Change): ChangeMark {
+function markOf({ path, number, lastWrite, loadMs, isDeep }: Change): ChangeMark {
   const directory = isDeep ? undefined : directoryOf(path);
   const place = directory === undefined ? { path, isDeep: true as const } : { path: directory };
-  return { ...place, number, ...(loadMs !== undefined && { loadMs }) };
+  return {
+    ...place,
+    number,
+    ...(lastWrite !== undefined && { lastWrite }),
+    ...(loadMs !== undefined && { loadMs }),
+  };
 }
 
 /**
@@ -134,7 +141,13 @@ function bounded(marks: readonly ChangeMark[]): ChangeMark[] {
     const known = byKey.get(keyOf(mark)) ?? mark;
     const number = Math.max(known.number, mark.number);
     const loadMs = Math.max(known.loadMs ?? -Infinity, mark.loadMs ?? -Infinity);
-    byKey.set(keyOf(mark), { ...known, number, ...(loadMs > -Infinity && { loadMs }) });
+    const lastWrite = Math.max(known.lastWrite ?? 0, mark.lastWrite ?? 0);
+    byKey.set(keyOf(mark), {
+      ...known,
+      number,
+      ...(lastWrite > 0 && { lastWrite }),
+      ...(loadMs > -Infinity && { loadMs }),
+    });
   };
   marks.forEach(add);
   while (byKey.size > MARK_MAX_COUNT) {

@@ -17,6 +17,7 @@ import {
   pruneMembers,
   useFormat,
 } from './apply-member.ts';
+import { withLoadedPaths } from './apply-loaded.ts';
 import { addMount, removeMount, setMount } from './apply-mount.ts';
 import {
   claim,
@@ -47,7 +48,10 @@ import { isAtOrBelow } from '../../../stores/path.ts';
 import { expectGuests, withoutFreedSelections, withSelections } from './apply-guest.ts';
 
 export function apply(state: ClusterState, command: Command): Applied {
-  const applied = withinLimits(state, command, applyKind(state, command));
+  const applied = followedBy(
+    (next) => withLoadedPaths(state, next),
+    withinLimits(state, command, applyKind(state, command)),
+  );
   if (!state.guests) return applied;
   return followedBy((next) => withoutFreedSelections(state, withSelections(state, next)), applied);
 }

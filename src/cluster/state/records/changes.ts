@@ -36,14 +36,32 @@ export interface ChangeDraft {
 
 export interface Change extends ChangeDraft {
   readonly number: number;
-  /** Submit time of the newest load: it and earlier ones may lack the name. Absent for a removed file. */
+  /** Number of the newest change here that may have made a name. Absent for a removed file. */
+  readonly lastWrite?: number;
+  /** In its place before `LOADS_FORMAT`: submit time of the newest load that may lack the name. */
   readonly loadMs?: number;
   /** Of a write: `lastSnapshot` of the state. That snapshot and earlier ones may lack it. Absent: 0. */
   readonly afterSnapshot?: number;
 }
 
 /** Stands for changes, up to its number, of any of the files in a directory. */
-export type ChangeMark = Pick<Change, 'path' | 'isDeep' | 'number' | 'loadMs'>;
+export type ChangeMark = Pick<Change, 'path' | 'isDeep' | 'number' | 'lastWrite' | 'loadMs'>;
+
+/** When a load has listed the store. */
+export interface ListedAt {
+  /** The listing has all changes up to this number; 0 if the load had no number. */
+  readonly afterChange: number;
+  /** Orders the load among the changes from before `LOADS_FORMAT`. */
+  readonly submittedMs: number;
+}
+
+/** Whether the listing of a load may lack what the change has written. */
+export function isWrittenAfter(
+  { lastWrite = 0, loadMs = -Infinity }: ChangeMark,
+  load: ListedAt,
+): boolean {
+  return lastWrite > load.afterChange || (load.afterChange === 0 && loadMs >= load.submittedMs);
+}
 
 /** A write that may change the store at any moment. Its id is unique within its writer's process. */
 export interface Intent {

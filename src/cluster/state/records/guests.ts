@@ -44,7 +44,7 @@ export function selectionOf(spec: RecordedSpec): Selection | undefined {
 }
 
 /** Undefined if paths and filters do not say which files the load takes. */
-function filtersOf(spec: RecordedSpec): LastingFilters | undefined {
+export function filtersOf(spec: RecordedSpec): LastingFilters | undefined {
   const { index, fit, modifiedAfterMs, modifiedBeforeMs } = spec;
   if ((index ?? fit ?? modifiedAfterMs ?? modifiedBeforeMs) !== undefined) return undefined;
   const { fileFilterRegex, include, exclude, minSizeBytes, maxSizeBytes } = spec;

@@ -111,6 +111,16 @@ export interface KeptFiles {
   readonly unreached: readonly PeerId[];
 }
 
+/** A file of the store that the filters of a load have left out, with what a listing shows of it. */
+export interface LeftOutFile {
+  readonly path: string;
+  readonly sizeBytes: number;
+  readonly version: string;
+  readonly mtimeMs: number;
+  /** As in `UfsObject`. */
+  readonly linkTarget?: string;
+}
+
 /** The part that a load with `fit` has chosen. */
 export interface Fit {
   /** In ten-thousandths of the segments: see `base/model/part.ts`. */
@@ -163,6 +173,10 @@ export interface JobCheckpoint {
   readonly fit?: Fit;
   /** Counters of this pass up to `cursor`, by name; `src/load/job/report/job-status.ts` lists them. */
   readonly counters: Readonly<Record<string, number>>;
+  /** The filtered files up to `cursor`. Absent: none, too many, or unknown. */
+  readonly leftOut?: readonly LeftOutFile[];
+  /** The commits that the pass has listed at a hub, by the path of the repository. */
+  readonly commits?: Readonly<Record<string, string>>;
   /** Final counters of the previous pass, shown while a verification pass counts again. */
   readonly lastPassCounters?: Readonly<Record<string, number>>;
   readonly tallies: Readonly<Record<PeerId, PeerTally>>;

@@ -32,7 +32,10 @@ export function openNames(context: Context): KnownNames {
     list: (request, leftOut) => files().listRecords(request, leftOut),
     mayTell: (path) => files().mayTrustCaches(path),
     isOutdated: (load, path) =>
-      changes.isWrittenSince(load.createdAtMs, path) ||
+      changes.isWrittenSince(
+        { afterChange: load.numbers?.first ?? 0, submittedMs: load.createdAtMs },
+        path,
+      ) ||
       compat?.isWrittenSince(load.createdAtMs, path) === true ||
       mayHaveMissedWrites(path),
     askForWrites: () => compat?.learnNotes() ?? Promise.resolve(),

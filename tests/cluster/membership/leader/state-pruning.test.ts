@@ -2,7 +2,7 @@ import test from 'ava';
 import { jobId } from '../../../../src/base/ids.ts';
 import { EMPTY_STATE, type ClusterState } from '../../../../src/cluster/state/cluster-state.ts';
 import type { JobRecord } from '../../../../src/cluster/state/records/job-record.ts';
-import { jobsSize } from '../../../../src/cluster/state/state-limits.ts';
+import { jobsSize } from '../../../../src/cluster/state/record-size.ts';
 import { StatePruning } from '../../../../src/cluster/membership/leader/state-pruning.ts';
 import { jobOf } from '../../../node/support/fakes.ts';
 

@@ -95,7 +95,8 @@ test('changes: a write outdates the names of earlier loads, and a removal does n
   ];
   world.value(group(1, { changes: [...written(A), ...others] }));
   const paths = ['s3://b', 's3://b/d', A, 's3://b/d/b', 's3://b/e', 's3://b/t/u/v'];
-  const outdated = (atMs: number) => paths.filter((p) => changes.isWrittenSince(atMs, p));
+  const outdated = (atMs: number) =>
+    paths.filter((p) => changes.isWrittenSince({ afterChange: 0, submittedMs: atMs }, p));
   t.deepEqual(outdated(createdAtMs), ['s3://b', 's3://b/d', A, 's3://b/t/u/v']);
   t.deepEqual(outdated(createdAtMs + 1), []);
 });

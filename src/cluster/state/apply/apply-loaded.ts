@@ -1,0 +1,118 @@
+/**
+ * Keeps the records of loaded paths (`records/loaded-paths.ts`): adds those of runs that end, takes out what
+ * is freed, and bounds their size.
+ *
+ * No load is refused for lack of room here. The smallest loads of the principal whose records take the most
+ * room are merged into a record that only says where their files lie, and how many copies they may have.
+ */
+import { groupBy } from '../../../base/collections/group-by.ts';
+import { EVERY_PEER } from '../../../base/model/copies.ts';
+import { KIB, MIB } from '../../../base/units.ts';
+import { isAtOrBelow } from '../../../stores/path.ts';
+import type { ClusterState } from '../cluster-state.ts';
+import { LOADS_FORMAT } from '../records/changes.ts';
+import { keepReason, type FreeRecord } from '../records/frees.ts';
+import { isWithin } from '../records/guests.ts';
+import { isActiveState } from '../records/job-record.ts';
+import { recordsOfJobs, touches, withEndedRun, type PathRecord } from '../records/loaded-paths.ts';
+import { sizeOf } from '../record-size.ts';
+import { pathsUpwards } from '../rule-book.ts';
+
+export const LOADED_MAX_BYTES = 8 * MIB;
+export const LOADED_MAX_COUNT = 2048;
+/** Of the paths of a merged record, and of its selectors. */
+const MERGED_MAX_COUNT = 16;
+/** A file adds as much to the size of a load as these bytes do. */
+const FILE_BYTES = 256 * KIB;
+
+/** Follows every command. */
+export function withLoadedPaths(before: ClusterState, state: ClusterState): ClusterState {
+  if (state.format < LOADS_FORMAT || state === before) return state;
+  let records = state.loadedPaths;
+  if (!records) return { ...state, loadedPaths: bounded(recordsOfJobs(state)) };
+  for (const old of state.jobs === before.jobs ? [] : before.jobs.values()) {
+    const job = isActiveState(old.state) && state.jobs.get(old.id);
+    if (job && !isActiveState(job.state)) records = withEndedRun(records, job, state);
+  }
+  const free = state.lastFree !== before.lastFree && state.frees.at(-1);
+  if (free) records = records.flatMap((record) => afterFree(record, free) ?? []);
+  return records === state.loadedPaths ? state : { ...state, loadedPaths: bounded(records) };
+}
+
+/** Undefined if the free leaves nothing of the record's paths. */
+function afterFree(record: PathRecord, free: FreeRecord): PathRecord | undefined {
+  if (!touches(record.paths, free.path)) return record;
+  const shares = record.paths.map((root) => freedShareOf(root, free));
+  const paths = record.paths.filter((_, at) => shares[at] !== 'all');
+  const { proof, ...rest } = record;
+  if (paths.length < shares.length) return paths.length > 0 ? { ...rest, paths } : undefined;
+  if (!proof || !shares.includes('some')) return record;
+  return { ...record, proof: { ...proof, lastFree: free.number } };
+}
+
+function freedShareOf(root: string, free: FreeRecord): 'all' | 'some' | 'none' {
+  if (!touches([root], free.path)) return 'none';
+  const top = isWithin(root, free.path) ? free.path : root;
+  const pins = free.pins.filter(({ path }) => isAtOrBelow(top, path));
+  const areFreed = [top, ...pins.map(({ path }) => path)].map((path) => !keepReason(free, path));
+  if (!areFreed.includes(true)) return 'none';
+  return top === root && !areFreed.includes(false) && !touches(free.inUse, top) ? 'all' : 'some';
+}
+
+function roomOf(records: readonly PathRecord[]): number {
+  const minBytes = LOADED_MAX_BYTES / LOADED_MAX_COUNT;
+  return records.reduce((sum, record) => sum + Math.max(minBytes, sizeOf(record)), 0);
+}
+
+function bounded(all: readonly PathRecord[]): readonly PathRecord[] {
+  let records = all;
+  while (roomOf(records) > LOADED_MAX_BYTES) {
+    const [own = []] = [...groupBy(records, ({ owner = '' }) => [owner]).values()]
+      .filter(({ length }) => length > 2)
+      .sort((a, b) => roomOf(b) - roomOf(a));
+    // Guests search the paths of a record with selectors, so it is merged only with another such record.
+    const smallest = own.toSorted((a, b) => worthOf(a) - worthOf(b)).slice(0, 3);
+    const kinds = [...groupBy(smallest, ({ on }) => [on === undefined]).values()];
+    const [one, other] = kinds.find(({ length }) => length > 1) ?? [];
+    // Only the access file makes principals, so two records for each are bounded too.
+    if (!one || !other) break;
+    records = [merged(one, other), ...records.filter((each) => each !== one && each !== other)];
+  }
+  return records;
+}
+
+/** A load that has named each of its files, as those of written files do, proves nothing of a directory. */
+function worthOf({ isScattered, paths, fileCount, bytes }: PathRecord): number {
+  if (isScattered) return -1;
+  return fileCount <= paths.length ? 0 : bytes + fileCount * FILE_BYTES;
+}
+
+function merged(one: PathRecord, other: PathRecord): PathRecord {
+  const on = [...new Set([...(one.on ?? []), ...(other.on ?? [])])];
+  return {
+    paths: fewPathsAbove([...one.paths, ...other.paths]),
+    isScattered: true,
+    jobId: other.jobId,
+    state: one.state === 'SUCCEEDED' ? one.state : other.state,
+    ...(one.owner !== undefined && { owner: one.owner }),
+    replicaCount: Math.max(one.replicaCount, other.replicaCount),
+    ...(on.length > 0 && { on: on.length > MERGED_MAX_COUNT ? [EVERY_PEER] : on }),
+    number: Math.max(one.number, other.number),
+    fileCount: one.fileCount + other.fileCount,
+    bytes: one.bytes + other.bytes,
+  };
+}
+
+/** Cuts the paths off at the greatest depth at which few enough are left. */
+function fewPathsAbove(paths: readonly string[]): string[] {
+  const all = new Set(paths);
+  const chains = [...all]
+    .map((path) => pathsUpwards(path))
+    .filter((chain) => !chain.slice(1).some((above) => all.has(above)));
+  const deepest = all.has('') ? 0 : Math.max(...chains.map(({ length }) => length));
+  for (let depth = deepest; depth > 0; depth--) {
+    const cut = new Set(chains.flatMap((chain) => chain.at(-depth) ?? chain.slice(0, 1)));
+    if (cut.size <= MERGED_MAX_COUNT) return [...cut].sort();
+  }
+  return [''];
+}
