@@ -2,26 +2,10 @@
 import { randomInt, type Random } from '../../src/base/random.ts';
 import { nameOf, type Checker } from './checker.ts';
 import { ABSENT, type Contents } from './contents.ts';
-
-/** A cluster as its clients see it. A request that fails throws. */
-export interface Target {
-  /** Those of the ring. */
-  readonly peerCount: number;
-  /** They have the numbers after those of the ring, and clients only read there. */
-  readonly guestCount: number;
-  put(peer: number, key: string, bytes: Buffer): Promise<void>;
-  delete(peer: number, key: string): Promise<void>;
-  copy(peer: number, source: string, key: string): Promise<void>;
-  rename(peer: number, source: string, key: string, id: string): Promise<void>;
-  /** Undefined: the file does not exist. */
-  read(peer: number, key: string): Promise<Uint8Array | undefined>;
-  /** The size of each file, by its key. */
-  list(peer: number, directory: string): Promise<ReadonlyMap<string, number>>;
-  sleep(ms: number): Promise<void>;
-}
+import { readersOf, type Scene } from './scene.ts';
 
 export interface ClientsOptions {
-  readonly target: Target;
+  readonly target: Scene;
   readonly checker: Checker;
   readonly contents: Contents;
   readonly random: Random;
@@ -40,18 +24,13 @@ export const KEYS = [SCHEDULED, VERSIONED, LOADED].flatMap(keysIn);
 const OPEN_MAX_COUNT = 6;
 const CHANGES_SHARE = 0.19;
 
-/** The numbers of all peers, with the guests. */
-export function readersOf({ peerCount, guestCount }: Target): number[] {
-  return Array.from({ length: peerCount + guestCount }, (_, peer) => peer);
-}
-
 export async function readChecked(
   { target, checker, contents }: Pick<ClientsOptions, 'target' | 'checker' | 'contents'>,
   peer: number,
   key: string,
 ): Promise<number> {
   const check = checker.read(peer, key);
-  const value = contents.valueIn(await target.read(peer, key));
+  const value = contents.valueIn((await target.read(peer, key)).bytes);
   check(nameOf(value), (state) => state === value);
   return value;
 }
@@ -174,9 +153,9 @@ export class Clients {
   async #list(peer: number, directory: string): Promise<void> {
     const { target, checker, contents } = this.#options;
     const checks = keysIn(directory).map((key) => [key, checker.read(peer, key)] as const);
-    const sizes = await target.list(peer, directory);
+    const listing = await target.list(peer, directory);
     for (const [key, check] of checks) {
-      const size = sizes.get(key);
+      const size = listing.get(key)?.sizeBytes;
       check(
         size === undefined ? 'a listing without it' : `a listing with ${size} bytes`,
         (state) => size === (state === ABSENT ? undefined : contents.sizeOf(state)),

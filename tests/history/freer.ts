@@ -4,20 +4,12 @@
  */
 import { randomInt, type Random } from '../../src/base/random.ts';
 import type { Checker, Verdict } from './checker.ts';
-import { readChecked, readersOf, type Target } from './clients.ts';
+import { readChecked } from './clients.ts';
 import type { Contents } from './contents.ts';
-
-export interface FreeTarget extends Target {
-  /** Changes the store itself. */
-  store(key: string, bytes: Buffer): void;
-  /** Also to the guests. Resolves when the load has SUCCEEDED. */
-  load(directory: string, replicas: number): Promise<void>;
-  /** Resolves with whether the report says that the free is complete. */
-  free(peer: number, key: string): Promise<boolean>;
-}
+import { readersOf, type Scene } from './scene.ts';
 
 export interface FreerOptions {
-  readonly target: FreeTarget;
+  readonly target: Scene;
   readonly checker: Checker;
   readonly contents: Contents;
   readonly random: Random;

@@ -1,16 +1,23 @@
 /**
- * `npm run history -- --minutes M [--seed S]`: a history on real processes. The seed decides which faults
- * and requests are drawn; the same seed meets the processes in other moments.
+ * `npm run history -- --minutes M [--seed S] [--only PATTERN] [--program MAIN.js]`: histories on real
+ * processes, each on a new cluster. The directed ones run once, and the drawn ones share the time that is
+ * left. The seed decides which faults and requests are drawn; the same seed meets the processes in other moments.
  */
 import { parseArgs } from 'node:util';
+import { DEFAULT_PROGRAM } from '../support/cluster.ts';
 import { ProcessScene } from './process-scene.ts';
+import { playDrawnReloads } from './reload-stories.ts';
+import { Reloads } from './reloads.ts';
 import { drawGuestRound, drawHostRound, drawRound, Rounds } from './rounds.ts';
+import { DRAWN_RELOADS, DRAWN_WRITES, matching, needsWrites, play } from './stories.ts';
 import { Tally } from './tally.ts';
 
 const { values } = parseArgs({
   options: {
     minutes: { type: 'string', default: '5' },
     seed: { type: 'string', default: String(Date.now() % 1_000_000) },
+    only: { type: 'string', default: '' },
+    program: { type: 'string', default: DEFAULT_PROGRAM },
   },
 });
 const [minutes, seed] = [Number(values.minutes), Number(values.seed)];
@@ -18,19 +25,43 @@ if (!(minutes > 0) || !Number.isSafeInteger(seed)) {
   console.error('usage: npm run history -- --minutes M [--seed S]; M is above 0, S an integer');
   process.exit(2);
 }
-console.log(`history of ${minutes} minutes, seed ${seed}`);
+const names = matching(values.only);
+console.log(`histories of ${minutes} minutes, seed ${seed}`);
 const tally = new Tally(seed, (line) => console.log(`${new Date().toISOString()} ${line}`));
-{
-  await using scene = await ProcessScene.open('quick');
+const endMs = performance.now() + minutes * 60_000;
+
+async function drawWrites(scene: ProcessScene, goesOn: () => boolean): Promise<void> {
   await scene.addGuests(2);
   const rounds = new Rounds(scene, tally);
-  const untilMs = scene.nowMs() + minutes * 60_000;
   await rounds.begin();
   const draws = [drawGuestRound, drawHostRound, drawRound];
-  for (let count = 0; scene.nowMs() < untilMs && tally.failures.length === 0; count++) {
-    await rounds.play(draws[count % draws.length]!(tally.random, scene));
+  let count = 0;
+  do await rounds.play(draws[count++ % draws.length]!(tally.random, scene));
+  while (goesOn());
+}
+
+async function drawReloads(scene: ProcessScene, goesOn: () => boolean): Promise<void> {
+  await scene.addGuests(1);
+  const reloads = new Reloads(scene, tally);
+  do await playDrawnReloads(reloads);
+  while (goesOn());
+}
+
+for (const [at, name] of names.entries()) {
+  tally.say(`HISTORY ${name}`);
+  const isReadOnly = name !== DRAWN_WRITES && !needsWrites(name);
+  await using scene = await ProcessScene.open('quick', { program: values.program, isReadOnly });
+  const failedCount = tally.failures.length;
+  const untilMs = scene.nowMs() + (endMs - scene.nowMs()) / (names.length - at);
+  const goesOn = () => scene.nowMs() < untilMs && tally.failures.length === failedCount;
+  try {
+    if (name === DRAWN_WRITES) await drawWrites(scene, goesOn);
+    else if (name === DRAWN_RELOADS) await drawReloads(scene, goesOn);
+    else await play(name, scene, tally);
+  } catch (error) {
+    tally.verdict('a history ends', false, () => String(error));
   }
-  if (tally.failures.length > 0) console.error(scene.cluster.logs());
+  if (tally.failures.length > failedCount) console.error(scene.cluster.logs());
 }
 for (const what of Object.keys(tally.counts).sort()) {
   console.log(`  ${what.padEnd(20)} ${tally.counts[what]!}`);

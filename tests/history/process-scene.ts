@@ -1,8 +1,8 @@
-/** Three real peers behind fault proxies, with a store that takes writes. Clients use the S3 port. */
+/** Three real peers behind fault proxies, and their store. Clients use the S3 port. */
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { KIB } from '../../src/base/units.ts';
+import { KIB, MIB } from '../../src/base/units.ts';
 import type { MemberView } from '../../src/http/contract/services.ts';
 import type { SnapshotService } from '../../src/http/contract/snapshot-services.ts';
 import { Cluster, DEFAULT_PROGRAM } from '../support/cluster.ts';
@@ -10,13 +10,35 @@ import { SUITE_HEADERS } from '../support/suite-token.ts';
 import { startGcs, type FakeGcs } from '../support/stores/gcs.ts';
 import type { Peer } from '../support/peer-process.ts';
 import type { FreeEvent } from '../../src/retention/cache-report.ts';
-import type { HostEnd, PeerFault, Scene } from './rounds.ts';
+import type {
+  HostEnd,
+  Listed,
+  LoadRequest,
+  PeerFault,
+  Scene,
+  Sending,
+  Served,
+  Undo,
+} from './scene.ts';
+import type { ByteRange } from '../../src/base/http/byte-range.ts';
+import type { JobState, JobStatus } from '../../src/load/job/report/job-status.ts';
+import { PeerAnswerError } from '../support/peer-api.ts';
 import type { FilePlacement } from '../../src/read/engine/door.ts';
 import type { RenameProgress } from '../../src/write/renames/renamer.ts';
 
 const SEGMENT_BYTES = 64 * KIB;
 const REQUEST_MAX_MS = 30_000;
 const LABEL = 'pool=a';
+/** With a read-only store, the first peer's cache is so small that it alone evicts. */
+const SMALL_CACHE_MIB = 8;
+const FOR_RELOADS = {
+  RINGLOAD_CACHE_REGION_SIZE_BYTES: '1MiB',
+  RINGLOAD_LOAD_JOB_RETENTION_MS: '1m',
+};
+
+/** HTTP has times in whole seconds. */
+const stampOf = (etag: string | null = '', time: string | null = ''): string =>
+  `${etag?.replaceAll(/"|&quot;|&#34;/g, '')} ${new Date(time ?? '').toUTCString()}`;
 
 type SnapshotList = Awaited<ReturnType<SnapshotService['list']>>;
 
@@ -30,7 +52,9 @@ export class ProcessScene implements Scene, AsyncDisposable {
   readonly #store: FakeGcs;
   /** Of all keys in the bucket. */
   readonly #prefix: string;
+  readonly #cut = new Set<Peer>();
   #guestStartCount = 0;
+  #oldestMs = Date.now();
 
   private constructor(cluster: Cluster, store: FakeGcs) {
     this.cluster = cluster;
@@ -39,16 +63,20 @@ export class ProcessScene implements Scene, AsyncDisposable {
     this.#prefix = `${store.root.slice('gs://bucket/'.length)}/`;
   }
 
-  static async open(timers: 'steady' | 'quick', program = DEFAULT_PROGRAM): Promise<ProcessScene> {
+  static async open(
+    timers: 'steady' | 'quick',
+    { program = DEFAULT_PROGRAM, isReadOnly = false } = {},
+  ): Promise<ProcessScene> {
     const store = await startGcs();
     const cluster = await Cluster.start({
       program,
       proxied: true,
       timers,
-      cacheCapacity: '64MiB',
-      mounts: [`${store.mount},writes=through`],
+      cacheCapacity: (index) => `${isReadOnly && index === 0 ? SMALL_CACHE_MIB : 64}MiB`,
+      mounts: [isReadOnly ? store.mount : `${store.mount},writes=through`],
       env: {
         ...store.env,
+        ...(isReadOnly && FOR_RELOADS),
         RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: SEGMENT_BYTES,
         RINGLOAD_LOAD_RETRY_DELAY_MAX_MS: 500,
         RINGLOAD_UFS_RETRY_MAX_COUNT: 1,
@@ -66,17 +94,22 @@ export class ProcessScene implements Scene, AsyncDisposable {
       this.#hosts.push(await this.cluster.addGuest('--label', LABEL));
   }
 
-  async put(peer: number, key: string, body: Buffer): Promise<void> {
-    await this.#ask(peer, `/${this.#prefix}${key}`, { method: 'PUT', body });
+  async put(peer: number, key: string, body: Buffer, sending?: Sending): Promise<void> {
+    await this.#ask(peer, `/${this.#prefix}${key}`, { method: 'PUT', body }, sending);
   }
 
-  async delete(peer: number, key: string): Promise<void> {
-    await this.#ask(peer, `/${this.#prefix}${key}`, { method: 'DELETE' });
+  async delete(peer: number, key: string, sending?: Sending): Promise<void> {
+    await this.#ask(peer, `/${this.#prefix}${key}`, { method: 'DELETE' }, sending);
   }
 
-  async copy(peer: number, source: string, key: string): Promise<void> {
+  async copy(peer: number, source: string, key: string, sending?: Sending): Promise<void> {
     const headers = { 'x-amz-copy-source': `bucket/${this.#prefix}${source}` };
-    const body = await this.#ask(peer, `/${this.#prefix}${key}`, { method: 'PUT', headers });
+    const { body } = await this.#ask(
+      peer,
+      `/${this.#prefix}${key}`,
+      { method: 'PUT', headers },
+      sending,
+    );
     // S3 may report the failure of a copy with status 200.
     if (!body?.includes('<CopyObjectResult')) throw new Error(`no copy: ${String(body)}`);
   }
@@ -93,18 +126,72 @@ export class ProcessScene implements Scene, AsyncDisposable {
     while (!(await ask<RenameProgress>('POST', '/v1/writes/rename', query)).isDone);
   }
 
-  read(peer: number, key: string): Promise<Buffer | undefined> {
-    return this.#ask(peer, `/${this.#prefix}${key}`);
+  async read(peer: number, key: string, range?: ByteRange): Promise<Served> {
+    const init = range && {
+      headers: { range: `bytes=${range.offset}-${range.offset + range.length - 1}` },
+    };
+    const { body, headers } = await this.#ask(peer, `/${this.#prefix}${key}`, init);
+    const stamp = stampOf(headers.get('etag'), headers.get('last-modified'));
+    return { bytes: body, stamp, isCutOff: headers.has('x-ringload-cut-off') };
   }
 
-  async list(peer: number, directory: string): Promise<ReadonlyMap<string, number>> {
-    const page = await this.#ask(peer, `?list-type=2&prefix=${this.#prefix}${directory}/`);
-    const entries = [...String(page).matchAll(/<Key>(.*?)<.*?<Size>(\d+)/g)];
-    return new Map(entries.map(([, key, size]) => [key!.slice(this.#prefix.length), Number(size)]));
+  isRepeated(error: unknown): boolean {
+    return !(error instanceof PeerAnswerError) || error.status >= 500;
   }
 
-  store(key: string, bytes: Buffer): void {
-    void this.#store.put(key, bytes);
+  async list(peer: number, directory: string): Promise<ReadonlyMap<string, Listed>> {
+    const { body } = await this.#ask(peer, `?list-type=2&prefix=${this.#prefix}${directory}/`);
+    const listing = new Map<string, Listed>();
+    for (const entry of String(body).split('<Contents>').slice(1)) {
+      const field = (name: string): string => new RegExp(`<${name}>(.*?)<`).exec(entry)![1]!;
+      listing.set(field('Key').slice(this.#prefix.length), {
+        sizeBytes: Number(field('Size')),
+        stamp: stampOf(field('ETag'), field('LastModified')),
+      });
+    }
+    return listing;
+  }
+
+  store(key: string, bytes: Buffer | undefined, age?: 'older' | 'newer'): void {
+    void (bytes ? this.#store.put(key, bytes) : this.#store.delete(key));
+    const stored = this.#store.objects.get(this.#prefix + key);
+    if (stored && age === 'older')
+      stored.resource.timeCreated = new Date((this.#oldestMs -= 1_000)).toISOString();
+  }
+
+  refuse(key: string, status: number): Undo {
+    this.#store.onRequest = ({ url }) =>
+      url?.startsWith(`/bucket/${this.#prefix}${key}`) ? status : undefined;
+    return () => (this.#store.onRequest = undefined);
+  }
+
+  /** Loads other files, of which the small cache gets twice its size. */
+  async evict(): Promise<void> {
+    const bytes = Buffer.alloc((SMALL_CACHE_MIB / 2) * MIB);
+    for (const name of ['a', 'b', 'c', 'd']) {
+      this.store(`filler/${name}`, bytes);
+      await this.load(`filler/${name}`, this.peerCount);
+    }
+    await this.cluster.waitFor(() => this.free(0, 'filler'), 'a free');
+  }
+
+  async submit(peer: number, load: LoadRequest, sending?: Sending): Promise<string> {
+    const body = await this.#post(peer, '/v1/jobs', this.#requestOf(load), sending);
+    return (JSON.parse(body) as { jobId: string }).jobId;
+  }
+
+  steer(peer: number, job: string, order: 'stop' | 'retry'): Promise<unknown> {
+    return this.#hosts[peer]!.api[order](job);
+  }
+
+  async jobs(peer: number): Promise<ReadonlyMap<string, JobState>> {
+    const { jobs } = await this.#hosts[peer]!.api.json<{ jobs: JobStatus[] }>('GET', '/v1/jobs');
+    if (jobs.some(({ stale }) => stale)) throw new Error('the list of jobs is stale');
+    return new Map(jobs.map(({ id, state }) => [id, state]));
+  }
+
+  async isListening(peer: number): Promise<boolean> {
+    return (await this.#hosts[peer]!.api.obstacle('reads')) === undefined;
   }
 
   onStored(listener: (key: string, bytes: Uint8Array | undefined) => void): void {
@@ -112,21 +199,13 @@ export class ProcessScene implements Scene, AsyncDisposable {
   }
 
   async load(directory: string, replicas: number): Promise<void> {
-    const request = { path: `${this.#store.root}/${directory}`, replicas };
-    const id = await this.cluster.submit(
-      this.guestCount > 0 ? { ...request, on: [LABEL] } : request,
-    );
+    const id = await this.cluster.submit(this.#requestOf({ directory, copies: replicas }));
     await this.cluster.waitForState(id, 'SUCCEEDED');
   }
 
   async free(peer: number, key: string): Promise<boolean> {
-    const response = await fetch(`${this.#hosts[peer]!.restUrl}/v1/cache/free`, {
-      method: 'POST',
-      headers: { ...SUITE_HEADERS, 'content-type': 'application/json' },
-      body: JSON.stringify({ path: `${this.#store.root}/${key}` }),
-      signal: AbortSignal.timeout(REQUEST_MAX_MS),
-    });
-    const last = JSON.parse((await response.text()).trim().split('\n').at(-1)!) as FreeEvent;
+    const body = await this.#post(peer, '/v1/cache/free', { path: `${this.#store.root}/${key}` });
+    const last = JSON.parse(body.trim().split('\n').at(-1)!) as FreeEvent;
     return 'report' in last && last.report.complete;
   }
 
@@ -143,7 +222,9 @@ export class ProcessScene implements Scene, AsyncDisposable {
 
   async publish(directory: string, replicas: number): Promise<string> {
     const path = `${this.#store.root}/${directory}`;
-    const id = await this.cluster.submit({ path, replicas, snapshot: true, keepSnapshots: 4 });
+    const id = await this.cluster.submit(
+      this.#requestOf({ directory, copies: replicas, snapshot: true }),
+    );
     await this.cluster.waitForState(id, 'SUCCEEDED');
     const target = `/v1/snapshots?path=${encodeURIComponent(path)}`;
     return this.cluster.waitFor(async () => {
@@ -153,11 +234,9 @@ export class ProcessScene implements Scene, AsyncDisposable {
     }, 'the current snapshot');
   }
 
-  async rollBack(directory: string, id: string): Promise<void> {
+  async rollBack(peer: number, directory: string, id: string, sending?: Sending): Promise<void> {
     const request = { path: `${this.#store.root}/${directory}`, id };
-    const { api } = this.cluster.peers[0]!;
-    const rollBack = () => api.json('POST', '/v1/snapshots/rollback', request);
-    await this.cluster.waitFor(rollBack, 'a rollback');
+    await this.#post(peer, '/v1/snapshots/rollback', request, sending);
   }
 
   async leadingPeer(): Promise<number> {
@@ -165,7 +244,6 @@ export class ProcessScene implements Scene, AsyncDisposable {
   }
 
   async strike(fault: PeerFault, index: number): Promise<() => void | Promise<void>> {
-    const { cluster } = this;
     const peer = this.#hosts[index]!;
     if (fault === 'kill' || fault === 'stop') {
       await (fault === 'kill' ? peer.kill() : peer.stop(60_000));
@@ -175,11 +253,12 @@ export class ProcessScene implements Scene, AsyncDisposable {
       peer.pause();
       return () => peer.resume();
     }
-    cluster.partition(
-      [peer],
-      [...cluster.peers, ...cluster.guests].filter((each) => each !== peer),
-    );
-    return () => cluster.heal();
+    this.#cut.add(peer);
+    this.#partition();
+    return () => {
+      this.#cut.delete(peer);
+      this.#partition();
+    };
   }
 
   async endHost(how: HostEnd, index: number): Promise<void> {
@@ -240,14 +319,54 @@ export class ProcessScene implements Scene, AsyncDisposable {
     await guest.start();
   }
 
-  /** Undefined: a GET of a file that does not exist. */
-  async #ask(peer: number, target: string, init: RequestInit = {}): Promise<Buffer | undefined> {
-    const { s3Url } = this.#hosts[peer]!;
-    const url = `${s3Url}/bucket${target}`;
-    const response = await fetch(url, { ...init, signal: AbortSignal.timeout(REQUEST_MAX_MS) });
+  #partition(): void {
+    const { cluster } = this;
+    const others = [...cluster.peers, ...cluster.guests].filter((each) => !this.#cut.has(each));
+    cluster.heal();
+    cluster.partition(others, ...[...this.#cut].map((peer) => [peer]));
+  }
+
+  #requestOf({ directory, copies, snapshot }: LoadRequest) {
+    const request = { path: `${this.#store.root}/${directory}`, replicas: copies };
+    if (snapshot) return { ...request, snapshot, keepSnapshots: 4 };
+    return this.guestCount > 0 ? { ...request, on: [LABEL] } : request;
+  }
+
+  async #post(
+    peer: number,
+    route: string,
+    request: object,
+    { idempotencyKey, givesUpAfterMs = REQUEST_MAX_MS }: Sending = {},
+  ): Promise<string> {
+    const response = await fetch(this.#hosts[peer]!.restUrl + route, {
+      method: 'POST',
+      headers: {
+        ...SUITE_HEADERS,
+        'content-type': 'application/json',
+        ...(idempotencyKey && { 'idempotency-key': idempotencyKey }),
+      },
+      body: JSON.stringify(request),
+      signal: AbortSignal.timeout(givesUpAfterMs),
+    });
+    const body = await response.text();
+    if (!response.ok) throw new PeerAnswerError(route, response.status, body);
+    return body;
+  }
+
+  /** The body is undefined for a GET of a file that does not exist. */
+  async #ask(
+    peer: number,
+    target: string,
+    init: RequestInit = {},
+    { givesUpAfterMs = REQUEST_MAX_MS }: Sending = {},
+  ): Promise<{ body: Buffer | undefined; headers: Headers }> {
+    const url = `${this.#hosts[peer]!.s3Url}/bucket${target}`;
+    const response = await fetch(url, { ...init, signal: AbortSignal.timeout(givesUpAfterMs) });
+    const { ok, status, headers } = response;
     const body = Buffer.from(await response.arrayBuffer());
-    if (response.ok) return body;
-    if (init.method === undefined && body.includes('<Code>NoSuchKey<')) return undefined;
-    throw new Error(`status ${response.status}: ${String(body)}`);
+    if (ok) return { body, headers };
+    if (init.method === undefined && body.includes('<Code>NoSuchKey<'))
+      return { body: undefined, headers };
+    throw new PeerAnswerError(target, status, String(body));
   }
 }

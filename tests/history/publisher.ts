@@ -4,19 +4,11 @@
  */
 import { randomInt, type Random } from '../../src/base/random.ts';
 import { nameOf, Timeline, type Verdict } from './checker.ts';
-import { readersOf, type Target } from './clients.ts';
 import { ABSENT, type Contents, type Value } from './contents.ts';
-
-export interface SnapshotTarget extends Target {
-  /** Changes the store itself. */
-  store(key: string, bytes: Buffer): void;
-  /** Loads the directory with a snapshot, and resolves to the id of that. @throws if the load fails */
-  publish(directory: string, copies: number): Promise<string>;
-  rollBack(directory: string, id: string): Promise<void>;
-}
+import { readersOf, until, type Scene } from './scene.ts';
 
 export interface PublisherOptions {
-  readonly target: SnapshotTarget;
+  readonly target: Scene;
   readonly contents: Contents;
   readonly random: Random;
   readonly verdict: Verdict;
@@ -74,7 +66,11 @@ export class Publisher {
     const [older, newer] = this.#snapshots;
     if (!older || !newer) return;
     this.#steps.add(older.value);
-    await this.#options.target.rollBack(PUBLISHED, older.id);
+    const { target } = this.#options;
+    // The leader responds before the others know of the step.
+    await until(target, 'a rollback', async () =>
+      target.rollBack(await target.leadingPeer(), PUBLISHED, older.id),
+    );
     this.#steps.promise(this.#steps.position);
     this.#snapshots = [newer];
     this.#options.count('rollbacks');
@@ -89,7 +85,7 @@ export class Publisher {
     const own = snapshots[randomInt(random, 2 * NAMES.length)];
     const key = own ? `${PUBLISHED}/.snapshot/${own.id}/${name}` : `${PUBLISHED}/${name}`;
     const [promised, reachedLeader] = [this.#steps.promisedAt(peer), watchLeader(peer)];
-    const value = contents.valueIn(await target.read(peer, key));
+    const value = contents.valueIn((await target.read(peer, key)).bytes);
     const got = `peer ${peer} gave ${nameOf(value)} for ${key}`;
     if (own) {
       // A peer that does not know the snapshot yet takes its path for any other.

@@ -7,31 +7,9 @@ import { randomInt, type Random } from '../../src/base/random.ts';
 import { Checker, type Verdict, type Weather } from './checker.ts';
 import { Clients, KEYS, LOADED, SCHEDULED, VERSIONED } from './clients.ts';
 import { Contents } from './contents.ts';
-import { Freer, type FreeTarget } from './freer.ts';
-import { Publisher, type SnapshotTarget } from './publisher.ts';
-
-export type PeerFault = 'kill' | 'pause' | 'cut' | 'stop';
-export type HostEnd = 'kill' | 'stop';
-type Undo = () => void | Promise<void>;
-
-/** A cluster with its store, and what can be done to them. */
-export interface Scene extends SnapshotTarget, FreeTarget {
-  readonly segmentBytes: number;
-  /** The listener hears of each change at the moment when the store makes it. */
-  onStored(listener: (key: string, bytes: Uint8Array | undefined) => void): void;
-  schedule(directory: string, options: { readonly snapshot?: true }): Promise<void>;
-  leadingPeer(): Promise<number>;
-  /** A guest that has ended starts again with its cache, and with a new id. */
-  strike(fault: PeerFault, peer: number): Undo | Promise<Undo>;
-  takeStoreAway(): Undo | Promise<Undo>;
-  /** The host goes for good, with its disk. */
-  endHost(how: HostEnd, peer: number): Promise<void>;
-  /** Resolves when a new host is up. The result gives it the number of a peer whose host has ended. */
-  addHost(): Promise<(peer: number) => void>;
-  /** Resolves when all peers are up under one leader, the guests serve, and no host that has ended has a vote. */
-  calm(): Promise<void>;
-  nowMs(): number;
-}
+import { Freer } from './freer.ts';
+import { Publisher } from './publisher.ts';
+import type { HostEnd, PeerFault, Scene, Undo } from './scene.ts';
 
 export interface RoundsOptions {
   readonly random: Random;

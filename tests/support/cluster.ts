@@ -44,7 +44,7 @@ export interface ClusterOptions {
   /** Sent with the requests of this class, for peers with an access file. */
   readonly token?: string;
   /** Bytes that each peer's cache may use. Default `1GiB`. */
-  readonly cacheCapacity?: string;
+  readonly cacheCapacity?: string | ((index: number) => string);
   /** Where the data of the peer with that index goes; default a folder of the cluster's own. */
   readonly folderOf?: (index: number) => string | undefined;
   /** More cache directories of the peer with that index, as `path=capacity`. */
@@ -189,6 +189,7 @@ export class Cluster implements AsyncDisposable {
     const index = this.#startedCount++;
     const { mounts, env = {}, args = [], program = DEFAULT_PROGRAM, onLine } = this.#options;
     const { folderOf, moreCacheDirs, proxied, ownSources, token } = this.#options;
+    const { cacheCapacity = '1GiB' } = this.#options;
     const dataDir = join(folderOf?.(index) ?? this.#folder.path, `peer-${index}`);
     await mkdir(dataDir);
     const advertiseHost = proxied ? `127.0.1.${index + 1}` : this.#options.advertiseHostOf?.(index);
@@ -227,7 +228,7 @@ export class Cluster implements AsyncDisposable {
       mounts,
       args: [
         ...[
-          `${join(dataDir, 'cache')}=${this.#options.cacheCapacity ?? '1GiB'}`,
+          `${join(dataDir, 'cache')}=${typeof cacheCapacity === 'string' ? cacheCapacity : cacheCapacity(index)}`,
           ...(moreCacheDirs?.(index) ?? []),
         ].flatMap((directory) => ['--cache-dir', directory]),
         ...args,

@@ -11,7 +11,7 @@ requires(missingFor(PREVIOUS))(
   `rolling upgrade: all promises hold while clients write (seed ${SEED})`,
   async (t) => {
     t.timeout(600_000);
-    await using scene = await ProcessScene.open('steady', releasedProgram(PREVIOUS));
+    await using scene = await ProcessScene.open('steady', { program: releasedProgram(PREVIOUS) });
     const tally = new Tally(SEED, () => undefined);
     const rounds = new Rounds(scene, tally);
     await rounds.begin();

@@ -199,7 +199,8 @@ export class History {
     for (const [id, old] of before.jobs) {
       const now = this.state.jobs.get(id);
       // Of a schedule, only the last jobs are kept.
-      const mayGo = old.scheduleId !== undefined && !isActiveState(old.state);
+      const isDue = old.scheduleId !== undefined || command.kind === 'job.prune';
+      const mayGo = isDue && !isActiveState(old.state);
       world.check('S4', now !== undefined || mayGo, () => `job ${id} is gone`);
       // Why the text: a peer that was restored from a snapshot has objects of its own.
       if (!now || now === old || JSON.stringify(now) === JSON.stringify(old)) continue;

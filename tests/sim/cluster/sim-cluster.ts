@@ -19,6 +19,7 @@ const FIRST_GUEST_INDEX = 500;
 
 type Ground = Pick<Plan, 'electionTicks' | 'regionCount' | 'ufsLatencyMs' | 'steps'> & {
   readonly hasDefaultLiveness?: boolean;
+  readonly jobRetentionMs?: number;
 };
 
 export class SimCluster {

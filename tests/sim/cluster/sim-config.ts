@@ -18,13 +18,18 @@ export interface SimConfig {
 const loaded = await loadConfig({ searchPaths: [] });
 
 export function simConfig(
-  options: { readonly electionTicks: number; readonly hasDefaultLiveness?: boolean },
+  options: {
+    readonly electionTicks: number;
+    readonly hasDefaultLiveness?: boolean;
+    readonly jobRetentionMs?: number;
+  },
   { areFetchesFollowed }: { readonly areFetchesFollowed: boolean },
 ): SimConfig {
   const { config } = loaded;
   const load = {
     ...config.load,
     segmentSizeBytes: SEGMENT_BYTES,
+    jobRetentionMs: options.jobRetentionMs ?? config.load.jobRetentionMs,
     batchSize: 2,
     concurrency: 1,
     checkpointIntervalMs: 600,

@@ -70,6 +70,8 @@ const STALE_MS = 3000;
 export class SimUfs {
   weather: UfsWeather;
   isDead = false;
+  /** The errors for files whose bytes it refuses, by their paths. */
+  readonly refusals = new Map<string, ErrorCode>();
   readonly versions = new Map<string, Version[]>();
   readonly gets: Get[] = [];
   statCount = 0;
@@ -92,10 +94,10 @@ export class SimUfs {
     return { ...FAIR_WEATHER, latencyMaxMs: this.#latencyMs };
   }
 
-  put(path: string, bytes: Uint8Array): Version {
+  put(path: string, bytes: Uint8Array, mtimeMs?: number): Version {
     const atMs = this.#world.time.nowMs;
     this.#end(path);
-    const object = this.#now.put(path, bytes);
+    const object = this.#now.put(path, bytes, mtimeMs);
     const version = { ...object, bytes, sinceMs: atMs, untilMs: Infinity };
     const known = this.versions.get(path);
     if (known) known.push(version);
@@ -308,6 +310,8 @@ export class SimUfs {
   }
 
   #bytesOf(range: RangeRequest): Uint8Array {
+    const refusal = this.refusals.get(range.path);
+    if (refusal) throw new RingloadError(refusal, `cannot read ${range.path}`);
     const now = this.current(range.path);
     if (!now) throw new RingloadError('ufs_not_found', `${range.path} does not exist`);
     const isAsked = now.version === range.version && now.sizeBytes === range.sizeBytes;

@@ -6,8 +6,11 @@ import {
   Rounds,
   type DirectedRound,
 } from '../../history/rounds.ts';
+import { DRAWN_RELOADS, needsWrites, play, type Story } from '../../history/stories.ts';
 import { Tally } from '../../history/tally.ts';
 import { SimScene } from './sim-scene.ts';
+
+type Log = ((line: string) => void) | undefined;
 
 const ROUND_COUNT = 2;
 
@@ -41,18 +44,14 @@ export const DIRECTED_ROUNDS = {
 export type Directed = keyof typeof DIRECTED_ROUNDS;
 
 /** @param options.directed in place of the drawn rounds */
-export async function runHistory(
+export function runHistory(
   seed: number,
-  { log, directed }: { readonly log?: (line: string) => void; readonly directed?: Directed } = {},
+  { log, directed }: { readonly log?: Log; readonly directed?: Directed } = {},
 ): Promise<Tally> {
-  const scene = new SimScene(seed, log);
-  const { world } = scene;
-  const tally = new Tally(seed, (line) => world.say(line));
-  await scene.formed();
-  const run = { isOver: false };
-  const drawn = Array.from({ length: ROUND_COUNT }, () => drawRound(tally.random));
-  const rounds = new Rounds(scene, tally);
-  const play = async (): Promise<void> => {
+  const scene = new SimScene(seed, { log, killsLate: true });
+  return simulate(scene, async (tally) => {
+    const drawn = Array.from({ length: ROUND_COUNT }, () => drawRound(tally.random));
+    const rounds = new Rounds(scene, tally);
     const round: DirectedRound | undefined = directed && DIRECTED_ROUNDS[directed](scene);
     const hasGuests = round ? round.isOfGuest : seed % 2 === 1;
     if (hasGuests) await scene.addGuests(2);
@@ -66,8 +65,24 @@ export async function runHistory(
     await rounds.play(drawHostRound(random));
     // These faults meet a cluster that has a new host and a dead member.
     if (hasGuests) await rounds.play(drawGuestRound(random, scene));
-  };
-  void play()
+  });
+}
+
+export function runStory(seed: number, story: Story, log?: Log): Promise<Tally> {
+  const scene = new SimScene(seed, { log, isReadOnly: !needsWrites(story) });
+  return simulate(scene, async (tally) => {
+    await scene.addGuests(story === DRAWN_RELOADS && seed % 3 === 0 ? 1 : 0);
+    await play(story, scene, tally);
+  });
+}
+
+/** Ends at the first broken promise. */
+async function simulate(scene: SimScene, history: (tally: Tally) => Promise<void>): Promise<Tally> {
+  const { world } = scene;
+  const tally = new Tally(world.seed, (line) => world.say(line));
+  await scene.formed();
+  const run = { isOver: false };
+  void history(tally)
     .catch((error: unknown) => tally.failures.push(String(error)))
     .finally(() => (run.isOver = true));
   while (!run.isOver && !world.violation && tally.failures.length === 0) await scene.advance(50);

@@ -8,7 +8,20 @@ import { RingloadError, toRingloadError } from '../../../src/base/errors.ts';
 import { isActiveState } from '../../../src/cluster/state/records/job-record.ts';
 import { readRange } from '../../support/read-range.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
-import type { HostEnd, PeerFault, Scene } from '../../history/rounds.ts';
+import type {
+  HostEnd,
+  Listed,
+  LoadRequest,
+  PeerFault,
+  Scene,
+  Sending,
+  Served,
+  Undo,
+} from '../../history/scene.ts';
+import type { ByteRange } from '../../../src/base/http/byte-range.ts';
+import { jobId } from '../../../src/base/ids.ts';
+import type { JobState } from '../../../src/load/job/report/job-status.ts';
+import type { UfsObject } from '../../../src/stores/under-store.ts';
 import type { Life } from '../cluster/life.ts';
 import { SimCluster } from '../cluster/sim-cluster.ts';
 import { SEGMENT_BYTES } from '../cluster/sim-config.ts';
@@ -21,12 +34,25 @@ const GROUND = { electionTicks: 10, regionCount: 24, ufsLatencyMs: 20, steps: []
 const SNAPSHOT = { snapshot: true, keepSnapshots: 4, owner: '' } as const;
 const WAIT_MAX_MS = 120_000;
 const LABEL = 'pool=a';
+const FOR_RELOADS = { jobRetentionMs: 20_000 };
+const FIRST_MTIME_MS = 1_600_000_000_000;
+
+interface SimSceneOptions {
+  readonly log?: ((line: string) => void) | undefined;
+  readonly electionTicks?: number;
+  readonly isReadOnly?: boolean;
+  /** A peer that is to be killed may live until one of its next operations. */
+  readonly killsLate?: boolean;
+}
 
 type Request<T> = (services: Services, life: Life) => Promise<T>;
 
 const pathOf = (key: string): string => `${MOUNT}/${key}`;
 
 const keyOf = (path: string): string => path.slice(MOUNT.length + 1);
+
+const stampOf = ({ version, mtimeMs }: Pick<UfsObject, 'version' | 'mtimeMs'>): string =>
+  `${version} ${mtimeMs}`;
 
 function restart(peer: SimPeer): void {
   peer.crash(false);
@@ -41,13 +67,19 @@ export class SimScene extends SimCluster implements Scene {
   readonly #hosts: SimPeer[];
   readonly #chance: Chance;
   readonly #doomed = new Set<Life>();
+  readonly #killsLate: boolean;
+  #storedCount = 0;
   #listener: (key: string, bytes: Uint8Array | undefined) => void = () => undefined;
 
-  constructor(seed: number, log?: (line: string) => void, electionTicks = GROUND.electionTicks) {
-    super(seed, { ...GROUND, electionTicks }, log ? { log } : {});
+  constructor(
+    seed: number,
+    { log, isReadOnly, killsLate = false, ...ground }: SimSceneOptions = {},
+  ) {
+    super(seed, { ...GROUND, ...(isReadOnly && FOR_RELOADS), ...ground }, log ? { log } : {});
     this.#chance = new Chance(seed, 20);
+    this.#killsLate = killsLate;
     this.peerCount = seed % 4 === 0 ? 5 : 3;
-    this.world.ufs.takesWrites = true;
+    this.world.ufs.takesWrites = !isReadOnly;
     this.world.ufs.onWrite = (path, bytes, life) => {
       this.store(keyOf(path), bytes);
       if (this.#doomed.has(life)) this.peers.find((it) => it.running?.life === life)?.crash(false);
@@ -61,16 +93,16 @@ export class SimScene extends SimCluster implements Scene {
     await this.calm();
   }
 
-  put(peer: number, key: string, bytes: Buffer): Promise<void> {
-    return this.#write(peer, key, () => bytes);
+  put(peer: number, key: string, bytes: Buffer, sending?: Sending): Promise<void> {
+    return this.#write(peer, key, sending, () => bytes);
   }
 
-  delete(peer: number, key: string): Promise<void> {
-    return this.#write(peer, key, () => undefined);
+  delete(peer: number, key: string, sending?: Sending): Promise<void> {
+    return this.#write(peer, key, sending, () => undefined);
   }
 
-  copy(peer: number, source: string, key: string): Promise<void> {
-    return this.#write(peer, key, () => {
+  copy(peer: number, source: string, key: string, sending?: Sending): Promise<void> {
+    return this.#write(peer, key, sending, () => {
       const found = this.world.ufs.current(pathOf(source));
       if (!found) throw new RingloadError('ufs_not_found', `${source} does not exist`);
       return found.bytes;
@@ -85,30 +117,77 @@ export class SimScene extends SimCluster implements Scene {
     });
   }
 
-  list(peer: number, directory: string): Promise<ReadonlyMap<string, number>> {
+  list(peer: number, directory: string): Promise<ReadonlyMap<string, Listed>> {
     return this.#ask(peer, async ({ reader }) => {
       const request = { prefix: `${pathOf(directory)}/`, delimiter: '', limit: 1000 };
       const { objects } = (await reader.browse(request)) as NameLevel;
-      return new Map(objects.map(({ path, sizeBytes }) => [keyOf(path), sizeBytes]));
+      return new Map(
+        objects.map((each) => [
+          keyOf(each.path),
+          { sizeBytes: each.sizeBytes, stamp: stampOf(each) },
+        ]),
+      );
     });
   }
 
-  read(peer: number, key: string): Promise<Uint8Array | undefined> {
+  read(peer: number, key: string, range?: ByteRange): Promise<Served> {
     return this.#ask(peer, async ({ reader }) => {
-      const opened = await readRange(reader, pathOf(key)).catch((thrown: unknown) => {
+      const opened = await readRange(reader, pathOf(key), range).catch((thrown: unknown) => {
         if (toRingloadError(thrown).code !== 'ufs_not_found') throw thrown;
       });
-      if (!opened) return undefined;
+      const isCutOff = false;
+      if (!opened) return { bytes: undefined, stamp: '', isCutOff };
       const chunks: Uint8Array[] = [];
       for await (const chunk of opened.body) chunks.push(chunk.slice());
-      return Buffer.concat(chunks);
+      return { bytes: Buffer.concat(chunks), stamp: stampOf(opened.record), isCutOff };
     });
   }
 
-  store(key: string, bytes: Uint8Array | undefined): void {
+  isRepeated(error: unknown): boolean {
+    return toRingloadError(error).retryable;
+  }
+
+  submit(peer: number, load: LoadRequest, sending?: Sending): Promise<string> {
+    return this.#change(
+      peer,
+      sending,
+      async ({ jobs }) => (await jobs.submit(this.#specOf(load))).jobId,
+    );
+  }
+
+  steer(peer: number, job: string, order: 'stop' | 'retry'): Promise<unknown> {
+    return this.#change<unknown>(peer, { givesUpAfterMs: 10_000 }, ({ jobs }) =>
+      jobs[order]({ id: jobId(job) }),
+    );
+  }
+
+  /** The newest state that any peer has applied, so no client can know of a job's end earlier. */
+  async jobs(): Promise<ReadonlyMap<string, JobState>> {
+    return new Map([...this.world.history.state.jobs].map(([id, { state }]) => [id, state]));
+  }
+
+  async isListening(peer: number): Promise<boolean> {
+    return this.#hosts[peer]!.services !== undefined;
+  }
+
+  async evict(): Promise<void> {
+    for (const cache of this.peers.flatMap(({ running }) => running?.cache ?? []))
+      for await (const { key } of cache.segments())
+        if (this.#chance.hit(0.5)) await cache.free(key);
+  }
+
+  refuse(key: string, status: 403 | 503): Undo {
+    const { refusals } = this.world.ufs;
+    refusals.set(pathOf(key), status === 403 ? 'ufs_forbidden' : 'ufs_unavailable');
+    return () => refusals.clear();
+  }
+
+  store(key: string, bytes: Uint8Array | undefined, age?: 'older' | 'newer'): void {
     const { ufs } = this.world;
     if (!bytes) ufs.delete(pathOf(key));
-    const version = bytes && ufs.put(pathOf(key), bytes).version;
+    const mtimeMs =
+      age && FIRST_MTIME_MS + (age === 'older' ? -1_000 : 1_000) * ++this.#storedCount;
+    const version = bytes && ufs.put(pathOf(key), bytes, mtimeMs).version;
     this.world.say(`the store has ${key} as ${version ?? 'absent'}`);
     this.#listener(key, bytes);
   }
@@ -118,8 +197,7 @@ export class SimScene extends SimCluster implements Scene {
   }
 
   load(directory: string, replicas: number): Promise<void> {
-    const spec = this.#specOf(directory, replicas);
-    return this.#load(this.guestCount > 0 ? { ...spec, on: [LABEL] } : spec);
+    return this.#load(this.#specOf({ directory, copies: replicas }));
   }
 
   free(peer: number, key: string): Promise<boolean> {
@@ -132,7 +210,7 @@ export class SimScene extends SimCluster implements Scene {
   }
 
   async schedule(directory: string, options: { readonly snapshot?: true }): Promise<void> {
-    const spec = { ...this.#specOf(directory, 2), ...(options.snapshot && SNAPSHOT) };
+    const { on: _, ...spec } = this.#specOf({ directory, copies: 2, ...options });
     const set = () => this.#ask(0, ({ schedules }) => schedules.set({ spec, everyMs: 1000 }));
     await this.#waitFor(set, 'a schedule');
   }
@@ -144,14 +222,12 @@ export class SimScene extends SimCluster implements Scene {
   }
 
   async publish(directory: string, copies: number): Promise<string> {
-    await this.#load({ ...this.#specOf(directory, copies), ...SNAPSHOT });
+    await this.#load(this.#specOf({ directory, copies, snapshot: true }));
     return this.world.history.state.snapshots.get(pathOf(directory))!.current;
   }
 
-  /** At the leader, whose response comes before the others know of the step. */
-  async rollBack(directory: string, id: string): Promise<void> {
-    const leader = await this.leadingPeer();
-    await this.#ask(leader, ({ snapshots }) => snapshots.rollBack(pathOf(directory), id));
+  async rollBack(peer: number, directory: string, id: string, sending?: Sending): Promise<void> {
+    await this.#change(peer, sending, ({ snapshots }) => snapshots.rollBack(pathOf(directory), id));
   }
 
   async leadingPeer(): Promise<number> {
@@ -166,6 +242,10 @@ export class SimScene extends SimCluster implements Scene {
       return () => restart(peer);
     }
     if (fault === 'kill') {
+      if (!this.#killsLate) {
+        peer.crash(this.#chance.hit(0.5));
+        return () => restart(peer);
+      }
       if (index < this.peerCount && this.#chance.hit(0.4)) return this.doom(index);
       if (this.#chance.hit(0.5)) life.lightFuse(this.#chance.whole(1, 20));
       else peer.crash(this.#chance.hit(0.5));
@@ -239,20 +319,34 @@ export class SimScene extends SimCluster implements Scene {
   }
 
   async #load(spec: JobSpec): Promise<void> {
-    const submit = () => this.#askHost(this.leader(), ({ jobs }) => jobs.submit(spec));
+    const awake = () => (this.leader()?.isPaused ? undefined : this.leader());
+    const submit = () => this.#askHost(awake(), ({ jobs }) => jobs.submit(spec));
     const { jobId } = await this.#waitFor(submit, 'a load to be accepted');
     const job = () => this.world.history.state.jobs.get(jobId)!;
     await this.#waitFor(() => !isActiveState(job().state), 'the end of a load');
     if (job().state !== 'SUCCEEDED') throw new Error(`a load: ${JSON.stringify(job())}`);
   }
 
-  #specOf(directory: string, replicaCount: number): JobSpec {
+  #specOf({ directory, copies: replicaCount, snapshot }: LoadRequest): JobSpec {
     const path = pathOf(directory);
-    return { ...JOB_DEFAULTS, path, segmentSizeBytes: SEGMENT_BYTES, batchSize: 2, replicaCount };
+    const spec = {
+      ...JOB_DEFAULTS,
+      path,
+      segmentSizeBytes: SEGMENT_BYTES,
+      batchSize: 2,
+      replicaCount,
+    };
+    if (snapshot) return { ...spec, ...SNAPSHOT };
+    return this.guestCount > 0 ? { ...spec, on: [LABEL] } : spec;
   }
 
-  #write(peer: number, key: string, bytesOf: () => Uint8Array | undefined): Promise<void> {
-    return this.#ask(peer, async ({ renames, order }, life) => {
+  #write(
+    peer: number,
+    key: string,
+    sending: Sending | undefined,
+    bytesOf: () => Uint8Array | undefined,
+  ): Promise<void> {
+    return this.#change(peer, sending, async ({ renames, order }, life) => {
       await renames.gate.beforeWrite([pathOf(key)]);
       const notice = await order.writes.begin([pathOf(key)], 'write');
       const wayMs = () => sleep(life.clock, this.#chance.between(1, 30));
@@ -268,6 +362,15 @@ export class SimScene extends SimCluster implements Scene {
         if (!life.isOver) await notice.end(mayHaveChanged);
       }
     });
+  }
+
+  #change<T>(peer: number, sending: Sending | undefined, request: Request<T>): Promise<T> {
+    const response = this.#ask(peer, request);
+    if (sending?.givesUpAfterMs === undefined) return response;
+    const givenUp = this.sleep(sending.givesUpAfterMs).then(() =>
+      Promise.reject(new Error('given up')),
+    );
+    return Promise.race([response, givenUp]);
   }
 
   #ask<T>(peer: number, request: Request<T>): Promise<T> {

@@ -8,7 +8,7 @@ import { SimScene } from './sim-scene.ts';
 const ELECTION_TICKS = 250;
 
 test(`snapshots: a slow election shows nobody unpublished bytes (seed ${SEED})`, async (t) => {
-  const scene = new SimScene(SEED, undefined, ELECTION_TICKS);
+  const scene = new SimScene(SEED, { electionTicks: ELECTION_TICKS });
   await scene.formed();
   const story = async (): Promise<string> => {
     scene.store('slow/a', Buffer.from('published'));
@@ -18,7 +18,7 @@ test(`snapshots: a slow election shows nobody unpublished bytes (seed ${SEED})`,
     const leader = await scene.leadingPeer();
     scene.strike('pause', leader);
     await scene.sleep(LEASE_MS);
-    return String(await scene.read((leader + 1) % scene.peerCount, 'slow/a'));
+    return String((await scene.read((leader + 1) % scene.peerCount, 'slow/a')).bytes);
   };
   let isOver = false;
   const read = story().finally(() => (isOver = true));

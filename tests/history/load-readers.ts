@@ -1,0 +1,111 @@
+/** Clients that read loaded files whole and in ranges, and hold listings against reads. */
+import { nameOf } from './checker.ts';
+import { ABSENT, type Contents, type Value } from './contents.ts';
+import type { LoadChecker } from './load-checker.ts';
+import type { Scene, Served } from './scene.ts';
+import type { Tally } from './tally.ts';
+
+interface LoadReadersOptions {
+  readonly scene: Scene;
+  readonly tally: Tally;
+  readonly checker: LoadChecker;
+  readonly contents: Contents;
+}
+
+type Got = Served & { readonly value: Value };
+
+/** As the AWS SDKs. */
+const ATTEMPT_COUNT = 3;
+
+export class LoadReaders {
+  readonly #options: LoadReadersOptions;
+
+  constructor(options: LoadReadersOptions) {
+    this.#options = options;
+  }
+
+  /** Resolves to the error if the read fails. */
+  async read(peer: number, key: string): Promise<Got | Error> {
+    const { scene, tally, checker, contents } = this.#options;
+    const check = checker.read(peer, key);
+    try {
+      const served = await scene.read(peer, key);
+      const value = contents.valueIn(served.bytes);
+      check(value, served.isCutOff);
+      tally.count(served.isCutOff ? 'reads.cutOff' : 'reads');
+      return { ...served, value };
+    } catch (error) {
+      tally.count('reads.failed');
+      return error as Error;
+    }
+  }
+
+  /**
+   * Reads a range of each segment without a condition, as pyarrow does, and has to get one version or an
+   * error. Nobody else may read, load or change the file meanwhile.
+   */
+  async readInRanges(peer: number, key: string): Promise<void> {
+    const { scene, tally, contents } = this.#options;
+    const first = await this.#range(peer, key, 0);
+    if (!first) return;
+    const { segmentBytes } = scene;
+    for (let at = segmentBytes; at < contents.sizeOf(first.value); at += segmentBytes) {
+      const next = await this.#range(peer, key, at);
+      if (!next) return;
+      tally.verdict(
+        'ranges of one version',
+        next.value === first.value || first.isCutOff,
+        () => `peer ${peer} gave ${nameOf(first.value)}, then ${nameOf(next.value)} for ${key}`,
+      );
+    }
+  }
+
+  /** Lists between two reads of each file. Nobody may load or change the files meanwhile. */
+  async list(peer: number, directory: string, keys: readonly string[]): Promise<void> {
+    const { scene, tally, checker } = this.#options;
+    const readAll = () => Promise.all(keys.map((key) => this.read(peer, key)));
+    const before = await readAll();
+    const listing = await scene.list(peer, directory).catch(() => undefined);
+    tally.count(listing ? 'listings' : 'listings.failed');
+    if (!listing) return;
+    for (const [at, got] of (await readAll()).entries()) {
+      const [key, earlier] = [keys[at]!, before[at]!];
+      if (got instanceof Error || earlier instanceof Error) continue;
+      if (got.value !== earlier.value || got.isCutOff || earlier.isCutOff) continue;
+      const [listed, states] = [listing.get(key), checker.of(key)];
+      const fits = (state: Value): boolean => (state === ABSENT) === !listed;
+      tally.verdict(
+        'true names',
+        states.find(states.promisedAt(peer), fits) >= 0,
+        () => `peer ${peer} ${listed ? 'lists' : 'does not list'} ${key}`,
+      );
+      if (!listed || !got.bytes) continue;
+      const [shown, read] = [
+        `${listed.sizeBytes} ${listed.stamp}`,
+        `${got.bytes.length} ${got.stamp}`,
+      ];
+      const message = () => `peer ${peer} lists ${key} as ${shown}, and serves it as ${read}`;
+      tally.verdict('listed as read', shown === read, message);
+    }
+  }
+
+  /** Undefined: the program gets an error. */
+  async #range(peer: number, key: string, offset: number): Promise<Got | undefined> {
+    const { scene, tally, checker } = this.#options;
+    for (let attempt = 0; attempt < ATTEMPT_COUNT; attempt++) {
+      const check = checker.read(peer, key);
+      try {
+        const served = await scene.read(peer, key, { offset, length: 4 });
+        if (!served.bytes) break;
+        const value = Buffer.from(served.bytes).readUInt32BE();
+        check(value, served.isCutOff);
+        tally.count('ranges');
+        return { ...served, value };
+      } catch (error) {
+        if (!scene.isRepeated(error)) break;
+      }
+    }
+    tally.count('ranges.failed');
+    return undefined;
+  }
+}

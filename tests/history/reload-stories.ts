@@ -1,0 +1,155 @@
+/** Histories of a read-only store that changes directly: drawn ones, and one for each known way to go wrong. */
+import { INNER, OUTER, type Load, type Reloads } from './reloads.ts';
+import { readersOf } from './scene.ts';
+
+type Story = (it: Reloads) => Promise<void>;
+
+const FAULTS = ['kill', 'pause', 'cut'] as const;
+const STEP_COUNT = 14;
+
+/** Reads while repair works. */
+async function watch(it: Reloads): Promise<void> {
+  for (const ms of [0, 2_000, 8_000]) {
+    await it.scene.sleep(ms);
+    await it.readEverywhere();
+  }
+}
+
+/** @returns the member that is away, and has missed the second load */
+async function missLoad(it: Reloads, change: Parameters<Reloads['change']>[0]): Promise<number> {
+  await it.load({ copies: 1 });
+  const absent = await it.strike('kill');
+  it.change(change);
+  await it.load({ copies: 1 });
+  return absent;
+}
+
+export const RELOAD_STORIES = {
+  'a member misses a resumed load': async (it) => {
+    await it.load({ copies: 2, fate: 'stop' });
+    await it.load({ directory: INNER, copies: 2 });
+    const absent = await it.strike('kill');
+    it.change({ written: 1 });
+    await it.load({ copies: 2 });
+    await it.bringBack(absent);
+    await watch(it);
+  },
+  'a member returns while another is away': async (it) => {
+    const absent = await missLoad(it, { written: 1 });
+    await it.strike('kill');
+    await it.bringBack(absent);
+    await watch(it);
+  },
+  'a member misses deletes, and a later load is stopped': async (it) => {
+    const absent = await missLoad(it, { deleted: 1 });
+    await it.load({ copies: 1, fate: 'stop' });
+    await it.bringBack(absent);
+    await watch(it);
+  },
+  'a member misses deletes, and the job expires': async (it) => {
+    const absent = await missLoad(it, { deleted: 1 });
+    await it.expire();
+    await it.bringBack(absent);
+    await watch(it);
+  },
+  'a member sleeps through a load, and is cut off from the next': async (it) => {
+    await it.load({ copies: 2 });
+    for (const fault of ['pause', 'cut'] as const) {
+      const absent = await it.strike(fault);
+      it.change({ written: 0.8, deleted: 0.2 });
+      await it.load({ copies: 2 });
+      await it.readEverywhere();
+      await it.bringBack(absent);
+    }
+  },
+  'loaded files are overwritten, and listed': async (it) => {
+    await it.load({ copies: 1 });
+    it.change({ written: 0.8, deleted: 0.1 });
+    await it.list();
+    await it.withoutStore(() => it.list());
+  },
+  'overwritten files are evicted in part': async (it) => {
+    await it.load({ copies: 1 });
+    await it.evict();
+    it.change({ written: 1 });
+    await it.readInRanges();
+    await watch(it);
+  },
+  'the only holder of overwritten files goes and returns': async (it) => {
+    await it.load({ copies: 1 });
+    it.change({ written: 1 });
+    const absent = await it.strike('kill');
+    await it.readInRanges();
+    await watch(it);
+    await it.bringBack(absent);
+    await watch(it);
+  },
+  'the last member restarts without the store': async (it) => {
+    await it.load({ copies: it.scene.peerCount });
+    await it.withoutStore(async () => {
+      while (it.present.length > 1) await it.strike('kill');
+      await it.readEverywhere();
+      await it.bringBack(await it.strike('kill'));
+      await it.readEverywhere();
+    });
+  },
+} satisfies Record<string, Story>;
+
+/** Drawn steps, and then the end of all faults. */
+export async function playDrawnReloads(it: Reloads): Promise<void> {
+  await it.load({ copies: it.pick([1, 2]) });
+  for (let count = 0; count < STEP_COUNT; count++) {
+    await drawStep(it);
+    const lot = it.tally.random.next();
+    if (lot < 0.4) await it.readInRanges();
+    if (lot > 0.2 && lot < 0.6) await it.list();
+    // Reads can mend what a step has left behind, so some steps have none.
+    if (lot < 0.8) await it.readEverywhere();
+  }
+  await it.settle();
+}
+
+function drawStep(it: Reloads): Promise<unknown> {
+  const { scene, away, present } = it;
+  const hasQuorum = 2 * present.length > scene.peerCount;
+  const standing = readersOf(scene).filter((peer) => !away.includes(peer));
+  const strike = () => it.strike(it.pick(FAULTS), it.pick(standing));
+  const weighted: [weight: number, step: () => Promise<unknown>][] = [
+    [hasQuorum ? 12 : 0, () => reload(it)],
+    [hasQuorum ? (away.length === 0 ? 10 : 3) : 0, strike],
+    [6 * away.length, () => it.bringBack(it.pick(away))],
+    [3, async () => change(it)],
+    [3, () => scene.sleep(10_000 * it.tally.random.next())],
+    [2, () => it.withoutStore(() => it.readEverywhere().then(() => it.list()))],
+    [away.length === 0 ? 3 : 0, () => it.evict()],
+    [hasQuorum && away.length > 0 ? 1 : 0, () => it.expire()],
+  ];
+  return it.pick(weighted.flatMap(([length, step]) => Array.from({ length }, () => step)))();
+}
+
+function change(it: Reloads): void {
+  it.change({ written: it.pick([0.2, 0.7]), deleted: it.pick([0, 0.1, 0.3]) });
+}
+
+function reload(it: Reloads): Promise<void> {
+  const { scene, away, present } = it;
+  const [directory, copies] = [it.pick([OUTER, OUTER, INNER]), it.pick([1, 2])];
+  const events: (() => unknown)[] = [
+    () => change(it),
+    () => it.withoutStore(() => scene.sleep(500)),
+    () => {
+      change(it);
+      return it.load({ directory: directory === OUTER ? INNER : OUTER, copies });
+    },
+  ];
+  if (2 * (present.length - 1) > scene.peerCount) events.push(() => it.strike(it.pick(FAULTS)));
+  if (away.length > 0) events.push(() => it.bringBack(it.pick(away)));
+  const meanwhile = async (): Promise<void> => {
+    await scene.sleep(400 * it.tally.random.next());
+    await it.pick(events)();
+  };
+  const fates: Load['fate'][] = ['stop', 'stop', 'fail', 'retry'];
+  const fate = it.tally.random.next() < 0.35 ? it.pick(fates) : undefined;
+  change(it);
+  return it.load({ directory, copies, fate, meanwhile: it.pick([meanwhile, undefined]) });
+}

@@ -1,0 +1,260 @@
+/** The steps of the story "the bucket changes, and is loaded again". `reload-stories.ts` puts them in order. */
+import { randomInt } from '../../src/base/random.ts';
+import { isActiveState } from '../../src/cluster/state/records/job-record.ts';
+import { Contents } from './contents.ts';
+import { LoadChecker } from './load-checker.ts';
+import { LoadReaders } from './load-readers.ts';
+import {
+  readersOf,
+  until,
+  type LoadRequest,
+  type PeerFault,
+  type Scene,
+  type Undo,
+} from './scene.ts';
+import type { Tally } from './tally.ts';
+
+export const [OUTER, INNER] = ['reloaded', 'reloaded/inner'];
+/** It is never deleted, because an empty listing proves nothing to a load. */
+const LASTING = `${INNER}/lasting`;
+const KEYS = [
+  ...Array.from({ length: 24 }, (_, at) => `${at < 8 ? OUTER : INNER}/f${at}`),
+  LASTING,
+];
+/** Beyond the second for which a peer reuses the lookup of a file that is not loaded. */
+const LOOKUP_AGE_MS = 1_200;
+const READ_PAUSE_MS = 40;
+
+export interface Load {
+  /** Default {@link OUTER}. */
+  readonly directory?: string;
+  readonly copies: number;
+  /** `retry`: the load fails first. The next load of the directory resumes a stopped one. */
+  readonly fate?: 'stop' | 'fail' | 'retry' | undefined;
+  /** Begins when the load is accepted. */
+  readonly meanwhile?: (() => Promise<void>) | undefined;
+}
+
+export class Reloads {
+  readonly scene: Scene;
+  readonly tally: Tally;
+  readonly #checker: LoadChecker;
+  readonly #contents: Contents;
+  readonly #readers: LoadReaders;
+  readonly #away = new Map<number, { readonly fault: PeerFault; readonly undo: Undo }>();
+  /** Every loaded file has to be readable while fewer members than this are away. */
+  #sureCopies = 0;
+  #faultCount = 0;
+  #outageCount = 0;
+  #changedAtMs = 0;
+
+  constructor(scene: Scene, tally: Tally) {
+    this.scene = scene;
+    this.tally = tally;
+    const checker = (this.#checker = new LoadChecker(scene.peerCount, tally.verdict));
+    const contents = (this.#contents = new Contents(scene.segmentBytes));
+    this.#readers = new LoadReaders({ scene, tally, checker, contents });
+    this.change({ written: 1 });
+  }
+
+  /** The peers that are struck. */
+  get away(): number[] {
+    return [...this.#away.keys()];
+  }
+
+  /** The members that are not struck. */
+  get present(): number[] {
+    const { scene } = this;
+    return readersOf(scene).filter((peer) => peer < scene.peerCount && !this.#away.has(peer));
+  }
+
+  pick<T>(choices: readonly T[]): T {
+    return choices[randomInt(this.tally.random, choices.length)]!;
+  }
+
+  /** Writes and deletes these shares of the files directly in the store. */
+  change({ written = 0, deleted = 0 }): void {
+    this.#note('changes');
+    for (const key of KEYS) {
+      const lot = this.tally.random.next();
+      if (lot < written) this.#store(key, this.#contents.bytesOf(this.#contents.next()));
+      else if (lot < written + deleted && key !== LASTING) this.#store(key, undefined);
+    }
+  }
+
+  /** Clients read all through the load. */
+  async load({ directory = OUTER, copies, fate, meanwhile }: Load): Promise<void> {
+    const { scene, tally } = this;
+    tally.say(`a load of ${directory} with ${copies} copies${fate ? `, to ${fate}` : ''}`);
+    if (fate) this.#store(LASTING, this.#contents.bytesOf(this.#contents.next()));
+    const allow = fate && scene.refuse(LASTING, fate === 'stop' ? 503 : 403);
+    const submit = (peer: number) => scene.submit(peer, { directory, copies });
+    const job = await this.#run({ directory, copies }, submit, async (id) => {
+      await meanwhile?.();
+      if (fate !== 'stop') return;
+      await scene.sleep(400 * tally.random.next());
+      await this.#ask('a stop', (peer) => scene.steer(peer, id, 'stop'));
+    });
+    await allow?.();
+    if (fate !== 'retry') return;
+    this.change({ written: 0.3, deleted: 0.1 });
+    await this.#run({ directory, copies }, async (peer) => {
+      const state = (await scene.jobs(peer)).get(job);
+      if (state !== 'FAILED') return submit(peer);
+      await scene.steer(peer, job, 'retry');
+      tally.count('loads.retried');
+      return job;
+    });
+  }
+
+  async strike(fault: PeerFault, peer = this.pick(this.present)): Promise<number> {
+    this.#note(`faults.${fault}`, `of peer ${peer}`);
+    this.#faultCount++;
+    this.#away.set(peer, { fault, undo: await this.scene.strike(fault, peer) });
+    return peer;
+  }
+
+  /** Reads are waiting for a paused peer when it wakes, and reach any other peer as soon as it responds. */
+  async bringBack(peer: number): Promise<void> {
+    const { scene } = this;
+    const { fault, undo } = this.#away.get(peer)!;
+    const readAll = () => Promise.all(KEYS.map((key) => this.#readers.read(peer, key)));
+    const waiting = fault === 'pause' && readAll();
+    await scene.sleep(50);
+    this.#note('returns', `of peer ${peer}`);
+    await undo();
+    await waiting;
+    if (peer < scene.peerCount) await until(scene, 'a start', () => scene.isListening(peer));
+    await readAll();
+    this.#away.delete(peer);
+    if (this.#away.size === 0) await scene.calm();
+  }
+
+  async evict(): Promise<void> {
+    this.#note('evictions');
+    this.#sureCopies = 0;
+    await this.scene.evict();
+  }
+
+  /** Waits until all jobs have left the list. */
+  async expire(): Promise<void> {
+    this.#note('expiries');
+    await this.#ask('the jobs to expire', async (peer) => {
+      await this.scene.sleep(1_000);
+      return (await this.scene.jobs(peer)).size === 0;
+    });
+  }
+
+  async withoutStore(step: () => Promise<void>): Promise<void> {
+    this.#note('faults.store');
+    this.#outageCount++;
+    const undo = await this.scene.takeStoreAway();
+    await step();
+    await undo();
+    this.tally.say('the store is back');
+  }
+
+  /** Reads every file at every peer that runs. */
+  async readEverywhere(): Promise<void> {
+    const { scene, tally, present } = this;
+    const hasCopy = scene.peerCount - present.length < this.#sureCopies;
+    const read = async (peer: number, key: string): Promise<void> => {
+      const got = await this.#readers.read(peer, key);
+      if (!hasCopy || !present.includes(peer) || !this.#checker.isLoaded(key)) return;
+      const message = () => `peer ${peer} fails for ${key}: ${(got as Error).message}`;
+      tally.verdict('loaded stays readable', !(got instanceof Error), message);
+    };
+    await Promise.all(this.#running().flatMap((peer) => KEYS.map((key) => read(peer, key))));
+  }
+
+  async readInRanges(): Promise<void> {
+    await this.#outwaitLookups();
+    await Promise.all(KEYS.map((key) => this.#readers.readInRanges(this.pick(this.present), key)));
+  }
+
+  async list(): Promise<void> {
+    await this.#outwaitLookups();
+    await this.#readers.list(this.pick(this.#running()), OUTER, KEYS);
+  }
+
+  /** Ends the faults and loads. Every peer then serves what the store has, and none stays cut off. */
+  async settle(): Promise<void> {
+    const { scene } = this;
+    for (const peer of this.away) await this.bringBack(peer);
+    await until(scene, 'a load to succeed', async () => {
+      await this.load({ copies: this.pick([1, 2]) });
+      return this.#checker.isLoaded(LASTING);
+    });
+    for (const peer of readersOf(scene)) {
+      const isCurrent = async () => !(await scene.read(peer, LASTING)).isCutOff;
+      await until(scene, `peer ${peer} to be current`, isCurrent);
+    }
+    await this.readEverywhere();
+  }
+
+  /** One run of a job. @returns the job's id */
+  async #run(
+    { directory, copies }: LoadRequest,
+    begin: (peer: number) => Promise<string>,
+    meanwhile?: (job: string) => Promise<void>,
+  ): Promise<string> {
+    const { scene } = this;
+    const [faultCount, outageCount] = [this.#faultCount, this.#outageCount];
+    const wasWhole = this.#away.size === 0;
+    const end = this.#checker.load(KEYS.filter((key) => key.startsWith(`${directory}/`)));
+    const job = await this.#ask('a load to be accepted', begin);
+    let isOver = false;
+    const ending = this.#ask(`the end of ${job}`, async (peer) => {
+      const state = (await scene.jobs(peer)).get(job);
+      return state !== undefined && !isActiveState(state) && state;
+    }).finally(() => (isOver = true));
+    const judging = ending.then((state) => {
+      this.#note(`loads.${state}`, job);
+      const success = outageCount === this.#outageCount ? 'succeeded' : 'succeeded blind';
+      end(state === 'SUCCEEDED' ? success : 'unfinished');
+      // Repair may still be moving the copies of a load that a member has missed.
+      const sure = wasWhole && faultCount === this.#faultCount ? copies : 1;
+      const isAll = state === 'SUCCEEDED' && directory === OUTER;
+      this.#sureCopies = isAll ? sure : Math.min(sure, this.#sureCopies);
+    });
+    await Promise.all([judging, meanwhile?.(job), this.#readUntil(() => isOver)]);
+    return job;
+  }
+
+  async #readUntil(isOver: () => boolean): Promise<void> {
+    const open = new Map<Promise<unknown>, number>();
+    while (!isOver()) {
+      const peer = this.pick(this.#running());
+      const read: Promise<unknown> = this.#readers
+        .read(peer, this.pick(KEYS))
+        .then(() => open.delete(read));
+      open.set(read, peer);
+      await this.scene.sleep(READ_PAUSE_MS);
+    }
+    const isPaused = (peer: number): boolean => this.#away.get(peer)?.fault === 'pause';
+    await until(this.scene, 'the reads to end', async () => [...open.values()].every(isPaused));
+  }
+
+  #running(): number[] {
+    return readersOf(this.scene).filter((peer) => (this.#away.get(peer)?.fault ?? 'cut') === 'cut');
+  }
+
+  #ask<T>(what: string, request: (peer: number) => Promise<T | false>): Promise<T> {
+    return until(this.scene, what, () => request(this.pick(this.present)));
+  }
+
+  #store(key: string, bytes: Buffer | undefined): void {
+    this.scene.store(key, bytes, this.pick(['older', 'newer']));
+    this.#checker.of(key).add(this.#contents.valueIn(bytes));
+    this.#changedAtMs = this.scene.nowMs();
+  }
+
+  #outwaitLookups(): Promise<void> {
+    return this.scene.sleep(Math.max(0, this.#changedAtMs + LOOKUP_AGE_MS - this.scene.nowMs()));
+  }
+
+  #note(what: string, detail = ''): void {
+    this.tally.count(what);
+    this.tally.say(`${what} ${detail}`);
+  }
+}

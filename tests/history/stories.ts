@@ -1,0 +1,34 @@
+/** The histories of reloads and of undone changes by their names, for the simulator and for real processes. */
+import { playDrawnReloads, RELOAD_STORIES } from './reload-stories.ts';
+import { Reloads } from './reloads.ts';
+import type { Scene } from './scene.ts';
+import type { Tally } from './tally.ts';
+import { UNDO_STORIES, UndoSteps } from './undo-stories.ts';
+
+export const DRAWN_RELOADS = 'drawn reloads';
+/** The history of `rounds.ts`, whose rounds each kind of scene draws for itself. */
+export const DRAWN_WRITES = 'drawn writes';
+
+const RELOADS = { ...RELOAD_STORIES, [DRAWN_RELOADS]: playDrawnReloads };
+
+export type Story = keyof typeof RELOADS | keyof typeof UNDO_STORIES;
+export const STORIES = Object.keys({ ...UNDO_STORIES, ...RELOADS }) as Story[];
+
+export function needsWrites(story: Story): story is keyof typeof UNDO_STORIES {
+  return story in UNDO_STORIES;
+}
+
+export function play(story: Story, scene: Scene, tally: Tally): Promise<void> {
+  return needsWrites(story)
+    ? UNDO_STORIES[story](new UndoSteps(scene, tally))
+    : RELOADS[story](new Reloads(scene, tally));
+}
+
+/** The histories that `--only` names. Ends the process if there is none. */
+export function matching(pattern: string): (Story | typeof DRAWN_WRITES)[] {
+  const all = [...STORIES, DRAWN_WRITES] as const;
+  const found = all.filter((name) => new RegExp(pattern).test(name));
+  if (found.length > 0) return found;
+  console.error(`--only '${pattern}' matches none of the histories:\n  ${all.join('\n  ')}`);
+  process.exit(2);
+}
