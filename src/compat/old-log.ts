@@ -23,10 +23,9 @@ import {
   type ChangeGroup,
   type ChangeLog,
   type LaterWrite,
-  type OwedRemoval,
   type Writer,
 } from '../cluster/state/records/changes.ts';
-import { unreachedBy } from '../cluster/state/records/job-record.ts';
+import { owedOf, withMarksAfter, withMarksOfOwed, withOwedAfter } from './old-loads.ts';
 
 /** A group of changes in format 6. */
 export interface OldGroup extends Omit<ChangeGroup, 'closed' | 'changes'> {
@@ -47,7 +46,10 @@ type AnyCommand = Command | ImportCommand | ({ readonly kind: 'changes.order' } 
 
 type ImportingLog = ChangeLog & { readonly isImporting?: true };
 
-export const OLD_RULES: StateRules = { apply: applyAny, parse: parseAny };
+export const OLD_RULES: StateRules = {
+  apply: (state, command) => withMarksAfter(state, applyAny(state, command)),
+  parse: (serialized) => withMarksOfOwed(parseAny(serialized)),
+};
 
 /** Whether the catalogues may have marks of writes below snapshots that the log lacks. */
 export function hasStoredMarks({ format, changes }: ClusterState): boolean {
@@ -72,7 +74,7 @@ function applyAny(state: ClusterState, given: Command): Applied {
   if (old.kind === 'changes.import') return imported(state, old);
   const command: Command =
     old.kind === 'changes.order' ? { kind: 'changes.add', ...groupOf(state, old) } : old;
-  const applied = apply(state, command);
+  const applied = withOwedAfter(state, command, apply(state, command));
   if (state.format >= CHANGES_FORMAT || applied.state === state) return applied;
   if (applied.state.format >= CHANGES_FORMAT) return { ...applied, state: switched(applied.state) };
   const { state: next, result } = withOldFree(state, applied);
@@ -116,14 +118,6 @@ function withOldMounts(
   const added = named.filter((mount) => !before.mounts.includes(mount));
   if (added.length === 0 && changes.mounts === before.mounts) return changes;
   return { ...changes, mounts: added.length > 0 ? [...before.mounts, ...added] : before.mounts };
-}
-
-/** The log does not say which of them were carried out. */
-function owedOf({ jobs }: ClusterState): OwedRemoval[] {
-  return [...jobs].flatMap(([job, record]) => {
-    const waitsFor = unreachedBy(record) ?? [];
-    return waitsFor.length > 0 ? { number: 0, job, waitsFor } : [];
-  });
 }
 
 function switched(state: ClusterState): ClusterState {

@@ -33,7 +33,7 @@ export interface RingCopiesOptions {
   };
   readonly placement: () => Owners;
   /** The members that have missed a load of the file. */
-  readonly peersBehind: (path: string) => readonly PeerId[];
+  readonly hasMissed: (peer: PeerId, path: string) => boolean;
   readonly cache: Pick<SegmentCache, 'lookup' | 'drop'>;
 }
 
@@ -106,7 +106,7 @@ export class RingCopies {
     const found = new Map<string, FileRecord | null>();
     const byHome = groupBy(paths, (path) => {
       const homes = placement.ownersOf({ path, index: 0, segmented: true }, 1);
-      if (!homes.some((home) => this.#options.peersBehind(path).includes(home))) return homes;
+      if (!homes.some((home) => this.#options.hasMissed(home, path))) return homes;
       found.set(path, null);
       return [];
     });

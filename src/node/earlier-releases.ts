@@ -9,6 +9,8 @@ import { COMPAT } from '../compat/io/open-compat.ts';
 import type { LaterWrites } from '../read/snapshots/written-files.ts';
 import type { ChangeQueue } from '../write/changes/change-queue.ts';
 import type { OpenedLocalParts } from './parts/local-parts.ts';
+import type { JobId } from '../base/ids.ts';
+import type { ClusterState } from '../cluster/state/cluster-state.ts';
 
 /** What the log of changes and the cached names leave to `src/compat/compat.ts`, which explains each. */
 export interface Translations {
@@ -26,6 +28,8 @@ interface Parts extends Pick<OpenedLocalParts, 'catalog' | 'shared'> {
 
 interface EarlierReleases {
   readonly rules: StateRules;
+  /** Orders the jobs whose passes have no numbers, from 0 on. */
+  readonly jobPositions: (jobs: ClusterState['jobs']) => (job: JobId) => number | undefined;
   readonly open: (dataDir: string, parts: Parts) => Translations;
 }
 

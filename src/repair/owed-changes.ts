@@ -1,5 +1,5 @@
 /**
- * Carries out the changes of the log that wait for this peer, such as frees and the removals by loads: at
+ * Carries out the changes of the log that wait for this peer, such as frees and the marks of loads: at
  * once, or when the peer is back. The state also records that the peer has done so. So after a restart a
  * change is neither forgotten nor repeated over files that were loaded since.
  *

@@ -32,6 +32,8 @@ export interface PageOptions {
   readonly jobOrder: JobOrder;
   /** Whether a free covers the record. Such a record is not repaired. */
   readonly isFreed: (record: FileRecord) => boolean;
+  /** Whether this peer has yet to check the record, because it has missed a load. Default false. */
+  readonly isBehind?: (record: FileRecord) => boolean;
   readonly pins: () => Pins;
   readonly logger: Logger;
 }
@@ -117,10 +119,11 @@ export class PageRepair {
   }
 
   async run(records: readonly FileRecord[]): Promise<PageOutcome> {
-    const { isJobActive, isFreed } = this.#options;
+    const { isJobActive, isFreed, isBehind } = this.#options;
+    for (const record of records) if (isBehind?.(record)) this.#unfinished.add(record.path);
     const files = records
       .filter(({ loadedBy }) => loadedBy === undefined || !isJobActive(loadedBy))
-      .filter((record) => !isFreed(record))
+      .filter((record) => !isFreed(record) && !this.#unfinished.has(nameOf(record)))
       .map((record) => this.#place(record));
     await this.#offerRecords(files);
     if (this.#care !== 'none')

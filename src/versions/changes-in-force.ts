@@ -15,17 +15,17 @@ import {
   type ChangeLog,
   type ChangeMark,
   type ListedAt,
-  type OwedRemoval,
   type Standing,
 } from '../cluster/state/records/changes.ts';
 import { FreeTable, type LoadedPath } from '../cluster/state/records/frees.ts';
 import { pathsUpwards } from '../cluster/state/rule-book.ts';
 import { isAtOrBelow } from '../stores/path.ts';
-import { MissedLoads } from './missed-loads.ts';
+import { MarkTable, type CompileFilters } from './loads/mark-table.ts';
+import type { FileRecord } from '../cache/file-catalog.ts';
+import type { LoadMark } from '../cluster/state/records/load-marks.ts';
 
 interface Source {
-  readonly current: Pick<ClusterState, 'changes' | 'frees' | 'lastFree'> &
-    Partial<Pick<ClusterState, 'jobs'>>;
+  readonly current: Pick<ClusterState, 'changes' | 'frees' | 'lastFree' | 'loadMarks'>;
   onChange(listener: () => void): () => void;
 }
 
@@ -62,7 +62,8 @@ export class ChangesInForce {
   readonly #self: PeerId;
   readonly #source: Source;
   readonly #listeners = new Set<(news: ChangeNotice) => void>();
-  readonly #missed: MissedLoads;
+  readonly #compile: CompileFilters;
+  #loadMarks: MarkTable;
   #log = NO_CHANGES;
   #open: ReadonlySet<string> = new Set();
   /** The newest number, by path. */
@@ -71,10 +72,12 @@ export class ChangesInForce {
   readonly #trees = new Map<string, number>();
   #frees = { of: undefined as unknown, table: new FreeTable(0, []) };
 
-  constructor(self: PeerId, source: Source) {
+  /** @param compile default: the filters of a load narrow no mark */
+  constructor(self: PeerId, source: Source, compile: CompileFilters = () => () => true) {
     this.#self = self;
     this.#source = source;
-    this.#missed = new MissedLoads(self);
+    this.#compile = compile;
+    this.#loadMarks = new MarkTable([], compile);
     source.onChange(() => this.#follow());
   }
 
@@ -92,22 +95,20 @@ export class ChangesInForce {
     return this.doubts(record) || this.isUnordered(path) ? 'doubted' : 'holds';
   }
 
-  /** The members that have missed a load of the file. Their records count only if no other has a newer one. */
-  peersBehind(path: string): readonly PeerId[] {
+  get loadMarks(): MarkTable {
     this.#follow();
-    return this.#missed.peersBehind(path);
+    return this.#loadMarks;
   }
 
-  /** @param take gets the newer records at these paths into the catalogue of this peer */
-  async catchUpOn(
-    load: OwedRemoval,
-    take: (roots: readonly string[]) => Promise<void>,
-  ): Promise<void> {
-    this.#follow();
-    const roots = this.#missed.rootsToTake(load);
-    if (roots.length === 0) return;
-    await take(roots);
-    this.notice({ roots: this.#missed.take(load) });
+  /** Whether a load that this peer has missed puts its own record in doubt. */
+  isBehind(record: FileRecord): boolean {
+    return this.loadMarks.isBehind(this.#self, record);
+  }
+
+  /** A record that is in force after these marks, with a number that says so. Doubt from a write stays. */
+  confirmed(record: FileRecord, marks: readonly LoadMark[]): FileRecord {
+    const last = marks.at(-1);
+    return last && !this.doubts(record) ? { ...record, afterChange: last.number } : record;
   }
 
   /** Whether a write of the path is under way. */
@@ -253,11 +254,22 @@ export class ChangesInForce {
     return this.#frees.table;
   }
 
+  /** @returns the paths of the new marks that wait for this peer */
+  #takeMarks(marks: readonly LoadMark[]): readonly string[] {
+    if (marks === this.#loadMarks.marks) return [];
+    const known = new Set(this.#loadMarks.of(this.#self).map(({ filters }) => filters));
+    this.#loadMarks = new MarkTable(marks, this.#compile);
+    return this.#loadMarks
+      .of(this.#self)
+      .flatMap(({ paths, filters }) => (known.has(filters) ? [] : paths));
+  }
+
   #follow(): void {
     const before = this.#log;
-    const log = this.#source.current.changes;
-    if (log === before) return;
+    const { changes: log, loadMarks } = this.#source.current;
+    if (log === before && loadMarks === this.#loadMarks.marks) return;
     this.#log = log;
+    const missed = this.#takeMarks(loadMarks);
     const later = this.since(before.last);
     const isFolded = log.marks !== before.marks;
     if (isFolded) {
@@ -274,8 +286,6 @@ export class ChangesInForce {
     const roots = added.flatMap((change) => (isOfFiles(change) ? [] : change.path));
     // A fold leaves nothing of the frees and steps that this peer has missed.
     if (before.recent.length > 0 && added.length === log.recent.length) roots.push('');
-    const { jobs } = this.#source.current;
-    const missed = log.owed === before.owed ? [] : this.#missed.follow(log.owed, jobs);
     for (const root of missed) roots.push(root);
     for (const listener of this.#listeners) listener({ ...later, unsure, roots });
   }

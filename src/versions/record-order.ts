@@ -1,9 +1,9 @@
 /**
  * Decides which of two records of a file is in force when homes disagree.
  *
- * The record of the later load wins. The order of loads is the order of their jobs in the
- * replicated state, so it does not depend on any clock. The modification time is only used if the
- * jobs do not decide, because an object may be replaced by an older one, or twice within a second.
+ * The record with the higher number of a pass wins, so no clock decides. Records without a number are the
+ * oldest, and go by their jobs. The modification time comes last, because an object may be replaced by an
+ * older one, or twice within a second.
  * The order is total: all homes choose the same record, whichever peer offers first.
  */
 import { isSameCopies, withCopiesOf } from '../base/model/copies.ts';
@@ -19,10 +19,10 @@ import {
   type FileCatalog,
 } from '../cache/file-catalog.ts';
 
-/** Position of a job among all jobs that the cluster remembers. Undefined for a forgotten job. */
+/** The number of a job's newest pass; between -1 and 0 for a job without numbers. Undefined: it is forgotten. */
 export type JobOrder = (job: JobId) => number | undefined;
 
-/** Lower than the position of every remembered job. */
+/** Lower than that of every remembered job. */
 const FORGOTTEN = -1;
 /** For files that were read through without a job. */
 const NO_JOB = -2;
@@ -36,7 +36,7 @@ export function mergeRecords(
   if (known.version === offered.version && isCorrupt(known) !== isCorrupt(offered)) {
     const [marked, other] = isCorrupt(known) ? [known, offered] : [offered, known];
     // The load that has marked a file takes that back if its second fetch is sound.
-    const lead = ageOf(other, orderOf) - ageOf(marked, orderOf);
+    const lead = compareLoads(other, marked, orderOf);
     return lead > 0 || (lead === 0 && other.comparison !== undefined) ? other : marked;
   }
   if (isSameContent(known, offered)) {
@@ -50,8 +50,7 @@ export function mergeRecords(
     const part = Math.max(known.part ?? WHOLE_PART, offered.part ?? WHOLE_PART);
     const both = withPart(withCopiesOf(wider, other), part);
     const reported = withLinkTarget(withAttributesOf(both, other), linkTarget);
-    const afterFree = Math.max(known.afterFree ?? 0, offered.afterFree ?? 0);
-    return (reported.afterFree ?? 0) < afterFree ? { ...reported, afterFree } : reported;
+    return withNumbersOf(reported, other);
   }
   return compareAge(known, offered, orderOf) < 0 ? offered : known;
 }
@@ -71,10 +70,23 @@ function withAttributesOf(known: FileRecord, { attributes }: FileRecord): FileRe
   return known.attributes || !attributes ? known : withAttributes(known, attributes);
 }
 
+/** `known`, with the higher numbers of the other record. The same object if unchanged. */
+function withNumbersOf(known: FileRecord, other: FileRecord): FileRecord {
+  let record = known;
+  for (const name of ['afterFree', 'afterChange', 'loadNumber'] as const)
+    if ((other[name] ?? 0) > (known[name] ?? 0)) record = { ...record, [name]: other[name] };
+  return record;
+}
+
+function compareLoads(a: FileRecord, b: FileRecord, orderOf: JobOrder): number {
+  if ((a.loadNumber ?? b.loadNumber) === undefined) return ageOf(a, orderOf) - ageOf(b, orderOf);
+  return (a.loadNumber ?? 0) - (b.loadNumber ?? 0);
+}
+
 /** Negative when `a` is older. 0 only for records with the same content. */
 function compareAge(a: FileRecord, b: FileRecord, orderOf: JobOrder): number {
   return (
-    ageOf(a, orderOf) - ageOf(b, orderOf) ||
+    compareLoads(a, b, orderOf) ||
     a.mtimeMs - b.mtimeMs ||
     compareTexts(a.version, b.version) ||
     a.sizeBytes - b.sizeBytes ||
@@ -111,15 +123,15 @@ export async function storeOffered(
   orderOf: JobOrder,
   isFreed: (record: FileRecord) => boolean = () => false,
 ): Promise<OfferOutcome> {
-  const taken: FileRecord[] = [];
+  const news = new Map<string, FileRecord>();
   const kept: FileRecord[] = [];
   const stored = await catalog.getAll(records.map(nameOf));
   for (const [at, offered] of records.entries()) {
     if (isFreed(offered)) continue;
-    const found = stored[at];
+    const found = news.get(nameOf(offered)) ?? stored[at];
     const known = found && isFreed(found) ? undefined : found;
     const merged = known ? mergeRecords(known, offered, orderOf) : offered;
-    if (merged !== known) taken.push(merged);
+    if (merged !== known) news.set(nameOf(merged), merged);
     const isStale =
       !isSameContent(merged, offered) ||
       !isSameCopies(merged, offered) ||
@@ -128,6 +140,7 @@ export async function storeOffered(
       merged.afterFree !== offered.afterFree;
     if (isStale) kept.push(merged);
   }
+  const taken = [...news.values()];
   if (taken.length > 0) await catalog.putAll(taken);
   // A free may have come in the meantime and searched for records before these were stored.
   const late = taken.filter(isFreed).map(nameOf);

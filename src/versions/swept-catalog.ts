@@ -107,7 +107,10 @@ export class SweptCatalog implements FileCatalog {
   judged(record: FileRecord, swept = this.swept): FileRecord {
     const changes = this.#changes;
     // The peer that asks may not have been told.
-    if (record.space === undefined && changes.isUnordered(record.path))
+    if (
+      record.space === undefined &&
+      (changes.isUnordered(record.path) || changes.isBehind(record))
+    )
       return { ...record, isDoubted: true };
     if (!changes.doubts(record)) return record;
     if (record.isDoubted ?? changes.doubtsTarget(record)) this.#report(record);

@@ -45,6 +45,8 @@ export class VerifyService {
     calls.verifyCheck.handle((lists) => here.check(lists));
     calls.verifyRestore.handle((order) => here.restore(order));
     calls.verifyRecord.handle(async (record) => {
+      // It may come from a member that has missed a load, and would count as current here.
+      if (record.isDoubted) return false;
       const { kept } = await storeOffered(catalog, [record], jobOrder, isFreed);
       return kept.length === 0;
     });

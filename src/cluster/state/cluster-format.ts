@@ -59,6 +59,7 @@ const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
   'guests.expect': GUESTS_FORMAT,
   'guests.forget': GUESTS_FORMAT,
   'job.claim': OWNERS_FORMAT,
+  'job.missed': LOADS_FORMAT,
   'job.pass': LOADS_FORMAT,
   'pin.end': OWNERS_FORMAT,
   'pin.measure': OWNERS_FORMAT,

@@ -8,7 +8,7 @@ import { RingloadError, toWireError, type ErrorCode } from '../../base/errors.ts
 import { epoch, type ClusterId, type Epoch, type JobId, type PeerId } from '../../base/ids.ts';
 import type { PathRule } from '../../base/model/path-rule.ts';
 import type { PlacementKind } from '../../base/model/placement.ts';
-import { NO_CHANGES, type ChangeLog } from './records/changes.ts';
+import { LOADS_FORMAT, NO_CHANGES, type ChangeLog } from './records/changes.ts';
 import { CLUSTER_FORMAT, FIRST_FORMAT, newerFormat } from './cluster-format.ts';
 import type { CommandResult } from './commands.ts';
 import type { FreeRecord } from './records/frees.ts';
@@ -28,6 +28,7 @@ import { NO_RENAMES, type RenameLog } from './records/renames.ts';
 import type { ScheduleRecord } from './records/schedule-record.ts';
 import type { SnapshotState, SnapshotSet } from './records/snapshot-record.ts';
 import type { GuestState } from './records/guests.ts';
+import type { LoadMark } from './records/load-marks.ts';
 
 export interface ClusterState extends SnapshotState, PinState {
   /** The cluster format in use; see `cluster-format.ts`. */
@@ -55,6 +56,8 @@ export interface ClusterState extends SnapshotState, PinState {
   /** By number: all frees that some member has not carried out yet, and the newest finished ones. */
   readonly frees: readonly FreeRecord[];
   readonly changes: ChangeLog;
+  /** By number. */
+  readonly loadMarks: readonly LoadMark[];
   readonly renames: RenameLog;
   /** By path. Mounts of the peers' own configurations are not among them. */
   readonly mounts: ReadonlyMap<string, MountRecord>;
@@ -79,6 +82,7 @@ export const EMPTY_STATE: ClusterState = {
   lastFree: 0,
   frees: [],
   changes: NO_CHANGES,
+  loadMarks: [],
   renames: NO_RENAMES,
   mounts: new Map(),
   schedules: new Map(),
@@ -142,6 +146,7 @@ export function serializeState(state: ClusterState): string {
     ...(state.dropped.length > 0 && { dropped: state.dropped }),
     ...(state.changes.revision > 0 && { changes: state.changes }),
     ...(state.loadedPaths && { loadedPaths: state.loadedPaths }),
+    ...(state.format >= LOADS_FORMAT && { loadMarks: state.loadMarks }),
     ...(state.renames.last > 0 && { renames: state.renames }),
     ...(state.mounts.size > 0 && { mounts: [...state.mounts.values()] }),
     ...(state.schedules.size > 0 && { schedules: [...state.schedules.values()] }),
@@ -175,6 +180,7 @@ export function parseState(serialized: string): ClusterState {
     frees?: FreeRecord[];
     changes?: ChangeLog;
     loadedPaths?: PathRecord[];
+    loadMarks?: LoadMark[];
     renames?: RenameLog;
     mounts?: MountRecord[];
     schedules?: ScheduleRecord[];
@@ -203,6 +209,7 @@ export function parseState(serialized: string): ClusterState {
     frees: raw.frees ?? [],
     changes: raw.changes ?? NO_CHANGES,
     ...(raw.loadedPaths && { loadedPaths: raw.loadedPaths }),
+    loadMarks: raw.loadMarks ?? [],
     renames: raw.renames ?? NO_RENAMES,
     mounts: new Map((raw.mounts ?? []).map((mount) => [mount.path, mount])),
     schedules: new Map((raw.schedules ?? []).map((schedule) => [schedule.id, schedule])),

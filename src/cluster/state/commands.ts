@@ -91,6 +91,15 @@ type Change =
   | { readonly kind: 'job.retry'; readonly jobId: JobId; readonly atMs: number }
   /** A pass is about to ask the store, and takes the next number of the log of changes. */
   | { readonly kind: 'job.pass'; readonly jobId: JobId; readonly run: number; readonly term: Term }
+  /** The newest pass has ended without reaching these members: see `load-marks.ts`. */
+  | {
+      readonly kind: 'job.missed';
+      readonly jobId: JobId;
+      readonly run: number;
+      readonly term: Term;
+      readonly paths: readonly string[];
+      readonly missed: readonly PeerId[];
+    }
   | {
       readonly kind: 'job.checkpoint';
       readonly jobId: JobId;
@@ -214,7 +223,7 @@ type Change =
       readonly atMs: number;
     }
   | ({ readonly kind: 'changes.add' } & ChangeGroup)
-  /** The peer has carried out a removal that it owed. */
+  /** The peer has checked its records under this mark of a load, and from format 8 on under all earlier ones. */
   | {
       readonly kind: 'changes.removed';
       readonly job: JobId;

@@ -5,7 +5,7 @@
  * Every order carries (job, run, term, epoch). An owner refuses an order that is older than what it
  * knows.
  */
-import type { PassNumber } from '../../versions/pass-number.ts';
+import type { PassNumber } from '../../versions/loads/pass-number.ts';
 import type { Bottleneck } from '../../base/model/bottleneck.ts';
 import { WEIGHTS, type Share } from '../../base/collections/fair-queue.ts';
 import type { Copies } from '../../base/model/copies.ts';
@@ -305,7 +305,6 @@ export interface HashReply {
 
 /** A record that the pass holds already, with the result of the comparison of its file. */
 export interface ComparedRecord extends PassRef {
-  readonly number?: PassNumber | undefined;
   readonly record: FileRecord;
 }
 

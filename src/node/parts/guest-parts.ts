@@ -69,7 +69,7 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     calls,
     placement,
     cache,
-    peersBehind: (path) => changes.peersBehind(path),
+    hasMissed: (peer, path) => changes.loadMarks.hasMissed(peer, path),
   });
   const records = closer.own('records', new GuestRecords({ state, changes, ring, cache, clock }));
   records.onDoubt = reading.onDoubt;

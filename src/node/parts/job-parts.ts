@@ -15,7 +15,6 @@ import { Coordinator } from '../../load/job/leader/coordinator.ts';
 import { Executor, type ExecutorLimits } from '../../load/job/owner/executor.ts';
 import type { FailureSink } from '../../load/job/leader/effects/effect-context.ts';
 import type { CachedObjects } from '../../load/job/leader/job-lister.ts';
-import { owedRemovals } from '../../write/removals/owed-removals.ts';
 import type { RunLimits } from '../../load/job/leader/run/run-contract.ts';
 import { RunListings, type SnapshotFiles } from '../../load/job/leader/schedules/run-listings.ts';
 import { serveInheritance } from '../../load/job/owner/inheritance.ts';
@@ -33,13 +32,14 @@ import { LeaderDuties } from '../../cluster/membership/leader/leader-duties.ts';
 import { Leadership } from '../../peers/leadership.ts';
 import type { LocalParts } from './local-parts.ts';
 import { ownerLink, type OwnerLink } from '../../load/job/owner-link.ts';
-import { RemovalLink, type RemovalLinkOptions } from '../../write/removals/removal-link.ts';
+import type { RemovalLink, RemovalLinkOptions } from '../../write/removals/removal-link.ts';
 import type { RepairParts } from './caches/repair-parts.ts';
-import { openDeadVersions } from './caches/version-parts.ts';
+import { openDeadVersions, versionsAt } from './caches/version-parts.ts';
 import type { DeadVersions } from '../../retention/versions/dead-versions.ts';
 import { spaceOfPass } from '../../cluster/state/records/snapshot-record.ts';
 import { isSpace } from '../../read/snapshots/spaces.ts';
 import type { ChangeParts } from './write/change-parts.ts';
+import { openRemovals } from './write/removal-parts.ts';
 
 interface Context {
   readonly local: Pick<
@@ -69,7 +69,7 @@ interface Context {
   readonly isPublished?: (path: string) => Promise<boolean>;
   /** Absent: the job of a schedule lists all of the store for a snapshot. */
   readonly snapshotFiles?: SnapshotFiles;
-  readonly order: Pick<ChangeParts, 'writes' | 'steps'>;
+  readonly order: Pick<ChangeParts, 'writes' | 'steps' | 'catalog'>;
   /** Absent: the peers are not asked for their room. */
   readonly rooms?: Rooms;
   readonly config: Pick<RingloadConfig, 'liveness' | 'raft' | 'load'>;
@@ -107,6 +107,7 @@ export function openJobParts(context: Context): {
     } else {
       await append(command);
     }
+    if (command.kind === 'job.missed') await context.order.writes.untilApplied();
     if (command.kind === 'job.finish') countFiles(metrics, command.checkpoint.counters);
   };
   const spaceOf = ({ jobId, run, pass }: PassRef): string | undefined => {
@@ -119,7 +120,7 @@ export function openJobParts(context: Context): {
   openMover(context, executor);
   watchSuspects(cluster, local.loader);
   calls.attributes.handle((key) => executor.chained.attributesOf(key));
-  const caches = openRemoval(context);
+  const caches = context.readers && openRemovals(context, context.readers);
   serveInheritance(calls, local);
   const listings = new RunListings(calls, context.snapshotFiles);
   const coordinator = new Coordinator({
@@ -187,34 +188,6 @@ export function openJobParts(context: Context): {
   };
 }
 
-function openRemoval({
-  local,
-  cluster,
-  readers,
-  order: { writes },
-  limits,
-  closer,
-  logger,
-}: Context): RemovalLink | undefined {
-  if (!readers) return undefined;
-  const caches = new RemovalLink({ ...local, ...cluster, readers, writes });
-  const owed = owedRemovals({
-    ...local,
-    self: cluster.self,
-    generation: local.identity.generation,
-    state: () => cluster.state.current,
-    commit: (command) => cluster.proposer.commit(command),
-    caches,
-    changes: cluster.changes,
-    limits: limits.run,
-    random: local.random(),
-    logger,
-  });
-  closer.own('owed removals', owed);
-  cluster.state.onChange(() => owed.check());
-  return caches;
-}
-
 function countFiles(metrics: Context['metrics'], counters: Readonly<Record<string, number>>): void {
   for (const outcome of ['loaded', 'skipped', 'failed', 'filtered'] as const) {
     metrics.count('load_files_total', { state: outcome }, counters[`${outcome}Files`] ?? 0);
@@ -240,6 +213,7 @@ function openExecutor(
       logger,
     }),
     ...(mayTrustCaches && { mayTrustCaches }),
+    versionAtStore: versionsAt(local.stores, local.clock),
     recordAt: (peer, path) => cluster.calls.record.ask(peer, { path }),
     logger,
     limits: limits.owner,

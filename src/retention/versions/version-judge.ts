@@ -17,10 +17,12 @@ import { homesOf } from '../../base/model/copies.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
 import type { JobId, PeerId } from '../../base/ids.ts';
 import { type Call, gather } from '../../base/calls/peer-call.ts';
-import { peersNear, type Owners } from '../../base/model/placement.ts';
+import type { Owners } from '../../base/model/placement.ts';
 import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import { isCorrupt, type FileCatalog, type FileRecord } from '../../cache/file-catalog.ts';
 import type { OpenReads, VersionName } from '../../cache/index/open-reads.ts';
+import { peersNearFile, recordsNear } from '../../versions/loads/records-near.ts';
+import type { JobOrder } from '../../versions/record-order.ts';
 
 /** A version of which this peer has segments. */
 export interface CachedVersion extends VersionName {
@@ -51,14 +53,11 @@ export interface VersionJudgeOptions {
   readonly isFreed: (version: CachedVersion) => Promise<boolean>;
   readonly isPinned: (path: string) => boolean;
   readonly isJobActive: (job: JobId) => boolean;
-  /** Position among the jobs that the cluster remembers. Undefined: older than these. */
-  readonly jobOrder: (job: JobId) => number | undefined;
+  readonly jobOrder: JobOrder;
   /** Undefined: the file does not exist. @throws when the store does not respond */
   readonly versionAtStore: (path: string) => Promise<string | undefined>;
 }
 
-/** Peers that are asked for a record: as many as readers ask. */
-const NEAR_COUNT = 5;
 const PARALLEL_COUNT = 8;
 const GUEST_DEADLINE_MS = 2000;
 
@@ -102,10 +101,10 @@ export class VersionJudge {
     if (cause === 'sweep' && loadedBy !== undefined && isJobActive(loadedBy)) return 'alive';
     if (await isHeld?.(cached)) return 'alive';
     if (!records) return 'later';
-    const isLater = ({ loadedBy: other }: FileRecord): boolean =>
+    const isLater = ({ loadedBy: other, loadNumber }: FileRecord): boolean =>
       loadedBy !== undefined &&
       other !== undefined &&
-      (jobOrder(loadedBy) ?? -1) < (jobOrder(other) ?? -1);
+      (jobOrder(loadedBy) ?? -1) < (loadNumber ?? jobOrder(other) ?? -1);
     if (records.some((record) => cause === 'replaced' || isLater(record))) return 'dead';
     if (cause === 'sweep' && !isPinned(path)) return 'alive';
     if (await isFreed(cached)) return 'alive';
@@ -115,19 +114,8 @@ export class VersionJudge {
   /** The records of the homes; of other peers only while they have yet to hand theirs over. */
   async #recordsInForce(paths: readonly string[]): Promise<Map<string, InForce>> {
     const placement = this.#options.placement();
-    const nearOf = (path: string): readonly PeerId[] =>
-      peersNear(placement, { path, index: 0, segmented: true }, NEAR_COUNT);
-    const asked = groupBy(paths, (path) => [...new Set([...nearOf(path), this.#options.self])]);
-    const heard = new Set<PeerId>();
-    const found: { readonly peer: PeerId; readonly record: FileRecord }[] = [];
-    await Promise.allSettled(
-      [...asked].map(async ([peer, some]) => {
-        if (!placement.isReachable(peer)) return;
-        for (const record of await this.#options.calls.records.ask(peer, some))
-          found.push({ peer, record });
-        heard.add(peer);
-      }),
-    );
+    const { calls, self } = this.#options;
+    const { found, heard } = await recordsNear(calls.records, placement, paths, [self]);
     const byPath = groupBy(found, ({ record }) => (isCorrupt(record) ? [] : [record.path]));
     return new Map(
       paths.map((path): [string, InForce] => {
@@ -135,10 +123,11 @@ export class VersionJudge {
         const atHomes = all.filter(({ peer, record }) =>
           homesOf(placement, path, record).includes(peer),
         );
-        const [first] = nearOf(path);
+        const [first] = peersNearFile(placement, path);
         if (atHomes.length === 0 && (first === undefined || !heard.has(first)))
           return [path, undefined];
-        return [path, (atHomes.length > 0 ? atHomes : all).map(({ record }) => record)];
+        const isSure = atHomes.some(({ record }) => !record.isDoubted);
+        return [path, (isSure ? atHomes : all).map(({ record }) => record)];
       }),
     );
   }

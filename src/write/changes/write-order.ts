@@ -23,6 +23,7 @@ import { inPieces, inSteps, type ChangeGroups, type Step } from './change-groups
 import type { ChangeQueue } from './change-queue.ts';
 import type { ChangesInForce } from '../../versions/changes-in-force.ts';
 import { snapshotSetAt, type SnapshotState } from '../../cluster/state/records/snapshot-record.ts';
+import { RingloadError } from '../../base/errors.ts';
 
 /**
  * Whether the write may have changed the store. `conflict`: it has not, because the store has another
@@ -117,6 +118,12 @@ export class WriteOrder {
   /** Resolves when every current peer has applied the changes, or no leader takes them. */
   async order(changes: readonly ChangeDraft[]): Promise<void> {
     await this.#options.queue.add(inSteps(changes));
+  }
+
+  /** Resolves when every peer that counts as current has applied what is committed. @throws no_leader */
+  async untilApplied(): Promise<void> {
+    if (!(await this.#options.queue.add([{}])))
+      throw new RingloadError('no_leader', 'no leader has told the peers of the change');
   }
 
   /**

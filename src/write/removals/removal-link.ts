@@ -1,33 +1,31 @@
-/** Finds and removes deleted files on all members for a load, and does this peer's part of that. */
+/** Finds and removes deleted and replaced files on all members for a load, and does this peer's part of that. */
 import type { JobId, PeerId } from '../../base/ids.ts';
 import { gather, type Call } from '../../base/calls/peer-call.ts';
-import {
-  isSameContent,
-  type FileCatalog,
-  type FileRecord,
-  type ScanRequest,
-} from '../../cache/file-catalog.ts';
+import type { FileCatalog, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import { segmentKeyOf, type SegmentCache } from '../../cache/segment-cache.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { adminPinsOf, type RuleBook } from '../../cluster/state/rule-book.ts';
 import type { CachedFile, Caches } from '../../load/job/leader/deleted-files.ts';
 import type { FileReader } from '../../read/engine/file-reader.ts';
 import { comparePaths } from '../../stores/path.ts';
-import { MergedCatalogue, type CataloguePlacement } from '../../repair/verify/merged-catalogue.ts';
+import { MergedCatalogue } from '../../repair/verify/merged-catalogue.ts';
 import type { WriteOrder } from '../changes/write-order.ts';
+import type { Owners } from '../../base/model/placement.ts';
+import {
+  updateOtherHolders,
+  type OtherHoldersOptions,
+} from '../../versions/loads/other-holders.ts';
+import type { PassNumber } from '../../versions/loads/pass-number.ts';
 
 /** Segments that are dropped at a time, so that one sync covers many. */
 const DROP_MAX_COUNT = 256;
-const OFFER_MAX_COUNT = 256;
 
-export interface RemovalLinkOptions {
-  readonly self: PeerId;
-  readonly calls: {
+export interface RemovalLinkOptions extends Omit<OtherHoldersOptions, 'placement'> {
+  readonly calls: OtherHoldersOptions['calls'] & {
     readonly deletedCandidates: Call<ScanRequest, readonly FileRecord[]>;
     readonly deletedRemove: Call<readonly FileRecord[]>;
-    readonly repairHandOver: Call<readonly FileRecord[], readonly FileRecord[]>;
   };
-  readonly ring: { readPlacement(): CataloguePlacement };
+  readonly ring: { readPlacement(): Owners };
   readonly state: { readonly current: ClusterState };
   readonly catalog: FileCatalog;
   readonly writes: Pick<WriteOrder, 'order'>;
@@ -72,21 +70,15 @@ export class RemovalLink implements Caches {
     for (const peer of failed) unreached.add(peer);
   }
 
-  /** Offers this peer what other members know of its files, where that differs. Repair's rule keeps the newest. */
-  async takeNewer(roots: readonly string[]): Promise<void> {
-    const { self, calls } = this.#options;
-    const others: FileRecord[] = [];
-    const isLoaded = (record?: FileRecord): record is FileRecord =>
-      record?.loadedBy !== undefined && record.space === undefined;
-    const request = { notHeldBy: undefined, unreached: new Set<PeerId>() };
-    for await (const { records } of this.files(roots, request)) {
-      const own = records.get(self);
-      if (!isLoaded(own)) continue;
-      for (const record of records.values())
-        if (isLoaded(record) && !isSameContent(own, record)) others.push(record);
-      if (others.length >= OFFER_MAX_COUNT) await calls.repairHandOver.ask(self, others.splice(0));
-    }
-    if (others.length > 0) await calls.repairHandOver.ask(self, others);
+  update(files: readonly CachedFile[], number: PassNumber | undefined): Promise<readonly PeerId[]> {
+    const others = files.flatMap(({ records }) =>
+      [...records].map(([peer, record]) => ({ peer, record })),
+    );
+    return updateOtherHolders(
+      { ...this.#options, placement: this.#options.ring.readPlacement() },
+      others,
+      number,
+    );
   }
 
   unreachable(): readonly PeerId[] {

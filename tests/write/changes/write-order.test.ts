@@ -430,9 +430,9 @@ test.serial(
     story.ufs.delete(A);
     await story.load(2);
     const { changes } = writer.services!.cluster;
-    t.deepEqual(changes.log.owed[0]?.waitsFor, [other.id]);
+    t.deepEqual(changes.loadMarks.marks[0]?.waitsFor, [other.id]);
     await story.start(other);
-    await fleet.until('the removal', () => changes.log.owed.length === 0);
+    await fleet.until('the removal', () => changes.loadMarks.marks.length === 0);
     for (const { catalog } of fleet.peers) t.is(await catalog.get(A), undefined);
   },
 );

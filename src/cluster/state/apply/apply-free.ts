@@ -69,11 +69,9 @@ export function freed(state: ClusterState, command: CommandOf<'cache.freed'>): A
 
 /** The frees no longer wait for members that have left or were dropped. */
 export function withoutGoneMembers(state: ClusterState): ClusterState {
-  const isGone = (peer: PeerId): boolean => {
-    const member = state.members.get(peer);
-    return member === undefined || !owesFrees(member);
-  };
-  const gone = new Set(state.frees.flatMap(({ waitsFor }) => waitsFor.filter(isGone)));
+  const gone = new Set(
+    state.frees.flatMap(({ waitsFor }) => waitsFor.filter((peer) => isGone(state, peer))),
+  );
   if (gone.size === 0) return state;
   return { ...state, frees: bounded(state.frees.map((each) => without(each, gone))) };
 }
@@ -124,4 +122,17 @@ function without(free: FreeRecord, peers: ReadonlySet<PeerId>): FreeRecord {
 function bounded(frees: readonly FreeRecord[]): readonly FreeRecord[] {
   let over = frees.filter((each) => !isOpen(each)).length - DONE_FREE_MAX_COUNT;
   return over <= 0 ? frees : frees.filter((each) => isOpen(each) || over-- <= 0);
+}
+
+/** Whether no change has to wait for the peer any more. */
+export function isGone({ members }: ClusterState, peer: PeerId): boolean {
+  const member = members.get(peer);
+  return member === undefined || !owesFrees(member);
+}
+
+/** Whether the state may have dropped a free that came after that number. */
+export function mayLackFreesAfter(frees: readonly FreeRecord[], number: number): boolean {
+  return (
+    frees.filter((each) => each.number > number && !isOpen(each)).length >= DONE_FREE_MAX_COUNT
+  );
 }

@@ -26,7 +26,7 @@ import { RootSearch } from '../root-set.ts';
 import { isUsedUp, SHARES_FORMAT } from '../shares.ts';
 import { publish, snapshotObstacle, withNewRun } from './apply-snapshot.ts';
 import { withNumber } from './apply-change.ts';
-import { withOwedRemoval } from './apply-removal.ts';
+import { withLoadMark } from './apply-load-mark.ts';
 
 /** Most ended jobs that the state keeps; the oldest of the owner with the most are dropped first. */
 export const ENDED_JOB_MAX_COUNT = 1000;
@@ -211,6 +211,12 @@ export function numberPass(state: ClusterState, command: CommandOf<'job.pass'>):
   return done(withJob(next, { ...job, term: command.term, numbers }), null);
 }
 
+export function markMissed(state: ClusterState, command: CommandOf<'job.missed'>): Applied {
+  const job = state.jobs.get(command.jobId);
+  if (!job || isStale(job, command)) return refuse(state, 'stale_term', staleMessage(command));
+  return done(withLoadMark(state, job, command), null);
+}
+
 export function checkpoint(state: ClusterState, command: CommandOf<'job.checkpoint'>): Applied {
   const job = state.jobs.get(command.jobId);
   if (!job || isStale(job, command)) return refuse(state, 'stale_term', staleMessage(command));
@@ -241,7 +247,7 @@ export function finish(state: ClusterState, command: CommandOf<'job.finish'>): A
     }),
     ...(command.digest !== undefined && { digest: command.digest }),
   };
-  return done(withOwedRemoval(publish(withJob(state, ended), ended, command), job.id), null);
+  return done(publish(withJob(state, ended), ended, command), null);
 }
 
 /**

@@ -5,7 +5,7 @@
 import { invariant, unreachable } from '../../../base/invariant.ts';
 import { addGroup, withoutLostWrites, forgetGuests } from './apply-change.ts';
 import { free, freed, withOvertakenFrees, withoutGoneMembers } from './apply-free.ts';
-import { checkpoint, finish, numberPass, prune, retry, stop } from './apply-job.ts';
+import { checkpoint, finish, markMissed, numberPass, prune, retry, stop } from './apply-job.ts';
 import {
   admitJoiner,
   announce,
@@ -28,7 +28,7 @@ import {
   submitAndKeep,
   withoutRefusedPins,
 } from './apply-pin.ts';
-import { removed } from './apply-removal.ts';
+import { checked, withoutGoneInMarks } from './apply-load-mark.ts';
 import { removeSchedule, runSchedule, setSchedule, withEndedRuns } from './apply-schedule.ts';
 import type { ClusterState, Applied } from '../cluster-state.ts';
 import type { Command, CommandOf } from '../commands.ts';
@@ -73,15 +73,9 @@ function applyKind(state: ClusterState, command: Command): Applied {
     case 'member.drain':
       return changeState(state, command.id, 'draining', command.atMs);
     case 'member.remove':
-      return followedBy(
-        withoutLostWrites,
-        followedBy(withoutGoneMembers, changeState(state, command.id, 'left', command.atMs)),
-      );
+      return followedBy(withoutGone, changeState(state, command.id, 'left', command.atMs));
     case 'member.drop':
-      return followedBy(
-        withoutLostWrites,
-        followedBy(withoutGoneMembers, dropMember(state, command)),
-      );
+      return followedBy(withoutGone, dropMember(state, command));
     case 'member.prune':
       return pruneMembers(state, command);
     case 'job.submit':
@@ -94,6 +88,8 @@ function applyKind(state: ClusterState, command: Command): Applied {
       return followedBy(withEndedRuns, stop(state, command));
     case 'job.pass':
       return numberPass(state, command);
+    case 'job.missed':
+      return markMissed(state, command);
     case 'job.checkpoint':
       return checkpoint(state, command);
     case 'job.finish':
@@ -142,7 +138,7 @@ function applyKind(state: ClusterState, command: Command): Applied {
     case 'guests.forget':
       return forgetGuests(state, command);
     case 'changes.removed':
-      return removed(state, command);
+      return checked(state, command);
     case 'rename.begin':
     case 'rename.claim':
     case 'rename.end': {
@@ -163,6 +159,10 @@ function freeWithSnapshots(state: ClusterState, command: CommandOf<'cache.free'>
   const isMeant = (root: string): boolean => command.evenPinned && isAtOrBelow(command.path, root);
   const applied = free(withoutRoots(state, isMeant, undefined), command);
   return applied.result.ok ? applied : { ...applied, state };
+}
+
+function withoutGone(state: ClusterState): ClusterState {
+  return withoutLostWrites(withoutGoneInMarks(withoutGoneMembers(state)));
 }
 
 function followedBy(

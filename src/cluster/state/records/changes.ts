@@ -6,9 +6,10 @@
  * The state has the newest changes one by one. Of older ones it keeps what is still needed, so its size is
  * bounded: marks of directories, the writes that a snapshot lacks, and what members have yet to carry out.
  */
-import type { JobId, PeerId } from '../../../base/ids.ts';
+import type { PeerId } from '../../../base/ids.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import { pathsUpwards } from '../rule-book.ts';
+import type { LoadMark } from './load-marks.ts';
 
 /** The first cluster format with this log. */
 export const CHANGES_FORMAT = 7;
@@ -79,13 +80,6 @@ export interface Writer {
   readonly mounts: readonly string[];
 }
 
-/** The removal by a load that members have missed. Only they may have had the records of deleted files. */
-export interface OwedRemoval {
-  readonly number: number;
-  readonly job: JobId;
-  readonly waitsFor: readonly PeerId[];
-}
-
 /** A path, and the `afterSnapshot` of its newest write. */
 export type LaterWrite = readonly [path: string, afterSnapshot: number];
 
@@ -101,7 +95,8 @@ export interface ChangeLog {
   readonly laterFiles: readonly LaterWrite[];
   /** Directories in which any file may be such a one. */
   readonly laterTrees: readonly LaterWrite[];
-  readonly owed: readonly OwedRemoval[];
+  /** Empty from format 8 on: see `compat/old-loads.ts`. */
+  readonly owed: readonly Pick<LoadMark, 'number' | 'job' | 'waitsFor'>[];
   readonly writers: readonly Writer[];
   /** Those of all writers. The configuration of other peers may refuse writes there. */
   readonly mounts: readonly string[];

@@ -42,6 +42,8 @@ export interface RecordedSpec extends Copies, LastingFilters {
   /** The load makes a snapshot of `path`, of which so many are kept. */
   readonly snapshot?: true;
   readonly keepSnapshots?: number;
+  readonly evenPinned?: boolean;
+  readonly keepDeleted?: boolean;
   /** The principal on whose account the job runs. */
   readonly owner?: string;
 }
@@ -191,7 +193,7 @@ export interface JobCheckpoint {
   readonly lastPassFailures?: readonly RecordedFailure[];
   /** Only with the verdict, and only if the load has looked for deleted files. */
   readonly kept?: KeptFiles;
-  /** Only with the verdict, and only without `kept`: the members that were away. */
+  /** Only with the verdict, and only without `kept`: the members that were away. Read up to format 7. */
   readonly unreached?: readonly PeerId[];
   /** Only with the verdict: the pass has taken most files over from the last job of its schedule. */
   readonly hasInherited?: true;
@@ -254,11 +256,6 @@ export interface JobRecord<Spec extends RecordedSpec = RecordedSpec> {
   readonly failure?: { readonly code: ErrorCode; readonly message: string };
   /** Combined inventory digest of a job that SUCCEEDED. */
   readonly digest?: string;
-}
-
-/** The members that have missed the end of a load. Undefined: the load has not looked. */
-export function unreachedBy({ checkpoint }: JobRecord): readonly PeerId[] | undefined {
-  return checkpoint?.kept?.unreached ?? checkpoint?.unreached;
 }
 
 /** The paths that a job loads; of a load by index file the path of that file. */

@@ -1,7 +1,7 @@
 /** A load that the cluster repeats, and what the state knows of its runs. See docs/guide/schedules.md. */
 import type { WireError } from '../../../base/errors.ts';
 import { jobId, type JobId } from '../../../base/ids.ts';
-import type { JobRecord, RecordedSpec } from './job-record.ts';
+import type { RecordedSpec } from './job-record.ts';
 
 /** What a user asks for. Two schedules never load the same: see `isSameLoad`. */
 export interface ScheduleSettings<Spec extends RecordedSpec = RecordedSpec> {
@@ -45,32 +45,11 @@ export function isBehind(schedule: ScheduleRecord, wallMs: number): boolean {
   return wallMs - lastSuccess.endedAtMs > 2 * (everyMs + lastSuccess.elapsedMs);
 }
 
-// Of two records of a file, that of the later job is in force (`versions/record-order.ts`), and a job that
-// the state has forgotten counts as the oldest. Jobs of schedules are forgotten before older jobs, so
-// their place in the order has to follow from their ids: these are UUIDs of version 8 that end in the
-// number of the run, and every job notes the number of the last run before it.
-
-const RUN_ID = /^.{14}8.{9}([0-9a-f]{12})$/;
-
-/** @param random a UUID */
+/**
+ * A UUID of version 8 that ends in the number of the run. `compat/old-loads.ts` orders jobs by it.
+ * @param random a UUID
+ */
 export function runIdOf(random: JobId, number: number): JobId {
   const end = number.toString(16).padStart(12, '0');
   return jobId(`${random.slice(0, 14)}8${random.slice(15, 24)}${end}`);
-}
-
-/** The position of a job among all jobs. Undefined: it is older than all that the state has. */
-export function jobPositions(
-  jobs: ReadonlyMap<JobId, JobRecord>,
-): (id: JobId) => number | undefined {
-  const inOrder = [...jobs.values()];
-  const positions = new Map<JobId, number | undefined>(inOrder.map(({ id }, at) => [id, at]));
-  const ofForgotten = (id: JobId): number | undefined => {
-    const number = Number.parseInt(RUN_ID.exec(id)?.[1] ?? '', 16);
-    const next = inOrder.findIndex(({ afterRun = 0 }) => afterRun >= number);
-    return next > 0 ? next - 1 / (number + 1) : undefined;
-  };
-  return (id) => {
-    if (!positions.has(id) && RUN_ID.test(id)) positions.set(id, ofForgotten(id));
-    return positions.get(id);
-  };
 }

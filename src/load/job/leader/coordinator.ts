@@ -24,12 +24,12 @@ import { queueOf, type JobQueue } from './job-queue.ts';
 import type { RunListings } from './schedules/run-listings.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import { LOADS_FORMAT } from '../../../cluster/state/records/changes.ts';
-import { passNumberOf, type PassNumber } from '../../../versions/pass-number.ts';
+import { passNumberOf, type PassNumber } from '../../../versions/loads/pass-number.ts';
 import type { LimitsOf } from '../../../base/model/principal-limits.ts';
 
 export interface CoordinatorOptions extends Omit<
   DriverOptions,
-  'start' | 'failures' | 'onGiveUp' | 'listing' | 'claim' | 'takeNumber'
+  'start' | 'failures' | 'onGiveUp' | 'listing' | 'claim' | 'takeNumber' | 'markMissed'
 > {
   /** Absent: each job of a schedule looks at every file. */
   readonly listings?: RunListings;
@@ -179,6 +179,17 @@ export class Coordinator {
         failures: this.#options.failuresOf(job.id),
         afterChange: this.#state?.changes.last ?? 0,
         takeNumber: () => this.#takeNumber(job, term),
+        markMissed: async (paths, missed) => {
+          if ((this.#state?.format ?? 0) < LOADS_FORMAT) return;
+          await this.#options.commit({
+            kind: 'job.missed',
+            jobId: job.id,
+            run: job.run,
+            term,
+            paths,
+            missed,
+          });
+        },
         start: {
           ref: { jobId: job.id, run: job.run, term },
           spec,

@@ -10,10 +10,13 @@
  * A missing file also stays, and is counted, if a filter of the load leaves it out, if an admin has
  * pinned it, or if its absence is not proved (`stores/absence.ts`).
  *
+ * A candidate that still exists may be an older version, so it gets the record of the pass. That is all that
+ * happens in a load which keeps deleted files.
+ *
  * Memory is bounded: one batch of candidates, and one page of each catalogue.
  *
  * A removal is a change in the log, so repair does not bring the record back. A member that was not
- * reached makes up for it later (`write/removals/owed-removals.ts`). After a change of leader,
+ * reached makes up for it later (`versions/loads/mark-check.ts`). After a change of leader,
  * `removedFiles` may lack some files.
  */
 import { type RingloadError, toRingloadError } from '../../../base/errors.ts';
@@ -33,6 +36,7 @@ import type { PathList } from '../spec/path-list.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { TaskSignals } from '../task-signals.ts';
 import type { Attempts } from './attempts.ts';
+import type { PassNumber } from '../../../versions/loads/pass-number.ts';
 
 export interface CachedFile {
   readonly path: string;
@@ -53,6 +57,8 @@ export interface Caches {
   ): AsyncIterator<CachedFile>;
   /** Removes these versions on all members. Never fails, as `files`. */
   remove(records: readonly FileRecord[], unreached: Set<PeerId>): Promise<void>;
+  /** Replaces these records where they are outdated. Resolves with the members at which that has failed. */
+  update(files: readonly CachedFile[], number: PassNumber | undefined): Promise<readonly PeerId[]>;
   unreachable(): readonly PeerId[];
   adminPins(): RuleBook;
 }
@@ -64,6 +70,7 @@ export interface DeletedFilesOptions {
   readonly caches: Caches;
   /** The pass that has confirmed files. Absent: a plan, which only counts. */
   readonly holder?: JobId;
+  readonly number?: PassNumber | undefined;
   readonly onRemoved: (count: number) => void;
   /** Called with a file of the load that is missing, and may not be deleted. Its failure ends the work. */
   readonly onUnproved?: (path: string) => Promise<void>;
@@ -89,6 +96,8 @@ export class DeletedFiles {
   readonly #unreached = new Set<PeerId>();
   /** Candidates that no page has cleared. */
   #batch: CachedFile[] = [];
+  /** Candidates that were not compared with the records of the pass yet. */
+  readonly #toUpdate: CachedFile[] = [];
   readonly #absences = new Absences((request) => this.#list(request));
   #storeFailure: RingloadError | undefined;
 
@@ -141,10 +150,20 @@ export class DeletedFiles {
     while (this.#candidates.length < count) {
       this.#options.signals.throwIfAborted();
       const next = await this.#source.next();
+      if (next.done === true || this.#toUpdate.length === BATCH_MAX_COUNT) await this.#update();
       if (next.done === true) return false;
-      if (rootOf(this.#options.roots, next.value.path)) this.#candidates.push(next.value);
+      if (!rootOf(this.#options.roots, next.value.path)) continue;
+      this.#toUpdate.push(next.value);
+      if (this.#options.spec.keepDeleted !== true) this.#candidates.push(next.value);
     }
     return true;
+  }
+
+  async #update(): Promise<void> {
+    const { caches, holder, number } = this.#options;
+    const files = this.#toUpdate.splice(0);
+    if (holder === undefined || files.length === 0) return;
+    for (const peer of await caches.update(files, number)) this.#unreached.add(peer);
   }
 
   async #settleWhile(isDue: (path: string) => boolean, listed: ReadonlySet<string>): Promise<void> {

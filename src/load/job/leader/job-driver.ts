@@ -26,6 +26,7 @@ import type { RunView } from './run/run-contract.ts';
 import type { RunEffect, RunEvent } from './run/run-events.ts';
 import { GuestWait } from './effects/guest-wait.ts';
 import type { GuestTally } from '../../../cluster/state/records/job-record.ts';
+import { mayLackFreesAfter } from '../../../cluster/state/apply/apply-free.ts';
 
 const TICK_MS = 100;
 const REFUSAL_LOG_INTERVAL_MS = 60_000;
@@ -49,7 +50,7 @@ export class JobDriver {
   constructor(options: DriverOptions) {
     this.#options = options;
     this.#placement = options.start.placement;
-    const removesDeleted = options.caches !== undefined && options.start.spec.keepDeleted !== true;
+    const removesDeleted = options.caches !== undefined;
     this.#run = new JobRun({ ...options.start, removesDeleted });
     this.#lastFree = options.start.lastFree ?? 0;
     const { clock, random, logger, stores, cached, start } = options;
@@ -119,11 +120,11 @@ export class JobDriver {
   /** @param lastFree number of the newest free that names the job */
   takeFrees(lastFree: number, frees: readonly FreeRecord[]): void {
     if (lastFree <= this.#lastFree) return;
+    const since = Math.max(this.#lastFree, this.#options.afterChange ?? 0);
     const news = frees.filter(({ number }) => number > this.#lastFree && number <= lastFree);
     // The cluster remembers a limited number of frees. A forgotten one may have covered any path.
     const isTouched =
-      news.length < lastFree - this.#lastFree ||
-      news.some(({ path }) => this.#lister.isTouchedBy(path));
+      mayLackFreesAfter(frees, since) || news.some(({ path }) => this.#lister.isTouchedBy(path));
     this.#lastFree = lastFree;
     this.#dispatch({ kind: 'freed', number: lastFree, touches: isTouched });
   }

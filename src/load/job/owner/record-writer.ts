@@ -16,12 +16,14 @@ import {
   type FileRecord,
   type HeldRecord,
 } from '../../../cache/file-catalog.ts';
+import { isContested } from '../../../versions/loads/pass-number.ts';
 
 /** Records that tasks want to store, and the pass that holds them. */
 interface Waiting {
   readonly records: readonly FileRecord[];
   readonly reload: boolean;
   readonly holder: JobId;
+  readonly overlapsFrom: number | undefined;
   readonly resolve: (stored: FileRecord[]) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -42,10 +44,16 @@ export class RecordWriter {
    * If another job has stored an equal record, the name of that job stays in it, and its copies
    * are never reduced. The attributes of both records are kept, and the known
    * comparison unless the record has one.
+   * @param overlapsFrom another version with at least this number stays, and is returned in place of the record
    */
-  put(records: readonly FileRecord[], reload: boolean, holder: JobId): Promise<FileRecord[]> {
+  put(
+    records: readonly FileRecord[],
+    reload: boolean,
+    holder: JobId,
+    overlapsFrom?: number,
+  ): Promise<FileRecord[]> {
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ records, reload, holder, resolve, reject });
+      this.#waiting.push({ records, reload, holder, overlapsFrom, resolve, reject });
       void this.#flush();
     });
   }
@@ -72,17 +80,23 @@ export class RecordWriter {
     // A later record of this group may have the same path.
     const written = new Map<string, FileRecord>();
     const held: HeldRecord[] = [];
-    for (const { records, reload, holder } of group) {
+    const stored: FileRecord[] = [];
+    for (const { records, reload, holder, overlapsFrom } of group) {
       records.forEach((wanted) => {
-        const before = written.get(nameOf(wanted)) ?? known[held.length];
-        const merged = confirmed(changed(before, wanted, reload), wanted);
+        const before = written.get(nameOf(wanted)) ?? known[stored.length];
+        if (before && isContested(before, wanted, overlapsFrom)) {
+          stored.push(before);
+          return;
+        }
+        const merged = numbered(confirmed(changed(before, wanted, reload), wanted), before, wanted);
         const record = compared(merged, wanted.comparison ?? lastingComparison(before, wanted));
         written.set(nameOf(wanted), record);
+        stored.push(record);
         held.push({ holder, record, isNew: record !== before });
       });
     }
     await this.#catalog.hold(held);
-    return held.map(({ record }) => record);
+    return stored;
   }
 }
 
@@ -100,6 +114,16 @@ function changed(known: FileRecord | undefined, record: FileRecord, reload: bool
 function confirmed(record: FileRecord, { afterChange = 0 }: FileRecord): FileRecord {
   const isLater = record.isDoubted && afterChange > (record.afterChange ?? 0);
   return isLater ? { ...record, afterChange } : record;
+}
+
+/** The number of a file's record never falls, and each pass that finds its version raises it. */
+function numbered(
+  record: FileRecord,
+  known: FileRecord | undefined,
+  wanted: FileRecord,
+): FileRecord {
+  const loadNumber = Math.max(known?.loadNumber ?? 0, wanted.loadNumber ?? 0);
+  return loadNumber > (record.loadNumber ?? 0) ? { ...record, loadNumber } : record;
 }
 
 /** The mark of a corrupt version holds however the file is cut. */

@@ -107,7 +107,7 @@ export class TaskPerformer {
     const { pass, batch } = started;
     let failure: RingloadError | undefined;
     try {
-      await this.records.put(works, batch.options.reload, leaseOf(pass));
+      await this.records.put(batch, works, batch.options.reload, leaseOf(pass));
       await this.records.putInSnapshot(started, works);
       // A task that waits for the room of the old version may follow at once, on any peer.
       if (works.some(({ record }) => record.sizeBytes > 0))
@@ -116,9 +116,9 @@ export class TaskPerformer {
       failure = toRingloadError(thrown);
     }
     started.onEnded(
-      works.map(({ task, record, stored }) => ({
+      works.map(({ task, record, stored, refusal }) => ({
         task,
-        result: failure ?? resultOf(task, record, stored?.loadedBy === batch.jobId),
+        result: failure ?? refusal ?? resultOf(task, record, stored?.loadedBy === batch.jobId),
       })),
     );
   }
@@ -157,8 +157,8 @@ export class TaskPerformer {
     }
     const sums: Promise<void>[] = [];
     for (const each of stored) {
-      const { task, signal } = each.request;
-      const error = signal.aborted ? signal.reason : (task.record || space) && failure;
+      const { task, signal, refusal } = each.request;
+      const error = signal.aborted ? signal.reason : (task.record || space) && (failure ?? refusal);
       const sum = error ? undefined : this.#lease(started, each, holder, ended);
       if (error) ended.push({ task, result: toRingloadError(error) });
       if (sum) sums.push(sum);

@@ -9,9 +9,14 @@ import { OldVersions, type OldVersionsOptions } from './old-versions.ts';
 import { RecordWriter } from './record-writer.ts';
 import { digestOf } from './task-results.ts';
 import type { StartedTasks, Stored, Work } from './task-work.ts';
+import { outranking } from '../../../versions/loads/pass-number.ts';
+import { RingloadError, toRingloadError } from '../../../base/errors.ts';
+import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
 
 export interface TaskRecordsOptions extends OldVersionsOptions {
   readonly catalog: FileCatalog;
+  /** Decides between passes that overlap. Undefined: the file does not exist. Absent: no pass has a number. */
+  readonly versionAtStore?: (path: string) => Promise<string | undefined>;
   /**
    * Asks a peer for the attributes that it got for an object from the under store. Used for a
    * segment that was followed. Undefined when the peer has none, or when objects of that store have
@@ -19,6 +24,8 @@ export interface TaskRecordsOptions extends OldVersionsOptions {
    */
   readonly attributesAt?: (peer: PeerId, key: SegmentKey) => Promise<ObjectAttributes | undefined>;
 }
+
+const LOOKUPS_AT_ONCE = 16;
 
 export class TaskRecords {
   readonly writer: RecordWriter;
@@ -37,10 +44,39 @@ export class TaskRecords {
     checkValidatorKept(path, (await this.#options.catalog.get(path))?.version, version);
   }
 
-  async put(works: readonly Work[], reload: boolean, holder: JobId): Promise<void> {
+  /** Sets `stored` or `refusal` of each work. */
+  async put(
+    { number }: TaskBatch,
+    works: readonly Work[],
+    reload: boolean,
+    holder: JobId,
+  ): Promise<void> {
     const wanted = works.map(({ record }) => record);
-    const stored = await this.writer.put(wanted, reload, holder);
+    const stored = await this.writer.put(wanted, reload, holder, number?.overlapsFrom);
     works.forEach((work, position) => (work.stored = stored[position]));
+    const contested = works.filter((work) => work.stored?.version !== work.record.version);
+    if (contested.length === 0) return;
+    await forEachAtOnce(contested, LOOKUPS_AT_ONCE, (work) =>
+      this.#letStoreDecide(work, reload, holder).catch((thrown: unknown) => {
+        work.refusal = toRingloadError(thrown);
+      }),
+    );
+  }
+
+  /** @throws ufs_changed unless the store has the version of the work, so that the leader looks again */
+  async #letStoreDecide(work: Work, reload: boolean, holder: JobId): Promise<void> {
+    const { path, version } = work.record;
+    while (work.stored && work.stored.version !== version) {
+      if ((await this.#options.versionAtStore?.(path)) !== version)
+        throw new RingloadError('ufs_changed', `${path} has changed since it was listed`);
+      const later = (work.stored.loadNumber ?? 0) + 1;
+      [work.stored] = await this.writer.put(
+        [outranking(work.record, work.stored)],
+        reload,
+        holder,
+        later,
+      );
+    }
   }
 
   /** Stores the records that the tasks of these segments carry. */
@@ -69,7 +105,7 @@ export class TaskRecords {
       );
       homed = homed.filter(({ isReplacing }) => !isReplacing);
     }
-    if (homed.length > 0) await this.put(homed, false, holder);
+    if (homed.length > 0) await this.put(batch, homed, false, holder);
   }
 
   /** Stores the files in the space of the pass, if it makes a snapshot. */
@@ -78,11 +114,13 @@ export class TaskRecords {
     works: readonly Work[],
   ): Promise<void> {
     if (space === undefined) return;
-    const records = works.map(({ task, record, stored }): FileRecord => {
-      if (!task.record) return { ...record, space: partsSpaceOf(space) };
-      const attributes = stored?.version === record.version ? stored.attributes : undefined;
-      return { ...(attributes && { attributes }), ...record, space };
-    });
+    const records = works
+      .filter(({ refusal }) => !refusal)
+      .map(({ task, record, stored }): FileRecord => {
+        if (!task.record) return { ...record, space: partsSpaceOf(space) };
+        const attributes = stored?.version === record.version ? stored.attributes : undefined;
+        return { ...(attributes && { attributes }), ...record, space };
+      });
     await this.writer.put(records, false, leaseOf(pass));
   }
 

@@ -46,6 +46,8 @@ export interface Work extends StoppableRequest {
   readonly record: Mutable<FileRecord>;
   /** What the catalogue has made of it. */
   stored: FileRecord | undefined;
+  /** Why the record was not stored, although those of other tasks were. */
+  refusal?: RingloadError;
   /** The catalogue keeps the record of another version instead. */
   isReplacing: boolean;
   loadCount: number;

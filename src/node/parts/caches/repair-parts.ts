@@ -3,7 +3,6 @@ import { RingloadError } from '../../../base/errors.ts';
 import { nameOf, type FileRecord } from '../../../cache/file-catalog.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import { isActiveState } from '../../../cluster/state/records/job-record.ts';
-import { jobPositions } from '../../../cluster/state/records/schedule-record.ts';
 import { RuleBook } from '../../../cluster/state/rule-book.ts';
 import type { RepairReport } from '../../../peers/peer-calls.ts';
 import { DamageWatch } from '../../../repair/damage-watch.ts';
@@ -14,6 +13,7 @@ import { copySegments } from '../../../repair/copy-orders.ts';
 import { RepairCauses } from '../../../peers/repair-causes.ts';
 import { isRepaired, namesInSnapshots } from '../../../read/snapshots/spaces.ts';
 import { openSnapshotCare, type CareContext, type SnapshotCare } from './snapshot-care.ts';
+import { EARLIER_RELEASES } from '../../earlier-releases.ts';
 
 const SETTLE_DELAY_MS = 1000;
 
@@ -66,6 +66,7 @@ export function openRepairParts(context: Context): RepairParts {
     },
     jobOrder,
     isFreed,
+    isBehind: (record) => changes.isBehind(record),
     pins: pinsOf(() => state.current),
     giveWay: () => rescue.round,
     clock: local.clock,
@@ -146,19 +147,18 @@ function watchDamage({ local, cluster, closer, logger }: Context): void {
   closer.add('watch for damage', () => watch.close());
 }
 
-/**
- * Returns the position of a job. Jobs are stored in the replicated state in the order of their
- * submission.
- */
 export function jobOrderOf(state: () => ClusterState): JobOrder {
   let seen: ClusterState['jobs'] | undefined;
-  let positionOf: JobOrder = () => undefined;
+  let positionOf: JobOrder | undefined;
   return (job) => {
     const { jobs } = state();
+    const number = jobs.get(job)?.numbers?.last;
+    if (number !== undefined) return number;
     if (jobs !== seen) {
       seen = jobs;
-      positionOf = jobPositions(jobs);
+      positionOf = EARLIER_RELEASES?.jobPositions(jobs);
     }
-    return positionOf(job);
+    const position = positionOf?.(job);
+    return position === undefined ? undefined : -1 / (position + 2);
   };
 }

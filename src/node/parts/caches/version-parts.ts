@@ -102,7 +102,7 @@ export function openDeadVersions({
 }
 
 /** A store that has failed is left alone for a while, so that a round does not wait for each file. */
-function versionsAt(
+export function versionsAt(
   stores: UnderStores,
   clock: Clock,
 ): (path: string) => Promise<string | undefined> {

@@ -3,7 +3,6 @@
  * storage.
  */
 import type { ClusterId, PeerId } from '../../../base/ids.ts';
-import { ChangesInForce } from '../../../versions/changes-in-force.ts';
 import { isPresent, type Announcement, presentIds } from '../../../cluster/state/records/member.ts';
 import type { RingloadConfig } from '../../../admin/config/schema/schema.ts';
 import { admitJoiners } from '../../../cluster/membership/entering/entrance.ts';
@@ -22,7 +21,6 @@ import {
 } from '../../../cluster/membership/membership.ts';
 import { respondAsMember, enterCluster, type EnterOptions } from './enter-cluster.ts';
 import type { LocalParts } from '../local-parts.ts';
-import { PEER_CALLS } from '../../../peers/peer-calls.ts';
 import { OPEN_CALLS } from '../../../cluster/membership/member-calls.ts';
 import { HomeListener, HomeCalls } from '../../../cluster/membership/entering/home-calls.ts';
 import { LinkKeeper } from '../../../cluster/membership/link-keeper.ts';
@@ -47,6 +45,7 @@ import { GUEST_CALLS, GUEST_JOIN } from '../../../cluster/membership/guests/gues
 import { GuestHost } from '../../../cluster/membership/guests/guest-host.ts';
 import { GuestRoll } from '../../../cluster/membership/guests/guest-roll.ts';
 import { catchUp } from '../../../admin/services/catch-up.ts';
+import { openCalls } from './open-calls.ts';
 
 /** Rules that decide which peers may connect. */
 export interface LinkRules {
@@ -93,7 +92,7 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     clock,
     isReachable: (peer) => ring.readPlacement().isReachable(peer),
   });
-  const calls = bindCalls(PEER_CALLS);
+  const { calls, changes } = openCalls(self, state, bindCalls);
   const homes = new HomeListener(calls);
   const { linkTimeoutMs } = config.liveness;
   let leader = (): PeerId | undefined => undefined;
@@ -209,7 +208,6 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     },
   });
   closer.own('search for members', search);
-  const changes = new ChangesInForce(self, state);
   const hearsLeader = (): boolean =>
     leader() === self ||
     (leader() !== undefined &&

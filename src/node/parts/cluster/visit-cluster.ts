@@ -17,12 +17,11 @@ import { GuestRoll } from '../../../cluster/membership/guests/guest-roll.ts';
 import { UNCONFIRMED, Visit } from '../../../cluster/membership/guests/visit.ts';
 import { LinkKeeper } from '../../../cluster/membership/link-keeper.ts';
 import { AddressBook } from '../../../cluster/membership/member-search.ts';
-import { PEER_CALLS } from '../../../peers/peer-calls.ts';
 import { linkView, RingView } from '../../../cluster/membership/ring-view.ts';
 import { StoppingPeers } from '../../../cluster/membership/stopping.ts';
-import { ChangesInForce } from '../../../versions/changes-in-force.ts';
 import { endpointsOf, linkLimitsOf, type FormOptions } from './form-cluster.ts';
 import { refusalOf } from '../../../cluster/refusal.ts';
+import { openCalls } from './open-calls.ts';
 
 const RETRY_MIN_MS = 250;
 const RETRY_MAX_MS = 4000;
@@ -44,7 +43,8 @@ export async function visitCluster(
     clock,
     isReachable: (peer) => ring.readPlacement().isReachable(peer),
   });
-  const [calls, guestCalls] = [bindCalls(PEER_CALLS), bindCalls(GUEST_CALLS)];
+  const { calls, changes } = openCalls(self, state, bindCalls);
+  const guestCalls = bindCalls(GUEST_CALLS);
   const { clusterId, members } = await untilWelcome(options, guestCalls);
   local.cluster.id = clusterId;
   const book = new AddressBook(self);
@@ -106,7 +106,7 @@ export async function visitCluster(
       run: () =>
         Promise.reject(new RingloadError('conflict', 'recover at a member, not at a guest')),
     },
-    changes: new ChangesInForce(self, state),
+    changes,
     ring,
     endpointOf: endpointsOf({ self, state, network }, config),
     duplicateId: { found: never(), left: never() },

@@ -1,20 +1,18 @@
 /**
  * Finds the record of a loaded file: in this peer's catalogue if the peer is a home of the file, and otherwise
- * at its homes. The record of a peer that has missed a load counts only if no other peer near the file has a
- * newer one.
+ * at its homes. A doubted record counts only if no other peer near the file has one that holds.
  */
-import type { PeerId } from '../../../base/ids.ts';
 import { isCorrupt, type FileCatalog, type FileRecord } from '../../../cache/file-catalog.ts';
 import type { Standing } from '../../../cluster/state/records/changes.ts';
-import { isHome, recordAtHomes, recordsNear, type ReadNetwork } from '../sources/read-network.ts';
+import { isHome, recordAtHomes, type ReadNetwork } from '../sources/read-network.ts';
 import type { ReadPlacement } from '../../../base/model/placement.ts';
 
 export interface KnownChanges {
   standingOf(record: FileRecord): Standing;
   /** Whether a write of the path is under way. */
   isChanging(path: string): boolean;
-  /** The members that have missed a load of the file. */
-  peersBehind?(path: string): readonly PeerId[];
+  /** Whether a load that this peer has missed puts its own record in doubt. */
+  isBehind?(record: FileRecord): boolean;
 }
 
 /** The records that a guest has from the homes of their files. */
@@ -56,12 +54,12 @@ export class RecordSearch {
 
   /** `isOwn`: this peer learns of every change of the record. */
   async find(path: string): Promise<{ record?: FileRecord; isOwn?: true }> {
-    const { catalog, guest } = this.#options;
-    const stored = await catalog.get(path);
-    const here = stored && this.standingOf(stored) !== 'freed' ? stored : undefined;
+    const { guest } = this.#options;
+    const here = await this.#here(path);
     if (here && !this.#isFreed(here) && this.isOwn(here)) return { record: here, isOwn: true };
     if (guest) return guest.records.recordOf(path, () => this.#atHomes(path));
-    const record = (await this.#atHomes(path)) ?? here;
+    // The peer that had the record in force may have handed it to this one meanwhile.
+    const record = (await this.#atHomes(path)) ?? (here?.isDoubted ? await this.#here(path) : here);
     return record ? { record } : {};
   }
 
@@ -69,23 +67,18 @@ export class RecordSearch {
   isOwn(record: FileRecord): boolean {
     const placement = this.#options.placement();
     const { self } = placement;
-    return isHome(placement, record, self) && !this.#peersBehind(record.path).includes(self);
+    return isHome(placement, record, self) && this.#options.changes?.isBehind?.(record) !== true;
   }
 
   standingOf(record: FileRecord): Standing {
     return this.#options.changes?.standingOf(record) ?? 'holds';
   }
 
-  async #atHomes(path: string): Promise<FileRecord | undefined> {
-    const { catalog, network, placement, newestOf, guest } = this.#options;
+  #atHomes(path: string): Promise<FileRecord | undefined> {
+    const { network, placement } = this.#options;
     const isFreed = (record: FileRecord): boolean => this.#isFreed(record);
     const isUnlikely = this.#wasAskedOfStore(path);
-    const search = { network, placement: placement(), isFreed, isUnlikely };
-    const own = (): Promise<FileRecord | undefined> => catalog.get(path);
-    const near = recordsNear(search, path, this.#peersBehind(path), own, guest !== undefined);
-    if (!near) return recordAtHomes(search, path);
-    const records = (await near).filter((record) => !isFreed(record));
-    return newestOf ? newestOf(records) : records[0];
+    return recordAtHomes({ network, placement: placement(), isFreed, isUnlikely }, path);
   }
 
   /** Another home may have the record of a later load. */
@@ -94,7 +87,8 @@ export class RecordSearch {
     return standing === 'freed' || (standing === 'doubted' && !isCorrupt(record));
   }
 
-  #peersBehind(path: string): readonly PeerId[] {
-    return this.#options.changes?.peersBehind?.(path) ?? [];
+  async #here(path: string): Promise<FileRecord | undefined> {
+    const stored = await this.#options.catalog.get(path);
+    return stored && this.standingOf(stored) !== 'freed' ? stored : undefined;
   }
 }

@@ -8,9 +8,7 @@ import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import type { RuledMount } from '../../../cluster/state/rule-book.ts';
 import type { ServedRecords } from './served-records.ts';
 
-type Viewed = Pick<ClusterState, 'epoch' | 'rules' | 'lastFree' | 'snapshots'> & {
-  readonly changes: Pick<ClusterState['changes'], 'owed'>;
-};
+type Viewed = Pick<ClusterState, 'epoch' | 'rules' | 'lastFree' | 'snapshots' | 'loadMarks'>;
 
 export interface ServedViewOptions {
   readonly served: Pick<ServedRecords, 'changed' | 'changedBelow'>;
@@ -37,12 +35,12 @@ export class ServedView {
    */
   follow(state: Viewed, mounts: readonly RuledMount[], hasGap = false): void {
     const { served, enterView, onFreshness } = this.#options;
-    const { epoch, rules, lastFree, snapshots, changes } = state;
+    const { epoch, rules, lastFree, snapshots, loadMarks } = state;
     const seen = this.#seen;
     const isSame = seen?.epoch === epoch && seen.rules === rules && seen.lastFree === lastFree;
-    const hasSameData = seen?.snapshots === snapshots && seen.changes.owed === changes.owed;
+    const hasSameData = seen?.snapshots === snapshots && seen.loadMarks === loadMarks;
     if (isSame && hasSameData && seen.mounts === mounts && !hasGap) return;
-    this.#seen = { epoch, rules, lastFree, snapshots, changes, mounts };
+    this.#seen = { epoch, rules, lastFree, snapshots, loadMarks, mounts };
     const ofMounts = mounts.map(({ path, freshness }) => `${path} ${freshness ?? ''}`).sort();
     const ofAll = JSON.stringify([epoch, ofMounts]);
     const [ofRules, ofSnapshots] = [freshnessIn(state), snapshotsIn(state)];
@@ -58,7 +56,7 @@ export class ServedView {
     ]);
     const ofPaths = [...rules.values()].map((rule) => JSON.stringify(rule)).sort();
     // A peer that does not know yet that it has missed a load must not respond with its records.
-    const missed = changes.owed.map(({ job }) => job);
+    const missed = loadMarks.map(({ job, pass }) => pass ?? job);
     enterView(JSON.stringify([epoch, lastFree, ofMounts, ofPaths, ...ofRoots, ...missed]));
   }
 }

@@ -1,13 +1,14 @@
 /** How readers reach the other peers. The node implements it over links and data endpoints. */
 import { homesOf } from '../../../base/model/copies.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import { peersNear, type ReadPlacement } from '../../../base/model/placement.ts';
+import type { ReadPlacement } from '../../../base/model/placement.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import type { SegmentKey } from '../../../cache/segment-cache.ts';
 import type { BodyWatch } from '../../../load/fill/peers/peer-segments.ts';
 import type { Piece } from '../../../load/fill/pieces.ts';
 import type { SegmentRequest } from '../../../load/fill/peers/segment-request.ts';
 import type { LevelScan } from '../records/level-scan.ts';
+import { peersNearFile } from '../../../versions/loads/records-near.ts';
 
 export interface ReadNetwork extends SegmentNetwork {
   /** The record of a file at one of its homes. @throws peer_unreachable, deadline_exceeded */
@@ -49,9 +50,6 @@ interface HomeSearch {
   readonly isUnlikely?: boolean;
 }
 
-/** Homes that are asked: enough for the usual number of replicas and former owners. */
-const HOME_MAX_COUNT = 5;
-
 const LABEL_GROUP_MAX_COUNT = 16;
 
 /**
@@ -64,52 +62,24 @@ export async function recordAtHomes(
   path: string,
   name = path,
 ): Promise<FileRecord | undefined> {
-  const near = peersNear(placement, { path, index: 0, segmented: true }, HOME_MAX_COUNT);
+  const near = peersNearFile(placement, path);
   const away = new Set(near.filter((peer) => !placement.isReachable(peer)));
   const ask = (peer: PeerId): Promise<FileRecord | undefined> =>
     network.recordAt(peer, name).catch(() => void away.add(peer));
   const reachable = near.filter((peer) => peer !== placement.self && !away.has(peer));
   const responses = isUnlikely ? reachable.map(ask) : [];
+  const firstCount = reachable.length;
   for (const [position, peer] of reachable.entries()) {
     const found = await (responses[position] ?? ask(peer));
     if (found && !isFreed(found)) return found;
+    // A later peer may hand its record to this one, and delete it, before it is asked.
+    if (found?.isDoubted && position < firstCount) reachable.push(peer);
   }
   if (!near[0] || !away.has(near[0])) return undefined;
   const isNew = (peer: PeerId): boolean => !near.includes(peer) && placement.isReachable(peer);
   const labelled = (placement.labelGroups?.() ?? []).flatMap((group) => group.find(isNew) ?? []);
   const records = await Promise.all(labelled.slice(0, LABEL_GROUP_MAX_COUNT).map(ask));
   return records.find((record) => record && !isFreed(record));
-}
-
-/**
- * The records of all peers near a file, if one of them has missed a load of it. Those that are behind are asked
- * last: another peer deletes its record only after it has handed it to them.
- * @param own reads the catalogue of this peer
- * @param needsAll those that are behind count only if all others have responded: a guest's links come back one by one
- */
-export function recordsNear(
-  { network, placement }: Pick<HomeSearch, 'network' | 'placement'>,
-  path: string,
-  behind: readonly PeerId[],
-  own: () => Promise<FileRecord | undefined>,
-  needsAll = false,
-): Promise<FileRecord[]> | undefined {
-  if (behind.length === 0) return undefined;
-  const { self } = placement;
-  const all = peersNear(placement, { path, index: 0, segmented: true }, HOME_MAX_COUNT);
-  const others = all.filter((peer) => peer !== self && placement.isReachable(peer));
-  const near = [self, ...others];
-  if (!near.some((peer) => behind.includes(peer))) return undefined;
-  const silent = new Set(all.filter((peer) => !near.includes(peer)));
-  const ask = (peer: PeerId): Promise<FileRecord | undefined> =>
-    peer === self ? own() : network.recordAt(peer, path).catch(() => void silent.add(peer));
-  const askAll = (isBehind: boolean) =>
-    Promise.all(near.filter((peer) => behind.includes(peer) === isBehind).map(ask));
-  return askAll(false).then(async (first) => {
-    const mayLackNewer = needsAll && [...silent].some((peer) => !behind.includes(peer));
-    const last = mayLackNewer ? [] : await askAll(true);
-    return [...first, ...last].filter((record) => record !== undefined);
-  });
 }
 
 /** Whether `peer` is a home of the file. Homes learn of every change of its record. */

@@ -11,9 +11,9 @@ import { parseState, serializeState } from '../../../../src/cluster/state/cluste
 import type { Command, RunStart } from '../../../../src/cluster/state/commands.ts';
 import {
   isBehind,
-  jobPositions,
   type ScheduleRecord,
 } from '../../../../src/cluster/state/records/schedule-record.ts';
+import { jobPositions } from '../../../../src/compat/old-loads.ts';
 import {
   Scheduler,
   type SchedulerOptions,

@@ -26,7 +26,7 @@ import type { RunEffect, RunEvent } from '../run/run-events.ts';
 import type { RunListing } from '../schedules/run-listing.ts';
 import type { AwaitGuests, GuestWait } from './guest-wait.ts';
 import type { PassNumbers } from './pass-numbers.ts';
-import type { PassNumber } from '../../../../versions/pass-number.ts';
+import type { PassNumber } from '../../../../versions/loads/pass-number.ts';
 
 /** Stores all failed files of a job. The run only appends to it and never reads it. */
 export interface FailureSink {
@@ -39,6 +39,8 @@ export interface DriverOptions {
   readonly afterChange?: number;
   /** Commits the number of a pass that begins. Absent or undefined: the pass has no number. */
   readonly takeNumber?: () => Promise<PassNumber> | undefined;
+  /** Resolves when every current peer knows that these members have missed the pass. */
+  readonly markMissed?: (paths: readonly string[], missed: readonly PeerId[]) => Promise<void>;
   readonly stores: UnderStores;
   readonly owners: OwnerTransport;
   readonly askToMove: (to: PeerId, request: MoveRequest) => Promise<MoveReply>;

@@ -9,6 +9,7 @@ import { failpoint, pausePoint } from '../../../../base/failpoint.ts';
 import type { PeerId } from '../../../../base/ids.ts';
 import { hasOneRoot } from '../../listing/roots.ts';
 import type { EffectContext, EffectOf } from './effect-context.ts';
+import type { FileRecord } from '../../../../cache/file-catalog.ts';
 
 export async function send(context: EffectContext, { to, batch }: EffectOf<'send'>): Promise<void> {
   const number = context.numbers.current;
@@ -57,7 +58,9 @@ function scopeOf({ options: { start } }: EffectContext): { readonly path?: strin
 }
 
 export async function discard(context: EffectContext, effect: EffectOf<'discard'>): Promise<void> {
-  await order(context, effect, () => context.options.owners.discard(effect.to, effect.file));
+  const { mark } = effect.file;
+  const file = { ...effect.file, ...(mark && { mark: numbered(context, mark) }) };
+  await order(context, effect, () => context.options.owners.discard(effect.to, file));
   context.dispatch({ kind: 'discarded', path: effect.file.path });
 }
 
@@ -70,9 +73,10 @@ export async function hash(
 }
 
 export async function record(context: EffectContext, effect: EffectOf<'record'>): Promise<void> {
-  const number = context.numbers.current;
-  const numbered = { ...effect.record, ...(number && { loadNumber: number.own }) };
-  const compared = { ...context.run.passRef, number, record: stamped(context, numbered) };
+  const compared = {
+    ...context.run.passRef,
+    record: stamped(context, numbered(context, effect.record)),
+  };
   const error = await order(context, effect, () =>
     context.options.owners.record(effect.to, compared),
   );
@@ -98,4 +102,8 @@ async function order(
 
 function stamped<T extends object>({ options: { afterChange } }: EffectContext, value: T): T {
   return afterChange ? { ...value, afterChange } : value;
+}
+
+function numbered({ numbers: { current } }: EffectContext, record: FileRecord): FileRecord {
+  return current ? { ...record, loadNumber: current.own } : record;
 }

@@ -1,5 +1,5 @@
 /** Gives each pass of a driver its change number, before the pass lists anything. */
-import type { PassNumber } from '../../../../versions/pass-number.ts';
+import type { PassNumber } from '../../../../versions/loads/pass-number.ts';
 
 export class PassNumbers {
   /** Undefined before the first listing, and while peers of the previous release keep passes unnumbered. */

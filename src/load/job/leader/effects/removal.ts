@@ -1,17 +1,20 @@
-/** Removes from the caches the files that the store has deleted, after a pass. */
+/** After a pass: takes what it has outdated out of the caches, and marks the members that have missed that. */
 import { invariant } from '../../../../base/invariant.ts';
 import { leaseOf } from '../../protocol.ts';
 import { DeletedFiles } from '../deleted-files.ts';
 import { unprovedError } from '../settled-listing.ts';
 import { listFailed, type EffectContext } from './effect-context.ts';
+import { directoriesOf } from '../../listing/roots.ts';
 
 export async function removeDeleted(context: EffectContext): Promise<void> {
   const { caches, start, stores, isPublished, logger } = context.options;
   invariant(caches !== undefined, 'a run that removes deleted files has caches');
   try {
+    const roots = await context.lister.roots();
     const deleted = new DeletedFiles({
       spec: start.spec,
-      roots: await context.lister.roots(),
+      roots,
+      number: context.numbers.current,
       stores,
       caches,
       holder: leaseOf(context.run.passRef),
@@ -28,7 +31,11 @@ export async function removeDeleted(context: EffectContext): Promise<void> {
       logger,
     });
     const kept = await deleted.run((after, limit) => context.lister.next(after, limit));
-    context.dispatch({ kind: 'removal-ended', kept });
+    if (kept.unreached.length > 0)
+      await context.options
+        .markMissed?.(directoriesOf(roots, stores), kept.unreached)
+        .catch(context.giveUp);
+    context.dispatch({ kind: 'removal-ended', kept: start.spec.keepDeleted ? undefined : kept });
   } catch (thrown) {
     listFailed(context, thrown);
   }

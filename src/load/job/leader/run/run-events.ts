@@ -89,7 +89,7 @@ export type RunEvent =
   | { readonly kind: 'checkpointed' }
   /** The last event of a run whose job loses its place. */
   | { readonly kind: 'give-way' }
-  | { readonly kind: 'removal-ended'; readonly kept: KeptFiles }
+  | { readonly kind: 'removal-ended'; readonly kept: KeptFiles | undefined }
   /** Without `listed`, the store does not have exactly the files of the pass any more. */
   | { readonly kind: 'listed-again'; readonly listed: Listed | undefined }
   /** The cluster agreed on frees up to this number. `touches`: they may cover files of the job. */

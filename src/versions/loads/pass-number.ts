@@ -2,11 +2,12 @@
  * The number of a pass, and what it may replace. A pass that began after another one had ended has seen the
  * store later, so its version wins. Of two passes that overlap, either may have seen a file later.
  */
-import type { JobId } from '../base/ids.ts';
-import type { ClusterState } from '../cluster/state/cluster-state.ts';
-import { reachOf } from '../cluster/state/records/guests.ts';
-import { isActiveState } from '../cluster/state/records/job-record.ts';
-import { RootSearch } from '../cluster/state/root-set.ts';
+import type { JobId } from '../../base/ids.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { reachOf } from '../../cluster/state/records/guests.ts';
+import { isActiveState } from '../../cluster/state/records/job-record.ts';
+import { RootSearch } from '../../cluster/state/root-set.ts';
+import type { FileRecord } from '../../cache/file-catalog.ts';
 
 export interface PassNumber {
   /** Its number in the log of changes. */
@@ -29,4 +30,18 @@ export function passNumberOf({ jobs }: Pick<ClusterState, 'jobs'>, id: JobId): P
       overlapsFrom = Math.min(overlapsFrom, other.numbers.first);
   }
   return { own, overlapsFrom };
+}
+
+/** Whether the store has to decide between a known record and the version of a pass. */
+export function isContested(
+  known: FileRecord,
+  { version }: FileRecord,
+  overlapsFrom = Infinity,
+): boolean {
+  return known.version !== version && (known.loadNumber ?? -1) >= overlapsFrom;
+}
+
+/** The record whose version the store has confirmed, with a number that wins against its rival at every peer. */
+export function outranking(record: FileRecord, { loadNumber = 0 }: FileRecord): FileRecord {
+  return { ...record, loadNumber: Math.max(record.loadNumber ?? 0, loadNumber + 1) };
 }

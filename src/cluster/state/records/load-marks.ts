@@ -1,0 +1,35 @@
+/**
+ * The mark that a pass leaves for the members which it has not reached. Those members may have records that
+ * the pass has replaced or removed everywhere else. The mark outlives the job, and ends when each of them has
+ * checked its records or has left.
+ */
+import type { JobId, PeerId } from '../../../base/ids.ts';
+import type { LastingFilters, RecordedSpec } from './job-record.ts';
+
+export type LoadFilters = LastingFilters &
+  Pick<RecordedSpec, 'modifiedAfterMs' | 'modifiedBeforeMs'>;
+
+export interface LoadMark {
+  /** Change number of the end of the pass. */
+  readonly number: number;
+  readonly job: JobId;
+  /** Number of the pass. Its own records need no check. */
+  readonly pass?: number;
+  /** All files of the pass are at or below these. An empty text stands for all mounts. */
+  readonly paths: readonly string[];
+  readonly filters: LoadFilters;
+  /** Which of the files that the store has deleted stay cached. */
+  readonly keeps: 'all' | 'pinned' | 'none';
+  readonly waitsFor: readonly PeerId[];
+}
+
+/** What a mark says of the load that has left it. */
+export function rulesOfMark(spec: RecordedSpec): Pick<LoadMark, 'filters' | 'keeps'> {
+  const { fileFilterRegex, include, exclude, minSizeBytes, maxSizeBytes } = spec;
+  const { modifiedAfterMs, modifiedBeforeMs, keepDeleted, evenPinned } = spec;
+  const named = { fileFilterRegex, include, exclude, minSizeBytes, maxSizeBytes };
+  const text = JSON.stringify({ ...named, modifiedAfterMs, modifiedBeforeMs });
+  const filters = JSON.parse(text) as LoadFilters;
+  if (keepDeleted === true) return { filters, keeps: 'all' };
+  return { filters, keeps: evenPinned === true ? 'none' : 'pinned' };
+}

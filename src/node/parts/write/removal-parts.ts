@@ -1,0 +1,75 @@
+/** Opens what takes outdated files out of the caches: for a load, and after loads that this peer has missed. */
+import { errorFields } from '../../../base/errors.ts';
+import type { Logger } from '../../../base/logger.ts';
+import type { LoadMark } from '../../../cluster/state/records/load-marks.ts';
+import type { ClusterParts } from '../../../peers/cluster-parts.ts';
+import { OwedChanges } from '../../../repair/owed-changes.ts';
+import { MarkCheck, type MarkCheckOptions } from '../../../versions/loads/mark-check.ts';
+import { RemovalLink, type RemovalLinkOptions } from '../../../write/removals/removal-link.ts';
+import type { Closer } from '../../closer.ts';
+import type { RepairParts } from '../caches/repair-parts.ts';
+import { versionsAt } from '../caches/version-parts.ts';
+import type { LocalParts } from '../local-parts.ts';
+import type { ChangeParts } from './change-parts.ts';
+
+const CHECK_RETRY_MS = 10_000;
+
+interface Context {
+  readonly local: Pick<LocalParts, 'clock' | 'identity' | 'cache' | 'catalog' | 'stores'>;
+  readonly cluster: ClusterParts;
+  readonly repair: Pick<RepairParts, 'jobOrder' | 'storeRecords'>;
+  readonly order: Pick<ChangeParts, 'writes' | 'catalog'>;
+  readonly closer: Closer;
+  readonly logger: Logger;
+}
+
+export function openRemovals(
+  context: Context,
+  readers: RemovalLinkOptions['readers'],
+): RemovalLink {
+  const { local, cluster, repair, order, closer, logger } = context;
+  const { self, state, ring, changes, proposer } = cluster;
+  const { clock, stores, identity } = local;
+  const caches = new RemovalLink({
+    ...local,
+    ...cluster,
+    readers,
+    writes: order.writes,
+    jobOrder: repair.jobOrder,
+    versionAtStore: versionsAt(stores, clock),
+  });
+  const checking: MarkCheckOptions = {
+    ...cluster,
+    catalog: order.catalog,
+    take: repair.storeRecords,
+    remove: (records) => caches.remove(records, new Set()),
+    isPinned: (path) => caches.adminPins().effective(path).pinned === true,
+    placement: () => ring.readPlacement(),
+    stores,
+    clock,
+  };
+  const isOpen = ({ number }: LoadMark): boolean =>
+    changes.loadMarks.of(self).some((mark) => mark.number === number);
+  /** The log has the end of the marks up to this one, although this peer may not have applied that. */
+  let ended = -1;
+  const debtor = { self, generation: identity.generation, state: () => state.current, clock };
+  const owed: OwedChanges<LoadMark> = new OwedChanges(debtor, {
+    all: () => state.current.loadMarks.filter(({ number }) => number > ended),
+    carryOut: async (due) => {
+      await new MarkCheck(checking, owed.signal).run();
+      for (const mark of due.toReversed()) {
+        const { job, number } = mark;
+        if (isOpen(mark))
+          await proposer.commit({ kind: 'changes.removed', job, number, peer: self });
+      }
+      ended = due.at(-1)?.number ?? ended;
+    },
+    onFailure: (thrown) => {
+      logger.warn('the files of a missed load are not checked yet', errorFields(thrown));
+    },
+    retryMs: CHECK_RETRY_MS,
+  });
+  closer.own('checks after missed loads', owed);
+  state.onChange(() => owed.check());
+  return caches;
+}

@@ -1,0 +1,81 @@
+/**
+ * Says which records the marks of loads put in doubt. A record is *behind* if the member that has it has missed
+ * a pass over its file, and nothing has confirmed the record since that pass ended. Every peer judges by its
+ * own marks, so the member need not know yet what it has missed.
+ */
+import { groupBy } from '../../base/collections/group-by.ts';
+import type { PeerId } from '../../base/ids.ts';
+import type { FileRecord } from '../../cache/file-catalog.ts';
+import type { LoadFilters, LoadMark } from '../../cluster/state/records/load-marks.ts';
+import { RootSet } from '../../cluster/state/root-set.ts';
+
+type Filter = (file: Pick<FileRecord, 'path' | 'sizeBytes' | 'mtimeMs'>) => boolean;
+export type CompileFilters = (filters: LoadFilters) => Filter;
+
+const NONE: readonly LoadMark[] = [];
+const compiled = new WeakMap<LoadFilters, { readonly all: Filter; readonly ofNames: Filter }>();
+
+export class MarkTable {
+  readonly marks: readonly LoadMark[];
+  readonly #byPeer: ReadonlyMap<PeerId, readonly LoadMark[]>;
+  readonly #compile: CompileFilters;
+
+  constructor(marks: readonly LoadMark[], compile: CompileFilters) {
+    this.marks = marks;
+    this.#byPeer = groupBy(marks, ({ waitsFor }) => waitsFor);
+    this.#compile = compile;
+  }
+
+  /** The marks that wait for the member, by number. */
+  of(peer: PeerId): readonly LoadMark[] {
+    return this.#byPeer.get(peer) ?? NONE;
+  }
+
+  /** Those that put this record of the member in doubt. The file may have had any size and time in the pass. */
+  over(peer: PeerId, record: FileRecord): readonly LoadMark[] {
+    const marks = this.#byPeer.get(peer);
+    if (!marks || record.space !== undefined) return NONE;
+    const { path, afterChange = 0, loadNumber = 0 } = record;
+    return marks.filter(
+      (mark) =>
+        afterChange < mark.number &&
+        loadNumber <= mark.number &&
+        loadNumber !== mark.pass &&
+        isOver(mark, path) &&
+        this.#filtersOf(mark).ofNames(record),
+    );
+  }
+
+  isBehind(peer: PeerId, record: FileRecord): boolean {
+    return this.over(peer, record).length > 0;
+  }
+
+  /** Whether the member may lack the record that a pass has written of the file. */
+  hasMissed(peer: PeerId, path: string): boolean {
+    return this.of(peer).some((mark) => isOver(mark, path));
+  }
+
+  /** Whether the pass takes a file with this name, size and time. */
+  takes(mark: LoadMark, file: Parameters<Filter>[0]): boolean {
+    return this.#filtersOf(mark).all(file);
+  }
+
+  #filtersOf({ filters }: LoadMark): { readonly all: Filter; readonly ofNames: Filter } {
+    let known = compiled.get(filters);
+    if (!known) {
+      const { fileFilterRegex, include, exclude } = filters;
+      const names = {
+        ...(fileFilterRegex !== undefined && { fileFilterRegex }),
+        ...(include && { include }),
+        ...(exclude && { exclude }),
+      };
+      known = { all: this.#compile(filters), ofNames: this.#compile(names) };
+      compiled.set(filters, known);
+    }
+    return known;
+  }
+}
+
+function isOver({ paths }: LoadMark, path: string): boolean {
+  return paths.includes('') || RootSet.of(paths).covers(path);
+}

@@ -1,0 +1,80 @@
+/**
+ * Brings the versions of a pass to the members that have a record of a file and got no task for it: former
+ * owners, owners that were stood in for, and those of an earlier load with more copies.
+ */
+import { gather, type Call } from '../../base/calls/peer-call.ts';
+import { groupBy } from '../../base/collections/group-by.ts';
+import type { PeerId } from '../../base/ids.ts';
+import type { Owners } from '../../base/model/placement.ts';
+import { isSameContent, type FileRecord } from '../../cache/file-catalog.ts';
+import { newestRecord, type JobOrder } from '../record-order.ts';
+import { isContested, outranking, type PassNumber } from './pass-number.ts';
+import { recordsNear, type RecordAt } from './records-near.ts';
+
+type Records = readonly FileRecord[];
+
+export interface OtherHoldersOptions {
+  readonly calls: {
+    readonly records: Call<readonly string[], Records>;
+    readonly repairHandOver: Call<Records, Records>;
+  };
+  readonly placement: Owners;
+  readonly jobOrder: JobOrder;
+  /** Undefined: the file does not exist. @throws when the store does not respond */
+  readonly versionAtStore: (path: string) => Promise<string | undefined>;
+}
+
+/**
+ * @param others the records that the pass does not hold
+ * @returns the members that may still have an older version. Never rejects.
+ */
+export async function updateOtherHolders(
+  options: OtherHoldersOptions,
+  others: readonly RecordAt[],
+  number: PassNumber | undefined,
+): Promise<readonly PeerId[]> {
+  const { calls, placement } = options;
+  const byPath = groupBy(others, ({ record }) =>
+    record.loadedBy === undefined ? [] : [record.path],
+  );
+  const near = await recordsNear(calls.records, placement, [...byPath.keys()]);
+  const nearByPath = groupBy(near.found, ({ record }) => [record.path]);
+  const offers: RecordAt[] = [];
+  for (const [path, unheld] of byPath) {
+    const found = nearByPath.get(path) ?? [];
+    const all = [...found, ...unheld.filter(({ peer }) => !found.some((it) => it.peer === peer))];
+    const record = await inForce(
+      options,
+      all.flatMap((it) => (it.record.isDoubted ? [] : it.record)),
+      number,
+    );
+    for (const { peer, record: own } of all)
+      if (record && !isSameContent(own, record)) offers.push({ peer, record });
+  }
+  const byPeer = groupBy(offers, ({ peer }) => [peer]);
+  const { failed } = await gather([...byPeer.keys()], (peer) =>
+    calls.repairHandOver.ask(
+      peer,
+      (byPeer.get(peer) ?? []).map(({ record }) => record),
+    ),
+  );
+  // The silent peer may have the only record of the pass.
+  return near.failed.length > 0
+    ? [...failed, ...[...byPath.values()].flat().map(({ peer }) => peer)]
+    : failed;
+}
+
+/** The numbers decide, unless passes that overlap disagree and the store has the version of one of them. */
+async function inForce(
+  { jobOrder, versionAtStore }: OtherHoldersOptions,
+  records: Records,
+  number: PassNumber | undefined,
+): Promise<FileRecord | undefined> {
+  const newest = newestRecord(records, jobOrder);
+  if (!newest) return undefined;
+  const rivals = records.filter((record) => isContested(record, newest, number?.overlapsFrom));
+  if (rivals.length === 0) return newest;
+  const version = await versionAtStore(newest.path).catch(() => undefined);
+  const confirmed = rivals.find((record) => record.version === version);
+  return confirmed ? outranking(confirmed, newest) : newest;
+}

@@ -1,0 +1,214 @@
+/** The bucket changes and is loaded again, among three peers with real consensus and repair, on virtual time. */
+import test, { type ExecutionContext } from 'ava';
+import type { RingloadError } from '../../src/base/errors.ts';
+import type { JobId } from '../../src/base/ids.ts';
+import { JOB_DEFAULTS, type JobSpec } from '../../src/load/job/spec/spec.ts';
+import type { ListPage } from '../../src/stores/under-store.ts';
+import { MOUNT } from '../sim/cluster/sim-ufs.ts';
+import type { FleetPeer } from '../sim/fleet/fleet-peer.ts';
+import { Fleet } from '../sim/fleet/fleet.ts';
+
+const ROOT = `${MOUNT}/data`;
+const PATHS = Array.from({ length: 12 }, (_, at) => `${ROOT}/sub/${at}.${at % 2 ? 'bin' : 'txt'}`);
+const MISSING = 'ufs_not_found';
+
+class Story {
+  readonly fleet = new Fleet(1);
+  readonly ufs = this.fleet.world.ufs;
+  leader!: FleetPeer;
+  second!: FleetPeer;
+  third!: FleetPeer;
+  aroundPage = (_root: string, list: () => Promise<ListPage>): Promise<ListPage> => list();
+  #count = 0;
+
+  static async open(t: ExecutionContext): Promise<Story> {
+    const story = new Story();
+    const { fleet, ufs } = story;
+    t.teardown(() => fleet.close());
+    const storesFor = ufs.storesFor.bind(ufs);
+    ufs.storesFor = (peer, life) => {
+      const stores = storesFor(peer, life);
+      const store = stores.storeOf(MOUNT);
+      const list = store.list.bind(store);
+      store.list = (request, signal) =>
+        request.limit > 1
+          ? story.aroundPage(request.root, () => list(request, signal))
+          : list(request, signal);
+      return stores;
+    };
+    await fleet.startFormed(3);
+    await fleet.until('a leader', () => fleet.peers.every((p) => p.services?.cluster.leader()));
+    story.leader = fleet.leader!;
+    [story.second, story.third] = fleet.peers.filter((it) => it !== story.leader) as [
+      FleetPeer,
+      FleetPeer,
+    ];
+    story.change();
+    return story;
+  }
+
+  get state() {
+    return this.leader.services!.cluster.state.current;
+  }
+
+  get stored(): string[] {
+    return PATHS.map((path) => this.ufs.current(path)?.version ?? MISSING);
+  }
+
+  change(): void {
+    for (const path of PATHS) this.ufs.put(path, Buffer.from(`content ${++this.#count}`));
+  }
+
+  async submit(spec: Partial<JobSpec> = {}): Promise<JobId> {
+    const submitted = this.leader.services!.jobs.submit({ ...JOB_DEFAULTS, path: ROOT, ...spec });
+    return (await this.fleet.settle('a submit', submitted)).jobId;
+  }
+
+  succeeded(id: JobId): Promise<void> {
+    return this.fleet.until('the load', () => this.state.jobs.get(id)?.state === 'SUCCEEDED');
+  }
+
+  async load(spec?: Partial<JobSpec>): Promise<void> {
+    await this.succeeded(await this.submit(spec));
+  }
+
+  /** The versions, or the codes of the errors. */
+  read({ services }: FleetPeer): Promise<string[]> {
+    const versionOf = (path: string) =>
+      services!.reader.stat(path).then(
+        ({ version }) => version,
+        (thrown: unknown) => (thrown as RingloadError).code,
+      );
+    return this.fleet.settle('reads', Promise.all(PATHS.map(versionOf)));
+  }
+
+  async expect(t: ExecutionContext, versions = this.stored): Promise<void> {
+    for (const peer of this.fleet.running)
+      t.deepEqual(await this.read(peer), versions, peer.address);
+  }
+
+  async bringBack(): Promise<void> {
+    this.third.start([]);
+    await this.fleet.until('its check', () => this.state.loadMarks.length === 0);
+    await this.fleet.pass(3000);
+  }
+}
+
+test.serial(
+  'reload: a resumed job wins against a later job, and the return needs no store',
+  async (t) => {
+    const story = await Story.open(t);
+    const { fleet, leader } = story;
+    const { aroundPage } = story;
+    story.aroundPage = (root, list) =>
+      story.state.jobs.size > 0 ? new Promise(() => undefined) : aroundPage(root, list);
+    const jobId = await story.submit();
+    await fleet.settle(
+      'a stop',
+      leader.services!.cluster.proposer.commit({ kind: 'job.stop', jobId, atMs: 0 }),
+    );
+    story.aroundPage = aroundPage;
+    await story.load({ path: `${ROOT}/sub`, replicaCount: 2 });
+    story.third.powerOff();
+    story.change();
+    await story.load({ replicaCount: 2 });
+    t.is(story.state.jobs.get(jobId)?.run, 2);
+    story.ufs.isDead = true;
+    await story.bringBack();
+    await story.expect(t);
+  },
+);
+
+test.serial(
+  'reload: old versions stay unserved when the holder of the new ones goes',
+  async (t) => {
+    const story = await Story.open(t);
+    await story.load();
+    const old = story.stored;
+    story.third.powerOff();
+    story.change();
+    await story.load();
+    story.second.powerOff();
+    story.ufs.isDead = true;
+    story.third.start([]);
+    for (let round = 0; round < 8; round++) {
+      await story.fleet.pass(1000);
+      t.deepEqual(
+        (await story.read(story.leader)).filter((version) => old.includes(version)),
+        [],
+      );
+    }
+    story.ufs.isDead = false;
+    await story.fleet.until('its check', () => story.state.loadMarks.length === 0);
+    await story.expect(t);
+  },
+);
+
+test.serial('reload: deleted files stay deleted after the job has left the list', async (t) => {
+  const story = await Story.open(t);
+  await story.load();
+  story.third.powerOff();
+  for (const path of PATHS.slice(1)) story.ufs.delete(path);
+  await story.load();
+  const prune = { kind: 'job.prune', jobIds: [...story.state.jobs.keys()] } as const;
+  await story.fleet.settle('the prune', story.leader.services!.cluster.proposer.commit(prune));
+  t.true((await story.third.catalog.count()) > 1);
+  await story.bringBack();
+  await story.expect(t);
+});
+
+test.serial(
+  'reload: a member keeps what the load that it missed has filtered out or kept',
+  async (t) => {
+    const story = await Story.open(t);
+    await story.load();
+    const old = story.stored;
+    story.third.powerOff();
+    story.change();
+    for (const path of PATHS.slice(4)) story.ufs.delete(path);
+    await story.load({ include: ['*.bin'], keepDeleted: true });
+    await story.bringBack();
+    await story.expect(t, old.with(1, story.stored[1]!).with(3, story.stored[3]!));
+  },
+);
+
+test.serial(
+  'reload: with fewer copies, the other holders have the new version at the verdict',
+  async (t) => {
+    const story = await Story.open(t);
+    await story.load({ replicaCount: 3 });
+    await story.fleet.pass(3000);
+    story.change();
+    await story.load({ keepDeleted: true });
+    await story.expect(t);
+  },
+);
+
+for (const late of ['lower', 'higher']) {
+  test.serial(
+    `reload: the store decides against an old listing of the pass with the ${late} number`,
+    async (t) => {
+      const story = await Story.open(t);
+      const roots = [ROOT, `${ROOT}/sub`];
+      const stale = late === 'lower' ? 0 : 1;
+      const gates: (() => void)[] = [];
+      story.aroundPage = async (root, list) => {
+        const at = roots.indexOf(root);
+        const page = await list();
+        if (story.state.jobs.size <= at || gates[at]) return page;
+        await new Promise<void>((open) => (gates[at] = open));
+        return at === stale ? page : list();
+      };
+      const ids: JobId[] = [];
+      // Without a fetch, nothing else would notice that the listing is old.
+      for (const path of roots) ids.push(await story.submit({ path, metadataOnly: true }));
+      await story.fleet.until('both listings', () => !!gates[0] && !!gates[1]);
+      story.change();
+      for (const at of [1 - stale, stale]) {
+        gates[at]!();
+        await story.succeeded(ids[at]!);
+      }
+      await story.expect(t);
+    },
+  );
+}
