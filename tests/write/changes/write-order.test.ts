@@ -131,13 +131,14 @@ test.serial(
 test.serial('order: many writes share few entries of the log', async (t) => {
   const story = await Story.open(t);
   const { order, cluster } = story.writer.services!;
+  const { last, revision } = cluster.changes.log;
   const writes = Array.from({ length: 100 }, async (_, at) => {
     await (await order.writes.begin([`${ROOT}/${at}`], 'write')).end(true);
   });
   await story.fleet.settle('writes', Promise.all(writes));
   await story.fleet.pass(100);
-  t.is(cluster.changes.log.last, 100);
-  t.true(cluster.changes.log.revision <= 4);
+  t.is(cluster.changes.log.last - last, 100);
+  t.true(cluster.changes.log.revision - revision <= 4);
 });
 
 for (const role of ['other', 'leader'] as const) {
