@@ -38,6 +38,7 @@ import { call, readReport, send, type Call, type Routes } from './route-calls.ts
 import { ScheduleCalls, SetupCalls } from './setup-calls.ts';
 import { SnapshotCalls } from './snapshot-calls.ts';
 import { usage, type Usage } from '../http/contract/schemas/usage.ts';
+import type { PathLoad } from '../load/job/report/path-load.ts';
 
 /** Time for the peers to tell what would be evicted, after the listing has ended. */
 const PLAN_EXTRA_MS = 60_000;
@@ -163,6 +164,16 @@ export class RingloadClient implements AsyncDisposable {
     const { state, path, index, alias } = filter;
     return (await this.#value(call('GET /v1/jobs', jobs.jobList, { state, path, index, alias })))
       .jobs;
+  }
+
+  /** The ended loads that cover a path, newest first. A peer before 0.5.0 knows none. */
+  async loadsOf(path: string): Promise<readonly PathLoad[]> {
+    try {
+      return (await this.#value(call('GET /v1/loads', jobs.pathLoads, { path }))).loads;
+    } catch (thrown) {
+      if (toRingloadError(thrown).code === 'not_found') return [];
+      throw thrown;
+    }
   }
 
   /** Stops a job. Returns false when it was not running. */

@@ -10,6 +10,7 @@ import type { RingloadClient } from '../client/client.ts';
 import { isActive, type JobStatus } from '../load/job/report/job-status.ts';
 import type { PodEvent } from './kubernetes.ts';
 import type { Volume } from './volume.ts';
+import { hasAllFiles } from '../load/job/spec/shortfall.ts';
 
 const PROGRESS_MS = 15_000;
 /** Peers that do not know `wait` respond at once. */
@@ -30,7 +31,7 @@ export interface LoadCall {
   readonly target: string;
   readonly load: NonNullable<Volume['load']>;
   /** With the volume's token. */
-  readonly client: Pick<RingloadClient, 'submit' | 'job' | 'jobOf'>;
+  readonly client: Pick<RingloadClient, 'submit' | 'job' | 'jobOf' | 'loadsOf'>;
   /** By `performance.now()`. */
   readonly untilMs: number;
   readonly report: (event: PodEvent) => void;
@@ -47,13 +48,9 @@ export class Loads {
     }
     for (let waitMs = 0; ; waitMs = Math.min(PROGRESS_MS, untilMs - performance.now())) {
       const job = await this.#job(call, waitMs);
-      // A submit joins any active job of its path, also one with a filter.
-      if (
-        job?.state === 'SUCCEEDED' &&
-        job.counters.filteredFiles === 0 &&
-        job.fit?.bytes === job.fit?.totalBytes
-      ) {
-        report({ type: 'Normal', reason: 'Loaded', message: progressOf('loaded', job) });
+      if (job ? isWhole(job) : await this.#wasWhole(call)) {
+        const message = job ? progressOf('loaded', job) : `loaded ${call.load.path}`;
+        report({ type: 'Normal', reason: 'Loaded', message });
         return;
       }
       if (!job || job.state === 'SUCCEEDED') this.forget(target);
@@ -75,7 +72,13 @@ export class Loads {
     this.#waits.delete(target);
   }
 
-  /** Undefined: the load has to be submitted again. */
+  /** Other loads may push a job out of the list between two calls. The record of its path stays. */
+  async #wasWhole({ target, load, client }: LoadCall): Promise<boolean> {
+    const own = this.#waits.get(target)?.jobId;
+    return (await client.loadsOf(load.path)).some((each) => each.jobId === own && each.isWhole);
+  }
+
+  /** Undefined: the job has left the list, or has failed long ago. */
   async #job({ target, load, client }: LoadCall, waitMs: number): Promise<JobStatus | undefined> {
     const known = this.#waits.get(target);
     const { path } = load;
@@ -99,6 +102,15 @@ export class Loads {
       throw thrown;
     }
   }
+}
+
+/**
+ * A submit joins any active job of its path, also one that loads less. The counter of filtered files does not
+ * tell: it includes what no load takes, such as a dangling link.
+ */
+function isWhole({ state, spec, fit }: JobStatus): boolean {
+  const hasAllBytes = !spec.metadataOnly && fit?.bytes === fit?.totalBytes;
+  return state === 'SUCCEEDED' && hasAllFiles(spec, {}) && hasAllBytes;
 }
 
 async function submit(client: LoadCall['client'], load: LoadCall['load']): Promise<string> {

@@ -29,6 +29,7 @@ import {
   type WalkTally,
 } from './selection-walk.ts';
 import type { TakenFiles } from './taken-files.ts';
+import { selectionsOf } from '../cluster/state/records/loaded-paths.ts';
 
 const PAGE_MAX_COUNT = 1000;
 const RETRY_MIN_MS = 500;
@@ -167,8 +168,8 @@ export class SelectionKeeper {
     return [...new Set(this.#selections(state).flatMap(({ paths }) => paths))];
   }
 
-  #selections({ guests }: ClusterState): Selection[] {
-    const own = guests?.selections.filter(({ on }) => isSelected(this.#options.labels, on)) ?? [];
+  #selections(state: ClusterState): Selection[] {
+    const own = selectionsOf(state).filter(({ on }) => isSelected(this.#options.labels, on));
     return own.reverse();
   }
 

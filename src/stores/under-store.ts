@@ -103,6 +103,8 @@ export interface UnlistedPath {
   readonly error: WireError;
   /** True if a rule of the store excludes the path, such as a link that leads outside the mount. */
   readonly isExcluded?: boolean;
+  /** True if it may be excluded only for this load, so that other listings have files there. */
+  readonly mayHideFiles?: boolean;
   /** True if the store names it as a file, so that a load's filters of names apply to it. */
   readonly isFile?: boolean;
 }

@@ -29,6 +29,9 @@ import type { ReplicatedState } from '../../cluster/membership/consensus/replica
 import type { VerifyEvent } from '../../repair/verify/verify-report.ts';
 import type { VerifyService } from './verify-service.ts';
 import type { RecordedSpec } from '../../cluster/state/records/job-record.ts';
+import { pathLoadOf, type PathLoad } from '../../load/job/report/path-load.ts';
+import { loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
+import { RootSet } from '../../cluster/state/root-set.ts';
 
 const QUESTION_DEADLINE_MS = 3000;
 const RETRY_DELAY_MS = 100;
@@ -151,6 +154,13 @@ export class NodeJobService implements JobService {
     const status = await this.status(ref);
     if (!status) throw new RingloadError('not_found', `no job found for ${refText(ref)}`);
     return this.#options.verifier.verify(status, options, signal);
+  }
+
+  loadsOf(path: string): PathLoad[] {
+    return loadedPathsOf(this.#options.state())
+      .filter(({ isScattered, paths }) => !isScattered && RootSet.of(paths).covers(path))
+      .map(pathLoadOf)
+      .reverse();
   }
 
   /**

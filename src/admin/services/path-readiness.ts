@@ -10,20 +10,24 @@ import { errorText } from '../../base/errors.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { SegmentCache } from '../../cache/segment-cache.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { isWithin, reachOf } from '../../cluster/state/records/guests.ts';
-import { isActiveState, rootsOf, type JobRecord } from '../../cluster/state/records/job-record.ts';
-import { isOnRing } from '../../cluster/state/records/member.ts';
+import { isWithin } from '../../cluster/state/records/guests.ts';
 import {
-  currentOf,
-  setsAround,
-  snapshotSetAt,
-} from '../../cluster/state/records/snapshot-record.ts';
+  activeJobsAround,
+  isProved,
+  provedLoadOf,
+  recordsAround,
+  touches,
+  unfinishedLoadOf,
+} from '../../cluster/state/records/loaded-paths.ts';
+import { isOnRing } from '../../cluster/state/records/member.ts';
+import { currentOf, setsAround } from '../../cluster/state/records/snapshot-record.ts';
 import type { FileService } from '../../read/engine/door.ts';
 import { keyOf } from '../../read/engine/sources/segment-slice.ts';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { livePathOf } from '../../base/model/snapshot-path.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
 import type { ChangesInForce } from '../../versions/changes-in-force.ts';
+import type { LaterWrites } from '../../read/snapshots/written-files.ts';
 
 const PAGE_MAX_COUNT = 1000;
 /** Of the paths that are remembered, and of the files of one of them. */
@@ -38,6 +42,7 @@ export interface PathReadinessOptions {
   readonly stores: Pick<UnderStores, 'storeOf'>;
   readonly state: () => ClusterState;
   readonly changes: Pick<ChangesInForce, 'keepCurrent' | 'isWrittenSince'>;
+  readonly laterWrites: Pick<LaterWrites, 'list'>;
   /** The files that a guest keeps at and below a path. */
   readonly taken: { below(root: string): readonly FileRecord[] } | undefined;
   readonly clock: Clock;
@@ -48,6 +53,14 @@ interface Finding {
   readonly lack?: string;
   /** The listing may lack files. */
   readonly isUnsure?: true;
+}
+
+/** How many files a path has at least, and the job that has counted them. */
+interface Loaded {
+  readonly jobId: string;
+  readonly fileCount: number;
+  /** The path has no further loaded files. */
+  readonly isExact: boolean;
 }
 
 interface Probed {
@@ -67,7 +80,7 @@ export class PathReadiness {
     this.#options = options;
     const touch = (changed: string): void => {
       for (const [root, probed] of this.#probed)
-        if (overlap(livePathOf(root), changed)) probed.changeCount += 1;
+        if (touches([changed], livePathOf(root))) probed.changeCount += 1;
     };
     options.changes.keepCurrent({ forget: touch, forgetBelow: touch });
   }
@@ -82,10 +95,10 @@ export class PathReadiness {
     // No file outside the mounts is served, even if it is cached.
     stores.storeOf(root);
     // The caller may have heard of the verdict before this peer.
-    const isOver = (): boolean => unfinishedLoadOf(state(), root)?.state !== 'VERIFYING';
+    const isOver = (): boolean => firstLoadOf(state(), root)?.state !== 'VERIFYING';
     await pollUntil(clock, 2 * PATIENCE_MS, isOver);
-    const job = unfinishedLoadOf(state(), root);
-    if (job) return `no load of ${root} has succeeded yet: job ${job.id} is ${job.state}`;
+    const job = firstLoadOf(state(), root);
+    if (job) return `no load of ${root} has succeeded yet: job ${job.jobId} is ${job.state}`;
     const probed = this.#probed.use(root) ?? { changeCount: 0, wasWhole: false };
     this.#probed.set(root, probed);
     const search = (probed.search ??= this.#search(root, probed)
@@ -98,7 +111,7 @@ export class PathReadiness {
 
   async #search(root: string, probed: Probed): Promise<Finding> {
     const { files, state, taken } = this.#options;
-    const [view, loaded] = [this.#viewOf(root, probed), this.#loadedAt(root)];
+    const [view, loaded] = [this.#viewOf(root, probed), await this.#loadedAt(root)];
     const unlisted = new Set(taken?.below(root).map(({ path }) => path));
     const found: FileRecord[] = [];
     let [fileCount, hasGaps] = [0, false];
@@ -125,7 +138,7 @@ export class PathReadiness {
     const count = fileCount + unlisted.size;
     if (count === 0) return { lack: `no file of ${root} is loaded`, isUnsure: true };
     if (loaded && count < loaded.fileCount) {
-      const lack = `only ${String(count)} of the ${String(loaded.fileCount)} files that job ${loaded.job.id} has loaded are still cached: load ${root} again`;
+      const lack = `only ${String(count)} of the ${String(loaded.fileCount)} files that job ${loaded.jobId} has loaded are still cached: load ${root} again`;
       return { lack, isUnsure: true };
     }
     probed.wasWhole = true;
@@ -136,53 +149,48 @@ export class PathReadiness {
   /** Asks no other peer. */
   async #hasKnownFiles(root: string, probed: Probed): Promise<boolean> {
     const { whole } = probed;
-    const files = whole?.view === this.#viewOf(root, probed) ? whole.files : this.#takenOf(root);
+    const files =
+      whole?.view === this.#viewOf(root, probed) ? whole.files : await this.#takenOf(root);
     for (const record of files) if (!(await this.#has(record))) return false;
     return files.length > 0;
   }
 
   /** The files of the last load of the path, if this guest has taken them all. Otherwise none. */
-  #takenOf(root: string): readonly FileRecord[] {
+  async #takenOf(root: string): Promise<readonly FileRecord[]> {
     const { state, taken } = this.#options;
-    if (jobsAround(state(), root).some((job) => isActiveState(job.state))) return [];
-    const [loaded, files = []] = [this.#loadedAt(root), taken?.below(root)];
-    const isOfRoot = loaded && rootsOf(loaded.job.spec).includes(root);
-    return isOfRoot && files.length === loaded.fileCount ? files : [];
+    if (activeJobsAround(state(), root).length > 0) return [];
+    const [loaded, files = []] = [await this.#loadedAt(root), taken?.below(root)];
+    return loaded?.isExact && files.length === loaded.fileCount ? files : [];
   }
 
   /** Changes with each load, write, free and snapshot that touches the path. */
   #viewOf(root: string, { changeCount }: Probed): string {
     const state = this.#options.state();
     const live = livePathOf(root);
-    const jobs = jobsAround(state, live).flatMap((job) => [job.id, job.run, job.state]);
+    const jobs = activeJobsAround(state, live).flatMap((job) => [job.id, job.run, job.state]);
+    const loads = recordsAround(state, live).flatMap((it) => [it.jobId, it.number, it.state]);
     const shown = setsAround(state, live).map(({ current }) => current);
-    return [changeCount, ...jobs, ...shown].join();
+    return [changeCount, ...jobs, ...loads, ...shown].join();
   }
 
-  /** The last load, if its count is of files within the path, and no client has written there since. */
-  #loadedAt(root: string): { readonly job: JobRecord; readonly fileCount: number } | undefined {
-    const { state: stateNow, changes } = this.#options;
+  /** Undefined if the last load has also counted files outside the path, or a client has written there since. */
+  async #loadedAt(root: string): Promise<Loaded | undefined> {
+    const { state: stateNow, changes, laterWrites } = this.#options;
     const state = stateNow();
     const [set] = setsAround(state, root);
-    if (set && set.root !== root) return undefined;
-    const job = set
-      ? state.jobs.get(currentOf(set).jobId)
-      : jobsAround(state, root)
-          .filter((each) => each.state === 'SUCCEEDED')
-          .sort((a, b) => (a.endedAtMs ?? 0) - (b.endedAtMs ?? 0))
-          .at(-1);
-    if (
-      !job ||
-      job.spec.index !== undefined ||
-      changes.isWrittenSince(
-        { afterChange: job.numbers?.first ?? 0, submittedMs: job.createdAtMs },
-        root,
-      )
-    )
-      return undefined;
-    if (!rootsOf(job.spec).every((path) => isWithin(root, path))) return undefined;
-    const { loadedFiles = 0, skippedFiles = 0 } = job.checkpoint?.counters ?? {};
-    return { job, fileCount: loadedFiles + skippedFiles };
+    if (set) {
+      const snapshot = currentOf(set);
+      const { items, trees } = await laterWrites.list(snapshot, { root, limit: 1 });
+      const holds = set.root === root && items.length + trees.length === 0;
+      return holds ? { ...snapshot, isExact: true } : undefined;
+    }
+    const around = recordsAround(state, root).filter((each) => each.state === 'SUCCEEDED');
+    const load = provedLoadOf(state, root) ?? around.findLast(isProved);
+    if (!load?.paths.every((path) => isWithin(root, path))) return undefined;
+    const { jobId, paths, fileCount, proof } = load;
+    if (changes.isWrittenSince(proof, root)) return undefined;
+    const isExact = paths.includes(root) && load === around.at(-1);
+    return { jobId, fileCount: fileCount - proof.removedCount, isExact };
   }
 
   async #has(record: FileRecord): Promise<boolean> {
@@ -198,18 +206,11 @@ function failureText(path: string, thrown: unknown): string {
   return `${path} cannot be served: ${errorText(thrown)}`;
 }
 
-function overlap(a: string, b: string): boolean {
-  return isWithin(a, b) || isWithin(b, a);
-}
-
-function jobsAround({ jobs }: ClusterState, path: string): JobRecord[] {
-  return [...jobs.values()].filter(({ spec }) => reachOf(spec).some((root) => overlap(root, path)));
-}
-
 /** Until a load of the path has succeeded, the caches may know only some of its names. */
-function unfinishedLoadOf(state: ClusterState, path: string): JobRecord | undefined {
+function firstLoadOf(state: ClusterState, path: string): ReturnType<typeof unfinishedLoadOf> {
   const live = livePathOf(path);
-  if (snapshotSetAt(state, live)) return undefined;
-  const jobs = jobsAround(state, live).filter(({ spec }) => spec.index === undefined);
-  return jobs.some((job) => job.state === 'SUCCEEDED') ? undefined : jobs.at(-1);
+  const hasSucceeded =
+    setsAround(state, live).length > 0 ||
+    recordsAround(state, live).some((each) => each.state === 'SUCCEEDED' && !each.isScattered);
+  return hasSucceeded ? undefined : unfinishedLoadOf(state, live);
 }

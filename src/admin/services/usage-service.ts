@@ -14,6 +14,7 @@ import { currentOf } from '../../cluster/state/records/snapshot-record.ts';
 import type { OwnerUsage, PathUsage, Usage } from '../../http/contract/schemas/usage.ts';
 import type { UsageService } from '../../http/contract/services.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
+import { isProved, loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
 
 export interface UsageServiceOptions extends Pick<ClusterParts, 'calls' | 'state'> {
   readonly reads: Pick<ReadBook, 'all' | 'lookups' | 'paths'>;
@@ -129,13 +130,16 @@ export class NodeUsageService implements UsageService {
   }
 }
 
-/** By path: who has pinned it; else who has its snapshot, its schedule, its newest job, or it alone. */
+/** By path: who has pinned it; else who has its snapshot, its schedule, its newest load, or it alone. */
 function ownersOfPaths(state: ClusterState, principals: readonly Principal[]): Map<string, string> {
   const loaders = principals.filter(({ role }) => role !== 'read');
   const granted = [...groupBy(loaders, ({ paths = [] }) => paths)];
   const loads = [...state.jobs.values(), ...state.schedules.values()].map(({ spec }) => spec);
   const weakestFirst: (readonly [path: string, owner: string | undefined])[] = [
     ...granted.map(([path, [first, second]]) => [path, second ? undefined : first?.name] as const),
+    ...loadedPathsOf(state)
+      .filter(isProved)
+      .flatMap(({ paths, owner }) => paths.map((root) => [root, owner] as const)),
     ...loads.flatMap((spec) => rootsOf(spec).map((root) => [root, spec.owner] as const)),
     ...[...state.snapshots].map(([root, set]) => [root, currentOf(set).madeBy] as const),
     ...state.pins.toReversed().map(({ path, owner }) => [path, owner] as const),

@@ -102,12 +102,15 @@ export async function* knownFiles(
 async function unfinishedLoadOf(
   client: RingloadClient,
   path: string,
-): Promise<JobStatus | undefined> {
-  const [newest] = await client.jobs({ path }).catch((thrown: unknown) => {
+): Promise<Pick<JobStatus, 'state'> | undefined> {
+  try {
+    const [job] = await client.jobs({ path });
+    const newest = job ?? (await client.loadsOf(path)).find(({ paths }) => paths.includes(path));
+    return newest?.state === 'SUCCEEDED' ? undefined : newest;
+  } catch (thrown) {
     if (toRingloadError(thrown).code === 'cancelled') throw thrown;
-    return [];
-  });
-  return newest?.state === 'SUCCEEDED' ? undefined : newest;
+    return undefined;
+  }
 }
 
 /** @param onUnlisted is called if only the caches give a page; all of the directory is a gap then */

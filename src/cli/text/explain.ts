@@ -17,6 +17,7 @@ import {
   formatTime,
   plural,
 } from './format.ts';
+import type { PathLoad } from '../../load/job/report/path-load.ts';
 
 /**
  * `fully`: every segment is on all its owners; `readable`: every segment is on some peer;
@@ -52,11 +53,12 @@ export function explainFile(
   known: {
     readonly cluster: ClusterView;
     readonly jobs: readonly JobStatus[];
+    readonly loads?: readonly PathLoad[];
     /** Rules that apply to the path. */
     readonly rules?: readonly RuleAnswer[];
   },
 ): Explanation {
-  const { cluster, jobs, rules = [] } = known;
+  const { cluster, jobs, loads = [], rules = [] } = known;
   const segments = placement?.segments ?? [];
   const unanswered = placement?.unanswered ?? [];
   const counts = countCopies(segments);
@@ -82,7 +84,7 @@ export function explainFile(
     ...missing,
     ...(cached === 'fully' || (outsideCount > 0 && missing.length === 0)
       ? []
-      : jobReasons(path, jobs)),
+      : jobReasons(path, jobs, loads)),
     ...strayReasons(segments),
     ...(cached === 'fully' ? [] : silentReasons(segments, unanswered, cluster)),
     ...(cluster.stale ? ['no quorum confirms the state of the cluster at the moment'] : []),
@@ -238,8 +240,13 @@ function strayReasons(segments: readonly SegmentPlacement[]): string[] {
 }
 
 /** The result of the newest load that covers the path. */
-function jobReasons(path: string, jobs: readonly JobStatus[]): string[] {
+function jobReasons(
+  path: string,
+  jobs: readonly JobStatus[],
+  [load]: readonly PathLoad[],
+): string[] {
   const job = jobs.find(({ spec }) => mayCover(spec, path));
+  if (!job && load) return [`load ${load.jobId} of ${load.paths[0] ?? path} ${jobOutcome(load)}`];
   if (!job) return ['there was no load of this path or of a directory above it'];
   const name = `load ${job.id} of ${job.spec.path}`;
   const failed = job.failedFiles.find((file) => file.path === path);
@@ -256,7 +263,7 @@ function mayCover({ path: root, paths = [root], index }: JobStatus['spec'], path
   return paths.some((each) => path === each || path.startsWith(`${each}/`));
 }
 
-function jobOutcome(job: JobStatus): string {
+function jobOutcome(job: Pick<JobStatus, 'state' | 'endedAtMs' | 'failure'>): string {
   if (isActive(job.state)) return `is ${job.state}: the file may still be loaded`;
   const when = job.endedAtMs === undefined ? '' : ` at ${formatTime(job.endedAtMs)}`;
   if (job.state === 'STOPPED') return `was stopped${when}: submit it again to resume it`;

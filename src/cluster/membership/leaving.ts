@@ -8,6 +8,8 @@ import { isOnRing, isPresent, type Member } from '../state/records/member.ts';
 import type { PeerNetwork } from '../peer-network.ts';
 import type { RaftStatus } from '../../raft/consensus.ts';
 import type { MemberCalls } from './member-calls.ts';
+import { loadedPathsOf } from '../state/records/loaded-paths.ts';
+import { isActiveState } from '../state/records/job-record.ts';
 
 /**
  * @param force allows a removal that loses copies, or that leaves fewer peers than some load needs
@@ -30,10 +32,11 @@ export function checkLeave(
   }
   if (force || !isOnRing(member)) return;
   const ownerCount = others.filter(isOnRing).length;
-  const replicaCount = mostReplicas(state);
+  const { replicaCount, path } = mostReplicas(state);
   if (ownerCount >= replicaCount) return;
   const copies = replicaCount === 1 ? '1 copy' : `${String(replicaCount)} copies`;
-  const message = `remove peer ${member.id}: loads have up to ${copies}, each on its own peer, and ${String(ownerCount)} would remain; add a peer first, or use force`;
+  const example = path && replicaCount > 1 ? ` (${path} has so many)` : '';
+  const message = `remove peer ${member.id}: loads have up to ${copies}, each on its own peer, and ${String(ownerCount)} would remain; add a peer first, or use force${example}`;
   throw new RingloadError('conflict', message, { details: { ownerCount, replicaCount } });
 }
 
@@ -52,14 +55,24 @@ export function hasLeft(
   return raftId !== undefined && raftId < nextRaftId && !dropped.some((each) => each.id === id);
 }
 
-/** The highest number of copies that any known load asked for; at least 1. */
-function mostReplicas({ jobs, snapshots }: ClusterState): number {
-  let most = 1;
-  for (const { spec } of jobs.values()) most = Math.max(most, spec.replicaCount);
-  for (const set of snapshots.values()) {
-    for (const { replicaCount } of set.snapshots) most = Math.max(most, replicaCount);
-  }
-  return most;
+/** The highest number of copies that a load has asked for, at least 1, and a path of that load. */
+function mostReplicas(state: ClusterState): {
+  readonly replicaCount: number;
+  readonly path?: string;
+} {
+  const { jobs, snapshots } = state;
+  // No free ends the record of files that may lie anywhere, so it counts only as long as its job is listed.
+  const records = loadedPathsOf(state).filter(
+    ({ paths, jobId }) => paths[0] !== '' || jobs.has(jobId),
+  );
+  const loads = [
+    ...[...jobs.values()].flatMap((job) => (isActiveState(job.state) ? job.spec : [])),
+    ...records.map(({ replicaCount, paths: [path = ''] }) => ({ replicaCount, path })),
+    ...[...snapshots].flatMap(([path, set]) =>
+      set.snapshots.map(({ replicaCount }) => ({ replicaCount, path })),
+    ),
+  ];
+  return loads.sort((a, b) => b.replicaCount - a.replicaCount)[0] ?? { replicaCount: 1 };
 }
 
 const RETRY_DELAY_MS = 100;

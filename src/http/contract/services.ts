@@ -26,6 +26,7 @@ import type { renamed } from './schemas/files.ts';
 import type { ValueOf } from './schemas/json-schema.ts';
 import type { Usage } from './schemas/usage.ts';
 import type { SnapshotService } from './snapshot-services.ts';
+import type { PathLoad } from '../../load/job/report/path-load.ts';
 
 export type { JobRef, MountRecord };
 
@@ -46,6 +47,8 @@ export interface JobService {
   /** Undefined if the job does not exist. */
   status(ref: JobRef): Promise<JobStatus | undefined>;
   list(filter: { readonly states?: readonly JobState[] }): Promise<readonly JobStatus[]>;
+  /** The ended loads of the path and of directories above it, as this peer knows them; the newest first. */
+  loadsOf(path: string): readonly PathLoad[];
   /** Resolves after the stop is committed. False if the job was not running. */
   stop(ref: JobRef): Promise<boolean>;
   /**

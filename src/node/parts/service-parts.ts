@@ -158,6 +158,7 @@ export function openServices(context: Context): Services {
     cache: segmentCache,
     state: readState,
     changes: cluster.changes,
+    laterWrites: context.order.laterWrites,
     taken: reads.taken,
     clock,
   });

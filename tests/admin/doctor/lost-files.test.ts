@@ -5,6 +5,7 @@ import type { FileRecord } from '../../../src/cache/file-catalog.ts';
 import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/state/cluster-state.ts';
 import type { JobRecord } from '../../../src/cluster/state/records/job-record.ts';
 import type { Member } from '../../../src/cluster/state/records/member.ts';
+import { recordsOfJobs } from '../../../src/cluster/state/records/loaded-paths.ts';
 
 const [A, B, C] = [peerId('a'), peerId('b'), peerId('c')];
 const ROOT = 's3://b/r';
@@ -16,6 +17,7 @@ const JOB = {
   spec: { path: ROOT, replicaCount: 2 },
   checkpoint: {
     epoch: 1,
+    counters: { listedFiles: 5 },
     expected: { [A]: { recordCount: 3 }, [B]: { recordCount: 3 }, [C]: { recordCount: 4 } },
   },
 } as unknown as JobRecord;
@@ -57,8 +59,10 @@ const freeOf = (number: number, path: string): Scene => ({
 });
 
 test('lost files: a load that has lost files with members is noted, with their number', async (t) => {
+  const loadedPaths = recordsOfJobs({ ...EMPTY_STATE, jobs: new Map([[JOB.id, JOB]]) });
+  const expired = { jobs: new Map(), loadedPaths };
   const lost = /^note: s3:\/\/b\/r: no running member has 2 of the 5 files .* lost with members/;
-  for (const scene of [{}, freeOf(1, ROOT), freeOf(2, 's3://b/other')])
+  for (const scene of [{}, expired, freeOf(1, ROOT), freeOf(2, 's3://b/other')])
     t.regex(await found(scene), lost);
 });
 
@@ -67,6 +71,12 @@ test('lost files: nothing is called lost that is there, was freed, or may be on 
     { knownCount: 5 },
     { stateOfB: 'suspect' },
     { epoch: epoch(1) },
+    {
+      changes: {
+        ...EMPTY_STATE.changes,
+        recent: [{ kind: 'delete', path: `${ROOT}/4`, number: 1, lastWrite: 1 }],
+      },
+    },
     freeOf(2, 's3://b'),
     freeOf(2, `${ROOT}/4`),
   ];

@@ -39,6 +39,7 @@ import { fakeHistory } from '../../http/rest/fake-history.ts';
 import { FAKE_SETUP, fakeSchedules, NO_SNAPSHOTS } from '../../http/rest/fake-setup.ts';
 import { fakeMounts } from '../../http/rest/fake-mounts.ts';
 import { FAKE_WRITES } from '../../support/fake-writes.ts';
+import type { PathLoad } from '../../../src/load/job/report/path-load.ts';
 
 export const PEER_A = peerId('aaaaaaaa-0000-4000-8000-000000000001');
 export const PEER_B = peerId('bbbbbbbb-0000-4000-8000-000000000002');
@@ -109,6 +110,7 @@ export interface WorldFile {
 export class World {
   /** Newest first. */
   jobs: JobStatus[] = [];
+  loads: PathLoad[] = [];
   members: MemberView[] = [];
   repair: RepairView[] = [];
   fullDisks: FullDiskView[] = [];
@@ -163,6 +165,7 @@ export class World {
         status: async (ref) => respond(() => this.#find(ref)),
         list: async ({ states }) =>
           respond(() => this.jobs.filter((job) => states?.includes(job.state) ?? true)),
+        loadsOf: () => this.loads,
         stop: async (ref) => respond(() => this.#stop(ref)),
         retry: async (ref) => respond(() => this.#retry(ref)),
         verify: async (ref, { repair }) => respond(() => this.#verify(ref, repair)),

@@ -111,6 +111,17 @@ export class FakeJobs implements JobService {
     );
   }
 
+  loadsOf(path: string): ReturnType<JobService['loadsOf']> {
+    const ended = this.jobs.filter(({ state, spec }) => !isActive(state) && spec.path === path);
+    const facts = { fileCount: 1, bytes: 1, replicaCount: 1, isWhole: false };
+    return ended.map(({ id, state, spec }) => ({
+      jobId: id,
+      state,
+      paths: spec.paths ?? [path],
+      ...facts,
+    }));
+  }
+
   stop(ref: JobRef): Promise<boolean> {
     return this.#respond(() => {
       const job = this.#find(ref);

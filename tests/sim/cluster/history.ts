@@ -8,6 +8,7 @@ import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
 import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/state/cluster-state.ts';
 import type { Command, CommandResult } from '../../../src/cluster/state/commands.ts';
 import {
+  leftOutBy,
   isActiveState,
   type JobCheckpoint,
   type JobRecord,
@@ -320,6 +321,19 @@ export class History {
         return `job ${job.id} SUCCEEDED with ${name} ${counters[name]}, not ${count}`;
       });
     }
+    const named = leftOutBy(job.checkpoint)
+      .files?.map(({ path }) => path)
+      .sort()
+      .join();
+    const leftOut = there
+      .flatMap((file) => (accepts(file) ? [] : file.path))
+      .sort()
+      .join();
+    this.#world.check(
+      'S3',
+      named === leftOut,
+      () => `job ${job.id} has left out ${leftOut}, not ${named}`,
+    );
   }
 
   #checkCopies(

@@ -59,6 +59,7 @@ export function openReading(parts: ReadingParts): Reading {
     files: reader,
     state: () => state.current,
     changes: cluster.changes,
+    laterWrites: parts.snapshots.writes,
     taken,
   });
   const cache = new NodeCacheService({

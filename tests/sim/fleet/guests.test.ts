@@ -4,7 +4,7 @@ import { checkCluster } from '../../../src/admin/doctor/cluster-checks.ts';
 import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
 import { progressView } from '../../../src/cli/progress/view.ts';
 import { isActiveState } from '../../../src/cluster/state/records/job-record.ts';
-import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
+import { JOB_DEFAULTS, UNPINNED_INDEX, type JobSpec } from '../../../src/load/job/spec/spec.ts';
 import { GRANT_MS } from '../../../src/versions/leases/lease-grants.ts';
 import { MemorySegmentCache } from '../../support/memory/memory-segment-cache.ts';
 import { readRange } from '../../support/read-range.ts';
@@ -66,6 +66,13 @@ class Scene extends Fleet {
 
   async load(fields: Partial<JobSpec> = {}) {
     return this.ended(await this.submit(fields));
+  }
+
+  async expire({ id }: Awaited<ReturnType<Scene['load']>>): Promise<void> {
+    await this.settle(
+      'a prune',
+      this.ring.cluster.proposer.commit({ kind: 'job.prune', jobIds: [id] }),
+    );
   }
 
   /** The byte that the file is filled with. */
@@ -292,7 +299,7 @@ for (const kind of [{}, { snapshot: true, keepSnapshots: 1 }] as const) {
   test.serial(`guests: a lost member leaves them ready for ${what}, and no new one`, async (t) => {
     const scene = await open(t);
     const [probed, unprobed] = [await scene.guest(), await scene.guest()];
-    await scene.load({ on: POOL, ...kind });
+    await scene.expire(await scene.load({ on: POOL, ...kind }));
     t.is(await scene.lackAt(probed), undefined);
     await scene.pass(2000);
     const { ring } = scene.ring.cluster;
@@ -321,6 +328,22 @@ for (const kind of [{}, { snapshot: true, keepSnapshots: 1 }] as const) {
     t.is(await scene.lackAt(late), undefined);
   });
 }
+
+test.serial('guests: the first one finds loads whose jobs have left the list', async (t) => {
+  const scene = await open(t);
+  scene.put(1, `${MOUNT}/other`);
+  scene.world.ufs.put(`${MOUNT}/list`, Buffer.from(`${MOUNT}/other/1\n`));
+  await scene.expire(await scene.load({ on: ['*'], exclude: ['0'] }));
+  await scene.expire(await scene.load({ on: ['*'], path: `${MOUNT}/list`, index: UNPINNED_INDEX }));
+  t.like(scene.ring.cluster.state.current.loadedPaths, [
+    { proof: { leftOut: [{ path: FILE, sizeBytes: FILE_BYTES }] } },
+    { paths: [`${MOUNT}/other/1`] },
+  ]);
+  t.like(scene.ring.jobs.loadsOf(FILE), [{ state: 'SUCCEEDED', fileCount: 5, isWhole: false }]);
+  const guest = await scene.guest();
+  await scene.until('the copies', () => segmentsAt(guest) === SEGMENT_COUNT);
+  t.is(await scene.lackAt(guest), undefined);
+});
 
 test.serial('guests: they follow new versions within their filters, until a free', async (t) => {
   const scene = await open(t);

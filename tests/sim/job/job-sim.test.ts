@@ -319,6 +319,7 @@ test('job simulation: what is asked for and does not exist fails alone, once, wh
     t.is(counters['listedFiles'], files.length + missing.length, replay);
     t.is(counters['failedFiles'], missing.length, replay);
     t.is(counters['filteredFiles'], filtered, replay);
+    t.is(checkpoint?.leftOut?.files?.length ?? 0, filtered, replay);
     const kept = (counters['loadedFiles'] ?? 0) + (counters['skippedFiles'] ?? 0);
     t.is(kept, files.length - filtered, replay);
     await checkQuiet(sim);

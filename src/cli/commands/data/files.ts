@@ -123,14 +123,15 @@ async function directoryError(
 export async function runExplain(context: CliContext, input: CommandInput): Promise<number> {
   const path = input.argument(0);
   const client = await context.connect();
-  const [placement, cluster, jobs, rules] = await Promise.all([
+  const [placement, cluster, jobs, loads, rules] = await Promise.all([
     // A file without a record can be explained; other errors cannot.
     client.placement(path).catch(ifNotFound),
     client.cluster(),
     client.jobs(),
+    client.loadsOf(path),
     client.rules(withoutSlash(path)),
   ]);
-  const explanation = explainFile(path, placement, { cluster, jobs, rules });
+  const explanation = explainFile(path, placement, { cluster, jobs, loads, rules });
   const segments = placement?.segments ?? [];
   const nameOf = peerNames(cluster);
   const lines = [

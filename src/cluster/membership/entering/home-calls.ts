@@ -8,6 +8,7 @@ import type { ClusterState } from '../../state/cluster-state.ts';
 import type { PeerAddress, PeerNetwork } from '../../peer-network.ts';
 import { FOUNDER_RAFT_ID } from '../membership.ts';
 import type { Home, MemberCalls } from '../member-calls.ts';
+import { hasEndedLoads } from '../../state/records/loaded-paths.ts';
 
 const CALL_EVERY_MS = 1000;
 /** The peer looks at every address that it is told, and a joiner is called like a lost peer. */
@@ -146,5 +147,5 @@ function isAlone({ members, nextRaftId }: ClusterState): boolean {
 export function holdsNothing(state: ClusterState): boolean {
   const { jobs, rules, frees, mounts } = state;
   const isEmpty = jobs.size + rules.size + frees.length + mounts.size === 0;
-  return isAlone(state) && isEmpty;
+  return isAlone(state) && isEmpty && !hasEndedLoads(state);
 }

@@ -16,6 +16,7 @@ import type { ClusterState } from '../../state/cluster-state.ts';
 import { isActiveState, type JobRecord } from '../../state/records/job-record.ts';
 import type { Member } from '../../state/records/member.ts';
 import type { Call } from '../../../base/calls/peer-call.ts';
+import { hasEndedLoads } from '../../state/records/loaded-paths.ts';
 
 const PAUSE_MS_PER_MEMBER = 2;
 
@@ -60,9 +61,7 @@ export class PlacementWatch {
   wasInOrder(): boolean {
     const state = this.#options.state();
     if (state === this.#stateInOrder) return true;
-    const isInOrder =
-      this.#inOrder === placeOf(state) ||
-      [...state.jobs.values()].every((job) => isActiveState(job.state));
+    const isInOrder = this.#inOrder === placeOf(state) || !hasEndedLoads(state);
     this.#stateInOrder = isInOrder ? state : undefined;
     return isInOrder;
   }

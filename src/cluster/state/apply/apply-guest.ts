@@ -1,7 +1,7 @@
 /** Keeps the selections and selectors of guests, from the first guest or load for guests on. */
 import { done, type Applied, type ClusterState } from '../cluster-state.ts';
 import type { CommandOf } from '../commands.ts';
-import { selectionOf, type Selection } from '../records/guests.ts';
+import { distinctSelections, selectionOf, type Selection } from '../records/guests.ts';
 import { isActiveState, type RecordedSpec } from '../records/job-record.ts';
 import { currentOf, setsAround } from '../records/snapshot-record.ts';
 import { EVERY_PEER } from '../../../base/model/copies.ts';
@@ -40,7 +40,9 @@ export function withoutFreedSelections(before: ClusterState, state: ClusterState
   if (selections.length === guests.selections.length) return state;
   const active = [...jobs.values()].filter((job) => isActiveState(job.state));
   const specs = [...schedules.values(), ...active].map(({ spec }): RecordedSpec => spec);
-  const used = new Set([...selections, ...specs].flatMap(({ on = [] }) => on));
+  const used = new Set(
+    [...selections, ...specs, ...(state.loadedPaths ?? [])].flatMap(({ on = [] }) => on),
+  );
   const selectors = guests.selectors.filter((selector) => used.has(selector));
   return { ...state, guests: { selections, selectors } };
 }
@@ -58,8 +60,6 @@ function earlierSelections({ rules, snapshots, jobs }: ClusterState): readonly S
   ]);
 }
 
-/** Of equal selections the last one counts. */
 function newest(selections: readonly Selection[]): readonly Selection[] {
-  const byText = new Map(selections.toReversed().map((each) => [JSON.stringify(each), each]));
-  return [...byText.values()].slice(0, SELECTION_MAX_COUNT).reverse();
+  return distinctSelections(selections).slice(-SELECTION_MAX_COUNT);
 }

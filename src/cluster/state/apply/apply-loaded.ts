@@ -6,7 +6,7 @@
  * room are merged into a record that only says where their files lie, and how many copies they may have.
  */
 import { groupBy } from '../../../base/collections/group-by.ts';
-import { EVERY_PEER } from '../../../base/model/copies.ts';
+import { EVERY_PEER, LABEL_MAX_COUNT } from '../../../base/model/copies.ts';
 import { KIB, MIB } from '../../../base/units.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import type { ClusterState } from '../cluster-state.ts';
@@ -14,14 +14,17 @@ import { LOADS_FORMAT } from '../records/changes.ts';
 import { keepReason, type FreeRecord } from '../records/frees.ts';
 import { isWithin } from '../records/guests.ts';
 import { isActiveState } from '../records/job-record.ts';
-import { recordsOfJobs, touches, withEndedRun, type PathRecord } from '../records/loaded-paths.ts';
+import {
+  fewPathsAbove,
+  recordsOfJobs,
+  touches,
+  withEndedRun,
+  type PathRecord,
+} from '../records/loaded-paths.ts';
 import { sizeOf } from '../record-size.ts';
-import { pathsUpwards } from '../rule-book.ts';
 
 export const LOADED_MAX_BYTES = 8 * MIB;
 export const LOADED_MAX_COUNT = 2048;
-/** Of the paths of a merged record, and of its selectors. */
-const MERGED_MAX_COUNT = 16;
 /** A file adds as much to the size of a load as these bytes do. */
 const FILE_BYTES = 256 * KIB;
 
@@ -82,8 +85,8 @@ function bounded(all: readonly PathRecord[]): readonly PathRecord[] {
 }
 
 /** A load that has named each of its files, as those of written files do, proves nothing of a directory. */
-function worthOf({ isScattered, paths, fileCount, bytes }: PathRecord): number {
-  if (isScattered) return -1;
+function worthOf({ isScattered, index, paths, fileCount, bytes }: PathRecord): number {
+  if (isScattered && index === undefined) return -1;
   return fileCount <= paths.length ? 0 : bytes + fileCount * FILE_BYTES;
 }
 
@@ -96,23 +99,9 @@ function merged(one: PathRecord, other: PathRecord): PathRecord {
     state: one.state === 'SUCCEEDED' ? one.state : other.state,
     ...(one.owner !== undefined && { owner: one.owner }),
     replicaCount: Math.max(one.replicaCount, other.replicaCount),
-    ...(on.length > 0 && { on: on.length > MERGED_MAX_COUNT ? [EVERY_PEER] : on }),
+    ...(on.length > 0 && { on: on.length > LABEL_MAX_COUNT ? [EVERY_PEER] : on }),
     number: Math.max(one.number, other.number),
     fileCount: one.fileCount + other.fileCount,
     bytes: one.bytes + other.bytes,
   };
-}
-
-/** Cuts the paths off at the greatest depth at which few enough are left. */
-function fewPathsAbove(paths: readonly string[]): string[] {
-  const all = new Set(paths);
-  const chains = [...all]
-    .map((path) => pathsUpwards(path))
-    .filter((chain) => !chain.slice(1).some((above) => all.has(above)));
-  const deepest = all.has('') ? 0 : Math.max(...chains.map(({ length }) => length));
-  for (let depth = deepest; depth > 0; depth--) {
-    const cut = new Set(chains.flatMap((chain) => chain.at(-depth) ?? chain.slice(0, 1)));
-    if (cut.size <= MERGED_MAX_COUNT) return [...cut].sort();
-  }
-  return [''];
 }

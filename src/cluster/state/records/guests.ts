@@ -19,7 +19,7 @@ export interface Selection {
 }
 
 export interface GuestState {
-  /** Of the loads with `on` that were not freed. The newest is the last one. */
+  /** Of the newest loads with `on` that were not freed: see `selectionsOf`. */
   readonly selections: readonly Selection[];
   /** Selectors that loads may have although no member matches them. */
   readonly selectors: readonly string[];
@@ -36,11 +36,23 @@ export function reachOf(spec: RecordedSpec): readonly string[] {
 /** Undefined if the load brings no bytes to guests. */
 export function selectionOf(spec: RecordedSpec): Selection | undefined {
   if (!spec.on || spec.metadataOnly === true) return undefined;
-  const paths = reachOf(spec);
-  const follows = filtersOf(spec);
-  if (paths.length <= PATH_MAX_COUNT) return { paths, on: spec.on, ...(follows && { follows }) };
+  return selectionAt(reachOf(spec), spec.on, filtersOf(spec));
+}
+
+export function selectionAt(
+  paths: readonly string[],
+  on: readonly string[],
+  follows: LastingFilters | undefined,
+): Selection {
+  if (paths.length <= PATH_MAX_COUNT) return { paths, on, ...(follows && { follows }) };
   const hasAll = (above: string): boolean => paths.every((path) => isAtOrBelow(above, path));
-  return { paths: [pathsUpwards(paths[0] ?? '').find(hasAll) ?? ''], on: spec.on };
+  return { paths: [pathsUpwards(paths[0] ?? '').find(hasAll) ?? ''], on };
+}
+
+/** Of equal selections the last one counts. */
+export function distinctSelections(selections: readonly Selection[]): Selection[] {
+  const byText = new Map(selections.toReversed().map((each) => [JSON.stringify(each), each]));
+  return [...byText.values()].reverse();
 }
 
 /** Undefined if paths and filters do not say which files the load takes. */

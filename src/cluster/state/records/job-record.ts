@@ -123,6 +123,18 @@ export interface LeftOutFile {
   readonly linkTarget?: string;
 }
 
+/** The listed entries of which a load makes no record. A file outside the part of `fit` has one. */
+export interface LeftOut {
+  readonly count: number;
+  /** Those that are files in the store's listings, by path. Absent: too many, or unknown. */
+  readonly files?: readonly LeftOutFile[];
+}
+
+export function leftOutBy(checkpoint: JobCheckpoint | undefined): LeftOut {
+  const count = checkpoint?.counters['filteredFiles'] ?? 0;
+  return checkpoint?.leftOut ?? { count, ...(count === 0 && { files: [] }) };
+}
+
 /** The part that a load with `fit` has chosen. */
 export interface Fit {
   /** In ten-thousandths of the segments: see `base/model/part.ts`. */
@@ -175,8 +187,10 @@ export interface JobCheckpoint {
   readonly fit?: Fit;
   /** Counters of this pass up to `cursor`, by name; `src/load/job/report/job-status.ts` lists them. */
   readonly counters: Readonly<Record<string, number>>;
-  /** The filtered files up to `cursor`. Absent: none, too many, or unknown. */
-  readonly leftOut?: readonly LeftOutFile[];
+  /** Up to `cursor`. Absent if no file was filtered, and in a checkpoint of 0.4.0: see {@link leftOutBy}. */
+  readonly leftOut?: LeftOut;
+  /** Only with the verdict: a few paths within which all lines of the index file lie. */
+  readonly indexWithin?: readonly string[];
   /** The commits that the pass has listed at a hub, by the path of the repository. */
   readonly commits?: Readonly<Record<string, string>>;
   /** Final counters of the previous pass, shown while a verification pass counts again. */

@@ -9,23 +9,36 @@
 import type { JobId, PeerId } from '../../../base/ids.ts';
 import type { Copies } from '../../../base/model/copies.ts';
 import { RootSearch, RootSet } from '../root-set.ts';
+import { pathsUpwards } from '../rule-book.ts';
 import type { ListedAt } from './changes.ts';
 import type { FreeRecord } from './frees.ts';
-import { filtersOf, isWithin, reachOf } from './guests.ts';
+import {
+  distinctSelections,
+  filtersOf,
+  isWithin,
+  reachOf,
+  selectionAt,
+  type GuestState,
+  type Selection,
+} from './guests.ts';
 import {
   isActiveState,
+  leftOutBy,
   type JobRecord,
   type LastingFilters,
   type LeftOutFile,
   type RecordedState,
 } from './job-record.ts';
 import { isOnRing, type Member } from './member.ts';
+import type { SnapshotState } from './snapshot-record.ts';
 
 export interface PathRecord extends Copies {
   /** An empty text stands for all mounts. */
   readonly paths: readonly string[];
   /** The files lie somewhere within the paths: an index file has named them, or records were merged. */
   readonly isScattered?: true;
+  /** The path of that index file. */
+  readonly index?: string;
   readonly jobId: JobId;
   readonly state: RecordedState;
   /** The principal. */
@@ -45,7 +58,7 @@ export interface PathRecord extends Copies {
 }
 
 export interface LoadProof extends ListedAt {
-  /** The other files that the store had, in its order. Absent: too many, or unknown. */
+  /** The other files that the store had, by path. Absent: too many, or unknown. */
   readonly leftOut?: readonly LeftOutFile[];
   /** Later loads of overlapping paths have added at most so many names. Scattered loads do not count. */
   readonly addedCount: number;
@@ -67,6 +80,9 @@ export interface LoadedState {
   readonly members: ReadonlyMap<PeerId, Member>;
   readonly nextRaftId: number;
 }
+
+/** Of the paths of a scattered record. */
+const SCATTERED_MAX_COUNT = 8;
 
 const derived = new WeakMap<
   LoadedState['jobs'],
@@ -98,6 +114,31 @@ export function isProved(record: PathRecord): record is ProvedRecord {
   return record.proof !== undefined;
 }
 
+export function takesAllFiles({ filters }: PathRecord): boolean {
+  return filters !== undefined && Object.keys(filters).length === 0;
+}
+
+/** Whether a load that has ended may have left files in the caches. */
+export function hasEndedLoads({
+  loadedPaths = [],
+  snapshots,
+  jobs,
+}: LoadedState & SnapshotState): boolean {
+  if (loadedPaths.length + snapshots.size > 0) return true;
+  return [...jobs.values()].some((job) => !isActiveState(job.state));
+}
+
+/**
+ * Where guests look for files; the newest is the last one. The state lists the newest selections in the
+ * order of their submits, and the records have those that the list has dropped or never had.
+ */
+export function selectionsOf(state: LoadedState & { readonly guests?: GuestState }): Selection[] {
+  const recorded = loadedPathsOf(state).flatMap(({ paths, on, filters, metadataOnly }) =>
+    on && !metadataOnly ? selectionAt(paths, on, filters) : [],
+  );
+  return distinctSelections([...recorded, ...(state.guests?.selections ?? [])]);
+}
+
 /** A load around the path that runs, or that has stopped or failed and was not made good by a later one. */
 export function unfinishedLoadOf(
   state: LoadedState,
@@ -123,6 +164,20 @@ export function touches(roots: readonly string[], path: string): boolean {
   return roots.some((root) => isWithin(root, path) || isWithin(path, root));
 }
 
+/** Cuts the paths off at the greatest depth at which few enough are left. */
+export function fewPathsAbove(paths: readonly string[]): string[] {
+  const all = new Set(paths);
+  const chains = [...all]
+    .map((path) => pathsUpwards(path))
+    .filter((chain) => !chain.slice(1).some((above) => all.has(above)));
+  const deepest = all.has('') ? 0 : Math.max(...chains.map(({ length }) => length));
+  for (let depth = deepest; depth > 0; depth--) {
+    const cut = new Set(chains.flatMap((chain) => chain.at(-depth) ?? chain.slice(0, 1)));
+    if (cut.size <= SCATTERED_MAX_COUNT) return [...cut].sort();
+  }
+  return [''];
+}
+
 /** The state does not say whether a free came before or after a job, so each free counts as later. */
 export function recordsOfJobs(state: LoadedState): readonly PathRecord[] {
   return [...state.jobs.values()]
@@ -144,45 +199,45 @@ export function withEndedRun(
   if (job.spec.snapshot) return records;
   const added = recordOf(job);
   const hasSucceeded = job.state === 'SUCCEEDED';
-  const { loadedFiles = 0, removedFiles = 0 } = job.checkpoint?.counters ?? {};
+  const { loadedFiles = 0, skippedFiles = 0, removedFiles = 0 } = job.checkpoint?.counters ?? {};
   const newCount = added.isScattered ? 0 : hasSucceeded ? loadedFiles : added.fileCount;
   const search = new RootSearch(added.paths);
-  const next: PathRecord[] = [];
-  let last: PathRecord | undefined;
-  for (const record of records) {
+  const replaced = records.filter((record) => replaces(added, record));
+  const others = records.flatMap((record) => {
     const { proof, paths } = record;
-    if (added.paths[0] !== '' && !search.overlaps(paths)) next.push(record);
-    else if (replaces(added, record)) last = proof ? record : last;
-    else if (!proof || newCount + removedFiles === 0) next.push(record);
-    else {
-      const addedCount = proof.addedCount + newCount;
-      const removedCount = proof.removedCount + removedFiles;
-      next.push({ ...record, proof: { ...proof, addedCount, removedCount } });
-    }
-  }
-  const hasProof = hasSucceeded && !added.isScattered;
-  return [...next, hasProof ? { ...added, proof: proofOf(job, last, state) } : added];
+    if (replaced.includes(record)) return [];
+    if (!proof || newCount + removedFiles === 0) return record;
+    if (added.paths[0] !== '' && !search.overlaps(paths)) return record;
+    const addedCount = proof.addedCount + newCount;
+    const removedCount = proof.removedCount + removedFiles;
+    return { ...record, proof: { ...proof, addedCount, removedCount } };
+  });
+  // A file keeps the copies of earlier loads until it gets a new version.
+  const areAllNew = hasSucceeded && added.filters && skippedFiles === 0;
+  const counts = [added, ...(areAllNew ? [] : replaced)].map(({ replicaCount }) => replicaCount);
+  const proof =
+    hasSucceeded && !added.isScattered && proofOf(job, added, replaced.find(isProved), state);
+  return [...others, { ...added, replicaCount: Math.max(...counts), ...(proof && { proof }) }];
 }
 
 /** A run that did not succeed leaves the last proof of its load in place. */
 function replaces(added: PathRecord, old: PathRecord): boolean {
   if (old.state === 'SUCCEEDED' && added.state !== 'SUCCEEDED') return false;
-  const textOf = (record: PathRecord): string => {
-    const { paths, isScattered, filters, metadataOnly, on, replicaCount, owner } = record;
-    // Without filters the two may have taken different files, whose copies stay as they are.
-    const copies = filters ? [] : [replicaCount, owner];
-    return JSON.stringify([paths, isScattered, filters, metadataOnly, on, copies]);
-  };
-  return added.paths[0] === old.paths[0] && textOf(added) === textOf(old);
+  if (added.index !== old.index) return false;
+  // A stopped run has not told where the lines of its index file lie.
+  const isResumed = added.index !== undefined && added.jobId === old.jobId;
+  const textOf = ({ paths, isScattered, filters, metadataOnly, on }: PathRecord): string =>
+    JSON.stringify([isResumed || paths, isScattered, filters, metadataOnly, on]);
+  return (isResumed || added.paths[0] === old.paths[0]) && textOf(added) === textOf(old);
 }
 
 function recordOf({ id, state, spec, numbers, checkpoint }: JobRecord): PathRecord {
-  const { listedFiles = 0, filteredFiles = 0, listedBytes = 0 } = checkpoint?.counters ?? {};
+  const { listedFiles = 0, listedBytes = 0 } = checkpoint?.counters ?? {};
   const { replicaCount, on, owner } = spec;
   const filters = filtersOf(spec);
   return {
-    paths: reachOf(spec),
-    ...(spec.index !== undefined && { isScattered: true }),
+    paths: checkpoint?.indexWithin ?? reachOf(spec),
+    ...(spec.index !== undefined && { isScattered: true, index: spec.path }),
     jobId: id,
     state,
     ...(owner !== undefined && { owner }),
@@ -191,7 +246,7 @@ function recordOf({ id, state, spec, numbers, checkpoint }: JobRecord): PathReco
     replicaCount,
     ...(on && { on }),
     number: numbers?.last ?? 0,
-    fileCount: listedFiles - filteredFiles,
+    fileCount: listedFiles - leftOutBy(checkpoint).count,
     bytes: listedBytes,
     ...(checkpoint?.commits && { commits: checkpoint.commits }),
   };
@@ -199,16 +254,18 @@ function recordOf({ id, state, spec, numbers, checkpoint }: JobRecord): PathReco
 
 /** @param last the record of the same load before this run */
 function proofOf(
-  { numbers, createdAtMs, checkpoint }: JobRecord,
+  { run, numbers, createdAtMs, checkpoint }: JobRecord,
+  record: PathRecord,
   last: PathRecord | undefined,
   { members, nextRaftId }: LoadedState,
 ): LoadProof {
-  const { counters = {}, expected = {}, epoch = 0, hasInherited } = checkpoint ?? {};
-  const leftOut = (counters['filteredFiles'] ?? 0) === 0 ? [] : checkpoint?.leftOut;
+  const { expected = {}, epoch = 0, hasInherited } = checkpoint ?? {};
+  const leftOut = leftOutBy(checkpoint).files;
+  // Inherited files, and those that a stopped run has left out, were listed before this run began.
+  const isListedEarlier = hasInherited ?? (run > 1 && !takesAllFiles(record));
   const owners = [...members.values()].filter(isOnRing).map(({ id }) => id);
   return {
-    // What a pass inherits was compared with the store before its job began, but after the last job.
-    afterChange: (hasInherited ? last?.number : numbers?.first) ?? 0,
+    afterChange: (isListedEarlier ? last?.number : numbers?.first) ?? 0,
     submittedMs: createdAtMs,
     ...(leftOut && { leftOut }),
     addedCount: 0,

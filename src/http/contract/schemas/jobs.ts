@@ -327,6 +327,24 @@ export const jobStatus = named('JobStatus', {
 
 export const jobList = named('JobList', { jobs: listOf(jobStatus) });
 
+export const pathLoads = named('PathLoads', {
+  loads: listOf(
+    object({
+      jobId,
+      state: choice(JOB_STATES),
+      paths: listOf(path),
+      fileCount: described(count, 'files that the load has listed and not left out'),
+      ...counts('bytes', 'replicaCount'),
+      on: optional(listOf(text), 'the peers that get a copy too'),
+      isWhole: described(
+        flag,
+        'true if it has succeeded without filters, `fit` or `metadataOnly`, and no free has touched it since',
+      ),
+    }),
+    'the newest first',
+  ),
+});
+
 const plannedPeer = object({
   peerId,
   address: text,

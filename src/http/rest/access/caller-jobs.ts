@@ -52,6 +52,12 @@ export class CallerJobs implements JobService {
     return Promise.all(all.filter((job) => this.#sees(job)).map((job) => this.#shown(job)));
   }
 
+  loadsOf(path: string): ReturnType<JobService['loadsOf']> {
+    requirePath(this.#use, path);
+    const isOwn = (root: string): boolean => mayUse(this.#use.caller, root);
+    return this.#jobs.loadsOf(path).filter(({ paths }) => paths.every(isOwn));
+  }
+
   async stop(ref: JobRef): Promise<boolean> {
     const own = await this.#own(ref);
     const stopped = own !== undefined && (await this.#jobs.stop(own));

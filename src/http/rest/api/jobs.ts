@@ -1,4 +1,4 @@
-/** Routes for load jobs: `/v1/jobs`, `/v1/plan`. */
+/** Routes for load jobs: `/v1/jobs`, `/v1/loads`, `/v1/plan`. */
 import * as z from 'zod';
 import { invalidArgument, RingloadError } from '../../../base/errors.ts';
 import { isUuid, jobId, type JobId } from '../../../base/ids.ts';
@@ -54,6 +54,16 @@ export const JOB_ROUTES = [
       const all = await services.jobs.list(states === undefined ? {} : { states });
       return { jobs: ref === undefined ? all : all.filter((job) => isMeant(ref, job.spec)) };
     },
+  }),
+
+  route('GET /v1/loads', {
+    role: 'read',
+    summary:
+      'List the ended loads that cover a path and were not freed, also if their jobs have left the list',
+    input: { path: z.string().describe('a file or a directory') },
+    output: { 200: json(schemas.pathLoads, 'loads') },
+    run: ({ path }, { services }) =>
+      Promise.resolve({ loads: services.jobs.loadsOf(jobPathOf(path)) }),
   }),
 
   route('POST /v1/jobs/lookup', {

@@ -13,13 +13,14 @@ import { mountOf } from '../../../stores/path.ts';
 import type { ListPage, ListRequest, UnderStores } from '../../../stores/under-store.ts';
 import { type PageRequest, ListAhead } from '../listing/list-ahead.ts';
 import { MissingPrefixes, nothingAt, RootPages, type PageSource } from '../listing/root-pages.ts';
-import { hasOneRoot, rootsOf, touches, unfitRoot } from '../listing/roots.ts';
+import { directoriesOf, hasOneRoot, rootsOf, touches, unfitRoot } from '../listing/roots.ts';
 import { unlistedFilter } from '../listing/unlisted-filter.ts';
 import { caveatsOf, unversionedWarning } from '../report/warnings.ts';
 import type { PathList } from '../spec/path-list.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { TaskSignals } from '../task-signals.ts';
 import type { Attempts } from './attempts.ts';
+import { fewPathsAbove } from '../../../cluster/state/records/loaded-paths.ts';
 
 /** After so many attempts a load goes on with what the caches know, if they know everything. */
 const ATTEMPTS_BEFORE_CACHES = 3;
@@ -77,6 +78,21 @@ export class JobLister {
     const listed =
       spec.index && roots ? stores.mounts.filter((mount) => touches(roots, mount)) : [];
     return caveatsOf(spec, listed);
+  }
+
+  /** A few paths within which all files of the index file lie. Undefined if they are not known. */
+  get indexWithin(): string[] | undefined {
+    const { spec, stores } = this.#options;
+    const roots = spec.index && this.#roots;
+    if (!roots) return undefined;
+    // The directories of a long list are looked for only in buckets that are mounted by name.
+    const isUsedScheme = (mount: string): boolean => {
+      const [first] = mount.endsWith('://') ? roots.after(mount) : [];
+      return first?.startsWith(mount) === true;
+    };
+    return stores.mounts.some(isUsedScheme)
+      ? undefined
+      : fewPathsAbove(directoriesOf(roots, stores));
   }
 
   /** Whether the path may contain or be a file of the job. */

@@ -11,6 +11,7 @@ export function unlistedFilter({
   include,
   exclude,
   fileFilterRegex,
+  linksWithin,
 }: JobSpec): (page: ListPage) => ListPage {
   const ofDirectories = { ...(exclude && { exclude }) };
   const mayEnter = compileFilters(ofDirectories);
@@ -25,9 +26,10 @@ export function unlistedFilter({
       ? accepts({ path, ...facts })
       : !path.endsWith('/') || mayEnter({ path: path + ANY_FILE, ...facts });
   return (page) => {
-    const unlisted = page.unlisted?.map((each) =>
-      isWanted(each) ? each : { ...each, isExcluded: true },
-    );
+    const unlisted = page.unlisted?.map((each) => {
+      const mayHideFiles = each.isExcluded ? linksWithin !== undefined : !isWanted(each);
+      return mayHideFiles ? { ...each, isExcluded: true, mayHideFiles } : each;
+    });
     return unlisted ? { ...page, unlisted } : page;
   };
 }

@@ -20,7 +20,7 @@ export function shortfallOf(job: JobSpec, asked: JobSpec): string | undefined {
 }
 
 /** False also where different patterns happen to mean the same. */
-function hasAllFiles(job: JobSpec, asked: JobSpec): boolean {
+export function hasAllFiles(job: JobSpec, asked: Partial<JobSpec>): boolean {
   return (
     (job.fileFilterRegex === undefined || job.fileFilterRegex === asked.fileFilterRegex) &&
     (job.include === undefined ||

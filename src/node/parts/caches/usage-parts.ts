@@ -23,11 +23,12 @@ export function openReadBook(
   };
   let seen = state.current;
   state.onChange((next) => {
-    const { rules, snapshots, schedules, jobs } = seen;
+    const { rules, snapshots, schedules, jobs, loadedPaths } = seen;
     seen = next;
     // Most changes are checkpoints of known jobs.
     const hasSameJobs = jobs === next.jobs || [...next.jobs.keys()].every((id) => jobs.has(id));
-    const isSame = rules === next.rules && snapshots === next.snapshots;
+    const isSame =
+      rules === next.rules && snapshots === next.snapshots && loadedPaths === next.loadedPaths;
     if (!isSame || schedules !== next.schedules || !hasSameJobs) update();
   });
   access.onChange(update);

@@ -16,6 +16,7 @@ import type { LocalParts, OpenedLocalParts } from '../local-parts.ts';
 import type { RepairParts } from './repair-parts.ts';
 import { isSpace } from '../../../read/snapshots/spaces.ts';
 import { segmentKeyOf } from '../../../cache/segment-cache.ts';
+import { hasEndedLoads } from '../../../cluster/state/records/loaded-paths.ts';
 
 const NO_MOUNTS: readonly never[] = [];
 const STAT_TIMEOUT_MS = 5000;
@@ -91,8 +92,9 @@ export function openDeadVersions({
     const present = [...members.values()].filter(isPresent);
     const starts = new Set(present.map(({ id, generation }) => `${id} ${String(generation)}`));
     const mayLackReports = seen?.starts.every((start) => starts.has(start)) !== true;
-    // Only a job or a pin lets a sweep call a version dead. The new cluster of `run` has neither.
-    if (mayLackReports && jobs.size + ruled.size > 0) dead.sweep();
+    // Only a load or a pin lets a sweep call a version dead. The new cluster of `run` has neither.
+    if (mayLackReports && (jobs.size + ruled.size > 0 || hasEndedLoads(state.current)))
+      dead.sweep();
     seen = { members, starts: [...starts] };
   };
   state.onChange(follow);

@@ -27,7 +27,7 @@ export async function commitVerdict(
   signal: AbortSignal,
 ): Promise<boolean> {
   const { jobId, run, term } = context.options.start.ref;
-  const { warning, caveats } = context.lister;
+  const { warning, indexWithin, caveats } = context.lister;
   const { spec } = context.options.start;
   const isForGuestsAlone = selectsNoMember(spec, context.placement(), effect.checkpoint.expected);
   const guests = guestsOfVerdict(context.guests?.tally, isForGuestsAlone);
@@ -38,6 +38,7 @@ export async function commitVerdict(
     ...effect.checkpoint,
     ...(unreached.length > 0 && { unreached }),
     ...(guests && { guests }),
+    ...(indexWithin && { indexWithin }),
     ...(warning !== undefined && { listWarning: warning }),
     ...(caveats.length > 0 && { caveats }),
   };

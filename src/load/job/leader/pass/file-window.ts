@@ -7,7 +7,7 @@
 import type { ErrorCode } from '../../../../base/errors.ts';
 import type { PeerId } from '../../../../base/ids.ts';
 import { DigestSum } from '../../../../cache/digest.ts';
-import type { ExpectedInventory } from '../../../../cluster/state/records/job-record.ts';
+import type { ExpectedInventory, LeftOut } from '../../../../cluster/state/records/job-record.ts';
 import type { UfsObject } from '../../../../stores/under-store.ts';
 import {
   addCounters,
@@ -20,6 +20,7 @@ import { Fifo } from '../../fifo.ts';
 import type { JobCounters } from '../../report/job-status.ts';
 import type { OriginCheck } from './origin-check.ts';
 import type { Inherited } from '../schedules/run-listing.ts';
+import { LeftOutFiles, type FilteredEntry } from '../../listing/left-out.ts';
 
 export interface FileFailure {
   readonly code: ErrorCode;
@@ -109,6 +110,8 @@ export interface PassFile {
   whole: InventorySum | undefined;
   /** A home has no room for the first segment, so the record needs a task of its own. */
   lacksRecord: boolean;
+  /** Set if the load leaves it out. */
+  filtered: FilteredEntry | undefined;
 }
 
 const NONE: readonly never[] = [];
@@ -141,6 +144,7 @@ export function openFile(object: UfsObject, unitCount: number): PassFile {
     acknowledged: [],
     whole: undefined,
     lacksRecord: false,
+    filtered: undefined,
   };
 }
 
@@ -160,6 +164,8 @@ export class FileWindow {
   readonly #files = new Fifo<PassFile>();
   /** Counters of the settled files at the start of the listing, up to the cursor. */
   readonly settled: MutableCounters;
+  /** Among those files. */
+  leftOut: LeftOutFiles;
   /** Listed bytes of the files that are not merged yet. */
   #openListedBytes = 0;
   readonly #expected: Map<PeerId, InventorySum>;
@@ -175,7 +181,9 @@ export class FileWindow {
     readonly cursor: string | undefined;
     /** Of the files up to the cursor. Absent: unknown. */
     readonly whole?: ExpectedInventory | undefined;
+    readonly leftOut?: LeftOut;
   }) {
+    this.leftOut = new LeftOutFiles(start?.leftOut);
     this.settled = start?.counters ?? zeroCounters();
     this.cursor = start?.cursor;
     if (this.cursor === undefined || start?.whole) this.#whole = new InventorySum(start?.whole);
@@ -218,7 +226,8 @@ export class FileWindow {
   }
 
   /** Counts files that the pass does not list. */
-  inherit({ counters, expected }: Inherited): void {
+  inherit({ counters, expected, leftOut }: Inherited): void {
+    this.leftOut = new LeftOutFiles(leftOut);
     this.hasInherited = true;
     this.forgetWhole();
     addCounters(this.settled, counters);
@@ -232,8 +241,9 @@ export class FileWindow {
   }
 
   /** Adds a file that the filter excludes: it is counted, but not loaded. */
-  addFiltered(object: UfsObject): void {
+  addFiltered(object: UfsObject, entry: FilteredEntry = 'file'): void {
     const file = openFile(object, 0);
+    file.filtered = entry;
     const counted = countedOf(file);
     counted.listedBytes = 0;
     counted.filteredFiles = 1;
@@ -281,6 +291,7 @@ export class FileWindow {
       this.#openListedBytes -= counted.listedBytes;
       addCounters(this.settled, counted);
       for (const { owner, sum } of file.acknowledged) sumOf(this.#expected, owner).addAll(sum);
+      if (file.filtered) this.leftOut.add(file.object, file.filtered);
       if (file.whole) this.#whole?.addAll(file.whole);
       this.cursor = file.object.path;
     }

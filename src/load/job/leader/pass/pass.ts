@@ -43,6 +43,7 @@ import {
   type PassTask,
   type Unit,
 } from '../tasks/unit.ts';
+import { entryOf } from '../../listing/left-out.ts';
 
 const LIST_PAGE_MAX_COUNT = 1000;
 
@@ -277,10 +278,11 @@ export class Pass {
    * Adds a path that cannot be listed, at its place in the order. It counts as a failed file, or as
    * filtered if a rule of the store excludes it.
    */
-  #addUnlisted({ path, error, isExcluded }: UnlistedPath): void {
+  #addUnlisted(unlisted: UnlistedPath): void {
+    const { path, error, isExcluded } = unlisted;
     const object = { path, sizeBytes: 0, version: '', mtimeMs: 0 };
     if (isExcluded) {
-      this.window.addFiltered(object);
+      this.window.addFiltered(object, entryOf(unlisted));
       return;
     }
     const file = openFile(object, 0);

@@ -59,7 +59,8 @@ export class RunCheckpoints {
     const current = this.#build(owners.placement.epoch);
     const { lastPassCounters, lastPassFailures, moves: _, ...rest } = current;
     if (!lastPassCounters) return rest;
-    return { ...rest, counters: { ...passes.counters }, failures: lastPassFailures ?? [] };
+    const { leftOut: _ofCutPass, ...kept } = rest;
+    return { ...kept, counters: { ...passes.counters }, failures: lastPassFailures ?? [] };
   }
 
   #build(epoch: number): JobCheckpoint {
@@ -75,6 +76,7 @@ export class RunCheckpoints {
       listingDone: passes.isSettled,
       ...(fit && { fit }),
       counters: { ...window.settled },
+      ...(window.settled.filteredFiles > 0 && { leftOut: window.leftOut.toJSON() }),
       tallies: Object.fromEntries(passes.tallies),
       expected: window.expected(),
       moves: {

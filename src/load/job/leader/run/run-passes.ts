@@ -6,12 +6,13 @@
 import type { WireError } from '../../../../base/errors.ts';
 import type { PeerId } from '../../../../base/ids.ts';
 import { unreachable } from '../../../../base/invariant.ts';
-import type {
-  CatchUpCheckpoint,
-  Fit,
-  JobCheckpoint,
-  MovesCheckpoint,
-  PeerTally,
+import {
+  leftOutBy,
+  type CatchUpCheckpoint,
+  type Fit,
+  type JobCheckpoint,
+  type MovesCheckpoint,
+  type PeerTally,
 } from '../../../../cluster/state/records/job-record.ts';
 import type { MoveOptions, PassRef, ResultFrame } from '../../protocol.ts';
 import type { FailedFile, JobCounters } from '../../report/job-status.ts';
@@ -73,6 +74,7 @@ export class RunPasses {
       expected,
       cursor: checkpoint?.cursor,
       whole: moves?.whole,
+      leftOut: leftOutBy(checkpoint),
     });
     this.catchUpCount = moves?.catchUpCount ?? 0;
     this.current = moves?.catchUp

@@ -8,6 +8,8 @@ import type { ListPage, UfsObject } from '../../../../stores/under-store.ts';
 import type { PathSpan } from '../../owner/inheritance.ts';
 import { compileFilters, type FileFilter } from '../../spec/file-filter.ts';
 import type { JobSpec } from '../../spec/spec.ts';
+import { entryOf, LeftOutFiles } from '../../listing/left-out.ts';
+import type { LeftOut } from '../../../../cluster/state/records/job-record.ts';
 
 /** The paths after those of the range before it. */
 export class ListedRange {
@@ -58,6 +60,8 @@ export class ListedRanges {
   ranges: ListedRange[];
   /** False: the store has an order of its own, or the names came from the caches. Only the total counts. */
   isOrdered = true;
+  /** Of this listing, or of the last one that was compared with it. */
+  #leftOut = new LeftOutFiles();
   readonly #spec: JobSpec;
   readonly #accepts: FileFilter;
   /** Files after which a range is cut. */
@@ -92,9 +96,18 @@ export class ListedRanges {
 
   /** @param other from {@link forComparison} */
   markDifferences(other: ListedRanges): void {
+    this.#leftOut = other.#leftOut;
     this.ranges.forEach((range, at) => {
       range.hasChanged ||= !other.isOrdered || other.ranges[at]?.isSameAs(range) !== true;
     });
+  }
+
+  /** What the filters leave out of the ranges that have not changed. */
+  get unchangedLeftOut(): LeftOut {
+    const files = this.#leftOut
+      .toJSON()
+      .files?.filter(({ path }) => !this.rangeOf(path).hasChanged);
+    return { count: this.withoutChanged().total.filteredCount, ...(files && { files }) };
   }
 
   /** The ranges that are meant, with neighbours joined. */
@@ -122,11 +135,14 @@ export class ListedRanges {
   add({ objects, unlisted = [], hasOwnOrder }: ListPage): void {
     if (hasOwnOrder === true || objects[0]?.isRemembered === true) this.isOrdered = false;
     for (const object of objects) this.#addFile(object);
-    for (const { path, isExcluded } of unlisted) {
+    for (const each of unlisted) {
+      const { path, isExcluded } = each;
       const range = this.rangeOf(path);
       range.tellsMore = true;
       if (isExcluded) range.filteredCount += 1;
       else range.isDoubted = true;
+      if (isExcluded)
+        this.#leftOut.add({ path, sizeBytes: 0, version: '', mtimeMs: 0 }, entryOf(each));
     }
   }
 
@@ -148,6 +164,7 @@ export class ListedRanges {
       if (object.refusal || object.linkTarget) range.isDoubted = true;
       if (object.hash || object.isUnversioned) range.tellsMore = true;
     } else {
+      this.#leftOut.add(object, 'file');
       range.filteredCount += 1;
       range.tellsMore = true;
     }

@@ -14,7 +14,11 @@
 import { errorFields } from '../../../../base/errors.ts';
 import type { PeerId } from '../../../../base/ids.ts';
 import type { Logger } from '../../../../base/logger.ts';
-import type { ExpectedInventory, JobRecord } from '../../../../cluster/state/records/job-record.ts';
+import type {
+  ExpectedInventory,
+  JobRecord,
+  LeftOut,
+} from '../../../../cluster/state/records/job-record.ts';
 import { comparePaths } from '../../../../stores/path.ts';
 import type { ListPage } from '../../../../stores/under-store.ts';
 import { hasOneRoot } from '../../listing/roots.ts';
@@ -28,6 +32,7 @@ import { inOrder, SnapshotListing, type List, type PublishedFiles } from './snap
 /** What a pass has of the files in the ranges that it does not list. */
 export interface Inherited {
   readonly counters: MutableCounters;
+  readonly leftOut: LeftOut;
   readonly expected: Readonly<Record<PeerId, ExpectedInventory>>;
 }
 
@@ -73,6 +78,7 @@ export class RunListing {
     const { fileCount, filteredCount, bytes, size } = kept.total;
     // To release a file and look at it costs more than to look at it.
     if (2 * size < last.listed.total.size) return undefined;
+    const leftOut = last.listed.unchangedLeftOut;
     const spans = last.listed.spansOf(({ hasChanged }) => hasChanged);
     try {
       const expected = await this.#inheritAtOwners(pass, last.job, spans);
@@ -85,7 +91,7 @@ export class RunListing {
         skippedBytes: spec.metadataOnly ? 0 : bytes,
         filteredFiles: filteredCount,
       };
-      return { counters, expected };
+      return { counters, expected, leftOut };
     } catch (thrown) {
       logger.info('the job cannot inherit from the last one', errorFields(thrown));
       return undefined;

@@ -1,0 +1,52 @@
+/** Clients that ask what is loaded. */
+import test from 'ava';
+import { RingloadClient } from '../../src/client/client.ts';
+import { Loads } from '../../src/csi/loads.ts';
+import { ZERO_COUNTERS } from '../../src/load/job/report/job-status.ts';
+import { tempFolder } from '../support/temp-folder.ts';
+import { runInside } from './support/run-inside.ts';
+import { TestPeer } from './support/test-peer.ts';
+import { specOf, statusOf, World } from './support/world.ts';
+
+const PATH = 's3://b/d';
+const LOAD = {
+  jobId: statusOf(1, PATH).id,
+  paths: [PATH],
+  fileCount: 2,
+  bytes: 6,
+  replicaCount: 1,
+};
+
+test('loaded paths: get and explain know of a stopped load whose job has left the list', async (t) => {
+  const world = new World();
+  world.addFile(`${PATH}/a`, 'abc');
+  world.loads = [{ ...LOAD, state: 'STOPPED', isWhole: false }];
+  await using peer = await TestPeer.start(world);
+  await using folder = await tempFolder('get');
+  const run = (...args: string[]) => runInside([...args, '--peer', peer.address]);
+  t.regex((await run('explain', `${PATH}/a`)).stdout, /of s3:\/\/b\/d was stopped/);
+  peer.fault = ({ url = '' }, response) => {
+    if (!url.includes('/children')) return false;
+    response.writeHead(403).end();
+    return true;
+  };
+  t.regex((await run('get', '-r', PATH, folder.path)).stderr, /its load is STOPPED/);
+});
+
+test('loaded paths: a volume starts after a load of all bytes, also if it has met a dangling link or its job is gone', async (t) => {
+  const world = new World();
+  await using peer = await TestPeer.start(world);
+  await using client = new RingloadClient({ peers: [`http://${peer.address}`], timeoutMs: 60_000 });
+  const loads = new Loads();
+  const wait = () =>
+    loads.wait({ target: 't', load: { path: PATH }, client, untilMs: 0, report: () => undefined });
+  const counters = { ...ZERO_COUNTERS, listedFiles: 3, filteredFiles: 1 };
+  for (const less of [{ exclude: ['a'] }, { metadataOnly: true }, undefined]) {
+    await t.throwsAsync(wait, { code: 'deadline_exceeded' });
+    world.jobs[0] = { ...world.jobs[0]!, state: 'SUCCEEDED', spec: specOf(PATH, less), counters };
+    await (less ? t.throwsAsync(wait, { code: 'deadline_exceeded' }) : wait());
+  }
+  world.loads = [{ ...LOAD, jobId: world.jobs[0]!.id, state: 'SUCCEEDED', isWhole: true }];
+  world.jobs = [];
+  await t.notThrowsAsync(wait);
+});
