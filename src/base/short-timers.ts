@@ -27,8 +27,10 @@ export interface ShortTimers {
   readonly replacementGainMs: number;
   /** For a listing of the store, before the cached names are looked at. */
   readonly namesMs: number;
-  /** For the version of a file, before a peer without a lease serves what it has. */
-  readonly versionMs: number;
+  /** For the leader's word that this peer is current, before the voters are asked. */
+  readonly leaderMs: number;
+  /** For a majority of the voters, before this peer is cut off. */
+  readonly majorityMs: number;
   /** For what a cached file can be served without: its attributes, the hub's newest commit. */
   readonly metadataMs: number;
 }
@@ -48,7 +50,8 @@ export function shortTimers({
     probeMs: percent(storeMs, 300),
     replacementGainMs: percent(storeMs, 25),
     namesMs: percent(storeMs, 35),
-    versionMs: percent(storeMs, 150),
+    leaderMs: percent(peerMs, 5),
+    majorityMs: peerMs,
     metadataMs: storeMs,
   };
 }

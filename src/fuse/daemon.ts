@@ -81,6 +81,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     const link = changes.isConnected ? 'connected' : 'disconnected';
     return {
       state: renewal?.isLost === true ? 'lost' : link,
+      ...(changes.isCutOff && { isCutOff: true }),
       version,
       ...(process.connected && { pid: order.keeperPid }),
       daemonPid: process.pid,

@@ -129,6 +129,8 @@ export class Counters {
 export interface DaemonStatus {
   /** `connected`: a peer reports changes to this mount. `lost`: its snapshot was removed. */
   readonly state: 'connected' | 'disconnected' | 'lost';
+  /** The peer that last reported changes was cut off, so files may be out of date. */
+  readonly isCutOff?: true;
   readonly version: string;
   /** The keeper. Absent: it has ended, and nothing would start the daemon again. */
   readonly pid?: number;

@@ -105,7 +105,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   });
   const local = { ...opened, stores, catalog: order.catalog };
   const wiring: Wiring = { ...base, local, cluster };
-  const names = openNames({ ...wiring, files: () => files, compat, lease: order.lease });
+  const names = openNames({ ...wiring, files: () => files, compat, order });
   const readLink = new ReadLink({ ...local, ...cluster });
   local.loader.drainingEndpoints = () =>
     cluster.ring.drainingPeers().flatMap((peer) => cluster.endpointOf(peer) ?? []);

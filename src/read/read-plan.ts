@@ -230,6 +230,8 @@ export interface ThreadEngine {
     request: InnerRequest,
     recycle: (chunk: Uint8Array) => void,
   ): ProducedBody;
+  /** As `watchCutOff` wants it. */
+  readonly cutOffPhase: () => number;
   /** What holds for all threads from now on: see `ClientServer.tell`. */
   onNews(news: unknown): void;
   /** See {@link ThreadSender.advise}. */

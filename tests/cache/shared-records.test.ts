@@ -16,21 +16,26 @@ test('shared records: each thread ends a lease by its own look at the clock', (t
   let nowMs = 1000;
   const records = new SharedRecords(undefined, () => nowMs);
   const reader = new SharedRecords(records.shared, () => nowMs);
-  const paths = ['s3://written/a', 's3://read/a'];
-  const found = () => paths.filter((path) => reader.find(path));
-  records.needsLease = (path) => path === paths[0];
-  for (const path of paths) records.put(recordOf(path));
-  t.deepEqual(found(), ['s3://read/a']);
-  records.put(recordOf('s3://root/a', { snapshot: 'id' }));
+  const paths = ['s3://written/a', 's3://read/a', 's3://written/root/a'];
+  const own = `s3://written/root/.snapshot/${snapshotIdOf('s3://written/root', 7, 'job')}/a`;
+  const found = (view?: string) => paths.filter((path) => reader.findWhole(path, view));
+  records.takesWrites = (path) => path.startsWith('s3://written/');
+  for (const path of [...paths, own])
+    records.put(recordOf(path, path.includes('root') ? { snapshot: 'id' } : {}));
   records.takeLease('path', () => 500);
-  t.falsy(reader.find('s3://root/a'), 'a root has a lease of its own');
-  records.takeLease('root', () => 500);
-  t.truthy(reader.find('s3://root/a'));
   records.takeLease('root', () => 0);
+  t.deepEqual(found(), paths.slice(0, 2), 'a root has a lease of its own');
+  records.takeLease('root', () => 500);
   nowMs += 499;
-  t.deepEqual(found(), paths);
+  t.deepEqual(found(reader.view), paths);
   nowMs += 1;
-  t.deepEqual(found(), ['s3://read/a']);
+  t.deepEqual(found(), []);
+  t.truthy(reader.find(own));
+  records.takeLease('cutOff', () => 500);
+  t.deepEqual(found(), paths.slice(1), 'a cut-off peer asks a writable store');
+  t.deepEqual(found(reader.view), [], 'another peer would not say that this one is cut off');
+  nowMs += 500;
+  t.deepEqual(found(), []);
 });
 
 test('shared records: another thread finds what was put, until it is forgotten', (t) => {

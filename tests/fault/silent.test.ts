@@ -1,5 +1,7 @@
-/** A peer is paused or cut off while others write, and serves nothing old. */
+/** A peer is paused or cut off while others write, and serves nothing old without saying so. */
 import test from 'ava';
+import type { Peer } from '../support/peer-process.ts';
+import { waitFor } from '../support/wait-for.ts';
 import { sharedByTests } from '../support/shared.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
 import { SnapshotStage } from './snapshot-stage.ts';
@@ -29,6 +31,24 @@ sharedByTests(
   },
 );
 
+/** Status and header of files, listings and a probe, from serving threads and the main thread: each once. */
+async function cutOffFieldsAt({ s3Url, restUrl }: Peer): Promise<string[]> {
+  const path = encodeURIComponent(world.pathOf('cut/c'));
+  const fields = new Set<string>();
+  for (const url of [
+    `${s3Url}/dir/cut/c`,
+    `${s3Url}/dir?list-type=2&prefix=cut/`,
+    `${restUrl}/readyz?check=reads`,
+    `${restUrl}/v1/files/content?path=${path}`,
+    `${restUrl}/v1/files?path=${path}`,
+  ]) {
+    const response = await fetch(url);
+    await response.arrayBuffer();
+    fields.add(`${response.status} ${response.headers.get('x-ringload-cut-off')}`);
+  }
+  return [...fields];
+}
+
 test.serial.beforeEach(async () => {
   await stage.restore();
 });
@@ -52,7 +72,7 @@ test.serial(
 );
 
 test.serial(
-  'snapshots: a peer that is cut off misses no write, and keeps the own path',
+  'snapshots: a peer that is cut off keeps its snapshot, and says so in every response',
   async (t) => {
     const { cluster } = world.stage;
     const root = world.pathOf('cut');
@@ -66,10 +86,18 @@ test.serial(
     );
     t.is(await world.write(leader, 'cut/a', 'written'), 200);
     t.is(await world.write(leader, 'cut/b'), 204);
-    const reads = ['cut/a', 'cut/b', `${own}/a`].map((key) => world.read(away, key));
-    t.deepEqual(await Promise.all(reads), ['written', 404, 'one']);
-    await world.stage.restore();
     await world.put(['cut/c'], 'two');
+    const reads = ['cut/a', 'cut/b', 'cut/c', `${own}/a`].map((key) => world.read(away, key));
+    t.deepEqual(await Promise.all(reads), ['one', 'one', 'one', 'one']);
+    t.deepEqual(await cutOffFieldsAt(away), ['200 true']);
+    t.deepEqual(await cutOffFieldsAt(leader), ['200 null']);
+    t.is(await metricOf(away, 'ringload_cut_off'), 1);
+    t.regex(await (await fetch(`${away.restUrl}/readyz?check=reads`)).text(), /is cut off/);
+    await world.stage.restore();
+    await waitFor(async () => (await metricOf(away, 'ringload_cut_off')) === 0, {
+      what: 'a majority',
+    });
+    t.deepEqual(await cutOffFieldsAt(away), ['200 null']);
     t.deepEqual(await world.readAll(['cut/a', 'cut/b', 'cut/c']), [404, 'one', 'written']);
   },
 );

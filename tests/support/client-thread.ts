@@ -138,7 +138,7 @@ function rangeOf({ target }: RequestHead): FileRead | undefined {
 }
 
 const engine: ThreadEngine = {
-  ...{ posted: nothing, onAdvice: nothing, takeReport: nothing },
+  ...{ posted: nothing, onAdvice: nothing, takeReport: nothing, cutOffPhase: () => 0 },
   plan: options.sendsRanges === true ? rangeOf : objectOf,
   read: (named, head, guest) => files.read(doors.take(named as NamedByRoute, head, guest)),
   onNews: (clients) => authenticator?.replace(clients as S3Clients),

@@ -190,6 +190,10 @@ export const METRIC_TABLE = {
     labels: { state: 'joining, up, suspect, down, draining, left' },
   },
   peer_links: { type: 'gauge', help: 'Open links to other peers.' },
+  cut_off: {
+    type: 'gauge',
+    help: '1 while this peer is cut off: it reaches no majority of the voters, so its files may be out of date. Else 0.',
+  },
   rest_open: {
     type: 'gauge',
     help: '1 if other machines reach the REST port and need no token (`access.file`), else 0.',

@@ -77,6 +77,7 @@ export interface MetricSources {
   };
   readonly snapshotsAtRisk: () => readonly SnapshotRisk[];
   readonly isRestOpen: () => boolean;
+  readonly isCutOff: () => boolean;
   readonly log: () => { readonly droppedLineCount: number };
 }
 
@@ -266,6 +267,7 @@ export class Metrics {
     this.#gauge('peer_links', (gauge) =>
       gauge.set((sources.links?.() ?? []).filter(({ connected }) => connected).length),
     );
+    this.#gauge('cut_off', (gauge) => gauge.set(Number(sources.isCutOff?.() ?? false)));
     this.#gauge('rest_open', (gauge) => gauge.set(Number(sources.isRestOpen?.() ?? false)));
     this.#gauge('peer_links_tls', (gauge) => {
       const secure = (sources.links?.() ?? []).filter(({ usesTls }) => usesTls === true);

@@ -20,23 +20,12 @@ export async function catchUp(options: CatchUpOptions): Promise<boolean> {
 const ELECTION_WAIT_MS = 5000;
 const RETRY_DELAY_MS = 100;
 
-/** The same, again and again for up to `waitMs`, as long as there is hope. */
-export async function catchUpWithin(
-  options: CatchUpOptions,
-  waitMs: number,
-  hasHope = (): boolean => true,
-): Promise<boolean> {
+/** The same, with time for an election. @throws no_leader */
+export async function untilCaughtUp(options: CatchUpOptions): Promise<void> {
   const { clock } = options;
-  const untilMs = clock.nowMs() + waitMs;
+  const untilMs = clock.nowMs() + ELECTION_WAIT_MS;
   while (!(await catchUp(options))) {
-    if (clock.nowMs() > untilMs || !hasHope()) return false;
+    if (clock.nowMs() > untilMs) throw new RingloadError('no_leader', 'no leader could be asked');
     await sleep(clock, RETRY_DELAY_MS);
   }
-  return true;
-}
-
-/** With time for an election. @throws no_leader */
-export async function untilCaughtUp(options: CatchUpOptions): Promise<void> {
-  if (await catchUpWithin(options, ELECTION_WAIT_MS)) return;
-  throw new RingloadError('no_leader', 'no leader could be asked');
 }

@@ -12,12 +12,14 @@ import type { RuleBook } from '../../cluster/state/rule-book.ts';
 import type { ChangeService, FileChanges } from '../../http/contract/services.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
+import { cutOffError, type Currency } from '../../versions/leases/currency.ts';
 
 export interface ChangeFeedOptions {
   readonly state: Pick<ReplicatedState, 'current' | 'onChange'>;
   readonly book: () => RuleBook;
   /** `host:port` of this peer, if it is a guest. */
   readonly guest?: string | undefined;
+  readonly currency: Pick<Currency, 'isCutOff' | 'isRefusing'>;
   readonly clock: Clock;
 }
 
@@ -65,8 +67,14 @@ export class ChangeFeed implements ChangeService {
     }
   }
 
-  async *follow(root: string, signal: AbortSignal): AsyncGenerator<FileChanges> {
-    const { state, book, guest, clock } = this.#options;
+  /** @throws no_leader while this peer refuses reads, so that the client follows another one */
+  follow(root: string, signal: AbortSignal): AsyncGenerator<FileChanges> {
+    if (this.#options.currency.isRefusing) throw cutOffError();
+    return this.#lines(root, signal);
+  }
+
+  async *#lines(root: string, signal: AbortSignal): AsyncGenerator<FileChanges> {
+    const { state, book, guest, currency, clock } = this.#options;
     const follower: Follower = { root, changed: new Set(), wake: () => undefined };
     const wake = (): void => {
       follower.wake();
@@ -84,7 +92,11 @@ export class ChangeFeed implements ChangeService {
         const rules = JSON.stringify(freshness);
         // Names that a client trusts for ever may have come under a rule.
         if (sentRules !== undefined && rules !== sentRules) follower.changed.add(root);
+        // The client must not go on serving what this peer refuses.
+        const { isRefusing } = currency;
+        if (isRefusing) follower.changed.add(root);
         const line: FileChanges = {
+          ...(currency.isCutOff && { isCutOff: true }),
           ...((members !== sentMembers || epoch !== sentEpoch) && {
             ring: ringOf(state.current),
             ...(guest !== undefined && { guest }),
@@ -95,6 +107,7 @@ export class ChangeFeed implements ChangeService {
         [sentMembers, sentEpoch, sentRules] = [members, epoch, rules];
         follower.changed.clear();
         yield line;
+        if (isRefusing) return;
         const timer = clock.setTimer(HEARTBEAT_MS, wake);
         await woken;
         timer.cancel();

@@ -5,12 +5,15 @@ import type { SegmentCache } from '../../cache/segment-cache.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { isPresent, type Member } from '../../cluster/state/records/member.ts';
 import type { HealthService } from '../../http/contract/services.ts';
+import { CUT_OFF, type Currency } from '../../versions/leases/currency.ts';
 
 export interface HealthOptions {
   readonly self: PeerId;
   readonly state: () => ClusterState;
   readonly leader: () => PeerId | undefined;
   readonly cache: SegmentCache;
+  /** Absent: this peer is never cut off. */
+  readonly currency?: Pick<Currency, 'isCutOff' | 'isRefusing' | 'watch'>;
   /** Why clients should not send requests here yet, or any more. Undefined if they may. */
   readonly obstacle?: () => string | undefined;
   /** Undefined if this peer has all of the path. Absent: it has no path. */
@@ -35,6 +38,7 @@ export class NodeHealthService implements HealthService {
     const reasons: string[] = [];
     const found = obstacle?.();
     if (found !== undefined) reasons.push(found);
+    if (this.#options.currency?.isRefusing) reasons.push(CUT_OFF);
     if (!cache.usage().directories.some((directory) => directory.state === 'ok')) {
       reasons.push('no cache directory is in service');
     }
@@ -55,13 +59,18 @@ export class NodeHealthService implements HealthService {
     return this.#options.lackOf?.(path) ?? Promise.resolve(`this peer does not have ${path}`);
   }
 
+  watchCutOff(): () => boolean {
+    return this.#options.currency?.watch() ?? (() => false);
+  }
+
   warnings(): readonly string[] {
-    const { self, state, cache, troubles } = this.#options;
+    const { self, state, cache, troubles, currency } = this.#options;
     const address = state().members.get(self)?.address ?? self;
     const ofDisks = cache
       .usage()
       .directories.map(({ path, shortage }) => shortage && shortageText(path, shortage));
-    return [...ofDisks, ...(troubles?.() ?? [])].flatMap((text) =>
+    const ofCluster = currency?.isCutOff ? CUT_OFF : undefined;
+    return [ofCluster, ...ofDisks, ...(troubles?.() ?? [])].flatMap((text) =>
       text === undefined ? [] : [`peer ${address}: ${text}`],
     );
   }

@@ -10,9 +10,10 @@
  * same on all peers that know the same of them. A peer that is asked for a record responds only in
  * the view of the peer that asks.
  *
- * A record of a mount that takes writes, or that a root shows of its snapshot, is found only until the
- * lease of this peer ends. Each thread compares that deadline with the clock itself, so it also holds while
- * the main thread stands still. On a guest a further deadline holds for all records.
+ * A record is found only until the lease of this peer ends, unless it is in the own path of a snapshot. Each
+ * thread compares that deadline with the clock itself, so it also holds while the main thread stands still.
+ * A cut-off peer has another deadline, for its own clients and the records that need no check with the store.
+ * On a guest a further deadline holds for all records.
  *
  * An entry also has what each read would have to compute: the hash of the first segment, and header lines.
  * `record-table.ts` has the layout.
@@ -45,18 +46,26 @@ export interface FoundRecord {
   readonly firstHash: KeyHash;
 }
 
-/** `path`: the lease of reads. `root`: the same, but not while a step of a snapshot is announced. `all`: the confirmation of a guest. */
-const LEASES = { path: 0, root: 1, all: 2 };
+/**
+ * `path`: the lease of reads. `root`: the same, but not while a step of a snapshot is announced. `all`: the
+ * confirmation of a guest. `cutOff`: the time for which the peer serves as a cut-off peer.
+ */
+const LEASES = { path: 0, root: 1, all: 2, cutOff: 3 };
 type Lease = keyof typeof LEASES;
 
-/** Flags of an entry: the lease under which it counts, or that it is in the own path of a snapshot. */
-const UNDER_LEASE = 1;
+/** Flags of an entry: its mount takes writes, a root shows it, or it is in the own path of a snapshot. */
+const WRITABLE = 1;
 const UNDER_ROOT = 2;
 const IN_OWN_PATH = 4;
 
-/** Words of `marks`: the ends of the leases, the view, and counts of reserved paths by their hash. */
-const VIEW = 6;
-const RESERVED = 8;
+/**
+ * Words of `marks`: the ends of the leases, the view, the phase of `watchCutOff`, whether a record was looked
+ * up, and counts of reserved paths by their hash.
+ */
+const VIEW = 8;
+const CUT_OFF_PHASE = 10;
+const IS_USED = 11;
+const RESERVED = 12;
 const RESERVED_COUNT = 2 ** 14;
 /** Between the parts of an entry. None of them contains it. */
 const SEPARATOR = '\0';
@@ -67,8 +76,8 @@ export class SharedRecords {
   readonly marks = new ChangeMarks();
   /** Of versions whose records may have been replaced since. */
   readonly reads: OpenReads;
-  /** Whether the record of a path counts only under a lease. After a change, call `forgetAll`. */
-  needsLease: (path: string) => boolean = () => false;
+  /** Whether the mount of a path takes writes. After a change, call `forgetAll`. */
+  takesWrites: (path: string) => boolean = () => false;
   readonly #nowMs: () => number;
   readonly #table: RecordTable;
   readonly #leaseEnds: Float64Array;
@@ -78,16 +87,13 @@ export class SharedRecords {
 
   /**
    * @param from the memory of the main thread, or the greatest size of a new one in bytes
-   * @param nowMs a monotonic clock that is the same in all threads. Default: no lease is valid.
+   * @param nowMs a monotonic clock that is the same in all threads.
    */
-  constructor(
-    from: SharedRecordMemory | number = SHARED_RECORDS_MIN_BYTES,
-    nowMs = () => Infinity,
-  ) {
+  constructor(from: SharedRecordMemory | number = SHARED_RECORDS_MIN_BYTES, nowMs = () => 0) {
     const known = typeof from === 'number' ? undefined : from;
     const marks = known?.marks ?? new SharedArrayBuffer(4 * (RESERVED + RESERVED_COUNT));
-    this.#leaseEnds = new Float64Array(marks, 0, 3);
-    if (!known) this.#leaseEnds[LEASES.all] = Infinity;
+    this.#leaseEnds = new Float64Array(marks, 0, 4);
+    if (!known) this.#leaseEnds.fill(Infinity, 0, LEASES.cutOff);
     this.#words = new Int32Array(marks);
     this.#table = new RecordTable(from);
     this.reads = new OpenReads(known?.reads);
@@ -100,12 +106,16 @@ export class SharedRecords {
     return this.findWhole(path)?.record;
   }
 
-  /** @param view finds nothing in any other view; absent: in the present one */
+  /** @param view that of another peer, which finds nothing in any other view; absent: for this peer */
   findWhole(path: string, view?: string): FoundRecord | undefined {
+    if (Atomics.load(this.#words, IS_USED) === 0) {
+      Atomics.store(this.#words, IS_USED, 1);
+      Atomics.notify(this.#words, IS_USED);
+    }
     const entry = this.#table.lock.read(() => {
       if (view !== undefined && view !== this.#viewNow()) return undefined;
       const found = this.#table.find(hashOfText(path));
-      return found && this.#counts(found.flags) ? found : undefined;
+      return found && this.#counts(found.flags, view === undefined) ? found : undefined;
     })?.value;
     if (!entry) return undefined;
     const end = entry.text.indexOf(SEPARATOR);
@@ -153,7 +163,22 @@ export class SharedRecords {
     Atomics.sub(this.#words, reservedOf(path), 1);
   }
 
-  /** Only for the main thread. */
+  /** Resolves when any thread has looked a record up since it last resolved. Only for the main thread. */
+  async untilUsed(): Promise<void> {
+    await Atomics.waitAsync(this.#words, IS_USED, 0).value;
+    Atomics.store(this.#words, IS_USED, 0);
+  }
+
+  /** As `watchCutOff` wants it. Only the main thread sets it. */
+  get cutOffPhase(): number {
+    return Atomics.load(this.#words, CUT_OFF_PHASE);
+  }
+
+  set cutOffPhase(phase: number) {
+    Atomics.store(this.#words, CUT_OFF_PHASE, phase);
+  }
+
+  /** Until the first call for a lease, records count without it. Only for the main thread. */
   takeLease(lease: Lease, leftMs: () => number): void {
     // In this order, so that a pause between the two shortens the lease.
     const nowMs = this.#nowMs();
@@ -169,7 +194,7 @@ export class SharedRecords {
     const isOwn = record.snapshot !== undefined && snapshotPlaceOf(path) !== undefined;
     const ofSnapshot = isOwn ? IN_OWN_PATH : record.snapshot === undefined ? 0 : UNDER_ROOT;
     this.#table.put(path, {
-      flags: ofSnapshot | (this.needsLease(path) ? UNDER_LEASE : 0),
+      flags: ofSnapshot || (this.takesWrites(path) ? WRITABLE : 0),
       text: path + SEPARATOR + encodeRecord(record) + SEPARATOR + lines,
       firstHash: hashSegmentKey(segmentKeyOf(record, 0)),
     });
@@ -223,11 +248,13 @@ export class SharedRecords {
     return high === 0 && low === 0 ? '' : `${high >>> 0}.${low >>> 0}`;
   }
 
-  #counts(flags: number): boolean {
-    const allEndMs = this.#leaseEnds[LEASES.all] ?? 0;
-    if (allEndMs !== Infinity && this.#nowMs() >= allEndMs) return false;
-    if ((flags & (UNDER_LEASE | UNDER_ROOT)) === 0) return true;
-    return this.#nowMs() < (this.#leaseEnds[flags & UNDER_ROOT ? LEASES.root : LEASES.path] ?? 0);
+  #counts(flags: number, isForClient: boolean): boolean {
+    const nowMs = this.#nowMs();
+    const ends = this.#leaseEnds;
+    if (nowMs >= (ends[LEASES.all] ?? 0)) return false;
+    if (flags & IN_OWN_PATH) return true;
+    if (nowMs < (ends[flags & UNDER_ROOT ? LEASES.root : LEASES.path] ?? 0)) return true;
+    return isForClient && (flags & WRITABLE) === 0 && nowMs < (ends[LEASES.cutOff] ?? 0);
   }
 }
 

@@ -188,8 +188,14 @@ function linesOf(mounts: readonly FuseMountStatus[]): string[] {
       ? [printable(`last error at ${mount.mountpoint}: ${mount.lastError.message}`)]
       : [],
   );
+  const cutOff = mounts
+    .filter((mount) => 'isCutOff' in mount)
+    .map(({ mountpoint }) =>
+      printable(`the peer of ${mountpoint} is cut off: files may be out of date`),
+    );
   return [
     ...tableLines(columns, rows),
+    ...cutOff,
     ...errors,
     ...unstoredOf(mounts).map((it) => printable(it)),
   ];

@@ -37,7 +37,8 @@ export const MEMBER_CALLS = {
   date: call<null, number>('cluster.date', 500),
   places: call<readonly Place[], readonly Place[]>('cluster.places', 2000),
   forceOut: call<{ id: PeerId }>('cluster.forceOut', 5000),
-  logReport: call<null, LogReport>('cluster.logReport', 3000),
+  /** A brief report need not name the linked peers. */
+  logReport: call<'brief' | null, LogReport>('cluster.logReport', 3000),
   /** Without `lost` it changes nothing. */
   recover: call<{ lost: readonly PeerId[] | undefined }, RecoveryPlan>('cluster.recover', 10_000),
 };

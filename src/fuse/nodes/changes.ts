@@ -52,6 +52,8 @@ const LISTING_MAX_COUNT = 100_000;
 
 export class Changes {
   isConnected = false;
+  /** Whether the peer that last reported changes was cut off. */
+  isCutOff = false;
   /** Hears of each change before the kernel does. */
   onChanged: ((path: string) => void) | undefined;
   readonly #options: ChangesOptions;
@@ -173,8 +175,9 @@ export class Changes {
     }
   }
 
-  #take({ ring, guest, freshness, changed = [] }: FileChanges): void {
+  #take({ ring, guest, freshness, changed = [], isCutOff }: FileChanges): void {
     const { client, local, tree, counters } = this.#options;
+    this.isCutOff = isCutOff === true;
     if (ring) {
       local.setMembers(ring, guest);
       client.learnAddresses(ring.map(({ address }) => address));

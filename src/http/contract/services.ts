@@ -202,6 +202,8 @@ export interface FileChanges {
   readonly freshness?: readonly { readonly path: string; readonly value: string }[];
   /** Files and directories whose names or versions may have changed. */
   readonly changed?: readonly string[];
+  /** In every line while the peer is cut off, and so may not know of all changes. */
+  readonly isCutOff?: true;
 }
 
 export interface ChangeService {
@@ -305,6 +307,8 @@ export interface HealthService {
   lackOf(path: string): Promise<string | undefined>;
   /** Troubles with which the peer still works, such as a disk that is too full. */
   warnings(): readonly string[];
+  /** @returns whether the peer was cut off at any moment since this call */
+  watchCutOff(): () => boolean;
 }
 
 export interface MetricsService {

@@ -5,6 +5,7 @@ import { foreignNameIn, isFromForeignPage, unknownNameMessage } from '../auth/fo
 import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import { WRITE_STALL_MAX_MS } from '../../base/http/closing.ts';
 import { TIMEOUT_HEADER } from '../../base/http/write-headers.ts';
+import { CUT_OFF_FIELD } from '../../base/http/cut-off.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { StallWatch } from '../../base/stall-watch.ts';
 import { quoted } from '../../load/job/spec/canonical-path.ts';
@@ -57,6 +58,9 @@ export function respondToErrors(deps: HttpDeps, port: PortRole): HttpMiddleware 
         durationMs: Math.round(deps.clock.nowMs() - startedMs),
       });
     });
+    const wasCutOff = deps.services.health.watchCutOff();
+    // For a route that sends its head by itself.
+    if (wasCutOff()) ctx.set(...CUT_OFF_FIELD);
     try {
       await next();
       if (typeof ctx.body === 'string' && ctx.body.length >= LARGE_RESPONSE_LENGTH) {
@@ -68,6 +72,7 @@ export function respondToErrors(deps: HttpDeps, port: PortRole): HttpMiddleware 
       const problem = replyProblem(ctx, thrown);
       if (problem.status >= 500) logFault(deps.logger, ctx.state.requestId, thrown);
     }
+    if (wasCutOff()) ctx.set(...CUT_OFF_FIELD);
   };
 }
 

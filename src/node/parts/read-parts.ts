@@ -1,6 +1,6 @@
 /** Opens what reads files on this peer: sources, hot copies, records for serving threads. */
 import { ownersOfCopies } from '../../base/model/copies.ts';
-import { withTimeout } from '../../base/clock.ts';
+import { repeat, withTimeout } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
 import type { KnownNames } from '../../read/engine/records/known-names.ts';
@@ -31,6 +31,8 @@ import { newestRecord } from '../../versions/record-order.ts';
 
 /** Time to copy one segment. It is long because readers have priority. */
 const HOT_COPY_TIMEOUT_MS = 60_000;
+/** Threads that read wake the main thread no more often than this to keep the lease. */
+const WANT_PAUSE_MS = 1000;
 const RESULTS = { local: 'hit', peer: 'peer', ufs: 'miss' } as const;
 
 interface Context extends Wiring {
@@ -82,9 +84,9 @@ function openHotCopies(
   return hot;
 }
 
-/** Keeps the records of the serving threads true, and their leases. */
+/** Keeps the records of the serving threads true. */
 function followChanges(
-  { local: { shared, mounted }, cluster: { state, changes, guests }, order }: Context,
+  { local: { shared, mounted }, cluster: { state, changes }, order }: Context,
   served: ServedRecords,
   onFreshness: (root: string) => void,
 ): void {
@@ -103,16 +105,30 @@ function followChanges(
     if (current.snapshotSteps !== snapshotSteps) shared.takeLease('root', steps.knownForMs);
     ({ snapshotSteps } = current);
   });
-  shared.needsLease = (path) => lease.mountOf(path) !== undefined;
-  lease.onRenewed = () => {
-    shared.takeLease('path', () => lease.leftMs);
-    shared.takeLease('root', steps.knownForMs);
-  };
+  shared.takesWrites = (path) => lease.mountOf(path) !== undefined;
   lease.onMounts = () => {
     served.changed();
   };
   mounted.onChange(takeMounts);
-  const { visit } = guests;
+}
+
+/** Tells the serving threads for how long they may serve, and keeps the lease while they do. */
+function shareCurrency({ local: { shared, clock }, cluster, order, closer }: Context): void {
+  const { lease, steps, currency } = order;
+  const share = (): void => {
+    // First, so that no thread serves as a cut-off peer without saying so.
+    if (currency.isCutOff) shared.cutOffPhase = currency.phase;
+    shared.takeLease('cutOff', () => currency.servesCutOffForMs);
+    shared.cutOffPhase = currency.phase;
+    shared.takeLease('path', () => lease.leftMs);
+    shared.takeLease('root', steps.knownForMs);
+  };
+  share();
+  lease.onChange(share);
+  currency.onProgress = share;
+  const wanting = repeat(clock, WANT_PAUSE_MS, () => shared.untilUsed().then(() => lease.want()));
+  closer.add('lease of the serving threads', () => wanting.cancel());
+  const { visit } = cluster.guests;
   if (!visit) return;
   visit.onConfirmation = () => shared.takeLease('all', () => visit.confirmedForMs);
   visit.onConfirmation();
@@ -167,7 +183,7 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
   const { local, cluster, readLink, names, loaded, metrics, closer, logger } = context;
   const { cache, loader, stores, openStoreRange } = local;
   const { ring, changes } = cluster;
-  const { currency, catalog } = context.order;
+  const { missedWrites, lease, catalog } = context.order;
   const placement = () => ring.readPlacement();
   const choice = new SourceChoice({
     clock: local.clock,
@@ -226,7 +242,7 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
       sources,
       changes,
       newestOf: (records) => newestRecord(records, jobOrder),
-      currency,
+      currency: missedWrites,
       network: readLink,
       placement,
       segmentSizeBytes: load.segmentSizeBytes,
@@ -248,9 +264,12 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
     linesOf: usualLinesOf,
   });
   local.stored.tell = (records) => {
+    // Readers tend to follow a load.
+    lease.want();
     served.stored(records.map((record) => catalog.judged(record)));
   };
   changes.keepCurrent(files);
+  shareCurrency(context);
   followChanges(context, served, (root) => void kept.records.tidy(root));
   closer.add('served records', () => served.close());
   const noteReads = (entries: Uint32Array, bytes: number): void => {

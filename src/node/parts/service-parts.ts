@@ -105,6 +105,7 @@ export function openServices(context: Context): Services {
   const rules = new RulesInForce(readState, () => local.mounted.inForce);
   const book = () => rules.book;
   const { visit } = cluster.guests;
+  const { currency } = context.order;
   closer.own(
     'retention',
     new RetentionKeeper({
@@ -146,7 +147,7 @@ export function openServices(context: Context): Services {
   const events = closer.own('events', new EventBook(state));
   const changes = closer.own(
     'changes',
-    new ChangeFeed({ state, book, clock, guest: visit && cluster.announcement.address }),
+    new ChangeFeed({ state, book, currency, clock, guest: visit && cluster.announcement.address }),
   );
   const history = closer.own('history', new NodeHistoryService({ ...parts, state }));
   const members = () => presentIds(state.current.members);
@@ -169,6 +170,7 @@ export function openServices(context: Context): Services {
   });
   const health = new NodeHealthService({
     ...parts,
+    currency,
     // A guest opens its ports only when it has caught up.
     lag: () => (visit ? undefined : sync.lag()),
     obstacle: () => context.obstacle() ?? (visit?.isLost ? UNCONFIRMED : undefined),
@@ -328,6 +330,7 @@ export function openServices(context: Context): Services {
     repair: () => ({ copiedSegmentCount: repair.copiedSegmentCount() }),
     guests: () => ({ hostedCount: cluster.guests.host?.list().length ?? 0, own: visit?.usage() }),
     snapshotsAtRisk: () => repair.census.risks(),
+    isCutOff: () => currency.isCutOff,
     isRestOpen: () => repair.report().isRestOpen === true,
   });
   return { ...reads, services, changes, respond };

@@ -11,7 +11,7 @@ interface Context {
   readonly cluster: ClusterParts;
   readonly local: Pick<LocalParts, 'clock' | 'catalog' | 'identity'>;
   readonly readLink: ReadLink;
-  readonly order: Pick<ChangeParts, 'steps' | 'laterWrites'>;
+  readonly order: Pick<ChangeParts, 'currency' | 'steps' | 'laterWrites'>;
 }
 
 export interface OpenSnapshotParts extends SnapshotParts {
@@ -31,5 +31,5 @@ export function openSnapshotParts({ local, cluster, readLink, order }: Context):
   cluster.network.onLinkChange(({ peerId, connected }) => {
     if (connected) names.noteAlive(peerId);
   });
-  return { state, names, writes: order.laterWrites, steps: order.steps };
+  return { state, names, writes: order.laterWrites, steps: order.steps, currency: order.currency };
 }

@@ -194,6 +194,7 @@ const engine: ThreadEngine = {
   },
   produce: (order, request, recycle) =>
     orderedBody(order as BodyOrder, { readOf: (item) => files.read(item), request, recycle }),
+  cutOffPhase: () => records.cutOffPhase,
   onNews: (news) => {
     const { clients } = news as OthersNews;
     if (clients && clients.number !== others?.clients?.number) {

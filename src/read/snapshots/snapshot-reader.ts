@@ -5,7 +5,9 @@
  * - A root shows its current snapshot, but for files that were written through a peer since. These are
  *   found as any other file.
  * - A listing from above a root has the names of the store, with those of the root in their place.
- * - A peer that may have missed a write, and does not reach the leader, asks the store as for any path.
+ * - Each read and listing waits until this peer may serve (`currency.ts`), except in a known own path.
+ * - A cut-off peer shows the snapshot and the writes that it knows. The store cannot tell it of further
+ *   writes: another version there may as well be unpublished, or rolled back.
  *
  * What is found has the path that was asked for. Its bytes are the segments of the live path in exactly
  * that version, from a cache or from the store.
@@ -48,19 +50,22 @@ import { filledRun, mergeRuns, type Run } from './runs.ts';
 import type { SnapshotNames } from './snapshot-names.ts';
 import { PAGE_MAX_COUNT, WrittenFiles, type LaterWrites } from './written-files.ts';
 import { withTimeout } from '../../base/clock.ts';
-
-export interface KnownSteps {
-  /** Resolves when this peer knows every step that was committed before the call, or cannot learn of it. */
-  readonly ensure: () => Promise<void>;
-  /** True when this peer has applied all that was committed before the call. */
-  readonly catchUp: () => Promise<boolean>;
-}
+import { cutOffError, type Currency } from '../../versions/leases/currency.ts';
 
 export interface SnapshotParts {
   readonly state: () => SnapshotState;
   readonly names: Pick<SnapshotNames, 'get' | 'list'>;
   readonly writes: LaterWrites;
-  readonly steps: KnownSteps;
+  /** `knownForMs` is positive while the lease covers the steps from one snapshot to another. */
+  readonly steps: { readonly knownForMs: () => number };
+  readonly currency: Pick<Currency, 'serve' | 'catchUp' | 'isCutOff'>;
+}
+
+interface ReadWays<T> {
+  /** Whether no snapshot concerns the request. */
+  readonly isPlain: () => boolean;
+  readonly plain: () => Promise<T>;
+  readonly withSnapshots: () => Promise<T>;
 }
 
 const NOTHING: NameLevel = { objects: [], groups: [], done: true };
@@ -68,6 +73,7 @@ const NOTHING: NameLevel = { objects: [], groups: [], done: true };
 export class SnapshotReader extends FileReader {
   readonly #options: FileReaderOptions;
   readonly #parts: SnapshotParts;
+  readonly #knowsSteps = (): boolean => this.#parts.steps.knownForMs() > 0;
 
   constructor(options: FileReaderOptions, parts: SnapshotParts) {
     super({
@@ -84,8 +90,11 @@ export class SnapshotReader extends FileReader {
   override find(path: string): Promise<MarkedFile> {
     const confirming = this.#options.guest?.untilConfirmed();
     if (confirming) return confirming.then(() => this.find(path));
-    const isPlain = !snapshotPlaceOf(path) && !snapshotSetAt(this.#parts.state(), path);
-    return isPlain ? super.find(path) : this.#steadily(path, (isSure) => this.#find(path, isSure));
+    return this.#read(path, {
+      isPlain: () => !snapshotSetAt(this.#parts.state(), path),
+      plain: () => super.find(path),
+      withSnapshots: () => this.#find(path),
+    });
   }
 
   override isServed(record: FileRecord): boolean {
@@ -124,30 +133,36 @@ export class SnapshotReader extends FileReader {
 
   protected override listShown(request: ScanRequest): Promise<FilePage> {
     const { root } = request;
-    const isPlain = !snapshotPlaceOf(root) && setsAround(this.#parts.state(), root).length === 0;
-    return isPlain ? super.listShown(request) : this.#steadily(root, () => this.#list(request));
+    return this.#read(root, {
+      isPlain: () => setsAround(this.#parts.state(), root).length === 0,
+      plain: () => super.listShown(request),
+      withSnapshots: () => this.#list(request),
+    });
   }
 
   override browse(request: LevelRequest): Promise<NameLevel | string> {
     const { prefix } = request;
     const directory = prefix.slice(0, prefix.lastIndexOf('/'));
-    if (!snapshotPlaceOf(directory) && this.#setsOf(prefix).length === 0)
-      return super.browse(request);
-    return this.#steadily(directory, async (isSure) => {
-      const inStore = isSure
-        ? undefined
-        : await this.#options.currency?.fromStore(directory, () => super.browse(request));
-      return inStore ?? this.#browse(request, directory);
+    return this.#read(directory, {
+      isPlain: () => this.#setsOf(prefix).length === 0,
+      plain: () => super.browse(request),
+      withSnapshots: () => this.#browse(request, directory),
     });
+  }
+
+  /** Only a peer that has caught up knows whether the path has snapshots. */
+  #read<T>(path: string, { isPlain, plain, withSnapshots }: ReadWays<T>): Promise<T> {
+    const steadily = (): Promise<T> => this.#steadily(path, withSnapshots);
+    if (snapshotPlaceOf(path) || !isPlain()) return steadily();
+    return this.#parts.currency.serve(() => (isPlain() ? plain() : steadily()));
   }
 
   /**
    * Reads when the state is current, and again if a snapshot has gone meanwhile: peers may have deleted
    * its records under the read.
-   * @param read gets false if this peer may have missed a write to the path
    */
-  async #steadily<T>(path: string, read: (isSure: boolean) => Promise<T>): Promise<T> {
-    const { state, steps } = this.#parts;
+  async #steadily<T>(path: string, read: () => Promise<T>): Promise<T> {
+    const { state, currency } = this.#parts;
     const place = snapshotPlaceOf(path);
     const spaces = (): string =>
       setsAround(state(), livePathOf(path))
@@ -155,13 +170,11 @@ export class SnapshotReader extends FileReader {
         .join();
     for (;;) {
       // The files of a snapshot never change, so they need no leader once the snapshot is known.
-      let isSure = true;
-      if (place) await (this.#known(place) ?? steps.catchUp());
-      else if (this.#options.currency?.isCurrent(path) === false) isSure = await steps.catchUp();
-      else await steps.ensure();
+      if (!place) await currency.serve(() => Promise.resolve(), this.#knowsSteps);
+      else if (!this.#known(place)) await currency.catchUp(this.#knowsSteps);
       const before = spaces();
       try {
-        const result = await read(isSure);
+        const result = await read();
         if (spaces() === before) return result;
       } catch (thrown) {
         if (spaces() === before) throw thrown;
@@ -179,19 +192,21 @@ export class SnapshotReader extends FileReader {
   /** Another peer may know sooner that the snapshot is gone, and have deleted its records. */
   async #listNames(snapshot: SnapshotRecord, request: LevelScan): Promise<Run<FileRecord>> {
     const run = await this.#parts.names.list(snapshot, request);
-    await this.#parts.steps.ensure();
+    await this.#parts.currency.catchUp(this.#knowsSteps);
     return { ...run, items: run.items.map((record) => shown(record, snapshot)) };
   }
 
   #snapshotAt(place: SnapshotPlace): SnapshotRecord {
     const snapshot = this.#known(place);
     if (snapshot) return snapshot;
+    // It may have been made since.
+    if (this.#parts.currency.isCutOff) throw cutOffError();
     throw new RingloadError('snapshot_lost', `snapshot ${place.id} of ${place.root} was removed`);
   }
 
-  async #find(path: string, isSure: boolean): Promise<MarkedFile> {
-    const { state, names, writes, steps } = this.#parts;
-    const { stores, shared, currency, onFound } = this.#options;
+  async #find(path: string): Promise<MarkedFile> {
+    const { state, names, writes, currency } = this.#parts;
+    const { stores, shared, onFound } = this.#options;
     stores.storeOf(path);
     const place = snapshotPlaceOf(path);
     const mark = shared?.marks.now(hashOfText(path));
@@ -202,12 +217,8 @@ export class SnapshotReader extends FileReader {
     }
     const record = await names.get(snapshot, place?.livePath ?? path);
     const kept = record && shown(record, snapshot);
-    const inStore = isSure
-      ? undefined
-      : await currency?.fromStore(path, () => this.confirmed(path, kept));
-    if (inStore) return inStore;
     if (!kept) {
-      await steps.ensure();
+      await currency.catchUp(this.#knowsSteps);
       throw new RingloadError('ufs_not_found', `snapshot ${snapshot.id} has no file ${path}`);
     }
     const found: MarkedFile = {

@@ -1,91 +1,195 @@
 /**
- * Reads of a peer that cannot know whether it has applied all changes. On a mount that takes writes it
- * asks the store for the version. A silent store delays these reads once; until the store responds
- * again, they get what the peer last knew.
+ * The one place that says whether this peer may serve. It holds for members and guests, and for all paths.
+ *
+ * | the peer | a read |
+ * |---|---|
+ * | has a lease | is served at once |
+ * | reaches a majority of the voters | is served when the peer has applied their logs (`log-proof.ts`), or fails |
+ * | has reached no majority in a whole attempt: it is *cut off* | is served from the last applied state and says so, or is refused |
+ *
+ * An attempt counts only for the reads that came before it began, and only the time in which this process
+ * runs. A cut-off peer makes one attempt after another. A pause ends that state as it ends a lease, because
+ * the others may be back: reads then wait for a new attempt.
  */
-import { sleep, within, type Clock } from '../../base/clock.ts';
-import { toRingloadError } from '../../base/errors.ts';
-import { DEFAULT_TIMERS, type ShortTimers } from '../../base/short-timers.ts';
+import { within, type Clock } from '../../base/clock.ts';
+import { RingloadError } from '../../base/errors.ts';
+import { watchCutOff } from '../../base/http/cut-off.ts';
+import type { ShortTimers } from '../../base/short-timers.ts';
+import { LogProof, type LogProofOptions } from './log-proof.ts';
+import { CATCH_UP_MAX_MS, LEASE_MS, type ReadLease } from './read-lease.ts';
 
-const PROBE_PAUSE_MS = 250;
+/** Time between two looks at an attempt: while voters are missing, and while log entries are. */
+const TICK_MS = { alone: 100, behind: 10 };
 
-export interface CurrencyOptions {
-  readonly lease: {
-    /** Not positive without a lease. */
-    readonly leftMs: number;
-    /** The mount that takes writes of the path. */
-    mountOf(path: string): string | undefined;
-  };
-  /** Resolves if the store says what it has at the path, or that it has nothing. */
-  readonly probe: (path: string, timeoutMs: number) => Promise<unknown>;
-  /** Called for each such read, with the source of its version. */
-  readonly onRead: (source: 'store' | 'cache') => void;
+export const CUT_OFF =
+  'this peer is cut off: it reaches no majority of the voters, so its files may be out of date';
+
+export interface CurrencyOptions extends LogProofOptions {
+  readonly lease: Pick<ReadLease, 'leftMs' | 'want' | 'isExpected' | 'onChange'>;
+  readonly whenCutOff: 'serve' | 'refuse';
   readonly clock: Clock;
-  readonly timers?: ShortTimers;
+  readonly timers: Pick<ShortTimers, 'majorityMs' | 'leaderMs'>;
+}
+
+interface Reader {
+  readonly isCovered: () => boolean;
+  readonly resolve: () => void;
+  readonly reject: (error: RingloadError) => void;
+  waitedMs: number;
 }
 
 export class Currency {
+  /** Called when {@link phase} or {@link servesCutOffForMs} has changed. */
+  onProgress: () => void = () => undefined;
+  /** As `watchCutOff` wants it. */
+  phase = 0;
+  /** The peer was cut off, and has not been current since. */
+  isUnproven = false;
   readonly #options: CurrencyOptions;
-  readonly #patienceMs: number;
-  readonly #silentMounts = new Set<string>();
-  readonly #closed = new AbortController();
+  readonly #readers = new Set<Reader>();
+  readonly #listeners: (() => void)[] = [];
+  readonly #hasLease = (): boolean => this.#options.lease.leftMs > 0;
+  #cutOffUntilMs = -Infinity;
+  #proof: LogProof | undefined;
+  #isRunning = false;
+  #isClosed = false;
 
   constructor(options: CurrencyOptions) {
     this.#options = options;
-    this.#patienceMs = (options.timers ?? DEFAULT_TIMERS).versionMs;
+    options.lease.onChange(() => {
+      if (!this.#hasLease()) return;
+      this.isUnproven = false;
+      this.#setCutOff(false);
+      this.#release([...this.#readers].filter(({ isCovered }) => isCovered()));
+      this.#proof?.onResponse();
+    });
   }
 
-  /** Whether this peer knows of all acknowledged changes of the path. */
-  isCurrent(path: string): boolean {
-    const { lease } = this.#options;
-    return lease.mountOf(path) === undefined || lease.leftMs > 0;
+  get isCutOff(): boolean {
+    return this.#options.clock.nowMs() < this.#cutOffUntilMs;
   }
 
-  /** Whether a write of another path may change the file: it is reached through a symbolic link. */
-  followsWrites({ path, linkTarget }: { path: string; linkTarget?: string }): boolean {
-    return !!linkTarget && this.#options.lease.mountOf(path) !== undefined;
+  get isRefusing(): boolean {
+    return this.#options.whenCutOff === 'refuse' && this.isCutOff;
   }
 
-  /** What `ask` gets from the store. Undefined: the store cannot tell. @throws ufs_not_found */
-  async fromStore<T>(path: string, ask: () => Promise<T>): Promise<T | undefined> {
-    const { lease, clock, onRead } = this.#options;
-    const mount = lease.mountOf(path) ?? path;
-    let source: 'store' | 'cache' = 'cache';
-    try {
-      if (this.#silentMounts.has(mount)) return undefined;
-      const found = await within(clock, this.#patienceMs, ask());
-      if (found === undefined) void this.#watch(mount, path);
-      else source = 'store';
-      return found;
-    } catch (thrown) {
-      const { code, retryable } = toRingloadError(thrown);
-      if (retryable) void this.#watch(mount, path);
-      if (code !== 'ufs_not_found') return undefined;
-      source = 'store';
-      throw thrown;
-    } finally {
-      onRead(source);
-    }
+  /** For so long other threads may serve as a cut-off peer does. Not positive: they may not. */
+  get servesCutOffForMs(): number {
+    const { whenCutOff, clock } = this.#options;
+    return whenCutOff === 'serve' ? this.#cutOffUntilMs - clock.nowMs() : 0;
+  }
+
+  /** Calls the listener when the peer is cut off, and when that ends. */
+  onChange(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** @returns whether the peer was cut off at any moment since this call */
+  watch(): () => boolean {
+    return watchCutOff(() => this.phase);
+  }
+
+  /**
+   * Runs `read` when this peer may serve.
+   * @param isCovered as in {@link catchUp}
+   * @throws no_leader
+   */
+  serve<T>(read: () => Promise<T>, isCovered?: () => boolean): Promise<T> {
+    const mayRefuse = this.#options.whenCutOff === 'refuse';
+    const go = (): Promise<T> =>
+      mayRefuse && this.isUnproven ? Promise.reject(cutOffError()) : read();
+    return this.catchUp(isCovered)?.then(go) ?? go();
+  }
+
+  /**
+   * Resolves when this peer has applied all that was acknowledged before the call, or is cut off.
+   * Undefined: that is so already.
+   * @param isCovered whether the lease is enough for this reader. Default: whenever there is one.
+   * @throws no_leader if the peer reaches a majority and cannot catch up
+   */
+  catchUp(isCovered = this.#hasLease): Promise<void> | undefined {
+    this.#options.lease.want();
+    if (isCovered() || this.isCutOff) return undefined;
+    return new Promise((resolve, reject) => {
+      this.#readers.add({ isCovered, resolve, reject, waitedMs: 0 });
+      this.check();
+    });
+  }
+
+  /** Finds out whether this peer is cut off, also if nobody reads. */
+  check(): void {
+    if (!this.#isRunning) void this.#run();
   }
 
   close(): void {
-    this.#closed.abort();
+    this.#isClosed = true;
+    this.#proof?.onResponse();
   }
 
-  /** The mount counts as silent until its store responds, or this peer is current. */
-  async #watch(mount: string, path: string): Promise<void> {
-    const { probe, clock } = this.#options;
-    const { signal } = this.#closed;
-    if (this.#silentMounts.has(mount)) return;
-    this.#silentMounts.add(mount);
-    while (!this.isCurrent(path) && !signal.aborted) {
-      const isSilent = await probe(path, this.#patienceMs).then(
-        () => false,
-        (thrown: unknown) => toRingloadError(thrown).retryable,
-      );
-      if (!isSilent) break;
-      await sleep(clock, PROBE_PAUSE_MS, signal).catch(() => undefined);
+  async #run(): Promise<void> {
+    this.#isRunning = true;
+    for (let isSettled = false; !isSettled && !this.#isClosed;) {
+      if (this.isUnproven) this.#options.lease.want();
+      const readers = [...this.#readers];
+      const outcome = await this.#attempt(readers);
+      if (outcome === 'current') {
+        this.isUnproven = false;
+        this.#release(readers);
+      } else if (outcome === 'alone' && !this.#hasLease()) {
+        this.isUnproven = true;
+        this.#setCutOff(true);
+        this.#release([...this.#readers]);
+      }
+      const late = readers.filter(({ waitedMs }) => waitedMs >= CATCH_UP_MAX_MS);
+      this.#release(late, 'this peer lacks changes that the voters have, and no leader sends them');
+      isSettled = this.#readers.size === 0 && (outcome === 'current' || this.#hasLease());
     }
-    this.#silentMounts.delete(mount);
+    this.#release([...this.#readers], 'this peer is stopping');
+    this.#isRunning = false;
   }
+
+  /** Undefined: the attempt was given up, and shows nothing. */
+  async #attempt(readers: readonly Reader[]): Promise<LogProof['outcome'] | undefined> {
+    const { lease, clock, timers } = this.#options;
+    const proof = (this.#proof = new LogProof(this.#options));
+    const hadLease = this.#hasLease();
+    if (hadLease) proof.askLeader();
+    for (let spentMs = 0; !this.#isClosed;) {
+      const { outcome } = proof;
+      this.#setCutOff(this.isCutOff && outcome === 'alone');
+      if (outcome === 'current' || spentMs >= timers.majorityMs) return outcome;
+      if (!hadLease && this.#hasLease()) return undefined;
+      const awaitsLeader = (hadLease || lease.isExpected) && spentMs < timers.leaderMs;
+      if (!awaitsLeader) proof.askVoters();
+      const fromMs = clock.nowMs();
+      await within(clock, TICK_MS[outcome], new Promise<void>((go) => (proof.onResponse = go)));
+      const tookMs = clock.nowMs() - fromMs;
+      if (tookMs >= LEASE_MS) return undefined;
+      const ranMs = Math.min(tookMs, TICK_MS.alone);
+      spentMs += ranMs;
+      for (const reader of readers) reader.waitedMs += ranMs;
+    }
+    return undefined;
+  }
+
+  #setCutOff(isCutOff: boolean): void {
+    const isChange = isCutOff !== (this.phase % 2 === 1);
+    if (!isCutOff && !isChange) return;
+    if (isChange) this.phase += 1;
+    this.#cutOffUntilMs = isCutOff ? this.#options.clock.nowMs() + LEASE_MS : -Infinity;
+    this.onProgress();
+    if (isChange) for (const listener of this.#listeners) listener();
+  }
+
+  #release(readers: readonly Reader[], failure?: string): void {
+    for (const reader of readers) {
+      this.#readers.delete(reader);
+      if (failure === undefined) reader.resolve();
+      else reader.reject(new RingloadError('no_leader', failure));
+    }
+  }
+}
+
+export function cutOffError(): RingloadError {
+  return new RingloadError('no_leader', CUT_OFF);
 }

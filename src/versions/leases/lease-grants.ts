@@ -7,19 +7,23 @@
  * holder during the time of one lease.
  */
 import { sleep, within, type Clock } from '../../base/clock.ts';
+import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Call } from '../../base/calls/peer-call.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
 import type { ChangeGroup } from '../../cluster/state/records/changes.ts';
 import type { Command } from '../../cluster/state/commands.ts';
 import { LEASE_MS } from './read-lease.ts';
+import { isLatestTerm, type Voters } from './voters.ts';
 
 /** Leases are safe while no monotonic clock runs faster than another one by more than this share. */
 export const DRIFT_MAX_SHARE = 0.1;
 export const GRANT_MS = LEASE_MS * (1 + DRIFT_MAX_SHARE);
 const RETRY_MS = 100;
-/** A confirmation of the term costs a message to every member, so requests share one. */
+/** A confirmation of the term costs a message to every voter, so renewals share one. */
 const CONFIRM_PAUSE_MS = 250;
+/** A reader waits for a first lease. It gets a confirmation of its own, unless so many are under way. */
+const CONFIRMING_MAX_COUNT = 16;
 
 export interface LeaseGrantsOptions {
   readonly calls: {
@@ -28,6 +32,7 @@ export interface LeaseGrantsOptions {
     readonly changesApplied: Call<number, boolean>;
   };
   readonly consensus: {
+    status(): { readonly role: string; readonly term: number };
     readBarrier(deadlineMs: number): Promise<void>;
     onStatusChange(
       listener: (status: { readonly role: string; readonly term: number }) => void,
@@ -35,6 +40,7 @@ export interface LeaseGrantsOptions {
   };
   readonly proposer: { commitAsLeader(command: Command): Promise<void> };
   readonly changes: ChangesInForce;
+  readonly voters: Voters;
   readonly members: () => readonly PeerId[];
   readonly clock: Clock;
 }
@@ -47,6 +53,9 @@ export class LeaseGrants {
   /** The next confirmation, until it begins. */
   #confirmation: Promise<void> | undefined;
   #confirmedMs = -Infinity;
+  #confirmingCount = 0;
+  /** In this term, this leader has applied all that earlier leaders have committed. */
+  #caughtUpTerm: number | undefined;
 
   constructor(options: LeaseGrantsOptions) {
     const { calls, consensus, changes, clock } = options;
@@ -64,7 +73,9 @@ export class LeaseGrants {
     });
     onNewMounts(changes, grantToAll);
     calls.changesLease.handle(async (_, from) => {
-      await this.#confirmTerm();
+      const isRenewal = clock.nowMs() < (this.#untilMs.get(from) ?? -Infinity);
+      const mayWait = isRenewal || this.#confirmingCount >= CONFIRMING_MAX_COUNT;
+      await (mayWait ? this.#confirmTogether() : this.#confirmTerm());
       this.#untilMs.set(from, clock.nowMs() + GRANT_MS);
       return changes.log.revision;
     });
@@ -72,13 +83,27 @@ export class LeaseGrants {
   }
 
   /** Resolves when a majority has confirmed, after this call, that this peer leads. */
-  #confirmTerm(): Promise<void> {
-    const { calls, consensus, clock } = this.#options;
+  async #confirmTerm(): Promise<void> {
+    const { calls, consensus, voters } = this.#options;
+    const { role, term } = consensus.status();
+    this.#confirmingCount += 1;
+    try {
+      if (term !== this.#caughtUpTerm) await consensus.readBarrier(calls.changesLease.deadlineMs);
+      else if (role !== 'leader' || !(await isLatestTerm(voters, term)))
+        throw new RingloadError('not_leader', 'no majority confirms that this peer leads');
+      this.#caughtUpTerm = term;
+    } finally {
+      this.#confirmingCount -= 1;
+    }
+  }
+
+  #confirmTogether(): Promise<void> {
+    const { clock } = this.#options;
     const delayMs = Math.max(0, this.#confirmedMs + CONFIRM_PAUSE_MS - clock.nowMs());
     return (this.#confirmation ??= sleep(clock, delayMs).then(() => {
       this.#confirmation = undefined;
       this.#confirmedMs = clock.nowMs();
-      return consensus.readBarrier(calls.changesLease.deadlineMs);
+      return this.#confirmTerm();
     }));
   }
 
@@ -108,7 +133,7 @@ export class LeaseGrants {
   }
 }
 
-/** A peer whose own settings refuse writes on a mount learns only with the first write that it needs a lease. */
+/** A peer of 0.4.0 whose own settings refuse writes on a mount serves it without a lease until the first write. */
 export function onNewMounts(changes: ChangesInForce, listener: () => void): void {
   let { mounts } = changes.log;
   changes.onChange(() => {

@@ -4,7 +4,7 @@
  * The leader grants a lease with its revision of the changes, and acknowledges no later change before the
  * holder has applied it or the lease has run out. The holder counts the lease from before its request, by
  * its monotonic clock, so no delay and no pause can lengthen it. A peer asks for leases while a mount takes
- * writes, and for a while after it has served the root of a snapshot.
+ * writes, and for a while after each read. So an idle peer of read-only stores sends nothing for them.
  */
 import { sleep, type Clock } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
@@ -16,7 +16,7 @@ import type { LeaderLine } from './leader-line.ts';
 export const LEASE_MS = 2500;
 const RENEW_MS = 500;
 const RETRY_MS = 100;
-const CATCH_UP_MAX_MS = 30_000;
+export const CATCH_UP_MAX_MS = 30_000;
 const WANTED_MS = 30_000;
 
 /** A lease for so long from before its request, which begins when that revision is applied. */
@@ -40,14 +40,15 @@ export interface ReadLeaseOptions {
 }
 
 export class ReadLease {
-  /** Called with each new lease, and when it is dropped. */
-  onRenewed: () => void = () => undefined;
+  /** The first request after a time without reads is under way. */
+  isExpected = false;
   /** Called when {@link mounts} has changed. */
   onMounts: () => void = () => undefined;
   /** What the leader has to wait for, too, when this peer has applied a revision. */
   afterApplied: () => Promise<unknown> | undefined = () => undefined;
   readonly #options: ReadLeaseOptions;
   readonly #closed = new AbortController();
+  readonly #listeners: (() => void)[] = [];
   #mounts: readonly string[] = [];
   #untilMs = -Infinity;
   #wantedUntilMs = -Infinity;
@@ -82,6 +83,11 @@ export class ReadLease {
     return this.#untilMs - this.#options.clock.nowMs();
   }
 
+  /** Calls the listener with each new lease, and when it is dropped. */
+  onChange(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
   /** The mount that takes writes of the path. */
   mountOf(path: string): string | undefined {
     return this.#mounts.find((mount) => isAtOrBelow(mount, path));
@@ -108,7 +114,7 @@ export class ReadLease {
   drop(): void {
     this.#dropCount += 1;
     this.#untilMs = -Infinity;
-    this.onRenewed();
+    for (const listener of this.#listeners) listener();
   }
 
   close(): void {
@@ -118,12 +124,13 @@ export class ReadLease {
   async #renewWhileNeeded(): Promise<void> {
     const { clock, line } = this.#options;
     const { signal } = this.#closed;
-    this.#isRenewing = true;
+    this.#isRenewing = this.isExpected = true;
     while ((this.#mounts.length > 0 || clock.nowMs() < this.#wantedUntilMs) && !signal.aborted) {
       const isRenewed = await line.ask((leader) => this.#renew(leader)).catch(() => false);
+      this.isExpected = false;
       await sleep(clock, isRenewed ? RENEW_MS : RETRY_MS, signal).catch(() => undefined);
     }
-    this.#isRenewing = false;
+    this.#isRenewing = this.isExpected = false;
   }
 
   async #renew(leader: PeerId): Promise<boolean> {
@@ -136,7 +143,7 @@ export class ReadLease {
     if (!(await this.#applied(revision, CATCH_UP_MAX_MS))) return false;
     if (dropCount !== this.#dropCount) return false;
     this.#untilMs = Math.max(this.#untilMs, askedMs + forMs);
-    this.onRenewed();
+    for (const listener of this.#listeners) listener();
     return this.leftMs > RENEW_MS;
   }
 

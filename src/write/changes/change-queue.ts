@@ -5,13 +5,13 @@ import type { Logger } from '../../base/logger.ts';
 import type { Call } from '../../base/calls/peer-call.ts';
 import type { ChangeGroup } from '../../cluster/state/records/changes.ts';
 import { ChangeGroups, type ChangeGroupsOptions, type Step } from './change-groups.ts';
+import type { Currency } from '../../versions/leases/currency.ts';
 import type { LeaderLine } from '../../versions/leases/leader-line.ts';
 
 const RETRY_MS = 50;
-const CUT_OFF_RETRY_MS = 250;
+const GIVEN_UP_RETRY_MS = 250;
 const TICK_MS = 250;
-/** How long a step waits while this peer has no link to a majority of the voters, and while it has. */
-const ALONE_MAX_MS = 4000;
+/** How long a step waits at a peer that is not cut off. */
 const WAIT_MAX_MS = 15_000;
 /** Steps that nobody waits for leave after this time, unless others take them along. */
 const RIDE_MS = 10;
@@ -20,7 +20,7 @@ const CLOSE_MAX_MS = 500;
 export interface ChangeQueueOptions extends Pick<ChangeGroupsOptions, 'nextHead'> {
   readonly calls: { readonly changesAdd: Pick<Call<ChangeGroup>, 'ask'> };
   readonly line: LeaderLine;
-  readonly reachesMajority: () => boolean;
+  readonly currency: Pick<Currency, 'isCutOff' | 'onChange'>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -31,23 +31,25 @@ export class ChangeQueue {
   readonly #groups: ChangeGroups;
   readonly #waiting = new Set<(isOrdered: boolean) => void>();
   #lastLeft: Promise<void> = Promise.resolve();
-  #isCutOff = false;
+  #hasGivenUp = false;
   #patience: Timer | undefined;
   #ride: Timer | undefined;
 
   constructor(options: ChangeQueueOptions) {
     this.#options = options;
     this.#groups = new ChangeGroups({ ...options, send: (take) => this.#send(take) });
-    options.line.onLeader = () => {
-      if (!this.#isCutOff || this.#closed.signal.aborted) return;
-      this.#isCutOff = false;
+    const waitAgain = (): void => {
+      if (!this.#hasGivenUp || this.#closed.signal.aborted) return;
+      this.#hasGivenUp = false;
       if (!this.#groups.isEmpty) this.#bePatient();
     };
+    options.line.onLeader = waitAgain;
+    options.currency.onChange(waitAgain);
   }
 
   /**
-   * @returns true when the steps are committed and every current peer has applied them; false when no
-   *   leader has taken a group for a while. They are ordered later then.
+   * @returns true when the steps are committed and every current peer has applied them; false when this
+   *   peer is cut off, or no leader has taken a group for a while. They are ordered later then.
    */
   add(steps: readonly Step[]): Promise<boolean> {
     return steps.length === 0 ? Promise.resolve(true) : this.#wait(this.addPatiently(steps));
@@ -83,7 +85,7 @@ export class ChangeQueue {
     this.#closed.abort();
     this.#groups.close();
     this.#ride?.cancel();
-    this.#cutOff();
+    this.#giveUp();
   }
 
   #hurry(): void {
@@ -93,7 +95,7 @@ export class ChangeQueue {
   }
 
   #wait(ordered: Promise<void>): Promise<boolean> {
-    if (this.#isCutOff) return Promise.resolve(false);
+    if (this.#hasGivenUp) return Promise.resolve(false);
     return new Promise((resolve) => {
       this.#waiting.add(resolve);
       void ordered.then(() => {
@@ -106,40 +108,41 @@ export class ChangeQueue {
   async #send(take: () => ChangeGroup): Promise<boolean> {
     const { calls, line, clock, logger } = this.#options;
     const { signal } = this.#closed;
-    if (!this.#patience && !this.#isCutOff) this.#bePatient();
+    if (!this.#patience && !this.#hasGivenUp) this.#bePatient();
     try {
       await line.ask((leader) => calls.changesAdd.ask(leader, take()));
     } catch (thrown) {
       logger.debug('changes are not ordered yet', { reason: toRingloadError(thrown).message });
-      const delayMs = this.#isCutOff ? CUT_OFF_RETRY_MS : RETRY_MS;
+      const delayMs = this.#hasGivenUp ? GIVEN_UP_RETRY_MS : RETRY_MS;
       await sleep(clock, delayMs, signal).catch(() => undefined);
       return false;
     }
     this.#patience?.cancel();
     this.#patience = undefined;
-    this.#isCutOff = signal.aborted;
+    this.#hasGivenUp = signal.aborted;
     return true;
   }
 
   /** Counts ticks, so that a pause of this process does not use up the patience. */
   #bePatient(waitedMs = 0): void {
-    const { clock, reachesMajority, logger } = this.#options;
+    const { clock, currency, logger } = this.#options;
     if (this.#closed.signal.aborted) return;
     this.#patience = clock.setTimer(TICK_MS, () => {
       const totalMs = waitedMs + TICK_MS;
-      if (totalMs < ALONE_MAX_MS || (totalMs < WAIT_MAX_MS && reachesMajority())) {
+      if (totalMs < WAIT_MAX_MS && !currency.isCutOff) {
         this.#bePatient(totalMs);
         return;
       }
-      logger.warn('no leader orders writes: only the peers in reach learn of them at once');
-      this.#cutOff();
+      if (currency.isCutOff)
+        logger.warn('no leader orders writes: only the peers in reach learn of them at once');
+      this.#giveUp();
     });
   }
 
-  #cutOff(): void {
+  #giveUp(): void {
     this.#patience?.cancel();
     this.#patience = undefined;
-    this.#isCutOff = true;
+    this.#hasGivenUp = true;
     for (const resolve of this.#waiting) resolve(false);
     this.#waiting.clear();
   }

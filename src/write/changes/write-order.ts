@@ -2,13 +2,15 @@
  * The steps of a write through this peer. Its intent is ordered before the store is touched. While that
  * is open every peer asks the store, so the client need not wait for the end, which rides in a later group.
  *
- * Without a quorum the same groups go to the peers in reach: see `unordered-changes.ts`.
+ * At a cut-off peer the same groups go to the peers in reach: see `unordered-changes.ts`. Any other peer refuses
+ * a write whose intent no leader takes.
  *
  * The client does wait for the end after a refusal, and if this peer has no lease. A new load waits for
  * the ends of acknowledged writes. A write whose outcome is unknown counts as a change; one that the
  * store has refused only closes its intent. The intents of a dead peer stay open until it starts again,
  * is down or is removed. Then the log closes them as changes.
  */
+import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Call } from '../../base/calls/peer-call.ts';
 import type {
@@ -23,7 +25,6 @@ import { inPieces, inSteps, type ChangeGroups, type Step } from './change-groups
 import type { ChangeQueue } from './change-queue.ts';
 import type { ChangesInForce } from '../../versions/changes-in-force.ts';
 import { snapshotSetAt, type SnapshotState } from '../../cluster/state/records/snapshot-record.ts';
-import { RingloadError } from '../../base/errors.ts';
 
 /**
  * Whether the write may have changed the store. `conflict`: it has not, because the store has another
@@ -46,6 +47,7 @@ export interface WriteOrderOptions {
   readonly state: { readonly current: SnapshotState; onChange(listener: () => void): unknown };
   /** Whether the state has this start of the peer, and so is not an old one from its log. */
   readonly isAnnounced: () => boolean;
+  readonly currency: { readonly isCutOff: boolean };
   readonly writableMounts: () => readonly string[];
   /** Whether an intent that this peer's state has is still open, and keeps all peers from the older state. */
   readonly mayLeaveEnds: () => boolean;
@@ -82,13 +84,18 @@ export class WriteOrder {
     if (this.#compared?.some((mount) => !writable.includes(mount))) queue.leave([{}]);
   }
 
-  /** Resolves when the store may be touched. */
+  /** Resolves when the store may be touched. @throws no_leader */
   async begin(paths: readonly string[], kind: WriteKind): Promise<WriteNotice> {
     const { queue, state, targetsOf } = this.#options;
     const steps = inPieces(paths).map((piece) => ({
       begun: { id: ++this.#intentCount, paths: piece },
     }));
     const isOrdered = await queue.add(steps);
+    if (!isOrdered && !this.#options.currency.isCutOff) {
+      const sent = steps.filter((step) => !queue.withdraw(step));
+      queue.leave(sent.map(({ begun }) => ({ closed: begun.id })));
+      throw new RingloadError('no_leader', 'no leader has ordered the write, so it was not made');
+    }
     if (!isOrdered) await this.#tell(steps);
     // Links that led through a replaced link know only its target. A mark has them compared.
     const marks = (await targetsOf(paths)).map((path): ChangeDraft => {

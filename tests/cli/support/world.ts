@@ -209,6 +209,7 @@ export class World {
         notReadyReasons: () => [],
         lackOf: () => Promise.resolve(undefined),
         warnings: () => [],
+        watchCutOff: () => () => false,
       },
       metrics: { contentType: 'text/plain', render: () => Promise.resolve('') },
       limits: {

@@ -394,6 +394,7 @@ export function fakeServices(): FakeServices {
       notReadyReasons: (purpose) => (purpose === 'reads' ? [] : services.notReady),
       lackOf: (path) => Promise.resolve(`no file of ${path} is loaded`),
       warnings: () => [],
+      watchCutOff: () => () => false,
     },
     metrics: {
       contentType: 'text/plain; version=0.0.4; charset=utf-8',

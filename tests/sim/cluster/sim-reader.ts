@@ -122,7 +122,7 @@ function openReader(
       freshnessOf: (path) => rules.explicitFreshnessOf(path),
       kept: openKeptVersions({ local, cluster, closer, logger: silentLogger }, rules, () => reader),
       changes: cluster.changes,
-      currency: order.currency,
+      currency: order.missedWrites,
     },
     snapshots,
   );

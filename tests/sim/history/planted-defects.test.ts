@@ -13,7 +13,6 @@ import { replaced } from '../cluster/planted-bugs.ts';
 import { DIRECTED_ROUNDS, runHistory, type Directed } from './run-history.ts';
 import { SnapshotWrites } from '../../../src/write/changes/snapshot-writes.ts';
 import { WriteOrder } from '../../../src/write/changes/write-order.ts';
-import { SharedStat } from '../../../src/read/engine/records/head-cache.ts';
 
 const SEEDS = seeds(sampleOf(4));
 
@@ -27,7 +26,7 @@ const DEFECTS: readonly Defect[] = [
   {
     name: 'a peer without a lease takes itself for current',
     directed: 'a follower is cut off, and the leader writes',
-    plant: replaced(Currency.prototype, 'isCurrent', () => () => true),
+    plant: replaced(Currency.prototype, 'catchUp', () => () => undefined),
   },
   {
     name: 'a write does not wait for its intent',
@@ -90,9 +89,9 @@ const DEFECTS: readonly Defect[] = [
   {
     name: 'a peer serves a root without catching up',
     directed: 'a follower is cut off, and the leader writes',
-    plant: replaced(SharedStat.prototype, 'run', (original) => {
-      return function (this: SharedStat<unknown>, path, ask) {
-        return path === '' ? Promise.resolve(true) : original.call(this, path, ask);
+    plant: replaced(Currency.prototype, 'catchUp', (original) => {
+      return function (this: Currency, isCovered) {
+        return isCovered ? undefined : original.call(this);
       };
     }),
   },

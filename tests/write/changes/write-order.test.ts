@@ -1,6 +1,7 @@
 /** The order of changes among three peers with real consensus, loads and repair, on virtual time. */
 import test, { type ExecutionContext } from 'ava';
 import type { RingloadError } from '../../../src/base/errors.ts';
+import { DEFAULT_TIMERS } from '../../../src/base/short-timers.ts';
 import { LEASE_MS } from '../../../src/versions/leases/read-lease.ts';
 import { RECENT_MAX_COUNT } from '../../../src/cluster/state/apply/apply-change.ts';
 import { JOB_DEFAULTS } from '../../../src/load/job/spec/spec.ts';
@@ -174,7 +175,7 @@ test.serial('order: a new leader waits for the leases that the last one has gran
   await story.expectTruth(t, A);
 });
 
-test.serial('order: a silent store delays a peer without a lease once', async (t) => {
+test.serial('order: a silent store delays a cut-off peer once', async (t) => {
   const story = await Story.open(t);
   const { other, fleet, ufs } = story;
   const loaded = story.truth(A);
@@ -189,7 +190,7 @@ test.serial('order: a silent store delays a peer without a lease once', async (t
   t.is(countOf(other, 'reads_without_lease_total cache'), 2);
   ufs.weather = ufs.fairWeather();
   story.put(B);
-  await fleet.pass(4000);
+  await fleet.pass(2 * DEFAULT_TIMERS.probeMs);
   t.is(await story.read(other, B), story.truth(B));
 });
 

@@ -138,6 +138,12 @@ export const peer = z.strictObject({
       'For process managers that restart every peer, as Kubernetes does. A peer that is removed while it runs stays idle instead of exiting. A removed peer that starts deletes its identity, Raft log and metadata of files, keeps its cache, and joins as a new peer. It needs `peer.join`.',
     default: false,
   }),
+  whenCutOff: choice({
+    description:
+      'What this peer does with reads and listings while it reaches no majority of the voters: serve (the last state that it knows, with the header `x-ringload-cut-off: true`), refuse (status 503, and it is not ready). Versioned paths of snapshots are served in both cases.',
+    values: ['serve', 'refuse'],
+    default: 'serve',
+  }),
   revision: text({
     description:
       'Any text that changes with each rolling upgrade; the Helm chart uses the hash of the pod template. A peer that reaches no other member passes `/readyz?synced=true` only if it has passed it before with this revision.',
@@ -338,7 +344,7 @@ export const liveness = z.strictObject({
   }),
   peerPatienceMs: durationMs({
     description:
-      'Minimum time for which a read waits for a peer that does not respond, before it uses another copy or the under store. The shorter waits for peers grow with it. Raise it on hosts whose processes stall for seconds.',
+      'Minimum time for which a read waits for a peer that does not respond, before it uses another copy or the under store. A peer without a lease that reaches no majority of the voters for this long is cut off. The shorter waits for peers grow with it. Raise it on hosts whose processes stall for seconds.',
     default: DEFAULT_PATIENCE_MS,
     min: 200,
     max: MINUTE_MS,

@@ -66,7 +66,7 @@ export class Recovery {
 
   constructor(options: RecoveryOptions) {
     this.#options = options;
-    options.calls.logReport.handle(() => this.#report());
+    options.calls.logReport.handle((kind) => this.#report(kind === 'brief'));
     options.calls.recover.handle(({ lost }) => this.run(lost));
   }
 
@@ -126,10 +126,11 @@ export class Recovery {
     throw new RingloadError('deadline_exceeded', message);
   }
 
-  #report(): LogReport {
+  #report(isBrief = false): LogReport {
     const { self, consensus, network } = this.#options;
     const { term: current, role, appliedIndex, voters } = consensus.status();
-    const linked = network.links().flatMap(({ peerId, connected }) => (connected ? [peerId] : []));
+    const links = isBrief ? [] : network.links();
+    const linked = links.flatMap(({ peerId, connected }) => (connected ? [peerId] : []));
     const isLeader = role === 'leader';
     return {
       id: self,

@@ -1,6 +1,6 @@
 /** Opens the names that the caches know. */
 import { KnownNames } from '../../../read/engine/records/known-names.ts';
-import type { ReadLease } from '../../../versions/leases/read-lease.ts';
+import type { ChangeParts } from '../write/change-parts.ts';
 import type { FileReader } from '../../../read/engine/file-reader.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
@@ -11,11 +11,11 @@ interface Context extends Wiring {
   /** The reader of files is opened after the parts that use the names. */
   readonly files: () => FileReader;
   readonly compat: Translations | undefined;
-  readonly lease: ReadLease;
+  readonly order: Pick<ChangeParts, 'lease' | 'missedWrites'>;
 }
 
 export function openNames(context: Context): KnownNames {
-  const { local, cluster, files, compat, lease, metrics } = context;
+  const { local, cluster, files, compat, order, metrics } = context;
   const { ring, changes } = cluster;
   const state = () => cluster.state.current;
   const reachable = () => {
@@ -24,8 +24,8 @@ export function openNames(context: Context): KnownNames {
   };
   // A minority may have missed a write that was not ordered, and cannot learn of it.
   const mayHaveMissedWrites = (path: string): boolean =>
-    (lease.leftMs <= 0 || !reachesMajority(cluster)) &&
-    lease.mounts.some((mount) => isAtOrBelow(mount, path) || isAtOrBelow(path, mount));
+    (order.missedWrites.arePossible || !reachesMajority(cluster)) &&
+    order.lease.mounts.some((mount) => isAtOrBelow(mount, path) || isAtOrBelow(path, mount));
   const names = new KnownNames({
     state,
     reachable,

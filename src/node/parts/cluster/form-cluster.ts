@@ -255,6 +255,7 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     membership,
     announcement,
     network,
+    linkKeeper: keeper,
     calls,
     bindCalls,
     state,

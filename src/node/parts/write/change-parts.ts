@@ -23,35 +23,32 @@ import { UnorderedChanges } from '../../../write/changes/unordered-changes.ts';
 import { WriteOrder } from '../../../write/changes/write-order.ts';
 import { isActiveState, type JobRecord } from '../../../cluster/state/records/job-record.ts';
 import { RootSet } from '../../../cluster/state/root-set.ts';
-import { Currency } from '../../../versions/leases/currency.ts';
+import { Currency, CUT_OFF } from '../../../versions/leases/currency.ts';
+import { MissedWrites } from '../../../versions/leases/missed-writes.ts';
 import type { LaterWrites } from '../../../read/snapshots/written-files.ts';
 import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import type { Metrics } from '../../../admin/obs/metrics.ts';
-import { catchUpWithin } from '../../../admin/services/catch-up.ts';
-import type { ConsensusTuning } from '../../../raft/options.ts';
-import type { StallWatch } from '../../../base/stall-watch.ts';
+import type { RingloadConfig } from '../../../admin/config/schema/schema.ts';
 import { hasLinks } from '../../../stores/table.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';
 import type { Closer } from '../../closer.ts';
-import { mayReachLeader, reachesMajority } from '../cluster/quorum.ts';
+import { votersOf } from '../cluster/quorum.ts';
 import type { LocalParts } from '../local-parts.ts';
 import type { Translations } from '../../earlier-releases.ts';
 import { shareLease } from '../../../versions/leases/guest-leases.ts';
 import { knowsStart } from '../../../cluster/state/records/member.ts';
 
 const STAT_TIMEOUT_MS = 20_000;
-/** A reader of a root waits so long for a slow leader or an election, and is not shown another state. */
-const LEADER_WAIT_MIN_MS = 20_000;
-/** Or so many election timeouts, if that is longer: a busy host notices a dead leader after up to six. */
-const LEADER_WAIT_TIMEOUT_COUNT = 10;
 
 interface Context {
-  readonly local: Pick<LocalParts, 'clock' | 'timers' | 'identity' | 'catalog' | 'stores'> & {
+  readonly local: Pick<
+    LocalParts,
+    'clock' | 'timers' | 'identity' | 'catalog' | 'stores' | 'reach'
+  > & {
     readonly shared?: Pick<SharedRecords, 'reserve' | 'release'>;
-    readonly stalls?: Pick<StallWatch, 'justStalledMs'>;
   };
   readonly cluster: ClusterParts;
-  readonly config: { readonly raft: Pick<ConsensusTuning, 'electionTicks' | 'tickMs'> };
+  readonly config: { readonly peer: Pick<RingloadConfig['peer'], 'whenCutOff'> };
   readonly files: ChangeFiles;
   /** Absent: all peers and all stored data are of this version. */
   readonly compat?: Translations | undefined;
@@ -65,6 +62,7 @@ export interface ChangeParts {
   readonly catalog: SweptCatalog;
   readonly lease: ReadLease;
   readonly currency: Currency;
+  readonly missedWrites: MissedWrites;
   readonly writes: WriteOrder;
   readonly steps: StepParts;
   readonly laterWrites: LaterWrites;
@@ -73,14 +71,14 @@ export interface ChangeParts {
 }
 
 export function openChangeParts(context: Context): ChangeParts {
-  const { local, cluster, config, files, compat, metrics, closer, logger } = context;
+  const { local, cluster, files, compat, metrics, closer, logger } = context;
   const { stores, clock } = local;
   const { ring, state, changes } = cluster;
   const catalog = new SweptCatalog(local.catalog, changes, files.swept.stored);
-  const objectAtStore = async (path: string, timeoutMs = STAT_TIMEOUT_MS) => {
+  const objectAtStore = async (path: string) => {
     try {
       const stat = (signal: AbortSignal) => stores.storeOf(path).stat(path, signal);
-      return await withTimeout(clock, timeoutMs, stat);
+      return await withTimeout(clock, STAT_TIMEOUT_MS, stat);
     } catch (thrown) {
       if (toRingloadError(thrown).code === 'ufs_not_found') return undefined;
       throw thrown;
@@ -89,48 +87,38 @@ export function openChangeParts(context: Context): ChangeParts {
   const parts = {
     ...cluster,
     line: new LeaderLine(cluster),
+    voters: votersOf(cluster),
     catalog,
     members: () => ring.readPlacement().members,
     writableMounts: () => stores.mounts.filter((mount) => takesWrites(stores, mount)),
     isInUse: (path: string) => [...state.current.jobs.values()].some((job) => mayLoad(job, path)),
     objectAtStore,
-    versionAtStore: async (path: string, timeoutMs?: number) =>
-      (await objectAtStore(path, timeoutMs))?.version,
     clock,
     logger,
   };
   new LeaseGrants(parts);
   const lease = closer.own('lease of reads', openLease(cluster, parts));
-  const currency = new Currency({
+  const currency = openCurrency(context, parts.line, lease);
+  const missedWrites = new MissedWrites({
     lease,
-    probe: parts.versionAtStore,
+    currency,
+    isGuest: isGuestId(cluster.self),
+    reach: local.reach,
     onRead: (source) => {
       metrics.count('reads_without_lease_total', { source });
     },
-    clock,
-    timers: local.timers,
   });
-  closer.own('probes of silent stores', currency);
   closer.own('checks of records', new RecordChecks(parts));
   closer.own('sweep of records', new RecordSweep({ ...parts, ...files.swept }));
-  const { queue, writes } = openWrites(context, parts, lease);
-  const steps = openSteps({
-    state: () => state.current,
-    queue,
-    lease,
-    catchUp: () =>
-      catchUpWithin(
-        { ...cluster, clock },
-        leaderWaitMs(config),
-        () => mayReachLeader(cluster) || hasJustWoken(local),
-      ),
-  });
+  const { queue, writes } = openWrites(context, parts, { lease, currency });
+  const steps = openSteps({ state: () => state.current, writes, lease });
   const laterWrites = new SnapshotWrites(changes, logger);
   compat?.orderUnsent(queue);
   return {
     catalog,
     lease,
     currency,
+    missedWrites,
     writes,
     steps,
     laterWrites: compat?.laterWrites(laterWrites) ?? laterWrites,
@@ -149,16 +137,40 @@ function openLease({ guests, state }: ClusterParts, parts: ReadLeaseOptions): Re
     askHost: visit && ((peer) => calls.lease.ask(peer, null)),
     line: visit ? new LeaderLine({ leader: () => visit.host, consensus: visit }) : parts.line,
   });
-  if (visit) visit.onLeave = () => lease.drop();
   const mayHaveGuests = (): boolean => state.current.guests !== undefined;
   if (host) shareLease({ ...parts, call: calls.lease, host, mayHaveGuests, lease });
   return lease;
 }
 
+function openCurrency(context: Context, line: LeaderLine, lease: ReadLease): Currency {
+  const { local, cluster, config, closer, logger } = context;
+  const { calls, consensus, linkKeeper, guests } = cluster;
+  const currency = new Currency({
+    ...local,
+    lease,
+    voters: votersOf(cluster),
+    appliedIndex: () => consensus.status().appliedIndex,
+    askLeader: () => line.ask((leader) => calls.readIndex.ask(leader, null)),
+    whenCutOff: config.peer.whenCutOff,
+  });
+  if (linkKeeper) linkKeeper.onUnled = () => currency.check();
+  if (guests.visit) {
+    guests.visit.onLeave = () => {
+      lease.drop();
+      currency.check();
+    };
+  }
+  currency.onChange(() => {
+    if (currency.isCutOff) logger.warn(CUT_OFF);
+    else logger.info('this peer no longer counts as cut off');
+  });
+  return closer.own('questions to the voters', currency);
+}
+
 function openWrites(
   { local, cluster, files, metrics, closer, logger }: Context,
   { line, writableMounts }: { readonly line: LeaderLine; readonly writableMounts: () => string[] },
-  lease: ReadLease,
+  { lease, currency }: Pick<ChangeParts, 'lease' | 'currency'>,
 ): { readonly queue: ChangeQueue; readonly writes: WriteOrder } {
   const { stores, clock, identity } = local;
   const { self, ring, state, changes, calls } = cluster;
@@ -171,10 +183,11 @@ function openWrites(
     line,
     clock,
     logger,
+    currency,
     writableMounts,
     nextHead: () => ({ writer: self, generation, sequence: ++sequence, mounts: writableMounts() }),
   };
-  const queue = new ChangeQueue({ ...parts, reachesMajority: () => reachesMajority(cluster) });
+  const queue = new ChangeQueue(parts);
   closer.own('order of changes', queue);
   const unordered = new UnorderedChanges({
     ...parts,
@@ -218,15 +231,6 @@ function openWrites(
     },
   });
   return { queue, writes };
-}
-
-function leaderWaitMs({ raft }: Context['config']): number {
-  return Math.max(LEADER_WAIT_MIN_MS, LEADER_WAIT_TIMEOUT_COUNT * raft.electionTicks * raft.tickMs);
-}
-
-/** The others close their links to a peer that stands still, and new ones take a moment. */
-function hasJustWoken({ stalls }: Context['local']): boolean {
-  return (stalls?.justStalledMs() ?? 0) > 0;
 }
 
 function takesWrites(stores: UnderStores, mount: string): boolean {

@@ -8,7 +8,7 @@
  * its age holds. A version that a load has marked as corrupt is refused.
  *
  * A record counts only if the store confirms it while its file is written, when a change has overtaken
- * it, and while this peer is not current. `record-search.ts` chooses among the records of several peers.
+ * it, and while this peer may have missed a write. `record-search.ts` chooses among the records of several peers.
  *
  * The finder keeps no metadata itself: see `head-cache.ts` for the two memories.
  */
@@ -32,7 +32,7 @@ import { livePathOf } from '../../../base/model/snapshot-path.ts';
 import { comparePaths, isAtOrBelow } from '../../../stores/path.ts';
 import type { ObjectPart, UfsObject, UnderStores } from '../../../stores/under-store.ts';
 import { checkValidatorKept } from '../../../stores/validators.ts';
-import type { Currency } from '../../../versions/leases/currency.ts';
+import type { MissedWrites } from '../../../versions/leases/missed-writes.ts';
 import { HeadCache } from './head-cache.ts';
 import type { ReadThroughRecords, VersionRequest } from './read-through.ts';
 import { RecordSearch, type RecordSearchOptions } from './record-search.ts';
@@ -68,7 +68,7 @@ export interface FileFinderOptions extends RecordSearchOptions {
   /** Is told to forget files that are not to be served with their records any more. */
   readonly shared?: SharedRecords;
   /** Absent: this peer knows of all changes. */
-  readonly currency?: Pick<Currency, 'isCurrent' | 'fromStore' | 'followsWrites'>;
+  readonly currency?: Pick<MissedWrites, 'isCurrent' | 'fromStore' | 'followsWrites'>;
 }
 
 export interface FoundFile extends FileRecord {
@@ -351,11 +351,6 @@ export abstract class FileFinder {
       source: 'ufs',
     };
     return withLinkTarget(withPart(file, part), found.linkTarget);
-  }
-
-  /** The version that the store has now; the record, if it is of that version. */
-  protected confirmed(path: string, record: FileRecord | undefined): Promise<FoundFile> {
-    return this.#validate(path, record, 0);
   }
 
   /** The under store has another version than what is remembered. */

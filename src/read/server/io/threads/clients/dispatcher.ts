@@ -4,6 +4,7 @@
  * (`forwarded-exchange.ts`).
  */
 import type { IncomingMessage } from 'node:http';
+import { watchCutOff } from '../../../../../base/http/cut-off.ts';
 import type { Logger } from '../../../../../base/logger.ts';
 import { ReadBudget } from '../../../../../cache/read-budget.ts';
 import { PeerConnections } from '../../../../../load/fill/io/peer-connections.ts';
@@ -19,6 +20,7 @@ import type {
 import { HotBlocks, HOT_AGE_MS } from '../sending/hot-blocks.ts';
 import { RelayPipe } from '../sending/relay-pipe.ts';
 import type { ClientResponse } from '../http/plain-response.ts';
+import { sayIfCutOff } from '../http/cut-off-field.ts';
 import { warmUp } from './warm-up.ts';
 import { SendBuffers } from '../sending/send-buffers.ts';
 import type { SenderParts } from '../sending/sender.ts';
@@ -161,6 +163,7 @@ export class Dispatcher {
     });
     let isRead = true;
     const respond = (head: RequestHead, response: ClientResponse): void => {
+      sayIfCutOff(response, watchCutOff(this.#engine.cutOffPhase));
       const plan = planOf(head);
       const fail = (): void => {
         isRead = false;
@@ -227,6 +230,7 @@ export class Dispatcher {
   #take(request: ClientRequest): void {
     this.#watch();
     const { head, body, response, guest, rules } = request;
+    sayIfCutOff(response, watchCutOff(this.#engine.cutOffPhase));
     const planned = body && guest ? undefined : this.#engine.plan(head, guest);
     if (planned) {
       this.#warmUp?.abort();

@@ -1,0 +1,27 @@
+/** The voters, as of the last log entry that this peer has applied, and what they report of their logs. */
+import type { PeerId } from '../../base/ids.ts';
+
+export interface VoterReport {
+  readonly term: number;
+  /** Of the last entry in the voter's log, committed or not. */
+  readonly lastIndex: number;
+}
+
+export interface Voters {
+  /** It lacks a voter that the cluster state does not name. */
+  ids(): readonly PeerId[];
+  /** How many voters are a majority. */
+  quorum(): number;
+  ask(voter: PeerId): Promise<VoterReport>;
+}
+
+/** Whether no leader of a later term was elected before this call. A silent minority does not delay it. */
+export function isLatestTerm(voters: Voters, term: number): Promise<boolean> {
+  let missingCount = voters.quorum();
+  return new Promise((resolve) => {
+    const asked = voters.ids().map(async (voter) => {
+      if ((await voters.ask(voter)).term <= term && --missingCount === 0) resolve(true);
+    });
+    void Promise.allSettled(asked).then(() => resolve(false));
+  });
+}
