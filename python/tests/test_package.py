@@ -6,6 +6,7 @@ import random
 import socket
 import threading
 from collections.abc import Callable
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 import fsspec
@@ -204,8 +205,28 @@ def test_the_rest_of_a_broken_answer_comes_from_another_peer(expected: Expected)
         }
         found = ringload.read_many([PATHS[1], PATHS[2], PATHS[3]], peer=peers)
         assert [request[:21] for request in requests] == [b"POST /v1/files/batch "]
+        assert b"\r\nIdempotency-Key: " in requests[0]
         assert b"\r\nX-Ringload-Timeout-Ms: 120000\r\n" in requests[0]
     assert found == [whole, expected("small/0/0002"), expected("small/0/0003")]
+
+
+class Stranger(BaseHTTPRequestHandler):
+    """A peer of another cluster."""
+
+    def do_GET(self) -> None:
+        self.send_response(421 if "X-Ringload-Cluster" in self.headers else 200)
+        self.end_headers()
+        self.wfile.write(b"{}")
+
+
+def test_a_peer_of_another_cluster_is_passed_over_until_the_own_one_is_gone() -> None:
+    peers = Peers()
+    peers._cluster = "one that was installed anew"
+    assert len(peers.all()) == 3
+    with HTTPServer(("127.0.0.1", 0), Stranger) as server:
+        threading.Thread(target=server.handle_request, daemon=True).start()
+        peers.given = [f"http://127.0.0.1:{server.server_port}"]
+        assert "id" in peers.call("GET", "/v1/self")
 
 
 def test_file_system(expected: Expected) -> None:

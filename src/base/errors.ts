@@ -25,8 +25,15 @@ export const ERROR_TABLE = {
   limit_exceeded: t(409, 1, false, 'the principal has reached one of its limits'),
   payload_too_large: t(413, 2, false, 'the body or a field is over its limit'),
   range_not_satisfiable: t(416, 2, false, 'the byte range lies outside the file'),
+  other_cluster: t(421, 75, true, 'the peer belongs to another cluster than the request names'),
+  key_reused: t(
+    422,
+    2,
+    false,
+    'an earlier request with this `Idempotency-Key` asked for something else',
+  ),
   overloaded: t(429, 75, true, 'a queue is full'),
-  partially_failed: t(500, 1, false, 'some files of a job could not be loaded'),
+  partially_failed: t(500, 1, false, 'some files of a job could not be loaded or stored'),
   internal: t(500, 70, false, 'a bug in Ringload'),
   not_leader: t(503, 75, true, 'another member leads; the details name it when known'),
   no_leader: t(
@@ -35,6 +42,7 @@ export const ERROR_TABLE = {
     true,
     'no leader is elected at the moment, or the leader has no majority that stores its commands',
   ),
+  peer_paused: t(503, 75, true, 'the peer has stood still while the change waited for it'),
   stale_term: t(409, 75, false, 'the command came from a leader that has been replaced'),
   stale_epoch: t(
     409,

@@ -20,11 +20,9 @@ export interface Stall {
   readonly lengthMs: number;
 }
 
-const SAMPLE_MS = 500;
+export const SAMPLE_MS = 500;
 const STALL_MIN_MS = 1000;
 export const STALLS_KEPT_MS = 300_000;
-/** After a stall a process needs so long at most to take up what has waited, and to open its links again. */
-const WAKING_MS = 5000;
 /** The slowdown is measured over so many samples. */
 const WINDOW_COUNT = 2;
 /** A host is crowded from this slowdown on. One that is merely in full use has two or three. */
@@ -74,16 +72,6 @@ export class StallWatch {
     const kept = this.#stalls.filter(({ endMs }) => nowMs - endMs < STALLS_KEPT_MS);
     const lengthMs = nowMs - this.#dueMs;
     return lengthMs < STALL_MIN_MS ? kept : [...kept, { endMs: nowMs, lengthMs }];
-  }
-
-  /**
-   * The longest that the process may have stood still, if it has only just woken from a stall. Otherwise 0.
-   * @param withinMs shortens the time for which a stall counts
-   */
-  justStalledMs(withinMs = WAKING_MS): number {
-    const sinceMs = this.#clock.nowMs() - Math.min(withinMs, WAKING_MS);
-    const recent = this.stalls().filter(({ endMs }) => endMs > sinceMs);
-    return Math.max(0, ...recent.map(({ lengthMs }) => lengthMs + SAMPLE_MS));
   }
 
   #sample(): void {

@@ -1,7 +1,6 @@
 /**
  * The client of a cluster: typed calls of the REST API, sent to any peer that responds
- * (`peer-caller.ts`). Every call may be sent twice. When a repeated call gets a different response
- * (such as "already stopped"), the client finds out the result of the first one.
+ * (`peer-caller.ts`). A change that is sent twice happens once.
  */
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { JobId, PeerId } from '../base/ids.ts';
@@ -27,13 +26,13 @@ import type {
   PeerReport,
   RemovedMount,
 } from '../http/contract/services.ts';
-import { isActive, type JobStatus } from '../load/job/report/job-status.ts';
+import type { JobStatus } from '../load/job/report/job-status.ts';
 import type { LoadPlan } from '../load/job/report/load-plan.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import type { VerifyProgress, VerifyReport } from '../repair/verify/verify-report.ts';
 import type { RuleAnswer, RuleRequest, SubmitAnswer } from './responses.ts';
 import type { PeerReply } from './exchange.ts';
-import { type ClientOptions, type CallOptions, PeerCaller, wasRepeated } from './peer-caller.ts';
+import { type ClientOptions, type CallOptions, PeerCaller } from './peer-caller.ts';
 import { call, readReport, send, type Call, type Routes } from './route-calls.ts';
 import { ScheduleCalls, SetupCalls } from './setup-calls.ts';
 import { SnapshotCalls } from './snapshot-calls.ts';
@@ -98,12 +97,8 @@ export class RingloadClient implements AsyncDisposable {
       this.#value(call('POST /v1/mounts', cluster.mountAnswer, {}, body)),
     set: (body: MountRequest): Promise<MountAnswer> =>
       this.#value(call('PATCH /v1/mounts', cluster.mountAnswer, {}, body)),
-    remove: async (path: string): Promise<RemovedMount> => {
-      const request = call('DELETE /v1/mounts', cluster.mountRemoved, { path });
-      const { value, repeated } = await send(this.#caller, request);
-      // The first attempt may have removed the mount although its response was lost.
-      return repeated ? { ...value, removed: true } : value;
-    },
+    remove: (path: string): Promise<RemovedMount> =>
+      this.#value(call('DELETE /v1/mounts', cluster.mountRemoved, { path })),
   };
 
   constructor(options: ClientOptions) {
@@ -111,6 +106,11 @@ export class RingloadClient implements AsyncDisposable {
     this.schedules = new ScheduleCalls(this.#caller);
     this.snapshots = new SnapshotCalls(this.#caller);
     this.setup = new SetupCalls(this.#caller);
+  }
+
+  /** The id of the cluster that this client keeps to. Undefined until a peer has told it. */
+  get clusterId(): string | undefined {
+    return this.#caller.clusterId;
   }
 
   /** @throws the refusal that a write of this path would get */
@@ -178,22 +178,11 @@ export class RingloadClient implements AsyncDisposable {
 
   /** Stops a job. Returns false when it was not running. */
   async stop(id: string): Promise<boolean> {
-    const { value, repeated } = await send(
-      this.#caller,
-      call('POST /v1/jobs/:id/stop', jobs.stopped, { id }),
-    );
-    if (value.stopped || !repeated) return value.stopped;
-    return (await this.job(id)).state === 'STOPPED';
+    return (await this.#value(call('POST /v1/jobs/:id/stop', jobs.stopped, { id }))).stopped;
   }
 
   async retry(id: string): Promise<JobId> {
-    try {
-      return (await this.#value(call('POST /v1/jobs/:id/retry', jobs.jobAccepted, { id }))).jobId;
-    } catch (error) {
-      const running = await this.#runningAfterRepeatedRetry(id, error);
-      if (running === undefined) throw error;
-      return running;
-    }
+    return (await this.#value(call('POST /v1/jobs/:id/retry', jobs.jobAccepted, { id }))).jobId;
   }
 
   /** Verifies a job and resolves with the report. Reports progress meanwhile. */
@@ -233,7 +222,7 @@ export class RingloadClient implements AsyncDisposable {
 
   /** A response as it is, to be kept and not read. */
   async document(target: string): Promise<unknown> {
-    return (await this.#caller.call({ method: 'GET', target }, {})).value;
+    return this.#caller.call({ method: 'GET', target }, {});
   }
 
   /** Asks this peer and no other one. Resolves with the milliseconds that it took. */
@@ -247,14 +236,7 @@ export class RingloadClient implements AsyncDisposable {
 
   async removeMember(id: PeerId, options: { readonly force: boolean }): Promise<void> {
     const force = options.force ? 'true' : undefined;
-    try {
-      await send(
-        this.#caller,
-        call('DELETE /v1/cluster/members/:id', cluster.removed, { id, force }),
-      );
-    } catch (error) {
-      if (!(wasRepeated(error) && toRingloadError(error).code === 'not_found')) throw error;
-    }
+    await this.#value(call('DELETE /v1/cluster/members/:id', cluster.removed, { id, force }));
   }
 
   /** Frees a path and resolves with the report. */
@@ -430,14 +412,6 @@ export class RingloadClient implements AsyncDisposable {
     request: Call<Name>,
     options?: CallOptions,
   ): Promise<Routes[Name]['response']> {
-    return (await send(this.#caller, request, options)).value;
-  }
-
-  async #runningAfterRepeatedRetry(id: string, thrown: unknown): Promise<JobId | undefined> {
-    if (!wasRepeated(thrown) || toRingloadError(thrown).code !== 'conflict') return undefined;
-    const { spec } = await this.job(id);
-    const { path, paths, index } = spec;
-    const newest = await this.jobOf(index ? { index: path } : paths ? { paths } : { path });
-    return isActive(newest.state) ? newest.id : undefined;
+    return send(this.#caller, request, options);
   }
 }

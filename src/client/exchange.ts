@@ -15,6 +15,7 @@ import { urlToHttpOptions } from 'node:url';
 import { type ErrorCode, type ErrorDetails, isErrorCode, RingloadError } from '../base/errors.ts';
 import { TIMEOUT_HEADER } from '../base/http/write-headers.ts';
 import { addressOf } from './peer-list.ts';
+import { CLUSTER_HEADER } from '../base/http/cluster-header.ts';
 
 /** Far larger than any response about a job (1,000 failed files); protects against a faulty peer. */
 const RESPONSE_MAX_BYTES = 64 * 1024 * 1024;
@@ -52,6 +53,16 @@ export interface ExchangeLimits {
 /** A function is asked for each request. */
 export type Token = string | undefined | (() => string | undefined);
 
+interface ExchangerOptions {
+  readonly token?: Token;
+  /** Authorities for `https:` origins, in PEM form. Default: those of Node. */
+  readonly ca?: string | undefined;
+  /** The id of the cluster that the requests are for, once it is known. */
+  readonly cluster?: () => string | undefined;
+  /** Gets the id of the cluster from each response that has it. */
+  readonly onCluster?: (id: string) => void;
+}
+
 /**
  * The connections of one command. They are closed with the command, so that the process can end.
  */
@@ -59,12 +70,11 @@ export class Exchanger {
   readonly #http = new HttpAgent(AGENT_OPTIONS);
   /** Undefined before the first request over TLS: most commands need none. */
   #https: HttpsAgent | undefined;
-  readonly #ca: string | undefined;
+  readonly #options: ExchangerOptions;
   readonly #token: () => string | undefined;
 
-  /** @param access.ca authorities for `https:` origins, in PEM form. Default: those of Node. */
-  constructor({ token, ca }: { readonly token?: Token; readonly ca?: string | undefined }) {
-    this.#ca = ca;
+  constructor(options: ExchangerOptions) {
+    const { token } = (this.#options = options);
     this.#token = typeof token === 'function' ? token : () => token;
   }
 
@@ -107,12 +117,14 @@ export class Exchanger {
     const headers: Record<string, string> = { accept: 'application/json', ...request.headers };
     const token = this.#token();
     if (token !== undefined) headers['authorization'] = `Bearer ${token}`;
+    const cluster = this.#options.cluster?.();
+    if (cluster !== undefined) headers[CLUSTER_HEADER] = cluster;
     if (request.body !== undefined) headers['content-type'] = 'application/json';
     if (request.method !== 'GET' && request.method !== 'HEAD')
       headers[TIMEOUT_HEADER] = String(Math.ceil(limits.headersTimeoutMs));
     const url = new URL(origin);
     const https = url.protocol === 'https:' ? await import('node:https') : undefined;
-    if (https) this.#https ??= new https.Agent({ ...AGENT_OPTIONS, ca: this.#ca });
+    if (https) this.#https ??= new https.Agent({ ...AGENT_OPTIONS, ca: this.#options.ca });
     const options = {
       ...urlToHttpOptions(url),
       agent: https ? this.#https : this.#http,
@@ -126,6 +138,8 @@ export class Exchanger {
       const outgoing = (https?.request ?? requestHttp)(options);
       outgoing.end(request.body === undefined ? request.bytes : JSON.stringify(request.body));
       const body = await responseTo(outgoing, limits);
+      const told = body.headers[CLUSTER_HEADER];
+      if (typeof told === 'string') this.#options.onCluster?.(told);
       return { origin, status: body.statusCode ?? 0, headers: body.headers, body };
     } catch (error) {
       throw transportError(origin, error, limits.signal);

@@ -2,7 +2,9 @@
  * Sends a call to the cluster: to any peer that responds.
  *
  * When a peer is dead or has no leader, the call goes to the next peer, round after round, until a
- * peer responds or the time is over. So every call must be safe to send twice.
+ * peer responds or the time is over. All attempts of a change have one `Idempotency-Key`.
+ *
+ * The first response tells the cluster. Peers of other clusters are passed over, as long as it exists.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
@@ -20,13 +22,14 @@ import {
 import {
   addressOf,
   describeFailure,
-  mayHaveArrived,
+  isReplaced,
   mostUsefulFailure,
   pauseMs,
   PeerList,
   roundsMax,
   summaryOf,
 } from './peer-list.ts';
+import { KEY_HEADER } from '../base/http/write-headers.ts';
 
 /**
  * Longest attempt at one peer: enough for a commit during an election, but short enough to try
@@ -63,41 +66,43 @@ export interface CallOptions {
   readonly isQuiet?: boolean;
 }
 
-export interface PeerResponse<T> {
-  readonly value: T;
-  /** True when an earlier attempt may have been carried out although its response did not arrive. */
-  readonly repeated: boolean;
-}
-
 export class PeerCaller {
   readonly #options: ClientOptions;
   readonly #peers: PeerList;
   readonly #exchanger: Exchanger;
   readonly #noticed = new Set<string>();
+  #cluster: { readonly id: string; isGone?: true } | undefined;
 
   constructor(options: ClientOptions) {
     this.#options = options;
     this.#peers = new PeerList(options.peers);
-    this.#exchanger = new Exchanger(options);
+    this.#exchanger = new Exchanger({
+      ...options,
+      cluster: () => (this.#cluster?.isGone ? undefined : this.#cluster?.id),
+      onCluster: (id) => {
+        if (!this.#cluster || this.#cluster.isGone) this.#cluster = { id };
+      },
+    });
+  }
+
+  get clusterId(): string | undefined {
+    return this.#cluster?.id;
   }
 
   /** Returns the response of the best peer; its body is not read yet. */
-  async openBody(request: PeerRequest): Promise<PeerReply> {
+  async openBody(given: PeerRequest): Promise<PeerReply> {
+    const request = withKey(given);
     const { signal } = this.#options;
-    const { value } = await this.#failOver({}, (origin, headersTimeoutMs) => {
+    return this.#failOver({}, (origin, headersTimeoutMs) => {
       const limits = { headersTimeoutMs, bodyTimeoutMs: BODY_TIMEOUT_MS, signal };
       return this.#exchanger.send(origin, request, limits);
     });
-    return value;
   }
 
   /** Returns the checked JSON response. */
-  async call<T>(
-    request: PeerRequest,
-    schema: Schema<T>,
-    options: CallOptions = {},
-  ): Promise<PeerResponse<T>> {
+  async call<T>(given: PeerRequest, schema: Schema<T>, options: CallOptions = {}): Promise<T> {
     const { signal = this.#options.signal } = options;
+    const request = withKey(given);
     const sent = this.#failOver(options, async (origin, attemptMs) => {
       const response = await this.#withDeadline(attemptMs, signal, (limited) =>
         this.#json(origin, request, attemptMs, limited),
@@ -137,30 +142,33 @@ export class PeerCaller {
   async #failOver<T>(
     options: CallOptions,
     attempt: (origin: string, timeoutMs: number) => Promise<T>,
-  ): Promise<PeerResponse<T>> {
+  ): Promise<T> {
     const { timeoutMs = this.#options.timeoutMs, signal = this.#options.signal } = options;
     const deadlineMs = performance.now() + timeoutMs;
     const failures = new Map<string, RingloadError>();
-    let repeated = false;
     for (let round = 1; ; round++) {
+      const asked = this.#cluster?.isGone ? undefined : this.#cluster;
       for (const origin of this.#peers.order()) {
         const remainingMs = deadlineMs - performance.now();
         if (remainingMs <= 0) break;
         try {
           const value = await attempt(origin, this.#attemptMs(remainingMs) + (options.waitMs ?? 0));
           this.#peers.prefer(origin);
-          return { value, repeated };
+          return value;
         } catch (thrown) {
           const error = toRingloadError(thrown);
-          if (!error.retryable) {
-            if (repeated) repetitions.add(error);
-            throw error;
-          }
-          repeated ||= mayHaveArrived(error);
+          if (!error.retryable) throw error;
           this.#peers.demote(origin);
           failures.set(origin, error);
           if (!options.isQuiet) this.#notice(origin, error);
         }
+      }
+      const current = new Map([...failures].filter(([at]) => this.#peers.order().includes(at)));
+      if (asked && isReplaced(this.#options.peers, current)) {
+        if (!asked.isGone) this.#peers.learn([]);
+        asked.isGone = true;
+        failures.clear();
+        continue;
       }
       const waitMs = pauseMs(round, failures);
       if (round >= roundsMax(failures) || performance.now() + waitMs >= deadlineMs) {
@@ -272,11 +280,9 @@ export class PeerCaller {
   }
 }
 
-/** Errors of calls that an earlier attempt may already have carried out. */
-const repetitions = new WeakSet<RingloadError>();
-
-export function wasRepeated(thrown: unknown): boolean {
-  return thrown instanceof RingloadError && repetitions.has(thrown);
+function withKey(request: PeerRequest): PeerRequest {
+  if (request.method === 'GET') return request;
+  return { ...request, headers: { [KEY_HEADER]: crypto.randomUUID(), ...request.headers } };
 }
 
 /** @throws the reason of the signal when it aborts */

@@ -46,6 +46,8 @@ export interface PeerStatus {
 export interface PeerChoiceOptions {
   readonly settings: { readonly peers: readonly string[]; readonly caFile: string | undefined };
   readonly token: () => string | undefined;
+  /** The id of the cluster that the members belong to. */
+  readonly cluster?: () => string | undefined;
   readonly ca: string | undefined;
   readonly counters: { fetchedBytes: number };
   readonly logger: Logger;
@@ -170,7 +172,7 @@ export class PeerChoice {
   /** The peer has failed. @returns the error for it */
   noted(peer: Peer, thrown: unknown): RingloadError {
     const error = transportError(peer.origin, thrown);
-    if (peer.isReachable && 'systemCode' in error.details) {
+    if (peer.isReachable && ('systemCode' in error.details || error.code === 'other_cluster')) {
       peer.isReachable = false;
       this.#options.logger.warn('a peer is unreachable: others are asked', errorFields(error));
       void this.#probe(peer);

@@ -116,28 +116,11 @@ function retryAfterMs(failures: Failures): number {
   return Math.min(RETRY_AFTER_MAX_MS, ...reported, reported.length === 0 ? 0 : RETRY_AFTER_MAX_MS);
 }
 
-/**
- * Whether the peer may have received the request. Only a refused connection proves that it did not.
- */
-export function mayHaveArrived(error: RingloadError): boolean {
-  const code = error.details['systemCode'];
-  if (typeof code === 'string') return !NEVER_DELIVERED.has(code);
-  return error.code === 'deadline_exceeded' || error.code === 'peer_unreachable';
-}
-
-const NEVER_DELIVERED: ReadonlySet<string> = new Set([
-  'ECONNREFUSED',
-  'ENOTFOUND',
-  'EAI_AGAIN',
-  'EHOSTUNREACH',
-  'ENETUNREACH',
-  'CONNECT_TIMEOUT',
-]);
-
 /** Codes of temporary states, such as an election or overload: retry until the time is over. */
 const WAIT_OUT: ReadonlySet<string> = new Set([
   'no_leader',
   'not_leader',
+  'peer_paused',
   'stale_epoch',
   'overloaded',
   'deadline_exceeded',
@@ -155,7 +138,16 @@ export function roundsMax(failures: Failures): number {
 /** The most useful failure: a response from a peer, or else a peer that could not be reached. */
 export function mostUsefulFailure(failures: Failures): RingloadError | undefined {
   const errors = [...failures.values()];
-  return errors.find((error) => error.details['httpStatus'] !== undefined) ?? errors[0];
+  const responses = errors.filter((error) => error.details['httpStatus'] !== undefined);
+  return responses.find(({ code }) => code !== 'other_cluster') ?? responses[0] ?? errors[0];
+}
+
+/** Whether the cluster was installed anew: all named peers are of another one, and no old member responds. */
+export function isReplaced(named: readonly string[], failures: Failures): boolean {
+  const isGone = ({ code }: RingloadError): boolean =>
+    code === 'other_cluster' || code === 'peer_unreachable';
+  const isOther = (origin: string): boolean => failures.get(origin)?.code === 'other_cluster';
+  return named.every(isOther) && [...failures.values()].every(isGone);
 }
 
 export function summaryOf(failures: Failures, timeoutMs: number): RingloadError {

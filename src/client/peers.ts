@@ -16,6 +16,7 @@ import {
   type PlacedFile,
 } from './peer-choice.ts';
 import { CHECK_MS, retried } from './retried.ts';
+import { CLUSTER_HEADER } from '../base/http/cluster-header.ts';
 
 export interface PeersOptions extends PeerChoiceOptions {
   readonly counters: { rangeRequests: number; batchRequests: number; fetchedBytes: number };
@@ -238,7 +239,9 @@ export class Peers {
   /** The header lines of every request. */
   #fieldsFor({ host }: Peer): string {
     const token = this.#options.token();
-    return `Host: ${host}\r\n${token === undefined ? '' : `Authorization: Bearer ${token}\r\n`}`;
+    const cluster = this.#options.cluster?.();
+    const meant = cluster === undefined ? '' : `${CLUSTER_HEADER}: ${cluster}\r\n`;
+    return `Host: ${host}\r\n${meant}${token === undefined ? '' : `Authorization: Bearer ${token}\r\n`}`;
   }
 }
 

@@ -6,7 +6,7 @@ import * as files from '../http/contract/schemas/files.ts';
 import type { Schema } from '../http/contract/schemas/json-schema.ts';
 import { checked } from './responses.ts';
 import { discard, linesOf, type PeerRequest } from './exchange.ts';
-import type { PeerResponse, CallOptions, PeerCaller } from './peer-caller.ts';
+import type { CallOptions, PeerCaller } from './peer-caller.ts';
 import { addressOf } from './peer-list.ts';
 
 /** The types of each route of the table, by its name. */
@@ -58,7 +58,7 @@ export function send<Name extends keyof Routes>(
   caller: PeerCaller,
   request: Call<Name>,
   options?: CallOptions,
-): Promise<PeerResponse<Routes[Name]['response']>> {
+): Promise<Routes[Name]['response']> {
   return caller.call(request, request.schema as Schema<Routes[Name]['response']>, options);
 }
 

@@ -1,12 +1,12 @@
 /** The client's calls about schedules and the setup. */
-import { RingloadError, toRingloadError } from '../base/errors.ts';
+import { RingloadError } from '../base/errors.ts';
 import type { PlacementKind } from '../base/model/placement.ts';
 import { placementChange } from '../http/contract/schemas/cluster.ts';
 import type { ScheduleStatus, SetupChange, SetupEntry } from '../http/contract/setup-services.ts';
 import type { ValueOf } from '../http/contract/schemas/json-schema.ts';
 import * as schemas from '../http/contract/schemas/setup.ts';
 import { ifNotFound } from './responses.ts';
-import { wasRepeated, type PeerCaller } from './peer-caller.ts';
+import type { PeerCaller } from './peer-caller.ts';
 import { call, send, type Routes } from './route-calls.ts';
 
 export class ScheduleCalls {
@@ -20,21 +20,17 @@ export class ScheduleCalls {
     body: ValueOf<typeof schemas.scheduleRequest>,
   ): Promise<Routes['POST /v1/schedules']['response']> {
     const request = call('POST /v1/schedules', schemas.scheduleAccepted, {}, body);
-    return (await send(this.#caller, request).catch(ifTooOld('schedules'))).value;
+    return send(this.#caller, request).catch(ifTooOld('schedules'));
   }
 
   /** A peer that does not know the route is in a cluster without schedules. */
   async list(): Promise<readonly ScheduleStatus[]> {
     const request = call('GET /v1/schedules', schemas.scheduleList, {});
-    return (await send(this.#caller, request).catch(ifNotFound))?.value.schedules ?? [];
+    return (await send(this.#caller, request).catch(ifNotFound))?.schedules ?? [];
   }
 
   async remove(id: string): Promise<void> {
-    try {
-      await send(this.#caller, call('DELETE /v1/schedules/:id', schemas.scheduleRemoved, { id }));
-    } catch (error) {
-      if (!(wasRepeated(error) && toRingloadError(error).code === 'not_found')) throw error;
-    }
+    await send(this.#caller, call('DELETE /v1/schedules/:id', schemas.scheduleRemoved, { id }));
   }
 }
 
@@ -51,7 +47,7 @@ export class SetupCalls {
 
   async export(): Promise<Routes['GET /v1/cluster/setup']['response']> {
     const request = call('GET /v1/cluster/setup', schemas.setupExported, {});
-    return (await send(this.#caller, request).catch(ifTooOld('an export'))).value;
+    return send(this.#caller, request).catch(ifTooOld('an export'));
   }
 
   /** Changes how owners are chosen. Each peer first goes through its catalogue for up to 10 seconds. */
@@ -61,21 +57,19 @@ export class SetupCalls {
   ): Promise<Routes['POST /v1/cluster/placement']['response']> {
     const request = call('POST /v1/cluster/placement', placementChange, {}, { placement, dryRun });
     const sent = send(this.#caller, request, { timeoutMs: PLACEMENT_TIMEOUT_MS });
-    return (await sent.catch(ifTooOld('a change of placement'))).value;
+    return sent.catch(ifTooOld('a change of placement'));
   }
 
-  /** Undefined if the request was repeated: an earlier attempt may have made some of the changes. */
   async apply(
     setup: SetupEntry,
     { dryRun, prune }: { readonly dryRun: boolean; readonly prune: boolean },
-  ): Promise<readonly SetupChange[] | undefined> {
+  ): Promise<readonly SetupChange[]> {
     const input = { dryRun: String(dryRun), prune: String(prune) };
     const request = call('POST /v1/cluster/setup', schemas.setupApplied, input, setup);
     const sent = dryRun
       ? send(this.#caller, request).catch(ifTooOld('an apply'))
       : send(this.#caller, request, { timeoutMs: APPLY_TIMEOUT_MS });
-    const { value, repeated } = await sent;
-    return repeated && !dryRun ? undefined : value.changes;
+    return (await sent).changes;
   }
 }
 

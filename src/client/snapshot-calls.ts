@@ -21,23 +21,23 @@ export class SnapshotCalls {
     const input = { ...(path !== undefined && { path }), check: String(check) };
     const request = call('GET /v1/snapshots', schemas.snapshotList, input);
     const sent = send(this.#caller, request, check ? { timeoutMs: CHECK_TIMEOUT_MS } : {});
-    return (await sent.catch(ifNotFound))?.value ?? { snapshots: [], stale: false };
+    return (await sent.catch(ifNotFound)) ?? { snapshots: [], stale: false };
   }
 
   async rollBack(body: ValueOf<typeof schemas.rollbackRequest>): Promise<SnapshotStatus> {
     const request = call('POST /v1/snapshots/rollback', schemas.snapshot, {}, body);
-    return (await send(this.#caller, request)).value;
+    return send(this.#caller, request);
   }
 
   async remove(body: ValueOf<typeof schemas.removeRequest>): Promise<readonly string[]> {
     const request = call('POST /v1/snapshots/remove', schemas.snapshotsRemoved, {}, body);
-    return (await send(this.#caller, request)).value.removed;
+    return (await send(this.#caller, request)).removed;
   }
 
   /** Takes or renews a hold. */
   async hold(body: ValueOf<typeof schemas.holdRequest>): Promise<SnapshotStatus> {
     const request = call('POST /v1/snapshots/hold', schemas.snapshot, {}, body);
-    return (await send(this.#caller, request)).value;
+    return send(this.#caller, request);
   }
 
   async release(body: ValueOf<typeof schemas.releaseRequest>): Promise<void> {

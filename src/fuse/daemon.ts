@@ -56,7 +56,8 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
       .then(() => channel.settle())
       .then(() => process.exit(0));
   const channel = new Channel({ fd, timeoutMs, counters, onFailure, onEnd });
-  const shared = { settings, kernel, counters, logger, client, table, channel };
+  const cluster = (): string | undefined => client.clusterId;
+  const shared = { settings, kernel, counters, logger, client, cluster, table, channel };
   const peers = new Peers({ ...shared, ...access });
   const local: LocalPeers = new LocalPeers({
     ...shared,
@@ -96,7 +97,11 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
       cpuMs: Math.round((user + system) / 1000),
       // Without the request for this status.
       pendingRequests: channel.pendingCount - 1,
-      ...(writing && { unstored: writing.unstored(), dropped: writing.dropped() }),
+      ...(writing && {
+        unstored: writing.unstored(),
+        dropped: writing.dropped(),
+        unclosed: writing.unclosed(),
+      }),
       counters,
       ...(lastError && { lastError }),
     };

@@ -149,6 +149,8 @@ export interface DaemonStatus {
   readonly unstored?: readonly string[];
   /** With `--write`: the last paths whose changes were dropped, as when their writer was killed. */
   readonly dropped?: readonly string[];
+  /** With `--write`: paths of open files whose changes an unmount would drop. */
+  readonly unclosed?: readonly string[];
   readonly counters: Readonly<Counters>;
   readonly lastError?: { readonly atMs: number; readonly message: string };
 }

@@ -10,7 +10,7 @@ import { METHODS } from 'node:http';
 import Koa from 'koa';
 import type { Clock } from '../base/clock.ts';
 import type { Logger } from '../base/logger.ts';
-import type { StallWatch } from '../base/stall-watch.ts';
+import { attemptOf } from './rest/attempts.ts';
 import { Grants } from './rest/access/grants.ts';
 import {
   admission,
@@ -28,7 +28,6 @@ import { HEALTH_ROUTES } from './rest/api/health.ts';
 import { API_ROUTES } from './rest/api/openapi.ts';
 import type { HttpDeps, HttpExchange, HttpState, PortRole } from './rest/context.ts';
 import {
-  refuseAbandoned,
   refuseForeignPages,
   respondToErrors,
   checkRequest,
@@ -44,8 +43,6 @@ import type { HttpServices } from './contract/services.ts';
 export interface HttpAppOptions {
   readonly logger: Logger;
   readonly clock: Clock;
-  /** Absent: this process never stands still. */
-  readonly stalls?: Pick<StallWatch, 'justStalledMs'> | undefined;
   /** Default `rest`. `worker` serves every `/v1/load` in the worker dialect. */
   readonly port?: PortRole;
   /** Services for the other routes of the `worker` port. */
@@ -79,11 +76,10 @@ export function createHttpApp(services: HttpServices, options: HttpAppOptions): 
   const router = new Router<HttpState>({ methods: [...METHODS], sensitive: true });
   for (const route of routeTable(deps, limited(), options)) {
     const [method, path] = methodAndPath(route);
-    const isChange = method !== 'GET' && (route.role === 'load' || route.role === 'admin');
-    router[method.toLowerCase() as Lowercase<typeof method>](route.pattern ?? path, (ctx) => {
+    router[method.toLowerCase() as Lowercase<typeof method>](route.pattern ?? path, async (ctx) => {
       if (!ctx.state.caller && route.granteeOf) admit(ctx, route.granteeOf(ctx));
       guard(ctx, route, callers);
-      if (isChange && options.stalls) refuseAbandoned(ctx, options.stalls);
+      ctx.state.attempt = await attemptOf(ctx, route, deps);
       return serve(route, ctx, deps);
     });
   }

@@ -30,6 +30,7 @@ import { openMountParts } from './parts/stores/mount-parts.ts';
 import { forgetCluster } from '../cluster/membership/io/identity.ts';
 import type { NodeOptions } from './node-options.ts';
 import { ReadLink } from '../read/engine/sources/read-link.ts';
+import { openOnceParts } from './parts/write/once-parts.ts';
 import { openRenameParts } from './parts/write/rename-parts.ts';
 import { openRepairParts } from './parts/caches/repair-parts.ts';
 import { openNames } from './parts/caches/name-parts.ts';
@@ -125,7 +126,8 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     state: () => cluster.state.current,
     isOfSnapshot: isSpace,
   });
-  const renames = openRenameParts(wiring, order.writes, openKeptWrites(wiring));
+  const { pauses, attempts } = openOnceParts(wiring);
+  const renames = openRenameParts({ ...wiring, pauses }, order.writes, openKeptWrites(wiring));
   const snapshots = openSnapshotParts({ ...wiring, readLink, order });
   const jobs = openJobParts({
     ...wiring,
@@ -168,6 +170,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     repair,
     order,
     renames,
+    attempts,
     snapshots,
   });
   cluster.changes.onChange((news) => {

@@ -39,10 +39,13 @@ export interface FreeParts {
   /** Such a member holds up no free. Default: none is. */
   readonly isDown?: (peer: PeerId) => boolean;
   /**
-   * Lets the cluster agree on the free. Resolves with the number of the free. @throws no_leader,
-   * conflict
+   * Lets the cluster agree on the free. Resolves with the number of the free, and with the files that the
+   * first attempt of the request has counted. @throws no_leader, conflict
    */
-  readonly agree: (request: FreeRequest) => Promise<number>;
+  readonly agree: (
+    request: FreeRequest,
+    files: number,
+  ) => Promise<{ number: number; files: number }>;
 }
 
 /** Number of files between two progress messages. */
@@ -65,11 +68,12 @@ export async function* freePath(
       yield { progress: { files, peersDone: 0, peersAsked: members.length } };
   }
   signal.throwIfAborted();
-  const number = await agree(request);
+  const agreed = await agree(request, files);
+  ({ files } = agreed);
   let peersDone = 0;
   let wake = (): void => undefined;
   const asked = members.map((id) =>
-    freedAt(id, number, parts).finally(() => {
+    freedAt(id, agreed.number, parts).finally(() => {
       peersDone += 1;
       wake();
     }),

@@ -19,23 +19,6 @@ test('stall watch: a stall is known as soon as it has ended, and for five minute
   t.is(watch.expectedDelayMs(), 0);
 });
 
-test('stall watch: a process has just woken for five seconds, also if a shorter stall follows', (t) => {
-  const clock = new ManualClock();
-  const watch = new StallWatch(clock, () => undefined);
-  t.is(watch.justStalledMs(), 0);
-  clock.stall(10_000);
-  t.is(watch.justStalledMs(), 10_000);
-  clock.advance(0);
-  clock.stall(2000);
-  clock.advance(0);
-  t.is(watch.justStalledMs(), 10_000);
-  t.is(watch.justStalledMs(1000), 2000);
-  clock.advance(3000);
-  t.is(watch.justStalledMs(60_000), 2000);
-  clock.advance(2000);
-  t.is(watch.justStalledMs(), 0);
-});
-
 test('stall watch: only a long wait for a processor predicts a stall', (t) => {
   const clock = new ManualClock();
   let times = { runMs: 0, waitMs: 0 };

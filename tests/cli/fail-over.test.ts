@@ -94,22 +94,57 @@ test.serial(
   },
 );
 
-test.serial('fail-over: a stop whose answer was lost is still a stop', async (t) => {
-  const world = new World();
-  world.jobs = [statusOf(1, 's3://b/p')];
-  await using peer = await TestPeer.start(world);
-  let isFirst = true;
-  peer.fault = (request, response) => {
-    if (!isFirst || request.method !== 'POST') return false;
-    isFirst = false;
-    world.update(jobNumber(1), { state: 'STOPPED' });
-    response.destroy();
-    return true;
-  };
-  const result = await runInside(['job', 'stop', 's3://b/p', '--peer', peer.address]);
-  t.is(result.stdout, `stopped ${jobNumber(1)}\n`);
-  t.is(result.exitCode, 0);
-});
+test.serial(
+  'fail-over: all attempts of a change have one key, and the next change another',
+  async (t) => {
+    const world = new World();
+    world.jobs = [statusOf(1, 's3://b/p')];
+    await using one = await TestPeer.start(world);
+    await using two = await TestPeer.start(world);
+    one.fault = (_request, response) => Boolean(response.destroy());
+    two.fault = (_request, response) =>
+      two.seen.length === 1 && problem(response, 503, 'peer_paused');
+    await using client = patientClientOf([one, two]);
+    const keys = () =>
+      [...one.seen, ...two.seen]
+        .filter(({ method }) => method === 'POST')
+        .map(({ headers }) => headers['idempotency-key']);
+    t.true(await client.stop(jobNumber(1)));
+    t.true(keys().length > 2);
+    t.is(new Set(keys()).size, 1);
+    await client.stop(jobNumber(1));
+    t.is(new Set(keys()).size, 2);
+  },
+);
+
+test.serial(
+  'fail-over: a peer of another cluster is passed over, until the own cluster is gone',
+  async (t) => {
+    const world = new World();
+    world.jobs = [statusOf(1, 's3://b/p')];
+    await using named = await TestPeer.start(world, 0, 'own');
+    await using member = await TestPeer.start(world, 0, 'own');
+    await using client = patientClientOf([named]);
+    await client.jobs();
+    await named.die();
+    await using stranger = await TestPeer.start(new World(), named.port, 'other');
+    world.members = [memberOf(PEER_A, member.address)];
+    client.learnAddresses([member.address]);
+    member.fault = (_request, response) =>
+      stranger.seen.length === 0 && problem(response, 503, 'no_leader');
+    t.is((await client.jobs()).length, 1);
+    await member.die();
+    t.deepEqual(await client.jobs(), []);
+    t.is(client.clusterId, 'other');
+  },
+);
+
+function patientClientOf(peers: readonly TestPeer[]): RingloadClient {
+  return new RingloadClient({
+    peers: peers.map(({ address }) => `http://${address}`),
+    timeoutMs: 60_000,
+  });
+}
 
 test.serial('fail-over: a submit whose answer was lost makes no second job', async (t) => {
   const world = new World();

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { type ErrorCode, RingloadError } from '../../src/base/errors.ts';
 import {
-  mayHaveArrived,
+  isReplaced,
   pauseMs,
   roundsMax,
   summaryOf,
@@ -32,11 +32,12 @@ test('pauseMs: grows, is bounded, and honours what a peer asks for, within reaso
   t.is(pauseMs(1, failures(failure('no_leader', { retryAfterMs: 86_400_000 }))), 5_000);
 });
 
-test('mayHaveArrived: only what was never delivered is known not to have been done', (t) => {
-  t.false(mayHaveArrived(failure('peer_unreachable', { systemCode: 'ECONNREFUSED' })));
-  t.false(mayHaveArrived(failure('no_leader')));
-  t.true(mayHaveArrived(failure('peer_unreachable', { systemCode: 'ECONNRESET' })));
-  t.true(mayHaveArrived(failure('deadline_exceeded')));
+test('isReplaced: only if all named peers are of another cluster, and no old member is left', (t) => {
+  const [other, dead] = [failure('other_cluster'), failure('peer_unreachable')];
+  t.true(isReplaced(['http://h0:1'], failures(other, dead)));
+  t.false(isReplaced(['http://h0:1'], failures(other, failure('no_leader'))));
+  t.false(isReplaced(['http://h0:1'], failures(dead, other)));
+  t.false(isReplaced(['http://h0:1', 'http://h1:1'], failures(other, dead)));
 });
 
 test('summaryOf: what a peer said goes before what could not be reached', (t) => {

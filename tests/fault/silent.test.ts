@@ -1,4 +1,6 @@
 /** A peer is paused or cut off while others write, and serves nothing old without saying so. */
+import { setTimeout as delay } from 'node:timers/promises';
+import { PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import test from 'ava';
 import type { Peer } from '../support/peer-process.ts';
 import { waitFor } from '../support/wait-for.ts';
@@ -10,6 +12,7 @@ import { writableMount, oldFiles, textsAt, write } from './written-files.ts';
 import { metricOf } from './expect.ts';
 import { load, roles } from './writers.ts';
 import { followerOf } from './members.ts';
+import { LEASE_MS } from '../../src/versions/leases/read-lease.ts';
 
 let folder: TempFolder;
 let stage: Stage;
@@ -68,6 +71,43 @@ test.serial(
     other.resume();
     t.deepEqual(await reading, ['new']);
     t.is(await metricOf(writer, 'ringload_writes_unordered_total'), 0);
+  },
+);
+
+test.serial(
+  'changes: a peer that wakes refuses what has waited, and the AWS SDK sends it again',
+  async (t) => {
+    const { writer, other } = await roles(stage);
+    const keys = await oldFiles(folder.path, 'late', 4);
+    const [path, s3, rest] = [
+      `file://${folder.path}/late`,
+      `${other.s3Url}/data/late`,
+      other.restUrl,
+    ];
+    const credentials = { accessKeyId: 'any', secretAccessKey: 'any' };
+    const sdk = new S3Client({
+      endpoint: other.s3Url,
+      region: 'us-east-1',
+      forcePathStyle: true,
+      credentials,
+    });
+    t.teardown(() => sdk.destroy());
+    other.pause();
+    const late = [
+      fetch(`${s3}/0`, { method: 'PUT', body: 'late' }),
+      fetch(`${s3}/1`, { method: 'DELETE' }),
+      fetch(`${s3}/2`, { method: 'PUT', headers: { 'x-amz-copy-source': '/data/late/0' } }),
+      fetch(`${rest}/v1/writes?path=${path}/3`, { method: 'PUT', body: 'late' }),
+      fetch(`${rest}/v1/load?opType=submit&path=${path}`),
+    ];
+    const living = sdk.send(new PutObjectCommand({ Bucket: 'data', Key: 'late/sdk', Body: 'new' }));
+    await Promise.all([delay(LEASE_MS + 500), ...keys.map((key) => write(writer, key, 'new'))]);
+    other.resume();
+    for (const response of await Promise.all(late))
+      t.regex(await response.text(), /has stood still/, response.url);
+    t.true(((await living).$metadata.attempts ?? 0) > 1);
+    t.deepEqual(await textsAt(writer, [...keys, 'late/sdk']), ['new']);
+    t.deepEqual(await writer.api.jobsOf(path), []);
   },
 );
 

@@ -6,6 +6,7 @@ import { runInside } from '../cli/support/run-inside.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { tempFolder, type TempFolder } from '../support/temp-folder.ts';
 import { Stage, type StageOptions } from './stage.ts';
+import { sendChange } from '../support/living-client.ts';
 
 /** Its keys at the S3 port are relative to the directory. */
 const BUCKET = 'dir';
@@ -98,7 +99,7 @@ export class SnapshotStage implements AsyncDisposable {
 
   async write(peer: Peer, key: string, body?: string): Promise<number> {
     const request = body === undefined ? { method: 'DELETE' } : { method: 'PUT', body };
-    return (await fetch(`${peer.s3Url}/${BUCKET}/${key}`, request)).status;
+    return (await sendChange(`${peer.s3Url}/${BUCKET}/${key}`, request)).status;
   }
 
   /** The keys and groups of all pages, or the status of a refusal. */

@@ -2,6 +2,7 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Peer } from '../support/peer-process.ts';
+import { sendChange } from '../support/living-client.ts';
 
 export const GONE = 'gone';
 
@@ -23,7 +24,7 @@ export async function oldFiles(folder: string, name: string, count: number): Pro
  */
 export async function write({ s3Url }: Peer, key: string, text: string): Promise<Headers> {
   const request = text === GONE ? { method: 'DELETE' } : { method: 'PUT', body: text };
-  const response = await fetch(`${s3Url}/data/${key}`, request);
+  const response = await sendChange(`${s3Url}/data/${key}`, request);
   const body = await response.text();
   if (!response.ok) throw new Error(`write ${key}: ${String(response.status)} ${body}`);
   return response.headers;

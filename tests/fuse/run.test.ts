@@ -330,7 +330,7 @@ further('run: the end waits for a log, and names one that the store does not tak
 });
 
 further(
-  'run: a process that outlives the command may finish its file, or is reported',
+  'run: a process that outlives the command may finish its file, or fails the job',
   async (t) => {
     await using site = await openSite();
     await mkdir(site.at('saved'));
@@ -339,7 +339,7 @@ further(
     (echo half; sleep 600) | tee mnt-out/cut >/dev/null &
     until [ -s mnt-out/cut ]; do sleep 0.1; done`;
     const job = await site.start('1', flags, script);
-    t.is((await job.exited).code, 0, job.logs());
+    t.is((await job.exited).code, 1, job.logs());
     t.is(await readFile(site.at('saved/tee'), 'utf8'), 'last\n');
     t.deepEqual(job.logs().match(/(?<=last changes to file:.*\/saved\/)\w+(?= are lost)/g), [
       'cut',

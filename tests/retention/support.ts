@@ -177,9 +177,9 @@ export class CacheWorld {
     return {
       network: this.network,
       placement: this.placement,
-      agree: ({ path, evenPinned }: FreeRequest) => {
+      agree: ({ path, evenPinned }: FreeRequest, files: number) => {
         const response = this.agree({ kind: 'cache.free', path, evenPinned });
-        return Promise.resolve((response as { number: number }).number);
+        return Promise.resolve({ ...(response as { number: number }), files });
       },
     };
   }

@@ -10,6 +10,7 @@ import type {
 } from '../../src/http/contract/services.ts';
 import type { JobStatus } from '../../src/load/job/report/job-status.ts';
 import { SUITE_HEADERS } from './suite-token.ts';
+import { isPauseRefusal } from './living-client.ts';
 
 const CALL_DEADLINE_MS = 10_000;
 /** Asked again and again, so a probe that hangs must not hold up the next. */
@@ -157,6 +158,7 @@ export class PeerApi {
         : { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }),
     });
     const text = String(response.body);
+    if (isPauseRefusal(response.status, text)) return this.json(method, target, body);
     if (!response.isOk) throw new PeerAnswerError(`${method} ${target}`, response.status, text);
     return (text === '' ? undefined : JSON.parse(text)) as T;
   }

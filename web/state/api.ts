@@ -63,14 +63,15 @@ export async function* askLines<T extends object>(
   }
 }
 
-/** @throws Refusal */
-export async function send(path: string, request: Request): Promise<Response> {
+/** @param key the same for all attempts of a change @throws Refusal */
+export async function send(path: string, request: Request, key = newKey()): Promise<Response> {
   const { method = 'GET', body, signal } = request;
   const token = sessionStorage.getItem(TOKEN_KEY);
   const response = await fetch(path, {
     method,
     headers: {
       ...(token !== null && { Authorization: `Bearer ${token}` }),
+      ...(method !== 'GET' && { 'Idempotency-Key': key }),
       ...(body && { 'Content-Type': 'application/json' }),
     },
     cache: 'no-store',
@@ -80,10 +81,17 @@ export async function send(path: string, request: Request): Promise<Response> {
   if (response.ok) return response;
   if (response.status === 401) {
     // The refusal says nothing about a token that was entered while the request was under way.
-    if (sessionStorage.getItem(TOKEN_KEY) !== token) return send(path, request);
+    if (sessionStorage.getItem(TOKEN_KEY) !== token) return send(path, request, key);
     entry.set(token === null ? 'wants-token' : 'refuses-token');
   }
-  throw await refusalOf(response);
+  const refusal = await refusalOf(response);
+  if (refusal.code === 'peer_paused') return send(path, request, key);
+  throw refusal;
+}
+
+/** A page without TLS has no `crypto.randomUUID`. */
+function newKey(): string {
+  return crypto.getRandomValues(new Uint32Array(4)).join('-');
 }
 
 /** For a connection that fails, before the answer or within it. */

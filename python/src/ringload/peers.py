@@ -7,6 +7,7 @@ import os
 import re
 import socket
 import time
+import uuid
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
@@ -37,6 +38,11 @@ TEMPORARY = frozenset({429, 502, 503, 504})
 UNKNOWN = frozenset({"not_found", "method_not_allowed"})
 #: The largest request body, until a peer tells its own limit.
 BODY_MAX_BYTES = 1 << 20
+#: Names the cluster of a request. A peer of another one answers with ``MISDIRECTED``.
+CLUSTER_HEADER = "X-Ringload-Cluster"
+MISDIRECTED = 421
+#: So many members are asked in place of a peer of another cluster.
+STAND_IN_MAX_COUNT = 8
 ROUNDS = 4
 PAUSE_S = 0.2
 
@@ -71,6 +77,7 @@ class Peers:
         self._authorities = certificates_of(file) if file else None
         self.body_max_bytes = BODY_MAX_BYTES
         self._avoided: dict[str, float] = {}
+        self._cluster: str | None = None
         self._ring: Ring | None = None
         self._ring_time = 0.0
         #: The peer that has told the ring, if it is on this host, and its labels.
@@ -129,7 +136,7 @@ class Peers:
     ) -> tuple[str, urllib3.BaseHTTPResponse]:
         """A peer, and its answer, whose body was not read yet. Read it to its end, or close it.
 
-        Every request may be sent twice: the API allows it.
+        All attempts of a change have one ``Idempotency-Key``, so it happens once.
 
         :param is_new: peers of earlier releases do not know the route: others are asked then
         :raises RingloadError: what the peer refused, or ``peer_unreachable``
@@ -138,7 +145,8 @@ class Peers:
         data = None if body is None else json.dumps(body).encode()
         sent = {**self._headers, **(headers or {})}
         if method not in ("GET", "HEAD"):
-            # A peer that wakes from a longer pause must not do what another one has done meanwhile.
+            sent.setdefault("Idempotency-Key", str(uuid.uuid4()))
+            # Only peers of 0.4.0 read it, which know no keys.
             sent["X-Ringload-Timeout-Ms"] = str(round(READ_TIMEOUT_S * 1000))
         if data is not None:
             sent["Content-Type"] = "application/json"
@@ -147,13 +155,15 @@ class Peers:
             if round_number:
                 time.sleep(PAUSE_S * 2**round_number)
             is_final = True
-            for peer in self._in_order(peers):
+            cluster, has_member = self._cluster, False
+            strangers: set[str] = set()
+            for peer in self._in_order(peers, strangers):
                 try:
                     response = self._connections().request(
                         method,
                         peer + url,
                         body=data,
-                        headers=sent,
+                        headers={**sent, CLUSTER_HEADER: cluster} if cluster else sent,
                         preload_content=False,
                         redirect=False,
                         retries=False,
@@ -164,13 +174,23 @@ class Peers:
                     continue
                 is_final = False
                 if response.status < 300:
+                    self._cluster = self._cluster or response.headers.get(CLUSTER_HEADER)
                     return peer, response
                 failure = _refusal(peer, response)
+                if response.status == MISDIRECTED:
+                    strangers.add(peer)
+                    self._avoided[peer] = time.monotonic() + AVOID_S
+                    continue
+                has_member = True
                 if is_new and failure.code in UNKNOWN:
                     # No FileNotFoundError: it says nothing about a file.
                     failure = RingloadError(f"{peer} is too old for {target}", failure.code)
                 elif response.status not in TEMPORARY:
                     raise failure
+            if strangers.issuperset(self.given) and not has_member:
+                # The cluster was installed anew.
+                self._cluster, self._ring, self._ring_time, self._local = None, None, 0.0, None
+                peers = ()
             if is_final:
                 break
         assert failure is not None
@@ -249,6 +269,7 @@ class Peers:
             cluster = self._json(peer, response)
         except RingloadError:
             return self._ring
+        self._cluster = cluster["clusterId"]
         self._local, self._is_selected = _local_member(peer, cluster), {}
         self.body_max_bytes = int(response.headers.get("Ringload-Body-Max-Bytes", BODY_MAX_BYTES))
         # Others are asked in the same way, with TLS or without.
@@ -270,12 +291,17 @@ class Peers:
         self._ring = Ring([each for each in members if zone and each.zone == zone] or members)
         return self._ring
 
-    def _in_order(self, preferred: Sequence[str]) -> Iterator[str]:
+    def _in_order(self, preferred: Sequence[str], strangers: set[str]) -> Iterator[str]:
+        """:param strangers: the caller adds the peers that turn out to be of another cluster"""
         peers = list(dict.fromkeys([*preferred, *self.given]))
         now = time.monotonic()
         late = {peer for peer in peers if self._avoided.get(peer, 0.0) > now}
         yield from (peer for peer in peers if peer not in late)
         yield from (peer for peer in peers if peer in late)
+        ring = self._ring
+        if strangers and ring:
+            others = [member.url for member in ring.members if member.url not in peers]
+            yield from others[:STAND_IN_MAX_COUNT]
 
     def _connections(self) -> urllib3.PoolManager:
         """Connections of this process: a forked one must not use those of its parent."""

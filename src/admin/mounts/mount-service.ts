@@ -16,6 +16,7 @@ import type {
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { canonicalRoot, isAtOrBelow } from '../../stores/path.ts';
 import type { LiveMounts } from './live-mounts.ts';
+import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
 
 export interface MountServiceOptions extends Pick<ClusterParts, 'calls' | 'proposer'> {
   readonly state: () => ClusterState;
@@ -56,20 +57,20 @@ export class NodeMountService implements MountService {
     };
   }
 
-  async add(path: string, settings: SentSettings): Promise<MountAnswer> {
+  async add(path: string, settings: SentSettings, attempt = NO_CLIENT): Promise<MountAnswer> {
     const mount = { path: pathOf(path) };
     const changes = checkMountSettings(mount.path, settings);
-    return this.#change({ kind: 'mount.add', mount: changedMount(mount, changes) });
+    return this.#change(attempt, { kind: 'mount.add', mount: changedMount(mount, changes) });
   }
 
-  async set(path: string, settings: SentSettings): Promise<MountAnswer> {
+  async set(path: string, settings: SentSettings, attempt = NO_CLIENT): Promise<MountAnswer> {
     const mountPath = pathOf(path);
     const known = this.#options.state().mounts.get(mountPath);
     const changes = checkMountSettings(mountPath, settings, known);
-    return this.#change({ kind: 'mount.set', path: mountPath, changes });
+    return this.#change(attempt, { kind: 'mount.set', path: mountPath, changes });
   }
 
-  async remove(text: string): Promise<RemovedMount> {
+  async remove(text: string, attempt = NO_CLIENT): Promise<RemovedMount> {
     const { proposer, calls, clock } = this.#options;
     const path = pathOf(text);
     const request = { asksStores: false };
@@ -83,21 +84,27 @@ export class NodeMountService implements MountService {
     );
     const kept = [...new Set(configured)].filter((other) => isAtOrBelow(path, other)).sort();
     const command = { kind: 'mount.remove', path, kept, atMs: clock.wallMs() } as const;
-    const { removed } = (await proposer.commit(command)) as {
+    const { removed } = (await attempt.commit(proposer, command)) as {
       readonly removed: boolean;
     };
-    return { removed, waitingFor: await this.#untilInForce({ path, mount: null }) };
+    return { removed, waitingFor: await this.#untilInForce(attempt, { path, mount: null }) };
   }
 
-  async #change(command: Parameters<ClusterParts['proposer']['commit']>[0]): Promise<MountAnswer> {
-    const { mount } = (await this.#options.proposer.commit(command)) as {
+  async #change(
+    attempt: Attempt,
+    command: Parameters<ClusterParts['proposer']['commit']>[0],
+  ): Promise<MountAnswer> {
+    const { mount } = (await attempt.commit(this.#options.proposer, command)) as {
       readonly mount: MountRecord;
     };
-    return { mount, waitingFor: await this.#untilInForce({ path: mount.path, mount }) };
+    return { mount, waitingFor: await this.#untilInForce(attempt, { path: mount.path, mount }) };
   }
 
   /** Waits for all members. Returns those that did not confirm the change in time. */
-  async #untilInForce(expected: Expected): Promise<readonly PeerId[]> {
+  async #untilInForce(attempt: Attempt, { path, mount }: Expected): Promise<readonly PeerId[]> {
+    // A later change may have replaced that of the first attempt.
+    const latest = this.#options.state().mounts.get(path) ?? null;
+    const expected = { path, mount: attempt.isRepeat ? latest : mount };
     const members = this.#members();
     const { responses } = await this.#options.calls.mountInForce.askAll(members, expected);
     return members.filter((id) => responses.get(id) !== true);

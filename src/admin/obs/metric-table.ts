@@ -277,6 +277,10 @@ export const METRIC_TABLE = {
     type: 'counter',
     help: 'Writes through this peer that ended before they were ordered, for lack of a quorum.',
   },
+  changes_refused_after_pause_total: {
+    type: 'counter',
+    help: 'Changes that this peer refused, because it had stood still while they waited.',
+  },
   connections_refused_total: {
     type: 'counter',
     help: 'Connections refused because too few file descriptors were free, by port.',
@@ -334,6 +338,7 @@ export const COUNTED = [
   's3_cached_listings_total',
   'reads_without_lease_total',
   'writes_unordered_total',
+  'changes_refused_after_pause_total',
   'connections_refused_total',
   'raft_elections_total',
   'http_requests_total',

@@ -31,6 +31,7 @@ import { isAtOrBelow } from '../../stores/path.ts';
 import type { CommandOf } from '../../cluster/state/commands.ts';
 import { catchUp } from './catch-up.ts';
 import type { PeerId } from '../../base/ids.ts';
+import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
 
 /** Longest time to wait until this peer has applied the change that the leader committed. */
 const APPLY_WAIT_MS = 2000;
@@ -83,14 +84,14 @@ export class NodeCacheService implements CacheService {
   }
 
   /** @throws path_not_mounted */
-  free(request: FreeRequest, signal: AbortSignal): AsyncGenerator<FreeEvent> {
+  free(request: FreeRequest, signal: AbortSignal, attempt = NO_CLIENT): AsyncGenerator<FreeEvent> {
     const { ring, state } = this.#options;
     this.#requireFreeable(request.path);
     const parts = {
       network: this.#asNetwork(),
       placement: ring.readPlacement(),
       isDown: (peer: PeerId) => state.current.members.get(peer)?.state === 'down',
-      agree: (agreed: FreeRequest) => this.#agree(agreed),
+      agree: (agreed: FreeRequest, files: number) => this.#agree(agreed, files, attempt),
     };
     return freePath(request, parts, signal);
   }
@@ -98,10 +99,10 @@ export class NodeCacheService implements CacheService {
   /**
    * Starts a free in the background. If one is already running for the path, returns its status.
    */
-  submitFree(request: FreeRequest): FreeStatus {
+  submitFree(request: FreeRequest, attempt = NO_CLIENT): FreeStatus {
     const { path } = request;
     this.#requireFreeable(path);
-    return this.#frees.start(path, (signal) => this.free(request, signal));
+    return this.#frees.start(path, (signal) => this.free(request, signal, attempt));
   }
 
   /** The latest free of the path, submitted on any peer. */
@@ -153,28 +154,47 @@ export class NodeCacheService implements CacheService {
     return this.rules().filter((rule) => isAtOrBelow(rule.path, path));
   }
 
-  async setRule(path: string, changes: RuleChanges, owner?: string): Promise<PathRule | null> {
+  async setRule(
+    path: string,
+    changes: RuleChanges,
+    owner?: string,
+    attempt = NO_CLIENT,
+  ): Promise<PathRule | null> {
     this.#options.stores.storeOf(path);
     const isOwned = changes.pinned === true && owner !== undefined;
-    return this.#changeRule({ kind: 'rule.set', path, changes, ...(isOwned && { owner }) });
+    return this.#changeRule(attempt, {
+      kind: 'rule.set',
+      path,
+      changes,
+      ...(isOwned && { owner }),
+    });
   }
 
-  async endPin(path: string, owner: string): Promise<PathRule | null | undefined> {
+  async endPin(
+    path: string,
+    owner: string,
+    attempt = NO_CLIENT,
+  ): Promise<PathRule | null | undefined> {
     await catchUp(this.#options);
     const own = this.#options.state.current.pins.filter((pin) => pin.owner === owner);
-    if (!own.some((pin) => pin.path === path && pin.untilMs !== undefined)) return undefined;
-    return this.#changeRule({ kind: 'pin.end', path, owner });
+    const isPinned = own.some((pin) => pin.path === path && pin.untilMs !== undefined);
+    if (!isPinned && !attempt.isDecided) return undefined;
+    return this.#changeRule(attempt, { kind: 'pin.end', path, owner });
   }
 
-  async #changeRule(command: CommandOf<'rule.set' | 'pin.end'>): Promise<PathRule | null> {
+  async #changeRule(
+    attempt: Attempt,
+    command: CommandOf<'rule.set' | 'pin.end'>,
+  ): Promise<PathRule | null> {
     const { proposer, state, clock } = this.#options;
     const { path } = command;
-    const { rule } = (await proposer.commit(command)) as {
+    const { rule } = (await attempt.commit(proposer, command)) as {
       rule: PathRule | null;
     };
     // The next request to this peer should see the rule.
     const wanted = JSON.stringify(rule);
-    const isApplied = () => JSON.stringify(state.current.rules.get(path) ?? null) === wanted;
+    const isApplied = () =>
+      attempt.isDecided || JSON.stringify(state.current.rules.get(path) ?? null) === wanted;
     await pollUntil(clock, APPLY_WAIT_MS, isApplied);
     return rule;
   }
@@ -201,10 +221,17 @@ export class NodeCacheService implements CacheService {
     };
   }
 
-  async #agree({ path, evenPinned, owner }: FreeRequest): Promise<number> {
+  async #agree(
+    { path, evenPinned, owner }: FreeRequest,
+    counted: number,
+    attempt: Attempt,
+  ): ReturnType<FreeParts['agree']> {
     const command = { kind: 'cache.free', path, evenPinned, ...(owner && { owner }) } as const;
-    const response = await this.#options.proposer.commit(command);
-    return (response as { number: number }).number;
+    let number = 0;
+    const files = await attempt.responding(counted, async (it) => {
+      ({ number } = (await it.commit(this.#options.proposer, command)) as { number: number });
+    });
+    return { number, files };
   }
 
   async #notify(number: number): Promise<void> {

@@ -25,6 +25,7 @@ import { COMMIT_DEADLINE_MS } from '../../cluster/membership/consensus/proposer.
 import { changePlacement, expectedMoves } from './placement-change.ts';
 import type { ShortTimers } from '../../base/short-timers.ts';
 import type { GuestRoll } from '../../cluster/membership/guests/guest-roll.ts';
+import { NO_CLIENT } from '../../write/once/attempt.ts';
 
 export interface ClusterServiceOptions extends Pick<
   ClusterParts,
@@ -127,20 +128,30 @@ export class NodeClusterService implements ClusterService {
     if (from !== to) await calls.transferLeadership.ask(from, { to });
   }
 
-  async remove(id: PeerId, options: { readonly force: boolean }): Promise<void> {
+  async remove(
+    id: PeerId,
+    options: { readonly force: boolean },
+    attempt = NO_CLIENT,
+  ): Promise<void> {
     const { proposer, state, clock, consensus } = this.#options;
     await this.#isCurrent();
+    if (attempt.isDecided) return;
     checkLeave(this.#memberOf(id), state(), consensus.status(), options.force);
     if (options.force) {
+      await attempt.requireNoPause();
       await forceOut(this.#options, id, COMMIT_DEADLINE_MS);
       return;
     }
-    await proposer.commit({ kind: 'member.drain', id, atMs: clock.wallMs() });
+    await attempt.commit(proposer, { kind: 'member.drain', id, atMs: clock.wallMs() });
   }
 
-  async place(placement: PlacementKind, dryRun: boolean): Promise<PlacementChange> {
+  async place(
+    placement: PlacementKind,
+    dryRun: boolean,
+    attempt = NO_CLIENT,
+  ): Promise<PlacementChange> {
     await this.#isCurrent();
-    return changePlacement(this.#options, placement, dryRun);
+    return changePlacement(this.#options, placement, dryRun, attempt);
   }
 
   recover(lost?: readonly PeerId[]): Promise<RecoveryPlan> {

@@ -32,6 +32,7 @@ import type { RecordedSpec } from '../../cluster/state/records/job-record.ts';
 import { pathLoadOf, type PathLoad } from '../../load/job/report/path-load.ts';
 import { loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
 import { RootSet } from '../../cluster/state/root-set.ts';
+import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
 
 const QUESTION_DEADLINE_MS = 3000;
 const RETRY_DELAY_MS = 100;
@@ -70,7 +71,28 @@ export class NodeJobService implements JobService {
     );
   }
 
-  async submit(spec: JobSpec, mayLoad?: (path: string) => void): Promise<Submitted> {
+  async submit(
+    spec: JobSpec,
+    mayLoad?: (path: string) => void,
+    attempt = NO_CLIENT,
+  ): Promise<Submitted> {
+    const { keepMs, ...wanted } = spec;
+    const result = await attempt.once(() => this.#submit(spec, mayLoad, attempt));
+    // After the submit, so that a load that is refused pins nothing.
+    if (keepMs !== undefined && spec.owner === undefined)
+      await this.#keep(spec.paths ?? [spec.path], keepMs, attempt.part('keep'));
+    if (result.outcome !== 'already-running') return result;
+    // From the leader, because this peer may not know the job yet.
+    const joined = await this.status({ id: result.jobId });
+    const shortfall = joined && shortfallOf(joined.spec, wanted);
+    return shortfall === undefined ? result : { ...result, shortfall };
+  }
+
+  async #submit(
+    spec: JobSpec,
+    mayLoad: ((path: string) => void) | undefined,
+    attempt: Attempt,
+  ): Promise<SubmitResult> {
     this.#options.expectLoad?.();
     const checked = await this.#preflight.check(spec);
     if (mayLoad) await this.#preflight.checkIndex(checked, mayLoad);
@@ -89,23 +111,18 @@ export class NodeJobService implements JobService {
       ...(isOwned && { keepUntilMs: clock.wallMs() + keepMs }),
       atMs: clock.wallMs(),
     } as const;
-    const result = (await proposer.commit(command)) as SubmitResult;
+    const result = (await attempt.commit(proposer, command)) as SubmitResult;
     failpoint('job.submit.committed');
-    // After the submit, so that a load that is refused pins nothing.
-    if (keepMs !== undefined && !isOwned) await this.#keep(checked.paths ?? [checked.path], keepMs);
-    if (result.outcome !== 'already-running') return result;
-    // From the leader, because this peer may not know the job yet.
-    const joined = await this.status({ id: result.jobId });
-    const shortfall = joined && shortfallOf(joined.spec, submitted);
-    return shortfall === undefined ? result : { ...result, shortfall };
+    return result;
   }
 
-  async #keep(paths: readonly string[], keepMs: number): Promise<void> {
+  async #keep(paths: readonly string[], keepMs: number, attempt: Attempt): Promise<void> {
+    if (attempt.isRepeat) return;
     const { proposer, clock } = this.#options;
     const atMs = clock.wallMs();
     for (const path of paths) {
       const command = { kind: 'rule.keep', path, untilMs: atMs + keepMs, atMs } as const;
-      await proposer.commit(command);
+      await (path === paths.at(-1) ? attempt : attempt.withoutKey()).commit(proposer, command);
     }
   }
 
@@ -122,17 +139,33 @@ export class NodeJobService implements JobService {
     return this.#askLeader(jobList, filter).catch(() => this.#listed(filter, true));
   }
 
-  async stop(ref: JobRef): Promise<boolean> {
-    const jobId = await this.#jobIdOf(ref);
-    if (jobId === undefined) return false;
-    const { proposer, clock, times } = this.#options;
-    const command = times.timed({ kind: 'job.stop', jobId, atMs: clock.wallMs() });
-    const result = (await proposer.commit(command)) as { stopped: boolean };
-    failpoint('job.stop.committed');
-    return result.stopped;
+  async stop(ref: JobRef, attempt = NO_CLIENT): Promise<boolean> {
+    return (await attempt.once(() => this.#stop(ref, attempt))).stopped;
   }
 
-  async retry(ref: JobRef, mayLoad?: (path: string) => void): Promise<{ readonly jobId: JobId }> {
+  async #stop(ref: JobRef, attempt: Attempt): Promise<{ stopped: boolean }> {
+    const jobId = await this.#jobIdOf(ref);
+    if (jobId === undefined) return { stopped: false };
+    const { proposer, clock, times } = this.#options;
+    const command = times.timed({ kind: 'job.stop', jobId, atMs: clock.wallMs() });
+    const result = (await attempt.commit(proposer, command)) as { stopped: boolean };
+    failpoint('job.stop.committed');
+    return result;
+  }
+
+  retry(
+    ref: JobRef,
+    mayLoad?: (path: string) => void,
+    attempt = NO_CLIENT,
+  ): Promise<{ readonly jobId: JobId }> {
+    return attempt.once(() => this.#retry(ref, mayLoad, attempt));
+  }
+
+  async #retry(
+    ref: JobRef,
+    mayLoad: ((path: string) => void) | undefined,
+    attempt: Attempt,
+  ): Promise<{ readonly jobId: JobId }> {
     const jobId = await this.#jobIdOf(ref);
     if (jobId === undefined)
       throw new RingloadError('not_found', `no job found for ${refText(ref)}`);
@@ -142,7 +175,7 @@ export class NodeJobService implements JobService {
     const spec = state().jobs.get(jobId)?.spec;
     if (spec) await untilNumbered?.(spec);
     const command = { kind: 'job.retry', jobId, atMs: clock.wallMs() } as const;
-    return (await proposer.commit(command)) as { jobId: JobId };
+    return (await attempt.commit(proposer, command)) as { jobId: JobId };
   }
 
   async verify(

@@ -12,6 +12,7 @@ import type { PlacementChange } from '../../http/contract/services.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { expectedCopies, type Amount } from '../../repair/repair-progress.ts';
 import { pagesOf } from '../../repair/repairer.ts';
+import { NO_CLIENT } from '../../write/once/attempt.ts';
 
 type Options = Pick<ClusterParts, 'self' | 'calls' | 'proposer' | 'ring'> & {
   readonly state: () => ClusterState;
@@ -24,15 +25,15 @@ export async function changePlacement(
   { state, calls, proposer }: Options,
   placement: PlacementKind,
   dryRun: boolean,
+  attempt = NO_CLIENT,
 ): Promise<PlacementChange> {
   const command = { kind: 'cluster.place', placement } as const;
   const before = state().placement === 'zones' ? 'zones' : 'ring';
   const owners = [...state().members.values()].filter(isOnRing);
   const asked = before === placement ? [] : owners.map(({ id }) => id);
   const { responses, failed } = await calls.placementMoves.askAll(asked, placement);
-  if (!dryRun) await proposer.commit(command);
   const moves = [...responses.values()];
-  return {
+  const change: PlacementChange = {
     before,
     placement,
     zones: [...new Set(owners.map(({ zone }) => zone))].sort(),
@@ -40,6 +41,7 @@ export async function changePlacement(
     bytes: moves.reduce((sum, { bytes }) => sum + bytes, 0),
     unanswered: failed,
   };
+  return dryRun ? change : attempt.responding(change, (it) => it.commit(proposer, command));
 }
 
 /** The copies that the other placement needs. A catalogue that takes too long is scaled up from a part. */

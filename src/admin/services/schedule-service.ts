@@ -16,6 +16,7 @@ import type { JobSpec } from '../../load/job/spec/spec.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { catchUp, type CatchUpOptions } from './catch-up.ts';
 import type { RecordedSpec } from '../../cluster/state/records/job-record.ts';
+import { NO_CLIENT } from '../../write/once/attempt.ts';
 
 export interface ScheduleServiceOptions
   extends
@@ -47,16 +48,19 @@ export class NodeScheduleService implements ScheduleService {
     this.#scheduler.follow();
   }
 
-  async set(settings: ScheduleRequest): ReturnType<ScheduleService['set']> {
+  async set(settings: ScheduleRequest, attempt = NO_CLIENT): ReturnType<ScheduleService['set']> {
     const { proposer, clock, newJobId, activeMaxCount, onJob } = this.#options;
-    const spec = await this.#prepare(settings);
-    await this.#options.untilNumbered?.(spec);
-    const { schedule, job } = (await proposer.commit({
-      kind: 'schedule.set',
-      id: newJobId(),
-      settings,
-      start: { spec, jobId: newJobId(), activeMaxCount },
-      atMs: clock.wallMs(),
+    let { spec } = settings;
+    const { schedule, job } = (await attempt.once(async () => {
+      spec = await this.#prepare(settings);
+      await this.#options.untilNumbered?.(spec);
+      return attempt.commit(proposer, {
+        kind: 'schedule.set',
+        id: newJobId(),
+        settings,
+        start: { spec, jobId: newJobId(), activeMaxCount },
+        atMs: clock.wallMs(),
+      });
     })) as Required<ScheduleResult>;
     onJob?.(spec);
     const joined = job.outcome === 'already-running' && this.#options.state().jobs.get(job.jobId);
@@ -74,8 +78,8 @@ export class NodeScheduleService implements ScheduleService {
     return [...this.#options.state().schedules.values()].map((each) => this.#statusOf(each));
   }
 
-  async remove(id: string): Promise<boolean> {
-    const result = await this.#options.proposer.commit({ kind: 'schedule.remove', id });
+  async remove(id: string, attempt = NO_CLIENT): Promise<boolean> {
+    const result = await attempt.commit(this.#options.proposer, { kind: 'schedule.remove', id });
     return (result as { readonly removed: boolean }).removed;
   }
 

@@ -16,6 +16,7 @@ import type { Census } from '../../repair/snapshots/census.ts';
 import type { StepParts } from '../../write/changes/steps.ts';
 import { catchUp, type CatchUpOptions } from './catch-up.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
+import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
 
 export interface SnapshotServiceOptions extends CatchUpOptions, Pick<ClusterParts, 'proposer'> {
   readonly state: () => ClusterState;
@@ -68,13 +69,23 @@ export class NodeSnapshotService implements SnapshotService {
     return { count: lostFiles, examples };
   }
 
-  async rollBack(root: string, id: string): Promise<void> {
-    await this.#step({ kind: 'snapshot.rollback', root, id, atMs: this.#options.clock.wallMs() });
+  async rollBack(root: string, id: string, attempt = NO_CLIENT): Promise<void> {
+    await this.#step(attempt, {
+      kind: 'snapshot.rollback',
+      root,
+      id,
+      atMs: this.#options.clock.wallMs(),
+    });
   }
 
-  async remove(root: string, id: string | undefined, force: boolean): Promise<void> {
+  async remove(
+    root: string,
+    id: string | undefined,
+    force: boolean,
+    attempt = NO_CLIENT,
+  ): Promise<void> {
     const atMs = this.#options.clock.wallMs();
-    await this.#step({
+    await this.#step(attempt, {
       kind: 'snapshot.remove',
       root,
       ...(id !== undefined && { id }),
@@ -83,14 +94,18 @@ export class NodeSnapshotService implements SnapshotService {
     });
   }
 
-  async hold(...[{ root, id }, given]: Parameters<SnapshotService['hold']>): Promise<void> {
+  async hold(
+    ...[{ root, id }, given, attempt = NO_CLIENT]: Parameters<SnapshotService['hold']>
+  ): Promise<void> {
     const { proposer, clock } = this.#options;
     const holder = { ...given, renewedAtMs: clock.wallMs() };
-    await proposer.commit({ kind: 'snapshot.hold', root, id, holder });
+    await attempt.commit(proposer, { kind: 'snapshot.hold', root, id, holder });
   }
 
-  async release(...[{ root, id }, holder]: Parameters<SnapshotService['release']>): Promise<void> {
-    await this.#options.proposer.commit({ kind: 'snapshot.release', root, id, ...holder });
+  async release(
+    ...[{ root, id }, holder, attempt = NO_CLIENT]: Parameters<SnapshotService['release']>
+  ): Promise<void> {
+    await attempt.commit(this.#options.proposer, { kind: 'snapshot.release', root, id, ...holder });
   }
 
   close(): void {
@@ -98,9 +113,11 @@ export class NodeSnapshotService implements SnapshotService {
     this.#timer?.cancel();
   }
 
-  #step(command: StepCommand): Promise<unknown> {
+  #step(attempt: Attempt, command: StepCommand): Promise<unknown> {
     const { proposer, steps, newId } = this.#options;
-    return steps.take((each) => proposer.commit(each), newId(), command);
+    const commit = (each: Command): Promise<unknown> =>
+      (each.kind === command.kind ? attempt : attempt.withoutKey()).commit(proposer, each);
+    return attempt.once(() => steps.take(commit, newId(), command));
   }
 
   /** By the monotonic clock, and anew under each leader: nobody can renew a hold without one. */

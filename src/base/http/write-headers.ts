@@ -8,7 +8,9 @@ export const KEEP_HEADER = 'x-ringload-keep';
  * renamed. It is no parameter, because a peer of 0.3.0 would refuse that.
  */
 export const LIKE_HEADER = 'x-ringload-like';
-/** Of a request that changes something: the milliseconds after which its client stops waiting. */
+/** Of a request for a change that the log decides: the same text in all its attempts. */
+export const KEY_HEADER = 'Idempotency-Key';
+/** The milliseconds after which a client stops waiting for a change. Only peers of 0.4.0 read it. */
 export const TIMEOUT_HEADER = 'x-ringload-timeout-ms';
 /** Of a response. `true`: the store has the write, but the log of changes does not have it yet. */
 export const UNORDERED_HEADER = 'x-ringload-unordered';

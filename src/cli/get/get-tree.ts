@@ -71,7 +71,7 @@ export async function getTree(context: CliContext, request: TreeRequest): Promis
 
   const { ring = [], guest } = await ringOf(client, root);
   client.learnAddresses(ring.map(({ address }) => address));
-  const peers = await openPeers(context, signal);
+  const peers = await openPeers(context, client.clusterId, signal);
   peers.choice.setMembers(ring, guest);
   const copier = new Copier({
     client,
@@ -149,11 +149,16 @@ export async function getTree(context: CliContext, request: TreeRequest): Promis
   return failedCount === 0 ? 0 : 1;
 }
 
-async function openPeers(context: CliContext, signal: AbortSignal): Promise<Peers> {
+async function openPeers(
+  context: CliContext,
+  clusterId: string | undefined,
+  signal: AbortSignal,
+): Promise<Peers> {
   const { peers, token, caFile } = await context.access();
   return new Peers({
     settings: { peers, caFile },
     token: () => token,
+    cluster: () => clusterId,
     ca: caFile === undefined ? undefined : await authoritiesIn(caFile),
     counters: { rangeRequests: 0, batchRequests: 0, fetchedBytes: 0 },
     logger: silentLogger,

@@ -171,19 +171,25 @@ export class Services {
    * A folder stores a log some time after its `close`. This waits for that, and reports the files
    * whose changes the mount has dropped.
    * @param hurry shortens the wait
-   * @throws deadline_exceeded with the files that the store lacks
+   * @throws deadline_exceeded with the files that the store lacks; partially_failed if changes are lost
    */
   async untilStored(hurry: AbortSignal): Promise<void> {
     const { plan, terminal } = this.#options;
     const { folders, startMaxMs } = plan;
     const { mountpointOf, statusOfFuseMounts } = await import('../../fuse/control.ts');
+    let lostCount = 0;
     for (const { mountpoint } of folders.filter(({ isWritten }) => isWritten)) {
       let unstored: readonly string[] = [];
       let dropped: readonly string[] = [];
+      let unclosed: readonly string[] = [];
       const isStored = async (): Promise<boolean> => {
         const [status] = await statusOfFuseMounts(mountpointOf(mountpoint));
         if (status?.state === 'unresponsive') return false;
-        ({ unstored = [], dropped = [] } = status && 'counters' in status ? status : {});
+        ({
+          unstored = [],
+          dropped = [],
+          unclosed = [],
+        } = status && 'counters' in status ? status : {});
         return unstored.length === 0;
       };
       const what = (): string =>
@@ -194,12 +200,17 @@ export class Services {
         },
         what,
       }).finally(() => {
-        for (const path of dropped) {
-          const reason = 'its writer was killed, or has failed, before it closed the file';
+        for (const path of new Set([...dropped, ...unclosed])) {
+          lostCount++;
+          const reason = dropped.includes(path)
+            ? 'its writer was killed, or has failed, before it closed the file'
+            : 'a process that the command has left behind still has the file open';
           terminal.error(printable(`ringload: the last changes to ${path} are lost: ${reason}`));
         }
       });
     }
+    if (lostCount > 0)
+      throw new RingloadError('partially_failed', "the store lacks some of the job's output");
   }
 
   /** The folders go first, so that no read waits for a peer that has gone. */

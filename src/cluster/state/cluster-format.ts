@@ -86,8 +86,8 @@ export function formatNeededBy(command: Command): number {
  * The format under which the command keeps all its promises. The cluster switches to it first if every
  * running peer reads it. Otherwise the command is applied as the previous release applies it.
  */
-export function formatWantedBy({ kind }: Command): number {
-  return STARTS_OF_LOADS.includes(kind) ? LOADS_FORMAT : FIRST_FORMAT;
+export function formatWantedBy({ kind, request }: Command): number {
+  return request || STARTS_OF_LOADS.includes(kind) ? LOADS_FORMAT : FIRST_FORMAT;
 }
 
 const STARTS_OF_LOADS: readonly Command['kind'][] = [

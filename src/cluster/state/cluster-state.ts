@@ -29,6 +29,7 @@ import type { ScheduleRecord } from './records/schedule-record.ts';
 import type { SnapshotState, SnapshotSet } from './records/snapshot-record.ts';
 import type { GuestState } from './records/guests.ts';
 import type { LoadMark } from './records/load-marks.ts';
+import type { RequestTable } from './records/requests.ts';
 
 export interface ClusterState extends SnapshotState, PinState {
   /** The cluster format in use; see `cluster-format.ts`. */
@@ -59,6 +60,7 @@ export interface ClusterState extends SnapshotState, PinState {
   /** By number. */
   readonly loadMarks: readonly LoadMark[];
   readonly renames: RenameLog;
+  readonly requests: readonly RequestTable[];
   /** By path. Mounts of the peers' own configurations are not among them. */
   readonly mounts: ReadonlyMap<string, MountRecord>;
   /** By id. */
@@ -84,6 +86,7 @@ export const EMPTY_STATE: ClusterState = {
   changes: NO_CHANGES,
   loadMarks: [],
   renames: NO_RENAMES,
+  requests: [],
   mounts: new Map(),
   schedules: new Map(),
   lastRun: 0,
@@ -148,6 +151,7 @@ export function serializeState(state: ClusterState): string {
     ...(state.loadedPaths && { loadedPaths: state.loadedPaths }),
     ...(state.format >= LOADS_FORMAT && { loadMarks: state.loadMarks }),
     ...(state.renames.last > 0 && { renames: state.renames }),
+    ...(state.requests.length > 0 && { requests: state.requests }),
     ...(state.mounts.size > 0 && { mounts: [...state.mounts.values()] }),
     ...(state.schedules.size > 0 && { schedules: [...state.schedules.values()] }),
     ...(state.pins.length > 0 && { pins: state.pins }),
@@ -182,6 +186,7 @@ export function parseState(serialized: string): ClusterState {
     loadedPaths?: PathRecord[];
     loadMarks?: LoadMark[];
     renames?: RenameLog;
+    requests?: RequestTable[];
     mounts?: MountRecord[];
     schedules?: ScheduleRecord[];
     lastRun?: number;
@@ -211,6 +216,7 @@ export function parseState(serialized: string): ClusterState {
     ...(raw.loadedPaths && { loadedPaths: raw.loadedPaths }),
     loadMarks: raw.loadMarks ?? [],
     renames: raw.renames ?? NO_RENAMES,
+    requests: raw.requests ?? [],
     mounts: new Map((raw.mounts ?? []).map((mount) => [mount.path, mount])),
     schedules: new Map((raw.schedules ?? []).map((schedule) => [schedule.id, schedule])),
     lastRun: raw.lastRun ?? 0,

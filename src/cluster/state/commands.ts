@@ -15,10 +15,13 @@ import type { MountChanges, MountRecord } from './records/mount-record.ts';
 import type { RenameCommand } from './records/renames.ts';
 import type { RunFailure, ScheduleRecord, ScheduleSettings } from './records/schedule-record.ts';
 import type { SnapshotHolder, SnapshotRecord } from './records/snapshot-record.ts';
+import type { RequestKey } from './records/requests.ts';
 
 export type Command = Change & {
   /** The command is refused if it takes the principal beyond these. The proposer adds them. */
   readonly limits?: PrincipalLimits & { readonly owner: string };
+  /** Only the first command of this request is applied. Ignored below format 8. */
+  readonly request?: RequestKey;
 };
 
 type Change =

@@ -9,6 +9,7 @@ import { PlaceSource } from './place-source.ts';
 export interface NeighboursOptions {
   readonly choice: PeerChoice;
   readonly token: () => string | undefined;
+  readonly cluster?: () => string | undefined;
   readonly ca: string | undefined;
   readonly onConnected: () => void;
   /** Passed to `Regions`. */

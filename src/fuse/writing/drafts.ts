@@ -27,7 +27,7 @@ export const [DRAFT_FIRST_ID, DRAFT_END_ID] = [2 ** 51, 2 ** 52];
 /** How long the kernel may take to repeat an open. */
 const REOPEN_MAX_MS = 60_000;
 const ENDED_MAX_COUNT = 4096;
-const DROPPED_MAX_COUNT = 20;
+const SHOWN_MAX_COUNT = 20;
 const { O_WRONLY, O_RDWR, O_TRUNC, O_APPEND } = constants;
 
 interface Reopen {
@@ -48,7 +48,7 @@ export class Drafts implements DraftOwner {
   /** By path, the last upload. What the peers were asked before it is out of date. */
   readonly #uploads = new BoundedMap<string, { atMs: number; parentId: number }>(ENDED_MAX_COUNT);
   /** The last paths whose changes were dropped, and that were not stored or deleted since. */
-  readonly #dropped = new BoundedMap<string, true>(DROPPED_MAX_COUNT);
+  readonly #dropped = new BoundedMap<string, true>(ENDED_MAX_COUNT);
   /** By thread: its open is being repeated. */
   readonly #reopens = new Map<number, Reopen>();
   /** Of drafts and handles. Above the ids that earlier daemons have given out. */
@@ -217,7 +217,15 @@ export class Drafts implements DraftOwner {
   }
 
   dropped(): string[] {
-    return [...this.#dropped.keys()];
+    return [...this.#dropped.keys()].slice(-SHOWN_MAX_COUNT);
+  }
+
+  /** The paths with changes that an unmount would drop, because some process still has the file open. */
+  unclosed(): string[] {
+    const paths = [...this.#held.values()].flatMap(({ draft }) =>
+      draft.hasChanges && (draft.isLost || (draft.hasWriters && !draft.isOutput)) ? draft.path : [],
+    );
+    return paths.slice(-SHOWN_MAX_COUNT);
   }
 
   /** Before the daemon stops. */

@@ -36,6 +36,8 @@ export interface Writing {
   unstored(): string[];
   /** The last paths whose changes were dropped. */
   dropped(): string[];
+  /** The paths of open files whose changes an unmount would drop. */
+  unclosed(): string[];
   /** After the unmount: resolves when nothing is left to store or to load. */
   settle(): Promise<void>;
   /** Stores output, and gives up the other open files. Resolves when the store has none of their parts. */
@@ -194,6 +196,7 @@ export function startWriting(given: WritingParts, locksFd: number | undefined): 
     operations,
     unstored: () => drafts.unstored(),
     dropped: () => drafts.dropped(),
+    unclosed: () => drafts.unclosed(),
     settle: () => drafts.settle().then(() => parts.uploads.settle()),
     stop: async () => {
       await Promise.race([drafts.storeOutput(), delay(STOP_MAX_MS / 2)]);

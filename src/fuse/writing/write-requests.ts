@@ -5,7 +5,7 @@
  * request that changes the object is not sent again after a timeout: the silent peer could still carry
  * it out, after a later write that the program takes for stored.
  */
-import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import { type ErrorCode, RingloadError, toRingloadError } from '../../base/errors.ts';
 import { KEEP_HEADER } from '../../base/http/write-headers.ts';
 import type { Logger } from '../../base/logger.ts';
 import { Exchanger, type PeerRequest } from '../../client/exchange.ts';
@@ -17,6 +17,7 @@ import type { FuseSettings } from '../settings.ts';
 export interface WriteRequestsOptions {
   readonly settings: FuseSettings;
   readonly token: () => string | undefined;
+  readonly cluster?: () => string | undefined;
   readonly ca: string | undefined;
   readonly peers: Pick<Peers, 'status'>;
   readonly logger: Logger;
@@ -40,6 +41,8 @@ const RUNNING_MAX_COUNT = 8;
 /** A request has `--timeout`, and the time that its bytes need at this rate. */
 const SLOWEST_BYTES_PER_MS = (1024 * 1024) / 1000;
 const PEER_MAX_COUNT = 3;
+/** The peer has refused the write, and another one may take it. */
+const NOT_BEGUN: readonly ErrorCode[] = ['overloaded', 'peer_paused', 'other_cluster'];
 
 export class WriteRequests {
   readonly #options: WriteRequestsOptions;
@@ -97,7 +100,7 @@ export class WriteRequests {
         const error = toRingloadError(thrown);
         // A peer that lacks the route is of an older version.
         const isOfPeer = 'systemCode' in error.details || error.code === 'not_found';
-        if (!isOfPeer && error.code !== 'overloaded') throw error;
+        if (!isOfPeer && !NOT_BEGUN.includes(error.code)) throw error;
         this.#failedAtMs.set(origin, performance.now());
         failure ??= error;
         if (error.code === 'deadline_exceeded' && isHarmless !== true) {

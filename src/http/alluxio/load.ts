@@ -42,6 +42,7 @@ import {
 const NO_RESPONSE: ReadonlySet<ErrorCode> = new Set([
   'no_leader',
   'not_leader',
+  'peer_paused',
   'peer_unreachable',
   'deadline_exceeded',
   'internal',

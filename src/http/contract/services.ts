@@ -27,6 +27,7 @@ import type { ValueOf } from './schemas/json-schema.ts';
 import type { Usage } from './schemas/usage.ts';
 import type { SnapshotService } from './snapshot-services.ts';
 import type { PathLoad } from '../../load/job/report/path-load.ts';
+import type { Attempt, Attempts } from '../../write/once/attempt.ts';
 
 export type { JobRef, MountRecord };
 
@@ -43,20 +44,24 @@ export interface JobService {
    * @param mayLoad throws for a path that the caller may not load. Called for the lines of an index file.
    * @throws invalid_argument, overloaded, path_not_mounted, no_leader, deadline_exceeded
    */
-  submit(spec: JobSpec, mayLoad?: (path: string) => void): Promise<Submitted>;
+  submit(spec: JobSpec, mayLoad?: (path: string) => void, attempt?: Attempt): Promise<Submitted>;
   /** Undefined if the job does not exist. */
   status(ref: JobRef): Promise<JobStatus | undefined>;
   list(filter: { readonly states?: readonly JobState[] }): Promise<readonly JobStatus[]>;
   /** The ended loads of the path and of directories above it, as this peer knows them; the newest first. */
   loadsOf(path: string): readonly PathLoad[];
   /** Resolves after the stop is committed. False if the job was not running. */
-  stop(ref: JobRef): Promise<boolean>;
+  stop(ref: JobRef, attempt?: Attempt): Promise<boolean>;
   /**
    * Loads the failed files again.
    * @param mayLoad as for {@link submit}
    * @throws not_found; conflict if the job runs or no file failed
    */
-  retry(ref: JobRef, mayLoad?: (path: string) => void): Promise<{ readonly jobId: JobId }>;
+  retry(
+    ref: JobRef,
+    mayLoad?: (path: string) => void,
+    attempt?: Attempt,
+  ): Promise<{ readonly jobId: JobId }>;
   /**
    * Recomputes the job's certificate from the disks. With `repair`, restores missing and damaged copies.
    * @throws not_found; conflict if the job has no certificate; overloaded
@@ -111,9 +116,13 @@ export interface ClusterService {
   };
   transferLeadership(to: PeerId): Promise<void>;
   /** Drains and removes a member. `force` removes a dead member without a drain. */
-  remove(id: PeerId, options: { readonly force: boolean }): Promise<void>;
+  remove(id: PeerId, options: { readonly force: boolean }, attempt?: Attempt): Promise<void>;
   /** Changes how owners are chosen, and tells what will move. @throws conflict, no_leader */
-  place(placement: PlacementChange['placement'], dryRun: boolean): Promise<PlacementChange>;
+  place(
+    placement: PlacementChange['placement'],
+    dryRun: boolean,
+    attempt?: Attempt,
+  ): Promise<PlacementChange>;
   /** Makes a cluster of the survivors. Without `lost` it only returns the plan. @throws conflict */
   recover(lost?: readonly PeerId[]): Promise<RecoveryPlan>;
 }
@@ -148,9 +157,9 @@ export interface CacheService {
    * Removes all cached data of a path on all peers. The under store does not change.
    * @throws path_not_mounted
    */
-  free(request: FreeRequest, signal: AbortSignal): AsyncIterable<FreeEvent>;
+  free(request: FreeRequest, signal: AbortSignal, attempt?: Attempt): AsyncIterable<FreeEvent>;
   /** Starts the same and returns at once. @throws path_not_mounted */
-  submitFree(request: FreeRequest): FreeStatus;
+  submitFree(request: FreeRequest, attempt?: Attempt): FreeStatus;
   /** The newest free of a path. Undefined if no peer knows one. */
   freeStatus(path: string): Promise<FreeStatus | undefined>;
   /** False if this peer runs no free of the path. */
@@ -162,9 +171,14 @@ export interface CacheService {
   /** The rules that apply to a path. */
   rulesFor(path: string): readonly PathRule[];
   /** Null if the rule has no fields left. @throws path_not_mounted, conflict, no_leader */
-  setRule(path: string, changes: RuleChanges, owner?: string): Promise<PathRule | null>;
+  setRule(
+    path: string,
+    changes: RuleChanges,
+    owner?: string,
+    attempt?: Attempt,
+  ): Promise<PathRule | null>;
   /** Ends the pin that a load of the principal has set. @returns undefined if there is no such pin */
-  endPin(path: string, owner: string): Promise<PathRule | null | undefined>;
+  endPin(path: string, owner: string, attempt?: Attempt): Promise<PathRule | null | undefined>;
 }
 
 /** The last changes that clients made at any peer, oldest first. */
@@ -257,11 +271,11 @@ export interface MountService {
    * @throws invalid_argument; conflict if the cluster has the mount with other settings, or a member is
    *   too old; no_leader
    */
-  add(path: string, settings: SentSettings): Promise<MountAnswer>;
+  add(path: string, settings: SentSettings, attempt?: Attempt): Promise<MountAnswer>;
   /** Changes the settings that are named. @throws as `add`; not_found */
-  set(path: string, changes: SentSettings): Promise<MountAnswer>;
+  set(path: string, changes: SentSettings, attempt?: Attempt): Promise<MountAnswer>;
   /** Also ends the loads below the mount and frees what is cached of it. @throws conflict, no_leader */
-  remove(path: string): Promise<RemovedMount>;
+  remove(path: string, attempt?: Attempt): Promise<RemovedMount>;
 }
 
 export type ClusterChecks = ValueOf<typeof schemas.checks>;
@@ -336,6 +350,10 @@ export interface RenameService {
 export type WriteService = (paths: readonly string[], from: string) => Writes;
 
 export interface HttpServices {
+  /** Absent: keys are ignored, and this process never stands still. */
+  readonly attempts?: Attempts;
+  /** Absent: the requests for any cluster are served. */
+  readonly clusterId?: string;
   readonly write: WriteService;
   readonly renames: RenameService;
   readonly jobs: JobService;

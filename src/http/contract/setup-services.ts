@@ -4,6 +4,7 @@ import type { RunFailure, ScheduleSettings } from '../../cluster/state/records/s
 import type { JobSpec } from '../../load/job/spec/spec.ts';
 import type { ValueOf } from './schemas/json-schema.ts';
 import type * as schemas from './schemas/setup.ts';
+import type { Attempt } from '../../write/once/attempt.ts';
 
 export type ScheduleRequest = ScheduleSettings<JobSpec>;
 
@@ -17,11 +18,14 @@ export interface ScheduleService {
    * Adds or changes the schedule, and starts a run unless a job loads the same.
    * @throws as a submit; conflict if a member is too old
    */
-  set(request: ScheduleRequest): Promise<SubmitResult & { readonly schedule: ScheduleStatus }>;
+  set(
+    request: ScheduleRequest,
+    attempt?: Attempt,
+  ): Promise<SubmitResult & { readonly schedule: ScheduleStatus }>;
   /** Works without a quorum, and is stale then. */
   list(): Promise<{ readonly schedules: readonly ScheduleStatus[]; readonly stale: boolean }>;
   /** False if there is no such schedule. */
-  remove(id: string): Promise<boolean>;
+  remove(id: string, attempt?: Attempt): Promise<boolean>;
 }
 
 /** The mounts, rules and schedules of a cluster, as people write them. */
@@ -46,5 +50,6 @@ export interface SetupService {
       readonly by?: string;
       readonly onChange?: (change: SetupChange) => void;
     },
+    attempt?: Attempt,
   ): Promise<readonly SetupChange[]>;
 }

@@ -1,6 +1,7 @@
 /** Interface of the service for snapshots. `src/admin/services` implements it. */
 import type { ValueOf } from './schemas/json-schema.ts';
 import type * as schemas from './schemas/snapshots.ts';
+import type { Attempt } from '../../write/once/attempt.ts';
 
 export type SnapshotStatus = ValueOf<typeof schemas.snapshot>;
 
@@ -18,9 +19,13 @@ export interface SnapshotService {
   known(): readonly SnapshotStatus[];
   /** Looks for every file of the snapshot on the reachable peers. */
   missing(snapshot: SnapshotStatus): Promise<NonNullable<SnapshotStatus['missing']>>;
-  rollBack(root: string, id: string): Promise<void>;
+  rollBack(root: string, id: string, attempt?: Attempt): Promise<void>;
   /** @param id undefined: all, with the loads and the schedule that would make more @throws conflict */
-  remove(root: string, id: string | undefined, force: boolean): Promise<void>;
-  hold(snapshot: SnapshotStatus, holder: Holder & { readonly leaseMs: number }): Promise<void>;
-  release(snapshot: SnapshotStatus, holder: Holder): Promise<void>;
+  remove(root: string, id: string | undefined, force: boolean, attempt?: Attempt): Promise<void>;
+  hold(
+    snapshot: SnapshotStatus,
+    holder: Holder & { readonly leaseMs: number },
+    attempt?: Attempt,
+  ): Promise<void>;
+  release(snapshot: SnapshotStatus, holder: Holder, attempt?: Attempt): Promise<void>;
 }

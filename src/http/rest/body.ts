@@ -50,6 +50,10 @@ export async function readOptionalJsonObject(
 
 /** @throws payload_too_large (413), deadline_exceeded (408), overloaded (503), cancelled */
 export function readBody(ctx: HttpContext, deps: HttpDeps): Promise<Buffer> {
+  return (ctx.state.body ??= receiveBody(ctx, deps));
+}
+
+function receiveBody(ctx: HttpContext, deps: HttpDeps): Promise<Buffer> {
   const { req } = ctx;
   const maxBytes = deps.services.limits.bodyMaxBytes;
   const { held } = deps.requestLimits;

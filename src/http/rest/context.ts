@@ -7,6 +7,7 @@ import type { CallerServices } from './access/caller-services.ts';
 import type { Query } from './query.ts';
 import type { RequestLimits } from './request-limits.ts';
 import type { HttpServices } from '../contract/services.ts';
+import type { Attempt } from '../../write/once/attempt.ts';
 
 export interface HttpState {
   /** From X-Request-Id, or new. Safe to use in headers and logs. */
@@ -14,6 +15,10 @@ export interface HttpState {
   /** The path of the URL, still percent-encoded. */
   path: string;
   query: Query;
+  arrivedMs: number;
+  attempt: Attempt;
+  /** Present once something has asked for the body. */
+  body?: Promise<Buffer>;
   pathOfBucket: NonNullable<HttpServices['pathOfBucket']>;
   /** Undefined if the request has no valid token. */
   caller: Principal | undefined;

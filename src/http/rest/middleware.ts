@@ -2,16 +2,16 @@
 import { randomUUID } from 'node:crypto';
 import type { Middleware } from 'koa';
 import { foreignNameIn, isFromForeignPage, unknownNameMessage } from '../auth/foreign-page.ts';
-import { invalidArgument, RingloadError } from '../../base/errors.ts';
+import { RingloadError } from '../../base/errors.ts';
 import { WRITE_STALL_MAX_MS } from '../../base/http/closing.ts';
-import { TIMEOUT_HEADER } from '../../base/http/write-headers.ts';
 import { CUT_OFF_FIELD } from '../../base/http/cut-off.ts';
+import { CLUSTER_HEADER } from '../../base/http/cluster-header.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { StallWatch } from '../../base/stall-watch.ts';
 import { quoted } from '../../load/job/spec/canonical-path.ts';
-import type { HttpContext, HttpDeps, HttpState, PortRole } from './context.ts';
+import type { HttpDeps, HttpState, PortRole } from './context.ts';
 import { parseTarget, Query } from './query.ts';
 import { replyProblem } from './reply.ts';
+import { NO_CLIENT } from '../../write/once/attempt.ts';
 
 type HttpMiddleware = Middleware<HttpState>;
 
@@ -42,6 +42,8 @@ export function respondToErrors(deps: HttpDeps, port: PortRole): HttpMiddleware 
     ctx.set('X-Request-Id', ctx.state.requestId);
     ctx.set(...NOSNIFF);
     const startedMs = deps.clock.nowMs();
+    ctx.state.arrivedMs = startedMs;
+    ctx.state.attempt = NO_CLIENT;
     ctx.res.once('close', () => {
       if (ctx.state.isLeftToThread) return;
       deps.onExchange({
@@ -82,10 +84,12 @@ export function routeOf(ctx: object): string {
   return typeof route === 'string' ? route : 'other';
 }
 
-/** Refuses malformed and too large requests before any route handles them. */
+/** Refuses misdirected, malformed and too large requests before any route handles them. */
 export function checkRequest(deps: HttpDeps, port: PortRole): HttpMiddleware {
   return async (ctx, next) => {
-    const { limits } = deps.services;
+    const { limits, clusterId } = deps.services;
+    refuseOtherCluster(ctx, clusterId);
+    if (ctx.state.caller && clusterId !== undefined) ctx.set(CLUSTER_HEADER, clusterId);
     const target = parseTarget(ctx.req.url ?? '/', limits.queryMaxBytes, {
       // Alluxio's Python clients put paths into queries without encoding them.
       isLenient: port === 'worker',
@@ -102,20 +106,15 @@ export function checkRequest(deps: HttpDeps, port: PortRole): HttpMiddleware {
   };
 }
 
-/**
- * A request waits in the system's buffers while this process stands still. If its client has given up
- * meanwhile and has asked another peer, the change would happen twice, and could undo later changes. A
- * client that is still there repeats the request, and has at least half of its timeout left for that.
- * @throws overloaded
- */
-export function refuseAbandoned(ctx: HttpContext, stalls: Pick<StallWatch, 'justStalledMs'>): void {
-  const timeout = ctx.get(TIMEOUT_HEADER);
-  if (timeout === '') return;
-  if (!/^[1-9]\d{0,14}$/.test(timeout))
-    throw invalidArgument(`${TIMEOUT_HEADER} ${quoted(timeout)} must be a whole number above 0`);
-  if (stalls.justStalledMs(Number(timeout) / 2) < Number(timeout)) return;
-  const message = 'this peer has stood still for longer than the timeout of the request: try again';
-  throw new RingloadError('overloaded', message);
+/** @throws other_cluster */
+export function refuseOtherCluster(
+  headers: { get(name: string): string },
+  clusterId: string | undefined,
+): void {
+  const named = headers.get(CLUSTER_HEADER);
+  if (named === '' || named === (clusterId ?? named)) return;
+  const message = `this peer does not belong to the cluster ${quoted(named)}`;
+  throw new RingloadError('other_cluster', message);
 }
 
 /** The innermost middleware, which runs only if no route matched. */

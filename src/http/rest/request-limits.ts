@@ -68,9 +68,9 @@ export class RequestLimits {
         list: ({ by: _, ...request }) => run(this.#files, () => files.list(request)),
       } satisfies FileService,
       jobs: {
-        submit: (spec, mayLoad) => jobs.submit(spec, mayLoad),
-        stop: (ref) => jobs.stop(ref),
-        retry: (ref, mayLoad) => jobs.retry(ref, mayLoad),
+        submit: (...given) => jobs.submit(...given),
+        stop: (...given) => jobs.stop(...given),
+        retry: (...given) => jobs.retry(...given),
         verify: (ref, options, signal) => jobs.verify(ref, options, signal),
         status: (ref) => run(this.#jobs, () => jobs.status(ref)),
         list: (filter) => run(this.#jobs, () => jobs.list(filter)),

@@ -60,6 +60,8 @@ type Parameters = Readonly<Record<string, z.ZodType<unknown, string | undefined>
 
 export interface Operation {
   readonly summary: string;
+  /** The route is refused after a pause of the peer. `keyed`: it also takes an `Idempotency-Key`. */
+  readonly change?: 'keyed' | 'unkeyed';
   /** Parameters of the path (`:name`) and of the query. */
   readonly input?: Parameters;
   /** For probes and scrapers, which add parameters of their own. */

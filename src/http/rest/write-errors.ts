@@ -1,6 +1,7 @@
 /** The errors of the routes that write. Each has the code of the S3 port for the same fault in its details. */
 import { type ErrorCode, RingloadError } from '../../base/errors.ts';
 import { toWriteError } from '../s3/s3-error.ts';
+import { isAfterPause } from '../../write/objects/refusals.ts';
 
 const CODE_OF_S3_CODE: Readonly<Record<string, ErrorCode>> = {
   SlowDown: 'ufs_throttled',
@@ -18,7 +19,9 @@ const CODE_OF_STATUS: Readonly<Record<number, ErrorCode>> = {
 
 export function writeErrorOf(thrown: unknown): RingloadError {
   const cause = toWriteError(thrown);
-  const code = CODE_OF_S3_CODE[cause.code] ?? CODE_OF_STATUS[cause.status];
+  const code = isAfterPause(thrown)
+    ? 'peer_paused'
+    : (CODE_OF_S3_CODE[cause.code] ?? CODE_OF_STATUS[cause.status]);
   const details = { s3Code: cause.code };
   return new RingloadError(code ?? 'invalid_argument', cause.message, { cause, details });
 }

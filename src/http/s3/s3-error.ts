@@ -112,6 +112,7 @@ const COUNTERPARTS: Partial<Record<ErrorCode, S3ErrorCode>> = {
   overloaded: 'SlowDown',
   no_leader: 'ServiceUnavailable',
   not_leader: 'ServiceUnavailable',
+  peer_paused: 'ServiceUnavailable',
   peer_unreachable: 'ServiceUnavailable',
   deadline_exceeded: 'ServiceUnavailable',
   segment_corrupt: 'ServiceUnavailable',
@@ -169,6 +170,7 @@ const CODE_OF_REFUSAL: Record<RefusalReason, S3ErrorCode> = {
   'part-count': 'MalformedXML',
   part: 'InvalidPart',
   inconsistent: 'InvalidRequest',
+  paused: 'ServiceUnavailable',
   unsupported: 'NotImplemented',
 };
 

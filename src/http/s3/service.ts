@@ -25,6 +25,7 @@ import { bucketOfHost, parseTarget, queryValue } from './target.ts';
 import { respondToWrite } from './writes/write-door.ts';
 import type { Writes } from '../../write/objects/writes.ts';
 import { bucketsXml, locationXml, XML_HEAD } from '../contract/s3-xml.ts';
+import { arrivedAt } from '../../write/objects/arrived-writes.ts';
 
 export interface S3ServiceOptions {
   readonly files: NameSource;
@@ -105,7 +106,10 @@ export class S3Service {
     const bucket = this.#buckets.get(target.bucket);
     if (!bucket) throw noSuchBucket(target.bucket);
     // The one GET of a key that comes here is for the parts of an upload.
-    if (isWrite || target.key !== '') return respondToWrite(this.#options, call, bucket);
+    if (isWrite || target.key !== '') {
+      const { stores, writes, clock } = this.#options;
+      return respondToWrite({ stores, writes: arrivedAt(writes, clock.nowMs()) }, call, bucket);
+    }
     const seen = bucketFor(principalOf(call.caller), bucket);
     if (seen.mounts.length === 0) throw new S3Error('AccessDenied');
     return this.#bucket(call, seen);

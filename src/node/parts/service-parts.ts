@@ -42,6 +42,7 @@ import { EventBook } from '../../admin/services/event-book.ts';
 import { NodeHistoryService } from '../../admin/services/history-service.ts';
 import { NodeMountService } from '../../admin/mounts/mount-service.ts';
 import { RetentionKeeper } from '../../retention/retention-keeper.ts';
+import type { Attempts } from '../../write/once/attempt.ts';
 import type { RenameParts } from './write/rename-parts.ts';
 import type { RepairParts } from './caches/repair-parts.ts';
 import { ownNames } from '../ports/listen.ts';
@@ -83,6 +84,7 @@ interface Context extends Wiring {
   readonly troubles: () => readonly string[];
   readonly order: ChangeParts;
   readonly renames: RenameParts;
+  readonly attempts: Attempts;
   readonly snapshots: OpenSnapshotParts;
   readonly write: HttpServices['write'];
 }
@@ -234,8 +236,8 @@ export function openServices(context: Context): Services {
   const mounts = new NodeMountService(parts);
   const services: HttpServices = {
     jobs: overriding<HttpServices['jobs']>(jobs, (inner) => ({
-      submit: async (spec, mayLoad) => {
-        const submitted = await inner.submit(spec, mayLoad);
+      submit: async (spec, ...rest) => {
+        const submitted = await inner.submit(spec, ...rest);
         onJob(spec);
         return submitted;
       },
@@ -275,6 +277,8 @@ export function openServices(context: Context): Services {
       defaultSegmentSizeBytes: load.segmentSizeBytes,
       newId: randomUUID,
     }),
+    attempts: context.attempts,
+    clusterId: cluster.membership.clusterId,
     write: context.write,
     offerPlaces: () =>
       local.localSocket && {
@@ -295,7 +299,6 @@ export function openServices(context: Context): Services {
   const app = createHttpApp(services, {
     logger,
     clock,
-    stalls: local.stalls,
     version: context.version,
     hosts: ownNames(context.loaded.config),
     repositories,

@@ -262,7 +262,12 @@ function notifyThreads(
   notify();
 }
 
-function threadData({ local, loaded, access }: Context): Omit<EngineThreadData, keyof SharedCache> {
+function threadData({
+  local,
+  cluster,
+  loaded,
+  access,
+}: Context): Omit<EngineThreadData, keyof SharedCache> {
   return {
     mounts: local.stores.mounts,
     named: local.stores.named,
@@ -270,6 +275,7 @@ function threadData({ local, loaded, access }: Context): Omit<EngineThreadData, 
     localSocket: local.localSocket,
     who: s3Clients(loaded, access.list),
     doors: {
+      clusterId: cluster.membership.clusterId,
       hosts: ownNames(loaded.config),
       queryMaxBytes: loaded.config.http.queryMaxBytes,
       bodyMaxBytes: loaded.config.http.bodyMaxBytes,

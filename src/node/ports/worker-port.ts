@@ -36,7 +36,6 @@ export async function openWorkerPort(context: Context): Promise<string | undefin
   const app = createHttpApp(services, {
     logger,
     clock: local.clock,
-    stalls: local.stalls,
     port: 'worker',
     worker: doors,
     version: context.version,

@@ -22,7 +22,7 @@ import type {
 import { kindOf } from '../../stores/table.ts';
 import type { UfsObject, UnderStores } from '../../stores/under-store.ts';
 import { leftUntouched } from '../../stores/write-outcome.ts';
-import type { WriteOrder } from '../changes/write-order.ts';
+import type { WriteNotice, WriteOrder } from '../changes/write-order.ts';
 import { copyBytes, findSource, keptOf, metadataOf, objectWays, partWays } from './copies.ts';
 import { checkObjectChecksum, checkParts } from './object-checksum.ts';
 import { Payload, type PayloadTools } from './payload.ts';
@@ -34,8 +34,13 @@ import { OBJECT_MAX_BYTES } from './writes.ts';
 import type * as W from './writes.ts';
 
 /** The log of changes, as a write uses it. */
-export type WriteNotices = Pick<WriteOrder, 'begin'>;
-export type NoticeKind = Parameters<WriteNotices['begin']>[1];
+export interface WriteNotices {
+  /** Resolves when the store may be touched. @throws peer_paused */
+  begin(paths: readonly string[], kind: NoticeKind, arrivedMs?: number): Promise<WriteNotice>;
+  /** For a write that goes on sending to the store after its beginning. @throws peer_paused */
+  requireNoPause?(arrivedMs: number): Promise<void>;
+}
+export type NoticeKind = Parameters<WriteOrder['begin']>[1];
 
 export interface ObjectWritesOptions extends PayloadTools {
   /** Absent: no bytes are kept. */
@@ -78,13 +83,15 @@ export class ObjectWrites implements W.Writes {
     const writer = this.#writerOf(directory ?? path, options);
     if (directory !== undefined) {
       const make = () => writer.put({ path, ...NO_BYTES, fields: [] }, NEVER_ABORTS);
-      return this.#noticed([directory], 'write', make);
+      return this.#noticed([directory], { ...options, kind: 'write' }, make);
     }
     const uploads = part && uploadsOf(writer);
     const fields = optionalField('content-md5', body.md5);
     if (!part) fields.push(...attributeFields(options.attributes), ...conditionFields(options));
     const payload = new Payload(body, OBJECT_MAX_BYTES, this.#options);
-    const bytes = sizeBytes <= SMALL_BODY_BYTES ? await payload.collect() : payload.pieces();
+    const beforeLast = part ? undefined : () => this.#requireNoPause(options);
+    const bytes =
+      sizeBytes <= SMALL_BODY_BYTES ? await payload.collect() : payload.pieces(beforeLast);
     // An upload has no checksums in the store, so that parts with any kind of them fit.
     if (!part && payload.checksum) fields.push(checksumField(payload.checksum));
     const store = (body: Bytes['body']): Promise<W.Written> => {
@@ -92,7 +99,7 @@ export class ObjectWrites implements W.Writes {
       if (uploads) return asPart(uploads.putPart({ ...request, ...part }, NEVER_ABORTS));
       // If a body fails a check, its last piece is never sent, so the store has not changed.
       const put = () => writer.put(request, NEVER_ABORTS);
-      return this.#noticed([path], 'write', put, () => payload.isComplete);
+      return this.#noticed([path], { ...options, kind: 'write' }, put, () => payload.isComplete);
     };
     const written = await this.#through(path, options).withBody({ body: bytes, sizeBytes }, store);
     return { ...written, checksum: payload.checksum };
@@ -114,7 +121,9 @@ export class ObjectWrites implements W.Writes {
       ? partWays({ path, writer, uploads: uploadsOf(writer) }, part, NEVER_ABORTS)
       : objectWays({ path, writer }, { store, source }, options, NEVER_ABORTS);
     const copy = () => copyBytes(store, { ...source, range }, ways, NEVER_ABORTS);
-    const written = await (part ? asPart(copy()) : this.#noticed([path], 'write', copy));
+    const written = await (part
+      ? asPart(copy())
+      : this.#noticed([path], { ...options, kind: 'write' }, copy));
     const content = { kind: 'copy', path: source.path, version: source.version, range } as const;
     const mtimeMs = written.mtimeMs ?? this.#options.clock.wallMs();
     return this.#through(path, options).stored(content, { ...written, mtimeMs });
@@ -124,7 +133,7 @@ export class ObjectWrites implements W.Writes {
     const { ifMatch } = options;
     const directory = directoryOf(path);
     const writer = this.#writerOf(directory ?? path, options);
-    return this.#noticed([directory ?? path], 'delete', async () => {
+    return this.#noticed([directory ?? path], { ...options, kind: 'delete' }, async () => {
       if (ifMatch === undefined || directory !== undefined) {
         return writer.delete(path, NEVER_ABORTS);
       }
@@ -149,20 +158,36 @@ export class ObjectWrites implements W.Writes {
       }
     }
     let untouchedCount = 0;
+    let paused: RingloadError | undefined;
     const remove = async ([path, writer]: [string, StoreWriter]): Promise<void> => {
+      // Clients repeat a request that fails, but not a key that fails in it.
+      await this.#requireNoPause(options).catch(
+        (thrown: unknown) => (paused = toRingloadError(thrown)),
+      );
+      if (paused) return;
       await writer.delete(path, NEVER_ABORTS).catch((thrown: unknown) => {
         if (leftUntouched(thrown)) untouchedCount += 1;
         errors.set(path, toWireError(thrown));
       });
     };
     const removeAll = async () => {
-      await forEachAtOnce([...writers], DELETES_IN_FLIGHT, remove);
+      await forEachAtOnce([...writers], DELETES_IN_FLIGHT, async (each) => {
+        if (!paused) await remove(each);
+      });
+      if (paused) throw paused;
       return {};
     };
     const mayHaveChanged = (): boolean => untouchedCount < writers.size;
     const isOrdered =
       writers.size === 0 ||
-      (await this.#noticed([...writers.keys()], 'delete', removeAll, mayHaveChanged)).isOrdered;
+      (
+        await this.#noticed(
+          [...writers.keys()],
+          { ...options, kind: 'delete' },
+          removeAll,
+          mayHaveChanged,
+        )
+      ).isOrdered;
     return { errors: paths.map((path) => errors.get(path)), isOrdered };
   }
 
@@ -190,7 +215,7 @@ export class ObjectWrites implements W.Writes {
       ...(await checkObjectChecksum({ checksum, parts, listed, newSum: this.#options.newSum })),
     ];
     const onHead = (head: WriteResponse): void => onFields?.(head.fields);
-    const written = await this.#noticed([path], 'write', () =>
+    const written = await this.#noticed([path], { ...options, kind: 'write' }, () =>
       uploads.complete({ path, uploadId, parts, fields, onHead }, NEVER_ABORTS),
     );
     return this.#through(path, options).stored({ kind: 'parts', uploadId, parts }, written);
@@ -203,6 +228,13 @@ export class ObjectWrites implements W.Writes {
 
   async listParts(path: string, { principal, ...page }: W.PartsOptions): Promise<PartPage> {
     return uploadsOf(this.#writerOf(path, { principal })).parts({ path, ...page }, NEVER_ABORTS);
+  }
+
+  /** @throws a refusal */
+  async #requireNoPause({ arrivedMs = Infinity }: W.ByPrincipal): Promise<void> {
+    await this.#options.notices.requireNoPause?.(arrivedMs).catch((thrown: unknown) => {
+      throw refusal('paused', toRingloadError(thrown).message);
+    });
   }
 
   #writerOf(path: string, { principal }: W.ByPrincipal): StoreWriter {
@@ -220,11 +252,11 @@ export class ObjectWrites implements W.Writes {
    */
   async #noticed<T extends object>(
     paths: readonly string[],
-    kind: NoticeKind,
+    { kind, arrivedMs }: W.ByPrincipal & { readonly kind: NoticeKind },
     change: () => Promise<T>,
     mayHaveChanged: () => boolean = () => true,
   ): Promise<T & W.Ordered> {
-    const notice = await this.#options.notices.begin(paths, kind);
+    const notice = await this.#options.notices.begin(paths, kind, arrivedMs);
     let result: T;
     try {
       result = await change();

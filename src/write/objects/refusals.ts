@@ -1,5 +1,5 @@
 /** The writes that are refused before the store has them. The reason lets a protocol choose its own code. */
-import { RingloadError } from '../../base/errors.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
 
 export type RefusalReason =
   /** The body is shorter or longer than declared, or its framing is broken. */
@@ -13,6 +13,8 @@ export type RefusalReason =
   | 'part'
   /** The values are right one by one, but not together. */
   | 'inconsistent'
+  /** The peer has stood still before the end of the body. */
+  | 'paused'
   | 'unsupported';
 
 /** Stores pass this error on when a body throws it, and do not count it as a failure of their own. */
@@ -22,4 +24,9 @@ export function refusal(reason: RefusalReason, message: string): RingloadError {
 
 export function reasonOf({ details }: RingloadError): RefusalReason | undefined {
   return details['refusal'] as RefusalReason | undefined;
+}
+
+export function isAfterPause(thrown: unknown): boolean {
+  const error = toRingloadError(thrown);
+  return error.code === 'peer_paused' || reasonOf(error) === 'paused';
 }

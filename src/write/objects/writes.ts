@@ -54,6 +54,8 @@ export interface Part {
 
 export interface ByPrincipal {
   readonly principal: Principal;
+  /** When the request arrived, by the clock of the main thread. Absent: no pause of the peer refuses it. */
+  readonly arrivedMs?: number;
 }
 
 export interface UploadOptions extends ByPrincipal {

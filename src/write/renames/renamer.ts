@@ -40,7 +40,8 @@ import { isPrincipal } from '../../cluster/state/shares.ts';
 export interface RenamerOptions extends Pick<MoveParts, 'writes'> {
   readonly runner: Runner;
   readonly state: { readonly current: ClusterState; onChange(listener: () => void): () => void };
-  readonly commit: (command: RenameCommand) => Promise<unknown>;
+  /** @param arrivedMs of the client's request, which a pause of this peer refuses */
+  readonly commit: (command: RenameCommand, arrivedMs?: number) => Promise<unknown>;
   /** Whether this peer has applied all that was committed at the call. False without a quorum. */
   readonly catchUp: () => Promise<boolean>;
   /** Called before the client is told. Never rejects. */
@@ -127,10 +128,12 @@ export class Renamer {
 
   /** A rename counts toward the share of its principal until it has ended. */
   #openInTurn(rename: Rename, principal: string | undefined): Promise<true> {
-    if (!isPrincipal(principal) || recordOf(this.#log, rename)) return this.#open(rename);
+    const arrivedMs = this.#options.clock.nowMs();
+    if (!isPrincipal(principal) || recordOf(this.#log, rename))
+      return this.#open(rename, arrivedMs);
     return new Promise((resolve, reject) => {
       const work = async (): Promise<void> => {
-        resolve(await this.#open(rename));
+        resolve(await this.#open(rename, arrivedMs));
         const isOpen = (renameRecord?: RenameRecord): boolean =>
           !!renameRecord && !renameRecord.end;
         while (isOpen(recordOf(this.#log, rename))) await this.#nextState(RESPONSE_MS);
@@ -140,7 +143,7 @@ export class Renamer {
   }
 
   /** Resolves when the state has the rename. */
-  async #open(rename: Rename): Promise<true> {
+  async #open(rename: Rename, arrivedMs: number): Promise<true> {
     const { commit, runner } = this.#options;
     const { signal } = this.#closed;
     const check = isOfDirectory(rename) ? checkDirectory : checkFile;
@@ -158,7 +161,7 @@ export class Renamer {
       );
       this.#proposing.add(keyOf(rename));
       try {
-        if (!refusal) await commit({ kind: 'rename.begin', ...rename, runner, after });
+        if (!refusal) await commit({ kind: 'rename.begin', ...rename, runner, after }, arrivedMs);
         if (!recordOf(this.#log, rename)) await this.#catchUp();
       } finally {
         this.#proposing.delete(keyOf(rename));

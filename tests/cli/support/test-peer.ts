@@ -37,8 +37,8 @@ export class TestPeer implements AsyncDisposable {
   }
 
   /** @param port 0 for any; a former port to come back on it. */
-  static async start(world: World, port = 0): Promise<TestPeer> {
-    const services = world.services();
+  static async start(world: World, port = 0, clusterId?: string): Promise<TestPeer> {
+    const services = Object.assign(world.services(), clusterId !== undefined && { clusterId });
     const routes = createHttpApp(services, {
       logger: silentLogger,
       clock: systemClock,

@@ -53,6 +53,9 @@ import type { RecordedSpec } from '../../../src/cluster/state/records/job-record
 import { openRenameParts, type RenameParts } from '../../../src/node/parts/write/rename-parts.ts';
 import { visitCluster } from '../../../src/node/parts/cluster/visit-cluster.ts';
 import { StoreReach } from '../../../src/stores/reach.ts';
+import { openOnceParts } from '../../../src/node/parts/write/once-parts.ts';
+import type { Attempts } from '../../../src/write/once/attempt.ts';
+import { StallWatch } from '../../../src/base/stall-watch.ts';
 
 /** A started process, as far as it has got. */
 export interface Running {
@@ -73,6 +76,7 @@ export interface Services extends Reading {
   /** A write is `order.writes.begin`, a change of the store, and the `end` of the notice. */
   readonly order: SimChanges;
   readonly renames: RenameParts;
+  readonly attempts: Attempts;
 }
 
 const NOTHING_KEPT = { stored: () => Promise.resolve() };
@@ -329,7 +333,14 @@ export class SimPeer {
       random: local.random(),
       ...duties,
     });
+    const stalls = closer.own('stall watch', new StallWatch(clock, () => undefined));
+    const { pauses, attempts } = openOnceParts({
+      local: { clock, stalls },
+      cluster,
+      metrics: { count: ignore },
+    });
     running.services = {
+      attempts,
       snapshots: closer.own(
         'holds',
         new NodeSnapshotService({
@@ -345,7 +356,11 @@ export class SimPeer {
       repair,
       order,
       catalog,
-      renames: openRenameParts({ local, cluster, closer, logger }, order.writes, NOTHING_KEPT),
+      renames: openRenameParts(
+        { local, cluster, pauses, closer, logger },
+        order.writes,
+        NOTHING_KEPT,
+      ),
       jobs: new NodeJobService({
         ...loads,
         coordinator,

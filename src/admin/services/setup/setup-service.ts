@@ -8,6 +8,7 @@ import type { SetupService } from '../../../http/contract/setup-services.ts';
 import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import { catchUp, untilCaughtUp, type CatchUpOptions } from '../catch-up.ts';
 import { planSetup, setupOf, type PlanOptions } from './setup-plan.ts';
+import { NO_CLIENT, type Attempt } from '../../../write/once/attempt.ts';
 
 export interface SetupServiceOptions
   extends
@@ -32,10 +33,18 @@ export class NodeSetupService implements SetupService {
   }
 
   async apply(
-    ...[setup, { dryRun, prune, by, onChange }]: Parameters<SetupService['apply']>
+    ...[setup, options, attempt = NO_CLIENT]: Parameters<SetupService['apply']>
+  ): ReturnType<SetupService['apply']> {
+    if (!attempt.isRepeat) await untilCaughtUp(this.#options);
+    return attempt.once(() => this.#apply(setup, options, attempt));
+  }
+
+  async #apply(
+    ...[setup, { dryRun, prune, by, onChange }, attempt = NO_CLIENT]: Parameters<
+      SetupService['apply']
+    >
   ): ReturnType<SetupService['apply']> {
     const { state, clock, proposer, configured } = this.#options;
-    await untilCaughtUp(this.#options);
     const steps = planSetup(state(), setup, {
       ...this.#options,
       configured: configured(),
@@ -44,8 +53,12 @@ export class NodeSetupService implements SetupService {
       atMs: clock.wallMs(),
     });
     for (const { command } of steps) proposer.requireFormat(formatNeededBy(command));
+    const changes = steps.map(({ change }) => change);
     for (const [doneCount, { change, command }] of dryRun ? [] : steps.entries()) {
-      await this.#commit(command).catch((thrown: unknown) => {
+      const commit = (it: Attempt): Promise<unknown> => this.#commit(command, it);
+      const isLast = doneCount === steps.length - 1;
+      const committed = isLast ? attempt.responding(changes, commit) : commit(attempt.withoutKey());
+      await committed.catch((thrown: unknown) => {
         const { code, message, details } = toRingloadError(thrown);
         const rest = `${doneCount} of ${steps.length} changes are made, and another apply makes the rest`;
         const what = `${change.action} ${change.kind} ${change.path}`;
@@ -53,16 +66,16 @@ export class NodeSetupService implements SetupService {
       });
       onChange?.(change);
     }
-    return steps.map(({ change }) => change);
+    return changes;
   }
 
   /** The service of mounts waits until a change is in force, and asks all peers what a removal keeps. */
-  async #commit(command: Command): Promise<unknown> {
+  async #commit(command: Command, attempt: Attempt): Promise<unknown> {
     const { mounts, proposer } = this.#options;
-    if (command.kind === 'mount.set') return mounts.set(command.path, command.changes);
-    if (command.kind === 'mount.remove') return mounts.remove(command.path);
-    if (command.kind !== 'mount.add') return proposer.commit(command);
+    if (command.kind === 'mount.set') return mounts.set(command.path, command.changes, attempt);
+    if (command.kind === 'mount.remove') return mounts.remove(command.path, attempt);
+    if (command.kind !== 'mount.add') return attempt.commit(proposer, command);
     const { path, ...settings } = command.mount;
-    return mounts.add(path, settings);
+    return mounts.add(path, settings, attempt);
   }
 }

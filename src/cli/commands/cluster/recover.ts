@@ -3,7 +3,7 @@ import { createInterface } from 'node:readline';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { ClusterView, RecoveryPlan } from '../../../http/contract/services.ts';
 import type { RingloadClient } from '../../../client/client.ts';
-import { pause, wasRepeated } from '../../../client/peer-caller.ts';
+import { pause } from '../../../client/peer-caller.ts';
 import type { CliContext } from '../../context.ts';
 import { formatCount, plural, printable, tableLines } from '../../text/format.ts';
 import type { CommandInput } from '../../input.ts';
@@ -26,8 +26,8 @@ export async function runClusterRecover(context: CliContext, input: CommandInput
   try {
     await client.recovery.run(plan.lost.map(({ id }) => id));
   } catch (thrown) {
-    // The first attempt may have recovered the cluster although its response was lost.
-    const isRefused = wasRepeated(thrown) && toRingloadError(thrown).code === 'conflict';
+    // No log decides a recovery, so only the members show whether an earlier attempt has made it.
+    const isRefused = toRingloadError(thrown).code === 'conflict';
     if (!isRefused || hasLost(await client.cluster(), plan)) throw thrown;
   }
   await untilWorking(context, client, plan);

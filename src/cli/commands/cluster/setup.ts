@@ -31,9 +31,8 @@ export async function runClusterApply(context: CliContext, input: CommandInput):
       for (const fault of faults) context.terminal.error(printable(fault));
       throw invalidArgument(`${file.name} is refused, and nothing was changed`);
     });
-  const isDone = dryRun || planned?.length === 0;
-  const made = isDone ? undefined : await setup.apply(file.content, { dryRun, prune });
-  const changes = made ?? planned ?? [];
+  const isDone = dryRun || planned.length === 0;
+  const changes = isDone ? planned : await setup.apply(file.content, { dryRun, prune });
   const count = plural(changes.length, 'change');
   await context.print({ changes, dryRun }, () => [
     ...changes.map(changeLine),

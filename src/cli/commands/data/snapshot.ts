@@ -46,7 +46,7 @@ export async function runSnapshotRollback(
 ): Promise<number> {
   const path = input.argument(0);
   const client = await context.connect();
-  // By its id, so that a repeated request does not go back twice.
+  // By its id: below cluster format 8, a repeated request would go back twice.
   const { snapshots } = await client.snapshots.list(path);
   const id = input.args[1] ?? snapshots[snapshots.findIndex(({ current }) => current) - 1]?.id;
   const snapshot = await client.snapshots.rollBack({ path, ...(id !== undefined && { id }) });

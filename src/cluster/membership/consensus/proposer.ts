@@ -74,15 +74,21 @@ export class Proposer {
 
   /**
    * The value that applying the command gave.
+   * @param beforeSend runs before each attempt, and may throw to end them
    * @throws the error that applying it gave; no_leader, with the detail `logFull` when the leader takes no
    *   more commands for the moment; conflict when some member is too old for it
    */
-  async commit(given: Command, deadlineMs = COMMIT_DEADLINE_MS): Promise<unknown> {
+  async commit(
+    given: Command,
+    deadlineMs = COMMIT_DEADLINE_MS,
+    beforeSend?: () => Promise<void>,
+  ): Promise<unknown> {
     refuseOldAnnouncement(given);
     const command = this.#limited(given);
     const { clock } = this.#options;
     const untilMs = clock.nowMs() + deadlineMs;
     for (;;) {
+      if (beforeSend) await beforeSend();
       // Why not less: a timer that fires late must not turn the last attempt into a wrong request.
       const leftMs = Math.max(1, untilMs - clock.nowMs());
       try {

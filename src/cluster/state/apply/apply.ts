@@ -32,6 +32,7 @@ import { checked, withoutGoneInMarks } from './apply-load-mark.ts';
 import { removeSchedule, runSchedule, setSchedule, withEndedRuns } from './apply-schedule.ts';
 import type { ClusterState, Applied } from '../cluster-state.ts';
 import type { Command, CommandOf } from '../commands.ts';
+import { applyOnce } from './apply-request.ts';
 import { renamesAfter } from '../records/renames.ts';
 import {
   announceStep,
@@ -48,6 +49,10 @@ import { isAtOrBelow } from '../../../stores/path.ts';
 import { expectGuests, withoutFreedSelections, withSelections } from './apply-guest.ts';
 
 export function apply(state: ClusterState, command: Command): Applied {
+  return applyOnce(state, command, applyNew);
+}
+
+function applyNew(state: ClusterState, command: Command): Applied {
   const applied = followedBy(
     (next) => withLoadedPaths(state, next),
     withinLimits(state, command, applyKind(state, command)),

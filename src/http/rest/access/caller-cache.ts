@@ -20,14 +20,14 @@ export class CallerCache implements Omit<CacheService, 'endPin'> {
 
   free(request: FreeRequest, signal: AbortSignal): ReturnType<CacheService['free']> {
     this.#requireFree(request);
-    const events = this.#cache.free(this.#owned(request), signal);
+    const events = this.#cache.free(this.#owned(request), signal, this.#use.attempt());
     this.#noteFree(request);
     return events;
   }
 
   submitFree(request: FreeRequest): FreeStatus {
     this.#requireFree(request);
-    const status = this.#cache.submitFree(this.#owned(request));
+    const status = this.#cache.submitFree(this.#owned(request), this.#use.attempt());
     this.#noteFree(request);
     return status;
   }
@@ -78,10 +78,18 @@ export class CallerCache implements Omit<CacheService, 'endPin'> {
     if (!isUnpin) requireAdmin(this.#use, 'change a rule');
     requirePath(this.#use, path);
     // The role load may end the pins of its own loads.
-    let rule = caller.role === 'admin' ? undefined : await this.#cache.endPin(path, caller.name);
+    let rule =
+      caller.role === 'admin'
+        ? undefined
+        : await this.#cache.endPin(path, caller.name, this.#use.attempt());
     if (rule === undefined) {
       requireAdmin(this.#use, `unpin ${path}, which none of its loads has pinned`);
-      rule = await this.#cache.setRule(path, changes, caller === ANYONE ? undefined : caller.name);
+      rule = await this.#cache.setRule(
+        path,
+        changes,
+        caller === ANYONE ? undefined : caller.name,
+        this.#use.attempt(),
+      );
     }
     this.#use.note({ action: 'rule', subject: path, details: JSON.stringify(changes) });
     return rule;

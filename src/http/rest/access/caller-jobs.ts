@@ -34,7 +34,7 @@ export class CallerJobs implements JobService {
   async submit(spec: JobSpec): ReturnType<JobService['submit']> {
     const roots = rootsOf(spec);
     const own = { ...(await specFor(this.#use, spec)), ...indexLimitOf(this.#use, spec) };
-    const response = await this.#jobs.submit(own, mayLoad(this.#use));
+    const response = await this.#jobs.submit(own, mayLoad(this.#use), this.#use.attempt());
     if (response.outcome !== 'already-running') {
       const more = roots.length > 1 ? ` and ${String(roots.length - 1)} more` : '';
       this.#use.note({ action: 'submit', subject: `${spec.path}${more}`, details: response.jobId });
@@ -60,7 +60,7 @@ export class CallerJobs implements JobService {
 
   async stop(ref: JobRef): Promise<boolean> {
     const own = await this.#own(ref);
-    const stopped = own !== undefined && (await this.#jobs.stop(own));
+    const stopped = own !== undefined && (await this.#jobs.stop(own, this.#use.attempt()));
     if (stopped) this.#use.note({ action: 'stop', subject: refText(ref) });
     return stopped;
   }
@@ -69,7 +69,7 @@ export class CallerJobs implements JobService {
     const own = await this.#own(ref);
     if (!own) throw missing(ref);
     await this.#requireMaker(own);
-    const response = await this.#jobs.retry(own, mayLoad(this.#use));
+    const response = await this.#jobs.retry(own, mayLoad(this.#use), this.#use.attempt());
     this.#use.note({ action: 'retry', subject: refText(ref), details: response.jobId });
     return response;
   }
@@ -169,7 +169,7 @@ export class CallerJobs implements JobService {
 
 /** A caller sets, sees and ends a schedule if it may submit, see and stop its jobs. */
 export function schedulesFor(schedules: ScheduleService, use: Use): ScheduleService {
-  const { caller, note } = use;
+  const { caller, note, attempt } = use;
   const shown = ({ failure, warning, ...schedule }: ScheduleStatus): ScheduleStatus => ({
     ...schedule,
     ...(warning !== undefined && { warning: textFor(caller, warning) }),
@@ -187,13 +187,17 @@ export function schedulesFor(schedules: ScheduleService, use: Use): ScheduleServ
     list,
     set: async ({ spec, everyMs }) => {
       const limit = indexLimitOf(use, spec);
-      const response = await schedules.set({ spec: await specFor(use, spec), everyMs, ...limit });
+      const response = await schedules.set(
+        { spec: await specFor(use, spec), everyMs, ...limit },
+        attempt(),
+      );
       const details = `every ${formatExactDuration(everyMs)}`;
       note({ action: 'schedule', subject: spec.path, details });
       return { ...response, schedule: shown(response.schedule) };
     },
     remove: async (id) => {
       const { schedules: own, stale } = await list();
+      if (attempt().isDecided) return schedules.remove(id, attempt());
       const schedule = own.find((each) => each.id === id);
       if (!schedule && stale) {
         throw new RingloadError(
@@ -201,7 +205,7 @@ export function schedulesFor(schedules: ScheduleService, use: Use): ScheduleServ
           'no leader could be asked, and this peer does not know the schedule',
         );
       }
-      if (!schedule || !(await schedules.remove(id))) return false;
+      if (!schedule || !(await schedules.remove(id, attempt()))) return false;
       note({ action: 'schedule', subject: schedule.spec.path, details: 'ended' });
       return true;
     },

@@ -29,6 +29,8 @@ import type { Usage } from '../../contract/schemas/usage.ts';
 /** The services that rights apply to. */
 export type GuardedServices = Omit<
   HttpServices,
+  | 'attempts'
+  | 'clusterId'
   | 'limits'
   | 'health'
   | 'metrics'
@@ -51,9 +53,9 @@ export type CallerServices = Omit<GuardedServices, 'snapshots' | 'cache' | 'usag
 export function servicesFor(
   services: GuardedServices,
   files: PermittedFiles,
-  note: Use['note'],
+  request: Pick<Use, 'note' | 'attempt'>,
 ): CallerServices {
-  const use: Use = { caller: files.principal, links: files.links, note };
+  const use: Use = { caller: files.principal, links: files.links, ...request };
   const snapshots = new CallerSnapshots(services.snapshots, use);
   return {
     snapshots,
@@ -170,24 +172,28 @@ function supportFor(support: SupportService, { caller }: Use): SupportService {
 }
 
 /** A setup is about all paths. */
-function setupFor(setup: SetupService, { caller, note }: Use): SetupService {
+function setupFor(setup: SetupService, { caller, note, attempt }: Use): SetupService {
   const message = `${caller.name} may not export or apply a setup, because it has paths of its own`;
   const refuse = (): Promise<never> => Promise.reject(new RingloadError('forbidden', message));
   if (caller.paths !== undefined) return { export: refuse, apply: refuse };
   return {
     export: () => setup.export(),
     apply: (given, options) =>
-      setup.apply(given, {
-        by: caller.name,
-        ...options,
-        onChange: ({ action, kind, path, fields }) => {
-          note({ action: kind, subject: path, details: ['apply:', action, ...fields].join(' ') });
+      setup.apply(
+        given,
+        {
+          by: caller.name,
+          ...options,
+          onChange: ({ action, kind, path, fields }) => {
+            note({ action: kind, subject: path, details: ['apply:', action, ...fields].join(' ') });
+          },
         },
-      }),
+        attempt(),
+      ),
   };
 }
 
-function notedCluster(cluster: ClusterService, { caller, note }: Use): ClusterService {
+function notedCluster(cluster: ClusterService, { caller, note, attempt }: Use): ClusterService {
   return {
     view: async () => {
       const view = await cluster.view();
@@ -207,11 +213,11 @@ function notedCluster(cluster: ClusterService, { caller, note }: Use): ClusterSe
       note({ action: 'transfer', subject: to });
     },
     remove: async (id, options) => {
-      await cluster.remove(id, options);
+      await cluster.remove(id, options, attempt());
       note({ action: 'remove', subject: id, ...(options.force && { details: 'force' }) });
     },
     place: async (placement, dryRun) => {
-      const change = await cluster.place(placement, dryRun);
+      const change = await cluster.place(placement, dryRun, attempt());
       if (!dryRun) note({ action: 'placement', subject: placement });
       return change;
     },
@@ -225,7 +231,7 @@ function notedCluster(cluster: ClusterService, { caller, note }: Use): ClusterSe
 }
 
 /** Lists show the mounts that contain the caller's paths or lie below them. */
-function mountsFor(mounts: MountService, { caller, note }: Use): MountService {
+function mountsFor(mounts: MountService, { caller, note, attempt }: Use): MountService {
   // The message does not repeat the path, because a key may have been typed into it.
   const requireOwn = (path: string): void => {
     if (mayUse(caller, path)) return;
@@ -253,15 +259,15 @@ function mountsFor(mounts: MountService, { caller, note }: Use): MountService {
     },
     add: async (path, settings) => {
       requireOwn(path);
-      return noted(await mounts.add(path, settings));
+      return noted(await mounts.add(path, settings, attempt()));
     },
     set: async (path, changes) => {
       requireOwn(path);
-      return noted(await mounts.set(path, changes));
+      return noted(await mounts.set(path, changes, attempt()));
     },
     remove: async (path) => {
       requireOwn(path);
-      const response = await mounts.remove(path);
+      const response = await mounts.remove(path, attempt());
       if (response.removed) note({ action: 'mount', subject: path, details: 'removed' });
       return response;
     },

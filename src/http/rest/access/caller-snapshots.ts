@@ -8,6 +8,7 @@ import { quoted } from '../../../load/job/spec/canonical-path.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import type { SnapshotService, SnapshotStatus } from '../../contract/snapshot-services.ts';
 import { requireAdmin, requirePath, type Use } from './use.ts';
+import type { Attempt } from '../../../write/once/attempt.ts';
 
 export class CallerSnapshots {
   readonly #snapshots: SnapshotService;
@@ -33,7 +34,18 @@ export class CallerSnapshots {
     return { snapshots, stale };
   }
 
-  async rollBack(root: string, id: string | undefined): Promise<SnapshotStatus> {
+  rollBack(root: string, id: string | undefined): Promise<SnapshotStatus> {
+    requirePath(this.#use, root);
+    return this.#attempt.once(() => this.#rollBack(root, id));
+  }
+
+  /** @param id undefined: all @returns the ids */
+  remove(root: string, id: string | undefined, force: boolean): Promise<string[]> {
+    requirePath(this.#use, root);
+    return this.#attempt.once(() => this.#remove(root, id, force));
+  }
+
+  async #rollBack(root: string, id: string | undefined): Promise<SnapshotStatus> {
     const all = await this.#ofRoot(root);
     const current = named(all, root, 'current');
     const wanted = id === undefined ? all[all.indexOf(current) - 1] : named(all, root, id);
@@ -45,40 +57,59 @@ export class CallerSnapshots {
     const { owner = '' } = current;
     if (owner !== this.#use.caller.name)
       requireAdmin(this.#use, `roll back ${root}, whose snapshots ${owner} owns`);
-    await this.#snapshots.rollBack(root, wanted.id);
-    this.#use.note({ action: 'snapshot', subject: root, details: `rolled back to ${wanted.id}` });
-    return { ...wanted, current: true };
+    const shown = await this.#attempt.responding({ ...wanted, current: true }, (attempt) =>
+      this.#snapshots.rollBack(root, wanted.id, attempt),
+    );
+    this.#use.note({ action: 'snapshot', subject: root, details: `rolled back to ${shown.id}` });
+    return shown;
   }
 
-  /** @param id undefined: all @returns the ids */
-  async remove(root: string, id: string | undefined, force: boolean): Promise<string[]> {
+  async #remove(root: string, id: string | undefined, force: boolean): Promise<string[]> {
     const all = await this.#ofRoot(root);
     const one = id === undefined ? undefined : named(all, root, id);
     const meant = one ? [one] : all;
     this.#requireMaker(meant, 'remove');
-    await this.#snapshots.remove(root, one?.id, force);
+    const ids = await this.#attempt.responding(
+      meant.map((each) => each.id),
+      (attempt) => this.#snapshots.remove(root, one?.id, force, attempt),
+    );
     this.#use.note({ action: 'snapshot', subject: root, details: `removed ${one?.id ?? 'all'}` });
-    return meant.map((each) => each.id);
+    return ids;
   }
 
   async hold(path: string, id: string, name: string, leaseMs: number): Promise<SnapshotStatus> {
-    const snapshot = named(await this.#current(path), path, id);
-    await this.#snapshots.hold(snapshot, { name, by: this.#use.caller.name, leaseMs });
-    return snapshot;
+    const all = await this.#current(path);
+    const holder = { name, by: this.#use.caller.name, leaseMs };
+    const held = await this.#attempt.once(() => {
+      const snapshot = named(all, path, id);
+      // A snapshot may have thousands of holders, which each renewal would write to the log.
+      return this.#attempt.responding({ ...snapshot, holders: [] }, (attempt) =>
+        this.#snapshots.hold(snapshot, holder, attempt),
+      );
+    });
+    return { ...held, holders: all.find((each) => each.id === held.id)?.holders ?? [] };
   }
 
   /** False if the caller has no such hold. */
-  async release(path: string, id: string, name: string): Promise<boolean> {
+  release(path: string, id: string, name: string): Promise<boolean> {
     const by = this.#use.caller.name;
-    const snapshot = named(await this.#current(path), path, id);
-    await this.#snapshots.release(snapshot, { name, by });
-    return snapshot.holders.some((each) => each.name === name && each.by === by);
+    return this.#attempt.once(async () => {
+      const snapshot = named(await this.#current(path), path, id);
+      const isHeld = snapshot.holders.some((each) => each.name === name && each.by === by);
+      return this.#attempt.responding(isHeld, (attempt) =>
+        this.#snapshots.release(snapshot, { name, by }, attempt),
+      );
+    });
   }
 
   /** A free of pinned files removes the snapshots at and below its path. @throws forbidden */
   requireFree(path: string): void {
     const below = this.#snapshots.known().filter(({ root }) => isAtOrBelow(path, root));
     this.#requireMaker(below, 'free');
+  }
+
+  get #attempt(): Attempt {
+    return this.#use.attempt();
   }
 
   async #current(path: string): Promise<readonly SnapshotStatus[]> {
@@ -88,7 +119,6 @@ export class CallerSnapshots {
   }
 
   async #ofRoot(root: string): Promise<readonly SnapshotStatus[]> {
-    requirePath(this.#use, root);
     const all = await this.#current(root);
     if (all[0]?.root === root) return all;
     const hint = all[0] ? `: it lies below ${all[0].root}, which has` : '';

@@ -52,8 +52,12 @@ export function admission(
     const from = ctx.req.socket.remoteAddress ?? '';
     const services = servicesOf(known?.name);
     const files = new PermittedFiles(services.files, caller, services.resolveLinks);
-    ctx.state.services = servicesFor(services, files, (change) => {
-      services.audit.note({ atMs: clock.wallMs(), who: caller.name, from, ...change });
+    ctx.state.services = servicesFor(services, files, {
+      attempt: () => ctx.state.attempt,
+      note: (change) => {
+        if (ctx.state.attempt.isRepeat) return;
+        services.audit.note({ atMs: clock.wallMs(), who: caller.name, from, ...change });
+      },
     });
   };
 }

@@ -3,10 +3,12 @@ import type { LinkRights } from '../../../read/rights/link-rights.ts';
 import { requireUse, type Principal } from '../../../read/rights/principal.ts';
 import type { AuditEntry } from '../../../base/model/audit.ts';
 import { RingloadError } from '../../../base/errors.ts';
+import type { Attempt } from '../../../write/once/attempt.ts';
 
 export interface Use {
   readonly caller: Principal;
   readonly links: LinkRights;
+  readonly attempt: () => Attempt;
   /** Notes a change that was made. */
   readonly note: (change: Pick<AuditEntry, 'action' | 'subject' | 'details'>) => void;
 }

@@ -22,6 +22,7 @@ const path = z
 export const CACHE_ROUTES = [
   route('POST /v1/cache/free', {
     role: 'load',
+    change: 'keyed',
     summary: 'Remove all cached data of a path on all peers. The under store does not change',
     body: fields(schemas.freeRequest, {
       path,
@@ -76,6 +77,7 @@ export const CACHE_ROUTES = [
 
   route('POST /v1/cache/rules', {
     role: 'load',
+    change: 'keyed',
     summary:
       "Change a path's cache rule, with the role admin. null removes a field; a rule without fields is deleted. The role load may unpin what its own loads have pinned",
     body: fields(schemas.ruleChange, {

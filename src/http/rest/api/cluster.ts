@@ -35,6 +35,7 @@ export const CLUSTER_ROUTES = [
 
   route('POST /v1/cluster/transfer', {
     role: 'admin',
+    change: 'unkeyed',
     summary: 'Make another member the leader',
     body: fields(schemas.transferRequest, { to: memberId }),
     output: { 200: json(schemas.transferred, 'the new leader') },
@@ -46,6 +47,7 @@ export const CLUSTER_ROUTES = [
 
   route('DELETE /v1/cluster/members/:id', {
     role: 'admin',
+    change: 'keyed',
     summary: 'Drain and remove a member',
     input: {
       id: member.describe('a UUID'),
@@ -60,6 +62,7 @@ export const CLUSTER_ROUTES = [
 
   route('POST /v1/cluster/placement', {
     role: 'admin',
+    change: 'keyed',
     summary: 'Spread copies over zones, or stop doing so. Data moves from peer to peer',
     body: fields(schemas.placementRequest, {
       placement: z.enum(PLACEMENTS, `must be ${PLACEMENTS.join(' or ')}`),
@@ -82,6 +85,7 @@ export const CLUSTER_ROUTES = [
 
   route('POST /v1/cluster/recovery', {
     role: 'admin',
+    change: 'unkeyed',
     summary:
       'Make a cluster of the survivors after the quorum is lost. Acknowledged changes may be lost. Without an access file, only from the host of the peer',
     body: fields(schemas.recoveryRequest, { lost: z.array(memberId, 'must be a list of ids') }),
@@ -139,6 +143,7 @@ export const CLUSTER_ROUTES = [
 
   route('POST /v1/mounts', {
     role: 'admin',
+    change: 'keyed',
     summary: 'Add a store (a bucket, or a prefix of it) on all peers',
     body: { schema: schemas.mount, parse: mountOf },
     output: { 200: json(schemas.mountAnswer, 'in force') },
@@ -147,6 +152,7 @@ export const CLUSTER_ROUTES = [
 
   route('PATCH /v1/mounts', {
     role: 'admin',
+    change: 'keyed',
     summary: 'Change settings of a store of the cluster',
     body: { schema: schemas.mountChange, parse: mountOf },
     output: { 200: json(schemas.mountAnswer, 'in force') },
@@ -155,6 +161,7 @@ export const CLUSTER_ROUTES = [
 
   route('DELETE /v1/mounts', {
     role: 'admin',
+    change: 'keyed',
     summary:
       'Remove a store from the cluster. Its loads end, and its cached data is freed; the data in the store does not change',
     input: { path: z.string().describe('path of the store') },

@@ -32,6 +32,7 @@ const accepted = { 202: json(schemas.jobAccepted, 'committed; Location names the
 export const JOB_ROUTES = [
   route('POST /v1/jobs', {
     role: 'load',
+    change: 'keyed',
     summary:
       'Load paths, or the files that an index file lists. If an active job loads the same, return it',
     body: spec,
@@ -108,6 +109,7 @@ export const JOB_ROUTES = [
 
   route('POST /v1/jobs/:id/stop', {
     role: 'load',
+    change: 'keyed',
     summary: 'Stop a job. A new submit of the same path resumes it',
     input: { id },
     output: { 200: json(schemas.stopped, 'whether the job was running') },
@@ -120,6 +122,7 @@ export const JOB_ROUTES = [
 
   route('POST /v1/jobs/:id/retry', {
     role: 'load',
+    change: 'keyed',
     summary: 'Load the failed files of a job again',
     input: { id },
     output: accepted,

@@ -24,11 +24,13 @@ import { JOB_ROUTES } from './jobs.ts';
 import { SETUP_ROUTES } from './setup.ts';
 import { WRITE_ROUTES } from './writes.ts';
 import { SNAPSHOT_ROUTES } from './snapshots.ts';
+import { KEY_HEADER } from '../../../base/http/write-headers.ts';
 
 type Json = Readonly<Record<string, unknown>>;
 
 /** Name of the security scheme. */
 const TOKEN = 'token';
+const KEY_MEANING = 'a repeat with this key gets the first result';
 
 export const API_ROUTES = [
   ...JOB_ROUTES,
@@ -94,6 +96,7 @@ function describe({ name, role }: Route, operation: Operation): Json {
       parameter(place, name, required, schema.description),
     ),
     ...Object.entries(headers).map(([name, meaning]) => parameter('header', name, false, meaning)),
+    ...(operation.change === 'keyed' ? [parameter('header', KEY_HEADER, false, KEY_MEANING)] : []),
   ];
   return {
     summary,

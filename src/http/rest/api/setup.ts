@@ -10,6 +10,7 @@ import * as schemas from '../../contract/schemas/setup.ts';
 export const SETUP_ROUTES = [
   route('POST /v1/schedules', {
     role: 'load',
+    change: 'keyed',
     summary:
       'Load paths now, and again after each interval. A schedule that loads the same is changed',
     body: {
@@ -29,6 +30,7 @@ export const SETUP_ROUTES = [
 
   route('DELETE /v1/schedules/:id', {
     role: 'load',
+    change: 'keyed',
     summary: 'End a schedule. A job that runs goes on, and what is cached stays',
     input: { id: z.string().toLowerCase().describe('a UUID') },
     output: { 200: json(schemas.scheduleRemoved, 'ended') },
@@ -47,6 +49,7 @@ export const SETUP_ROUTES = [
 
   route('POST /v1/cluster/setup', {
     role: 'admin',
+    change: 'keyed',
     summary:
       'Check a setup, then add and change its stores, rules and schedules. A peer without an access file takes it only from its own host',
     input: {

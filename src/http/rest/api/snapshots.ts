@@ -40,6 +40,7 @@ export const SNAPSHOT_ROUTES = [
 
   route('POST /v1/snapshots/rollback', {
     role: 'load',
+    change: 'keyed',
     summary: 'Switch a path to another of its snapshots. Stops its load and pauses its schedule',
     body: fields(schemas.rollbackRequest, { path, id: id.nullish() }),
     output: { 200: json(schemas.snapshot, 'the current snapshot') },
@@ -49,6 +50,7 @@ export const SNAPSHOT_ROUTES = [
 
   route('POST /v1/snapshots/remove', {
     role: 'load',
+    change: 'keyed',
     summary: 'Remove one snapshot of a path, or all. The under store does not change',
     body: fields(schemas.removeRequest, { path, id: id.nullish(), all: flag, force: flag }),
     output: { 200: json(schemas.snapshotsRemoved, 'removed') },
@@ -61,6 +63,7 @@ export const SNAPSHOT_ROUTES = [
 
   route('POST /v1/snapshots/hold', {
     role: 'read',
+    change: 'keyed',
     summary:
       'Hold a snapshot for a time, so that newer snapshots do not push it out. The same request with its id renews the hold',
     body: fields(schemas.holdRequest, { path, id, holder, lease: lease.nullish() }),
@@ -71,6 +74,7 @@ export const SNAPSHOT_ROUTES = [
 
   route('POST /v1/snapshots/release', {
     role: 'read',
+    change: 'keyed',
     summary: 'End a hold of the caller',
     body: fields(schemas.releaseRequest, { path, id, holder }),
     output: { 200: json(schemas.snapshotReleased, 'whether there was such a hold') },

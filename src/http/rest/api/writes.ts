@@ -25,6 +25,7 @@ import type { UfsObject } from '../../../stores/under-store.ts';
 import { copiedRange } from '../../../write/objects/copies.ts';
 import { etagOf, PART_MAX_NUMBER } from '../../../write/objects/writes.ts';
 import type { Body, Conditions, Part, Writes, Written } from '../../../write/objects/writes.ts';
+import { arrivedAt } from '../../../write/objects/arrived-writes.ts';
 
 const file = z.string().transform((typed) => checkFilePath(typed));
 const path = file.describe('a file in a store with `writes=through`');
@@ -146,6 +147,7 @@ export const WRITE_ROUTES = [
 
   route('POST /v1/writes/rename', {
     role: 'load',
+    change: 'unkeyed',
     summary: 'Rename a file or a directory within its store. Repeat the request until it is done',
     input: {
       path: file.describe('the new name; for a directory a missing or empty one'),
@@ -207,7 +209,7 @@ function operationOn({ ctx, deps }: WriteCall, path: string, ...sources: string[
   const writes = deps.services.write([path, ...sources], ctx.req.socket.remoteAddress ?? '');
   return async <T>(operation: Operation<T>): Promise<T> => {
     try {
-      return await operation(writes, caller);
+      return await operation(arrivedAt(writes, ctx.state.arrivedMs), caller);
     } catch (thrown) {
       throw writeErrorOf(thrown);
     }

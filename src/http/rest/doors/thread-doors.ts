@@ -20,7 +20,7 @@ import type {
 import { tokenOf } from '../access/guard.ts';
 import { pathFromQuery } from '../../alluxio/worker/file-id.ts';
 import { windowOf } from '../../alluxio/worker/windows.ts';
-import { refuseForeignPage, NOSNIFF, requestIdOf } from '../middleware.ts';
+import { refuseForeignPage, refuseOtherCluster, NOSNIFF, requestIdOf } from '../middleware.ts';
 import { parseTarget, type RequestTarget } from '../query.ts';
 import { parseJsonObject } from '../../contract/strict-json.ts';
 import { parseBatchRequest } from '../../contract/batch-request.ts';
@@ -32,6 +32,8 @@ import { jsonResponse, listingOf, problemResponse } from './listings.ts';
 export interface DoorSettings {
   /** Names of this peer. */
   readonly hosts: readonly string[];
+  /** Absent: the requests for any cluster are served. */
+  readonly clusterId?: string;
   readonly queryMaxBytes: number;
   readonly bodyMaxBytes: number;
   readonly pageSizeBytes: number;
@@ -92,12 +94,12 @@ export class ThreadDoors {
 
   /** Undefined: it is no plain read of a file. @throws where the route would refuse the request */
   match(head: RequestHead, client: GuestClient): FileRequest | undefined {
-    const { hosts, queryMaxBytes } = this.#settings;
+    const { queryMaxBytes } = this.#settings;
     const isHead = head.method === 'HEAD';
     const headers = HeaderMap.ofFlat(head.headers);
     const principal = this.principalOf(headers.find('authorization') ?? '');
     if (!principal) return undefined;
-    refuseForeignPage(headers, client.localAddress, hosts);
+    this.#refuseStray(headers, client);
     const isWorker = client.port === 'worker';
     const target = parseTarget(head.target, queryMaxBytes, { isLenient: isWorker });
     const named = isWorker
@@ -138,7 +140,7 @@ export class ThreadDoors {
     const headers = HeaderMap.ofFlat(head.headers);
     const principal = listing && this.principalOf(headers.find('authorization') ?? '');
     if (!principal) return undefined;
-    refuseForeignPage(headers, client.localAddress, this.#settings.hosts);
+    this.#refuseStray(headers, client);
     const requestId = requestIdOf(headers.get('x-request-id'));
     let status: number | undefined;
     return {
@@ -172,7 +174,7 @@ export class ThreadDoors {
       /^application\/json(?:;|$)/.test(headers.get('content-type')) &&
       headers.find('content-encoding') === undefined;
     if (!principal || !isPlain) return undefined;
-    refuseForeignPage(headers, client.localAddress, this.#settings.hosts);
+    this.#refuseStray(headers, client);
     return {
       bodyBytes,
       parse: (body) => {
@@ -244,6 +246,11 @@ export class ThreadDoors {
     const window = windowOf(kind, query, page, this.#settings.pageSizeBytes);
     const route = `/v1/${kind}/:id${page === undefined ? '' : '/page/:index'}`;
     return window && { route, path, window, page };
+  }
+
+  #refuseStray(headers: HeaderMap, { localAddress }: GuestClient): void {
+    refuseForeignPage(headers, localAddress, this.#settings.hosts);
+    refuseOtherCluster(headers, this.#settings.clusterId);
   }
 
   #count(route: string, method: string, status: number): number[] {

@@ -11,10 +11,13 @@ import type { Wiring } from '../cluster/cluster-parts.ts';
 import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
+import type { Pauses } from '../../../write/once/pauses.ts';
+import { refusingAfterPauses } from '../../../write/objects/arrived-writes.ts';
 
 interface Context extends Pick<Wiring, 'closer' | 'logger'> {
   readonly local: Pick<Wiring['local'], 'clock' | 'stores' | 'identity'>;
   readonly cluster: ClusterParts;
+  readonly pauses: Pauses;
 }
 
 export interface RenameParts {
@@ -31,16 +34,16 @@ export function openRenameParts(
   writes: WriteOrder,
   kept: Pick<KeptWrites, 'stored'>,
 ): RenameParts {
-  const { local, cluster } = wiring;
+  const { local, cluster, pauses } = wiring;
   const { clock, stores } = local;
   const { state } = cluster;
   const gate = new RenameGate(() => state.current.renames, clock);
   return {
     renamer: cluster.guests.visit ? renamerOfHost(cluster) : openRenamer(wiring, writes, kept),
     gate,
-    notices: {
-      begin: (paths, kind) => gate.beforeWrite(paths).then(() => writes.begin(paths, kind)),
-    },
+    notices: refusingAfterPauses(pauses, (paths, kind) =>
+      gate.beforeWrite(paths).then(() => writes.begin(paths, kind)),
+    ),
     stores: wrapStores(stores, (store) =>
       overriding(store, (inner) => ({
         list: (request, signal) =>
@@ -51,7 +54,7 @@ export function openRenameParts(
 }
 
 function openRenamer(
-  { local, cluster, closer, logger }: Context,
+  { local, cluster, pauses, closer, logger }: Context,
   writes: WriteOrder,
   kept: Pick<KeptWrites, 'stored'>,
 ): Renamer {
@@ -59,7 +62,8 @@ function openRenamer(
   const { state, self, proposer, calls } = cluster;
   const renamer = new Renamer({
     runner: { peer: self, generation: identity.generation },
-    commit: (command) => proposer.commit(command),
+    commit: (command, arrivedMs = Infinity) =>
+      proposer.commit(command, undefined, () => pauses.requireNoneSince(arrivedMs)),
     catchUp: () => catchUp({ ...cluster, clock }),
     state,
     stores,

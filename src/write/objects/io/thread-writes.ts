@@ -12,7 +12,7 @@ import {
 } from '../../../load/fill/io/store-thread/chunk-port.ts';
 import type { CallName, ThreadCalls } from '../../../load/fill/io/store-thread/thread-calls.ts';
 import type { WriteField } from '../../../stores/store-writer.ts';
-import { ObjectWrites, type NoticeKind } from '../object-writes.ts';
+import { ObjectWrites } from '../object-writes.ts';
 import type { ObjectWritesOptions, WriteNotices } from '../object-writes.ts';
 import type { Body, WriteOptions, Writes, Written } from '../writes.ts';
 import type { Outcome } from '../../changes/write-order.ts';
@@ -34,8 +34,8 @@ const OPERATION: CallName<
   readonly WriteField[]
 > = 'write-operation';
 /** The event says that the store may be touched. The reply says whether it may have changed. */
-const NOTICE: CallName<readonly [readonly string[], NoticeKind], boolean, true, Outcome> =
-  'write-notice';
+const NOTICE: CallName<Parameters<WriteNotices['begin']>, boolean, true, Outcome> = 'write-notice';
+const NO_PAUSE: CallName<number> = 'write-no-pause';
 
 /** Further ones go to the store thread: the main thread needs its connections for listings too. */
 const OWN_MAX_COUNT = 16;
@@ -44,12 +44,13 @@ const OWN_MAX_COUNT = 16;
 export function writesOver(thread: ThreadCalls, parts: ObjectWritesOptions): Writes {
   const own = new ObjectWrites(parts);
   let ownCount = 0;
-  thread.handle(NOTICE, async ([paths, kind], { emit, reply }) => {
-    const notice = await parts.notices.begin(paths, kind);
+  thread.handle(NOTICE, async (given, { emit, reply }) => {
+    const notice = await parts.notices.begin(...given);
     emit(true);
     // If the thread has failed, the end of the write is unknown.
     return notice.end((await reply) ?? true);
   });
+  thread.handle(NO_PAUSE, async (arrivedMs) => parts.notices.requireNoPause?.(arrivedMs));
   const run = <Name extends Plain>(
     name: Name,
     given: readonly unknown[],
@@ -108,8 +109,9 @@ export function handleWrites(
   open: (notices: WriteNotices) => Promise<Writes>,
 ): void {
   const notices: WriteNotices = {
-    begin: async (paths, kind) => {
-      const { reply, result } = await main.open(NOTICE, [paths, kind]);
+    requireNoPause: (arrivedMs) => main.call(NO_PAUSE, arrivedMs).result,
+    begin: async (...given) => {
+      const { reply, result } = await main.open(NOTICE, given);
       return {
         end: (outcome) => {
           reply(outcome);

@@ -175,24 +175,6 @@ test('jobs: the request id is echoed when it is harmless, made up otherwise', as
   }
 });
 
-test('jobs: after a stall, a change whose client may have given up is refused', async (t) => {
-  await using server = await TestServer.start({ stalls: { justStalledMs: () => 10_000 } });
-  const statusOf = async (timeout?: string, method = 'POST'): Promise<number> => {
-    const headers = {
-      'content-type': 'application/json',
-      ...(timeout !== undefined && { 'X-Ringload-Timeout-Ms': timeout }),
-    };
-    const body = method === 'POST' ? JSON.stringify({ path: 's3://b/p' }) : null;
-    return (await fetch(`${server.url}/v1/jobs`, { method, headers, body })).status;
-  };
-  t.is(await statusOf('10000'), 429);
-  for (const bad of ['0', '-1', '1.5', '10s']) t.is(await statusOf(bad), 400, bad);
-  t.deepEqual(await (await fetch(`${server.url}/v1/jobs`)).json(), { jobs: [] });
-  t.is(await statusOf('10000', 'GET'), 200);
-  t.is(await statusOf('10001'), 202);
-  t.is(await statusOf(), 202);
-});
-
 test('jobs: a verification is answered line by line, and ends with its report', async (t) => {
   await using server = await TestServer.start();
   const { jobs } = server.services;
