@@ -30,7 +30,7 @@ const SEGMENT_BYTES = 64 * KIB;
 const REQUEST_MAX_MS = 30_000;
 const LABEL = 'pool=a';
 /** With a read-only store, the first peer's cache is so small that it alone evicts. */
-const SMALL_CACHE_MIB = 8;
+const SMALL_CACHE_MIB = 16;
 const FOR_RELOADS = {
   RINGLOAD_CACHE_REGION_SIZE_BYTES: '1MiB',
   RINGLOAD_LOAD_JOB_RETENTION_MS: '1m',

@@ -6,12 +6,12 @@ import { DEFAULT_PROGRAM } from '../support/cluster.ts';
 import type { Peer } from '../support/peer-process.ts';
 import { requires } from '../support/requires.ts';
 import { missingFor, PREVIOUS, releasedProgram } from './releases.ts';
-import { cacheEverywhere, replace } from './upgrade-steps.ts';
+import { cacheEverywhere, reload, replace } from './upgrade-steps.ts';
 import { GONE, sizeAt, writableMounts, write } from './writes.ts';
 
 const test = requires(missingFor(PREVIOUS));
 
-test('rolling upgrade: with a secret no read, load or write fails, at members and at a guest, also when one peer goes back in between', async (t) => {
+test('rolling upgrade: with a secret no read, reload or write fails, at members and at a guest, and a peer can go back until the first load after the upgrade', async (t) => {
   const released = releasedProgram(PREVIOUS);
   const env = {
     ...PATIENT,
@@ -23,14 +23,19 @@ test('rolling upgrade: with a secret no read, load or write fails, at members an
   const cached = stage.addFiles({ count: 12 });
   await (await stage.load(cached, { replicas: 2 })).succeeds();
   await using reader = readSteadily(stage, cached);
+  let reloadCount = 0;
+  const beginReload = () => reload(t, stage, ++reloadCount);
+  await beginReload().then((end) => end());
   const upgradeUnderLoad = async (peer: Peer, program: string): Promise<void> => {
     const letGo = stage.holdReadsAfter(16);
     const load = await stage.load(stage.addFiles({ count: 8 }), { replicas: 2 });
     await load.isUnderWay();
+    const endReload = await beginReload();
     await replace(t, peer, program);
     letGo();
     await load.succeeds();
     await expectLoaded(t, load);
+    await endReload();
   };
   let round = 0;
   const writeEverywhere = async (): Promise<void> => {
@@ -56,8 +61,9 @@ test('rolling upgrade: with a secret no read, load or write fails, at members an
   await stage.cluster.waitForState(id, 'SUCCEEDED');
   for (const [peer, program] of [
     [second, DEFAULT_PROGRAM],
-    [second, released],
     [third, DEFAULT_PROGRAM],
+    // Only the guest has kept the cluster in format 7.
+    [second, released],
     [second, DEFAULT_PROGRAM],
     [guest, DEFAULT_PROGRAM],
   ] as const) {
@@ -76,7 +82,16 @@ test('rolling upgrade: with a secret no read, load or write fails, at members an
       );
     await writeEverywhere();
   }
+  await beginReload().then((end) => end());
+  await expectBytesFromCache(t, stage, cached.keys, peers);
   await reader.expectUnhurt(t);
   t.is((await currentView(stage)).members.length, 3);
   t.notRegex(stage.cluster.logs(), /too old|protocol_version/);
+
+  // The first load without a peer of the release has begun format 8.
+  await second.stop(60_000);
+  second.program = released;
+  await second.start();
+  t.not((await stage.cluster.waitFor(() => second.exit, 'the release to refuse the data')).code, 0);
+  t.regex(second.logs(), /the cluster uses format 8/);
 });

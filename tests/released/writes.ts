@@ -12,8 +12,8 @@ export function writableMounts(endpoint: string): string[] {
 }
 
 /** The negative status, if the read fails. */
-export async function sizeAt({ s3Url }: Peer, name: string): Promise<number> {
-  const response = await fetch(`${s3Url}/origin/${WRITABLE}/${name}`);
+export async function sizeAt({ s3Url }: Peer, name: string, directory = WRITABLE): Promise<number> {
+  const response = await fetch(`${s3Url}/origin/${directory}/${name}`);
   const { byteLength } = await response.arrayBuffer();
   return response.status === 404 ? GONE : response.ok ? byteLength : -response.status;
 }

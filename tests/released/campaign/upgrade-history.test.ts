@@ -1,5 +1,6 @@
-/** The checker of histories watches writes, renames, listings and snapshots during a rolling upgrade. */
+/** The checker of histories watches writes, renames, listings, snapshots and reloads during a rolling upgrade. */
 import { ProcessScene } from '../../history/process-scene.ts';
+import { Reloads } from '../../history/reloads.ts';
 import { Rounds } from '../../history/rounds.ts';
 import { Tally } from '../../history/tally.ts';
 import { DEFAULT_PROGRAM } from '../../support/cluster.ts';
@@ -21,5 +22,35 @@ requires(missingFor(PREVIOUS))(
     }
     t.deepEqual(tally.failures, []);
     for (const kind of ['writes', 'listings', 'snapshots']) t.truthy(tally.counts[kind], kind);
+  },
+);
+
+requires(missingFor(PREVIOUS))(
+  `rolling upgrade: loads stay true while the store changes, also for a member that misses the first one in the new format (seed ${SEED})`,
+  async (t) => {
+    t.timeout(600_000);
+    await using scene = await ProcessScene.open('steady', { program: releasedProgram(PREVIOUS), isReadOnly: true });
+    const tally = new Tally(SEED, () => undefined);
+    const reloads = new Reloads(scene, tally);
+    const reload = async (): Promise<void> => {
+      reloads.change({ written: 0.5, deleted: 0.2 });
+      await reloads.load({ copies: 2 });
+      await reloads.readEverywhere();
+    };
+    for (const peer of scene.cluster.peers) {
+      await reload();
+      await reloads.strike('stop', peer.index);
+      if (peer === scene.cluster.peers.at(-1)) {
+        // The first load waits until the member is down, which lets the second switch the format.
+        await reload();
+        await reload();
+      }
+      peer.program = DEFAULT_PROGRAM;
+      await reloads.bringBack(peer.index);
+      await reloads.readEverywhere();
+    }
+    await reloads.settle();
+    t.deepEqual(tally.failures, []);
+    t.is(tally.counts['loads.SUCCEEDED'], 6);
   },
 );
