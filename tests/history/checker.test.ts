@@ -1,6 +1,7 @@
 import test from 'ava';
 import { Checker } from './checker.ts';
 import { ABSENT, Contents } from './contents.ts';
+import { LoadChecker } from './load-checker.ts';
 
 /** Peer 2 has no quorum. */
 function open({ couldKnow = true } = {}) {
@@ -16,8 +17,8 @@ function open({ couldKnow = true } = {}) {
     checker.of(key).add(value);
     acknowledged();
   };
-  const read = (peer: number, value: number): string | undefined => {
-    checker.read(peer, 'f')('', (state) => state === value);
+  const read = (peer: number, value: number, isCutOff = false): string | undefined => {
+    checker.read(peer, 'f')('', (state) => state === value, isCutOff);
     return broken.pop();
   };
   write(0, 1);
@@ -48,10 +49,13 @@ test('checker: a write without a quorum binds its peer, and all once they have a
   t.is(read(0, 1), 'no older state');
 });
 
-test('checker: a peer without quorum and store may be behind, and may invent nothing', (t) => {
+test('checker: a peer without quorum and store may be behind if it says so, and may invent nothing', (t) => {
   const { write, read } = open({ couldKnow: false });
   write(0, 2);
-  t.deepEqual([read(1, 1), read(1, 7)], [undefined, 'one version']);
+  t.deepEqual(
+    [read(1, 1, true), read(1, 1), read(1, 7, true)],
+    [undefined, 'no older state', 'one version'],
+  );
 });
 
 test('checker: a write that is not stored, and a copy of an outdated source, are found', (t) => {
@@ -70,4 +74,40 @@ test('contents: a mix of two versions, or a part of one, is no value', (t) => {
   t.is(contents.valueIn(one), 2);
   t.is(contents.valueIn(Buffer.concat([one.subarray(0, 16), other.subarray(16)])), NaN);
   t.is(contents.valueIn(one.subarray(0, 16)), NaN);
+});
+
+/** The file is loaded as #1, and the store has #2. */
+function openLoaded() {
+  const broken: string[] = [];
+  const checker = new LoadChecker(3, (promise, isHeld) => {
+    if (!isHeld) broken.push(promise);
+  });
+  const read = (peer: number, value: number, isCutOff = false): string | undefined => {
+    checker.read(peer, 'f')(value, isCutOff);
+    return broken.pop();
+  };
+  checker.of('f').add(1);
+  checker.load(['f'])('succeeded');
+  checker.of('f').add(2);
+  return { checker, read };
+}
+
+test('load checker: only a load that succeeds rules out a state, and not for a cut-off peer', (t) => {
+  const { checker, read } = openLoaded();
+  checker.load(['f'])('unfinished');
+  t.is(read(0, 1), undefined);
+  checker.of('f').add(ABSENT);
+  checker.load(['f'])('succeeded');
+  t.deepEqual(
+    [read(0, 2), read(0, 2, true), read(0, 7, true)],
+    ['a load stays true', undefined, 'one version'],
+  );
+});
+
+test('load checker: a served version binds all members, unless a load is running', (t) => {
+  const { checker, read } = openLoaded();
+  t.deepEqual([read(0, 2), read(1, 1)], [undefined, 'no way back']);
+  checker.of('f').add(3);
+  checker.load(['f']);
+  t.deepEqual([read(0, 3), read(1, 2)], [undefined, undefined]);
 });

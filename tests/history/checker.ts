@@ -3,7 +3,8 @@
  *
  * The store belongs to the test, so the order of a file's states is known and nothing has to be searched.
  * A result is right if it is one of the states from the newest that was promised when the request began,
- * up to the newest that the store had when it ended.
+ * up to the newest that the store had when it ended. An older state needs a response that says that its peer
+ * is cut off.
  */
 import { ABSENT, type Value } from './contents.ts';
 
@@ -60,8 +61,8 @@ export function nameOf(value: Value): string {
 export interface Weather {
   /** The result tells whether the peer has been part of a quorum all the time since. */
   watchQuorum(peer: number): () => boolean;
-  /** The result tells whether the peer has had a way to learn of writes: a quorum, or the store. */
-  watchKnowledge(peer: number): () => boolean;
+  /** The result tells whether every peer has had a way to learn of writes of the file: a quorum, or the store. */
+  watchKnowledge(key: string): () => boolean;
 }
 
 export type Verdict = (promise: string, isHeld: boolean, message: () => string) => void;
@@ -96,9 +97,9 @@ export class Checker {
   /** As {@link write}. The source counts as read. */
   copy(peer: number, source: string, key: string): () => void {
     const from = this.of(source);
-    const oldest = this.#oldestFor(peer, from);
+    const oldest = this.#oldestFor(peer, source);
     return this.#change(peer, key, this.of(key).position + 1, () => {
-      const position = oldest();
+      const position = oldest(true);
       return (state) => state !== ABSENT && from.find(position, (each) => each === state) >= 0;
     });
   }
@@ -120,11 +121,14 @@ export class Checker {
   }
 
   /** Call it before the request is sent, and its result with a test of what the client has got. */
-  read(peer: number, key: string): (got: string, fits: (state: Value) => boolean) => void {
+  read(
+    peer: number,
+    key: string,
+  ): (got: string, fits: (state: Value) => boolean, isCutOff?: boolean) => void {
     const timeline = this.of(key);
-    const oldest = this.#oldestFor(peer, timeline);
-    return (got, fits) => {
-      const from = oldest();
+    const oldest = this.#oldestFor(peer, key);
+    return (got, fits, isCutOff = false) => {
+      const from = oldest(isCutOff);
       const promise = timeline.find(0, fits) < 0 ? 'one version' : 'no older state';
       this.#verdict(
         promise,
@@ -134,10 +138,10 @@ export class Checker {
     };
   }
 
-  #oldestFor(peer: number, timeline: Timeline): () => number {
-    const promised = timeline.promisedAt(peer);
-    const couldKnow = this.#weather.watchKnowledge(peer);
-    return () => (couldKnow() ? promised : 0);
+  #oldestFor(peer: number, key: string): (mayBeCutOff: boolean) => number {
+    const promised = this.of(key).promisedAt(peer);
+    const couldKnow = this.#weather.watchKnowledge(key);
+    return (mayBeCutOff) => (mayBeCutOff && !couldKnow() ? 0 : promised);
   }
 
   #change(

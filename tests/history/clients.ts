@@ -30,8 +30,9 @@ export async function readChecked(
   key: string,
 ): Promise<number> {
   const check = checker.read(peer, key);
-  const value = contents.valueIn((await target.read(peer, key)).bytes);
-  check(nameOf(value), (state) => state === value);
+  const { bytes, isCutOff } = await target.read(peer, key);
+  const value = contents.valueIn(bytes);
+  check(nameOf(value), (state) => state === value, isCutOff);
   return value;
 }
 
@@ -153,12 +154,13 @@ export class Clients {
   async #list(peer: number, directory: string): Promise<void> {
     const { target, checker, contents } = this.#options;
     const checks = keysIn(directory).map((key) => [key, checker.read(peer, key)] as const);
-    const listing = await target.list(peer, directory);
+    const { files, isCutOff } = await target.list(peer, directory);
     for (const [key, check] of checks) {
-      const size = listing.get(key)?.sizeBytes;
+      const size = files.get(key)?.sizeBytes;
       check(
         size === undefined ? 'a listing without it' : `a listing with ${size} bytes`,
         (state) => size === (state === ABSENT ? undefined : contents.sizeOf(state)),
+        isCutOff,
       );
     }
   }

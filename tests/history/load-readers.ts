@@ -71,8 +71,9 @@ export class LoadReaders {
     for (const [at, got] of (await readAll()).entries()) {
       const [key, earlier] = [keys[at]!, before[at]!];
       if (got instanceof Error || earlier instanceof Error) continue;
-      if (got.value !== earlier.value || got.isCutOff || earlier.isCutOff) continue;
-      const [listed, states] = [listing.get(key), checker.of(key)];
+      if (got.value !== earlier.value || [got, earlier, listing].some(({ isCutOff }) => isCutOff))
+        continue;
+      const [listed, states] = [listing.files.get(key), checker.of(key)];
       const fits = (state: Value): boolean => (state === ABSENT) === !listed;
       tally.verdict(
         'true names',

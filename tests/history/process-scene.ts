@@ -13,6 +13,7 @@ import type { FreeEvent } from '../../src/retention/cache-report.ts';
 import type {
   HostEnd,
   Listed,
+  Listing,
   LoadRequest,
   PeerFault,
   Scene,
@@ -28,6 +29,7 @@ import type { RenameProgress } from '../../src/write/renames/renamer.ts';
 
 const SEGMENT_BYTES = 64 * KIB;
 const REQUEST_MAX_MS = 30_000;
+const CUT_OFF = 'x-ringload-cut-off';
 const LABEL = 'pool=a';
 /** With a read-only store, the first peer's cache is so small that it alone evicts. */
 const SMALL_CACHE_MIB = 16;
@@ -132,24 +134,27 @@ export class ProcessScene implements Scene, AsyncDisposable {
     };
     const { body, headers } = await this.#ask(peer, `/${this.#prefix}${key}`, init);
     const stamp = stampOf(headers.get('etag'), headers.get('last-modified'));
-    return { bytes: body, stamp, isCutOff: headers.has('x-ringload-cut-off') };
+    return { bytes: body, stamp, isCutOff: headers.has(CUT_OFF) };
   }
 
   isRepeated(error: unknown): boolean {
     return !(error instanceof PeerAnswerError) || error.status >= 500;
   }
 
-  async list(peer: number, directory: string): Promise<ReadonlyMap<string, Listed>> {
-    const { body } = await this.#ask(peer, `?list-type=2&prefix=${this.#prefix}${directory}/`);
-    const listing = new Map<string, Listed>();
+  async list(peer: number, directory: string): Promise<Listing> {
+    const { body, headers } = await this.#ask(
+      peer,
+      `?list-type=2&prefix=${this.#prefix}${directory}/`,
+    );
+    const files = new Map<string, Listed>();
     for (const entry of String(body).split('<Contents>').slice(1)) {
       const field = (name: string): string => new RegExp(`<${name}>(.*?)<`).exec(entry)![1]!;
-      listing.set(field('Key').slice(this.#prefix.length), {
+      files.set(field('Key').slice(this.#prefix.length), {
         sizeBytes: Number(field('Size')),
         stamp: stampOf(field('ETag'), field('LastModified')),
       });
     }
-    return listing;
+    return { files, isCutOff: headers.has(CUT_OFF) };
   }
 
   store(key: string, bytes: Buffer | undefined, age?: 'older' | 'newer'): void {
@@ -166,7 +171,10 @@ export class ProcessScene implements Scene, AsyncDisposable {
   }
 
   /** Loads other files, of which the small cache gets twice its size. */
-  async evict(): Promise<void> {
+  async evict(directory: string): Promise<void> {
+    // Otherwise eviction spares the segments that have been read.
+    const rule = { path: `${this.#store.root}/${directory}`, priority: 'low' };
+    await this.cluster.waitFor(() => this.#post(0, '/v1/cache/rules', rule), 'a rule');
     const bytes = Buffer.alloc((SMALL_CACHE_MIB / 2) * MIB);
     for (const name of ['a', 'b', 'c', 'd']) {
       this.store(`filler/${name}`, bytes);

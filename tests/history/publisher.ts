@@ -13,8 +13,6 @@ export interface PublisherOptions {
   readonly random: Random;
   readonly verdict: Verdict;
   readonly count: (what: string) => void;
-  /** The result tells whether the peer has reached the leader all the time since. */
-  readonly watchLeader: (peer: number) => () => boolean;
 }
 
 interface Snapshot {
@@ -29,7 +27,6 @@ export class Publisher {
   readonly #options: PublisherOptions;
   /** A step is added before it is asked for, and promised when it is acknowledged or seen. */
   readonly #steps = new Timeline();
-  readonly #stored = new Set<Value>();
   /** The newest two. */
   #snapshots: readonly Snapshot[] = [];
 
@@ -41,7 +38,6 @@ export class Publisher {
   async publish(copies = 2): Promise<void> {
     const { target, contents, count } = this.#options;
     const value = contents.next();
-    this.#stored.add(value);
     for (const name of NAMES) target.store(`${PUBLISHED}/${name}`, contents.bytesOf(value));
     // Readers get a while to see the new bytes too early.
     await target.sleep(200);
@@ -80,25 +76,22 @@ export class Publisher {
 
   /** Reads one file, below the root or below the own path of one of the snapshots. */
   async read(peer: number, snapshots = this.#snapshots): Promise<void> {
-    const { target, contents, random, verdict, watchLeader } = this.#options;
+    const { target, contents, random, verdict } = this.#options;
     const name = NAMES[randomInt(random, NAMES.length)]!;
     const own = snapshots[randomInt(random, 2 * NAMES.length)];
     const key = own ? `${PUBLISHED}/.snapshot/${own.id}/${name}` : `${PUBLISHED}/${name}`;
-    const [promised, reachedLeader] = [this.#steps.promisedAt(peer), watchLeader(peer)];
-    const value = contents.valueIn((await target.read(peer, key)).bytes);
+    const promised = this.#steps.promisedAt(peer);
+    const { bytes, isCutOff } = await target.read(peer, key);
+    const value = contents.valueIn(bytes);
     const got = `peer ${peer} gave ${nameOf(value)} for ${key}`;
     if (own) {
       // A peer that does not know the snapshot yet takes its path for any other.
-      const isHeld = value === own.value || (value === ABSENT && !reachedLeader());
+      const isHeld = value === own.value || (value === ABSENT && isCutOff);
       verdict('a snapshot stays', isHeld, () => `${got}, not ${nameOf(own.value)}`);
       return;
     }
-    if (!reachedLeader()) {
-      // It serves the snapshot that it knows, or, since the mount takes writes, what the store has.
-      verdict('one version', this.#stored.has(value), () => got);
-      return;
-    }
-    const position = this.#steps.find(promised, (step) => step === value);
+    // A cut-off peer serves the last step that it has applied.
+    const position = this.#steps.find(isCutOff ? 1 : promised, (step) => step === value);
     verdict('one step', position >= 0, () => `${got}; ${this.#steps.describe(promised)}`);
     this.#steps.promise(position);
   }

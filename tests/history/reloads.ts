@@ -133,7 +133,7 @@ export class Reloads {
   async evict(): Promise<void> {
     this.#note('evictions');
     this.#sureCopies = 0;
-    await this.scene.evict();
+    await this.scene.evict(OUTER);
   }
 
   /** Waits until all jobs have left the list. */

@@ -101,7 +101,7 @@ export class Rounds implements Weather {
   readonly #publisher: Publisher;
   readonly #freer: Freer;
   /** Of this round, until the cluster is calm again. */
-  #struck = { peers: new Set<number>(), hasLeader: false, isStoreAway: false };
+  #struck = { peers: new Set<number>(), isStoreAway: false };
 
   constructor(scene: Scene, options: RoundsOptions) {
     this.#scene = scene;
@@ -109,7 +109,7 @@ export class Rounds implements Weather {
     const checker = (this.#checker = new Checker(this, options.verdict));
     const contents = (this.#contents = new Contents(scene.segmentBytes));
     const parts = { ...options, target: scene, checker, contents };
-    this.#publisher = new Publisher({ ...parts, watchLeader: (peer) => this.#watchLeader(peer) });
+    this.#publisher = new Publisher(parts);
     this.#clients = new Clients({ ...parts, readPublished: (peer) => this.#publisher.read(peer) });
     this.#freer = new Freer(parts);
     scene.onStored((key, bytes) => {
@@ -122,10 +122,10 @@ export class Rounds implements Weather {
     return () => !peers.has(peer) && 2 * this.#ofRing(peers).length < this.#scene.peerCount;
   }
 
-  /** Without a leader no peer knows that it is current, so one struck peer may be enough. */
-  watchKnowledge(): () => boolean {
+  /** Below a snapshot, the store's version tells a peer nothing. */
+  watchKnowledge(key: string): () => boolean {
     const struck = this.#struck;
-    return () => !struck.isStoreAway || struck.peers.size === 0;
+    return () => (!struck.isStoreAway && !key.startsWith(VERSIONED)) || struck.peers.size === 0;
   }
 
   /** @param copies of the first snapshots */
@@ -175,7 +175,7 @@ export class Rounds implements Weather {
     await freeing;
     await working;
     await this.#agree();
-    this.#struck = { peers: new Set(), hasLeader: false, isStoreAway: false };
+    this.#struck = { peers: new Set(), isStoreAway: false };
     count('rounds');
   }
 
@@ -200,7 +200,7 @@ export class Rounds implements Weather {
     await undo();
     await scene.calm();
     await this.#agree();
-    this.#struck = { peers: new Set(), hasLeader: false, isStoreAway: false };
+    this.#struck = { peers: new Set(), isStoreAway: false };
   }
 
   async #strike(fault: PeerFault | Replacement, peer: number, leads: boolean): Promise<Undo> {
@@ -212,21 +212,12 @@ export class Rounds implements Weather {
     this.#options.say(`${name} peer ${peer}, a ${role}`);
     this.#options.count(`faults.${role === 'guest' ? 'guest.' : ''}${name}`);
     this.#struck.peers.add(peer);
-    this.#struck.hasLeader ||= leads;
     if (!isReplaced) return scene.strike(fault, peer);
     await scene.endHost(fault.end, peer);
     seat?.(peer);
     return async () => {
       if (!seat) (await scene.addHost())(peer);
     };
-  }
-
-  #watchLeader(peer: number): () => boolean {
-    const [struck, hadQuorum] = [this.#struck, this.watchQuorum(peer)];
-    // A guest reaches the leader through any one peer of the ring.
-    const hasWay = (): boolean =>
-      peer < this.#scene.peerCount ? !struck.hasLeader : this.#ofRing(struck.peers).length === 0;
-    return () => hadQuorum() && hasWay();
   }
 
   #ofRing(peers: ReadonlySet<number>): number[] {

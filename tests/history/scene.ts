@@ -20,6 +20,11 @@ export interface Listed {
   readonly stamp: string;
 }
 
+export interface Listing extends Pick<Served, 'isCutOff'> {
+  /** By their keys. */
+  readonly files: ReadonlyMap<string, Listed>;
+}
+
 /** How a client sends a change. */
 export interface Sending {
   readonly idempotencyKey?: string;
@@ -48,8 +53,8 @@ export interface Scene {
   read(peer: number, key: string, range?: ByteRange): Promise<Served>;
   /** Whether an SDK sends a request again that has failed like this. */
   isRepeated(error: unknown): boolean;
-  /** All files below the directory, by their keys. */
-  list(peer: number, directory: string): Promise<ReadonlyMap<string, Listed>>;
+  /** All files below the directory. */
+  list(peer: number, directory: string): Promise<Listing>;
   /** Resolves with whether the report says that the free is complete. */
   free(peer: number, key: string): Promise<boolean>;
 
@@ -78,8 +83,8 @@ export interface Scene {
   leadingPeer(): Promise<number>;
   /** A guest that has ended starts again with its cache, and with a new id. */
   strike(fault: PeerFault, peer: number): Undo | Promise<Undo>;
-  /** The caches lose a part of their segments, and keep the metadata. */
-  evict(): Promise<void>;
+  /** The caches lose a part of the directory's segments, and keep the metadata. */
+  evict(directory: string): Promise<void>;
   /** The host goes for good, with its disk. */
   endHost(how: HostEnd, peer: number): Promise<void>;
   /** Resolves when a new host is up. The result gives it the number of a peer whose host has ended. */

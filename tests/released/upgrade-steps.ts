@@ -28,7 +28,11 @@ export async function cacheEverywhere(
  * @param round from 1 on; it is the size of the files
  * @returns waits for the load, and expects its files at every member and guest
  */
-export async function reload(t: ExecutionContext, { cluster, origin }: Stage, round: number): Promise<() => Promise<void>> {
+export async function reload(
+  t: ExecutionContext,
+  { cluster, origin }: Stage,
+  round: number,
+): Promise<() => Promise<void>> {
   const sizes = Array.from({ length: 9 }, (_, at) => ((at + round) % 3 === 0 ? GONE : round));
   for (const [at, size] of sizes.entries()) {
     if (size === GONE) origin.objects.delete(`${CHANGING}/${at}`);

@@ -29,7 +29,10 @@ requires(missingFor(PREVIOUS))(
   `rolling upgrade: loads stay true while the store changes, also for a member that misses the first one in the new format (seed ${SEED})`,
   async (t) => {
     t.timeout(600_000);
-    await using scene = await ProcessScene.open('steady', { program: releasedProgram(PREVIOUS), isReadOnly: true });
+    await using scene = await ProcessScene.open('steady', {
+      program: releasedProgram(PREVIOUS),
+      isReadOnly: true,
+    });
     const tally = new Tally(SEED, () => undefined);
     const reloads = new Reloads(scene, tally);
     const reload = async (): Promise<void> => {

@@ -10,7 +10,7 @@ import { readRange } from '../../support/read-range.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
 import type {
   HostEnd,
-  Listed,
+  Listing,
   LoadRequest,
   PeerFault,
   Scene,
@@ -117,25 +117,28 @@ export class SimScene extends SimCluster implements Scene {
     });
   }
 
-  list(peer: number, directory: string): Promise<ReadonlyMap<string, Listed>> {
-    return this.#ask(peer, async ({ reader }) => {
+  list(peer: number, directory: string): Promise<Listing> {
+    return this.#ask(peer, async ({ reader, order }) => {
+      const wasCutOff = order.currency.watch();
       const request = { prefix: `${pathOf(directory)}/`, delimiter: '', limit: 1000 };
       const { objects } = (await reader.browse(request)) as NameLevel;
-      return new Map(
+      const files = new Map(
         objects.map((each) => [
           keyOf(each.path),
           { sizeBytes: each.sizeBytes, stamp: stampOf(each) },
         ]),
       );
+      return { files, isCutOff: wasCutOff() };
     });
   }
 
   read(peer: number, key: string, range?: ByteRange): Promise<Served> {
-    return this.#ask(peer, async ({ reader }) => {
+    return this.#ask(peer, async ({ reader, order }) => {
+      const wasCutOff = order.currency.watch();
       const opened = await readRange(reader, pathOf(key), range).catch((thrown: unknown) => {
         if (toRingloadError(thrown).code !== 'ufs_not_found') throw thrown;
       });
-      const isCutOff = false;
+      const isCutOff = wasCutOff();
       if (!opened) return { bytes: undefined, stamp: '', isCutOff };
       const chunks: Uint8Array[] = [];
       for await (const chunk of opened.body) chunks.push(chunk.slice());
@@ -170,9 +173,9 @@ export class SimScene extends SimCluster implements Scene {
     return this.#hosts[peer]!.services !== undefined;
   }
 
-  async evict(): Promise<void> {
+  async evict(directory: string): Promise<void> {
     for (const cache of this.peers.flatMap(({ running }) => running?.cache ?? []))
-      for await (const { key } of cache.segments())
+      for await (const { key } of cache.segments([pathOf(directory)]))
         if (this.#chance.hit(0.5)) await cache.free(key);
   }
 
