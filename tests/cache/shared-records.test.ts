@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import test from 'ava';
 import type { DescribedFile } from '../../src/cache/file-catalog.ts';
 import { snapshotIdOf, snapshotPathOf } from '../../src/base/model/snapshot-path.ts';
@@ -134,4 +135,15 @@ test('shared records: what was forgotten while records were read is not put', as
   t.deepEqual(await putAfter(() => records.forget('s3://b/a')), ['s3://b/ab', 's3://b/a/1']);
   t.deepEqual(await putAfter(() => records.forgetBelow('s3://b/a')), ['s3://b/ab']);
   t.deepEqual(await putAfter(() => records.forgetAll()), []);
+});
+
+test('shared records: the main thread hears of look-ups, and sleeps without them', async (t) => {
+  const records = new SharedRecords();
+  const reader = new SharedRecords(records.shared);
+  for (let round = 0; round < 2; round++) {
+    const used = records.untilUsed();
+    t.is(await Promise.race([used, nextTurn('asleep')]), 'asleep');
+    reader.find('s3://read/a');
+    await used;
+  }
 });

@@ -20,7 +20,7 @@ const CLOSE_MAX_MS = 500;
 export interface ChangeQueueOptions extends Pick<ChangeGroupsOptions, 'nextHead'> {
   readonly calls: { readonly changesAdd: Pick<Call<ChangeGroup>, 'ask'> };
   readonly line: LeaderLine;
-  readonly currency: Pick<Currency, 'isCutOff' | 'onChange'>;
+  readonly currency: Pick<Currency, 'isCutOff' | 'check' | 'onChange'>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -130,6 +130,7 @@ export class ChangeQueue {
     this.#patience = clock.setTimer(TICK_MS, () => {
       const totalMs = waitedMs + TICK_MS;
       if (totalMs < WAIT_MAX_MS && !currency.isCutOff) {
+        currency.check();
         this.#bePatient(totalMs);
         return;
       }
