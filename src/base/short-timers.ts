@@ -25,14 +25,10 @@ export interface ShortTimers {
   readonly probeMs: number;
   /** What a slow request has to gain by another connection. */
   readonly replacementGainMs: number;
-  /** For a listing of the store, before the cached names are looked at. */
-  readonly namesMs: number;
   /** For the leader's word that this peer is current, before the voters are asked. */
   readonly leaderMs: number;
   /** For a majority of the voters, before this peer is cut off. */
   readonly majorityMs: number;
-  /** For what a cached file can be served without: its attributes, the hub's newest commit. */
-  readonly metadataMs: number;
 }
 
 export function shortTimers({
@@ -49,10 +45,8 @@ export function shortTimers({
     silentRequestMs: storeMs,
     probeMs: percent(storeMs, 300),
     replacementGainMs: percent(storeMs, 25),
-    namesMs: percent(storeMs, 35),
     leaderMs: percent(peerMs, 5),
     majorityMs: peerMs,
-    metadataMs: storeMs,
   };
 }
 

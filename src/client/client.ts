@@ -344,7 +344,7 @@ export class RingloadClient implements AsyncDisposable {
     after?: string | undefined;
     limit: number;
     recursive?: true;
-    /** Waits for the store. Only a peer that has sent `isCached` is sure to know this. */
+    /** The store's own page, whatever is loaded. It waits for the store. */
     check?: true;
   }): Promise<ChildrenPage> {
     // The peer takes one slash away, and the last part of a path may be empty.

@@ -284,16 +284,21 @@ export function problemOf(reply: Omit<PeerReply, 'body'>, text: string): Ringloa
   return new RingloadError(code, message, {
     details: {
       httpStatus: reply.status,
-      ...(isFinal(problem.get('details')) ? { final: true } : {}),
+      ...flagsIn(problem.get('details')),
       ...(requestId === undefined ? {} : { requestId }),
       ...(retryAfterSeconds > 0 ? { retryAfterMs: retryAfterSeconds * 1000 } : {}),
     },
   });
 }
 
-/** Whether the peer says that the same request fails until a setting was changed. */
-function isFinal(details: unknown): boolean {
-  return typeof details === 'object' && details !== null && Reflect.get(details, 'final') === true;
+/**
+ * `final`: the same request fails until a setting was changed. `isDirectory`: the name of a missing file is
+ * known to be that of a directory.
+ */
+function flagsIn(details: unknown): ErrorDetails {
+  if (typeof details !== 'object' || details === null) return {};
+  const names = ['final', 'isDirectory'].filter((name) => Reflect.get(details, name) === true);
+  return Object.fromEntries(names.map((name) => [name, true]));
 }
 
 function parseProblem(text: string): ReadonlyMap<string, unknown> {

@@ -16,6 +16,8 @@ export interface FuseSettings {
   readonly timeoutMs: number;
   /** How long names and versions are trusted that no load vouches for. */
   readonly refreshMs: number;
+  /** The user has chosen that time, so it also limits the listings of loaded directories. */
+  readonly refreshesLoaded?: boolean;
   /** Limit for the bytes that the daemon holds ahead of readers. 0: it reads nothing ahead. */
   readonly readAheadBytes: number;
   /**

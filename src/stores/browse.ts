@@ -39,6 +39,11 @@ export function beyond(after: string, request: BrowseRequest): string {
   return isGroup ? after + HIGHEST : after;
 }
 
+/** The directory that has all paths with this prefix. */
+export function directoryIn(prefix: string): string {
+  return prefix.slice(0, prefix.lastIndexOf('/'));
+}
+
 type List = (request: ListRequest) => Promise<ListPage>;
 
 /**
@@ -59,7 +64,7 @@ export function browseStore(store: UnderStore, request: BrowseRequest): Promise<
  */
 export async function browseByList(list: List, request: BrowseRequest): Promise<BrowsePage> {
   const { prefix, after = '', limit, linksWithin } = request;
-  const root = prefix.slice(0, prefix.lastIndexOf('/'));
+  const root = directoryIn(prefix);
   const objects: UfsObject[] = [];
   const groups: string[] = [];
   // Paths with the prefix sort after the prefix without its last character, so begin there.

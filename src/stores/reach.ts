@@ -8,11 +8,13 @@
 import { backoff, repeat, sleep, within, withTimeout, type Clock } from '../base/clock.ts';
 import { RingloadError, toRingloadError, type ErrorCode } from '../base/errors.ts';
 import { DEFAULT_TIMERS, type ShortTimers } from '../base/short-timers.ts';
-import { isAtOrBelow } from './path.ts';
+import { mountOf } from './path.ts';
 import { kindOf } from './table.ts';
 import type { UnderStore, UnderStores } from './under-store.ts';
 
 const UNREACHABLE: readonly ErrorCode[] = ['ufs_unavailable', 'ufs_throttled', 'deadline_exceeded'];
+/** For a store that may answer from its memory. */
+const MEMORY_MS = 100;
 const PAUSE_MIN_MS = 100;
 const PAUSE_MAX_MS = 1000;
 /** A probe may take this many times as long as the store's last answer. */
@@ -99,7 +101,12 @@ export class StoreReach {
     const other = await instead();
     if (other !== undefined) return other;
     if (asked) return asked;
-    if (watched.away !== 'silent' || watched.store.respondsFromMemory === true) return request();
+    if (watched.away !== 'silent') return request();
+    const remembered =
+      watched.store.respondsFromMemory === true
+        ? await within(this.#clock, MEMORY_MS, request())
+        : undefined;
+    if (remembered !== undefined) return remembered;
     const message = `the store of ${watched.mount} does not answer, and the caches cannot answer for ${path}`;
     throw new RingloadError('ufs_unavailable', message);
   }
@@ -112,8 +119,7 @@ export class StoreReach {
     const store = this.#stores.storeOf(path);
     let watched = this.#watched.get(store);
     if (!watched) {
-      const around = this.#stores.mounts.filter((each) => isAtOrBelow(each, path));
-      const mount = around.sort((a, b) => b.length - a.length)[0] ?? path;
+      const mount = mountOf(path, this.#stores.mounts) ?? path;
       watched = { mount, store, waiters: new Set(), answerCount: 0, lastAnswerTookMs: 0 };
       this.#watched.set(store, watched);
     }
@@ -195,7 +201,8 @@ function answered(watched: Watched): void {
   watched.away = undefined;
 }
 
-function isAnswer(asked: Promise<unknown>): Promise<boolean> {
+/** Resolves when the request ends: with false if the store has given no answer. */
+export function isAnswer(asked: Promise<unknown>): Promise<boolean> {
   return asked.then(
     () => true,
     (thrown: unknown) => !isUnreachable(thrown),

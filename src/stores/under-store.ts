@@ -162,6 +162,8 @@ export interface BrowsePage {
   readonly objects: readonly BrowsedObject[];
   /** In order. Each ends with the delimiter. */
   readonly groups: readonly string[];
+  /** As in {@link ListPage}. Only stores of keys tell it. */
+  readonly hasOwnOrder?: boolean;
   /** Of the directory of the prefix, in a store whose directories have times. */
   readonly mtimeMs?: number;
   /** As in {@link ListPage}. Only a listing without a delimiter has all of them. */

@@ -7,7 +7,8 @@ import { silentLogger } from '../../src/base/logger.ts';
 import { createHttpApp } from '../../src/http/app.ts';
 import type { WorkerServices } from '../../src/http/alluxio/worker/directory.ts';
 import { pathsOf } from '../../src/http/contract/buckets.ts';
-import { storeBrowser } from '../../src/read/engine/records/names.ts';
+import { browseStore } from '../../src/stores/browse.ts';
+import type { BrowseRequest } from '../../src/stores/under-store.ts';
 import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';
 import { fakeServices, type FakeServices } from '../http/rest/fake-services.ts';
 import { routesOf } from '../http/rest/route-table.ts';
@@ -55,8 +56,7 @@ class WorkerPort implements AsyncDisposable {
       worker,
     } as const;
     this.#endThread = leaveFilesToThread(server, 'worker', undefined, this.services);
-    const stores = { mounts, storeOf: () => this.under };
-    const browse = storeBrowser({ stores, clock: systemClock });
+    const browse = (request: BrowseRequest) => browseStore(this.under, request);
     Object.assign(this.services.files, { browse });
     const respond = createHttpApp(this.services, options).callback();
     server.on('request', (request, response) => void respond(request, response));

@@ -81,6 +81,7 @@ async function settingsOf(
     caFile: absolute(caFile),
     timeoutMs,
     refreshMs: parseTimeoutMs('--refresh', input.text('refresh') ?? '1m'),
+    ...(input.text('refresh') !== undefined && { refreshesLoaded: true }),
     readAheadBytes: input.bytes('readAhead') ?? READ_AHEAD_DEFAULT_BYTES,
     // Slurm kills the whole cgroup of a step, and drains a node on which a thread stays.
     ...(context.env['SLURM_JOB_ID'] && { isKilledAtOnce: true }),

@@ -120,22 +120,22 @@ async function* storeFiles(
   gaps: Gaps,
   onUnlisted: ListingNotes['onMissing'],
 ): AsyncGenerator<ListedFile> {
-  let check: { check: true } | undefined;
+  let failure: RingloadError | undefined;
   const read = async (after?: string): Promise<ChildrenPage> => {
     const request = { path, after, limit: PAGE_SIZE, recursive: true } as const;
-    const page = await client.children({ ...request, ...check });
-    if (!page.isCached) return page;
     try {
-      const ofStore = await client.children({ ...request, check: true });
-      check = { check: true };
-      return ofStore;
+      if (!failure) return await client.children({ ...request, check: true });
     } catch (thrown) {
-      const { code, message } = toRingloadError(thrown);
-      if (code === 'cancelled') throw thrown;
-      const reason = `the store cannot be listed, and may have changed since the last load: ${message}`;
-      onUnlisted(path, reason);
-      return { ...page, gaps: [{ path, reason: 'the store cannot be listed' }] };
+      failure = toRingloadError(thrown);
+      if (failure.code === 'cancelled') throw thrown;
     }
+    const page = await client.children(request);
+    if (!page.isCached) return page;
+    onUnlisted(
+      path,
+      `the store cannot be listed, and may have changed since the last load: ${failure.message}`,
+    );
+    return { ...page, gaps: [{ path, reason: 'the store cannot be listed' }] };
   };
   for await (const page of pagesOf(read)) {
     gaps.add(page.gaps);

@@ -22,7 +22,7 @@ const MOUNT_OPTIONS: readonly OptionSpec[] = [
   { flags: '--dir-mode <octal>', description: 'permissions of all directories (default 755)' },
   {
     flags: '--refresh <duration>',
-    description: 'how long to cache the names of files that were never loaded (default 1m)',
+    description: 'how long to cache names (default 1m; loaded directories: until they change)',
   },
   {
     flags: '--read-ahead <size>',

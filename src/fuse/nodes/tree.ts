@@ -1,9 +1,6 @@
 /**
  * Names to nodes: lookups and listings, asked of the peers. It knows nothing of the kernel's protocol.
  *
- * A listing is the store's, but a loaded file is served as it was loaded. So each page is compared with
- * the records of the caches, and a name gets the version that a read gets.
- *
  * A listing has no state: the place behind an entry is the id of its node, and the node has the path
  * after which the peers go on. So it continues across a restart of the daemon. The last pages are kept
  * for the requests that follow.
@@ -14,6 +11,8 @@
  * | of a file that was never loaded           | the same, and for `refreshMs` at most    |
  * | of a file with a bound on its freshness   | not at all: each use asks a peer         |
  *
+ * A listing of loaded files is valid like their entries, unless `--refresh` was given.
+ *
  * Before Linux 6.2 a notification cannot let a name expire, but only remove it, and with the name of a
  * directory go working directories and mounts inside. There the kernel gets such names for a moment only,
  * and the tree remembers them for as long as they are valid.
@@ -22,7 +21,6 @@ import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { type ErrorCode, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
-import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import { ON_SELECTED } from '../../client/peer-choice.ts';
 import { RuleBook } from '../../cluster/state/rule-book.ts';
@@ -35,7 +33,7 @@ import { MINOR } from '../kernel/protocol.ts';
 import type { Counters, KernelFacts, FuseSettings } from '../settings.ts';
 
 export interface TreeOptions {
-  readonly settings: Pick<FuseSettings, 'refreshMs' | 'timeoutMs'>;
+  readonly settings: Pick<FuseSettings, 'refreshMs' | 'refreshesLoaded' | 'timeoutMs'>;
   readonly kernel: Pick<KernelFacts, 'minor'>;
   readonly table: NodeTable;
   readonly client: Pick<RingloadClient, 'stat' | 'children' | 'listFiles'>;
@@ -61,6 +59,8 @@ export interface Stamp {
 export interface Page {
   readonly entries: readonly Entry[];
   readonly stamp: Stamp;
+  /** The store was away, and may have further names. */
+  readonly isCached?: true | undefined;
   /** Absent on the last page. */
   readonly next: string | undefined;
 }
@@ -78,7 +78,7 @@ interface KeptPage extends Page {
   following?: Promise<KeptPage> | undefined;
 }
 
-type ListedFile = ChildrenPage['files'][number] & Partial<FileRecord>;
+type ListedFile = ChildrenPage['files'][number];
 
 const PAGE_COUNT = 1000;
 const KEPT_MAX_COUNT = 16 * PAGE_COUNT;
@@ -161,10 +161,11 @@ export class Tree {
   }
 
   /** How much longer the kernel may use a listing with this page. */
-  listingValidMs(directory: Node, { entries, stamp }: Page): number {
+  listingValidMs(directory: Node, { entries, stamp, isCached }: Page): number {
     const files = entries.filter(({ node }) => !node.isDirectory);
     const isLoaded = files.length > 0 && files.every((file) => file.isLoaded);
-    return this.#validMs(directory.path, isLoaded, stamp);
+    const isKept = isLoaded && !isCached && this.#options.settings.refreshesLoaded !== true;
+    return this.#validMs(directory.path, isKept, stamp);
   }
 
   /** Undefined: there is no such name. @throws what peers and connections report */
@@ -241,13 +242,14 @@ export class Tree {
     let failure: RingloadError | undefined;
     try {
       const { source, ...file } = await client.stat(path);
-      return this.#fileEntry(parent, file, source === 'catalog');
+      return this.#fileEntry(parent, file, source === 'catalog', file);
     } catch (thrown) {
       // A token may not ask for a file above its paths, and the store may be away: both leave a directory.
       failure = toRingloadError(thrown);
       if (!('httpStatus' in failure.details)) throw failure;
     }
-    if (await this.#isDirectory(parent, path)) return this.#directoryEntry(parent, path, false);
+    if (failure.details['isDirectory'] === true || (await this.#isDirectory(parent, path)))
+      return this.#directoryEntry(parent, path, false);
     if (MISSING.includes(failure.code)) return undefined;
     throw failure;
   }
@@ -321,14 +323,14 @@ export class Tree {
     return retried(deadlineMs, this.#options.logger, async () => {
       const stamp = this.stamp();
       const listed = await client.children({ path: directory.path, after, limit: PAGE_COUNT });
-      const files = await this.#asServed(directory, listed.files);
+      const { files, next, isCached } = listed;
       const paths = new Set(files.map(({ path }) => path));
       for (const path of listed.directories) {
         // A file with the name of the directory would be on an earlier page.
-        if (after?.startsWith(path) === true && (await this.#stat(path))) paths.add(path);
+        if (after?.startsWith(path) === true && (await this.#isFile(path))) paths.add(path);
       }
       const entries = [
-        ...files.map((file) => this.#fileEntry(directory, file, file.loadedBy !== undefined)),
+        ...files.map((file) => this.#fileEntry(directory, file, file.loaded !== undefined)),
         ...listed.directories.map((path) => this.#directoryEntry(directory, path, paths.has(path))),
       ];
       if (listed.directories.length > 0) {
@@ -339,45 +341,23 @@ export class Tree {
       counters.listedPages++;
       this.#options.onListed?.(entries.map(({ node }) => node));
       const indexes = new Map(entries.map(({ node }, index) => [node.id, index + 1]));
-      const page = { entries, indexes, stamp, next: listed.next, directoryId: directory.id };
+      const page = { entries, indexes, stamp, next, isCached, directoryId: directory.id };
       this.#pages.set(page, page);
       return page;
     });
   }
 
-  /** The listed files, each with its record if it is loaded. */
-  async #asServed(directory: Node, files: readonly ListedFile[]): Promise<ListedFile[]> {
-    const served: ListedFile[] = [];
-    let records = new Map<string, FileRecord>();
-    let next: string | undefined = '';
-    for (const file of files) {
-      // Records come from every depth, so those of subdirectories between two files are skipped.
-      while (next !== undefined && compareUtf8(next, file.path) < 0) {
-        const before = Array.from(file.path).slice(0, -1).join('');
-        const page = await this.#options.client.listFiles({
-          root: `${directory.path}/`,
-          after: compareUtf8(next, before) > 0 ? next : before,
-          limit: PAGE_COUNT,
-        });
-        records = new Map(page.files.map((record) => [record.path, record]));
-        ({ next } = page);
-      }
-      const record = records.get(file.path);
-      if (record?.loadedBy === undefined) served.push(file);
-      else if (record.version === file.version) served.push(record);
-      else served.push((await this.#stat(file.path)) ?? file);
-    }
-    return served;
-  }
-
-  #stat(path: string): Promise<FileRecord | undefined> {
-    return this.#options.client.stat(path).catch((thrown: unknown) => {
-      if (MISSING.includes(toRingloadError(thrown).code)) return undefined;
+  async #isFile(path: string): Promise<boolean> {
+    try {
+      await this.#options.client.stat(path);
+      return true;
+    } catch (thrown) {
+      if (MISSING.includes(toRingloadError(thrown).code)) return false;
       throw thrown;
-    });
+    }
   }
 
-  #fileEntry(parent: Node, file: ListedFile, isLoaded: boolean): Entry {
+  #fileEntry(parent: Node, file: ListedFile, isLoaded: boolean, layout = file.loaded): Entry {
     const node = this.#options.table.intern({
       parentId: parent.id,
       path: file.path,
@@ -386,8 +366,8 @@ export class Tree {
       version: file.version,
       sizeBytes: file.sizeBytes,
       mtimeMs: file.mtimeMs,
-      segmentSizeBytes: file.segmented === true ? (file.segmentSizeBytes ?? 0) : 0,
-      replicaCount: isLoaded ? (file.on ? ON_SELECTED : (file.replicaCount ?? 1)) : 0,
+      segmentSizeBytes: layout?.segmented === true ? layout.segmentSizeBytes : 0,
+      replicaCount: isLoaded && layout ? (layout.on ? ON_SELECTED : layout.replicaCount) : 0,
     });
     return this.#entry(node, isLoaded);
   }

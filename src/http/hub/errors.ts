@@ -3,7 +3,7 @@ import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Field } from '../../base/http/header-map.ts';
 import { errorFor, type Principal } from '../../read/rights/principal.ts';
 import type { HttpContext } from '../rest/context.ts';
-import { isUnreachable } from './patience.ts';
+import { isUnreachable } from '../../stores/reach.ts';
 
 const MESSAGE_FIELD = 'X-Error-Message';
 const ONLY_READS =

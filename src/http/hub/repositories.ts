@@ -26,10 +26,10 @@ import { isAmong } from '../../stores/path.ts';
 import { infoAttributes, infoIn, versionOf } from '../../stores/repository-index.ts';
 import type { HubFile, HubIndex, HubInfo } from '../../stores/repository-index.ts';
 import type { ApiResponse, UnderStores } from '../../stores/under-store.ts';
-import { HubPatience, isUnreachable } from './patience.ts';
+import { orCached } from './patience.ts';
 import { folderOf, isCommit, openFolder, pinnedPathOf } from './repository.ts';
 import type { OpenRepository, Reader, RepositoryName } from './repository.ts';
-import type { ShortTimers } from '../../base/short-timers.ts';
+import { isUnreachable, type StoreReach } from '../../stores/reach.ts';
 
 /** Of all parsed indexes together. A larger one is kept alone. */
 const INDEX_KEPT_MAX_BYTES = 128 * 1024 * 1024;
@@ -49,7 +49,7 @@ export interface HubParts {
   >;
   readonly stores: UnderStores;
   readonly clock: Clock;
-  readonly timers?: ShortTimers;
+  readonly reach: StoreReach;
 }
 
 export interface HubSettings {
@@ -63,7 +63,6 @@ export class HubRepositories {
   readonly xetThresholdBytes: number;
   readonly #prefix: string;
   readonly #parts: HubParts;
-  readonly #patience: HubPatience;
   /** By path, version, and the last free before they were read. */
   readonly #indexes: SharedResults<{ readonly sizeBytes: number; readonly parsed: HubIndex }>;
   /** By path, what this peer has noted. */
@@ -76,7 +75,6 @@ export class HubRepositories {
     this.xetThresholdBytes = settings.xetThresholdBytes;
     this.#prefix = settings.repositories;
     this.#parts = parts;
-    this.#patience = new HubPatience(parts.clock, parts.timers);
     this.#indexes = new SharedResults(
       parts.clock,
       INDEX_KEPT_MAX_BYTES,
@@ -129,12 +127,8 @@ export class HubRepositories {
       // A branch may have moved on since its index was cached.
       return isRight ? found : reader.files.find(pinnedPathOf(repository, file));
     };
-    return this.#patience.orCached(
-      hub.plain,
-      ask(),
-      () => this.#cached(reader, hub.plain, root, file),
-      'same',
-    );
+    const cached = () => this.#cached(reader, hub.plain, root, file);
+    return orCached(this.#parts, path, ask(), { cached, quality: 'same' });
   }
 
   /** The hub's own response. Undefined while it is unreachable, and from a mirror that lacks the route. */
@@ -142,10 +136,8 @@ export class HubRepositories {
     if (!hub) return undefined;
     const asked = this.#ask(hub.index.path, hub.plain, question);
     try {
-      return (
-        (await this.#patience.orCached(hub.plain, asked, () => Promise.resolve(null), 'older')) ??
-        undefined
-      );
+      const nothing = { cached: () => Promise.resolve(null), quality: 'older' } as const;
+      return (await orCached(this.#parts, hub.index.path, asked, nothing)) ?? undefined;
     } catch (thrown) {
       if (toRingloadError(thrown).message.includes('GatedRepo')) throw thrown;
       return undefined;
@@ -221,12 +213,8 @@ export class HubRepositories {
 
   async #at(reader: Reader, plain: string, root: string): Promise<HubRepository> {
     const asked = reader.files.find(`${root}/${HUB_INDEX_FILE}`);
-    const index = await this.#patience.orCached(
-      plain,
-      asked,
-      () => this.#cachedIndex(root),
-      'older',
-    );
+    const cached = () => this.#cachedIndex(root);
+    const index = await orCached(this.#parts, root, asked, { cached, quality: 'older' });
     const opened = await this.#opened(reader, plain, index);
     const { version, sizeBytes, attributes, source } = index;
     if (source === 'ufs') await this.#note(root, `${version} ${sizeBytes}`, attributes);
@@ -324,7 +312,9 @@ export class HubRepositories {
     const noted = async (): Promise<unknown> =>
       infoIn((await revisions.recordOf(`${plain}/${HUB_NOTE_FILE}`))?.attributes)?.['id'];
     return this.#names
-      .get(plain, NAME_KEPT_MS, () => this.#patience.orCached(plain, ask(), noted, 'older'))
+      .get(plain, NAME_KEPT_MS, () =>
+        orCached(this.#parts, mounts[0] ?? plain, ask(), { cached: noted, quality: 'older' }),
+      )
       .catch(() => undefined);
   }
 

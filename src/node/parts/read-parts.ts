@@ -3,11 +3,11 @@ import { ownersOfCopies } from '../../base/model/copies.ts';
 import { repeat, withTimeout } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
-import type { KnownNames } from '../../read/engine/records/known-names.ts';
+import type { KnownNames } from '../../read/engine/listing/known-names.ts';
 import type { RulesInForce } from '../../cluster/state/rule-book.ts';
 import type { ThreadCalls } from '../../load/fill/io/store-thread/thread-calls.ts';
 import { HotCopies } from '../../read/engine/sources/hot-copies.ts';
-import type { BrowserOptions } from '../../read/engine/records/names.ts';
+import type { ListerParts } from '../../read/engine/listing/lister.ts';
 import type { ReadLink } from '../../read/engine/sources/read-link.ts';
 import { fillOf, type SegmentSlice } from '../../read/engine/sources/segment-slice.ts';
 import { ownCacheOf } from '../../read/engine/sources/own-cache.ts';
@@ -139,7 +139,7 @@ function shareCurrency({ local: { shared, clock }, cluster, order, closer }: Con
  * it is ready the main thread does so: its start must not look like a slow store, and a peer whose clients
  * list little needs no further thread.
  */
-function browseInThread(thread: ThreadCalls): NonNullable<BrowserOptions['inThread']> {
+function browseInThread(thread: ThreadCalls): NonNullable<ListerParts['inThread']> {
   let state: 'closed' | 'opening' | 'open' = 'closed';
   return (mount, request) => {
     if (state === 'open') return thread.call(BROWSE, { mount, request }).result;
@@ -226,6 +226,8 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
     {
       guest: guest?.reads,
       names,
+      loaded: () => cluster.state.current,
+      reach: local.reach,
       renames: context.renames.gate,
       inThread: browseInThread(local.storeThread),
       onFound: (found, learned) => {
@@ -253,7 +255,6 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
       onLookup: (path) => readBook.countLookup(path),
       shared: local.shared,
       clock: local.clock,
-      timers: local.timers,
     },
     context.snapshots,
   );

@@ -5,7 +5,7 @@ import type { RequestListener } from 'node:http';
 import { linkResolver } from '../../read/rights/link-rights.ts';
 import { jobId as asJobId } from '../../base/ids.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
-import type { KnownNames } from '../../read/engine/records/known-names.ts';
+import type { KnownNames } from '../../read/engine/listing/known-names.ts';
 import { presentIds } from '../../cluster/state/records/member.ts';
 import { NodeSupportService } from '../../admin/doctor/support-service.ts';
 import { createHttpApp } from '../../http/app.ts';

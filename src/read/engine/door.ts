@@ -13,7 +13,7 @@ import type { ByteRange, RangeSpec } from '../../base/http/byte-range.ts';
 import type { Field } from '../../base/http/header-map.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { DescribedFile, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
-import type { BrowsePage, BrowseRequest } from '../../stores/under-store.ts';
+import type { BrowsedObject, BrowsePage, BrowseRequest } from '../../stores/under-store.ts';
 import type { FixedFields, PlannedHead } from '../read-plan.ts';
 import type { FileFinder, MarkedFile } from './records/file-finder.ts';
 
@@ -134,16 +134,27 @@ export interface FilesRequest extends ScanRequest, OfPrincipal {
 export interface LevelRequest extends BrowseRequest, OfPrincipal {
   /** The mount whose store is asked. Default: the innermost one that has the prefix. */
   readonly mount?: string;
-  /** True: waits for the store, and fails with it. The cached names are no substitute. */
+  /** True: the store's own page, whatever is loaded. It waits for the store, and fails with it. */
   readonly needsStore?: boolean;
 }
 
+/** Where the segments of a loaded file are. */
+export type Layout = Pick<FileRecord, 'segmentSizeBytes' | 'segmented' | 'replicaCount' | 'on'>;
+
+/** A loaded file has these fields of its record. */
+export type ShownObject = BrowsedObject & Partial<Layout> & Pick<FileRecord, 'loadedBy'>;
+
 export interface NameLevel extends BrowsePage {
-  /** The page was made from the caches, because the store is slow or unreachable. */
+  readonly objects: readonly ShownObject[];
+  /** The page was made from the caches, because the store is unreachable. */
   readonly isCached?: true;
 }
 
-/** Pages of names, before any rights are applied: see `names.ts`. */
+export function parsedLevel(page: NameLevel | string): NameLevel {
+  return typeof page === 'string' ? (JSON.parse(page) as NameLevel) : page;
+}
+
+/** Pages of names, before any rights are applied: see `listing/lister.ts`. */
 export interface NameSource {
   /** Cached files of the whole cluster at or below `root`, in order of UTF-8 bytes. */
   list(request: FilesRequest): Promise<FilePage>;

@@ -24,10 +24,12 @@ import { FileFinder, type FileFinderOptions, type MarkedFile } from './records/f
 import { RangeReader, type RangeWatch } from './range-reader.ts';
 import { RangeBody } from './sources/range-pieces.ts';
 import { AHEAD_MAX_BYTES } from './sources/read-ahead.ts';
-import { listFiles, type LeftOut, storeBrowser, type BrowserOptions } from './records/names.ts';
+import { listFiles, type LeftOut } from './records/names.ts';
 import type { SegmentSources } from './sources/segment-sources.ts';
+import type { UfsObject } from '../../stores/under-store.ts';
+import { Lister, type ListerParts } from './listing/lister.ts';
 
-export interface FileReaderOptions extends FileFinderOptions, RangeWatch, BrowserOptions {
+export interface FileReaderOptions extends FileFinderOptions, RangeWatch, ListerParts {
   readonly catalog: Pick<FileCatalog, 'get' | 'scan'>;
   readonly sources: SegmentSources;
   /** Absent: this thread reads from `stores`. */
@@ -45,14 +47,25 @@ export interface FileReaderOptions extends FileFinderOptions, RangeWatch, Browse
 const PLACEMENT_MAX_COUNT = 10_000;
 
 export class FileReader extends FileFinder implements FileService {
-  readonly #browse: FileService['browse'];
+  readonly #lister: Lister;
   readonly #options: FileReaderOptions;
   readonly #ranges: RangeReader;
 
   constructor(options: FileReaderOptions) {
     super(options);
     this.#options = options;
-    this.#browse = storeBrowser(options);
+    const { currency, changes } = options;
+    this.#lister = new Lister({
+      ...options,
+      reach: this.reach,
+      list: (request, leftOut) => this.listRecords(request, leftOut),
+      find: (path) => super.find(path),
+      maxAgeMs: options.metadataMaxAgeMs ?? 0,
+      mayRemember: (prefix) =>
+        this.mayTrustCaches(prefix) &&
+        currency?.isCurrent(prefix) !== false &&
+        changes?.changingPaths?.().some((path) => path.startsWith(prefix)) !== true,
+    });
     this.#ranges = new RangeReader({
       ...options,
       openStoreRange: options.openStoreRange ?? rangesOf(options.stores),
@@ -63,14 +76,27 @@ export class FileReader extends FileFinder implements FileService {
   }
 
   browse(request: LevelRequest): ReturnType<FileService['browse']> {
-    const browse = () => this.#browse(request);
+    const browse = () => this.#lister.browse(request);
     return this.#options.renames?.browse(request, browse) ?? browse();
   }
 
-  /** While the store is unreachable, a file that the cached names lack is missing. */
+  protected lookUp(path: string, stat: () => Promise<UfsObject>): Promise<UfsObject> {
+    return this.#lister.lookUp(path, stat);
+  }
+
+  override forget(path: string): void {
+    super.forget(path);
+    this.#lister.forget(path);
+  }
+
+  override forgetBelow(root: string): void {
+    super.forgetBelow(root);
+    this.#lister.forget(root);
+  }
+
   override async find(path: string): Promise<MarkedFile> {
-    const { names, renames, onFound } = this.#options;
-    const find = () => names?.orMissing(path, () => super.find(path)) ?? super.find(path);
+    const { renames, onFound } = this.#options;
+    const find = () => super.find(path);
     const found = await (renames?.find(path, find) ?? find());
     onFound?.(found);
     return found;

@@ -20,7 +20,9 @@ import type {
   FileResponse,
   FileService,
   FilesRequest,
+  Layout,
   LevelRequest,
+  ShownObject,
   NameLevel,
   NameSource,
   OpenRange,
@@ -28,6 +30,7 @@ import type {
 import type { MarkedFile } from './records/file-finder.ts';
 import { livePathOf } from '../../base/model/snapshot-path.ts';
 import { withMarkerAttributes } from './records/markers.ts';
+import { parsedLevel } from './door.ts';
 
 export interface ChildrenRequest extends Pick<LevelRequest, 'after' | 'limit' | 'needsStore'> {
   readonly path: string;
@@ -37,9 +40,14 @@ export interface ChildrenRequest extends Pick<LevelRequest, 'after' | 'limit' | 
   readonly withMarker?: boolean;
 }
 
+interface ChildFile extends Pick<UfsObject, 'path' | 'sizeBytes' | 'mtimeMs' | 'version'> {
+  /** Present if the file is served as it was loaded. */
+  readonly loaded?: Layout;
+}
+
 export interface ChildrenPage {
   readonly directories: readonly string[];
-  readonly files: readonly Pick<UfsObject, 'path' | 'sizeBytes' | 'mtimeMs' | 'version'>[];
+  readonly files: readonly ChildFile[];
   /** The page has that object, so the directory exists even if it is empty. */
   readonly hasMarker?: true;
   /** Only of a recursive listing: the time of that object, or of the directory in a file system. */
@@ -113,7 +121,7 @@ export class PermittedNames {
       by: this.principal.name,
       ...(await this.links.limit([request.mount ?? directory])),
     });
-    return typeof page === 'string' ? (JSON.parse(page) as NameLevel) : page;
+    return parsedLevel(page);
   }
 
   /**
@@ -152,7 +160,7 @@ export class PermittedNames {
       directories: page.groups.map((group) => group.slice(0, -1)),
       files: page.objects
         .filter((object) => (withMarker || object.path !== prefix) && !isOwnFile(object.path))
-        .map(({ path, sizeBytes, mtimeMs, version }) => ({ path, sizeBytes, mtimeMs, version })),
+        .map(childOf),
       ...(marker && { hasMarker: true }),
       ...(mtimeMs !== undefined && { mtimeMs }),
       ...(page.gaps && { gaps: page.gaps }),
@@ -168,6 +176,14 @@ export class PermittedNames {
     if (!this.links.concern(root)) return read(after);
     return keptPage(read, after, (files: FilePage['files']) => this.links.among(files));
   }
+}
+
+function childOf(object: ShownObject): ChildFile {
+  const { path, sizeBytes, mtimeMs, version } = object;
+  const file = { path, sizeBytes, mtimeMs, version };
+  if (object.loadedBy === undefined) return file;
+  const { segmentSizeBytes = 0, segmented = false, replicaCount = 1, on } = object;
+  return { ...file, loaded: { segmentSizeBytes, segmented, replicaCount, ...(on && { on }) } };
 }
 
 /** Whether no file is missing because a member did not respond. */

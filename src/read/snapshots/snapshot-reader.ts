@@ -32,7 +32,7 @@ import {
   type SnapshotSet,
   type SnapshotState,
 } from '../../cluster/state/records/snapshot-record.ts';
-import type { FilePage, LevelRequest, NameLevel } from '../engine/door.ts';
+import { parsedLevel, type FilePage, type LevelRequest, type NameLevel } from '../engine/door.ts';
 import type { MarkedFile } from '../engine/records/file-finder.ts';
 import type { LevelScan } from '../engine/records/level-scan.ts';
 import { FileReader, type FileReaderOptions } from '../engine/file-reader.ts';
@@ -340,7 +340,7 @@ export class SnapshotReader extends FileReader {
     const gaps: ListingGap[] = [];
     let cached: Pick<NameLevel, 'isCached'> | undefined;
     for (let next = request; ;) {
-      const page = isAmong(roots, directory) ? NOTHING : parsed(await super.browse(next));
+      const page = isAmong(roots, directory) ? NOTHING : parsedLevel(await super.browse(next));
       if (!isInOrder(page, next)) return withOwnOrder(page, next, roots);
       gaps.push(...(page.gaps ?? []).filter(({ path }) => !isAmong(roots, path)));
       if (page.isCached) cached = { isCached: true };
@@ -352,10 +352,6 @@ export class SnapshotReader extends FileReader {
       next = { ...request, after: run.end };
     }
   }
-}
-
-function parsed(page: NameLevel | string): NameLevel {
-  return typeof page === 'string' ? (JSON.parse(page) as NameLevel) : page;
 }
 
 /** The record as readers get it. */

@@ -200,7 +200,7 @@ export abstract class KeyStore extends HttpStore {
     const { prefix, delimiter, after, limit } = request;
     const isStart = after === undefined || comparePaths(after, prefix) < 0;
     if (!isStart && !after.startsWith(prefix)) return { objects: [], groups: [], done: true };
-    const { entries, done } = await this.#order.next<KeyEntry>({
+    const { entries, done, hasOwnOrder } = await this.#order.next<KeyEntry>({
       name: `${prefix}\0${delimiter}`,
       after: isStart ? undefined : after,
       limit,
@@ -211,6 +211,7 @@ export abstract class KeyStore extends HttpStore {
       objects: entries.filter(isObject),
       groups: entries.filter((entry) => !isObject(entry)).map(({ path }) => path),
       done,
+      ...(hasOwnOrder && { hasOwnOrder }),
       ...(cursor !== undefined && { cursor }),
     };
   }

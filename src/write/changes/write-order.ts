@@ -25,12 +25,13 @@ import { inPieces, inSteps, type ChangeGroups, type Step } from './change-groups
 import type { ChangeQueue } from './change-queue.ts';
 import type { ChangesInForce } from '../../versions/changes-in-force.ts';
 import { snapshotSetAt, type SnapshotState } from '../../cluster/state/records/snapshot-record.ts';
+import { watchResults, type LeftFiles, type WriteResultsOptions } from './write-results.ts';
 
 /**
  * Whether the write may have changed the store. `conflict`: it has not, because the store has another
- * version than its condition names.
+ * version than its condition names. `LeftFiles`: it may have, and has left these files.
  */
-export type Outcome = boolean | 'conflict';
+export type Outcome = boolean | 'conflict' | LeftFiles;
 
 export interface WriteNotice {
   /** Resolves when no peer that can know of the write serves the older state. False: it is not ordered yet. */
@@ -41,6 +42,7 @@ export interface WriteOrderOptions {
   readonly self: PeerId;
   readonly calls: { readonly changesFlush: Call<null> };
   readonly queue: ChangeQueue;
+  readonly results: WriteResultsOptions;
   /** To the peers in reach, this one among them. */
   readonly inReach: ChangeGroups;
   readonly changes: ChangesInForce;
@@ -87,6 +89,7 @@ export class WriteOrder {
   /** Resolves when the store may be touched. @throws no_leader */
   async begin(paths: readonly string[], kind: WriteKind): Promise<WriteNotice> {
     const { queue, state, targetsOf } = this.#options;
+    const resultsOf = watchResults(this.#options.results, paths);
     const steps = inPieces(paths).map((piece) => ({
       begun: { id: ++this.#intentCount, paths: piece },
     }));
@@ -101,13 +104,22 @@ export class WriteOrder {
     const marks = (await targetsOf(paths)).map((path): ChangeDraft => {
       return { kind: 'removal', path, isDeep: true };
     });
+    const afterChange = this.#options.changes.log.last;
     return {
       end: async (outcome) => {
         // A root would go on hiding that version, and the client could never meet its condition.
         const isHidden = (path: string): boolean => !!snapshotSetAt(state.current, path);
-        const mayHaveChanged = outcome === 'conflict' ? paths.some(isHidden) : outcome;
+        const mayHaveChanged = outcome === 'conflict' ? paths.some(isHidden) : outcome !== false;
+        const results = await resultsOf(
+          afterChange,
+          isOrdered && typeof outcome === 'object' ? outcome : undefined,
+        );
+        const draftOf = (path: string): ChangeDraft => {
+          const result = results.get(path);
+          return { kind, path, ...(result && { result }) };
+        };
         const ends = steps.map(({ begun }): Step => {
-          const changes = mayHaveChanged ? begun.paths.map((path) => ({ kind, path })) : [];
+          const changes = mayHaveChanged ? begun.paths.map(draftOf) : [];
           return { closed: begun.id, changes };
         });
         // No intent stands for a mark, and after a refusal the cached file has to count again.

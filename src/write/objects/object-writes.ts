@@ -30,7 +30,8 @@ import { refusal } from './refusals.ts';
 import { attributeFields, checksumField, conditionFields, optionalField } from './store-fields.ts';
 import { writerFor } from './write-rights.ts';
 import { WriteThrough, type WriteKeeper } from './write-through.ts';
-import { OBJECT_MAX_BYTES } from './writes.ts';
+import type { LeftFiles } from '../changes/write-results.ts';
+import { etagOf, OBJECT_MAX_BYTES } from './writes.ts';
 import type * as W from './writes.ts';
 
 /** The log of changes, as a write uses it. */
@@ -60,6 +61,13 @@ const DELETES_IN_FLIGHT = 16;
 const NEVER_ABORTS = new AbortController().signal;
 
 type Bytes = Pick<PutRequest, 'body' | 'sizeBytes'>;
+
+/** What a change does to the names of the store. */
+interface Effect<Result> extends W.ByPrincipal {
+  readonly kind: NoticeKind;
+  /** Is called when the store has confirmed the change. */
+  readonly leaves?: (result: Result) => LeftFiles;
+}
 
 export class ObjectWrites implements W.Writes {
   readonly #options: ObjectWritesOptions;
@@ -99,7 +107,12 @@ export class ObjectWrites implements W.Writes {
       if (uploads) return asPart(uploads.putPart({ ...request, ...part }, NEVER_ABORTS));
       // If a body fails a check, its last piece is never sent, so the store has not changed.
       const put = () => writer.put(request, NEVER_ABORTS);
-      return this.#noticed([path], { ...options, kind: 'write' }, put, () => payload.isComplete);
+      return this.#noticed(
+        [path],
+        writeOf(options, path, sizeBytes),
+        put,
+        () => payload.isComplete,
+      );
     };
     const written = await this.#through(path, options).withBody({ body: bytes, sizeBytes }, store);
     return { ...written, checksum: payload.checksum };
@@ -123,7 +136,7 @@ export class ObjectWrites implements W.Writes {
     const copy = () => copyBytes(store, { ...source, range }, ways, NEVER_ABORTS);
     const written = await (part
       ? asPart(copy())
-      : this.#noticed([path], { ...options, kind: 'write' }, copy));
+      : this.#noticed([path], writeOf(options, path, source.sizeBytes), copy));
     const content = { kind: 'copy', path: source.path, version: source.version, range } as const;
     const mtimeMs = written.mtimeMs ?? this.#options.clock.wallMs();
     return this.#through(path, options).stored(content, { ...written, mtimeMs });
@@ -133,7 +146,8 @@ export class ObjectWrites implements W.Writes {
     const { ifMatch } = options;
     const directory = directoryOf(path);
     const writer = this.#writerOf(directory ?? path, options);
-    return this.#noticed([directory ?? path], { ...options, kind: 'delete' }, async () => {
+    const deletion = deletionOf(options, () => [path]);
+    return this.#noticed([directory ?? path], deletion, async () => {
       if (ifMatch === undefined || directory !== undefined) {
         return writer.delete(path, NEVER_ABORTS);
       }
@@ -178,16 +192,10 @@ export class ObjectWrites implements W.Writes {
       return {};
     };
     const mayHaveChanged = (): boolean => untouchedCount < writers.size;
+    const deletion = deletionOf(options, () => paths.filter((path) => !errors.has(path)));
     const isOrdered =
       writers.size === 0 ||
-      (
-        await this.#noticed(
-          [...writers.keys()],
-          { ...options, kind: 'delete' },
-          removeAll,
-          mayHaveChanged,
-        )
-      ).isOrdered;
+      (await this.#noticed([...writers.keys()], deletion, removeAll, mayHaveChanged)).isOrdered;
     return { errors: paths.map((path) => errors.get(path)), isOrdered };
   }
 
@@ -215,7 +223,7 @@ export class ObjectWrites implements W.Writes {
       ...(await checkObjectChecksum({ checksum, parts, listed, newSum: this.#options.newSum })),
     ];
     const onHead = (head: WriteResponse): void => onFields?.(head.fields);
-    const written = await this.#noticed([path], { ...options, kind: 'write' }, () =>
+    const written = await this.#noticed([path], writeOf(options, path), () =>
       uploads.complete({ path, uploadId, parts, fields, onHead }, NEVER_ABORTS),
     );
     return this.#through(path, options).stored({ kind: 'parts', uploadId, parts }, written);
@@ -252,7 +260,7 @@ export class ObjectWrites implements W.Writes {
    */
   async #noticed<T extends object>(
     paths: readonly string[],
-    { kind, arrivedMs }: W.ByPrincipal & { readonly kind: NoticeKind },
+    { kind, arrivedMs, leaves }: Effect<NoInfer<T>>,
     change: () => Promise<T>,
     mayHaveChanged: () => boolean = () => true,
   ): Promise<T & W.Ordered> {
@@ -265,13 +273,26 @@ export class ObjectWrites implements W.Writes {
       await notice.end(isChanged || (toRingloadError(thrown).code === 'ufs_changed' && 'conflict'));
       throw thrown;
     }
-    return { ...result, isOrdered: await notice.end(mayHaveChanged()) };
+    return {
+      ...result,
+      isOrdered: await notice.end(mayHaveChanged() && (leaves?.(result) ?? true)),
+    };
   }
 }
 
 /** A file system has no path for `name/`, the key that stands for a directory. Undefined for all others. */
 export function directoryOf(path: string): string | undefined {
   return path.endsWith('/') && kindOf(path)?.isDirectory === true ? path.slice(0, -1) : undefined;
+}
+
+function writeOf(by: W.ByPrincipal, path: string, sizeBytes?: number): Effect<WriteResponse> {
+  const leaves = (written: WriteResponse): LeftFiles =>
+    new Map([[path, { sizeBytes, etag: etagOf(written), mtimeMs: written.mtimeMs }]]);
+  return { ...by, kind: 'write', leaves };
+}
+
+function deletionOf(by: W.ByPrincipal, deleted: () => readonly string[]): Effect<unknown> {
+  return { ...by, kind: 'delete', leaves: () => new Map(deleted().map((path) => [path, null])) };
 }
 
 /** A part changes no object, so there is nothing to order. */

@@ -18,14 +18,9 @@ import { haveSameBytes, NO_BYTES } from '../../stores/copy-object.ts';
 import { directoryTimeOf, keptTimeField, TIME_STEP_MS } from '../../stores/directory-time.ts';
 import { comparePaths, lastOf, PATH_MAX_BYTES, utf8Length } from '../../stores/path.ts';
 import type { UfsObject, UnderStore } from '../../stores/under-store.ts';
-import {
-  COPY_MAX_COUNT,
-  isOutdated,
-  Move,
-  unlessOutdated,
-  versionIn,
-  type WritableStore,
-} from './move.ts';
+import { COPY_MAX_COUNT, isOutdated, Move, unlessOutdated, type WritableStore } from './move.ts';
+import { versionIn } from '../changes/write-results.ts';
+import { etagOf } from '../objects/writes.ts';
 
 /** Files and directories of one rename. Each is two changes in the log. */
 export const RENAME_MAX_COUNT = 10_000;
@@ -127,7 +122,10 @@ export class DirectoryMove extends Move {
     const mark = async (path: string): Promise<void> => {
       const mtimeMs = times.get(path);
       const fields = mtimeMs === undefined ? [] : [keptTimeField(mtimeMs)];
-      await this.ask(({ writer }) => writer.put({ path, ...NO_BYTES, fields }, signal));
+      const written = await this.ask(({ writer }) =>
+        writer.put({ path, ...NO_BYTES, fields }, signal),
+      );
+      this.left.set(path, { sizeBytes: 0, etag: etagOf(written) });
     };
     try {
       await this.#each(files, ({ path }) => this.moved(path), copy);
@@ -191,6 +189,7 @@ export class DirectoryMove extends Move {
       for (const depth of new Set(directories.map(depthOf).reverse())) {
         const level = directories.filter((path) => depthOf(path) === depth);
         await allOf(level, (path) => this.ask(({ writer }) => writer.delete(path, signal)));
+        for (const path of level) this.left.set(path, null);
       }
     });
   }

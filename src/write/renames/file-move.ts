@@ -11,14 +11,8 @@
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Rename } from '../../cluster/state/records/renames.ts';
 import type { UfsObject, UnderStore } from '../../stores/under-store.ts';
-import {
-  COPY_MAX_COUNT,
-  isOutdated,
-  Move,
-  unlessOutdated,
-  versionIn,
-  type WritableStore,
-} from './move.ts';
+import { COPY_MAX_COUNT, isOutdated, Move, unlessOutdated, type WritableStore } from './move.ts';
+import { versionIn } from '../changes/write-results.ts';
 
 /** @returns the source. @throws ufs_* unless the rename can begin */
 export async function checkFile(store: UnderStore, rename: Rename, signal: AbortSignal) {

@@ -8,6 +8,7 @@ import { copyObject, deleteVersion } from '../../stores/copy-object.ts';
 import type { StoreWriter } from '../../stores/store-writer.ts';
 import type { UfsObject, UnderStore } from '../../stores/under-store.ts';
 import type { WriteOrder } from '../changes/write-order.ts';
+import type { LeftFile } from '../changes/write-results.ts';
 
 /** Versions of one file whose copy is tried. */
 export const COPY_MAX_COUNT = 3;
@@ -38,6 +39,8 @@ export abstract class Move {
   readonly versions: NewVersion[] = [];
   /** Those that have arrived under their new names. */
   readonly files: StoredWrite[] = [];
+  /** What the store has confirmed since the last notice began. */
+  protected readonly left = new Map<string, LeftFile>();
   protected readonly rename: Rename;
   protected readonly parts: MoveParts;
 
@@ -78,21 +81,25 @@ export abstract class Move {
   protected remove(file: Pick<UfsObject, 'path' | 'version'>): Promise<boolean> {
     return this.ask(async (store) => {
       await this.confirm();
-      return deleteVersion(store, file, this.parts.signal);
+      const isDeleted = await deleteVersion(store, file, this.parts.signal);
+      if (isDeleted) this.left.set(file.path, null);
+      return isDeleted;
     });
   }
 
   protected async noticed<T>(paths: readonly string[], change: () => Promise<T>): Promise<T> {
     const notice = await this.parts.writes.begin(paths, 'rename');
+    this.left.clear();
     try {
       await this.confirm();
       return await change();
     } finally {
-      await notice.end(true);
+      await notice.end(this.left);
     }
   }
 
-  protected arrived({ path, version }: UfsObject, etag: string): void {
+  protected arrived({ path, version, sizeBytes }: UfsObject, etag: string): void {
+    this.left.set(this.moved(path), { sizeBytes, etag });
     this.files.push({ path: this.moved(path), etag, content: { kind: 'copy', path, version } });
     if (etag !== `"${version}"`) this.versions.push({ path: this.moved(path), version, etag });
   }
@@ -109,8 +116,4 @@ export function isOutdated(thrown: unknown): boolean {
 export function unlessOutdated(thrown: unknown): undefined {
   if (isOutdated(thrown)) return undefined;
   throw thrown;
-}
-
-export function versionIn(etag: string): string {
-  return etag.replace(/^"(.*)"$/, '$1');
 }

@@ -81,8 +81,6 @@ test.serial(
 
     t.is(await metricOf(two, 'ringload_s3_cached_listings_total'), 2);
 
-    // The first client that asks for unknown names waits for the store; the next ones do not.
-    t.is((await list(one, 'prefix=other/')).status, 503);
     t.is((await list(one, 'prefix=other/')).status, 503);
 
     // What is not cached any more may still exist in the store.
@@ -95,7 +93,7 @@ test.serial(
     const { jobId } = await one.api.json<{ jobId: string }>('POST', '/v1/jobs', filtered);
     await cluster.waitForState(jobId, 'SUCCEEDED');
     origin.script({ action: { kind: 'stall', at: -1 } });
-    t.is((await list(three, 'prefix=ds/')).status, 503, 'a filtered load knows only some names');
+    await expectKnown(t, three, 'prefix=ds/', ['ds/a', 'ds/sub/b', 'ds/sub/c']);
   },
 );
 
@@ -149,8 +147,8 @@ test.serial('names: a written file is never denied while the store is away', asy
       return (await list(peer, 'prefix=ck/data/')).status !== 503;
     }, 'the peer to hold a lease');
     t.is(await head(peer, 'ck/run/2'), 503);
-    t.is((await list(peer, 'prefix=ck/run/')).status, 503);
-    t.is((await list(peer, 'prefix=ck/&delimiter=/')).status, 503);
+    await expectKnown(t, peer, 'prefix=ck/run/', ['ck/run/1', 'ck/run/2']);
+    await expectKnown(t, peer, 'prefix=ck/&delimiter=/', ['ck/data/', 'ck/run/']);
     await expectKnown(t, peer, 'prefix=ck/data/', ['ck/data/a']);
   };
   origin.script({ action: { kind: 'status', status: 500 } });

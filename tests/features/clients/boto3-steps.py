@@ -63,6 +63,11 @@ def read():
     assert listed == listing(store, "read/")
     top = peer.list_objects_v2(Bucket=BUCKET, Prefix="read/", Delimiter="/")
     assert top["CommonPrefixes"] == [{"Prefix": "read/small/"}]
+    store.put_object(Bucket=BUCKET, Key="read/small/3", Body=b"shorter")
+    assert listing(peer, "read/") == listed != listing(store, "read/")
+    [entry] = other_peer.list_objects_v2(Bucket=BUCKET, Prefix="read/small/3")["Contents"]
+    head = peer.head_object(Bucket=BUCKET, Key="read/small/3")
+    assert entry["LastModified"].replace(microsecond=0) == head["LastModified"]
 
     for key, data in OBJECTS.items():
         store.delete_object(Bucket=BUCKET, Key=key)

@@ -29,6 +29,8 @@ export let disk: TempFolder;
 export let weed: SeaweedFs;
 /** The keys that the peers have asked {@link weed} to send. */
 export const fetched: string[] = [];
+/** While it is on, {@link weed} fails every request of the peers. */
+export const outage = { isOn: false };
 
 const parts: AsyncDisposable[] = [];
 let writers: Promise<Writers> | undefined;
@@ -46,9 +48,10 @@ sharedByTests(
     disk = own(await tempFolder('fuse-store'));
     weed = own(await startSeaweedFs());
     const proxy = own(
-      await startProxy(weed.endpoint, ({ method, url = '' }): undefined => {
+      await startProxy(weed.endpoint, ({ method, url = '' }) => {
         const key = /^\/demo\/([^?]+)/.exec(url)?.[1];
         if (method === 'GET' && key !== undefined) fetched.push(key);
+        return outage.isOn ? Promise.resolve(500) : undefined;
       }),
     );
     const { port } = proxy.address() as AddressInfo;

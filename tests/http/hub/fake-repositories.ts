@@ -2,13 +2,16 @@
 import { HubRepositories } from '../../../src/http/hub/repositories.ts';
 import { MountTable } from '../../../src/stores/mounts.ts';
 import { systemClock } from '../../support/ufs-dependencies.ts';
+import { StoreReach } from '../../../src/stores/reach.ts';
 
 /** @param prefix of the directories that are served as repositories */
 export function fakeRepositories(prefix = '', xetThresholdBytes = 50e9): HubRepositories {
   const settings = { repositories: prefix, xetThresholdBytes };
+  const stores = new MountTable([]);
   return new HubRepositories(settings, {
     clock: systemClock,
-    stores: new MountTable([]),
+    stores,
+    reach: new StoreReach({ stores, clock: systemClock }),
     revisions: {
       lastFree: 0,
       rootsOf: () => Promise.resolve([]),

@@ -211,7 +211,9 @@ test('objects: without an answer of the under store the bytes come, and nobody w
   await using own = await S3World.open();
   await loadWithoutAttributes(own, 'a');
   await loadWithoutAttributes(own, 'c');
-  own.fault = new RingloadError('ufs_unavailable', 'down');
+  own.reads.under.onCall = ({ operation }) => {
+    if (operation !== 'readRange') throw new RingloadError('ufs_unavailable', 'down');
+  };
   t.is((await own.get('/b/a')).body.toString(), 'a');
   t.is((await own.get('/b/c')).status, 200);
   t.is(own.statCount, 1);

@@ -1,9 +1,6 @@
 import test from 'ava';
 import { LinkRights, staysWithin } from '../../../src/read/rights/link-rights.ts';
 import type { Principal } from '../../../src/read/rights/principal.ts';
-import { KnownNames } from '../../../src/read/engine/records/known-names.ts';
-import { NO_CHANGES } from '../../../src/cluster/state/records/changes.ts';
-import { systemClock } from '../../support/ufs-dependencies.ts';
 
 const principal: Principal = { name: 'a', role: 'read', paths: ['file:///d/A', 's3://b/A'] };
 
@@ -33,43 +30,4 @@ test('link rights: plain files, other stores and principals without paths cost n
   const unlimited = new LinkRights({ name: 'ops', role: 'read' }, resolve);
   t.true(await unlimited.allow({ path: 'file:///d/A/x' }));
   t.deepEqual(await unlimited.limit(['file:///d']), {});
-});
-
-test('link rights: a listing from the caches names nothing behind a foreign link', async (t) => {
-  const facts = {
-    sizeBytes: 1,
-    version: 'v',
-    mtimeMs: 0,
-    segmentSizeBytes: 1,
-    segmented: true,
-    replicaCount: 1,
-  };
-  const records = [
-    { ...facts, path: 'file:///d/A/link/one', linkTarget: 'file:///d/B/one' },
-    { ...facts, path: 'file:///d/A/link/two', linkTarget: 'file:///d/B/two' },
-    { ...facts, path: 'file:///d/A/own', linkTarget: '' },
-  ];
-  const names = new KnownNames({
-    state: () => ({ jobs: new Map(), lastFree: 0, changes: NO_CHANGES }),
-    // One record for each page.
-    list: ({ after = '' }) => {
-      const [first, second] = records.filter(({ path }) => path > after);
-      return Promise.resolve({
-        files: first ? [first] : [],
-        ...(first && second && { next: first.path }),
-      });
-    },
-    reachable: () => [],
-    isOutdated: () => false,
-    askForWrites: () => Promise.resolve(),
-    mayTell: () => true,
-    clock: systemClock,
-  });
-  const request = { prefix: 'file:///d/A/', delimiter: '/', limit: 10 };
-  t.deepEqual((await names.browse(request)).groups, ['file:///d/A/link/']);
-  t.deepEqual(await names.browse({ ...request, linksWithin: ['file:///d/A'] }), {
-    objects: [records[2]],
-    groups: [],
-    done: true,
-  });
 });

@@ -114,6 +114,8 @@ function openReader(
         recordAt: (peer, path) => network.recordAt(peer, path),
       }),
       stores,
+      reach: local.reach,
+      loaded: () => cluster.state.current,
       sources,
       guest: guest?.reads,
       ...{ network, placement, clock },

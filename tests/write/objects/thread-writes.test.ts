@@ -34,7 +34,7 @@ function open(t: ExecutionContext) {
     ...parts,
     notices: {
       begin: async (_paths, kind) => ({
-        end: async (mayHaveChanged) => seen.ends.push(`${kind} ${mayHaveChanged}`) > 0,
+        end: async (outcome) => seen.ends.push(`${kind} ${typeof outcome === 'object' ? 'confirmed' : outcome}`) > 0,
       }),
     },
   });
@@ -63,5 +63,5 @@ test('thread writes: a small write costs no message, unless it has a condition o
   t.is(seen.threadCount, 4);
   await writes.write('s3://b/new', body, { principal, ifNoneMatch: '*' });
   t.is(seen.threadCount, 5);
-  t.deepEqual(seen.ends, Array<string>(37).fill('write true'));
+  t.deepEqual(seen.ends, Array<string>(37).fill('write confirmed'));
 });

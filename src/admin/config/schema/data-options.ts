@@ -155,7 +155,7 @@ export const ufs = z.strictObject({
   }),
   metadataMaxAgeMs: durationMs({
     description:
-      'How long a peer remembers the size and version of a file that was never loaded, and that a file does not exist; 0: not at all. If a `freshness` is set for the store or path, it is used instead.',
+      'How long a peer remembers the size and version of a file that was never loaded, that a file does not exist, and names that it has listed ahead of a walk through a loaded path; 0: not at all. If a `freshness` is set for the store or path, it is used instead.',
     default: SECOND_MS,
     min: 0,
     max: HOUR_MS,
@@ -178,7 +178,7 @@ export const ufs = z.strictObject({
   }),
   patienceMs: durationMs({
     description:
-      'A request that receives nothing for this long, while other requests do, continues over another connection. Raising it also lengthens the waits after which cached names and files are served without the store.',
+      'A request that receives nothing for this long, while other requests do, continues over another connection. A store that answers nothing for four times as long counts as unreachable.',
     default: DEFAULT_PATIENCE_MS,
     min: 200,
     max: MINUTE_MS,

@@ -33,6 +33,21 @@ export interface ChangeDraft {
   readonly isDeep?: true;
   /** Of a removal: the version that the store has deleted. */
   readonly version?: string;
+  /** Of a write into a loaded path. Every format keeps it: `apply` copies a draft as it is. */
+  readonly result?: WriteResult;
+}
+
+export interface WriteResult {
+  /** The changes up to this number had ended before the write touched the store. */
+  readonly afterChange: number;
+  /** What the store has confirmed. Null: it has no such file. Absent: nobody knows. */
+  readonly file?: {
+    readonly sizeBytes: number;
+    readonly version: string;
+    readonly mtimeMs: number;
+  } | null;
+  /** The path had the record of a load when the write began. */
+  readonly wasLoaded?: true;
 }
 
 export interface Change extends ChangeDraft {

@@ -159,6 +159,12 @@ export function activeJobsAround({ jobs }: LoadedState, path: string): JobRecord
   );
 }
 
+/** Whether a load, ended or active, has a path at, above or below this one. */
+export function isTouchedByLoad(state: LoadedState, path: string): boolean {
+  const isLoaded = loadedPathsOf(state).some(({ paths }) => touches(paths, path));
+  return isLoaded || activeJobsAround(state, path).length > 0;
+}
+
 /** Whether one of the roots is at, above or below the path. */
 export function touches(roots: readonly string[], path: string): boolean {
   return roots.some((root) => isWithin(root, path) || isWithin(path, root));

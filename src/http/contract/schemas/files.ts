@@ -75,7 +75,17 @@ export const fileList = named('FileList', {
 
 export const children = named('Children', {
   directories: listOf(path),
-  files: listOf(object({ path, ...counts('sizeBytes', 'mtimeMs'), version: text })),
+  files: listOf(
+    object({
+      path,
+      ...counts('sizeBytes', 'mtimeMs'),
+      version: text,
+      loaded: optional(
+        object({ ...counts('segmentSizeBytes', 'replicaCount'), segmented: flag, on: record.on }),
+        'the file is described as it was loaded, and has this layout',
+      ),
+    }),
+  ),
   hasMarker: optional(flag, 'the store has an object with the name of the directory and a slash'),
   mtimeMs: optional(
     count,
@@ -93,7 +103,7 @@ export const children = named('Children', {
   ),
   isCached: optional(
     flag,
-    'the store is slow or unreachable: the page has the names of the last load, and an absence is no deletion',
+    'the store is unreachable: the page has the names of the last load and of later writes, and an absence is no deletion',
   ),
   next: optional(text),
 });

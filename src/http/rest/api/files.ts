@@ -100,13 +100,15 @@ export const FILE_ROUTES = [
   route('GET /v1/files/children', {
     role: 'read',
     summary:
-      'List a directory of the under store. While the store is unreachable, a directory that is completely loaded is listed from the caches',
+      'List a directory of the under store. A loaded file has the size, version and time that a read gets. While the store is unreachable, a loaded directory is listed from the caches',
     input: {
       path: directory.describe('directory'),
       after,
       limit,
       recursive: boolean(false).describe('`true`: the files at every depth, and no directories'),
-      check: boolean(false).describe('`true`: wait for the store, and never list from the caches'),
+      check: boolean(false).describe(
+        '`true`: wait for the store, and show its own versions, whatever is loaded',
+      ),
     },
     output: { 200: json(schemas.children, 'a page') },
     run: ({ path, after, limit, recursive, check }, { services, deps, ctx }) => {

@@ -1,5 +1,5 @@
 /** Opens the names that the caches know. */
-import { KnownNames } from '../../../read/engine/records/known-names.ts';
+import { KnownNames } from '../../../read/engine/listing/known-names.ts';
 import type { ChangeParts } from '../write/change-parts.ts';
 import type { FileReader } from '../../../read/engine/file-reader.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
@@ -31,16 +31,11 @@ export function openNames(context: Context): KnownNames {
     reachable,
     list: (request, leftOut) => files().listRecords(request, leftOut),
     mayTell: (path) => files().mayTrustCaches(path),
-    isOutdated: (load, path) =>
-      changes.isWrittenSince(
-        { afterChange: load.numbers?.first ?? 0, submittedMs: load.createdAtMs },
-        path,
-      ) ||
-      compat?.isWrittenSince(load.createdAtMs, path) === true ||
-      mayHaveMissedWrites(path),
+    changes,
+    mayLackWrites: ({ proof }, path) =>
+      compat?.isWrittenSince(proof.submittedMs, path) === true || mayHaveMissedWrites(path),
     askForWrites: () => compat?.learnNotes() ?? Promise.resolve(),
     clock: local.clock,
-    timers: local.timers,
     onBrowse: () => {
       metrics.count('s3_cached_listings_total', {});
     },

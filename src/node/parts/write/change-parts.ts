@@ -37,6 +37,9 @@ import type { LocalParts } from '../local-parts.ts';
 import type { Translations } from '../../earlier-releases.ts';
 import { shareLease } from '../../../versions/leases/guest-leases.ts';
 import { knowsStart } from '../../../cluster/state/records/member.ts';
+import { groupBy } from '../../../base/collections/group-by.ts';
+import { firstOnRing } from '../../../base/model/stand-ins.ts';
+import type { WriteResultsOptions } from '../../../write/changes/write-results.ts';
 
 const STAT_TIMEOUT_MS = 20_000;
 
@@ -167,9 +170,33 @@ function openCurrency(context: Context, line: LeaderLine, lease: ReadLease): Cur
   return closer.own('questions to the voters', currency);
 }
 
+/** Those of the paths whose first reachable metadata owner has the record of a load. */
+async function loadedAmong(
+  { ring, calls }: Context['cluster'],
+  paths: readonly string[],
+): Promise<string[]> {
+  const placement = ring.readPlacement();
+  const byOwner = groupBy(paths, (path) =>
+    firstOnRing(placement, { path, index: 0, segmented: true }, 1, placement.isReachable),
+  );
+  const records = await Promise.all(
+    [...byOwner].map(([peer, own]) => calls.records.ask(peer, own)),
+  );
+  return records
+    .flat()
+    .flatMap(({ path, loadedBy, isDoubted }) => (loadedBy && !isDoubted ? path : []));
+}
+
 function openWrites(
   { local, cluster, files, metrics, closer, logger }: Context,
-  { line, writableMounts }: { readonly line: LeaderLine; readonly writableMounts: () => string[] },
+  {
+    line,
+    writableMounts,
+    objectAtStore,
+  }: Pick<WriteResultsOptions, 'objectAtStore'> & {
+    readonly line: LeaderLine;
+    readonly writableMounts: () => string[];
+  },
   { lease, currency }: Pick<ChangeParts, 'lease' | 'currency'>,
 ): { readonly queue: ChangeQueue; readonly writes: WriteOrder } {
   const { stores, clock, identity } = local;
@@ -211,6 +238,7 @@ function openWrites(
     ...parts,
     queue,
     state,
+    results: { state, clock, objectAtStore, loadedAmong: (paths) => loadedAmong(cluster, paths) },
     isAnnounced: () => knowsStart(state.current, self, generation),
     inReach: new ChangeGroups({
       ...parts,

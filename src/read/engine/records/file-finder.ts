@@ -14,7 +14,7 @@
  */
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { hashOfText, type Mark } from '../../../base/collections/change-marks.ts';
-import { within, withTimeout, type Clock } from '../../../base/clock.ts';
+import { withTimeout, type Clock } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { ObjectAttributes } from '../../../base/model/object-attributes.ts';
@@ -36,7 +36,7 @@ import type { MissedWrites } from '../../../versions/leases/missed-writes.ts';
 import { HeadCache } from './head-cache.ts';
 import type { ReadThroughRecords, VersionRequest } from './read-through.ts';
 import { RecordSearch, type RecordSearchOptions } from './record-search.ts';
-import { DEFAULT_TIMERS, type ShortTimers } from '../../../base/short-timers.ts';
+import { StoreReach } from '../../../stores/reach.ts';
 
 export interface KeptVersions {
   readonly records: Pick<ReadThroughRecords, 'find' | 'scan' | 'tidy'>;
@@ -50,7 +50,8 @@ export interface FileFinderOptions extends RecordSearchOptions {
   readonly segmentSizeBytes: number;
   readonly statTimeoutMs: number;
   readonly clock: Clock;
-  readonly timers?: ShortTimers;
+  /** Absent: the finder judges the stores by itself. */
+  readonly reach?: StoreReach;
   /**
    * The freshness rule of a path. Undefined: a loaded file never changes, and the metadata of other
    * files is trusted for `metadataMaxAgeMs`.
@@ -87,7 +88,6 @@ export interface MarkedFile extends FoundFile {
 
 /** Most files in `#incomplete`. */
 const INCOMPLETE_MAX_COUNT = 10_000;
-const ATTRIBUTES_PAUSE_MS = 10_000;
 
 export abstract class FileFinder {
   readonly #options: FileFinderOptions;
@@ -101,14 +101,16 @@ export abstract class FileFinder {
 
   readonly #heads: HeadCache;
   readonly #records: RecordSearch;
-  /** Until then the store is not asked for attributes, because it has just failed. */
-  #attributesPausedUntilMs = -Infinity;
+  protected readonly reach: StoreReach;
 
   constructor(options: FileFinderOptions) {
     this.#options = options;
     const { stores, clock, statTimeoutMs } = options;
+    this.reach = options.reach ?? new StoreReach(options);
     this.#heads = new HeadCache(clock, (path) =>
-      withTimeout(clock, statTimeoutMs, (signal) => stores.storeOf(path).stat(path, signal)),
+      this.lookUp(path, () =>
+        withTimeout(clock, statTimeoutMs, (signal) => stores.storeOf(path).stat(path, signal)),
+      ),
     );
     this.#records = new RecordSearch(options, (path) => this.#heads.peek(path) !== undefined);
   }
@@ -161,23 +163,24 @@ export abstract class FileFinder {
     return record;
   }
 
+  /** Each question to the store about a file passes here. */
+  protected abstract lookUp(path: string, stat: () => Promise<UfsObject>): Promise<UfsObject>;
+
   /** Another peer has asked for a file that was read through. */
   protected abstract onKept(found: MarkedFile): void;
 
   /**
    * The attributes of a version whose record lacks some. Undefined if the store has another version or
-   * does not respond soon: cached bytes never depend on it.
+   * is away: cached bytes never depend on it.
    */
   async attributesAtStore(found: FoundFile): Promise<ObjectAttributes | undefined> {
-    const { stores, clock } = this.#options;
+    const { stores } = this.#options;
     const { path, version } = found;
     if (stores.storeOf(path).hasAttributes !== true) return found.attributes ?? [];
     let object = this.#heads.peek(path);
-    if (object?.version !== version && clock.nowMs() >= this.#attributesPausedUntilMs) {
-      const asked = this.#heads.get(path, 0).catch(() => undefined);
-      const { timers = DEFAULT_TIMERS } = this.#options;
-      object = await within(clock, timers.metadataMs, asked);
-      if (!object) this.#attributesPausedUntilMs = clock.nowMs() + ATTRIBUTES_PAUSE_MS;
+    if (object?.version !== version) {
+      const ask = () => this.#heads.get(path, 0);
+      object = await this.reach.ifReachable(path, ask).catch(() => undefined);
     }
     return object?.version === version ? (object.attributes ?? []) : undefined;
   }

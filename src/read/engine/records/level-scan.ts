@@ -80,7 +80,7 @@ export async function scanLevel(
 }
 
 /** A text before the prefix, with hardly any path between the two. */
-function justBefore(prefix: string): string {
+export function justBefore(prefix: string): string {
   return prefix.replace(/.$/su, (char) => {
     const code = char.codePointAt(0) ?? 0;
     // The codes below 0xe000 are surrogates, which UTF-8 does not have.

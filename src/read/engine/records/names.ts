@@ -1,15 +1,8 @@
-/**
- * The pages of names that the main thread gives to listings, because they need its state: the catalogue,
- * the links to other peers, and the stores. They are the same for all principals and doors.
- */
-import type { Clock } from '../../../base/clock.ts';
+/** Pages of the records of the whole cluster, merged from the catalogues of the members. */
 import type { PeerId } from '../../../base/ids.ts';
-import { WorkLimit } from '../../../base/limits/work-limit.ts';
 import { isCorrupt, type FileCatalog, type FileRecord } from '../../../cache/file-catalog.ts';
-import { browseStore } from '../../../stores/browse.ts';
-import { comparePaths, isAtOrBelow } from '../../../stores/path.ts';
-import type { BrowsePage, BrowseRequest, UnderStores } from '../../../stores/under-store.ts';
-import type { FilePage, NameLevel, NameSource } from '../door.ts';
+import { comparePaths } from '../../../stores/path.ts';
+import type { FilePage } from '../door.ts';
 import type { ReadNetwork } from '../sources/read-network.ts';
 import type { ReadPlacement } from '../../../base/model/placement.ts';
 import { LevelFilter, scanLevel, type LevelScan } from './level-scan.ts';
@@ -17,51 +10,6 @@ import type { Standing } from '../../../cluster/state/records/changes.ts';
 
 /** Most files of one page. A peer sends no more than these, so a larger page would have gaps. */
 const LIST_MAX_COUNT = 1000;
-/** Pages of stores that are requested at once; others wait. Each costs about 1 MB of memory. */
-const BROWSE_MAX_COUNT = 16;
-
-export interface BrowserOptions {
-  readonly stores: UnderStores;
-  readonly clock: Clock;
-  /** The names of loaded directories. Absent: a listing fails while its store is unreachable. */
-  readonly names?: {
-    /** What `ask` gives, or `known` if the store is unreachable and all names at `path` are known. */
-    orKnown<T>(
-      place: { readonly mount: string; readonly path: string },
-      ask: () => Promise<T>,
-      known: () => Promise<T>,
-    ): Promise<T>;
-    /** What `read` gives, if the members that respond know all names at `path` until it has ended. */
-    ifKnown<T>(path: string, read: () => Promise<T>): Promise<T | undefined>;
-    orMissing<T>(path: string, find: () => Promise<T>): Promise<T>;
-    browse(request: BrowseRequest): Promise<BrowsePage>;
-  };
-  /** The page of the mount's store as JSON, from another thread. Undefined: this thread has to ask. */
-  readonly inThread?: (mount: string, request: BrowseRequest) => Promise<string> | undefined;
-}
-
-/** Gives pages of a store, and those of the cached names while it is unreachable. */
-export function storeBrowser(options: BrowserOptions): NameSource['browse'] {
-  const { stores, clock, names, inThread } = options;
-  const limit = new WorkLimit(clock, { runningMaxCount: BROWSE_MAX_COUNT });
-  return async ({ mount: given, needsStore = false, by, ...request }) => {
-    const path = request.prefix.slice(0, request.prefix.lastIndexOf('/'));
-    const store = stores.storeOf(given ?? path);
-    const mount =
-      given ??
-      stores.mounts
-        .filter((each) => isAtOrBelow(each, path))
-        .reduce((inner, each) => (each.length > inner.length ? each : inner));
-    const ask = async (): Promise<NameLevel | string> =>
-      inThread?.(mount, request) ?? browseStore(store, request);
-    if (!names || needsStore) return limit.run(ask, by);
-    const known = async (): Promise<NameLevel> => ({
-      ...(await names.browse(request)),
-      isCached: true,
-    });
-    return limit.run(() => names.orKnown({ mount, path }, ask, known), by);
-  };
-}
 
 export interface ListParts {
   readonly catalog: Pick<FileCatalog, 'scan'>;

@@ -8,6 +8,8 @@ import { isHome, recordAtHomes, type ReadNetwork } from '../sources/read-network
 import type { ReadPlacement } from '../../../base/model/placement.ts';
 
 export interface KnownChanges {
+  /** The paths of all writes that are under way. */
+  changingPaths?(): readonly string[];
   standingOf(record: FileRecord): Standing;
   /** Whether a write of the path is under way. */
   isChanging(path: string): boolean;

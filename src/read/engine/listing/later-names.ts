@@ -1,0 +1,65 @@
+/** What the log of changes says about the names that were written since a load has listed them. */
+import { groupBy } from '../../../base/collections/group-by.ts';
+import {
+  isOfFiles,
+  isWrittenAfter,
+  type Change,
+  type ChangeLog,
+  type ChangeMark,
+} from '../../../cluster/state/records/changes.ts';
+import { touches, type ProvedRecord } from '../../../cluster/state/records/loaded-paths.ts';
+import { RootSet } from '../../../cluster/state/root-set.ts';
+import { comparePaths } from '../../../stores/path.ts';
+import type { UfsObject } from '../../../stores/under-store.ts';
+
+export interface LaterNames {
+  /** By path, what the writes have left. Null: no file. Undefined: nobody knows. */
+  readonly written: ReadonlyMap<string, UfsObject | null | undefined>;
+  /** The written paths at which the first write has met a loaded file. */
+  readonly replaced: ReadonlySet<string>;
+  /** The files that need no record to be listed, in order: the written ones, and those that the load left out. */
+  readonly unrecorded: readonly UfsObject[];
+  /** Directories in which any file may have been written. */
+  readonly marks: readonly ChangeMark[];
+  /** Number of the newest change of files within the load's paths. */
+  readonly lastChange: number;
+}
+
+const derived = new WeakMap<ProvedRecord, { readonly last: number; readonly names: LaterNames }>();
+
+export function laterNamesOf(load: ProvedRecord, log: ChangeLog): LaterNames {
+  let known = derived.get(load);
+  if (known?.last !== log.last)
+    derived.set(load, (known = { last: log.last, names: derive(load, log) }));
+  return known.names;
+}
+
+function derive({ paths, proof }: ProvedRecord, log: ChangeLog): LaterNames {
+  const roots = RootSet.of(paths);
+  const isLater = (change: ChangeMark): boolean => isWrittenAfter(change, proof);
+  const changes = log.recent.filter((change) => isOfFiles(change) && roots.covers(change.path));
+  const marks = log.marks.filter(({ path }) => touches(paths, path));
+  const writes = [...groupBy(changes.filter(isLater), ({ path }) => [path])];
+  const written = new Map(writes.map(([path, ofPath]) => [path, fileAfter(ofPath)]));
+  const unrecorded = [
+    ...(proof.leftOut ?? []).filter(({ path }) => !written.has(path)),
+    ...[...written.values()].flatMap((file) => file ?? []),
+  ];
+  return {
+    written,
+    replaced: new Set(writes.flatMap(([path, [first]]) => (first?.result?.wasLoaded ? path : []))),
+    unrecorded: unrecorded.sort((a, b) => comparePaths(a.path, b.path)),
+    marks: marks.filter(isLater),
+    lastChange: [...marks, ...changes].reduce((last, { number }) => Math.max(last, number), 0),
+  };
+}
+
+/** The store may have taken overlapping writes in another order than the log, so they have to agree on the name. */
+function fileAfter(writes: readonly Change[]): UfsObject | null | undefined {
+  const last = writes.at(-1);
+  if (last?.result?.file === undefined) return undefined;
+  const { file, afterChange } = last.result;
+  const agrees = ({ number, result }: Change): boolean =>
+    number <= afterChange || (file ? !!result?.file : result?.file === null);
+  return writes.every(agrees) ? file && { path: last.path, ...file } : undefined;
+}

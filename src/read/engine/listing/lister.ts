@@ -1,0 +1,94 @@
+/**
+ * The names that readers get, the same for all principals and protocols. They come from the store, or from
+ * `known-names.ts` while the store is away. A loaded file is described as a read gets it (`served-levels.ts`).
+ */
+import { RingloadError } from '../../../base/errors.ts';
+import { WorkLimit } from '../../../base/limits/work-limit.ts';
+import { browseStore, directoryIn } from '../../../stores/browse.ts';
+import { mountOf } from '../../../stores/path.ts';
+import type { StoreReach } from '../../../stores/reach.ts';
+import { kindOf } from '../../../stores/table.ts';
+import type { BrowseRequest, UfsObject } from '../../../stores/under-store.ts';
+import { parsedLevel, type LevelRequest, type NameLevel } from '../door.ts';
+import type { KnownNames } from './known-names.ts';
+import { ServedLevels, type ServedLevelsOptions } from './served-levels.ts';
+import { Walks, type WalksOptions } from './walks.ts';
+
+/** Pages of stores that are requested at once; others wait. Each costs about 1 MB of memory. */
+const BROWSE_MAX_COUNT = 16;
+
+export interface ListerParts extends Pick<WalksOptions, 'loaded'> {
+  /** Absent: a listing fails while its store is away. */
+  readonly names?: Pick<KnownNames, 'browse' | 'lacks' | 'ifKnown'>;
+  /** The page of the mount's store as JSON, from another thread. Undefined: this thread has to ask. */
+  readonly inThread?: (mount: string, request: BrowseRequest) => Promise<string> | undefined;
+}
+
+interface ListerOptions extends ListerParts, ServedLevelsOptions, Omit<WalksOptions, 'browse'> {
+  readonly reach: StoreReach;
+}
+
+export class Lister {
+  readonly #options: ListerOptions;
+  readonly #limit: WorkLimit;
+  readonly #served: ServedLevels;
+  readonly #walks: Walks;
+
+  constructor(options: ListerOptions) {
+    this.#options = options;
+    this.#limit = new WorkLimit(options.clock, { runningMaxCount: BROWSE_MAX_COUNT });
+    this.#served = new ServedLevels(options);
+    this.#walks = new Walks({
+      ...options,
+      browse: (mount, request) => browseStore(options.stores.storeOf(mount), request),
+    });
+  }
+
+  /** A text is the page as JSON. @throws path_not_mounted, ufs_* */
+  async browse({
+    mount: given,
+    needsStore = false,
+    by,
+    ...request
+  }: LevelRequest): Promise<NameLevel | string> {
+    const { stores, reach, names, inThread } = this.#options;
+    const directory = directoryIn(request.prefix);
+    const mount = given ?? mountOf(directory, stores.mounts) ?? directory;
+    const store = stores.storeOf(mount);
+    const ask = async (): Promise<NameLevel | string> =>
+      inThread?.(mount, request) ?? browseStore(store, request);
+    if (needsStore) return this.#limit.run(ask, by);
+    return this.#limit.run(async () => {
+      const page = await reach.ask<NameLevel | string>(
+        mount,
+        async () => (await this.#walks.browse(mount, request)) ?? ask(),
+        async () => names?.browse(request),
+      );
+      const isFinal = typeof page !== 'string' && (page.isCached ?? page.objects.length === 0);
+      if (isFinal || !(await this.#served.mayHaveLoaded(directory))) return page;
+      return this.#served.of(parsedLevel(page), request);
+    }, by);
+  }
+
+  /** What `stat` gets from the store, unless the names show that there is no such file. @throws ufs_* */
+  async lookUp(path: string, stat: () => Promise<UfsObject>): Promise<UfsObject> {
+    const { reach, names } = this.#options;
+    if (this.#walks.isOnlyDirectory(path)) {
+      const details = { isDirectory: true };
+      throw new RingloadError('ufs_not_found', `${path} is a directory`, { details });
+    }
+    return reach.ask(path, stat, async () => {
+      const { listsPartly = false, isDirectory = false } = kindOf(path) ?? {};
+      // A load by a partial listing has not seen that a file is missing.
+      if (listsPartly || (await names?.lacks(path)) !== true) return undefined;
+      // One failed request to a server is no reason to deny a file.
+      if (!isDirectory && !(await reach.isAway(path))) return undefined;
+      throw new RingloadError('ufs_not_found', `${path} does not exist, as its last load has seen`);
+    });
+  }
+
+  /** Something at or below the path has changed. An empty text stands for all paths. */
+  forget(path: string): void {
+    this.#walks.forget(path);
+  }
+}
