@@ -62,6 +62,18 @@ export const RELOAD_STORIES = {
       await it.bringBack(absent);
     }
   },
+  'deleted files are written again during a load': async (it) => {
+    await it.load({ copies: 1 });
+    it.change({ deleted: 1 });
+    const meanwhile = async (): Promise<void> => {
+      for (let count = 0; count < 20; count++) {
+        await it.scene.sleep(15);
+        it.change({ written: 0.1 });
+      }
+    };
+    await it.load({ copies: 1, meanwhile });
+    await it.readEverywhere();
+  },
   'loaded files are overwritten, and listed': async (it) => {
     await it.load({ copies: 1 });
     it.change({ written: 0.8, deleted: 0.1 });

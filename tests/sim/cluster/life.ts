@@ -15,7 +15,7 @@ export interface LifeOptions {
 }
 
 /** 2023-11-14: some day. */
-const WALL_ORIGIN_MS = 1_700_000_000_000;
+export const WALL_ORIGIN_MS = 1_700_000_000_000;
 
 export class Life {
   readonly clock: Clock;

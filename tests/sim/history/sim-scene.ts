@@ -19,10 +19,11 @@ import type {
   Undo,
 } from '../../history/scene.ts';
 import type { ByteRange } from '../../../src/base/http/byte-range.ts';
+import type { Attempt } from '../../../src/write/once/attempt.ts';
 import { jobId } from '../../../src/base/ids.ts';
 import type { JobState } from '../../../src/load/job/report/job-status.ts';
 import type { UfsObject } from '../../../src/stores/under-store.ts';
-import type { Life } from '../cluster/life.ts';
+import { WALL_ORIGIN_MS, type Life } from '../cluster/life.ts';
 import { SimCluster } from '../cluster/sim-cluster.ts';
 import { SEGMENT_BYTES } from '../cluster/sim-config.ts';
 import type { Services, SimPeer } from '../cluster/sim-peer.ts';
@@ -35,7 +36,6 @@ const SNAPSHOT = { snapshot: true, keepSnapshots: 4, owner: '' } as const;
 const WAIT_MAX_MS = 120_000;
 const LABEL = 'pool=a';
 const FOR_RELOADS = { jobRetentionMs: 20_000 };
-const FIRST_MTIME_MS = 1_600_000_000_000;
 
 interface SimSceneOptions {
   readonly log?: ((line: string) => void) | undefined;
@@ -68,7 +68,6 @@ export class SimScene extends SimCluster implements Scene {
   readonly #chance: Chance;
   readonly #doomed = new Set<Life>();
   readonly #killsLate: boolean;
-  #storedCount = 0;
   #listener: (key: string, bytes: Uint8Array | undefined) => void = () => undefined;
 
   constructor(
@@ -154,13 +153,16 @@ export class SimScene extends SimCluster implements Scene {
     return this.#change(
       peer,
       sending,
-      async ({ jobs }) => (await jobs.submit(this.#specOf(load))).jobId,
+      async ({ jobs }, attempt) =>
+        (await jobs.submit(this.#specOf(load), undefined, attempt)).jobId,
     );
   }
 
   steer(peer: number, job: string, order: 'stop' | 'retry'): Promise<unknown> {
-    return this.#change<unknown>(peer, { givesUpAfterMs: 10_000 }, ({ jobs }) =>
-      jobs[order]({ id: jobId(job) }),
+    return this.#change<unknown>(peer, { givesUpAfterMs: 10_000 }, ({ jobs }, attempt) =>
+      order === 'stop'
+        ? jobs.stop({ id: jobId(job) }, attempt)
+        : jobs.retry({ id: jobId(job) }, undefined, attempt),
     );
   }
 
@@ -188,8 +190,7 @@ export class SimScene extends SimCluster implements Scene {
   store(key: string, bytes: Uint8Array | undefined, age?: 'older' | 'newer'): void {
     const { ufs } = this.world;
     if (!bytes) ufs.delete(pathOf(key));
-    const mtimeMs =
-      age && FIRST_MTIME_MS + (age === 'older' ? -1_000 : 1_000) * ++this.#storedCount;
+    const mtimeMs = age && WALL_ORIGIN_MS + (age === 'older' ? -1 : 1) * Math.round(this.nowMs());
     const version = bytes && ufs.put(pathOf(key), bytes, mtimeMs).version;
     this.world.say(`the store has ${key} as ${version ?? 'absent'}`);
     this.#listener(key, bytes);
@@ -230,7 +231,9 @@ export class SimScene extends SimCluster implements Scene {
   }
 
   async rollBack(peer: number, directory: string, id: string, sending?: Sending): Promise<void> {
-    await this.#change(peer, sending, ({ snapshots }) => snapshots.rollBack(pathOf(directory), id));
+    await this.#change(peer, sending, ({ snapshots }, attempt) =>
+      snapshots.rollBack(pathOf(directory), id, attempt),
+    );
   }
 
   async leadingPeer(): Promise<number> {
@@ -349,9 +352,8 @@ export class SimScene extends SimCluster implements Scene {
     sending: Sending | undefined,
     bytesOf: () => Uint8Array | undefined,
   ): Promise<void> {
-    return this.#change(peer, sending, async ({ renames, order }, life) => {
-      await renames.gate.beforeWrite([pathOf(key)]);
-      const notice = await order.writes.begin([pathOf(key)], 'write');
+    return this.#send(peer, sending, async ({ renames }, life) => {
+      const notice = await renames.notices.begin([pathOf(key)], 'write', life.clock.nowMs());
       const wayMs = () => sleep(life.clock, this.#chance.between(1, 30));
       let mayHaveChanged = false;
       try {
@@ -367,7 +369,20 @@ export class SimScene extends SimCluster implements Scene {
     });
   }
 
-  #change<T>(peer: number, sending: Sending | undefined, request: Request<T>): Promise<T> {
+  /** A request that the log decides. */
+  #change<T>(
+    peer: number,
+    sending: Sending | undefined,
+    request: (services: Services, attempt: Attempt) => Promise<T>,
+  ): Promise<T> {
+    const key = sending?.idempotencyKey;
+    const keyed = key === undefined ? undefined : { by: 'client', key, content: key };
+    return this.#send(peer, sending, async (services) =>
+      request(services, await services.attempts.begin(keyed)),
+    );
+  }
+
+  #send<T>(peer: number, sending: Sending | undefined, request: Request<T>): Promise<T> {
     const response = this.#ask(peer, request);
     if (sending?.givesUpAfterMs === undefined) return response;
     const givenUp = this.sleep(sending.givesUpAfterMs).then(() =>
