@@ -244,7 +244,7 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
       sources,
       changes,
       newestOf: (records) => newestRecord(records, jobOrder),
-      currency: missedWrites,
+      missedWrites,
       network: readLink,
       placement,
       segmentSizeBytes: load.segmentSizeBytes,

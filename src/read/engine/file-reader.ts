@@ -54,7 +54,7 @@ export class FileReader extends FileFinder implements FileService {
   constructor(options: FileReaderOptions) {
     super(options);
     this.#options = options;
-    const { currency, changes } = options;
+    const { missedWrites, changes } = options;
     this.#lister = new Lister({
       ...options,
       reach: this.reach,
@@ -63,7 +63,7 @@ export class FileReader extends FileFinder implements FileService {
       maxAgeMs: options.metadataMaxAgeMs ?? 0,
       mayRemember: (prefix) =>
         this.mayTrustCaches(prefix) &&
-        currency?.isCurrent(prefix) !== false &&
+        missedWrites?.isCurrent(prefix) !== false &&
         changes?.changingPaths?.().some((path) => path.startsWith(prefix)) !== true,
     });
     this.#ranges = new RangeReader({

@@ -124,7 +124,7 @@ function openReader(
       freshnessOf: (path) => rules.explicitFreshnessOf(path),
       kept: openKeptVersions({ local, cluster, closer, logger: silentLogger }, rules, () => reader),
       changes: cluster.changes,
-      currency: order.missedWrites,
+      missedWrites: order.missedWrites,
     },
     snapshots,
   );

@@ -69,7 +69,7 @@ export interface FileFinderOptions extends RecordSearchOptions {
   /** Is told to forget files that are not to be served with their records any more. */
   readonly shared?: SharedRecords;
   /** Absent: this peer knows of all changes. */
-  readonly currency?: Pick<MissedWrites, 'isCurrent' | 'fromStore' | 'followsWrites'>;
+  readonly missedWrites?: Pick<MissedWrites, 'isCurrent' | 'fromStore' | 'followsWrites'>;
 }
 
 export interface FoundFile extends FileRecord {
@@ -129,15 +129,15 @@ export abstract class FileFinder {
     if (said === 'skip') return this.fromStore(await this.#heads.get(path, 0));
     // Before the search, so that every later change raises the mark.
     const mark = this.#options.shared?.marks.now(hashOfText(path));
-    const { changes, currency } = this.#options;
-    const isCurrent = currency?.isCurrent(path) !== false;
+    const { changes, missedWrites } = this.#options;
+    const isCurrent = missedWrites?.isCurrent(path) !== false;
     const { record, isOwn } = await this.#records.find(path);
     if (record && isCorrupt(record)) return this.#otherVersionThan(record);
     const standing = record && this.#records.standingOf(record);
     if (standing === 'changing' || changes?.isChanging(path))
       return this.#validate(path, record, 0);
     if (!isCurrent) {
-      const found = await currency.fromStore(path, () => this.#validate(path, record, 0));
+      const found = await missedWrites.fromStore(path, () => this.#validate(path, record, 0));
       if (found) return found;
     }
     if (typeof said === 'object') return this.#validate(path, record, said.revalidateAfterMs);
@@ -146,7 +146,7 @@ export abstract class FileFinder {
     const kept = said === 'immutable' && !record ? await this.#keptVersion(path, mark) : undefined;
     if (kept) return kept;
     const found = await this.#statImmutable(path, record, said === undefined);
-    const isLinked = record !== undefined && currency?.followsWrites(record) === true;
+    const isLinked = record !== undefined && missedWrites?.followsWrites(record) === true;
     const isServed = isOwn && !isLinked && record?.version !== this.#incomplete.get(path);
     return mark && isServed ? { ...found, mark } : found;
   }
@@ -223,12 +223,12 @@ export abstract class FileFinder {
    * peer, until {@link SharedRecords} forgets it.
    */
   isServed(record: FileRecord): boolean {
-    const { currency, stores } = this.#options;
+    const { missedWrites, stores } = this.#options;
     const { path, version } = record;
     if (!stores.mounts.some((mount) => isAtOrBelow(mount, path))) return false;
     if (!this.mayTrustCaches(path) || isCorrupt(record)) return false;
     // A change makes the threads forget its own path only.
-    if (currency?.followsWrites(record)) return false;
+    if (missedWrites?.followsWrites(record)) return false;
     if (this.#records.standingOf(record) !== 'holds' || this.#incomplete.get(path) === version)
       return false;
     return this.#records.isOwn(record);
@@ -287,7 +287,7 @@ export abstract class FileFinder {
     { afterChange: _change, afterFree: _free, ...record }: FileRecord,
     mark?: Mark,
   ): MarkedFile {
-    const isServed = this.#options.currency?.followsWrites(record) !== true;
+    const isServed = this.#options.missedWrites?.followsWrites(record) !== true;
     return { ...record, source: 'ufs', ...(mark && isServed && { mark }) };
   }
 
