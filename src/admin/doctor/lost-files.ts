@@ -70,7 +70,7 @@ function isExplained(load: ProvedRecord, state: ClusterState): boolean {
   const { recent, marks } = state.changes;
   const isLater = (mark: ChangeMark): boolean => isWrittenAfter(mark, proof);
   const isLoadedAgain = (path: string): boolean =>
-    provedLoadOf(state, path) !== load || activeJobsAround(state, path).length > 0;
+    provedLoadOf(state, path)?.jobId !== load.jobId || activeJobsAround(state, path).length > 0;
   return (
     recent.some((it) => it.kind !== 'write' && isLater(it) && RootSet.of(paths).covers(it.path)) ||
     marks.some((mark) => isLater(mark) && touches(paths, mark.path)) ||

@@ -14,7 +14,7 @@ import { currentOf } from '../../cluster/state/records/snapshot-record.ts';
 import type { OwnerUsage, PathUsage, Usage } from '../../http/contract/schemas/usage.ts';
 import type { UsageService } from '../../http/contract/services.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
-import { isProved, loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
+import { isProved } from '../../cluster/state/records/loaded-paths.ts';
 
 export interface UsageServiceOptions extends Pick<ClusterParts, 'calls' | 'state'> {
   readonly reads: Pick<ReadBook, 'all' | 'lookups' | 'paths'>;
@@ -137,7 +137,7 @@ function ownersOfPaths(state: ClusterState, principals: readonly Principal[]): M
   const loads = [...state.jobs.values(), ...state.schedules.values()].map(({ spec }) => spec);
   const weakestFirst: (readonly [path: string, owner: string | undefined])[] = [
     ...granted.map(([path, [first, second]]) => [path, second ? undefined : first?.name] as const),
-    ...loadedPathsOf(state)
+    ...(state.loadedPaths ?? [])
       .filter(isProved)
       .flatMap(({ paths, owner }) => paths.map((root) => [root, owner] as const)),
     ...loads.flatMap((spec) => rootsOf(spec).map((root) => [root, spec.owner] as const)),

@@ -1,7 +1,7 @@
 /** The paths by which usage is shown: those that somebody has named. */
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { rootsOf } from '../../cluster/state/records/job-record.ts';
-import { isProved, loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
+import { isProved } from '../../cluster/state/records/loaded-paths.ts';
 
 /** Each serving thread has the list, and each peer responds with a row for each path. */
 const NAMED_MAX_COUNT = 2500;
@@ -13,7 +13,7 @@ export function namedPaths(state: ClusterState, ofPrincipals: readonly string[])
   const loads = [...state.schedules.values(), ...[...state.jobs.values()].reverse()]
     .map(({ spec }) => (spec.index === undefined ? rootsOf(spec) : []))
     .concat(
-      loadedPathsOf(state)
+      (state.loadedPaths ?? [])
         .filter(isProved)
         .map(({ paths }) => paths)
         .reverse(),

@@ -26,6 +26,7 @@ import { planMembership } from '../../../src/raft/membership.ts';
 import { FakeConsensus, FakeNetwork, idOf } from '../../node/support/fakes.ts';
 import { countWork } from '../../support/counted-work.ts';
 import { announcement, World } from './support.ts';
+import { recordsOfJobs } from '../../../src/cluster/state/records/loaded-paths.ts';
 
 const USUAL = { members: 3, jobs: 10, rules: 8, frees: 8 };
 type Sizes = typeof USUAL;
@@ -80,6 +81,7 @@ const LOOKS: Readonly<Record<string, Look>> = {
     checkRoom(state, w.submit('x', 's3://b/x'));
     checkRoom(state, w.free('s3://b/d0'));
   },
+  'jobs become records of paths': (state) => recordsOfJobs(state),
   'jobs are listed': (state) => {
     const { places } = queueOf(state, 0);
     const context = { term: term(1), leaderId: undefined, elapsedMs: 0, stale: false };

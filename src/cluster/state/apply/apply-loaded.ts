@@ -25,6 +25,7 @@ import { sizeOf } from '../record-size.ts';
 
 export const LOADED_MAX_BYTES = 8 * MIB;
 export const LOADED_MAX_COUNT = 2048;
+const MERGE_MAX_COUNT = 32;
 /** A file adds as much to the size of a load as these bytes do. */
 const FILE_BYTES = 256 * KIB;
 
@@ -73,13 +74,25 @@ function bounded(all: readonly PathRecord[]): readonly PathRecord[] {
     const [own = []] = [...groupBy(records, ({ owner = '' }) => [owner]).values()]
       .filter(({ length }) => length > 2)
       .sort((a, b) => roomOf(b) - roomOf(a));
-    // Guests search the paths of a record with selectors, so it is merged only with another such record.
-    const smallest = own.toSorted((a, b) => worthOf(a) - worthOf(b)).slice(0, 3);
-    const kinds = [...groupBy(smallest, ({ on }) => [on === undefined]).values()];
-    const [one, other] = kinds.find(({ length }) => length > 1) ?? [];
+    const sorted = own
+      .map((record) => ({ record, worth: worthOf(record) }))
+      .sort((a, b) => a.worth - b.worth);
+    const [, , third] = sorted;
     // Only the access file makes principals, so two records for each are bounded too.
-    if (!one || !other) break;
-    records = [merged(one, other), ...records.filter((each) => each !== one && each !== other)];
+    if (!third) break;
+    // Loads of about the same size go together, so that not each load that ends needs a merge.
+    const smallest = sorted
+      .slice(0, MERGE_MAX_COUNT)
+      .flatMap(({ record, worth }) => (worth <= 2 * Math.max(0, third.worth) ? record : []));
+    // Guests search the paths of a record with selectors, so it is merged only with other such records.
+    const kinds = [...groupBy(smallest, ({ on }) => [on === undefined]).values()].filter(
+      ({ length }) => length > 1,
+    );
+    const gone = new Set(kinds.flat());
+    records = [
+      ...kinds.map((kind) => kind.reduce(merged)),
+      ...records.filter((each) => !gone.has(each)),
+    ];
   }
   return records;
 }

@@ -45,8 +45,13 @@ export function selectionAt(
   follows: LastingFilters | undefined,
 ): Selection {
   if (paths.length <= PATH_MAX_COUNT) return { paths, on, ...(follows && { follows }) };
+  return { paths: [commonDirectoryOf(paths)], on };
+}
+
+/** An empty text if the paths are in several buckets. */
+export function commonDirectoryOf(paths: readonly string[]): string {
   const hasAll = (above: string): boolean => paths.every((path) => isAtOrBelow(above, path));
-  return { paths: [pathsUpwards(paths[0] ?? '').find(hasAll) ?? ''], on };
+  return pathsUpwards(paths[0] ?? '').find(hasAll) ?? '';
 }
 
 /** Of equal selections the last one counts. */

@@ -6,6 +6,7 @@
  * A snapshot has a record of its own (`snapshot-record.ts`). Files that an earlier release has loaded have
  * none if their job was gone before the upgrade, so a missing record is never a reason not to serve a file.
  */
+import { groupBy } from '../../../base/collections/group-by.ts';
 import type { JobId, PeerId } from '../../../base/ids.ts';
 import type { Copies } from '../../../base/model/copies.ts';
 import { RootSearch, RootSet } from '../root-set.ts';
@@ -13,6 +14,7 @@ import { pathsUpwards } from '../rule-book.ts';
 import type { ListedAt } from './changes.ts';
 import type { FreeRecord } from './frees.ts';
 import {
+  commonDirectoryOf,
   distinctSelections,
   filtersOf,
   isWithin,
@@ -84,18 +86,37 @@ export interface LoadedState {
 /** Of the paths of a scattered record. */
 const SCATTERED_MAX_COUNT = 8;
 
+/** Comparing hashes is faster than looking up more paths than these. */
+const LONG_LIST_COUNT = 64;
+
+/** What the ended jobs were last found to say, by the job that has ended last. */
 const derived = new WeakMap<
-  LoadedState['jobs'],
-  Pick<LoadedState, 'frees'> & { readonly records: readonly PathRecord[] }
+  JobRecord,
+  Pick<LoadedState, 'frees'> & {
+    readonly jobs: readonly JobRecord[];
+    readonly records: readonly PathRecord[];
+  }
 >();
 
 /** In the order in which their runs ended. Before `LOADS_FORMAT` the listed jobs stand in for them. */
 export function loadedPathsOf(state: LoadedState): readonly PathRecord[] {
   if (state.loadedPaths) return state.loadedPaths;
-  const { jobs, frees } = state;
-  let known = derived.get(jobs);
-  if (known?.frees !== frees) derived.set(jobs, (known = { frees, records: recordsOfJobs(state) }));
-  return known.records;
+  const [jobs, { frees }] = [endedJobsOf(state), state];
+  const [last] = jobs.slice(-1);
+  if (!last) return [];
+  const known = derived.get(last);
+  if (known?.frees === frees && jobs.every((job, at) => job === known.jobs[at]))
+    return known.records;
+  const records = recordsOfJobs(state);
+  for (const job of jobs) derived.delete(job);
+  derived.set(last, { jobs, frees, records });
+  return records;
+}
+
+function endedJobsOf({ jobs }: LoadedState): JobRecord[] {
+  return [...jobs.values()]
+    .filter((job) => !isActiveState(job.state))
+    .sort((a, b) => (a.endedAtMs ?? 0) - (b.endedAtMs ?? 0));
 }
 
 /** The records with a path at, above or below this one. */
@@ -133,7 +154,7 @@ export function hasEndedLoads({
  * order of their submits, and the records have those that the list has dropped or never had.
  */
 export function selectionsOf(state: LoadedState & { readonly guests?: GuestState }): Selection[] {
-  const recorded = loadedPathsOf(state).flatMap(({ paths, on, filters, metadataOnly }) =>
+  const recorded = (state.loadedPaths ?? []).flatMap(({ paths, on, filters, metadataOnly }) =>
     on && !metadataOnly ? selectionAt(paths, on, filters) : [],
   );
   return distinctSelections([...recorded, ...(state.guests?.selections ?? [])]);
@@ -184,17 +205,51 @@ export function fewPathsAbove(paths: readonly string[]): string[] {
   return [''];
 }
 
-/** The state does not say whether a free came before or after a job, so each free counts as later. */
+/**
+ * The state does not say whether a free came before or after a job, so each free counts as later. To compare
+ * each job with all others would stall the peer, so a job meets only the records at, above and below its paths.
+ */
 export function recordsOfJobs(state: LoadedState): readonly PathRecord[] {
-  return [...state.jobs.values()]
-    .filter((job) => !isActiveState(job.state))
-    .sort((a, b) => (a.endedAtMs ?? 0) - (b.endedAtMs ?? 0))
-    .reduce<readonly PathRecord[]>((records, job) => withEndedRun(records, job, state), [])
-    .map((record) => {
-      const { proof, paths } = record;
-      const free = proof && state.frees.findLast(({ path }) => touches(paths, path));
-      return free ? { ...record, proof: { ...proof, lastFree: free.number } } : record;
-    });
+  const records = new Map<JobId, PathRecord>();
+  const jobs = endedJobsOf(state);
+  const at = groupBy(jobs, (job) => placesOf(job).roots);
+  const below = groupBy(jobs, (job) => placesOf(job).above);
+  for (const job of jobs) {
+    const { roots, above } = placesOf(job);
+    const lists = [
+      ...roots.map((root) => below.get(root)),
+      ...[...roots, ...above].map((path) => at.get(path)),
+    ];
+    const met = new Set<PathRecord>();
+    for (const list of lists) {
+      for (const { id } of list ?? []) {
+        const record = records.get(id);
+        if (record) met.add(record);
+      }
+    }
+    const next = new Map(withEndedRun([...met], job, state).map((each) => [each.jobId, each]));
+    for (const { jobId } of met) if (!next.has(jobId)) records.delete(jobId);
+    for (const [jobId, record] of next) records.set(jobId, record);
+  }
+  const frees = state.frees.map(({ number, path }) => ({ number, search: new RootSearch([path]) }));
+  return [...records.values()].map((record) => {
+    const { proof, paths } = record;
+    const free = proof && frees.findLast(({ search }) => search.overlaps(paths));
+    return free ? { ...record, proof: { ...proof, lastFree: free.number } } : record;
+  });
+}
+
+/** The paths of a job, and those above them. A long list counts as a load of its common directory. */
+function placesOf({ spec }: JobRecord): {
+  readonly roots: readonly string[];
+  readonly above: readonly string[];
+} {
+  const all = reachOf(spec);
+  const roots = all.length > LONG_LIST_COUNT ? [commonDirectoryOf(all)] : all;
+  return {
+    roots,
+    above: [...new Set(['', ...roots.flatMap((root) => pathsUpwards(root).slice(1))])],
+  };
 }
 
 export function withEndedRun(
@@ -209,15 +264,16 @@ export function withEndedRun(
   const newCount = added.isScattered ? 0 : hasSucceeded ? loadedFiles : added.fileCount;
   const search = new RootSearch(added.paths);
   const replaced = records.filter((record) => replaces(added, record));
-  const others = records.flatMap((record) => {
-    const { proof, paths } = record;
-    if (replaced.includes(record)) return [];
-    if (!proof || newCount + removedFiles === 0) return record;
-    if (added.paths[0] !== '' && !search.overlaps(paths)) return record;
-    const addedCount = proof.addedCount + newCount;
-    const removedCount = proof.removedCount + removedFiles;
-    return { ...record, proof: { ...proof, addedCount, removedCount } };
-  });
+  const others = records
+    .filter((record) => !replaced.includes(record))
+    .map((record) => {
+      const { proof, paths } = record;
+      if (!proof || newCount + removedFiles === 0) return record;
+      if (added.paths[0] !== '' && !search.overlaps(paths)) return record;
+      const addedCount = proof.addedCount + newCount;
+      const removedCount = proof.removedCount + removedFiles;
+      return { ...record, proof: { ...proof, addedCount, removedCount } };
+    });
   // A file keeps the copies of earlier loads until it gets a new version.
   const areAllNew = hasSucceeded && added.filters && skippedFiles === 0;
   const counts = [added, ...(areAllNew ? [] : replaced)].map(({ replicaCount }) => replicaCount);

@@ -137,6 +137,8 @@ test('loaded paths: the jobs of the earlier format stand in for records, and bec
   w.change('write');
   t.true(w.isWritten);
   w.load({}, { counters: { filteredFiles: 3 } });
+  for (const path of [`${SET}/a`, 's3://b', `${SET}-b`]) w.load({ path }, {}, 'FAILED');
+  t.deepEqual([w.paths.length, w.proved?.proof.addedCount], [4, 20]);
   t.notRegex(serializeState(w.state), /loadedPaths|lastWrite/);
   const before = loadedPathsOf(w.state);
   w.use(LOADS_FORMAT);
