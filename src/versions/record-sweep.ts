@@ -3,7 +3,8 @@
  * an overtaken record from the moment when the change is applied.
  *
  * The record of a changed file is deleted. It is only flagged while a running load counts on it, unless
- * the change has removed its very version; and if all that this peer knows is a mark of its directory.
+ * the change has removed its very version; if the change has removed another version; and if all that this
+ * peer knows is a mark of its directory.
  *
  * `swept-changes.json` keeps how far this peer has come, so only a member that was away for long doubts
  * its records under the marks.
@@ -99,7 +100,11 @@ export class RecordSweep {
     for (let at = 0; at < files.length; at += PAGE_MAX_COUNT) {
       const byPath = groupBy(files.slice(at, at + PAGE_MAX_COUNT), ({ path }) => [path]);
       const isKept = ({ path, version }: FileRecord): boolean =>
-        isInUse(path) && byPath.get(path)?.every((change) => change.version !== version) === true;
+        byPath
+          .get(path)
+          ?.every((change) =>
+            change.version === undefined ? isInUse(path) : change.version !== version,
+          ) === true;
       const records = await catalog.getAll([...byPath.keys()]);
       await this.#revise(records, (record) => (isKept(record) ? record : undefined));
     }

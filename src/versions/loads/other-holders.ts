@@ -24,25 +24,34 @@ export interface OtherHoldersOptions {
   readonly versionAtStore: (path: string) => Promise<string | undefined>;
 }
 
-/**
- * @param others the records that the pass does not hold
- * @returns the members that may still have an older version. Never rejects.
- */
+export interface UpdatedHolders {
+  /** The members that may still have an older version. */
+  readonly missed: readonly PeerId[];
+  /** The files of earlier loads that the pass holds at no peer. */
+  readonly unlisted: ReadonlySet<string>;
+}
+
+/** Never rejects. @param others the records that the pass does not hold */
 export async function updateOtherHolders(
   options: OtherHoldersOptions,
   others: readonly RecordAt[],
   number: PassNumber | undefined,
-): Promise<readonly PeerId[]> {
+): Promise<UpdatedHolders> {
   const { calls, placement } = options;
   const byPath = groupBy(others, ({ record }) =>
     record.loadedBy === undefined ? [] : [record.path],
   );
   const near = await recordsNear(calls.records, placement, [...byPath.keys()]);
   const nearByPath = groupBy(near.found, ({ record }) => [record.path]);
+  const unlisted = new Set<string>();
   const offers: RecordAt[] = [];
   for (const [path, unheld] of byPath) {
     const found = nearByPath.get(path) ?? [];
     const all = [...found, ...unheld.filter(({ peer }) => !found.some((it) => it.peer === peer))];
+    const isEarlier = all.every(
+      ({ record }) => (record.loadNumber ?? 0) < (number?.own ?? Infinity),
+    );
+    if (isEarlier && all.length === unheld.length) unlisted.add(path);
     const record = await inForce(
       options,
       all.flatMap((it) => (it.record.isDoubted ? [] : it.record)),
@@ -58,10 +67,9 @@ export async function updateOtherHolders(
       (byPeer.get(peer) ?? []).map(({ record }) => record),
     ),
   );
+  if (near.failed.length === 0) return { missed: failed, unlisted };
   // The silent peer may have the only record of the pass.
-  return near.failed.length > 0
-    ? [...failed, ...[...byPath.values()].flat().map(({ peer }) => peer)]
-    : failed;
+  return { missed: [...failed, ...others.map(({ peer }) => peer)], unlisted: new Set() };
 }
 
 /** The numbers decide, unless passes that overlap disagree and the store has the version of one of them. */

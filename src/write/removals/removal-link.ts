@@ -14,6 +14,7 @@ import type { Owners } from '../../base/model/placement.ts';
 import {
   updateOtherHolders,
   type OtherHoldersOptions,
+  type UpdatedHolders,
 } from '../../versions/loads/other-holders.ts';
 import type { PassNumber } from '../../versions/loads/pass-number.ts';
 
@@ -70,7 +71,7 @@ export class RemovalLink implements Caches {
     for (const peer of failed) unreached.add(peer);
   }
 
-  update(files: readonly CachedFile[], number: PassNumber | undefined): Promise<readonly PeerId[]> {
+  update(files: readonly CachedFile[], number: PassNumber | undefined): Promise<UpdatedHolders> {
     const others = files.flatMap(({ records }) =>
       [...records].map(([peer, record]) => ({ peer, record })),
     );

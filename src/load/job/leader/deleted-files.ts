@@ -11,7 +11,8 @@
  * pinned it, or if its absence is not proved (`stores/absence.ts`).
  *
  * A candidate that still exists may be an older version, so it gets the record of the pass. That is all that
- * happens in a load which keeps deleted files.
+ * happens in a load which keeps deleted files. If the pass has no record, because the file was deleted when it
+ * listed and has been written again, the older version is removed.
  *
  * Memory is bounded: one batch of candidates, and one page of each catalogue.
  *
@@ -28,7 +29,7 @@ import type { RuleBook } from '../../../cluster/state/rule-book.ts';
 import { Absences } from '../../../stores/absence.ts';
 import { isOwnFile } from '../../../stores/table.ts';
 import { comparePaths } from '../../../stores/path.ts';
-import type { ListPage, ListRequest, UnderStores } from '../../../stores/under-store.ts';
+import type { ListPage, ListRequest, UfsObject, UnderStores } from '../../../stores/under-store.ts';
 import { Fifo } from '../fifo.ts';
 import { directoriesOf, rootOf } from '../listing/roots.ts';
 import { compileFilters, type FileFilter } from '../spec/file-filter.ts';
@@ -37,6 +38,7 @@ import type { JobSpec } from '../spec/spec.ts';
 import type { TaskSignals } from '../task-signals.ts';
 import type { Attempts } from './attempts.ts';
 import type { PassNumber } from '../../../versions/loads/pass-number.ts';
+import type { UpdatedHolders } from '../../../versions/loads/other-holders.ts';
 
 export interface CachedFile {
   readonly path: string;
@@ -57,8 +59,8 @@ export interface Caches {
   ): AsyncIterator<CachedFile>;
   /** Removes these versions on all members. Never fails, as `files`. */
   remove(records: readonly FileRecord[], unreached: Set<PeerId>): Promise<void>;
-  /** Replaces these records where they are outdated. Resolves with the members at which that has failed. */
-  update(files: readonly CachedFile[], number: PassNumber | undefined): Promise<readonly PeerId[]>;
+  /** Replaces these records where they are outdated. Never fails, as `files`. */
+  update(files: readonly CachedFile[], number: PassNumber | undefined): Promise<UpdatedHolders>;
   unreachable(): readonly PeerId[];
   adminPins(): RuleBook;
 }
@@ -71,6 +73,8 @@ export interface DeletedFilesOptions {
   /** The pass that has confirmed files. Absent: a plan, which only counts. */
   readonly holder?: JobId;
   readonly number?: PassNumber | undefined;
+  /** No file of the pass has failed. A file that has failed keeps its old version. */
+  readonly isWhole?: boolean;
   readonly onRemoved: (count: number) => void;
   /** Called with a file of the load that is missing, and may not be deleted. Its failure ends the work. */
   readonly onUnproved?: (path: string) => Promise<void>;
@@ -96,9 +100,15 @@ export class DeletedFiles {
   readonly #unreached = new Set<PeerId>();
   /** Candidates that no page has cleared. */
   #batch: CachedFile[] = [];
-  /** Candidates that were not compared with the records of the pass yet. */
-  readonly #toUpdate: CachedFile[] = [];
-  readonly #absences = new Absences((request) => this.#list(request));
+  /** Candidates of earlier loads that the pass has not listed, or has filtered out. */
+  readonly #unlisted = new WeakSet<CachedFile>();
+  /** What the lookups of the current batch have found. */
+  readonly #found = new Map<string, UfsObject>();
+  readonly #absences = new Absences(async (request) => {
+    const page = await this.#list(request);
+    for (const object of page?.objects ?? []) this.#found.set(object.path, object);
+    return page;
+  });
   #storeFailure: RingloadError | undefined;
 
   constructor(options: DeletedFilesOptions) {
@@ -134,44 +144,60 @@ export class DeletedFiles {
   async passOver({ objects }: ListPage): Promise<void> {
     const last = objects.at(-1)?.path;
     if (last === undefined || !(await this.#has(1))) return;
-    const listed = new Set(objects.flatMap(({ path, isRemembered }) => (isRemembered ? [] : path)));
+    const listed = new Map(
+      objects.flatMap((it) => (it.isRemembered ? [] : [[it.path, it] as const])),
+    );
     await this.#settleWhile((path) => comparePaths(path, last) <= 0, listed);
   }
 
   /** Settles the remaining candidates. @throws the reason of an abort */
   async finish(): Promise<KeptFiles> {
-    await this.#settleWhile(() => true, new Set());
+    await this.#settleWhile(() => true, new Map());
     await this.#settleBatch();
     return { ...this.#kept, examples: this.#examples, unreached: [...this.#unreached] };
   }
 
   /** Whether at least so many candidates are left. */
   async #has(count: number): Promise<boolean> {
-    while (this.#candidates.length < count) {
-      this.#options.signals.throwIfAborted();
+    let hasMore = true;
+    while (hasMore && this.#candidates.length < count) hasMore = await this.#takeBatch();
+    return this.#candidates.length >= count;
+  }
+
+  /** False at the end of the catalogues. */
+  async #takeBatch(): Promise<boolean> {
+    const { caches, holder, number, roots, spec, signals, isWhole } = this.#options;
+    const files: CachedFile[] = [];
+    while (files.length < BATCH_MAX_COUNT) {
+      signals.throwIfAborted();
       const next = await this.#source.next();
-      if (next.done === true || this.#toUpdate.length === BATCH_MAX_COUNT) await this.#update();
-      if (next.done === true) return false;
-      if (!rootOf(this.#options.roots, next.value.path)) continue;
-      this.#toUpdate.push(next.value);
-      if (this.#options.spec.keepDeleted !== true) this.#candidates.push(next.value);
+      if (next.done === true) break;
+      if (rootOf(roots, next.value.path)) files.push(next.value);
     }
-    return true;
+    const updated = holder && files.length > 0 ? await caches.update(files, number) : undefined;
+    for (const peer of updated?.missed ?? []) this.#unreached.add(peer);
+    for (const file of spec.keepDeleted ? [] : files) {
+      this.#candidates.push(file);
+      if (isWhole && updated?.unlisted.has(file.path)) this.#unlisted.add(file);
+    }
+    return files.length === BATCH_MAX_COUNT;
   }
 
-  async #update(): Promise<void> {
-    const { caches, holder, number } = this.#options;
-    const files = this.#toUpdate.splice(0);
-    if (holder === undefined || files.length === 0) return;
-    for (const peer of await caches.update(files, number)) this.#unreached.add(peer);
+  #isReplaced(file: CachedFile, object: UfsObject | undefined): boolean {
+    if (!object || !this.#unlisted.has(file) || !this.#accepts(object)) return false;
+    return [...file.records.values()].every(({ version }) => version !== object.version);
   }
 
-  async #settleWhile(isDue: (path: string) => boolean, listed: ReadonlySet<string>): Promise<void> {
+  async #settleWhile(
+    isDue: (path: string) => boolean,
+    listed: ReadonlyMap<string, UfsObject>,
+  ): Promise<void> {
     while (await this.#has(1)) {
       const file = this.#candidates.peek();
       if (!file || !isDue(file.path)) return;
       this.#candidates.shift();
-      if (!listed.has(file.path)) this.#batch.push(file);
+      const object = listed.get(file.path);
+      if (!object || this.#isReplaced(file, object)) this.#batch.push(file);
       if (this.#batch.length === BATCH_MAX_COUNT) await this.#settleBatch();
     }
   }
@@ -180,6 +206,7 @@ export class DeletedFiles {
     const { caches, holder, onRemoved, roots, signals } = this.#options;
     const waiting = this.#batch.values();
     this.#batch = [];
+    this.#found.clear();
     const deleted: CachedFile[] = [];
     const unproved: string[] = [];
     const work = async (): Promise<void> => {
@@ -188,7 +215,7 @@ export class DeletedFiles {
           file.path,
           rootOf(roots, file.path) ?? file.path,
         );
-        if (evidence === 'present') continue;
+        if (evidence === 'present' && !this.#isReplaced(file, this.#found.get(file.path))) continue;
         if (evidence === 'unproved' && this.#isWanted(file)) unproved.push(file.path);
         const reason = evidence === 'unproved' ? 'unsure' : this.#reasonToKeep(file);
         if (!reason) deleted.push(file);

@@ -32,7 +32,7 @@ function check(store: UnderStore, root: string, names: readonly string[]) {
         }
       },
       remove: async (records) => void removed.push(...records.map(({ path }) => path)),
-      update: async () => [],
+      update: async () => ({ missed: [], unlisted: new Set() }),
       unreachable: () => [],
       adminPins: () => adminPinsOf([]),
     },

@@ -15,6 +15,7 @@ export async function removeDeleted(context: EffectContext): Promise<void> {
       spec: start.spec,
       roots,
       number: context.numbers.current,
+      isWhole: context.run.counters.failedFiles === 0,
       stores,
       caches,
       holder: leaseOf(context.run.passRef),
