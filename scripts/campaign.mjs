@@ -55,6 +55,7 @@ const OTHER_PROGRAMS = {
       'seaweedfs',
       'under-store-ceph-rgw',
       'under-store-seaweedfs',
+      'versions-seaweedfs',
     ],
   },
   'the emulator of Google Cloud Storage': {

@@ -1,7 +1,7 @@
 /**
  * Reports how much of a path is cached: by file, by number of copies, by peer. The files come from
  * the listing of the under store. If the under store is not asked or does not respond, they come
- * from the catalogues. The own path of a snapshot has exactly the files of that snapshot.
+ * from the catalogues. In a snapshot directory or a versioned path, they are the files that readers get.
  *
  * Memory is bounded: one page of the listing, one page of each catalogue, and the segments of one
  * request.
@@ -30,6 +30,7 @@ import type {
   CheckList,
   CheckedDirectory,
 } from './cache-report.ts';
+import { isAmong } from '../stores/path.ts';
 
 export interface CheckOptions extends LinkLimit {
   readonly path: string;
@@ -37,8 +38,11 @@ export interface CheckOptions extends LinkLimit {
   readonly shows?: ((record: FileRecord) => Promise<boolean>) | undefined;
   /** Absent: the under store is not asked. */
   readonly store?: UnderStore;
-  /** Present if the path is in a snapshot. It lists the files, in place of the store and the catalogues. */
-  readonly snapshot?: Pick<FileService, 'list'>;
+  /** The snapshot directories around the path, or the versioned path itself, and what lists their files. */
+  readonly snapshots?: {
+    readonly roots: readonly string[];
+    readonly files: Pick<FileService, 'list'>;
+  };
   readonly network: CatalogueNetwork & {
     /** The response is in the order of `keys`. @throws peer_unreachable, … */
     holds(peer: PeerId, keys: readonly SegmentKey[]): Promise<readonly boolean[]>;
@@ -66,11 +70,12 @@ export async function* checkPath(
   const query = new CopyQuery(options);
   const total = new CheckTotals(options.path);
   let storeError: string | undefined;
-  const files = options.snapshot
-    ? snapshotFiles(options.snapshot, options.path, signal)
-    : foundFiles(options, query, signal, (reason) => {
-        storeError = reason;
-      });
+  const plain = foundFiles(options, query, signal, (reason) => {
+    storeError = reason;
+  });
+  const files = options.snapshots
+    ? withSnapshots(options.path, options.snapshots, plain, signal)
+    : plain;
   for await (const found of files) {
     const isCached = found.state !== 'not-loaded';
     if (isCached && options.shows && !(await options.shows(found.record))) continue;
@@ -90,6 +95,24 @@ export async function* checkPath(
       ...(storeError !== undefined && { storeError }),
     },
   };
+}
+
+/** Puts the files of snapshots in the place of those that their directories hide. */
+async function* withSnapshots(
+  path: string,
+  snapshots: NonNullable<CheckOptions['snapshots']>,
+  plain: AsyncIterable<FoundFile>,
+  signal: AbortSignal,
+): AsyncGenerator<FoundFile> {
+  const { roots, files } = snapshots;
+  const isInside = isAmong(roots, path);
+  const waiting = isInside ? [path] : roots.toSorted((a, b) => compareUtf8(`${a}/`, `${b}/`));
+  for await (const found of isInside ? [] : plain) {
+    for (; waiting[0] && compareUtf8(`${waiting[0]}/`, found.record.path) < 0; waiting.shift())
+      yield* snapshotFiles(files, waiting[0], signal);
+    if (!isAmong(roots, found.record.path)) yield found;
+  }
+  for (const root of waiting) yield* snapshotFiles(files, root, signal);
 }
 
 async function* snapshotFiles(

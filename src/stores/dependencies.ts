@@ -27,6 +27,17 @@ export interface OtherHosts {
   respond(mount: string, response: (question: InodeQuestion) => Promise<string>): void;
 }
 
+/** What the cluster has loaded, for a store that can still give versions which it has replaced. */
+export interface LoadedVersions {
+  isInSnapshot(path: string, version: string): Promise<boolean>;
+  /** The commits at which a file of the repository `root` may have been loaded, the likeliest first. */
+  commitsOf(file: {
+    readonly path: string;
+    readonly root: string;
+    readonly indexPath: string;
+  }): AsyncIterable<string> | Iterable<string>;
+}
+
 export type StoreFunction<Input, Result> = (input: Input, signal?: AbortSignal) => Promise<Result>;
 
 export interface UnderStoreDependencies {
@@ -45,6 +56,8 @@ export interface UnderStoreDependencies {
   readonly hosts?: OtherHosts;
   /** Whether the caches have a file at or below the path. Absent: they have none. */
   readonly isCached?: (path: string) => Promise<boolean>;
+  /** Only on the main thread. Absent: nothing is loaded. */
+  readonly loaded?: LoadedVersions;
   /**
    * A peer opens each store twice: on the main thread, and in the thread that moves the bytes. A store
    * marks with this each function whose state must exist only once. The returned function always runs

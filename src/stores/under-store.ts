@@ -131,6 +131,8 @@ export interface ListPage {
    * begin in order of paths and go on with such pages.
    */
   readonly hasOwnOrder?: boolean;
+  /** In the listing of a load at a hub: the path of the repository, and the commit that is listed. */
+  readonly repository?: { readonly root: string; readonly commit: string };
 }
 
 /** Asks for one level of the objects whose paths begin with a prefix. */

@@ -98,6 +98,17 @@ step('hub: revisions are served by name and by commit, and share their files', a
   t.is(hub.sentBytes - sentBytes, 14, 'only the two other configurations were fetched');
 });
 
+step('hub: missing bytes of a loaded folder come from its commit', async (t) => {
+  hub.commit('org/moved', { 'part/a': 'loaded' });
+  await load('hf://org/moved/part', { metadataOnly: true });
+  hub.commit('org/moved', { 'part/a': 'newer', other: 'x' });
+  // Each peer learns where the branch is.
+  for (const { api } of cluster.peers)
+    await api.json('POST', '/v1/plan', { path: 'hf://org/moved' });
+  const response = await fetch(`${nextPeer().restUrl}/v1/files/content?path=hf://org/moved/part/a`);
+  t.is(await response.text(), 'loaded');
+});
+
 step('hub: a file of a commit is served when its branch moves on before the read', async (t) => {
   const commit = hub.commit('org/moving', { 'config.json': 'old' });
   const peer = nextPeer();

@@ -3,6 +3,7 @@ import { toRingloadError } from '../../src/base/errors.ts';
 import {
   ATTEMPT_MAX_COUNT,
   rangeOf,
+  takesOtherVersion,
   type FileSource,
   type OpenRange,
   type WantedPart,
@@ -17,9 +18,9 @@ export async function readRange(
     const found = await files.find(path);
     const range = rangeOf(found, part);
     try {
-      return await files.open(found, range);
+      return await files.open(found, { ...range, isBareRange: part !== undefined });
     } catch (thrown) {
-      const isChanged = toRingloadError(thrown).code === 'ufs_changed';
+      const isChanged = takesOtherVersion(toRingloadError(thrown));
       if (!isChanged || attempt === ATTEMPT_MAX_COUNT) throw thrown;
     }
   }

@@ -50,7 +50,7 @@ export function handleReads(
     cache: { open, lookup: unused },
     loader: { load: unused },
     network: { holds: unused, isLoading: unused, wasHeard: unused },
-    files: { explainLoss: (_file, error) => Promise.resolve(error) },
+    files: { explainLoss: ({ error }) => Promise.resolve(error) },
     watch: {},
   });
 }

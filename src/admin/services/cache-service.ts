@@ -32,6 +32,7 @@ import type { CommandOf } from '../../cluster/state/commands.ts';
 import { catchUp } from './catch-up.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
+import { setsAround } from '../../cluster/state/records/snapshot-record.ts';
 
 /** Longest time to wait until this peer has applied the change that the leader committed. */
 const APPLY_WAIT_MS = 2000;
@@ -44,7 +45,7 @@ export interface CachedPathOptions extends Pick<
   readonly readLink: ReadLink;
   readonly catalog: FileCatalog;
   readonly cache: SegmentCache & { leasesOf(key: SegmentKey): JobId[] };
-  /** Lists the own paths of snapshots. */
+  /** Lists the files of snapshots. */
   readonly files: Pick<FileService, 'list'>;
   readonly stores: UnderStores;
   /** Start generation of this process. */
@@ -129,11 +130,14 @@ export class NodeCacheService implements CacheService {
   check(request: CheckRequest, signal: AbortSignal): AsyncGenerator<CheckEvent> {
     const { stores, ring, segmentSizeBytes, jobOrder, files } = this.#options;
     const store = stores.storeOf(request.path);
+    const roots = snapshotPlaceOf(request.path)
+      ? [request.path]
+      : setsAround(this.#options.state.current, request.path).map(({ root }) => root);
     const events = checkPath(
       {
         path: request.path,
         ...(request.asksStore && { store }),
-        ...(snapshotPlaceOf(request.path) && { snapshot: files }),
+        ...(roots.length > 0 && { snapshots: { roots, files } }),
         linksWithin: request.linksWithin,
         shows: request.shows,
         network: this.#asNetwork(),

@@ -156,7 +156,7 @@ function endsOf(state: ClusterState): { readonly command: Command; readonly afte
 
 function statusOf(set: SnapshotSet, snapshot: SnapshotRecord): SnapshotStatus {
   const { root, current } = set;
-  const { id, jobId, createdAtMs, fileCount, bytes, madeBy, holders } = snapshot;
+  const { id, jobId, createdAtMs, fileCount, bytes, madeBy, predecessor, holders } = snapshot;
   const path = snapshotPathOf(root, id);
   const counts = { fileCount, bytes, ...copiesOf(snapshot) };
   return {
@@ -169,6 +169,7 @@ function statusOf(set: SnapshotSet, snapshot: SnapshotRecord): SnapshotStatus {
     ...counts,
     madeBy,
     owner: ownerOf(set),
+    ...(predecessor !== undefined && { predecessor }),
     holders,
   };
 }

@@ -39,3 +39,8 @@ export function resolveRange(range: RangeSpec, sizeBytes: number): ByteRange | u
 function position(digits: string): number {
   return Math.min(Number(digits), Number.MAX_SAFE_INTEGER);
 }
+
+/** Whether a request has a condition that keeps its range on one version. */
+export function namesVersion(headers: { get(name: string): string }): boolean {
+  return !['', '*'].includes(headers.get('if-match')) || headers.get('if-range') !== '';
+}

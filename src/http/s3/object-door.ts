@@ -1,5 +1,5 @@
 /** GetObject, HeadObject and ListObjects, with their errors. `service.ts` gets all other requests. */
-import { parseRange, type RangeSpec } from '../../base/http/byte-range.ts';
+import { namesVersion, parseRange, type RangeSpec } from '../../base/http/byte-range.ts';
 import { HeaderMap } from '../../base/http/header-map.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { DescribedFile } from '../../cache/file-catalog.ts';
@@ -103,6 +103,11 @@ class ObjectRequest implements FileRequest, FoundResponder {
     this.needsMainThread = call.partNumber !== undefined || call.versionId !== undefined;
     this.#asker = asker;
     this.#call = call;
+  }
+
+  get isBareRange(): boolean {
+    const { range, partNumber, headers } = this.#call;
+    return (range ?? partNumber) !== undefined && !namesVersion(headers);
   }
 
   respond(record: DescribedFile, lines: string): FileResponse {

@@ -130,7 +130,9 @@ const COUNTERPARTS: Partial<Record<ErrorCode, S3ErrorCode>> = {
 export function toS3Error(thrown: unknown): S3Error {
   if (thrown instanceof S3Error) return thrown;
   const error = toRingloadError(thrown);
-  const code = COUNTERPARTS[error.code] ?? 'InternalError';
+  // SDKs repeat 500 and 503 unasked, and would get the range of another version. They report 412.
+  const isGone = error.code === 'ufs_changed' && error.details['final'] === true;
+  const code = isGone ? 'PreconditionFailed' : (COUNTERPARTS[error.code] ?? 'InternalError');
   const isOurs = error.code === 'internal';
   // The messages of internal errors go only to the log.
   return new S3Error(code, isOurs ? undefined : error.message, { cause: error });

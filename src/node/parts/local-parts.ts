@@ -60,6 +60,7 @@ import { processMs, processorTimes, systemClock, systemRandom } from '../system.
 import { SegmentLoader } from '../../load/fill/segment-loader.ts';
 import { shortTimers, type ShortTimers } from '../../base/short-timers.ts';
 import { StoreReach } from '../../stores/reach.ts';
+import type { LoadedVersions } from '../../stores/dependencies.ts';
 
 export interface LocalParts {
   readonly clock: Clock;
@@ -100,8 +101,8 @@ export interface OpenedLocalParts extends LocalParts {
   readonly storeThread: StoreThread;
   readonly health: MountHealth;
   readonly hosts: InodeLink;
-  /** Whether the caches have a file at or below the path. It is replaced when the cluster can be asked. */
-  readonly caches: { have: (path: string) => Promise<boolean> };
+  /** What stores ask about the caches: `have` is their `isCached`. It is replaced when the cluster can be asked. */
+  readonly caches: LoadedVersions & { have: (path: string) => Promise<boolean> };
   /** Options for reading from other peers. */
   readonly peerReads: PeerAccess;
   readonly bandwidth: Bandwidth;
@@ -166,13 +167,18 @@ export async function openLocalParts(
   const control = closer.own('control of requests', openControl(loaded));
   const health = new MountHealth(systemClock);
   const hosts = new InodeLink();
-  const caches: OpenedLocalParts['caches'] = { have: () => Promise.resolve(false) };
+  const caches: OpenedLocalParts['caches'] = {
+    have: () => Promise.resolve(false),
+    isInSnapshot: () => Promise.resolve(false),
+    commitsOf: () => [],
+  };
   const bandwidth = new Bandwidth(systemClock, ufsLimitBps(config.ufs));
   const tls = tlsOf(config);
   const peerLimits = { tls: tls?.files, ...peerTimeouts(config.liveness.downAfterMs) };
   const { mounted: stores, storeThread } = await openMounts(options, closer, health, {
     hosts,
     isCached: (path) => caches.have(path),
+    loaded: caches,
     descriptors,
     bandwidth,
     demands,

@@ -28,6 +28,7 @@ import { openReadBook } from './caches/usage-parts.ts';
 import { openGuestParts, type GuestParts } from './guest-parts.ts';
 import { jobOrderOf } from './caches/repair-parts.ts';
 import { newestRecord } from '../../versions/record-order.ts';
+import { loadedVersionsOf, openLostVersions, partOfChanged } from './lost-parts.ts';
 
 /** Time to copy one segment. It is long because readers have priority. */
 const HOT_COPY_TIMEOUT_MS = 60_000;
@@ -221,6 +222,7 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
   });
   const { load, ufs } = loaded.config;
   const jobOrder = jobOrderOf(() => cluster.state.current);
+  const lost = openLostVersions(context);
   const kept = openKeptVersions(context, rules, () => files);
   const files: SnapshotReader = new SnapshotReader(
     {
@@ -252,6 +254,9 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
       freshnessOf: (path) => rules.explicitFreshnessOf(path),
       metadataMaxAgeMs: ufs.metadataMaxAgeMs,
       kept,
+      lost,
+      admit: (found) => lost.admit(found),
+      partOf: (path) => partOfChanged(cluster, path),
       onLookup: (path) => readBook.countLookup(path),
       shared: local.shared,
       clock: local.clock,
@@ -269,6 +274,7 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
     lease.want();
     served.stored(records.map((record) => catalog.judged(record)));
   };
+  Object.assign(local.caches, loadedVersionsOf(cluster, context.snapshots, files));
   changes.keepCurrent(files);
   shareCurrency(context);
   followChanges(context, served, (root) => void kept.records.tidy(root));

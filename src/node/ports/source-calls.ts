@@ -5,7 +5,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { WireError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
-import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { SegmentCache, SegmentKey } from '../../cache/segment-cache.ts';
 import type { CallName, ThreadCalls } from '../../load/fill/io/store-thread/thread-calls.ts';
 import { openThreadRange } from '../../load/fill/io/store-thread/thread-ranges.ts';
@@ -13,6 +12,7 @@ import type { SegmentLoader } from '../../load/fill/segment-loader.ts';
 import type { FileReader } from '../../read/engine/file-reader.ts';
 import {
   RangeReader,
+  type Loss,
   type RangeReaderOptions,
   type RangeWatch,
 } from '../../read/engine/range-reader.ts';
@@ -38,7 +38,7 @@ const COPY: CallName<SegmentSlice, 'peer' | 'ufs'> = 'copy';
 const HOLDS: CallName<[PeerId, readonly SegmentKey[]], readonly boolean[]> = 'holds';
 const IS_LOADING: CallName<[PeerId, SegmentKey], boolean> = 'is-loading';
 const WAS_HEARD: CallName<[PeerId, number], boolean> = 'was-heard';
-const EXPLAIN_LOSS: CallName<[FileRecord, WireError], WireError> = 'explain-loss';
+const EXPLAIN_LOSS: CallName<Loss, WireError> = 'explain-loss';
 const WATCH: CallName<[keyof ReadWatch, unknown[]]> = 'watch';
 
 export interface MainSources {
@@ -61,7 +61,7 @@ export function handleSources(thread: ThreadCalls, sources: MainSources): void {
   thread.handle(HOLDS, (input) => network.holds(...input));
   thread.handle(IS_LOADING, (input) => network.isLoading(...input));
   thread.handle(WAS_HEARD, (input) => network.wasHeard(...input));
-  thread.handle(EXPLAIN_LOSS, (input) => files.explainLoss(...input));
+  thread.handle(EXPLAIN_LOSS, (loss) => files.explainLoss(loss));
   thread.on(WATCH, ([name, input]) => {
     (watch[name] as ((...input: unknown[]) => void) | undefined)?.(...input);
   });
@@ -128,6 +128,6 @@ export function threadRanges(main: ThreadCalls, parts: ThreadSources): RangeRead
   return new RangeReader({
     ...common,
     sources,
-    explainLoss: (...input) => main.call(EXPLAIN_LOSS, input).result,
+    explainLoss: (loss) => main.call(EXPLAIN_LOSS, loss).result,
   });
 }

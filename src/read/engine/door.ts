@@ -36,6 +36,8 @@ export interface FileRequest {
   readonly principal: Principal;
   /** The bytes that the response will probably have, so that a home can send them with the record. */
   readonly range: RangeSpec | undefined;
+  /** It asks for a range and names no version, so the client may join the bytes with those of another one. */
+  readonly isBareRange?: boolean;
   /** Only the record is needed. */
   readonly isHead: boolean;
   /** No record of the caches is enough for the response. */
@@ -72,6 +74,8 @@ export interface MainThreadFiles extends StoreFacts {
   readonly resolveLinks: ResolveLinks;
 }
 
+export type AskedRange = ByteRange & Pick<FileRequest, 'isBareRange'>;
+
 export interface OpenRange {
   readonly record: FileRecord;
   readonly offset: number;
@@ -88,7 +92,7 @@ export interface FileSource {
    * @param reader the principal for which the bytes count
    * @throws ufs_changed if that version cannot be read any more
    */
-  open(found: MarkedFile, range: ByteRange, reader?: string): Promise<OpenRange>;
+  open(found: MarkedFile, range: AskedRange, reader?: string): Promise<OpenRange>;
 }
 
 export interface SegmentPlacement {
@@ -170,6 +174,11 @@ export interface FileService extends FileSource, NameSource, Partial<StoreFacts>
 
 /** How often a file may change between its lookup and its read before the request fails. */
 export const ATTEMPT_MAX_COUNT = 3;
+
+/** Whether a read that has failed before its first byte looks the file up again. */
+export function takesOtherVersion({ code, details }: RingloadError): boolean {
+  return code === 'ufs_changed' && details['final'] !== true;
+}
 
 export function plannedHead({ status, headers, fixed, bytes }: FileResponse): PlannedHead {
   const fields: string[] = [];

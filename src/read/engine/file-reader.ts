@@ -4,8 +4,7 @@
  */
 import { ownersOfCopies } from '../../base/model/copies.ts';
 import { ByteRoom } from '../../base/limits/byte-room.ts';
-import type { WireError } from '../../base/errors.ts';
-import type { ByteRange } from '../../base/http/byte-range.ts';
+import { toWireError, type WireError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { FileCatalog, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
@@ -13,6 +12,7 @@ import { segmentKeyOf, segmentLengthOf } from '../../cache/segment-cache.ts';
 import { livePathOf } from '../../base/model/snapshot-path.ts';
 import { rangesOf, type OpenStoreRange } from '../../load/fill/pieces.ts';
 import type {
+  AskedRange,
   FilePage,
   FilePlacement,
   FileService,
@@ -21,17 +21,19 @@ import type {
   OpenRange,
 } from './door.ts';
 import { FileFinder, type FileFinderOptions, type MarkedFile } from './records/file-finder.ts';
-import { RangeReader, type RangeWatch } from './range-reader.ts';
+import { RangeReader, type Loss, type RangeWatch } from './range-reader.ts';
 import { RangeBody } from './sources/range-pieces.ts';
 import { AHEAD_MAX_BYTES } from './sources/read-ahead.ts';
 import { listFiles, type LeftOut } from './records/names.ts';
 import type { SegmentSources } from './sources/segment-sources.ts';
 import type { UfsObject } from '../../stores/under-store.ts';
 import { Lister, type ListerParts } from './listing/lister.ts';
+import type { LostVersions } from './records/lost-versions.ts';
 
 export interface FileReaderOptions extends FileFinderOptions, RangeWatch, ListerParts {
   readonly catalog: Pick<FileCatalog, 'get' | 'scan'>;
   readonly sources: SegmentSources;
+  readonly lost: Pick<LostVersions, 'giveUp'>;
   /** Absent: this thread reads from `stores`. */
   readonly openStoreRange?: OpenStoreRange | undefined;
   /** Holds back what would show half a rename of a directory. */
@@ -71,7 +73,7 @@ export class FileReader extends FileFinder implements FileService {
       openStoreRange: options.openStoreRange ?? rangesOf(options.stores),
       ahead: new ByteRoom(AHEAD_MAX_BYTES),
       reads: options.shared?.reads,
-      explainLoss: (file, error) => this.explainLoss(file, error),
+      explainLoss: (loss) => this.explainLoss(loss),
     });
   }
 
@@ -114,21 +116,43 @@ export class FileReader extends FileFinder implements FileService {
 
   async open(
     { source: _source, attributes: _attributes, mark: _mark, ...record }: MarkedFile,
-    range: ByteRange,
+    { isBareRange, ...range }: AskedRange,
     reader?: string,
   ): Promise<OpenRange> {
     const skipsCaches = this.skipsCaches(record);
-    const pieces = await this.#ranges.open({ file: record, range, skipsCaches, reader });
+    const pieces = await this.#ranges.open({
+      file: record,
+      range,
+      skipsCaches,
+      reader,
+      isBareRange,
+    });
     return { record, ...range, body: new RangeBody(pieces) };
   }
 
-  /** A reader has found that the store lacks this version. @returns the error that it is to get */
-  explainLoss(file: FileRecord, error: WireError): Promise<WireError> {
-    if (error.code === 'ufs_changed') {
-      if (this.skipsCaches(file)) this.forgetHead(file.path);
-      else this.noteIncomplete({ ...file, path: livePathOf(file.path) });
-    }
-    return Promise.resolve(error);
+  /**
+   * A reader has found that the store lacks this version. If the cluster keeps the file on that version, it
+   * gives the version up. A bare range then gets a final error, because its client may have other bytes of
+   * the old version. A bare range that has begun gives up nothing: its repeat would get the new bytes.
+   * @returns the error that the reader is to get
+   */
+  async explainLoss({ file, index, error, isBareRange, hasBegun }: Loss): Promise<WireError> {
+    if (error.code !== 'ufs_changed') return error;
+    const { path, version } = file;
+    this.forget(path);
+    if (isBareRange && hasBegun) return error;
+    const kept = await this.keptRecordOf(path).catch(() => undefined);
+    if (kept?.version !== version) return error;
+    const givingUp =
+      kept.source === 'catalog'
+        ? this.#options.lost.giveUp(kept, index)
+        : this.dropKeptVersion(kept);
+    const obstacle = await givingUp.then(() => undefined, toWireError);
+    if (!isBareRange) return obstacle ?? error;
+    const message =
+      obstacle?.message ??
+      `the caches lack this range of ${path}, and the store has another version: open the file again`;
+    return { code: 'ufs_changed', message, details: { final: true } };
   }
 
   /** Whether the bytes have to come from the store, by the rule of the path. */

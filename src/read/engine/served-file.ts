@@ -7,6 +7,7 @@ import type { PieceFlow } from '../../load/fill/pieces.ts';
 import type { LocalPart, PlannedBody, RemotePart } from '../read-plan.ts';
 import type { FileRequest, FileResponse } from './door.ts';
 import { staysWithin } from '../rights/link-rights.ts';
+import type { WantedRange } from './range-reader.ts';
 
 /** A range of bytes that begins in that segment. */
 export interface Within {
@@ -40,7 +41,7 @@ export interface BodySources {
   partAt(file: ServedFile, within: Within, reader: string): LocalPart | RemotePart | undefined;
   readonly reads: Pick<OpenReads, 'begin'> | undefined;
   /** A range from any source. */
-  open(record: FileRecord, range: ByteRange, reader: string): Promise<PieceFlow>;
+  open(wanted: Omit<WantedRange, 'skipsCaches'>): Promise<PieceFlow>;
 }
 
 export class FileBody implements PlannedBody {
@@ -48,14 +49,14 @@ export class FileBody implements PlannedBody {
   first: LocalPart | RemotePart | undefined;
   readonly #file: ServedFile;
   readonly #range: ByteRange;
-  readonly #reader: string;
+  readonly #request: FileRequest;
   readonly #sources: BodySources;
 
-  constructor(file: ServedFile, range: ByteRange, reader: string, sources: BodySources) {
+  constructor(file: ServedFile, range: ByteRange, request: FileRequest, sources: BodySources) {
     this.length = range.length;
     this.#file = file;
     this.#range = range;
-    this.#reader = reader;
+    this.#request = request;
     this.#sources = sources;
   }
 
@@ -69,11 +70,19 @@ export class FileBody implements PlannedBody {
       this.#range.offset + sentBytes,
       this.length - sentBytes,
     );
-    return this.#sources.partAt(this.#file, within, this.#reader);
+    return this.#sources.partAt(this.#file, within, this.#request.principal.name);
   }
 
   rest(sentBytes: number): Promise<PieceFlow> {
     const range = { offset: this.#range.offset + sentBytes, length: this.length - sentBytes };
-    return this.#sources.open(this.#file.record, range, this.#reader);
+    const { principal, isBareRange } = this.#request;
+    const file = this.#file.record;
+    return this.#sources.open({
+      file,
+      range,
+      reader: principal.name,
+      isBareRange,
+      hasBegun: sentBytes > 0,
+    });
   }
 }

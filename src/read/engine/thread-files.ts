@@ -33,6 +33,7 @@ import {
 import {
   ATTEMPT_MAX_COUNT,
   plannedHead,
+  takesOtherVersion,
   type FileRequest,
   type FoundResponder,
   type MainThreadFiles,
@@ -55,7 +56,7 @@ export interface ThreadFilesOptions extends FirstTryOptions {
   /** Finds a segment in this peer's cache. */
   readonly openSegment: (key: SegmentKey, hash?: KeyHash) => HeldSegment | undefined;
   readonly main: MainThreadFiles;
-  readonly ranges: Pick<RangeReader, 'open'>;
+  readonly ranges: Pick<RangeReader, 'open' | 'lostByteIn'>;
   readonly reads?: Pick<OpenReads, 'begin'>;
 }
 
@@ -80,8 +81,8 @@ export class ThreadFiles {
       local(file, within, reader) ?? this.#others.partOf(file.record, within, reader);
     const opener =
       (skipsCaches: boolean): BodySources['open'] =>
-      (file, range, reader) =>
-        ranges.open({ file, range, reader, skipsCaches });
+      (wanted) =>
+        ranges.open({ ...wanted, skipsCaches });
     const open = opener(false);
     this.#sources = {
       all: { partAt: any, reads, open },
@@ -95,7 +96,8 @@ export class ThreadFiles {
     return {
       plan: this.plan(request),
       replan: (failure) => {
-        const isLast = failure?.code !== 'ufs_changed' || attemptCount === ATTEMPT_MAX_COUNT;
+        const isLast =
+          !failure || !takesOtherVersion(failure) || attemptCount === ATTEMPT_MAX_COUNT;
         const given = attemptCount++ === 0 ? request.given : undefined;
         return (
           request.found &&
@@ -136,12 +138,13 @@ export class ThreadFiles {
 
   /** Never rejects. @param failure what the client is to get in place of the file */
   async #withMainThread(
-    { path, principal }: FileRequest,
+    request: FileRequest,
     door: FoundResponder,
     given: MarkedFile | undefined,
     failure: RingloadError | undefined,
   ): Promise<StreamedPlan> {
-    const { main } = this.#options;
+    const { main, ranges } = this.#options;
+    const { path, principal } = request;
     if (failure) return plannedHead(door.refuse(withoutInternals(failure)));
     try {
       const { found, skipsCaches } = given
@@ -151,8 +154,8 @@ export class ThreadFiles {
       const { range } = response;
       if (!range || range.length === 0) return plannedHead(response);
       const sources = this.#sources[skipsCaches ? 'none' : 'local'];
-      const body = new FileBody({ record: found }, range, principal.name, sources);
-      body.first = body.next(0);
+      const body = new FileBody({ record: found }, range, request, sources);
+      if (ranges.lostByteIn(found, range) === undefined) body.first = body.next(0);
       return { ...plannedHead(response), body };
     } catch (thrown) {
       return plannedHead(door.refuse(thrown));
@@ -165,6 +168,8 @@ export class ThreadFiles {
     const head = plannedHead(response);
     const { range } = response;
     if (!range || range.length === 0) return head;
+    if (this.#options.ranges.lostByteIn(record, range) !== undefined)
+      return { ...head, body: new FileBody(file, range, request, this.#sources.all) };
     const within = withinOf(record, range.offset, range.length);
     const { from, length } = within;
     const reader = request.principal.name;
@@ -173,7 +178,7 @@ export class ThreadFiles {
     const remote =
       !here && isShort ? this.#others.fromOwner(record, within, head, reader) : undefined;
     if (remote) return remote;
-    const body = new FileBody(file, range, reader, this.#sources.all);
+    const body = new FileBody(file, range, request, this.#sources.all);
     body.first = here ?? (isShort ? undefined : this.#others.partOf(record, within, reader));
     return { status: head.status, headers: head.headers, fixed: head.fixed, body };
   }

@@ -51,6 +51,7 @@ import type { SnapshotNames } from './snapshot-names.ts';
 import { PAGE_MAX_COUNT, WrittenFiles, type LaterWrites } from './written-files.ts';
 import { withTimeout } from '../../base/clock.ts';
 import { cutOffError, type Currency } from '../../versions/leases/currency.ts';
+import type { Loss } from '../engine/range-reader.ts';
 
 export interface SnapshotParts {
   readonly state: () => SnapshotState;
@@ -102,10 +103,9 @@ export class SnapshotReader extends FileReader {
     return isPlain && super.isServed(record);
   }
 
-  override async explainLoss(file: FileRecord, error: WireError): Promise<WireError> {
-    const { path, snapshot } = file;
-    await super.explainLoss(file, error);
-    if (snapshot === undefined) return error;
+  override async explainLoss(loss: Loss): Promise<WireError> {
+    const { path, snapshot } = loss.file;
+    if (snapshot === undefined) return super.explainLoss(loss);
     // After a step the door finds the file again, in the snapshot that is current then.
     if ((await this.find(path)).snapshot !== snapshot) {
       return { code: 'ufs_changed', message: `${path} has another version` };

@@ -15,7 +15,7 @@ import { KeyStore, type KeyEntry, type KeyQuery } from '../kit/key-store.ts';
 import { badListing, firstFilled, type StorePage } from '../kit/listing-order.ts';
 import { factsIn, queryOf, sumOf, type Headers } from '../kit/protocol.ts';
 import { hasPageType, WEB_PAGE } from '../kit/web-pages.ts';
-import { childOf, textIn, xmlOf } from '../kit/xml.ts';
+import { childOf, childrenOf, textIn, xmlOf } from '../kit/xml.ts';
 import { isDirectory } from './directories.ts';
 import { Identity } from './identity.ts';
 import type { AzureMount } from './kind.ts';
@@ -29,6 +29,7 @@ import {
 } from './protocol.ts';
 import { UNFINISHED, versionOf } from './protocol.ts';
 import { BlobWriter } from './writer.ts';
+import { versionIdFinder, type ListedVersion } from '../kit/version-ids.ts';
 
 /** Pages behind the first are full, because directories may fill many short ones. */
 const PAGE_COUNT = 1_000;
@@ -44,6 +45,9 @@ export class AzureStore extends KeyStore {
     const protocol = new BlobProtocol(new Identity(mount, dependencies));
     super(mount, dependencies, protocol);
     this.#protocol = protocol;
+    this.findVersionId = versionIdFinder(dependencies, (path, token) =>
+      this.#versions(path, token),
+    );
     if (mount.writes !== 'through') return;
     this.writer = new BlobWriter(this, protocol, async (signal) => {
       if (this.#isHierarchical === undefined) await this.#probeKind(`${mount.path}/`, signal);
@@ -120,6 +124,28 @@ export class AzureStore extends KeyStore {
     }
   }
 
+  #versions(path: string, marker: string | undefined): Promise<StorePage<ListedVersion>> {
+    const container = path.split('/', 4).join('/');
+    const prefix = path.slice(container.length + 1);
+    const query = { restype: 'container', comp: 'list', include: 'versions', prefix, marker };
+    const request = this.#protocol.to(
+      container,
+      'GET',
+      {},
+      queryOf({ ...query, maxresults: PAGE_COUNT }),
+    );
+    return this.document(`list the versions of ${path}`, request, this.closing, (document) => {
+      const page = xmlOf(document);
+      const entries = childrenOf(childOf(page, 'Blobs'), 'Blob').map((blob) => ({
+        path: `${container}/${keyIn(blob, path)}`,
+        version: versionOf(textIn(childOf(blob, 'Properties'), 'Etag'), path),
+        id: textIn(blob, 'VersionId'),
+      }));
+      const token = textIn(page, 'NextMarker');
+      return { entries, isLast: !token, token };
+    });
+  }
+
   async #probeKind(prefix: string, signal: AbortSignal): Promise<void> {
     await firstFilled(prefix, (marker) => this.page({ prefix, limit: 1, token: marker }, signal));
   }
@@ -138,11 +164,7 @@ export class AzureStore extends KeyStore {
     const token = textIn(page, 'NextMarker');
     if (token === undefined) throw badListing(prefix, 'the response is no whole listing');
     const entries = (childOf(page, 'Blobs')?.children ?? []).flatMap((entry): KeyEntry | [] => {
-      const { text, attributes } = childOf(entry, 'Name') ?? {};
-      // A name with characters that XML cannot hold is percent-encoded.
-      const key = text && attributes?.includes('Encoded="true"') ? percentDecoded(text) : text;
-      if (!key) throw badListing(prefix, 'a name is missing or cannot be decoded');
-      const path = `${container}/${key}`;
+      const path = `${container}/${keyIn(entry, prefix)}`;
       const type = textIn(childOf(entry, 'Properties'), 'ResourceType');
       if (type) this.#isHierarchical = true;
       if (entry.name === 'BlobPrefix') return { path, isGroup: true };
@@ -178,6 +200,14 @@ export class AzureStore extends KeyStore {
     const hash = this.mount.responseChecksums !== 'ignore' && sumOf('md5', md5);
     return hash ? { hash, ...object } : object;
   }
+}
+
+function keyIn(entry: XmlElement, prefix: string): string {
+  const { text, attributes } = childOf(entry, 'Name') ?? {};
+  // A name with characters that XML cannot hold is percent-encoded.
+  const key = text && attributes?.includes('Encoded="true"') ? percentDecoded(text) : text;
+  if (key) return key;
+  throw badListing(prefix, 'a name is missing or cannot be decoded');
 }
 
 /** A blob may be a page too, but Azure has headers of its own in each response. */

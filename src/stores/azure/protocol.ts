@@ -6,7 +6,7 @@ import type { RangeRequest } from '../range-reads.ts';
 import type { ResponseHead } from '../../base/net/http-head.ts';
 import { badResponse, CHANGED, FORBIDDEN, forbidden, INVALID, NO_BUCKET } from '../kit/failures.ts';
 import { throttled, unauthorized, type StoreDialect } from '../kit/failures.ts';
-import { checkExtent, encodeKey, rangeHeader, sumOf } from '../kit/protocol.ts';
+import { checkExtent, encodeKey, queryOf, rangeHeader, sumOf } from '../kit/protocol.ts';
 import type { Headers, RangeFacts, StoreProtocol, StoreRequest } from '../kit/protocol.ts';
 import { API_VERSION, type Identity } from './identity.ts';
 
@@ -72,7 +72,12 @@ export class BlobProtocol implements StoreProtocol {
 
   request(range: RangeRequest, from: number): StoreRequest {
     const headers = { 'if-match': etagOf(range.version), ...rangeHeader(range, from) };
-    return this.to(range.path, 'GET', headers);
+    return this.to(
+      range.path,
+      'GET',
+      headers,
+      range.versionId && queryOf({ versionid: range.versionId }),
+    );
   }
 
   judge(head: ResponseHead, range: RangeRequest, from: number): RangeFacts {

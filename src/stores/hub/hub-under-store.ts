@@ -4,7 +4,8 @@
  *
  * The hub counts requests. Its bytes are asked for by commit; a file that is read in parts is resolved
  * once, and all parts go to the signed address that the hub has named. The instance of the main thread
- * has the snapshots and resolves for both threads.
+ * has the snapshots and resolves for both threads. A version that its branch no longer has is read at the
+ * commit at which it was loaded.
  */
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
@@ -24,6 +25,7 @@ import { apiValueIn } from './documents.ts';
 import { hashOf, HubProtocol, type FileVersion, type Wanted } from './hub-protocol.ts';
 import { HUB_INDEX_FILE, isRepositoryId, placeOf, type HubPlace } from './kind.ts';
 import { BRANCH_KEPT_MS, readIndex, Snapshots, type Head, type Snapshot } from './snapshots.ts';
+import { unlessMissing } from '../kit/failures.ts';
 
 const ADDRESS_MAX_COUNT = 4_096;
 /** The hub's addresses hold longer. The limit ends the use of a server that is gone. */
@@ -39,6 +41,7 @@ export class HubUnderStore extends HttpStore {
   readonly respondsFromMemory = true;
   readonly #mount: MountConfig;
   readonly #clock: Clock;
+  readonly #loaded: UnderStoreDependencies['loaded'];
   readonly #protocol: HubProtocol;
   readonly #snapshots: Snapshots;
   readonly #addresses: SharedResults<StoreRequest>;
@@ -59,6 +62,7 @@ export class HubUnderStore extends HttpStore {
     super(mount, dependencies, protocol);
     this.#mount = mount;
     this.#clock = dependencies.clock;
+    this.#loaded = dependencies.loaded;
     this.#protocol = protocol;
     this.#snapshots = new Snapshots(this, protocol, this.#clock);
     this.#addresses = new SharedResults(this.#clock, ADDRESS_MAX_COUNT);
@@ -83,7 +87,12 @@ export class HubUnderStore extends HttpStore {
       .sort((a, b) => comparePaths(a.path, b.path));
     const objects = rest.slice(0, limit);
     const cursor = objects.at(-1)?.path ?? after;
-    return { objects, done: rest.length <= limit, ...(cursor !== undefined && { cursor }) };
+    return {
+      objects,
+      done: rest.length <= limit,
+      ...(cursor !== undefined && { cursor }),
+      ...(request.listing && { repository: { root, commit: view.commit } }),
+    };
   }
 
   stat(path: string, signal: AbortSignal): Promise<UfsObject> {
@@ -201,28 +210,59 @@ export class HubUnderStore extends HttpStore {
     return readIndex(snapshot, offset, length);
   }
 
-  /** @throws ufs_changed, ufs_not_found if the revision does not have this version of the file */
+  /** @throws ufs_changed, ufs_not_found if neither the revision nor a loaded commit has this version */
   async #locate(wanted: Wanted, maxAgeMs = Infinity): Promise<StoreRequest> {
-    const { path, isInParts, refused } = wanted;
+    const { path, refused } = wanted;
     const place = parseHubPath(path);
     if (refused !== undefined) this.#snapshots.forget(place, refused);
-    const view = await this.#view(place, maxAgeMs);
-    const { snapshot } = view;
-    if (!fileIn(snapshot.files, place.file)) this.#snapshots.requireWhole(view);
+    let view: View | undefined;
     try {
+      view = await this.#view(place, maxAgeMs);
+      const { snapshot } = view;
+      if (!fileIn(snapshot.files, place.file)) this.#snapshots.requireWhole(view);
       const request = this.#requestFor(place, snapshot, wanted);
-      if (!request)
-        throw fileIn(snapshot.files, place.file) ? changed(wanted) : missing(`read ${path}`);
-      if (!isInParts) return request;
-      this.#addresses.dropIf(request.target, ({ target }) => target === refused);
-      const resolve = (): Promise<StoreRequest> => this.#resolve(request, `read ${path}`);
-      return await this.#addresses.get(request.target, ADDRESS_KEPT_MS, resolve);
+      if (request) return await this.#addressOf(request, wanted);
+      throw fileIn(snapshot.files, place.file) ? changed(wanted) : missing(`read ${path}`);
     } catch (thrown) {
       const { code } = toRingloadError(thrown);
       if (maxAgeMs === 0 || (code !== 'ufs_not_found' && code !== 'ufs_changed')) throw thrown;
+      const asLoaded = await this.#locateAsLoaded(place, wanted, view?.commit);
+      if (asLoaded) return asLoaded;
+      if (!view) throw thrown;
       // The branch may have moved since the hub was asked.
       return this.#locate(wanted, 0);
     }
+  }
+
+  /** Undefined if the hub has no loaded commit with this version. @param tried a commit without it */
+  async #locateAsLoaded(
+    place: HubPlace,
+    wanted: Wanted,
+    tried: string | undefined,
+  ): Promise<StoreRequest | undefined> {
+    const { root } = place;
+    const file = { path: wanted.path, root, indexPath: `${root}/${HUB_INDEX_FILE}` };
+    const seen = new Set([tried]);
+    for await (const commit of this.#loaded?.commitsOf(file) ?? []) {
+      if (seen.has(commit)) continue;
+      seen.add(commit);
+      const snapshot = await this.#snapshots.at(place, commit).catch(unlessMissing);
+      const request = snapshot && this.#requestFor(place, snapshot, wanted);
+      if (!request || request.target === wanted.refused) continue;
+      const address = await this.#addressOf(request, wanted).catch(unlessMissing);
+      if (address) return address;
+    }
+    return undefined;
+  }
+
+  async #addressOf(
+    request: StoreRequest,
+    { path, isInParts, refused }: Wanted,
+  ): Promise<StoreRequest> {
+    if (!isInParts) return request;
+    this.#addresses.dropIf(request.target, ({ target }) => target === refused);
+    const resolve = (): Promise<StoreRequest> => this.#resolve(request, `read ${path}`);
+    return this.#addresses.get(request.target, ADDRESS_KEPT_MS, resolve);
   }
 
   /** Undefined if the commit does not have this version of the file. */

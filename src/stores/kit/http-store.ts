@@ -29,6 +29,7 @@ import { bodyOf, isRedirectHead, StoreClient } from './requests/store-client.ts'
 import type { SendOptions, StoreResponse } from './requests/store-client.ts';
 import { isPageText, WEB_PAGE } from './web-pages.ts';
 import { canSendAgain, KeptBodies, sendAgain } from './writing/kept-bodies.ts';
+import type { FindVersionId } from './version-ids.ts';
 
 /** A page of 5,000 long names fits. */
 const DOCUMENT_MAX_BYTES = 64 * 1024 * 1024;
@@ -70,6 +71,8 @@ export abstract class HttpStore implements UnderStore {
   readonly limits: UfsLimits;
   readonly spools: Spools;
   readonly keptBodies = new KeptBodies();
+  /** Absent if the store has no ids of versions. */
+  protected findVersionId?: FindVersionId;
   readonly #closing = new AbortController();
   readonly #lanes: LaneReads;
   readonly #isCompared: boolean;
@@ -209,6 +212,7 @@ export abstract class HttpStore implements UnderStore {
   async *readRange(range: RangeRequest, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     checkRange(range);
     let doneBytes = 0;
+    const rest = () => ({ offset: range.offset + doneBytes, length: range.length - doneBytes });
     if (!this.spools.has(range)) {
       try {
         for await (const chunk of this.#stream(this.calls, range, signal)) {
@@ -217,11 +221,16 @@ export abstract class HttpStore implements UnderStore {
         }
         return;
       } catch (thrown) {
-        if (thrown !== UNRANGED) await this.#rethrow(thrown, range);
+        if (thrown !== UNRANGED) {
+          yield* this.readRange(
+            { ...(await this.#byId(thrown, range, signal)), ...rest() },
+            signal,
+          );
+          return;
+        }
       }
     }
-    const rest = { offset: range.offset + doneBytes, length: range.length - doneBytes };
-    yield* this.spools.read({ ...range, ...rest }, signal);
+    yield* this.spools.read({ ...range, ...rest() }, signal);
   }
 
   /** Closing the store does not stop a move that has begun: the `mover` has to stop it. */
@@ -231,7 +240,9 @@ export abstract class HttpStore implements UnderStore {
     if (this.spools.has(range)) return false;
     return this.#lanes
       .move(range, mover, signal)
-      .catch((thrown: unknown) => this.#rethrow(thrown, range));
+      .catch(async (thrown: unknown) =>
+        this.moveRange(await this.#byId(thrown, range, signal), mover, signal),
+      );
   }
 
   async directReads(path: string): Promise<DirectReads | undefined> {
@@ -244,8 +255,16 @@ export abstract class HttpStore implements UnderStore {
         checkRange(range);
         return this.isDirect(range) ? reads.requestOf(range) : undefined;
       },
-      resume: (range, ...others) =>
-        reads.resume(range, ...others).catch((thrown: unknown) => this.#rethrow(thrown, range)),
+      resume: (range, listeners, mover, signal) =>
+        reads
+          .resume(range, listeners, mover, signal)
+          .catch(async (thrown: unknown) =>
+            this.moveRange(
+              { ...listeners, ...(await this.#byId(thrown, range, signal)) },
+              mover,
+              signal,
+            ),
+          ),
     };
   }
 
@@ -259,6 +278,17 @@ export abstract class HttpStore implements UnderStore {
     this.spools.close();
     this.client.close();
     return Promise.resolve();
+  }
+
+  /** The range by the id of its version, after the store has refused it. @throws if that cannot help */
+  async #byId(thrown: unknown, range: RangeRequest, signal: StopSignal): Promise<RangeRequest> {
+    const { path, version } = range;
+    const code = thrown instanceof RingloadError ? thrown.code : undefined;
+    const isGone = code === 'ufs_changed' || code === 'ufs_not_found';
+    const search =
+      isGone && range.versionId === undefined ? this.findVersionId?.({ path, version }) : undefined;
+    const versionId = search && (await new Scope(`read ${path}`, [signal]).last(search));
+    return versionId === undefined ? this.#rethrow(thrown, range) : { ...range, versionId };
   }
 
   /** Tells a replaced object from a deleted one, where the store's refusal does not. */

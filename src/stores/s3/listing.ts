@@ -4,11 +4,15 @@ import type { XmlElement } from '../../base/text/xml-text.ts';
 import { parsePath } from '../path.ts';
 import type { BrowsedObject, UfsObject } from '../under-store.ts';
 import { percentDecoded } from '../kind.ts';
-import { versionFrom } from '../kit/etags.ts';
+import { bareEtag, versionFrom } from '../kit/etags.ts';
 import type { KeyEntry, KeyQuery } from '../kit/key-store.ts';
 import { badListing, type StorePage } from '../kit/listing-order.ts';
 import { queryOf } from '../kit/protocol.ts';
 import { childOf, childrenOf, textIn } from '../kit/xml.ts';
+import type { ListedVersion } from '../kit/version-ids.ts';
+
+/** The greatest size, because SeaweedFS can skip versions of a key when a page is full. */
+const VERSION_PAGE_COUNT = 1000;
 
 export function listingQuery({ prefix, delimiter, start, token, limit, level }: KeyQuery): string {
   return queryOf({
@@ -60,6 +64,38 @@ export function pageIn(
   }));
   const token = textIn(page, 'NextContinuationToken');
   return { entries: [...objects, ...groups], isLast: isTruncated === 'false', token };
+}
+
+/** Of ListObjectVersions. @param token the id of the last version of this very key that was listed */
+export function versionsQuery(path: string, token: string | undefined): string {
+  const { key } = parsePath(path);
+  return queryOf({
+    'encoding-type': 'url',
+    'key-marker': token && key,
+    'max-keys': VERSION_PAGE_COUNT,
+    prefix: key,
+    'version-id-marker': token,
+    versions: '',
+  });
+}
+
+/** @throws ufs_bad_response */
+export function versionsIn(page: XmlElement, prefix: string): StorePage<ListedVersion> {
+  if (page.name !== 'ListVersionsResult')
+    throw badListing(prefix, 'the response is not a listing of versions');
+  const isEncoded = textIn(page, 'EncodingType') === 'url';
+  const entries = [...childrenOf(page, 'Version'), ...childrenOf(page, 'DeleteMarker')].map(
+    (entry): ListedVersion => {
+      const key = textIn(entry, 'Key') ?? '';
+      return {
+        path: `s3://${parsePath(prefix).authority}/${(isEncoded ? decodeUrlEncoded(key) : key) ?? ''}`,
+        version: bareEtag(textIn(entry, 'ETag') ?? ''),
+        id: entry.name === 'Version' ? textIn(entry, 'VersionId') : undefined,
+      };
+    },
+  );
+  const isLast = textIn(page, 'IsTruncated')?.trim() !== 'true';
+  return { entries, isLast, token: textIn(page, 'NextVersionIdMarker') };
 }
 
 function objectIn(content: XmlElement, path: string, where: string): UfsObject {

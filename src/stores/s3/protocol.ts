@@ -12,7 +12,14 @@ import type { ResponseHead } from '../../base/net/http-head.ts';
 import { bareEtag, conditionHeader, isTimeVersion, versionFrom } from '../kit/etags.ts';
 import { badResponse } from '../kit/failures.ts';
 import { namesOf } from '../kit/key-store.ts';
-import { checkExtent, encodeKey, isWhole, mtimeMsIn, rangeHeader } from '../kit/protocol.ts';
+import {
+  checkExtent,
+  encodeKey,
+  isWhole,
+  mtimeMsIn,
+  queryOf,
+  rangeHeader,
+} from '../kit/protocol.ts';
 import type { Headers, RangeFacts, Refusal, RefusedRequest } from '../kit/protocol.ts';
 import type { Signer, StoreProtocol, StoreRequest } from '../kit/protocol.ts';
 import { sumHeadersOf, sumIn } from './checksum.ts';
@@ -82,7 +89,8 @@ export class S3Protocol implements StoreProtocol {
   request(range: RangeRequest, from: number): StoreRequest {
     const isChecked = isWhole(range, from) && this.#checksums !== 'ignore';
     const asked = isChecked ? WITH_CHECKSUM : rangeHeader(range, from);
-    return this.toObject(range.path, Object.assign(conditionHeader(range.version), asked));
+    const query = range.versionId && queryOf({ versionId: range.versionId });
+    return this.toObject(range.path, Object.assign(conditionHeader(range.version), asked), query);
   }
 
   /** A range gives no checksums: some stores send that of the range in place of that of the object. */

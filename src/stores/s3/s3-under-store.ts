@@ -24,9 +24,10 @@ import type { ObjectProperties } from '../under-store.ts';
 import { propertiesIn } from './encryption.ts';
 import { FIRST_BYTE } from './errors.ts';
 import type { S3Mount } from './kind.ts';
-import { listingQuery, pageIn } from './listing.ts';
+import { listingQuery, pageIn, versionsIn, versionsQuery } from './listing.ts';
 import { requestFor, S3Protocol, WITH_CHECKSUM } from './protocol.ts';
 import { S3Writer } from './writer.ts';
+import { versionIdFinder } from '../kit/version-ids.ts';
 
 /** A listing of 1,000 percent-encoded keys is smaller. */
 const PAGE_MAX_BYTES = 16 * MIB;
@@ -53,6 +54,16 @@ export class S3UnderStore extends KeyStore {
     const protocol = new S3Protocol(mount, current);
     super(config, dependencies, protocol);
     this.#protocol = protocol;
+    this.findVersionId = versionIdFinder(dependencies, (path, token) => {
+      const request = {
+        origin: protocol.origins[0],
+        target: `/${versionsQuery(path, token)}`,
+        maxBytes: PAGE_MAX_BYTES,
+      };
+      return this.document(`list the versions of ${path}`, request, this.closing, (document) =>
+        versionsIn(xmlOf(document), path),
+      );
+    });
     if (config.writes !== 'through') return;
     const worth = async () => worthAt(await current.origin());
     this.writer = new S3Writer(this, new WriteConditions(this, worth, dependencies));

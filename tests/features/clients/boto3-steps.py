@@ -102,5 +102,15 @@ def write():
         assert refusal(client, "write/large") == "NoSuchKey"
 
 
+def fill_changing():
+    store.put_object(Bucket=BUCKET, Key="changing/a", Body=b"old")
+
+
+def change():
+    store.put_object(Bucket=BUCKET, Key="changing/a", Body=b"new")
+    assert refusal(peer, "changing/a", Range="bytes=1-2") == "PreconditionFailed"
+    assert get(other_peer, "changing/a", Range="bytes=1-2") == b"ew"
+
+
 if __name__ == "__main__":
-    {"fill": fill, "read": read, "write": write}[sys.argv[1]]()
+    {it.__name__: it for it in (fill, read, write, fill_changing, change)}[sys.argv[1]]()

@@ -32,3 +32,13 @@ test('boto3: lists and reads what was loaded from SeaweedFS, also when that has 
 test('boto3: writes, uploads in parts, copies and deletes through to SeaweedFS', async (t) => {
   t.like(await step('write'), PASSED);
 });
+
+test('boto3: reports a range of a version that is gone, and does not repeat it', async (t) => {
+  t.like(await step('fill_changing'), PASSED);
+  const { code, stderr } = await ringload(
+    ['load', `s3://${weed.bucket}/changing`, '--metadata-only'],
+    { env: stage.env },
+  );
+  t.is(code, 0, stderr);
+  t.like(await step('change'), PASSED);
+});

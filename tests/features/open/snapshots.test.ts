@@ -171,3 +171,41 @@ test.serial(
     t.deepEqual([await ids(), await schedules()], [[], []]);
   },
 );
+
+test.serial(
+  'snapshots: checks and a second rollback follow the snapshot that readers were on',
+  async (t) => {
+    const [peer] = world.peers;
+    const [above, root] = [world.pathOf('back'), world.pathOf('back/set')];
+    const publish = async (names: string[], text: string): Promise<void> => {
+      await world.put(
+        names.map((name) => `back/set/${name}`),
+        text,
+      );
+      const { cluster } = world.stage;
+      await cluster.waitForState(
+        await cluster.submit({ path: root, snapshot: true, keepSnapshots: 3 }),
+        'SUCCEEDED',
+      );
+    };
+    const rollBack = () => peer.api.json('POST', '/v1/snapshots/rollback', { path: root });
+    await world.put(['back/set.txt', 'back/z'], 'plain');
+    await publish(['a'], 'good');
+    await publish(['a', 'b'], 'bad');
+    await rollBack();
+    t.regex((await world.run(['cache', 'check', root])).stdout, /1 of 1 fully cached/);
+    const { stdout } = await world.run(['cache', 'check', above, '--files', '--json']);
+    t.like(JSON.parse(stdout), {
+      files: [
+        { path: `${root}.txt` },
+        { path: `${root}/a`, replicaBytes: [4] },
+        { path: `${above}/z` },
+      ],
+      report: { files: 3 },
+    });
+    await publish(['a'], 'worse');
+    await rollBack();
+    t.deepEqual(await world.readAll(['back/set/a']), ['good']);
+    await peer.api.json('POST', '/v1/snapshots/remove', { path: root, all: true });
+  },
+);

@@ -64,6 +64,8 @@ export async function readWhileLoading(worlds: {
       const response = await ask(worlds.reads, `/b/${name}`, { headers }).catch(() => undefined);
       if (!response) continue;
       const newest = begun.get(name) ?? 0;
+      // The loaded version lacks the range, and the store has the next one already.
+      if (response.status === 412 && newest > oldest) continue;
       // An S3 client asks again.
       if (isRefusal(response) && newest - oldest >= REFUSED_CHANGE_COUNT) continue;
       const isOne = [...Array(newest - oldest + 1).keys()].some((step) =>

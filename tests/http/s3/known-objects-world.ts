@@ -134,6 +134,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
     this.reader = new FileReader({
       ...options,
       ...{ catalog, sources, shared, segmentSizeBytes: SEGMENT, statTimeoutMs: 60_000 },
+      lost: { giveUp: ({ path }) => catalog.delete(path) },
       onFound: (found, learned) => {
         this.served.found(found, learned);
       },

@@ -149,6 +149,30 @@ test('known objects: nothing that was replaced, dropped or forgotten is answered
   t.is((await ask(world, '/b/a', range)).status, 404);
 });
 
+test('known objects: a range over lost bytes gets 412 before any range has the new version', async (t) => {
+  await using world = await KnownObjectsWorld.open();
+  const lose = async (key: string): Promise<string> => {
+    const { path, version } = await world.load(key, Buffer.alloc(2 * SEGMENT, 'o'));
+    await world.cache.drop({ path, version, segmentSizeBytes: SEGMENT, index: 1 });
+    world.under.put(path, Buffer.alloc(2 * SEGMENT, 'n'));
+    return `"${version}"`;
+  };
+  const read = (key: string, first: number, more = {}): Promise<unknown> =>
+    ask(world, `/b/${key}`, { headers: { range: `bytes=${first}-${first + 1}`, ...more } }).then(
+      ({ status, body }) => (status === 206 ? body.toString() : status),
+      () => 'cut',
+    );
+  await lose('a');
+  t.deepEqual(
+    [await read('a', 0), await read('a', SEGMENT), await read('a', 0)],
+    ['oo', 412, 'nn'],
+  );
+  await lose('b');
+  for (const expected of ['cut', 412, 'nn']) t.is(await read('b', SEGMENT - 1), expected);
+  const condition = { 'if-range': await lose('c') };
+  t.is(await read('c', SEGMENT, condition), 200, 'the whole new version');
+});
+
 test('known objects: what the thread served counts as read', async (t) => {
   await using world = await KnownObjectsWorld.open();
   await world.load('a', versionBytes('a', 1, SIZE));

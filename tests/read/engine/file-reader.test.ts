@@ -144,9 +144,9 @@ test('file reader: a version that is gone everywhere gives way to the one of the
   await world.file(bytesOf(SIZE), ['me']);
   const now = bytesOf(50, 3);
   const { version } = world.under.put(PATH, now);
-  const range = await readRange(world.reader, PATH, { offset: 20 });
+  const range = await readRange(world.reader, PATH);
   t.is(range.record.version, version);
-  t.deepEqual(await collect(range.body), now.subarray(20));
+  t.deepEqual(await collect(range.body), now);
 });
 
 test('file reader: a range that was cut because the object changed is whole when it is read again', async (t) => {

@@ -102,6 +102,11 @@ export class ReadWorld {
     });
     this.reader = new FileReader({
       catalog: me.catalog,
+      lost: {
+        giveUp: async ({ path }) => {
+          for (const { catalog } of this.peers.values()) await catalog.delete(path);
+        },
+      },
       stores,
       sources: this.sources,
       network,

@@ -37,7 +37,7 @@ function chooser(length: number): () => ChosenPeer | undefined {
     findRecord: () => ({ record: RECORD }),
     openSegment: () => undefined,
     main: MAIN,
-    ranges: { open: unused },
+    ranges: { lostByteIn: () => undefined, open: unused },
     ownersOf: (segment, count) => ({
       endpoints: RING.otherOwnersOf(segment, count),
       token: undefined,
@@ -67,7 +67,7 @@ test('thread files: the home in this zone is asked first, unless the directory h
     findRecord: () => undefined,
     openSegment: () => undefined,
     main: MAIN,
-    ranges: { open: unused },
+    ranges: { lostByteIn: () => undefined, open: unused },
     ownersOf: (_segment, count) => ({
       ...{ endpoints: ['far', 'near'].slice(0, count), token: undefined, view: '', zoneCount: 2 },
     }),

@@ -130,6 +130,11 @@ export class TrialWorld {
       ...{ catalog, stores, sources, network, placement, clock },
       segmentSizeBytes: SEGMENT_BYTES,
       statTimeoutMs: 5000,
+      lost: {
+        giveUp: async ({ path }) => {
+          for (const peer of this.peers) await peer.catalog.delete(path);
+        },
+      },
       freshnessOf: () => (isAlwaysFresh ? { revalidateAfterMs: 0 } : undefined),
     });
     return { id, cache, catalog, loader, reader, isAway: false };

@@ -19,6 +19,7 @@ import { SnapshotReader, type SnapshotParts } from '../../../src/read/snapshots/
 import type { SimChanges } from './sim-changes.ts';
 import { type SimConfig, REGION_BYTES } from './sim-config.ts';
 import { openGuestParts } from '../../../src/node/parts/guest-parts.ts';
+import { openLostVersions } from '../../../src/node/parts/lost-parts.ts';
 
 export interface ReadingParts {
   readonly local: LocalParts;
@@ -106,6 +107,7 @@ function openReader(
     cache: { ...ownCacheOf(cache, loader), copy: guest?.copy },
     logger: silentLogger,
   });
+  const lost = openLostVersions({ local, cluster, readLink: network, order, logger: silentLogger });
   const reader: FileReader = new SnapshotReader(
     {
       catalog: drainAwareCatalog({
@@ -122,6 +124,8 @@ function openReader(
       segmentSizeBytes: config.load.segmentSizeBytes,
       statTimeoutMs: config.ufs.listTimeoutMs,
       freshnessOf: (path) => rules.explicitFreshnessOf(path),
+      lost,
+      admit: (found) => lost.admit(found),
       kept: openKeptVersions({ local, cluster, closer, logger: silentLogger }, rules, () => reader),
       changes: cluster.changes,
       missedWrites: order.missedWrites,

@@ -283,3 +283,24 @@ test('hub: a tree that lacks files of its commit is no listing, and proves no ab
   hub.info = { siblings: [{ rfilename: 'vocab.txt' }] };
   t.is((await listed(store, ROOT, 10)).length, 5);
 });
+
+test('hub: what a branch has replaced or deleted is read at the loaded commit, while that exists', async (t) => {
+  await using hub = await TestHub.start();
+  const commit = hub.commit('org/model', FILES);
+  const loaded = {
+    isInSnapshot: () => Promise.resolve(false),
+    commitsOf: () => ['0'.repeat(40), commit],
+  };
+  const store = new HubUnderStore(
+    { path: ROOT, endpoint: hub.url },
+    { ...ufsDependencies(), loaded },
+  );
+  t.teardown(() => store.close());
+  const [, config, weights] = await listed(store, ROOT, 10);
+  hub.commit('org/model', { 'config.json': 'other' });
+  await listed(store, ROOT, 10);
+  t.is(await read(store, config!), FILES['config.json']);
+  t.is(await read(store, weights!, 2), WEIGHTS.toString().slice(2));
+  hub.squash('org/model');
+  await t.throwsAsync(read(store, config!), { code: 'ufs_changed' });
+});

@@ -19,6 +19,7 @@ import {
 } from '../records/snapshot-record.ts';
 import { isUsedUp, SHARES_FORMAT } from '../shares.ts';
 import { snapshotRootsOf } from './owner-limits.ts';
+import { LOADS_FORMAT } from '../records/changes.ts';
 
 const SNAPSHOT_ROOT_MAX_COUNT = 256;
 /** Of all snapshots of one root: a folder on each host of the largest cluster, twice. */
@@ -121,14 +122,31 @@ export function publish(
     holders: [],
   };
   const others = set?.snapshots.filter((each) => each !== same) ?? [];
-  const all = [...others, { id, createdAtMs, ...content, holders }];
+  const predecessor = state.format >= LOADS_FORMAT && (same ? same.predecessor : current?.id);
+  const all = [
+    ...others,
+    { id, createdAtMs, ...content, holders, ...(predecessor && { predecessor }) },
+  ];
   const own = all.filter((each) => each.madeBy === madeBy);
-  const surplus = own.slice(0, -keepCount);
+  const surplus = inOrderOfKeeping(all)
+    .filter((each) => own.includes(each))
+    .slice(keepCount);
   const snapshots = all.map((each) =>
     own.includes(each) ? withSurplus(each, surplus.includes(each)) : each,
   );
   const owner = state.format >= SHARES_FORMAT && { owner: set ? ownerOf(set) : madeBy };
   return withStep(withSet(state, { root, current: id, ...owner, snapshots }), root);
+}
+
+/** The newest snapshot and its line of predecessors, then the others from new to old. */
+function inOrderOfKeeping(snapshots: readonly SnapshotRecord[]): SnapshotRecord[] {
+  const line = new Set<SnapshotRecord>();
+  for (let next = snapshots.at(-1); next && !line.has(next);) {
+    line.add(next);
+    const { predecessor } = next;
+    next = snapshots.find(({ id }) => id === predecessor);
+  }
+  return [...new Set([...line, ...snapshots.toReversed()])];
 }
 
 /** Stops the load of a newer snapshot and pauses the schedule: either would undo the rollback. */

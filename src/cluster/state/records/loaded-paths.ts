@@ -53,6 +53,8 @@ export interface PathRecord extends Copies {
   /** Of the files that the run has listed and not left out. */
   readonly fileCount: number;
   readonly bytes: number;
+  /** What a load with `fit` has chosen: see `base/model/part.ts`. */
+  readonly part?: number;
   /** See `JobCheckpoint.commits`. */
   readonly commits?: Readonly<Record<string, string>>;
   /** Present if the run has SUCCEEDED, and `fileCount` is of exactly these paths. */
@@ -279,7 +281,17 @@ export function withEndedRun(
   const counts = [added, ...(areAllNew ? [] : replaced)].map(({ replicaCount }) => replicaCount);
   const proof =
     hasSucceeded && !added.isScattered && proofOf(job, added, replaced.find(isProved), state);
-  return [...others, { ...added, replicaCount: Math.max(...counts), ...(proof && { proof }) }];
+  // A run that has listed no repository, as while the hub is away, leaves the files at their commits.
+  const commits = added.commits ?? replaced.findLast((record) => record.commits)?.commits;
+  return [
+    ...others,
+    {
+      ...added,
+      ...(commits && { commits }),
+      replicaCount: Math.max(...counts),
+      ...(proof && { proof }),
+    },
+  ];
 }
 
 /** A run that did not succeed leaves the last proof of its load in place. */
@@ -310,6 +322,7 @@ function recordOf({ id, state, spec, numbers, checkpoint }: JobRecord): PathReco
     number: numbers?.last ?? 0,
     fileCount: listedFiles - leftOutBy(checkpoint).count,
     bytes: listedBytes,
+    ...(checkpoint?.fit && { part: checkpoint.fit.part }),
     ...(checkpoint?.commits && { commits: checkpoint.commits }),
   };
 }

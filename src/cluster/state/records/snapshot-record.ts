@@ -41,6 +41,8 @@ export interface SnapshotRecord extends Copies {
   /** The principal. */
   readonly madeBy: string;
   readonly holders: readonly SnapshotHolder[];
+  /** Id of the snapshot that readers were on when this one was published. From format 8 on. */
+  readonly predecessor?: string;
   /** Newer ones of its maker have pushed it out: it goes with its last holder. Never the current one. */
   readonly isSurplus?: true;
 }

@@ -117,7 +117,7 @@ export const LOAD_FIELDS = {
   ),
   keepSnapshots: optional(
     { ...count, minimum: 1, maximum: JOB_LIMITS.keptSnapshotMaxCount, default: 2 },
-    'number of the newest snapshots that are kept',
+    'number of snapshots that are kept',
   ),
   when: optional(text, 'the snapshot waits until the store has this file below the path'),
   bandwidth: optional(size, 'bytes per second per peer; 0 is unlimited'),

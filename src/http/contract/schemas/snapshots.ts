@@ -23,6 +23,10 @@ export const snapshot = named('Snapshot', {
   on: optional(listOf(text), 'the peers that have a copy too: labels, or `*` for all'),
   madeBy: described(text, 'the principal that has loaded it'),
   owner: optional(text, 'the principal that may roll the snapshot directory back, as an admin may'),
+  predecessor: optional(
+    text,
+    'id of the snapshot that readers were on when this one was published',
+  ),
   holders: listOf(object({ name: text, by: text, ...counts('leaseMs', 'renewedAtMs') })),
   missing: optional(
     object({ count, examples: listOf(path) }),

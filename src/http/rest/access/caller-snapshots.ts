@@ -48,7 +48,9 @@ export class CallerSnapshots {
   async #rollBack(root: string, id: string | undefined): Promise<SnapshotStatus> {
     const all = await this.#ofRoot(root);
     const current = named(all, root, 'current');
-    const wanted = id === undefined ? all[all.indexOf(current) - 1] : named(all, root, id);
+    const before =
+      all.find((each) => each.id === current.predecessor) ?? all[all.indexOf(current) - 1];
+    const wanted = id === undefined ? before : named(all, root, id);
     if (!wanted)
       throw new RingloadError(
         'conflict',

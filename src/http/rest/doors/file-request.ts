@@ -1,6 +1,6 @@
 /** A request for the bytes or the metadata of a file at the REST port or the worker port. */
 import { toRingloadError } from '../../../base/errors.ts';
-import { parseRange, type RangeSpec } from '../../../base/http/byte-range.ts';
+import { namesVersion, parseRange, type RangeSpec } from '../../../base/http/byte-range.ts';
 import type { Field, HeaderMap } from '../../../base/http/header-map.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { DescribedFile, FileRecord } from '../../../cache/file-catalog.ts';
@@ -82,6 +82,13 @@ export class RestFileRequest implements FileRequest, FoundResponder {
     this.needsMainThread = named.window?.edge !== undefined || this.given !== undefined;
     // The hub's route knows where else a commit has its files.
     this.found = named.hub?.version === undefined ? this : undefined;
+  }
+
+  get isBareRange(): boolean {
+    const { window } = this.#named;
+    // A window has no conditions.
+    if (window) return (window.range ?? window.edge) !== undefined;
+    return this.range !== undefined && !namesVersion(this.#asker.headers);
   }
 
   respond(record: DescribedFile): FileResponse {

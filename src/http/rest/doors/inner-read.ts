@@ -47,8 +47,19 @@ export async function readInner(
   };
   const found = { respondFound: respond, refuse };
   const needsMainThread = given !== undefined;
+  const isBareRange = part !== undefined && !given;
   const { status, headers, chunks } = await request(() =>
-    readOf({ path, principal, range, isHead: false, needsMainThread, given, respond, found }),
+    readOf({
+      path,
+      principal,
+      range,
+      isBareRange,
+      isHead: false,
+      needsMainThread,
+      given,
+      respond,
+      found,
+    }),
   );
   const text = headers[1];
   if (text === undefined) throw new RingloadError('cancelled', 'the request has ended');

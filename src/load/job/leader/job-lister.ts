@@ -21,9 +21,12 @@ import type { JobSpec } from '../spec/spec.ts';
 import type { TaskSignals } from '../task-signals.ts';
 import type { Attempts } from './attempts.ts';
 import { fewPathsAbove } from '../../../cluster/state/records/loaded-paths.ts';
+import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 
 /** After so many attempts a load goes on with what the caches know, if they know everything. */
 const ATTEMPTS_BEFORE_CACHES = 3;
+/** Repositories of one load whose commits go into the cluster state. */
+const COMMIT_MAX_COUNT = 256;
 
 export interface JobListerOptions {
   readonly spec: JobSpec;
@@ -44,6 +47,8 @@ export interface CachedObjects {
 }
 
 export class JobLister {
+  /** The commits that were listed at a hub, by the path of the repository. */
+  readonly commits = new BoundedMap<string, string>(COMMIT_MAX_COUNT);
   readonly #options: JobListerOptions;
   #pages: PageSource | undefined;
   /** Undefined until they are known. */
@@ -195,6 +200,7 @@ export class JobLister {
         if (this.#storeFailure) return this.#listCached(request);
         const listed = await this.#options.stores.storeOf(root).list(request, signal);
         failpoint('job.list.received');
+        if (listed.repository) this.commits.set(listed.repository.root, listed.repository.commit);
         return listed;
       }, signal),
     );

@@ -21,7 +21,9 @@ import { openUnderStore, logNetwork } from '../../../stores/kit/open-stores.ts';
 import { meterStore } from '../../../admin/mounts/metered-stores.ts';
 import { kindOf } from '../../../stores/table.ts';
 
-interface MountParts extends Required<Pick<UnderStoreDependencies, 'hosts' | 'isCached'>> {
+interface MountParts extends Required<
+  Pick<UnderStoreDependencies, 'hosts' | 'isCached' | 'loaded'>
+> {
   /** Called when the store of a mount asks the store thread to slow down. */
   readonly onThrottled: (mount: string) => void;
   readonly descriptors: DescriptorShares;
@@ -85,6 +87,7 @@ export async function openMounts(
         clock: systemClock,
         hosts: options.hosts,
         isCached: options.isCached,
+        loaded: options.loaded,
         random: systemRandom(),
         logger,
         env: env([mount]),

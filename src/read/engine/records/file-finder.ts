@@ -12,7 +12,6 @@
  *
  * The finder keeps no metadata itself: see `head-cache.ts` for the two memories.
  */
-import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { hashOfText, type Mark } from '../../../base/collections/change-marks.ts';
 import { withTimeout, type Clock } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
@@ -37,6 +36,7 @@ import { HeadCache } from './head-cache.ts';
 import type { ReadThroughRecords, VersionRequest } from './read-through.ts';
 import { RecordSearch, type RecordSearchOptions } from './record-search.ts';
 import { StoreReach } from '../../../stores/reach.ts';
+import type { LostVersions } from './lost-versions.ts';
 
 export interface KeptVersions {
   readonly records: Pick<ReadThroughRecords, 'find' | 'scan' | 'tidy'>;
@@ -66,6 +66,10 @@ export interface FileFinderOptions extends RecordSearchOptions {
   readonly kept?: KeptVersions;
   /** The store was asked for a file that was never loaded and has no rule of freshness. */
   readonly onLookup?: (path: string) => void;
+  /** Absent: all homes are reachable. */
+  readonly admit?: LostVersions['admit'];
+  /** The part that a load with `fit` has chosen, for a file whose record a change has taken since. */
+  readonly partOf?: (path: string) => number | undefined;
   /** Is told to forget files that are not to be served with their records any more. */
   readonly shared?: SharedRecords;
   /** Absent: this peer knows of all changes. */
@@ -86,19 +90,8 @@ export interface MarkedFile extends FoundFile {
   readonly mark?: Mark;
 }
 
-/** Most files in `#incomplete`. */
-const INCOMPLETE_MAX_COUNT = 10_000;
-
 export abstract class FileFinder {
   readonly #options: FileFinderOptions;
-  /**
-   * By path, a version that can no longer be read completely: some of its bytes are in no cache,
-   * and the under store has another version.
-   */
-  readonly #incomplete = new BoundedMap<string, string>(INCOMPLETE_MAX_COUNT, {
-    onDrop: (path) => this.#options.shared?.release(path),
-  });
-
   readonly #heads: HeadCache;
   readonly #records: RecordSearch;
   protected readonly reach: StoreReach;
@@ -143,11 +136,12 @@ export abstract class FileFinder {
     if (typeof said === 'object') return this.#validate(path, record, said.revalidateAfterMs);
     if (standing === 'doubted')
       return this.#validate(path, record, this.#options.metadataMaxAgeMs ?? 0);
-    const kept = said === 'immutable' && !record ? await this.#keptVersion(path, mark) : undefined;
-    if (kept) return kept;
-    const found = await this.#statImmutable(path, record, said === undefined);
+    const kept =
+      said === 'immutable' && !record ? await this.#keptVersion({ path }, mark) : undefined;
+    const found = kept ?? (await this.#statImmutable(path, record, said === undefined));
+    if (!record) await this.#options.admit?.(found);
     const isLinked = record !== undefined && missedWrites?.followsWrites(record) === true;
-    const isServed = isOwn && !isLinked && record?.version !== this.#incomplete.get(path);
+    const isServed = isOwn && !isLinked;
     return mark && isServed ? { ...found, mark } : found;
   }
 
@@ -224,13 +218,12 @@ export abstract class FileFinder {
    */
   isServed(record: FileRecord): boolean {
     const { missedWrites, stores } = this.#options;
-    const { path, version } = record;
+    const { path } = record;
     if (!stores.mounts.some((mount) => isAtOrBelow(mount, path))) return false;
     if (!this.mayTrustCaches(path) || isCorrupt(record)) return false;
     // A change makes the threads forget its own path only.
     if (missedWrites?.followsWrites(record)) return false;
-    if (this.#records.standingOf(record) !== 'holds' || this.#incomplete.get(path) === version)
-      return false;
+    if (this.#records.standingOf(record) !== 'holds') return false;
     return this.#records.isOwn(record);
   }
 
@@ -254,10 +247,9 @@ export abstract class FileFinder {
   }
 
   /** Undefined if the first home is away, keeps none, or knows of fewer changes than this peer. */
-  async #keptVersion(path: string, mark: Mark | undefined): Promise<MarkedFile | undefined> {
+  async #keptVersion(request: VersionRequest, mark?: Mark): Promise<MarkedFile | undefined> {
     const placement = this.#options.placement();
-    const home = this.#firstHomeOf(path);
-    const request = { path, lost: this.#incomplete.get(path) };
+    const home = this.#firstHomeOf(request.path);
     if (home === placement.self) {
       const record = await this.#keptHere(request);
       return record && this.#asReadThrough(record, mark);
@@ -300,19 +292,10 @@ export abstract class FileFinder {
     record: FileRecord | undefined,
     hasNoRule: boolean,
   ): Promise<FoundFile> {
-    const cached: FoundFile | undefined = record && { ...record, source: 'catalog' };
-    const isWhole = record?.version !== this.#incomplete.get(path);
-    if (cached && isWhole) return cached;
-    try {
-      const { metadataMaxAgeMs = 0, onLookup } = this.#options;
-      const limits = { onAsked: hasNoRule && !cached ? onLookup : undefined };
-      const object = await this.#heads.get(path, cached ? 0 : metadataMaxAgeMs, limits);
-      return this.fromStore(object, record?.part);
-    } catch (thrown) {
-      // The cached part can still be read while the store cannot be asked.
-      if (cached) return cached;
-      throw thrown;
-    }
+    if (record) return { ...record, source: 'catalog' };
+    const { metadataMaxAgeMs = 0, onLookup, partOf } = this.#options;
+    const limits = { onAsked: hasNoRule ? onLookup : undefined };
+    return this.fromStore(await this.#heads.get(path, metadataMaxAgeMs, limits), partOf?.(path));
   }
 
   /** @throws ufs_corrupt unless the store has replaced or deleted the marked version */
@@ -356,20 +339,22 @@ export abstract class FileFinder {
     return withLinkTarget(withPart(file, part), found.linkTarget);
   }
 
-  /** The under store has another version than what is remembered. */
-  protected forgetHead(path: string): void {
-    this.#heads.forget(path);
+  /** The version on which the cluster keeps a file, whatever the store has. Undefined: it follows the store. */
+  protected async keptRecordOf(path: string): Promise<FoundFile | undefined> {
+    if (!this.mayTrustCaches(path)) return undefined;
+    const { record } = await this.#records.find(path);
+    if (record)
+      return this.#records.standingOf(record) === 'holds'
+        ? { ...record, source: 'catalog' }
+        : undefined;
+    return this.#options.freshnessOf?.(path) === 'immutable'
+      ? this.#keptVersion({ path })
+      : undefined;
   }
 
-  /**
-   * A stopped load leaves a part of a version in the caches. When the object changes after that, a
-   * range that began with cached bytes has to be cut. The next read gets the version of the store.
-   */
-  protected noteIncomplete({ path, version }: FileRecord): void {
-    this.#heads.forget(path);
-    this.#options.shared?.forget(path);
-    if (!this.#incomplete.has(path)) this.#options.shared?.reserve(path);
-    this.#incomplete.set(path, version);
+  /** Makes the first home of a file that was read through ask the store again. It decides for all peers. */
+  protected async dropKeptVersion({ path, version }: FileRecord): Promise<void> {
+    await this.#keptVersion({ path, lost: version });
   }
 }
 

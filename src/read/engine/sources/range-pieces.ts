@@ -15,6 +15,8 @@ export interface StitchOptions extends Pick<ReadHints, 'onSent'> {
   readonly length: number;
   readonly sources: Pick<SegmentSources, 'pieces' | 'prepare'>;
   readonly budget: OuterRoom;
+  /** Called with the index of each segment when its turn comes. */
+  readonly onSegment?: (index: number) => void;
 }
 
 interface BegunSegment {
@@ -54,6 +56,7 @@ export async function* stitch(options: StitchOptions, controller: AbortControlle
   let following: BegunSegment | undefined;
   try {
     while (current) {
+      options.onSegment?.(current.index);
       let next = await current.first;
       past?.reached(current.index);
       following = beginNext();

@@ -344,11 +344,14 @@ function rest({ slice, done }: ReadProgress) {
 }
 
 /** The owners of the segment, and the next peers on the ring. */
-function ownersAndNext(slice: SegmentSlice, placement: ReadPlacement): readonly PeerId[] {
+export function ownersAndNext(
+  slice: Pick<SegmentSlice, 'record' | 'index'>,
+  placement: ReadPlacement,
+): readonly PeerId[] {
   return peersNear(placement, placeOf(slice), slice.record.replicaCount + FORMER_OWNER_COUNT);
 }
 
-function placeOf({ record, index }: SegmentSlice): FileSegment {
+function placeOf({ record, index }: Pick<SegmentSlice, 'record' | 'index'>): FileSegment {
   return { path: record.path, index, segmented: record.segmented };
 }
 

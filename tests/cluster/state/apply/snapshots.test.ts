@@ -17,6 +17,7 @@ import {
 } from '../../../../src/cluster/state/records/snapshot-record.ts';
 import { parseJobSpec } from '../../../../src/load/job/spec/parse-spec.ts';
 import { World } from '../support.ts';
+import { LOADS_FORMAT } from '../../../../src/cluster/state/records/changes.ts';
 
 const ROOT = 's3://b/ds';
 
@@ -68,6 +69,16 @@ test('snapshot state: the newest, the current and the held ones are kept', (t) =
   world.value(world.retry('e'));
   world.value({ ...world.succeed('e'), run: 2 });
   t.deepEqual(world.kept, ['d', 'e']);
+});
+
+test('snapshot state: a snapshot that was rolled back goes before those that readers were on', (t) => {
+  const world = new Snapshots().found('p1');
+  world.state = { ...world.state, format: LOADS_FORMAT };
+  const { id } = currentOf(world.publish('good').set);
+  world.publish('bad').value({ kind: 'snapshot.rollback', root: ROOT, id, atMs: 9 });
+  t.deepEqual(world.publish('next').kept, ['good', 'next']);
+  t.is(currentOf(world.set).predecessor, id);
+  t.deepEqual(world.publish('last').kept, ['next', 'last']);
 });
 
 test('snapshot state: a run of a schedule with the same files pushes out no snapshot', (t) => {

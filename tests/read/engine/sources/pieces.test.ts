@@ -25,7 +25,7 @@ async function openFlow(world: ReadWorld, part?: WantedPart): Promise<PieceFlow>
     sources: world.sources,
     openStoreRange: rangesOf({ storeOf: () => world.under }),
     ahead: new ByteRoom(Infinity),
-    explainLoss: (lost, error) => world.reader.explainLoss(lost, error),
+    explainLoss: (loss) => world.reader.explainLoss(loss),
   });
   return ranges.open({ file, range: rangeOf(file, part), skipsCaches: false, reader: undefined });
 }

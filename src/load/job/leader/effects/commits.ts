@@ -27,7 +27,7 @@ export async function commitVerdict(
   signal: AbortSignal,
 ): Promise<boolean> {
   const { jobId, run, term } = context.options.start.ref;
-  const { warning, indexWithin, caveats } = context.lister;
+  const { warning, indexWithin, caveats, commits } = context.lister;
   const { spec } = context.options.start;
   const isForGuestsAlone = selectsNoMember(spec, context.placement(), effect.checkpoint.expected);
   const guests = guestsOfVerdict(context.guests?.tally, isForGuestsAlone);
@@ -41,6 +41,7 @@ export async function commitVerdict(
     ...(indexWithin && { indexWithin }),
     ...(warning !== undefined && { listWarning: warning }),
     ...(caveats.length > 0 && { caveats }),
+    ...(commits.size > 0 && { commits: Object.fromEntries(commits) }),
   };
   const { kind: _, ...verdict } = { ...effect, checkpoint };
   for (let attempt = 1; !context.signals.isAborted; attempt += 1) {

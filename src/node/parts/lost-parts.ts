@@ -1,0 +1,95 @@
+/** Opens what deals with bytes that the caches have lost. Works over any transport. */
+import { catchUp } from '../../admin/services/catch-up.ts';
+import type { Logger } from '../../base/logger.ts';
+import {
+  loadedPathsOf,
+  provedLoadOf,
+  recordsAround,
+} from '../../cluster/state/records/loaded-paths.ts';
+import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
+import type { ClusterParts } from '../../peers/cluster-parts.ts';
+import { LostVersions } from '../../read/engine/records/lost-versions.ts';
+import type { FileReader } from '../../read/engine/file-reader.ts';
+import type { ReadLink } from '../../read/engine/sources/read-link.ts';
+import type { SnapshotParts } from '../../read/snapshots/snapshot-reader.ts';
+import type { LoadedVersions } from '../../stores/dependencies.ts';
+import { reachesMajority } from './cluster/quorum.ts';
+import type { LocalParts } from './local-parts.ts';
+import type { ChangeParts } from './write/change-parts.ts';
+
+interface Context {
+  readonly local: Pick<LocalParts, 'clock'>;
+  readonly cluster: ClusterParts;
+  readonly readLink: ReadLink;
+  readonly order: Pick<ChangeParts, 'writes'>;
+  readonly logger: Logger;
+}
+
+export function openLostVersions({
+  local,
+  cluster,
+  readLink,
+  order,
+  logger,
+}: Context): LostVersions {
+  const { ring, state, changes } = cluster;
+  return new LostVersions({
+    network: readLink,
+    placement: () => ring.readPlacement(),
+    stateOf: (member) => state.current.members.get(member)?.state,
+    ownersWithDown: (segment, count) => ring.ownersWithDown(segment, count),
+    loadOf: (path) => {
+      const load = provedLoadOf(state.current, path);
+      return load && changes.numberOf(path) <= load.number ? load : undefined;
+    },
+    hasQuorum: () =>
+      cluster.guests.visit ? cluster.leader() !== undefined : reachesMajority(cluster),
+    order: async (change) => {
+      const { last } = changes.log;
+      const isApplied = (): boolean => changes.numberOf(change.path) > last;
+      await order.writes.order([change]);
+      if (!isApplied()) await catchUp({ ...cluster, clock: local.clock });
+      return isApplied();
+    },
+    logger,
+  });
+}
+
+/** See `FileFinderOptions.partOf`. */
+export function partOfChanged({ state, changes }: ClusterParts, path: string): number | undefined {
+  const number = changes.numberOf(path);
+  if (number === 0 || loadedPathsOf(state.current).every(({ part }) => part === undefined))
+    return undefined;
+  const load = provedLoadOf(state.current, path);
+  return load && load.number < number ? load.part : undefined;
+}
+
+export function loadedVersionsOf(
+  { state }: ClusterParts,
+  { names }: SnapshotParts,
+  files: Pick<FileReader, 'listRecords'>,
+): LoadedVersions {
+  async function* inSnapshots(path: string): AsyncGenerator<string> {
+    for (const snapshot of snapshotSetAt(state.current, path)?.snapshots.toReversed() ?? []) {
+      // A snapshot that has lost its metadata says nothing about the others.
+      const record = await names.get(snapshot, path).catch(() => undefined);
+      if (record) yield record.version;
+    }
+  }
+  return {
+    isInSnapshot: async (path, version) => {
+      for await (const each of inSnapshots(path)) if (each === version) return true;
+      return false;
+    },
+    async *commitsOf({ path, root, indexPath }) {
+      yield* recordsAround(state.current, path)
+        .flatMap(({ commits }) => commits?.[root] ?? [])
+        .reverse();
+      // Snapshots, and the loads of earlier releases, have their commit only as the version of the index.
+      yield* inSnapshots(indexPath);
+      yield* (await files.listRecords({ root: indexPath, limit: 1 })).files.map(
+        ({ version }) => version,
+      );
+    },
+  };
+}

@@ -1,0 +1,116 @@
+/**
+ * Gives up a loaded version of which a segment is in no cache, while the store has another version.
+ *
+ * That is a removal in the log of changes, so the file changes at all peers at once, and never back. It
+ * waits for a member that may have the segment and is not down yet: a restart changes no file.
+ *
+ * The same holds for a file whose record is away with all its homes. Nobody knows its loaded version then,
+ * so the store's version counts as another one if its time is later than the load.
+ */
+import { RingloadError } from '../../../base/errors.ts';
+import { gather } from '../../../base/calls/peer-call.ts';
+import type { PeerId } from '../../../base/ids.ts';
+import type { Logger } from '../../../base/logger.ts';
+import { homesOf, ownersOfCopies } from '../../../base/model/copies.ts';
+import { isInPart } from '../../../base/model/part.ts';
+import type { Owners, ReadPlacement } from '../../../base/model/placement.ts';
+import type { FileRecord } from '../../../cache/file-catalog.ts';
+import { segmentKeyOf } from '../../../cache/segment-cache.ts';
+import type { ChangeDraft } from '../../../cluster/state/records/changes.ts';
+import type { MemberState } from '../../../cluster/state/records/member.ts';
+import type { SegmentNetwork } from '../sources/read-network.ts';
+import { ownersAndNext } from '../sources/source-ways.ts';
+import { isLaterTime } from '../../../base/model/file-time.ts';
+import type { ProvedRecord } from '../../../cluster/state/records/loaded-paths.ts';
+
+export interface LostVersionsOptions {
+  readonly network: Pick<SegmentNetwork, 'holds'>;
+  readonly placement: () => ReadPlacement;
+  readonly stateOf: (member: PeerId) => MemberState | undefined;
+  /** The owners if no member were down. */
+  readonly ownersWithDown: Owners['ownersOf'];
+  /** The last load of the file, unless a change of the file has followed it. */
+  readonly loadOf: (path: string) => ProvedRecord | undefined;
+  readonly hasQuorum: () => boolean;
+  /** Resolves when this peer and all current ones have applied the change. False: no leader has taken it. */
+  readonly order: (change: ChangeDraft) => Promise<boolean>;
+  readonly logger: Logger;
+}
+
+export class LostVersions {
+  readonly #options: LostVersionsOptions;
+  /** By path. */
+  readonly #removals = new Map<string, Promise<void>>();
+
+  constructor(options: LostVersionsOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * @param index of the missing segment
+   * @throws peer_unreachable, no_leader: the version stays in force
+   */
+  async giveUp(record: FileRecord, index: number): Promise<void> {
+    const { path, version } = record;
+    const holder = await this.#possibleHolder(record, index);
+    if (holder !== undefined) throw silentHolder(path, holder);
+    await this.#remove({ kind: 'removal', path, version });
+  }
+
+  /** Resolves when the store's version of a file without a record may be served. @throws as `giveUp` */
+  async admit({ path, mtimeMs }: FileRecord): Promise<void> {
+    const { loadOf, ownersWithDown, stateOf, hasQuorum } = this.#options;
+    const placement = this.#options.placement();
+    const [first] = ownersWithDown({ path, index: 0, segmented: true }, 1);
+    const load = first === undefined || placement.isReachable(first) ? undefined : loadOf(path);
+    if (!load || !isLaterTime(mtimeMs, load.proof.submittedMs)) return;
+    const homes = homesOf({ ...placement, ownersOf: ownersWithDown }, path, load);
+    // Without a quorum no home is ever found down, and a file that is merely new would stay unreadable.
+    if (homes.some(placement.isReachable) || !hasQuorum()) return;
+    const holder = homes.find((peer) => stateOf(peer) !== 'down');
+    if (holder !== undefined) throw silentHolder(path, holder);
+    await this.#remove({ kind: 'removal', path });
+  }
+
+  #remove(change: ChangeDraft): Promise<void> {
+    const { path } = change;
+    const removal =
+      this.#removals.get(path) ?? this.#order(change).finally(() => this.#removals.delete(path));
+    this.#removals.set(path, removal);
+    return removal;
+  }
+
+  async #order(change: ChangeDraft): Promise<void> {
+    const { hasQuorum, order, logger } = this.#options;
+    const { path } = change;
+    // Without a quorum, each failed read would leave a change in the queue.
+    if (!hasQuorum() || !(await order(change))) {
+      const message = `the caches lack bytes of ${path}, and the switch to the store's other version needs a quorum`;
+      throw new RingloadError('no_leader', message);
+    }
+    logger.info('the caches lack bytes of a file, which takes the version of the store', { path });
+  }
+
+  /** A member that is not down, and does not say that it lacks the segment. */
+  async #possibleHolder(record: FileRecord, index: number): Promise<PeerId | undefined> {
+    if (!isInPart(record, index)) return undefined;
+    const { network, stateOf } = this.#options;
+    const placement = this.#options.placement();
+    const { path, segmented } = record;
+    const near = new Set([
+      ...ownersOfCopies(placement, { path, index, segmented }, record),
+      ...ownersAndNext({ record, index }, placement),
+      ...placement.members.filter((peer) => stateOf(peer) === 'draining'),
+    ]);
+    const peers = [...near].filter((peer) => stateOf(peer) !== 'down');
+    const { responses } = await gather(peers.filter(placement.isReachable), (peer) =>
+      network.holds(peer, [segmentKeyOf(record, index)]),
+    );
+    return peers.find((peer) => responses.get(peer)?.[0] !== false);
+  }
+}
+
+function silentHolder(path: string, holder: PeerId): RingloadError {
+  const message = `${path} has changed in the store, and member ${holder}, which may have the loaded version, does not respond`;
+  return new RingloadError('peer_unreachable', message);
+}
