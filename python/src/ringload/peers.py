@@ -269,7 +269,6 @@ class Peers:
             cluster = self._json(peer, response)
         except RingloadError:
             return self._ring
-        self._cluster = cluster["clusterId"]
         self._local, self._is_selected = _local_member(peer, cluster), {}
         self.body_max_bytes = int(response.headers.get("Ringload-Body-Max-Bytes", BODY_MAX_BYTES))
         # Others are asked in the same way, with TLS or without.
