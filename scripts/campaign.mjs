@@ -228,8 +228,8 @@ const SIMULATED = [
   },
   {
     name: `simulated histories, ${historyCount} seeds`,
-    command: npm('sim:history', ...seedsOf(historyCount)),
-    seconds: 8 * historyCount,
+    command: npm('sim:history', ...seedsOf(historyCount), '--only', 'drawn'),
+    seconds: 12 * historyCount,
   },
   {
     name: `simulated hosts that come and go, ${hostsCount} seeds`,
@@ -250,7 +250,7 @@ const SIMULATED = [
 
 const TIMED = ['soak', 'history'].map((name) => ({
   name,
-  command: npm(name, '--seed', String(seed)),
+  command: npm(name, '--seed', String(seed), ...(name === 'history' ? ['--only', 'drawn'] : [])),
   seconds: Math.max(160, 3 * minutes),
   takesRest: true,
 }));

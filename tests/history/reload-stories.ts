@@ -89,6 +89,7 @@ export const RELOAD_STORIES = {
   },
   'the only holder of overwritten files goes and returns': async (it) => {
     await it.load({ copies: 1 });
+    await it.scene.sleep(1_100);
     it.change({ written: 1 });
     const absent = await it.strike('kill');
     await it.readInRanges();
@@ -130,7 +131,7 @@ function drawStep(it: Reloads): Promise<unknown> {
     [hasQuorum ? 12 : 0, () => reload(it)],
     [hasQuorum ? (away.length === 0 ? 10 : 3) : 0, strike],
     [6 * away.length, () => it.bringBack(it.pick(away))],
-    [3, async () => change(it)],
+    [3, () => scene.sleep(1_100).then(() => change(it))],
     [3, () => scene.sleep(10_000 * it.tally.random.next())],
     [2, () => it.withoutStore(() => it.readEverywhere().then(() => it.list()))],
     [away.length === 0 ? 3 : 0, () => it.evict()],

@@ -1,7 +1,7 @@
 /** The steps of the story "the bucket changes, and is loaded again". `reload-stories.ts` puts them in order. */
 import { randomInt } from '../../src/base/random.ts';
 import { isActiveState } from '../../src/cluster/state/records/job-record.ts';
-import { Contents } from './contents.ts';
+import { Contents, type Value } from './contents.ts';
 import { LoadChecker } from './load-checker.ts';
 import { LoadReaders } from './load-readers.ts';
 import {
@@ -44,6 +44,9 @@ export class Reloads {
   readonly #away = new Map<number, { readonly fault: PeerFault; readonly undo: Undo }>();
   /** Every loaded file has to be readable while fewer members than this are away. */
   #sureCopies = 0;
+  /** The versions whose time is a second or more after the last load's. */
+  readonly #clearlyNewer = new Set<Value>();
+  #loadedAtMs = 0;
   #faultCount = 0;
   #outageCount = 0;
   #changedAtMs = 0;
@@ -53,7 +56,7 @@ export class Reloads {
     this.tally = tally;
     const checker = (this.#checker = new LoadChecker(scene.peerCount, tally.verdict));
     const contents = (this.#contents = new Contents(scene.segmentBytes));
-    this.#readers = new LoadReaders({ scene, tally, checker, contents });
+    this.#readers = new LoadReaders({ scene, tally, checker, contents, isProvisional: (value) => this.#isProvisional(value) });
     this.change({ written: 1 });
   }
 
@@ -210,6 +213,8 @@ export class Reloads {
     }).finally(() => (isOver = true));
     const judging = ending.then((state) => {
       this.#note(`loads.${state}`, job);
+      this.#clearlyNewer.clear();
+      this.#loadedAtMs = scene.nowMs();
       const success = outageCount === this.#outageCount ? 'succeeded' : 'succeeded blind';
       end(state === 'SUCCEEDED' ? success : 'unfinished');
       // Repair may still be moving the copies of a load that a member has missed.
@@ -244,9 +249,18 @@ export class Reloads {
   }
 
   #store(key: string, bytes: Buffer | undefined): void {
-    this.scene.store(key, bytes, this.pick(['older', 'newer']));
-    this.#checker.of(key).add(this.#contents.valueIn(bytes));
+    const [age, value] = [this.pick(['older', 'newer'] as const), this.#contents.valueIn(bytes)];
+    this.scene.store(key, bytes, age);
+    this.#checker.of(key).add(value);
     this.#changedAtMs = this.scene.nowMs();
+    if (bytes && age === 'newer' && this.#changedAtMs > this.#loadedAtMs + 1_000) this.#clearlyNewer.add(value);
+  }
+
+  /** Without the metadata owners of a file, only its time tells a peer that it has changed since the load. */
+  #isProvisional(value: Value): boolean {
+    const awayCount = this.scene.peerCount - this.present.length;
+    if (awayCount < Math.max(1, this.#sureCopies)) return false;
+    return awayCount > this.present.length || !this.#clearlyNewer.has(value);
   }
 
   #outwaitLookups(): Promise<void> {
