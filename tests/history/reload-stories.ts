@@ -103,7 +103,7 @@ export const RELOAD_STORIES = {
       while (it.present.length > 1) await it.strike('kill');
       await it.readEverywhere();
       await it.bringBack(await it.strike('kill'));
-      await it.readEverywhere();
+      await watch(it);
     });
   },
 } satisfies Record<string, Story>;

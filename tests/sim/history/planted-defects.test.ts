@@ -7,6 +7,7 @@ import { GuestHost } from '../../../src/cluster/membership/guests/guest-host.ts'
 import { ChangeQueue } from '../../../src/write/changes/change-queue.ts';
 import { ChangesInForce } from '../../../src/versions/changes-in-force.ts';
 import { Currency } from '../../../src/versions/leases/currency.ts';
+import { inCampaign } from '../../support/campaign.ts';
 import { sampled, sampleOf } from '../../support/depth.ts';
 import { seeds } from '../../support/seed.ts';
 import { replaced } from '../cluster/planted-bugs.ts';
@@ -136,7 +137,7 @@ for (const { name, directed, plant } of sampled(DEFECTS.slice(0, 1), DEFECTS.sli
   });
 }
 
-test.serial(
+inCampaign(
   'a write without a quorum outlives a snapshot that its peer learns of later',
   async (t) => {
     t.timeout(120_000);

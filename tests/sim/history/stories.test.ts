@@ -1,0 +1,129 @@
+/** The stories of reloads and of undone changes hold, and find each of these defects with every seed. */
+import test from 'ava';
+import { ServedLevels } from '../../../src/read/engine/listing/served-levels.ts';
+import { LostVersions } from '../../../src/read/engine/records/lost-versions.ts';
+import { RangeReader } from '../../../src/read/engine/range-reader.ts';
+import { Currency } from '../../../src/versions/leases/currency.ts';
+import { MarkTable } from '../../../src/versions/loads/mark-table.ts';
+import { SnapshotWrites } from '../../../src/write/changes/snapshot-writes.ts';
+import { Attempts } from '../../../src/write/once/attempt.ts';
+import { Pauses } from '../../../src/write/once/pauses.ts';
+import { DRAWN_RELOADS, STORIES, type Story } from '../../history/stories.ts';
+import { sampled, sampleOf } from '../../support/depth.ts';
+import { seeds } from '../../support/seed.ts';
+import { replaced } from '../cluster/planted-bugs.ts';
+import { runStory } from './run-history.ts';
+
+const SEEDS = seeds(sampleOf(3));
+
+interface Defect {
+  readonly name: string;
+  readonly stories: readonly Story[];
+  readonly breaks: string;
+  readonly plant: () => () => void;
+}
+
+/** A read at a cut-off peer takes every file below a snapshot for written, and so asks the store. */
+function plantLiveBytes(): () => void {
+  let isCutOff = false;
+  const undos = [
+    replaced(Currency.prototype, 'catchUp', (original) => {
+      return function (this: Currency, isCovered) {
+        ({ isCutOff } = this);
+        return original.call(this, isCovered);
+      };
+    })(),
+    replaced(SnapshotWrites.prototype, 'has', () => () => isCutOff)(),
+  ];
+  return () => undos.forEach((undo) => undo());
+}
+
+const DEFECTS: readonly Defect[] = [
+  {
+    name: 'a missed load puts no record in doubt',
+    stories: ['a member returns while another is away', 'a member misses deletes, and the job expires'],
+    breaks: 'a load stays true',
+    plant: replaced(MarkTable.prototype, 'over', () => () => []),
+  },
+  {
+    name: 'a peer serves without showing that it is current',
+    stories: ['a member sleeps through a load, and is cut off from the next'],
+    breaks: 'a load stays true',
+    plant: replaced(Currency.prototype, 'catchUp', () => () => undefined),
+  },
+  {
+    name: 'a cut-off peer serves nothing',
+    stories: ['the last member restarts without the store'],
+    breaks: 'loaded stays readable',
+    plant: replaced(Currency.prototype, 'catchUp', (original) => {
+      return function (this: Currency, isCovered) {
+        return this.isCutOff ? Promise.reject(new Error('cut off')) : original.call(this, isCovered);
+      };
+    }),
+  },
+  {
+    name: "a listing has the store's sizes",
+    stories: ['loaded files are overwritten, and listed'],
+    breaks: 'listed as read',
+    plant: replaced(ServedLevels.prototype, 'of', () => (page) => Promise.resolve(page)),
+  },
+  {
+    name: 'a range over lost bytes gets the new version',
+    stories: ['overwritten files are evicted in part'],
+    breaks: 'ranges of one version',
+    plant: replaced(RangeReader.prototype, 'open', (original) => {
+      return function (this: RangeReader, wanted) {
+        const { offset, length } = wanted.range;
+        return original.call(this, { ...wanted, range: { offset, length } });
+      };
+    }),
+  },
+  {
+    name: "the store's version is served only while the metadata owner is away",
+    stories: ['the only holder of overwritten files goes and returns'],
+    breaks: 'no way back',
+    plant: replaced(LostVersions.prototype, 'admit', () => () => Promise.resolve()),
+  },
+  {
+    name: "a cut-off peer serves the store's version below a snapshot",
+    stories: ['the quorum is lost after a rollback'],
+    breaks: 'a rollback stays',
+    plant: plantLiveBytes,
+  },
+  {
+    name: 'a woken peer makes the changes that have waited',
+    stories: ['writes are given up at a paused peer', 'a load is given up at a paused peer'],
+    breaks: 'given up is over',
+    plant: replaced(Pauses.prototype, 'requireNoneSince', () => () => Promise.resolve()),
+  },
+  {
+    name: 'the key of a request is ignored',
+    stories: ['a load and a rollback are repeated at another peer'],
+    breaks: 'a change happens once',
+    plant: replaced(Attempts.prototype, 'begin', (original) => {
+      return function (this: Attempts) {
+        return original.call(this);
+      };
+    }),
+  },
+];
+
+for (const story of STORIES.filter((name) => name !== DRAWN_RELOADS)) {
+  test.serial(`stories: all promises hold when ${story}`, async (t) => {
+    t.timeout(600_000);
+    for (const seed of SEEDS) t.deepEqual((await runStory(seed, story)).failures, [], `seed ${seed}`);
+  });
+}
+
+for (const { name, stories, breaks, plant } of sampled(DEFECTS.slice(0, 1), DEFECTS.slice(1))) {
+  test.serial(`stories: the checker finds that ${name}`, async (t) => {
+    t.timeout(600_000);
+    t.teardown(plant());
+    for (const story of stories) {
+      for (const seed of SEEDS) {
+        const [failure = 'nothing'] = (await runStory(seed, story)).failures;
+        t.regex(failure, new RegExp(`^${breaks}:`), `${story}, seed ${seed}`);
+      }
+    }
+  });
+}
