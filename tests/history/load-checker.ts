@@ -57,7 +57,10 @@ export class LoadChecker {
   }
 
   /** Call it before the request is sent, and its result with the response. A provisional one binds nobody. */
-  read(peer: number, key: string): (value: Value, isCutOff: boolean, isProvisional?: boolean) => void {
+  read(
+    peer: number,
+    key: string,
+  ): (value: Value, isCutOff: boolean, isProvisional?: boolean) => void {
     const { states, served, isLoaded } = this.#file(key);
     const isMember = peer < this.#memberCount;
     const proved = states.promisedAt(peer);

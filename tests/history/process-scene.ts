@@ -198,6 +198,12 @@ export class ProcessScene implements Scene, AsyncDisposable {
     return new Map(jobs.map(({ id, state }) => [id, state]));
   }
 
+  async unreachedCount(peer: number): Promise<number> {
+    const target = `/v1/files/list?root=${this.#store.root}&limit=1`;
+    const page = await this.#hosts[peer]!.api.json<{ unanswered?: unknown[] }>('GET', target);
+    return page.unanswered?.length ?? 0;
+  }
+
   async isListening(peer: number): Promise<boolean> {
     return (await this.#hosts[peer]!.api.obstacle('reads')) === undefined;
   }

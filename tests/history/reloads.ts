@@ -56,7 +56,13 @@ export class Reloads {
     this.tally = tally;
     const checker = (this.#checker = new LoadChecker(scene.peerCount, tally.verdict));
     const contents = (this.#contents = new Contents(scene.segmentBytes));
-    this.#readers = new LoadReaders({ scene, tally, checker, contents, isProvisional: (value) => this.#isProvisional(value) });
+    this.#readers = new LoadReaders({
+      scene,
+      tally,
+      checker,
+      contents,
+      isProvisional: (value) => this.#isProvisional(value),
+    });
     this.change({ written: 1 });
   }
 
@@ -129,6 +135,12 @@ export class Reloads {
     await waiting;
     if (peer < scene.peerCount) await until(scene, 'a start', () => scene.isListening(peer));
     await readAll();
+    const members = peer < scene.peerCount ? [peer, ...this.present] : [];
+    for (const each of members) {
+      const isLinked = async () =>
+        (await scene.unreachedCount(each)) <= scene.peerCount - members.length;
+      await until(scene, `the links of peer ${each}`, isLinked);
+    }
     this.#away.delete(peer);
     if (this.#away.size === 0) await scene.calm();
   }
@@ -253,7 +265,8 @@ export class Reloads {
     this.scene.store(key, bytes, age);
     this.#checker.of(key).add(value);
     this.#changedAtMs = this.scene.nowMs();
-    if (bytes && age === 'newer' && this.#changedAtMs > this.#loadedAtMs + 1_000) this.#clearlyNewer.add(value);
+    if (bytes && age === 'newer' && this.#changedAtMs > this.#loadedAtMs + 1_000)
+      this.#clearlyNewer.add(value);
   }
 
   /** Without the metadata owners of a file, only its time tells a peer that it has changed since the load. */

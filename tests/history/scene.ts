@@ -80,6 +80,8 @@ export interface Scene {
 
   /** Whether the peer takes reads. */
   isListening(peer: number): Promise<boolean>;
+  /** How many members the peer has no link to. */
+  unreachedCount(peer: number): Promise<number>;
   leadingPeer(): Promise<number>;
   /** A guest that has ended starts again with its cache, and with a new id. */
   strike(fault: PeerFault, peer: number): Undo | Promise<Undo>;

@@ -171,6 +171,11 @@ export class SimScene extends SimCluster implements Scene {
     return new Map([...this.world.history.state.jobs].map(([id, { state }]) => [id, state]));
   }
 
+  async unreachedCount(peer: number): Promise<number> {
+    const placement = this.#hosts[peer]!.services!.cluster.ring.readPlacement();
+    return this.peers.filter(({ id }) => !placement.isReachable(id)).length;
+  }
+
   async isListening(peer: number): Promise<boolean> {
     return this.#hosts[peer]!.services !== undefined;
   }

@@ -41,7 +41,10 @@ function plantLiveBytes(): () => void {
 const DEFECTS: readonly Defect[] = [
   {
     name: 'a missed load puts no record in doubt',
-    stories: ['a member returns while another is away', 'a member misses deletes, and the job expires'],
+    stories: [
+      'a member returns while another is away',
+      'a member misses deletes, and the job expires',
+    ],
     breaks: 'a load stays true',
     plant: replaced(MarkTable.prototype, 'over', () => () => []),
   },
@@ -57,7 +60,9 @@ const DEFECTS: readonly Defect[] = [
     breaks: 'loaded stays readable',
     plant: replaced(Currency.prototype, 'catchUp', (original) => {
       return function (this: Currency, isCovered) {
-        return this.isCutOff ? Promise.reject(new Error('cut off')) : original.call(this, isCovered);
+        return this.isCutOff
+          ? Promise.reject(new Error('cut off'))
+          : original.call(this, isCovered);
       };
     }),
   },
@@ -73,8 +78,7 @@ const DEFECTS: readonly Defect[] = [
     breaks: 'ranges of one version',
     plant: replaced(RangeReader.prototype, 'open', (original) => {
       return function (this: RangeReader, wanted) {
-        const { offset, length } = wanted.range;
-        return original.call(this, { ...wanted, range: { offset, length } });
+        return original.call(this, { ...wanted, isBareRange: false });
       };
     }),
   },
@@ -111,7 +115,8 @@ const DEFECTS: readonly Defect[] = [
 for (const story of STORIES.filter((name) => name !== DRAWN_RELOADS)) {
   test.serial(`stories: all promises hold when ${story}`, async (t) => {
     t.timeout(600_000);
-    for (const seed of SEEDS) t.deepEqual((await runStory(seed, story)).failures, [], `seed ${seed}`);
+    for (const seed of SEEDS)
+      t.deepEqual((await runStory(seed, story)).failures, [], `seed ${seed}`);
   });
 }
 
