@@ -240,6 +240,28 @@ if (IS_CAMPAIGN) {
   });
 }
 
+step(
+  'hub: shards whose only metadata is away are listed and read at the loaded commit',
+  async (t) => {
+    const names = Array.from({ length: 24 }, (_, at) => `shard-${at}`);
+    const commit = (content: string) =>
+      hub.commit('org/shards', Object.fromEntries(names.map((name) => [name, content])));
+    commit('loaded');
+    await load('hf://org/shards', { replicas: 1 });
+    commit('a newer one');
+    for (const { api } of cluster.peers)
+      await api.json('POST', '/v1/plan', { path: 'hf://org/shards' });
+    await cluster.peers.at(-1)!.stop();
+    const text = async (target: string) =>
+      (await fetch(`${cluster.peers[0]!.restUrl}/v1/files/${target}`)).text();
+    for (const name of names) t.is(await text(`content?path=hf://org/shards/${name}`), 'loaded');
+    t.is(
+      (await text('children?path=hf://org/shards')).match(/"sizeBytes":6\b/g)?.length,
+      names.length,
+    );
+  },
+);
+
 step('hub: all of it is served without the hub, after a restart', async (t) => {
   t.timeout(180_000);
   await hub[Symbol.asyncDispose]();

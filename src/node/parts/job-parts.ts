@@ -40,6 +40,7 @@ import { spaceOfPass } from '../../cluster/state/records/snapshot-record.ts';
 import { isSpace } from '../../read/snapshots/spaces.ts';
 import type { ChangeParts } from './write/change-parts.ts';
 import { openRemovals } from './write/removal-parts.ts';
+import { updateFormerHomes } from '../../versions/loads/other-holders.ts';
 
 interface Context {
   readonly local: Pick<
@@ -214,6 +215,8 @@ function openExecutor(
     }),
     ...(mayTrustCaches && { mayTrustCaches }),
     versionAtStore: versionsAt(local.stores, local.clock),
+    onNarrowed: (records) =>
+      updateFormerHomes(cluster.calls, cluster.ring.readPlacement(), records),
     recordAt: (peer, path) => cluster.calls.record.ask(peer, { path }),
     logger,
     limits: limits.owner,

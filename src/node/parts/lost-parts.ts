@@ -16,6 +16,8 @@ import type { LoadedVersions } from '../../stores/dependencies.ts';
 import { reachesMajority } from './cluster/quorum.ts';
 import type { LocalParts } from './local-parts.ts';
 import type { ChangeParts } from './write/change-parts.ts';
+import { atLoadedCommit } from '../../versions/loads/loaded-commit.ts';
+import type { FileFinderOptions } from '../../read/engine/records/file-finder.ts';
 
 interface Context {
   readonly local: Pick<LocalParts, 'clock'>;
@@ -55,8 +57,20 @@ export function openLostVersions({
   });
 }
 
-/** See `FileFinderOptions.partOf`. */
-export function partOfChanged({ state, changes }: ClusterParts, path: string): number | undefined {
+/** What the records of loaded paths say about a file that has no record of its own. */
+export function withoutRecords(
+  cluster: ClusterParts,
+  lost: LostVersions,
+): Pick<FileFinderOptions, 'admit' | 'partOf' | 'atLoadedCommit'> {
+  const { state, changes } = cluster;
+  return {
+    admit: (found) => lost.admit(found),
+    partOf: (path) => partOfChanged(cluster, path),
+    atLoadedCommit: (path) => atLoadedCommit(state.current, path, changes.numberOf(path)),
+  };
+}
+
+function partOfChanged({ state, changes }: ClusterParts, path: string): number | undefined {
   const number = changes.numberOf(path);
   if (number === 0 || loadedPathsOf(state.current).every(({ part }) => part === undefined))
     return undefined;

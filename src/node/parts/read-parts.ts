@@ -28,7 +28,7 @@ import { openReadBook } from './caches/usage-parts.ts';
 import { openGuestParts, type GuestParts } from './guest-parts.ts';
 import { jobOrderOf } from './caches/repair-parts.ts';
 import { newestRecord } from '../../versions/record-order.ts';
-import { loadedVersionsOf, openLostVersions, partOfChanged } from './lost-parts.ts';
+import { loadedVersionsOf, openLostVersions, withoutRecords } from './lost-parts.ts';
 
 /** Time to copy one segment. It is long because readers have priority. */
 const HOT_COPY_TIMEOUT_MS = 60_000;
@@ -254,9 +254,8 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
       freshnessOf: (path) => rules.explicitFreshnessOf(path),
       metadataMaxAgeMs: ufs.metadataMaxAgeMs,
       kept,
+      ...withoutRecords(cluster, lost),
       lost,
-      admit: (found) => lost.admit(found),
-      partOf: (path) => partOfChanged(cluster, path),
       onLookup: (path) => readBook.countLookup(path),
       shared: local.shared,
       clock: local.clock,

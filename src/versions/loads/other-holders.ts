@@ -10,6 +10,7 @@ import { isSameContent, type FileRecord } from '../../cache/file-catalog.ts';
 import { newestRecord, type JobOrder } from '../record-order.ts';
 import { isContested, outranking, type PassNumber } from './pass-number.ts';
 import { recordsNear, type RecordAt } from './records-near.ts';
+import { homesOf } from '../../base/model/copies.ts';
 
 type Records = readonly FileRecord[];
 
@@ -60,6 +61,37 @@ export async function updateOtherHolders(
     for (const { peer, record: own } of all)
       if (record && !isSameContent(own, record)) offers.push({ peer, record });
   }
+  const failed = await offer(calls, offers);
+  if (near.failed.length === 0) return { missed: failed, unlisted };
+  // The silent peer may have the only record of the pass.
+  return { missed: [...failed, ...others.map(({ peer }) => peer)], unlisted: new Set() };
+}
+
+/** A record that has replaced other content which had more homes. */
+export interface Narrowed {
+  readonly old: FileRecord;
+  readonly record: FileRecord;
+}
+
+/** By their old records, the further homes would serve the old versions until the pass ends. Never rejects. */
+export async function updateFormerHomes(
+  calls: OtherHoldersOptions['calls'],
+  placement: Owners,
+  narrowed: readonly Narrowed[],
+): Promise<void> {
+  const offers = narrowed.flatMap(({ old, record }) => {
+    const homes = homesOf(placement, record.path, record);
+    const former = homesOf(placement, old.path, old).filter((peer) => !homes.includes(peer));
+    return former.filter((peer) => placement.isReachable(peer)).map((peer) => ({ peer, record }));
+  });
+  await offer(calls, offers);
+}
+
+/** @returns the peers that have failed to take theirs */
+async function offer(
+  calls: OtherHoldersOptions['calls'],
+  offers: readonly RecordAt[],
+): Promise<readonly PeerId[]> {
   const byPeer = groupBy(offers, ({ peer }) => [peer]);
   const { failed } = await gather([...byPeer.keys()], (peer) =>
     calls.repairHandOver.ask(
@@ -67,9 +99,7 @@ export async function updateOtherHolders(
       (byPeer.get(peer) ?? []).map(({ record }) => record),
     ),
   );
-  if (near.failed.length === 0) return { missed: failed, unlisted };
-  // The silent peer may have the only record of the pass.
-  return { missed: [...failed, ...others.map(({ peer }) => peer)], unlisted: new Set() };
+  return failed;
 }
 
 /** The numbers decide, unless passes that overlap disagree and the store has the version of one of them. */

@@ -17,6 +17,7 @@ import {
   type HeldRecord,
 } from '../../../cache/file-catalog.ts';
 import { isContested } from '../../../versions/loads/pass-number.ts';
+import type { Narrowed } from '../../../versions/loads/other-holders.ts';
 
 /** Records that tasks want to store, and the pass that holds them. */
 interface Waiting {
@@ -29,6 +30,8 @@ interface Waiting {
 }
 
 export class RecordWriter {
+  /** `put` resolves only after this. Never rejects. */
+  onNarrowed: ((records: readonly Narrowed[]) => Promise<unknown>) | undefined;
   readonly #catalog: FileCatalog;
   #waiting: Waiting[] = [];
   #writing = false;
@@ -81,6 +84,7 @@ export class RecordWriter {
     const written = new Map<string, FileRecord>();
     const held: HeldRecord[] = [];
     const stored: FileRecord[] = [];
+    const narrowed: Narrowed[] = [];
     for (const { records, reload, holder, overlapsFrom } of group) {
       records.forEach((wanted) => {
         const before = written.get(nameOf(wanted)) ?? known[stored.length];
@@ -92,10 +96,13 @@ export class RecordWriter {
         const record = compared(merged, wanted.comparison ?? lastingComparison(before, wanted));
         written.set(nameOf(wanted), record);
         stored.push(record);
+        if (before && !isSameContent(before, record) && withCopiesOf(record, before) !== record)
+          narrowed.push({ old: before, record });
         held.push({ holder, record, isNew: record !== before });
       });
     }
     await this.#catalog.hold(held);
+    if (narrowed.length > 0) await this.onNarrowed?.(narrowed);
     return stored;
   }
 }

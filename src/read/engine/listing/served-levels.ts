@@ -18,6 +18,7 @@ import type { BrowsedObject, BrowseRequest } from '../../../stores/under-store.t
 import type { FilePage, NameLevel, ShownObject } from '../door.ts';
 import { justBefore, type LevelScan } from '../records/level-scan.ts';
 import type { LeftOut } from '../records/names.ts';
+import { atLoadedCommit } from '../../../versions/loads/loaded-commit.ts';
 
 const FIND_MAX_COUNT = 16;
 const DIRECTORY_MAX_COUNT = 10_000;
@@ -61,9 +62,11 @@ export class ServedLevels {
 
   async of(page: NameLevel, request: BrowseRequest): Promise<NameLevel> {
     const records = await this.#recordsOf(page, request);
+    const state = this.#options.loaded?.();
     const differing = page.objects.filter((object) => {
       const record = records.get(object.path);
-      return record && !(hasSameBytes(record, object) && record.mtimeMs === object.mtimeMs);
+      if (!record) return state && atLoadedCommit(state, object.path);
+      return !(hasSameBytes(record, object) && record.mtimeMs === object.mtimeMs);
     });
     await forEachAtOnce(differing, FIND_MAX_COUNT, async ({ path }) => {
       try {

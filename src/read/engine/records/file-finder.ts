@@ -68,6 +68,8 @@ export interface FileFinderOptions extends RecordSearchOptions {
   readonly onLookup?: (path: string) => void;
   /** Absent: all homes are reachable. */
   readonly admit?: LostVersions['admit'];
+  /** Where a store with commits has the loaded version of a file. */
+  readonly atLoadedCommit?: (path: string) => string | undefined;
   /** The part that a load with `fit` has chosen, for a file whose record a change has taken since. */
   readonly partOf?: (path: string) => number | undefined;
   /** Is told to forget files that are not to be served with their records any more. */
@@ -136,6 +138,9 @@ export abstract class FileFinder {
     if (typeof said === 'object') return this.#validate(path, record, said.revalidateAfterMs);
     if (standing === 'doubted')
       return this.#validate(path, record, this.#options.metadataMaxAgeMs ?? 0);
+    const atCommit = record ? undefined : this.#options.atLoadedCommit?.(path);
+    const loaded = atCommit && (await this.#asAt(atCommit, path));
+    if (loaded) return loaded;
     const kept =
       said === 'immutable' && !record ? await this.#keptVersion({ path }, mark) : undefined;
     const found = kept ?? (await this.#statImmutable(path, record, said === undefined));
@@ -285,6 +290,20 @@ export abstract class FileFinder {
 
   #firstHomeOf(path: string): PeerId | undefined {
     return this.#options.placement().ownersOf({ path, index: 0, segmented: true }, 1)[0];
+  }
+
+  /** The file in the version that another path of its store has. Undefined if there is none. */
+  async #asAt(other: string, path: string): Promise<FoundFile | undefined> {
+    const { stores, clock, statTimeoutMs } = this.#options;
+    try {
+      const object = await withTimeout(clock, statTimeoutMs, (signal) =>
+        stores.storeOf(path).stat(other, signal),
+      );
+      return this.fromStore({ ...object, path });
+    } catch (thrown) {
+      if (toRingloadError(thrown).code === 'ufs_not_found') return undefined;
+      throw thrown;
+    }
   }
 
   async #statImmutable(
