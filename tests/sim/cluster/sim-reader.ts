@@ -20,6 +20,7 @@ import type { SimChanges } from './sim-changes.ts';
 import { type SimConfig, REGION_BYTES } from './sim-config.ts';
 import { openGuestParts } from '../../../src/node/parts/guest-parts.ts';
 import { openLostVersions } from '../../../src/node/parts/lost-parts.ts';
+import { openNames } from '../../../src/node/parts/caches/name-parts.ts';
 
 export interface ReadingParts {
   readonly local: LocalParts;
@@ -117,6 +118,14 @@ function openReader(
       }),
       stores,
       reach: local.reach,
+      names: openNames({
+        local,
+        cluster,
+        order,
+        files: () => reader,
+        compat: undefined,
+        metrics: { count: () => undefined },
+      }),
       loaded: () => cluster.state.current,
       sources,
       guest: guest?.reads,

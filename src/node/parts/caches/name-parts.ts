@@ -4,10 +4,14 @@ import type { ChangeParts } from '../write/change-parts.ts';
 import type { FileReader } from '../../../read/engine/file-reader.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
+import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import { reachesMajority } from '../cluster/quorum.ts';
 import type { Translations } from '../../earlier-releases.ts';
 
-interface Context extends Wiring {
+interface Context {
+  readonly cluster: ClusterParts;
+  readonly local: Pick<Wiring['local'], 'clock'>;
+  readonly metrics: Pick<Wiring['metrics'], 'count'>;
   /** The reader of files is opened after the parts that use the names. */
   readonly files: () => FileReader;
   readonly compat: Translations | undefined;
