@@ -82,8 +82,12 @@ export class FileReader extends FileFinder implements FileService {
     return this.#options.renames?.browse(request, browse) ?? browse();
   }
 
-  protected lookUp(path: string, stat: () => Promise<UfsObject>): Promise<UfsObject> {
-    return this.#lister.lookUp(path, stat);
+  protected lookUp(
+    path: string,
+    stat: () => Promise<UfsObject>,
+    wasSeen: boolean,
+  ): Promise<UfsObject> {
+    return this.#lister.lookUp(path, stat, wasSeen);
   }
 
   override forget(path: string): void {

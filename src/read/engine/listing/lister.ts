@@ -70,8 +70,11 @@ export class Lister {
     }, by);
   }
 
-  /** What `stat` gets from the store, unless the names show that there is no such file. @throws ufs_* */
-  async lookUp(path: string, stat: () => Promise<UfsObject>): Promise<UfsObject> {
+  /**
+   * What `stat` gets from the store, unless the names show that there is no such file. @throws ufs_*
+   * @param wasSeen the store's last answer had the file, so the names of a load do not deny it
+   */
+  async lookUp(path: string, stat: () => Promise<UfsObject>, wasSeen: boolean): Promise<UfsObject> {
     const { reach, names } = this.#options;
     if (this.#walks.isOnlyDirectory(path)) {
       const details = { isDirectory: true };
@@ -80,7 +83,7 @@ export class Lister {
     return reach.ask(path, stat, async () => {
       const { listsPartly = false, isDirectory = false } = kindOf(path) ?? {};
       // A load by a partial listing has not seen that a file is missing.
-      if (listsPartly || (await names?.lacks(path)) !== true) return undefined;
+      if (wasSeen || listsPartly || (await names?.lacks(path)) !== true) return undefined;
       // One failed request to a server is no reason to deny a file.
       if (!isDirectory && !(await reach.isAway(path))) return undefined;
       throw new RingloadError('ufs_not_found', `${path} does not exist, as its last load has seen`);

@@ -103,8 +103,11 @@ export abstract class FileFinder {
     const { stores, clock, statTimeoutMs } = options;
     this.reach = options.reach ?? new StoreReach(options);
     this.#heads = new HeadCache(clock, (path) =>
-      this.lookUp(path, () =>
-        withTimeout(clock, statTimeoutMs, (signal) => stores.storeOf(path).stat(path, signal)),
+      this.lookUp(
+        path,
+        () =>
+          withTimeout(clock, statTimeoutMs, (signal) => stores.storeOf(path).stat(path, signal)),
+        this.#heads.peek(path) !== undefined,
       ),
     );
     this.#records = new RecordSearch(options, (path) => this.#heads.peek(path) !== undefined);
@@ -162,8 +165,12 @@ export abstract class FileFinder {
     return record;
   }
 
-  /** Each question to the store about a file passes here. */
-  protected abstract lookUp(path: string, stat: () => Promise<UfsObject>): Promise<UfsObject>;
+  /** Each question to the store about a file passes here. @param wasSeen the store's last answer had the file */
+  protected abstract lookUp(
+    path: string,
+    stat: () => Promise<UfsObject>,
+    wasSeen: boolean,
+  ): Promise<UfsObject>;
 
   /** Another peer has asked for a file that was read through. */
   protected abstract onKept(found: MarkedFile): void;

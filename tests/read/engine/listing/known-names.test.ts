@@ -26,6 +26,7 @@ test('known names: a silent store delays only the first directory', async (t) =>
     await t.throwsAsync(stage.lookUp(name), MISSING);
     t.deepEqual(await stage.names(`${name}/`), [`${name}/f`]);
   }
+  await t.throwsAsync(stage.lookUp('read through', true), AWAY);
   t.is(stage.clock.nowMs(), 8000);
 });
 

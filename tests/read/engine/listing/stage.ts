@@ -114,10 +114,10 @@ export class ListingStage {
     return [...paths.map((path) => path.slice(ROOT.length + 1)), ...rest];
   }
 
-  lookUp(name: string): Promise<UfsObject> {
+  lookUp(name: string, wasSeen = false): Promise<UfsObject> {
     const path = `${ROOT}/${name}`;
     const stat = () => this.#counted(this.store.stat(path, new AbortController().signal));
-    return this.clock.until(this.lister.lookUp(path, stat));
+    return this.clock.until(this.lister.lookUp(path, stat, wasSeen));
   }
 
   #counted<T>(request: T): T {
