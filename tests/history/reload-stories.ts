@@ -80,6 +80,15 @@ export const RELOAD_STORIES = {
     await it.list();
     await it.withoutStore(() => it.list());
   },
+  'a load with fewer copies is stopped': async (it) => {
+    await it.load({ copies: 2 });
+    it.change({ written: 1 });
+    await it.load({ copies: 1, fate: 'stop', meanwhile: () => it.scene.sleep(500) });
+    await it.list();
+    await it.readEverywhere();
+    await it.strike('kill');
+    await watch(it);
+  },
   'overwritten files are evicted in part': async (it) => {
     await it.load({ copies: 1 });
     await it.evict();
