@@ -165,8 +165,8 @@ export class ProcessScene implements Scene, AsyncDisposable {
   }
 
   refuse(key: string, status: number): Undo {
-    this.#store.onRequest = ({ url }) =>
-      url?.startsWith(`/bucket/${this.#prefix}${key}`) ? status : undefined;
+    this.#store.onRequest = ({ url = '' }) =>
+      decodeURIComponent(url).startsWith(`/bucket/${this.#prefix}${key}`) ? status : undefined;
     return () => (this.#store.onRequest = undefined);
   }
 
