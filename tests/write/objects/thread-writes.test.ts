@@ -34,7 +34,8 @@ function open(t: ExecutionContext) {
     ...parts,
     notices: {
       begin: async (_paths, kind) => ({
-        end: async (outcome) => seen.ends.push(`${kind} ${typeof outcome === 'object' ? 'confirmed' : outcome}`) > 0,
+        end: async (outcome) =>
+          seen.ends.push(`${kind} ${typeof outcome === 'object' ? 'confirmed' : outcome}`) > 0,
       }),
     },
   });
