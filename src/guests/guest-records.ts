@@ -77,6 +77,10 @@ export class GuestRecords implements BorrowedRecords {
     });
   }
 
+  kept(path: string): FileRecord | undefined {
+    return this.#known(path)?.record;
+  }
+
   async recordOf(
     path: string,
     askHomes: () => Promise<FileRecord | undefined>,
@@ -84,7 +88,7 @@ export class GuestRecords implements BorrowedRecords {
     const known = this.#known(path);
     if (known?.doubtCount === this.#doubtCount) return { record: known.record, isOwn: true };
     const { changeCount } = this;
-    const record = (await askHomes()) ?? this.#known(path)?.record;
+    const record = (await askHomes()) ?? this.kept(path);
     if (!record) return {};
     return this.keep(record, changeCount) ? { record, isOwn: true } : { record };
   }

@@ -80,6 +80,15 @@ export const RELOAD_STORIES = {
     await it.list();
     await it.withoutStore(() => it.list());
   },
+  'a guest lists overwritten files whose metadata owner is away': async (it) => {
+    await it.scene.addGuests(1);
+    await it.load({ copies: 1 });
+    await it.readEverywhere();
+    it.change({ written: 1 });
+    await it.strike('kill');
+    await watch(it);
+    await it.list(it.scene.peerCount);
+  },
   'a load with fewer copies is stopped': async (it) => {
     await it.load({ copies: 2 });
     it.change({ written: 1 });
@@ -97,6 +106,9 @@ export const RELOAD_STORIES = {
     await watch(it);
   },
   'the only holder of overwritten files goes and returns': async (it) => {
+    // The unchanged files keep their second copy.
+    await it.load({ copies: 2 });
+    it.change({ written: 0.85 });
     await it.load({ copies: 1 });
     await it.scene.sleep(1_100);
     it.change({ written: 1 });

@@ -187,9 +187,9 @@ export class Reloads {
     await Promise.all(KEYS.map((key) => this.#readers.readInRanges(this.pick(this.present), key)));
   }
 
-  async list(): Promise<void> {
+  async list(peer = this.pick(this.#running())): Promise<void> {
     await this.#outwaitLookups();
-    await this.#readers.list(this.pick(this.#running()), OUTER, KEYS);
+    await this.#readers.list(peer, OUTER, KEYS);
   }
 
   /** Ends the faults and loads. Every peer then serves what the store has, and none stays cut off. */

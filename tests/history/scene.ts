@@ -82,6 +82,8 @@ export interface Scene {
   isListening(peer: number): Promise<boolean>;
   /** How many members the peer has no link to. */
   unreachedCount(peer: number): Promise<number>;
+  /** Resolves when so many guests serve. */
+  addGuests(count: number): Promise<void>;
   leadingPeer(): Promise<number>;
   /** A guest that has ended starts again with its cache, and with a new id. */
   strike(fault: PeerFault, peer: number): Undo | Promise<Undo>;

@@ -68,6 +68,8 @@ export interface LoadProof extends ListedAt {
   readonly addedCount: number;
   /** Later loads have removed at most so many of the files, because the store had deleted them. */
   readonly removedCount: number;
+  /** Every file has at least so many copies. The record's `replicaCount` is the most that one may have. */
+  readonly replicaMinCount: number;
   /** Number of the newest free that may have taken some of the files; 0 if there was none. */
   readonly lastFree: number;
   /** The ring of the verdict. All its members have lower Raft numbers than `nextRaftId`. */
@@ -270,11 +272,13 @@ export function withEndedRun(
     .filter((record) => !replaced.includes(record))
     .map((record) => {
       const { proof, paths } = record;
-      if (!proof || newCount + removedFiles === 0) return record;
+      if (!proof) return record;
+      const replicaMinCount = Math.min(proof.replicaMinCount, added.replicaCount);
+      if (newCount + removedFiles === 0 && replicaMinCount === proof.replicaMinCount) return record;
       if (added.paths[0] !== '' && !search.overlaps(paths)) return record;
       const addedCount = proof.addedCount + newCount;
       const removedCount = proof.removedCount + removedFiles;
-      return { ...record, proof: { ...proof, addedCount, removedCount } };
+      return { ...record, proof: { ...proof, addedCount, removedCount, replicaMinCount } };
     });
   // A file keeps the copies of earlier loads until it gets a new version.
   const areAllNew = hasSucceeded && added.filters && skippedFiles === 0;
@@ -345,6 +349,7 @@ function proofOf(
     ...(leftOut && { leftOut }),
     addedCount: 0,
     removedCount: 0,
+    replicaMinCount: record.replicaCount,
     lastFree: 0,
     ring: { epoch, size: new Set([...owners, ...Object.keys(expected)]).size, nextRaftId },
   };

@@ -17,6 +17,7 @@ import { comparePaths, lastOf } from '../../../stores/path.ts';
 import type { BrowsedObject, BrowseRequest } from '../../../stores/under-store.ts';
 import type { FilePage, NameLevel, ShownObject } from '../door.ts';
 import { justBefore, type LevelScan } from '../records/level-scan.ts';
+import type { RecordSearchOptions } from '../records/record-search.ts';
 import type { LeftOut } from '../records/names.ts';
 import { atLoadedCommit } from '../../../versions/loads/loaded-commit.ts';
 
@@ -25,7 +26,7 @@ const DIRECTORY_MAX_COUNT = 10_000;
 /** A read gets no version at all, so the store's stays in the listing. */
 const UNREADABLE: readonly ErrorCode[] = ['ufs_not_found', 'ufs_corrupt', 'ufs_forbidden'];
 
-export interface ServedLevelsOptions {
+export interface ServedLevelsOptions extends Pick<RecordSearchOptions, 'guest'> {
   /** Absent: any file may be loaded. */
   readonly loaded?: () => LoadedState;
   /** The records of the whole cluster that hold. */
@@ -64,7 +65,7 @@ export class ServedLevels {
     const records = await this.#recordsOf(page, request);
     const state = this.#options.loaded?.();
     const differing = page.objects.filter((object) => {
-      const record = records.get(object.path);
+      const record = records.get(object.path) ?? this.#options.guest?.records.kept(object.path);
       if (!record) return state && atLoadedCommit(state, object.path);
       return !(hasSameBytes(record, object) && record.mtimeMs === object.mtimeMs);
     });

@@ -64,7 +64,8 @@ export class LostVersions {
     const [first] = ownersWithDown({ path, index: 0, segmented: true }, 1);
     const load = first === undefined || placement.isReachable(first) ? undefined : loadOf(path);
     if (!load || !isLaterTime(mtimeMs, load.proof.submittedMs)) return;
-    const homes = homesOf({ ...placement, ownersOf: ownersWithDown }, path, load);
+    const copies = { ...load, replicaCount: load.proof.replicaMinCount };
+    const homes = homesOf({ ...placement, ownersOf: ownersWithDown }, path, copies);
     // Without a quorum no home is ever found down, and a file that is merely new would stay unreadable.
     if (homes.some(placement.isReachable) || !hasQuorum()) return;
     const holder = homes.find((peer) => stateOf(peer) !== 'down');

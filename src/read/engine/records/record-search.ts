@@ -19,6 +19,8 @@ export interface KnownChanges {
 
 /** The records that a guest has from the homes of their files. */
 export interface BorrowedRecords {
+  /** The record that the guest serves if no home has one. */
+  kept(path: string): FileRecord | undefined;
   /** `isOwn`: the guest learns of every change of the record. */
   recordOf(
     path: string,
