@@ -127,7 +127,11 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     isOfSnapshot: isSpace,
   });
   const { pauses, attempts } = openOnceParts(wiring);
-  const renames = openRenameParts({ ...wiring, pauses }, order.writes, openKeptWrites(wiring));
+  const renames = openRenameParts(
+    { ...wiring, pauses, isHidden: (file) => files.isHidden(file) },
+    order.writes,
+    openKeptWrites(wiring),
+  );
   const snapshots = openSnapshotParts({ ...wiring, readLink, order });
   const jobs = openJobParts({
     ...wiring,

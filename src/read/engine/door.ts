@@ -175,6 +175,14 @@ export interface FileService extends FileSource, NameSource, Partial<StoreFacts>
 /** How often a file may change between its lookup and its read before the request fails. */
 export const ATTEMPT_MAX_COUNT = 3;
 
+/** What a bare range gets in place of bytes that its client might join with those of the loaded version. */
+export function versionGone(
+  path: string,
+  message = `the caches lack this range of ${path}, and the store has another version: open the file again`,
+): RingloadError {
+  return new RingloadError('ufs_changed', message, { details: { final: true } });
+}
+
 /** Whether a read that has failed before its first byte looks the file up again. */
 export function takesOtherVersion({ code, details }: RingloadError): boolean {
   return code === 'ufs_changed' && details['final'] !== true;

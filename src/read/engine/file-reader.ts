@@ -11,14 +11,15 @@ import type { FileCatalog, FileRecord, ScanRequest } from '../../cache/file-cata
 import { segmentKeyOf, segmentLengthOf } from '../../cache/segment-cache.ts';
 import { livePathOf } from '../../base/model/snapshot-path.ts';
 import { rangesOf, type OpenStoreRange } from '../../load/fill/pieces.ts';
-import type {
-  AskedRange,
-  FilePage,
-  FilePlacement,
-  FileService,
-  FilesRequest,
-  LevelRequest,
-  OpenRange,
+import {
+  versionGone,
+  type AskedRange,
+  type FilePage,
+  type FilePlacement,
+  type FileService,
+  type FilesRequest,
+  type LevelRequest,
+  type OpenRange,
 } from './door.ts';
 import { FileFinder, type FileFinderOptions, type MarkedFile } from './records/file-finder.ts';
 import { RangeReader, type Loss, type RangeWatch } from './range-reader.ts';
@@ -33,7 +34,7 @@ import type { LostVersions } from './records/lost-versions.ts';
 export interface FileReaderOptions extends FileFinderOptions, RangeWatch, ListerParts {
   readonly catalog: Pick<FileCatalog, 'get' | 'scan'>;
   readonly sources: SegmentSources;
-  readonly lost: Pick<LostVersions, 'giveUp'>;
+  readonly lost: Pick<LostVersions, 'giveUp'> & Partial<Pick<LostVersions, 'mayBeOtherAway'>>;
   /** Absent: this thread reads from `stores`. */
   readonly openStoreRange?: OpenStoreRange | undefined;
   /** Holds back what would show half a rename of a directory. */
@@ -62,6 +63,7 @@ export class FileReader extends FileFinder implements FileService {
       reach: this.reach,
       list: (request, leftOut) => this.listRecords(request, leftOut),
       find: (path) => super.find(path),
+      mayBeOtherAway: (object) => options.lost.mayBeOtherAway?.(object) === true,
       maxAgeMs: options.metadataMaxAgeMs ?? 0,
       mayRemember: (prefix) =>
         this.mayTrustCaches(prefix) &&
@@ -119,10 +121,11 @@ export class FileReader extends FileFinder implements FileService {
   }
 
   async open(
-    { source: _source, attributes: _attributes, mark: _mark, ...record }: MarkedFile,
+    { source: _source, attributes: _attributes, mark: _mark, hasSwitched, ...record }: MarkedFile,
     { isBareRange, ...range }: AskedRange,
     reader?: string,
   ): Promise<OpenRange> {
+    if (hasSwitched && isBareRange) throw versionGone(record.path);
     const skipsCaches = this.skipsCaches(record);
     const pieces = await this.#ranges.open({
       file: record,
@@ -153,10 +156,7 @@ export class FileReader extends FileFinder implements FileService {
         : this.dropKeptVersion(kept);
     const obstacle = await givingUp.then(() => undefined, toWireError);
     if (!isBareRange) return obstacle ?? error;
-    const message =
-      obstacle?.message ??
-      `the caches lack this range of ${path}, and the store has another version: open the file again`;
-    return { code: 'ufs_changed', message, details: { final: true } };
+    return toWireError(versionGone(path, obstacle?.message));
   }
 
   /** Whether the bytes have to come from the store, by the rule of the path. */

@@ -34,6 +34,7 @@ import {
   ATTEMPT_MAX_COUNT,
   plannedHead,
   takesOtherVersion,
+  versionGone,
   type FileRequest,
   type FoundResponder,
   type MainThreadFiles,
@@ -150,6 +151,7 @@ export class ThreadFiles {
       const { found, skipsCaches } = given
         ? { found: given, skipsCaches: await main.skipsCaches(given) }
         : await findFor(principal, path, main);
+      if (found.hasSwitched && request.isBareRange) throw versionGone(path);
       const response = await door.respondFound(found, main);
       const { range } = response;
       if (!range || range.length === 0) return plannedHead(response);

@@ -131,6 +131,17 @@ export class SnapshotReader extends FileReader {
     );
   }
 
+  /** Whether readers of a snapshot get another version of the file than this one, or none. */
+  async isHidden({ path, version }: Pick<FileRecord, 'path' | 'version'>): Promise<boolean> {
+    if (!snapshotSetAt(this.#parts.state(), path)) return false;
+    try {
+      return (await this.find(path)).version !== version;
+    } catch (thrown) {
+      if (toRingloadError(thrown).code === 'ufs_not_found') return true;
+      throw thrown;
+    }
+  }
+
   protected override listShown(request: ScanRequest): Promise<FilePage> {
     const { root } = request;
     return this.#read(root, {

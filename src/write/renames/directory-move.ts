@@ -44,8 +44,16 @@ interface Tree {
 
 type Asks = <T>(request: (store: UnderStore) => Promise<T>) => Promise<T>;
 
-/** @throws conflict, payload_too_large, invalid_argument, ufs_* unless the rename can begin */
-export async function checkDirectory(store: UnderStore, rename: Rename, signal: AbortSignal) {
+/**
+ * @param isHidden whether a snapshot keeps this version from readers. Its rename would publish it.
+ * @throws conflict, payload_too_large, invalid_argument, ufs_* unless the rename can begin
+ */
+export async function checkDirectory(
+  store: UnderStore,
+  rename: Rename,
+  signal: AbortSignal,
+  isHidden?: (file: UfsObject) => Promise<boolean>,
+): Promise<void> {
   const { source, target } = rename;
   const prefix = `${target}/`;
   const [tree, page, isFile] = await Promise.all([
@@ -67,6 +75,13 @@ export async function checkDirectory(store: UnderStore, rename: Rename, signal: 
   if (paths.some((path) => utf8Length(path) > roomBytes)) {
     throw invalidArgument(`a path below ${target} would have more than ${PATH_MAX_BYTES} bytes`);
   }
+  await allOf(tree.files, async (file) => {
+    if (await isHidden?.(file))
+      throw new RingloadError(
+        'ufs_changed',
+        `the store has a version of ${file.path} that the current snapshot does not show`,
+      );
+  });
   if (paths.length > 1 || tree.marked.length > 0) return;
   // An empty directory may show only in its parent.
   const beside = { prefix: source, delimiter: '/', after: `${source}.\u{10ffff}`, limit: 1 };

@@ -100,6 +100,7 @@ function sample(key: string): string | undefined {
     'peer.advertiseHost': 'here',
     'peer.zone': 'z1',
     'peer.revision': 'r1',
+    'peer.whenCutOff': 'refuse',
     'peer.weight': '2.5',
     'log.level': 'warn',
     'log.format': 'plain',

@@ -209,3 +209,24 @@ test.serial(
     await peer.api.json('POST', '/v1/snapshots/remove', { path: root, all: true });
   },
 );
+
+test.serial(
+  'snapshots: the rename of a directory publishes no version that is hidden',
+  async (t) => {
+    const { cluster } = world.stage;
+    const [peer] = world.peers;
+    const root = world.pathOf('moves');
+    await world.put(['moves/same/a', 'moves/other/a'], 'good');
+    await cluster.waitForState(await cluster.submit({ path: root, snapshot: true }), 'SUCCEEDED');
+    await world.put(['moves/other/a'], 'bad');
+    const rename = (name: string) =>
+      peer.api.json(
+        'POST',
+        `/v1/writes/rename?source=${root}/${name}&path=${root}/${name}2&id=${crypto.randomUUID()}`,
+      );
+    await t.throwsAsync(rename('other'), { message: /snapshot does not show/ });
+    await rename('same');
+    t.deepEqual(await world.readAll(['moves/other/a', 'moves/same2/a']), ['good']);
+    await peer.api.json('POST', '/v1/snapshots/remove', { path: root, all: true });
+  },
+);

@@ -86,7 +86,7 @@ const DEFECTS: readonly Defect[] = [
     name: "the store's version is served only while the metadata owner is away",
     stories: ['the only holder of overwritten files goes and returns'],
     breaks: 'no way back',
-    plant: replaced(LostVersions.prototype, 'admit', () => () => Promise.resolve()),
+    plant: replaced(LostVersions.prototype, 'admit', () => () => Promise.resolve(false)),
   },
   {
     name: "a cut-off peer serves the store's version below a snapshot",

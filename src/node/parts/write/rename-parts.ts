@@ -1,6 +1,6 @@
 /** Opens the renames of files and directories on this peer, and makes loads and writes wait for them. */
 import { RenameGate } from '../../../write/renames/rename-gate.ts';
-import { Renamer } from '../../../write/renames/renamer.ts';
+import { Renamer, type RenamerOptions } from '../../../write/renames/renamer.ts';
 import type { WriteOrder } from '../../../write/changes/write-order.ts';
 import type { KeptWrites } from '../../../write/objects/kept-writes.ts';
 import type { WriteNotices } from '../../../write/objects/object-writes.ts';
@@ -18,6 +18,7 @@ interface Context extends Pick<Wiring, 'closer' | 'logger'> {
   readonly local: Pick<Wiring['local'], 'clock' | 'stores' | 'identity'>;
   readonly cluster: ClusterParts;
   readonly pauses: Pauses;
+  readonly isHidden?: RenamerOptions['isHidden'];
 }
 
 export interface RenameParts {
@@ -54,7 +55,7 @@ export function openRenameParts(
 }
 
 function openRenamer(
-  { local, cluster, pauses, closer, logger }: Context,
+  { local, cluster, pauses, isHidden, closer, logger }: Context,
   writes: WriteOrder,
   kept: Pick<KeptWrites, 'stored'>,
 ): Renamer {
@@ -68,6 +69,7 @@ function openRenamer(
     state,
     stores,
     writes,
+    isHidden,
     onMoved: (files) => kept.stored(files),
     clock,
     logger,

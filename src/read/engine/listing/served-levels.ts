@@ -31,6 +31,8 @@ export interface ServedLevelsOptions extends Pick<RecordSearchOptions, 'guest'> 
   readonly loaded?: () => LoadedState;
   /** The records of the whole cluster that hold. */
   readonly list: (request: LevelScan, leftOut: LeftOut) => Promise<FilePage>;
+  /** As `LostVersions` has it. */
+  readonly mayBeOtherAway: (object: BrowsedObject) => boolean;
   /** As for a read. */
   readonly find: (path: string) => Promise<FileRecord>;
 }
@@ -66,7 +68,10 @@ export class ServedLevels {
     const state = this.#options.loaded?.();
     const differing = page.objects.filter((object) => {
       const record = records.get(object.path) ?? this.#options.guest?.records.kept(object.path);
-      if (!record) return state && atLoadedCommit(state, object.path);
+      if (!record)
+        return (
+          (state && atLoadedCommit(state, object.path)) ?? this.#options.mayBeOtherAway(object)
+        );
       return !(hasSameBytes(record, object) && record.mtimeMs === object.mtimeMs);
     });
     await forEachAtOnce(differing, FIND_MAX_COUNT, async ({ path }) => {

@@ -90,6 +90,8 @@ export interface MarkedFile extends FoundFile {
    * {@link SharedRecords} is the same.
    */
   readonly mark?: Mark;
+  /** This very lookup has given up the loaded version. */
+  readonly hasSwitched?: true;
 }
 
 export abstract class FileFinder {
@@ -115,7 +117,7 @@ export abstract class FileFinder {
 
   /** @throws path_not_mounted, ufs_not_found, ufs_* */
   async stat(path: string): Promise<FoundFile> {
-    const { mark: _mark, ...found } = await this.find(path);
+    const { mark: _mark, hasSwitched: _switched, ...found } = await this.find(path);
     return found;
   }
 
@@ -147,7 +149,8 @@ export abstract class FileFinder {
     const kept =
       said === 'immutable' && !record ? await this.#keptVersion({ path }, mark) : undefined;
     const found = kept ?? (await this.#statImmutable(path, record, said === undefined));
-    if (!record) await this.#options.admit?.(found);
+    if (!record && (await this.#options.admit?.(found)))
+      return { ...this.fromStore(found, found.part), hasSwitched: true };
     const isLinked = record !== undefined && missedWrites?.followsWrites(record) === true;
     const isServed = isOwn && !isLinked;
     return mark && isServed ? { ...found, mark } : found;

@@ -23,6 +23,8 @@ import { ownersAndNext } from '../sources/source-ways.ts';
 import { isLaterTime } from '../../../base/model/file-time.ts';
 import type { ProvedRecord } from '../../../cluster/state/records/loaded-paths.ts';
 
+type StoredFile = Pick<FileRecord, 'path' | 'mtimeMs'>;
+
 export interface LostVersionsOptions {
   readonly network: Pick<SegmentNetwork, 'holds'>;
   readonly placement: () => ReadPlacement;
@@ -57,20 +59,35 @@ export class LostVersions {
     await this.#remove({ kind: 'removal', path, version });
   }
 
-  /** Resolves when the store's version of a file without a record may be served. @throws as `giveUp` */
-  async admit({ path, mtimeMs }: FileRecord): Promise<void> {
-    const { loadOf, ownersWithDown, stateOf, hasQuorum } = this.#options;
+  /**
+   * Resolves when the store's version of a file without a record may be served.
+   * @returns whether that has given up a loaded version
+   * @throws as `giveUp`
+   */
+  async admit(file: StoredFile): Promise<boolean> {
+    const homes = this.#homesAwayWith(file);
+    if (!homes) return false;
+    const holder = homes.find((peer) => this.#options.stateOf(peer) !== 'down');
+    if (holder !== undefined) throw silentHolder(file.path, holder);
+    await this.#remove({ kind: 'removal', path: file.path });
+    return true;
+  }
+
+  /** Whether members that are away may have another version than this one of the store. */
+  mayBeOtherAway(file: StoredFile): boolean {
+    return this.#homesAwayWith(file) !== undefined;
+  }
+
+  #homesAwayWith({ path, mtimeMs }: StoredFile): readonly PeerId[] | undefined {
+    const { loadOf, ownersWithDown, hasQuorum } = this.#options;
     const placement = this.#options.placement();
     const [first] = ownersWithDown({ path, index: 0, segmented: true }, 1);
     const load = first === undefined || placement.isReachable(first) ? undefined : loadOf(path);
-    if (!load || !isLaterTime(mtimeMs, load.proof.submittedMs)) return;
+    if (!load || !isLaterTime(mtimeMs, load.proof.submittedMs)) return undefined;
     const copies = { ...load, replicaCount: load.proof.replicaMinCount };
     const homes = homesOf({ ...placement, ownersOf: ownersWithDown }, path, copies);
     // Without a quorum no home is ever found down, and a file that is merely new would stay unreadable.
-    if (homes.some(placement.isReachable) || !hasQuorum()) return;
-    const holder = homes.find((peer) => stateOf(peer) !== 'down');
-    if (holder !== undefined) throw silentHolder(path, holder);
-    await this.#remove({ kind: 'removal', path });
+    return homes.some(placement.isReachable) || !hasQuorum() ? undefined : homes;
   }
 
   #remove(change: ChangeDraft): Promise<void> {

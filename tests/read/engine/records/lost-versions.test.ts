@@ -121,11 +121,13 @@ test('lost versions: the only home of a file is waited for, and brings back no v
   home.powerOff();
   await fleet.pass(10_000);
   t.is(await read(holder), 'peer_unreachable');
+  const listing = holder.services!.reader.browse({ prefix: `${ROOT}/`, delimiter: '/', limit: 10 });
+  await t.throwsAsync(fleet.settle('a listing', listing), { code: 'peer_unreachable' });
   await fleet.until(
     'its end',
     () => holder.services?.cluster.state.current.members.get(home.id)?.state === 'down',
   );
-  t.is(await seen(), 'nn');
+  t.deepEqual([await read(holder, START), await seen()], ['ufs_changed', 'nn']);
   home.start([]);
   await fleet.pass(10_000);
   t.is(await seen(), 'nnn');
