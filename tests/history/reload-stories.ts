@@ -89,6 +89,17 @@ export const RELOAD_STORIES = {
     await watch(it);
     await it.list(it.scene.peerCount);
   },
+  'a member misses a load that is stopped': async (it) => {
+    await it.load({ copies: 2 });
+    const absent = await it.strike('pause');
+    await watch(it);
+    it.change({ written: 1 });
+    await it.load({ copies: 2, fate: 'stop', meanwhile: () => it.scene.sleep(500) });
+    await it.readEverywhere();
+    await it.bringBack(absent);
+    await it.list(absent);
+    await watch(it);
+  },
   'a load with fewer copies is stopped': async (it) => {
     await it.load({ copies: 2 });
     it.change({ written: 1 });

@@ -61,7 +61,7 @@ export class FileReader extends FileFinder implements FileService {
     this.#lister = new Lister({
       ...options,
       reach: this.reach,
-      list: (request, leftOut) => this.listRecords(request, leftOut),
+      list: (...asked) => listFiles(options, ...asked),
       find: (path) => super.find(path),
       mayBeOtherAway: (object) => options.lost.mayBeOtherAway?.(object) === true,
       maxAgeMs: options.metadataMaxAgeMs ?? 0,

@@ -2,8 +2,8 @@
  * Gives the loaded files in a page of the store the size, version and time that a read gets. A client that
  * took the store's size for the loaded bytes would read a part of the file, and notice nothing.
  *
- * The catalogues only tell which files differ from the store. What a read of such a file gets is decided
- * where it is decided for the read.
+ * The catalogues only tell which files differ from the store, or between members. What a read of such a file
+ * gets is decided where it is decided for the read.
  */
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { toRingloadError, type ErrorCode } from '../../../base/errors.ts';
@@ -30,7 +30,11 @@ export interface ServedLevelsOptions extends Pick<RecordSearchOptions, 'guest'> 
   /** Absent: any file may be loaded. */
   readonly loaded?: () => LoadedState;
   /** The records of the whole cluster that hold. */
-  readonly list: (request: LevelScan, leftOut: LeftOut) => Promise<FilePage>;
+  readonly list: (
+    request: LevelScan,
+    leftOut: LeftOut,
+    disputed?: Set<string>,
+  ) => Promise<FilePage>;
   /** As `LostVersions` has it. */
   readonly mayBeOtherAway: (object: BrowsedObject) => boolean;
   /** As for a read. */
@@ -64,9 +68,11 @@ export class ServedLevels {
   }
 
   async of(page: NameLevel, request: BrowseRequest): Promise<NameLevel> {
-    const records = await this.#recordsOf(page, request);
+    const disputed = new Set<string>();
+    const records = await this.#recordsOf(page, request, disputed);
     const state = this.#options.loaded?.();
     const differing = page.objects.filter((object) => {
+      if (disputed.has(object.path)) return true;
       const record = records.get(object.path) ?? this.#options.guest?.records.kept(object.path);
       if (!record)
         return (
@@ -92,6 +98,7 @@ export class ServedLevels {
   async #recordsOf(
     { objects, groups }: NameLevel,
     { prefix, delimiter }: BrowseRequest,
+    disputed: Set<string>,
   ): Promise<Map<string, FileRecord>> {
     const scan = { root: directoryIn(prefix), level: { prefix, delimiter } };
     const limit = objects.length + groups.length + 1;
@@ -101,7 +108,7 @@ export class ServedLevels {
     for (const path of objects.map((object) => object.path).sort(comparePaths)) {
       while (next !== undefined && comparePaths(next, path) < 0) {
         const after = lastOf(next, justBefore(path));
-        const page = await this.#list({ ...scan, after, limit }, silent);
+        const page = await this.#list({ ...scan, after, limit }, silent, disputed);
         for (const record of page.files) records.set(record.path, record);
         ({ next } = page);
       }
@@ -110,11 +117,11 @@ export class ServedLevels {
   }
 
   /** Does without the members that fail, as a read does. */
-  async #list(request: LevelScan, silent: Set<PeerId>): Promise<FilePage> {
+  async #list(request: LevelScan, silent: Set<PeerId>, disputed?: Set<string>): Promise<FilePage> {
     for (;;) {
       const { size } = silent;
       try {
-        return await this.#options.list(request, silent);
+        return await this.#options.list(request, silent, disputed);
       } catch (thrown) {
         if (silent.size === size) throw thrown;
       }

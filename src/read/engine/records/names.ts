@@ -27,11 +27,15 @@ export interface LeftOut {
   add(peer: PeerId): void;
 }
 
-/** Cached files of the cluster at or below `root`, in order of UTF-8 bytes, 1,000 at most. */
+/**
+ * Cached files of the cluster at or below `root`, in order of UTF-8 bytes, 1,000 at most.
+ * @param disputed gets the paths of which members have different versions
+ */
 export async function listFiles(
   { network, catalog, changes, newestOf, placement: placementNow }: ListParts,
   asked: LevelScan,
   leftOut?: LeftOut,
+  disputed?: Set<string>,
 ): Promise<FilePage> {
   const placement = placementNow();
   const { members, self } = placement;
@@ -54,7 +58,9 @@ export async function listFiles(
   for (const record of pages.flat()) {
     if ((changes?.standingOf(record) ?? 'holds') !== 'holds' || isCorrupt(record)) continue;
     const known = byPath.get(record.path);
-    const newest = known && known.version !== record.version ? newestOf?.([known, record]) : record;
+    const differs = known !== undefined && known.version !== record.version;
+    if (differs) disputed?.add(record.path);
+    const newest = differs ? newestOf?.([known, record]) : record;
     byPath.set(record.path, newest ?? record);
   }
   // A full page may have freed records. What its peer has behind it is not known yet.
