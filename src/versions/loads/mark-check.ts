@@ -31,7 +31,7 @@ export interface MarkCheckOptions {
   };
   /** Stores those records that are newer than the own ones. */
   readonly take: (records: Records) => Promise<unknown>;
-  /** Removes files that the store has deleted, with their segments on all members. */
+  /** Removes these versions through the log, so that a member which is away brings back no other old one. */
   readonly remove: (records: Records) => Promise<void>;
   readonly isPinned: (path: string) => boolean;
   readonly placement: () => Owners;
@@ -39,7 +39,7 @@ export interface MarkCheckOptions {
   readonly clock: Clock;
 }
 
-type Finding = 'stays' | 'replaced' | 'deleted';
+type Finding = 'stays' | 'goes';
 
 const PAGE_MAX_COUNT = 256;
 const PARALLEL_COUNT = 16;
@@ -113,8 +113,8 @@ export class MarkCheck {
       findings.set(path, finding);
     });
     this.#signal.throwIfAborted();
-    const deleted = records.filter(({ path }) => findings.get(path) === 'deleted');
-    if (deleted.length > 0) await remove(deleted);
+    const outdated = records.filter(({ path }) => findings.get(path) === 'goes');
+    if (outdated.length > 0) await remove(outdated);
     await catalog.revise([...findings.keys()], (record) => {
       const over = this.#marks.over(self, record);
       const stays = over.length === 0 || findings.get(record.path) === 'stays';
@@ -128,11 +128,11 @@ export class MarkCheck {
     const passes = this.#marks
       .over(self, record)
       .filter((mark) => this.#marks.takes(mark, object ?? record));
-    if (object) return passes.length > 0 ? 'replaced' : 'stays';
+    if (object) return passes.length > 0 ? 'goes' : 'stays';
     const isKept = passes.every(
       ({ keeps }) => keeps === 'all' || (keeps === 'pinned' && isPinned(record.path)),
     );
-    return isKept ? 'stays' : 'deleted';
+    return isKept ? 'stays' : 'goes';
   }
 }
 
@@ -140,5 +140,5 @@ export class MarkCheck {
 function findingOfFailure(thrown: unknown): Finding {
   const { code, retryable } = toRingloadError(thrown);
   if (retryable || code === 'ufs_credentials') throw thrown;
-  return 'replaced';
+  return 'goes';
 }
