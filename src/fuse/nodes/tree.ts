@@ -31,6 +31,8 @@ import { directoryFacts, nameOf, type Node, type NodeTable } from './node-table.
 import { retried } from '../../client/retried.ts';
 import { MINOR } from '../kernel/protocol.ts';
 import type { Counters, KernelFacts, FuseSettings } from '../settings.ts';
+import type { FileRecord } from '../../cache/file-catalog.ts';
+import { asRead } from './earlier-pages.ts';
 
 export interface TreeOptions {
   readonly settings: Pick<FuseSettings, 'refreshMs' | 'refreshesLoaded' | 'timeoutMs'>;
@@ -323,11 +325,12 @@ export class Tree {
     return retried(deadlineMs, this.#options.logger, async () => {
       const stamp = this.stamp();
       const listed = await client.children({ path: directory.path, after, limit: PAGE_COUNT });
-      const { files, next, isCached } = listed;
+      const { next, isCached } = listed;
+      const files = await asRead(client, directory.path, listed.files, (path) => this.#stat(path));
       const paths = new Set(files.map(({ path }) => path));
       for (const path of listed.directories) {
         // A file with the name of the directory would be on an earlier page.
-        if (after?.startsWith(path) === true && (await this.#isFile(path))) paths.add(path);
+        if (after?.startsWith(path) === true && (await this.#stat(path))) paths.add(path);
       }
       const entries = [
         ...files.map((file) => this.#fileEntry(directory, file, file.loaded !== undefined)),
@@ -347,12 +350,11 @@ export class Tree {
     });
   }
 
-  async #isFile(path: string): Promise<boolean> {
+  async #stat(path: string): Promise<FileRecord | undefined> {
     try {
-      await this.#options.client.stat(path);
-      return true;
+      return await this.#options.client.stat(path);
     } catch (thrown) {
-      if (MISSING.includes(toRingloadError(thrown).code)) return false;
+      if (MISSING.includes(toRingloadError(thrown).code)) return undefined;
       throw thrown;
     }
   }
