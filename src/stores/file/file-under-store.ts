@@ -237,8 +237,8 @@ export class FileUnderStore implements UnderStore {
 
   async #open(path: string, scope: Scope): ReturnType<typeof openFile> {
     const place = await this.#folder.find(path, scope);
+    if (!place || place.location === place.mount) await this.#requireMounted(scope);
     if (place) return openFile(path, place, scope);
-    await this.#requireMounted(scope);
     throw new RingloadError('ufs_not_found', `${path} does not exist`);
   }
 

@@ -317,6 +317,7 @@ test.serial(
         loadedBy,
         linkTarget: _link,
         afterFree: _free,
+        loadNumber: _number,
         attributes: _all,
         ...required
       } = whole;
