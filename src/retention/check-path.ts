@@ -31,6 +31,7 @@ import type {
   CheckedDirectory,
 } from './cache-report.ts';
 import { isAmong } from '../stores/path.ts';
+import { snapshotPlaceOf } from '../base/model/snapshot-path.ts';
 
 export interface CheckOptions extends LinkLimit {
   readonly path: string;
@@ -76,7 +77,11 @@ export async function* checkPath(
   const files = options.snapshots
     ? withSnapshots(options.path, options.snapshots, plain, signal)
     : plain;
-  for await (const found of files) {
+  // Only a versioned path needs no store to say that a file is as loaded.
+  const isUnchecked = !options.store && !snapshotPlaceOf(options.path);
+  for await (const each of files) {
+    const found: FoundFile =
+      isUnchecked && each.state === 'loaded' ? { ...each, state: 'unchecked' } : each;
     const isCached = found.state !== 'not-loaded';
     if (isCached && options.shows && !(await options.shows(found.record))) continue;
     for (const file of await query.add(found)) {
