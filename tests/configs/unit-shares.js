@@ -17,11 +17,12 @@ export const FURTHER = [
   'http/rest/fuzz-openapi',
   'http/s3/distant',
   'node/{drawn-stores,free-away,many-paths,missing-paths,reload}',
+  'parsers/parsers',
   'ring/balance',
   'sim/cache/traces',
   'sim/fleet/fleet-sim',
   'sim/raft/planted-bugs',
   'stores/s3/storm',
   'support-tests/*',
-  'tooling/{bench,layers,lint,run-tests}',
+  'tooling/{bench,layers,lint,parts,run-tests}',
 ];
