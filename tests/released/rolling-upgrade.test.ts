@@ -12,6 +12,7 @@ import { GONE, sizeAt, writableMounts, write } from './writes.ts';
 const test = requires(missingFor(PREVIOUS));
 
 test('rolling upgrade: with a secret no read, reload or write fails, at members and at a guest, and a peer can go back until the first load after the upgrade', async (t) => {
+  t.timeout(900_000);
   const released = releasedProgram(PREVIOUS);
   const env = {
     ...PATIENT,

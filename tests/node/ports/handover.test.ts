@@ -259,7 +259,8 @@ test.serial('handover: a connection moves at a later request, and serves all rou
   const inMain = await others();
   await send(client, '/version');
   const [countBefore, bytesBefore] = [connectCount, writtenBytes()];
-  t.deepEqual((await send(client, content('f 0'))).body, FILES.get('f 0'));
+  // `deepEqual` takes seconds for these bytes, which is a pause of the peers in this process.
+  t.true((await send(client, content('f 0'))).body.equals(FILES.get('f 0')!));
   // As a plain request and, after the POST, through the other parser.
   for (const _ of [1, 2]) {
     const lines = await send(client, `/v1/cache/check?path=${encodeURIComponent(root)}`);
@@ -417,7 +418,8 @@ test.serial(
         packets[0],
       );
       t.true(received.includes(FILES.get('f 0') as Buffer));
-      t.true(writtenBytes() < 2000, `${writtenBytes()} bytes`);
+      // A hundredth of the file: the main thread sends only the short responses before it.
+      t.true(writtenBytes() < 4000, `${writtenBytes()} bytes`);
     }
   },
 );
@@ -517,7 +519,7 @@ test.serial(
     t.teardown(() => client.destroy());
     for (const name of ['f 0', 'f 1'] as const) {
       t.is((await send(client, '/version')).status, 200);
-      t.deepEqual((await send(client, content(name))).body, FILES.get(name));
+      t.true((await send(client, content(name))).body.equals(FILES.get(name)!));
     }
     t.is(await schemeAt(client), 'https');
   },

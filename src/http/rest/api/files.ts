@@ -11,6 +11,7 @@ import { leaveToThread, serveBatch } from '../doors/send.ts';
 import { LINES_TYPE, streamLines } from '../reply.ts';
 import { boolean, json, raw, route, whole, type Route } from '../route.ts';
 import * as schemas from '../../contract/schemas/files.ts';
+import { CLUSTER_HEADER } from '../../../base/http/cluster-header.ts';
 
 const path = z
   .string()
@@ -42,6 +43,8 @@ export const FILE_ROUTES = [
         leaveToThread(ctx, { path });
         return undefined;
       }
+      // The response is the same as that of a serving thread, which does not name the cluster.
+      ctx.remove(CLUSTER_HEADER);
       const { mark: _mark, ...stat } = await services.files.stat(path);
       return prefersMinimal(ctx) ? minimalStat(stat, stat.source) : stat;
     },
