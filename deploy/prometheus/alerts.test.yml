@@ -40,6 +40,19 @@ tests:
               summary: A voter of ringload is unreachable, and the quorum survives 0 more failures.
               description: Start the voter, or add a peer, which takes its vote.
 
+  - name: a disk hangs
+    interval: 1m
+    input_series:
+      - { series: 'ringload_ailment{instance="a",kind="disk_hangs",subject="/d"}', values: '_ 1' }
+    alert_rule_test:
+      - alertname: RingloadAilment
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, kind: disk_hangs, subject: /d }
+            exp_annotations:
+              summary: a reports disk_hangs for /d.
+              description: ringload doctor says what to do.
+
   - name: everything at once
     interval: 1m
     input_series:

@@ -37,6 +37,13 @@ groups:
           summary: A peer is down, as {{ $labels.instance }} reports.
           description: Its data is repaired from the other copies, or fetched again from the store.
 
+      - alert: RingloadAilment
+        expr: ringload_ailment == 1
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} reports {{ $labels.kind }} for {{ $labels.subject }}.'
+          description: ringload doctor says what to do.
+
       - alert: RingloadDirectoryFailed
         expr: ringload_directory_failed == 1
         labels: { severity: critical }

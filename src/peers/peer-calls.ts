@@ -4,6 +4,7 @@
  * meaning; CONTRIBUTING.md tells what those peers do with a new row or field.
  */
 import type { AuditEntry } from '../base/model/audit.ts';
+import type { Ailment } from '../base/ailments.ts';
 import type { DiskShortage } from '../base/model/disk-shortage.ts';
 import type { SnapshotRisk } from '../base/model/snapshot-risk.ts';
 import type { PeerId } from '../base/ids.ts';
@@ -226,6 +227,7 @@ export interface PeerFacts {
   readonly endpoints?: { restEndpoint: string; s3Endpoint?: string; s3Anonymous?: boolean };
   /** Directories that fail or have no room, each with a phrase that says so. */
   readonly troubles: readonly string[];
+  readonly ailments?: readonly Ailment[];
 }
 
 export interface DoctorReport {

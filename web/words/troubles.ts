@@ -231,8 +231,8 @@ function dataTroubles({ incomplete }: Work): readonly Trouble[] {
   ];
 }
 
-function addressOf(id: string, { members }: ClusterView): string {
-  return members.find((member) => member.id === id)?.address ?? id;
+function addressOf(id: string, { members, guests = [] }: ClusterView): string {
+  return [...members, ...guests].find((peer) => peer.id === id)?.address ?? id;
 }
 
 /** `a`, `a and b`, `a, b and 3 more` */

@@ -40,6 +40,7 @@ export function checkCluster(view: ClusterView, offsets: ClockOffsets): readonly
   return [
     ...checkLeader(view),
     ...checkMembers(view),
+    ...checkAilments(view),
     ...checkCopies(view),
     ...checkWeights(view),
     ...checkGuests(view),
@@ -140,6 +141,21 @@ function checkGone(gone: readonly MemberView[], view: ClusterView): readonly Che
   }
   const remedy = `start the hosts that should run; the others may stay listed, or: ${removal}`;
   return [note(CLUSTER, `${down} down, without a vote, and repair has ended`, remedy)];
+}
+
+function checkAilments({
+  ailments = [],
+  members,
+  guests = [],
+}: ClusterView): readonly CheckResult[] {
+  const names = new Map([
+    ...members.map(({ id, address }) => [id, `peer ${address}`] as const),
+    ...guests.map(({ id, address }) => [id, `guest ${address}`] as const),
+  ]);
+  return ailments.map(({ id, kind, subject, text, remedy }) => ({
+    ...wrong(kind.replace(/_.*/, ''), `${names.get(id) ?? id}: ${text}`, remedy),
+    ...(kindOf(subject) && { path: subject }),
+  }));
 }
 
 function checkWeights({ members }: ClusterView): readonly CheckResult[] {

@@ -95,6 +95,14 @@ export const METRIC_TABLE = {
     type: 'counter',
     help: 'Segments dropped because their checksum was wrong.',
   },
+  ailment: {
+    type: 'gauge',
+    help: '1 for each ailment of a disk, a store or a peer that this peer reports. Absent otherwise.',
+    labels: {
+      kind: 'what is wrong, such as disk_hangs',
+      subject: 'path of the directory or store, or address of the peer',
+    },
+  },
   directory_failed: {
     type: 'gauge',
     help: '1 while the peer does not use a directory because its disk fails, else 0.',

@@ -44,6 +44,7 @@ export interface MetricSources {
   readonly directories: () => Promise<
     readonly { readonly path: string; readonly isFailed: boolean; readonly isFull: boolean }[]
   >;
+  readonly ailments: () => readonly { readonly kind: string; readonly subject: string }[];
   readonly mounts: () => readonly { readonly path: string; readonly isReachable: boolean }[];
   readonly hot: () => {
     readonly usedBytes: number;
@@ -221,6 +222,11 @@ export class Metrics {
     };
     this.#gauge('cache_disk_free_bytes', (gauge) => setShortages(gauge, 'freeBytes'));
     this.#gauge('cache_disk_needed_bytes', (gauge) => setShortages(gauge, 'neededBytes'));
+    this.#gauge('ailment', (gauge) => {
+      gauge.reset();
+      for (const { kind, subject } of this.#sources.ailments?.() ?? [])
+        gauge.set({ kind, subject }, 1);
+    });
     this.#gauge('directory_failed', (gauge) => this.#setDirectories(gauge, 'isFailed'));
     this.#gauge('directory_full', (gauge) => this.#setDirectories(gauge, 'isFull'));
     this.#gauge('mount_reachable', (gauge) => {

@@ -1,5 +1,6 @@
 /** Shows the cluster and carries out the requests of operators, on any peer. */
 import type { MountRecord } from '../../cluster/state/records/mount-record.ts';
+import type { Ailment } from '../../base/ailments.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import type { RepairReport, PeerFacts } from '../../peers/peer-calls.ts';
 import { type Clock, pollUntil } from '../../base/clock.ts';
@@ -76,6 +77,7 @@ export class NodeClusterService implements ClusterService {
       this.#options.guests.roll.list(),
     ]);
     const reports = [...repair.responses];
+    const ailments = ailmentsOf([...[...facts].map(([id, told]) => ({ ...told, id })), ...guests]);
     return {
       clusterId: current.clusterId ?? clusterId(''),
       ...(leaderId !== undefined && { leaderId }),
@@ -89,7 +91,10 @@ export class NodeClusterService implements ClusterService {
         ...reportedBy(facts.get(member.id)),
       })),
       ...(guests.length > 0 && {
-        guests: guests.map((guest) => ({ ...guest, self: guest.id === this.#options.self })),
+        guests: guests.map(({ ailments: _, ...guest }) => ({
+          ...guest,
+          self: guest.id === this.#options.self,
+        })),
       }),
       repair: reports.map(([id, report]) => viewOfRepair(id, report)),
       fullDisks: reports.flatMap(([id, { fullDisks = [] }]) =>
@@ -98,9 +103,11 @@ export class NodeClusterService implements ClusterService {
       openRest: reports.flatMap(([id, report]) => (report.isRestOpen === true ? [id] : [])),
       snapshotsAtRisk: risksOf(reports.map(([, report]) => report)),
       differences: differencesOf(facts),
-      troubles: [...facts].flatMap(([id, reported]) =>
-        troublesOf(reported).map((text) => ({ id, text })),
-      ),
+      troubles: [
+        ...[...facts].flatMap(([id, told]) => troublesOf(told).map((text) => ({ id, text }))),
+        ...ailments.map(({ id, text }) => ({ id, text })),
+      ],
+      ...(ailments.length > 0 && { ailments }),
       stale,
     };
   }
@@ -213,6 +220,18 @@ function troublesOf({ troubles, mounts }: PeerFacts): readonly string[] {
   return [
     ...troubles,
     ...away.map(({ mount, reason }) => `the store ${mount.path} cannot be used: ${reason ?? ''}`),
+  ];
+}
+
+/** An ailment that several peers report is named once. */
+function ailmentsOf(
+  reports: readonly { readonly id: PeerId; readonly ailments?: readonly Ailment[] }[],
+): NonNullable<ClusterView['ailments']> {
+  const all = reports.flatMap(({ id, ailments = [] }) =>
+    ailments.map(({ peer = id, ...ailment }) => ({ id: peer, ...ailment })),
+  );
+  return [
+    ...new Map(all.map((each) => [`${each.id} ${each.kind} ${each.subject}`, each])).values(),
   ];
 }
 

@@ -24,7 +24,7 @@ const SPARE_SHARE = 0.05;
 const SPARE_REGION_COUNT = 2;
 
 interface Context {
-  readonly local: Pick<LocalParts, 'clock' | 'cache' | 'loader' | 'stores'>;
+  readonly local: Pick<LocalParts, 'clock' | 'cache' | 'loader' | 'stores' | 'ailments'>;
   readonly cluster: ClusterParts;
   readonly readLink: ReadLink;
   readonly regionSizeBytes: number;
@@ -124,7 +124,13 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
   closer.own('selected files', keeper);
   visit.usage = () => {
     const { tally, fault } = keeper;
-    return { ...tally, usedBytes: cache.usage().usedBytes, ...(fault !== undefined && { fault }) };
+    const ailments = local.ailments.list();
+    return {
+      ...tally,
+      usedBytes: cache.usage().usedBytes,
+      ...(fault !== undefined && { fault }),
+      ...(ailments.length > 0 && { ailments }),
+    };
   };
   return {
     reads: { records, untilConfirmed: () => visit.untilConfirmed() },

@@ -3,6 +3,7 @@
  * data endpoint, and the client for those of other peers.
  */
 import { mkdir } from 'node:fs/promises';
+import { Ailments } from '../../base/ailments.ts';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { ClusterId } from '../../base/ids.ts';
@@ -68,6 +69,7 @@ export interface LocalParts {
   readonly timers: ShortTimers;
   /** Absent: this peer takes its host for calm. */
   readonly stalls?: StallWatch;
+  readonly ailments: Ailments;
   readonly identity: Identity;
   readonly catalog: FileCatalog;
   readonly cache: FileSegmentCache;
@@ -122,6 +124,8 @@ export async function openLocalParts(
   const { loaded, logger, metrics } = options;
   const { config } = loaded;
   const { dataDir } = config.peer;
+  const ailments = new Ailments(logger);
+  metrics.watch({ ailments: () => ailments.list() });
   const descriptors = descriptorShares(openFileLimit());
   await onDataDir(dataDir, () => mkdir(dataDir, { recursive: true, mode: 0o700 }));
   // Why first: the lock of the catalogue also locks the data directory, and nothing may be changed
@@ -268,6 +272,7 @@ export async function openLocalParts(
     random: systemRandom,
     timers,
     stalls: closer.own('stall watch', new StallWatch(systemClock, processorTimes)),
+    ailments,
     identity,
     catalog,
     cache,

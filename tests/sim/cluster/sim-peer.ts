@@ -3,6 +3,7 @@
  * simulated network, disks and time.
  */
 import { VerifyService } from '../../../src/admin/services/verify-service.ts';
+import { Ailments } from '../../../src/base/ailments.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { LocalVerifier } from '../../../src/repair/verify/local-verifier.ts';
 import { toRingloadError } from '../../../src/base/errors.ts';
@@ -265,6 +266,7 @@ export class SimPeer {
       },
     };
     const opened: LocalParts = {
+      ailments: new Ailments(logger),
       hashSegment: () => Promise.reject(new Error('no object here has a hash')),
       clock,
       timers: DEFAULT_TIMERS,

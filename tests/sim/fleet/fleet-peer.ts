@@ -4,6 +4,7 @@
  * the packets, so that a thousand of them fit into one process.
  */
 import { peerId, type PeerId, guestIdOf } from '../../../src/base/ids.ts';
+import { Ailments } from '../../../src/base/ailments.ts';
 import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
 import { silentLogger as logger } from '../../../src/base/logger.ts';
 import type { FileSegmentCache } from '../../../src/cache/io/file-segment-cache.ts';
@@ -246,6 +247,7 @@ export class FleetPeer {
       open: (request, signal) => openSegment(cache, loader, request, signal),
     };
     return {
+      ailments: new Ailments(logger),
       hashSegment: () => Promise.reject(new Error('no object here has a hash')),
       clock,
       timers: DEFAULT_TIMERS,

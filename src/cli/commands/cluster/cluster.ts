@@ -208,7 +208,7 @@ function isDead({ state, reachable }: MemberView): boolean {
 /** Snapshots at risk, full disks, peers that are open to everybody, troubles, and settings that differ between peers. */
 function warningFields(view: ClusterView): Field[] {
   const { fullDisks = [], openRest = [], troubles = [], differences = [] } = view;
-  const nameOf = peerNames(view);
+  const nameOf = peerNames({ members: [...view.members, ...(view.guests ?? [])] });
   const namesOf = (peers: readonly PeerId[]): string => peers.map(nameOf).join(', ');
   const fields: Field[] = [];
   const add = (label: string, text: string): void => void fields.push([label, printable(text)]);

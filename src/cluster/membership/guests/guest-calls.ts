@@ -1,5 +1,6 @@
 /** What guests, their hosts and the leader ask of each other. The rules of `peer-calls.ts` apply. */
 import { call, type BoundCalls } from '../../../base/calls/peer-call.ts';
+import type { Ailment } from '../../../base/ailments.ts';
 import type { ClusterId, JobId, LogIndex, PeerId, RaftId, Term } from '../../../base/ids.ts';
 import type { Place } from '../member-calls.ts';
 
@@ -57,6 +58,7 @@ export interface GuestFacts {
   readonly leftOutBytes: number;
   /** What is wrong with its cache, other than the size. */
   readonly fault?: string;
+  readonly ailments?: readonly Ailment[];
 }
 
 export interface HostedGuest extends GuestFacts {

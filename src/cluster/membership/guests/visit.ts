@@ -57,7 +57,7 @@ export interface VisitOptions {
 
 type GuestUsage = Pick<
   GuestFacts,
-  'usedBytes' | 'selectedBytes' | 'keptBytes' | 'leftOutBytes' | 'fault'
+  'usedBytes' | 'selectedBytes' | 'keptBytes' | 'leftOutBytes' | 'fault' | 'ailments'
 >;
 
 export class Visit implements Consensus {

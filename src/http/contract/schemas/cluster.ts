@@ -129,7 +129,11 @@ export const cluster = named('Cluster', {
   ),
   troubles: optional(
     listOf(object({ id: peerId, text })),
-    'what does not work on a member that still serves',
+    'what does not work on a member or guest that still serves',
+  ),
+  ailments: optional(
+    listOf(object({ id: peerId, kind: text, subject: text, text, remedy: text })),
+    'disks, stores and peers that fail, hang or lag, with the kinds of the metric ringload_ailment',
   ),
   /** True if this peer could not confirm the state with a quorum. */
   stale: flag,

@@ -204,6 +204,7 @@ function notedCluster(cluster: ClusterService, { caller, note, attempt }: Use): 
         ...view,
         differences: [],
         troubles: [],
+        ...(view.ailments && { ailments: [] }),
         ...(snapshotsAtRisk && { snapshotsAtRisk }),
       };
     },

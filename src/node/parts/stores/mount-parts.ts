@@ -80,6 +80,7 @@ function ownFacts(
       cache: { capacityBytes, usedBytes },
       endpoints: clientEndpoints(context),
       troubles: [...ofDisks, ...troubles()],
+      ailments: local.ailments.list(),
     };
   };
 }
