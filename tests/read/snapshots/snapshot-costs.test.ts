@@ -1,6 +1,7 @@
 /** What listings and frees of snapshots cost, among peers with real consensus and repair, on virtual time. */
 import test, { type ExecutionContext } from 'ava';
 import { sleep } from '../../../src/base/clock.ts';
+import { toRingloadError } from '../../../src/base/errors.ts';
 import { nameOf } from '../../../src/cache/file-catalog.ts';
 import { JOB_DEFAULTS } from '../../../src/load/job/spec/spec.ts';
 import type { NameLevel } from '../../../src/read/engine/door.ts';
@@ -159,4 +160,24 @@ test('snapshot costs: a free sends no request to the store, however slow the dis
   for (const { catalog, cache } of fleet.peers)
     t.deepEqual([await catalog.count(), cache.usage().segmentCount], [0, 0]);
   t.is(fleet.world.ufs.statCount - statCount, 0);
+});
+
+test('snapshots: when a removal returns, no member serves the versioned path', async (t) => {
+  const { fleet } = await Story.open(t, 2);
+  const { cluster, order } = fleet.leader!.services!;
+  const path = `${ROOT}/.snapshot/${cluster.state.current.snapshots.get(ROOT)!.current}/a/0`;
+  const removal = { kind: 'snapshot.remove', root: ROOT, force: false, atMs: 0 } as const;
+  const find = ({ services }: FleetPeer) =>
+    services!.reader.find(path).then(
+      () => 'served',
+      (thrown: unknown) => toRingloadError(thrown).code,
+    );
+  const findAll = () => Promise.all(fleet.peers.map(find));
+  const found = await fleet.settle(
+    'a removal',
+    order.steps
+      .take((command) => cluster.proposer.commit(command), 'removal', removal)
+      .then(findAll),
+  );
+  t.deepEqual(new Set(found), new Set(['snapshot_lost']));
 });

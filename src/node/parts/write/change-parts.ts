@@ -114,7 +114,13 @@ export function openChangeParts(context: Context): ChangeParts {
   closer.own('checks of records', new RecordChecks(parts));
   closer.own('sweep of records', new RecordSweep({ ...parts, ...files.swept }));
   const { queue, writes } = openWrites(context, parts, { lease, currency });
-  const steps = openSteps({ state: () => state.current, writes, lease });
+  const steps = openSteps({
+    state: () => state.current,
+    calls: cluster.calls,
+    reachable: () => parts.members().filter(ring.readPlacement().isReachable),
+    writes,
+    lease,
+  });
   const laterWrites = new SnapshotWrites(changes, logger);
   compat?.orderUnsent(queue);
   return {
