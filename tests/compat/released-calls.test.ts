@@ -5,6 +5,7 @@ import { GUEST_CALLS } from '../../src/cluster/membership/guests/guest-calls.ts'
 import { PEER_CALLS } from '../../src/peers/peer-calls.ts';
 import { OLD_CALLS } from '../../src/compat/old-calls.ts';
 import { COPY_CALLS } from '../../src/guests/copy-calls.ts';
+import { USE_CALLS } from '../../src/retention/usage/guest-use.ts';
 import { idOf } from '../cluster/links/support/world.ts';
 import { FakeNetwork } from '../node/support/fakes.ts';
 
@@ -32,6 +33,7 @@ const TABLES: Record<string, { readonly name: string }>[] = [
   GUEST_CALLS,
   COPY_CALLS,
   OLD_CALLS,
+  USE_CALLS,
 ];
 const RETIRED_NAMES = [
   'cluster.announceAgain',

@@ -1,4 +1,4 @@
-/** The last hour of all peers. Each peer keeps its own; the one that is asked gathers them. */
+/** The last hour of all peers. Each member keeps its own, with the reads of its guests; the one that is asked gathers them. */
 import type { Clock } from '../../base/clock.ts';
 import { HISTORY_SERIES } from '../../http/contract/schemas/cluster.ts';
 import type {
@@ -22,11 +22,12 @@ export interface HistoryServiceOptions extends Pick<ClusterParts, 'self' | 'call
 export class NodeHistoryService implements HistoryService {
   readonly #options: HistoryServiceOptions;
   readonly #own: History<HistorySeries>;
+  readonly #ofGuests = new Map<string, number>();
 
   constructor(options: HistoryServiceOptions) {
-    const { clock, metrics, calls } = options;
+    const { clock, calls } = options;
     this.#options = options;
-    this.#own = new History({ clock, names: HISTORY_SERIES, totals: () => totalsOf(metrics) });
+    this.#own = new History({ clock, names: HISTORY_SERIES, totals: () => this.#totals() });
     calls.history.handle(({ count }) => this.#own.view(count));
   }
 
@@ -49,8 +50,22 @@ export class NodeHistoryService implements HistoryService {
     };
   }
 
+  /** Adds what {@link readTotalsOf} has grown by at a guest. */
+  addOfGuest(amounts: Readonly<Record<string, number>>): void {
+    for (const name of HISTORY_SERIES)
+      this.#ofGuests.set(name, (this.#ofGuests.get(name) ?? 0) + (amounts[name] ?? 0));
+  }
+
   close(): void {
     this.#own.close();
+  }
+
+  async #totals(): Promise<Record<HistorySeries, number>> {
+    const { metrics } = this.#options;
+    const loadedBytes = await metrics.total('load_bytes_total');
+    const totals = { ...(await readTotalsOf(metrics)), loadedBytes };
+    for (const name of HISTORY_SERIES) totals[name] += this.#ofGuests.get(name) ?? 0;
+    return totals;
   }
 }
 
@@ -69,7 +84,10 @@ function alignedSeries(
   return Object.fromEntries(aligned) as View['series'];
 }
 
-async function totalsOf(metrics: Pick<Metrics, 'total'>): Promise<Record<HistorySeries, number>> {
+/** What clients have read at this peer, and what it has read from stores. */
+export async function readTotalsOf(
+  metrics: Pick<Metrics, 'total'>,
+): Promise<Record<Exclude<HistorySeries, 'loadedBytes'>, number>> {
   return {
     readBytes: await metrics.total('read_bytes_total'),
     readRequests: await metrics.total('cache_requests_total'),
@@ -77,6 +95,5 @@ async function totalsOf(metrics: Pick<Metrics, 'total'>): Promise<Record<History
     cacheMisses: await metrics.total('cache_requests_total', 'result', ['miss']),
     storeRequests: await metrics.total('ufs_requests_total'),
     storeBytes: await metrics.total('ufs_bytes_total'),
-    loadedBytes: await metrics.total('load_bytes_total'),
   };
 }

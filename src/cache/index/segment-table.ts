@@ -65,6 +65,7 @@ export class SegmentTable {
   readonly index: SegmentIndex;
   readonly reads: ReadTimes;
   watcher: TableWatcher | undefined;
+  onRead: ((id: EntryId) => void) | undefined;
   readonly #leaseSets = new LeaseTable();
   readonly #spaceAtRank = Array.from({ length: RANK_COUNT }, () => 0);
   #policyOf: (group: string) => GroupPolicy = () => DEFAULT_POLICY;
@@ -227,6 +228,7 @@ export class SegmentTable {
     this.#setStanding(id, standing & ~IDLE);
     const heat = this.index.heatOf(id);
     if (heat < HEAT_MAX) this.index.setHeat(id, heat + 1);
+    this.onRead?.(id);
   }
 
   /** Makes the segments idle that were not read, loaded or leased for so many ticks. */

@@ -59,6 +59,7 @@ import type { CacheDirectory } from './regions/cache-directory.ts';
 import { moveSegment } from './regions/move-segment.ts';
 import type { SegmentPlan } from '../plan/cache-plan.ts';
 import { FileCacheRoom } from './file-cache-room.ts';
+import { DistantReads } from '../regions/distant-reads.ts';
 import { FileCachePlan } from './file-cache-plan.ts';
 
 interface Wiring {
@@ -338,6 +339,10 @@ export class FileSegmentCache implements SegmentCache {
   /** Number of the segment's entry in the index; 0 when it is not resident. */
   entryOf(key: SegmentKey): number {
     return this.#find(key);
+  }
+
+  distantReads(): DistantReads {
+    return new DistantReads(this.#parts.table, this.#wiring.policy);
   }
 
   /** Serving threads have read these segments, by the number of their entries in the index. */

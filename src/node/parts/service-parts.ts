@@ -60,7 +60,7 @@ import type { Wiring } from './cluster/cluster-parts.ts';
 import { NodeSnapshotService } from '../../admin/services/snapshot-service.ts';
 import type { OpenSnapshotParts } from './snapshot-parts.ts';
 import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
-import { openPinMeter, openUsage } from './caches/usage-parts.ts';
+import { openGuestUse, openPinMeter, openUsage } from './caches/usage-parts.ts';
 import type { RecordedSpec } from '../../cluster/state/records/job-record.ts';
 import { StartSync } from '../../admin/services/start-sync.ts';
 import { PathReadiness } from '../../admin/services/path-readiness.ts';
@@ -152,6 +152,7 @@ export function openServices(context: Context): Services {
     new ChangeFeed({ state, book, currency, clock, guest: visit && cluster.announcement.address }),
   );
   const history = closer.own('history', new NodeHistoryService({ ...parts, state }));
+  openGuestUse(context, reads.readBook, history);
   const members = () => presentIds(state.current.members);
   const audit = closer.own('audit', new AuditTrail({ calls, members, dataDir, logger }));
   const clusterService = new NodeClusterService(parts);

@@ -1,4 +1,4 @@
-/** The reads of this peer's clients since its start, by principal and path. */
+/** The reads at this peer and its guests since its start, by principal and path. */
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import type { Clock } from '../../base/clock.ts';
 import {
@@ -29,6 +29,11 @@ export interface BookedReads extends ReadSums {
 export interface BookedLookups {
   readonly path: string;
   readonly count: number;
+}
+
+export interface BookPages {
+  readonly reads: readonly BookedReads[];
+  readonly lookups: readonly BookedLookups[];
 }
 
 export const NO_READS: ReadSums = { hits: 0, misses: 0, hitBytes: 0, storeBytes: 0 };
@@ -103,17 +108,37 @@ export class ReadBook {
     const lastReadAtMs = this.#clock.wallMs();
     for (const reads of report) {
       const { principal, path, counts, bytes } = reads;
-      const key = `${principal} ${path}`;
-      const sums = sumOfReads(this.#pairs.get(key) ?? NO_READS, {
+      this.#enter({
+        principal,
+        path,
         hits: counts.hit + counts.peer,
         misses: counts.miss,
         hitBytes: bytes.hit + bytes.peer,
         storeBytes: bytes.miss,
         lastReadAtMs,
       });
-      this.#pairs.set(key, { principal, path, ...sums });
       this.#onReads(reads);
     }
+  }
+
+  /** Empties the book of a guest, for that of a member. */
+  take(): BookPages {
+    const pages = { reads: this.all(), lookups: this.lookups() };
+    for (const map of [this.#pairs, this.#forgotten, this.#lookups]) map.clear();
+    return pages;
+  }
+
+  /** The guest has counted these reads in its own metrics. */
+  merge({ reads, lookups }: BookPages): void {
+    for (const each of reads) this.#enter(each);
+    for (const { path, count } of lookups)
+      this.#lookups.set(path, (this.#lookups.get(path) ?? 0) + count);
+  }
+
+  #enter({ principal, path, ...reads }: BookedReads): void {
+    const key = `${principal} ${path}`;
+    const sums = sumOfReads(this.#pairs.get(key) ?? NO_READS, reads);
+    this.#pairs.set(key, { principal, path, ...sums });
   }
 
   countLookup(file: string): void {

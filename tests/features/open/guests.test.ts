@@ -1,5 +1,6 @@
 /** Guests as real processes. Their races are in `sim/fleet/guests.test.ts`. */
 import { randomUUID } from 'node:crypto';
+import type { Usage } from '../../../src/http/contract/schemas/usage.ts';
 import type { Peer } from '../../support/peer-process.ts';
 import { inSteps } from '../../support/shared.ts';
 import { expectBytes, expectBytesFromCache } from '../../fault/expect.ts';
@@ -65,6 +66,14 @@ step(
     await expectBytes(t, stage, [key], [member(stage)]);
     t.is((await copiedBytesOf(first)) - before, 3 * SEGMENT_BYTES);
     t.is(stage.origin.sentBytesOf(key), 3 * SEGMENT_BYTES);
+    const used = await stage.cluster.waitFor(async () => {
+      const { paths } = (await member(stage).api.json('GET', '/v1/cache/usage')) as Usage;
+      const row = paths.find(({ path }) => path === files.path);
+      return row && row.hitBytes + row.storeBytes >= 9 * SEGMENT_BYTES && row;
+    }, 'the reads at the guest in the usage');
+    t.is(used.hitBytes + used.storeBytes, 9 * SEGMENT_BYTES);
+    // What was read ahead in time is a hit.
+    t.true(used.storeBytes >= SEGMENT_BYTES);
   },
 );
 

@@ -228,7 +228,7 @@ export const peerReport = named('PeerReport', {
 
 const amounts = listOf(orNull(count));
 const series = {
-  readBytes: described(amounts, 'bytes that clients of the peer read'),
+  readBytes: described(amounts, 'bytes that clients of the peer and of its guests read'),
   readRequests: described(amounts, 'segments that they read, or could not read'),
   cacheHits: described(amounts, 'segments that were found in a cache, of this or another peer'),
   cacheMisses: described(amounts, 'segments that were read from the under store'),

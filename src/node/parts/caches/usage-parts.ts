@@ -8,6 +8,9 @@ import type { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import { snapshotSetAt } from '../../../cluster/state/records/snapshot-record.ts';
 import { NodeUsageService } from '../../../admin/services/usage-service.ts';
 import { isSpace } from '../../../read/snapshots/spaces.ts';
+import { readTotalsOf, type NodeHistoryService } from '../../../admin/services/history-service.ts';
+import { presentIds } from '../../../cluster/state/records/member.ts';
+import { USE_CALLS, UseCollector, UseReporter } from '../../../retention/usage/guest-use.ts';
 
 export function openReadBook(
   { local, cluster: { state }, access, metrics }: Wiring,
@@ -35,6 +38,29 @@ export function openReadBook(
   local.mounted.onChange(update);
   update();
   return book;
+}
+
+export function openGuestUse(
+  { local: { cache, clock }, cluster, metrics, closer }: Wiring,
+  book: ReadBook,
+  history: NodeHistoryService,
+): void {
+  const { visit, host } = cluster.guests;
+  const parts = {
+    calls: cluster.bindCalls(USE_CALLS),
+    book,
+    segments: cache.distantReads(),
+    clock,
+  };
+  const use = visit
+    ? new UseReporter({ ...parts, upstream: () => visit.host, totals: () => readTotalsOf(metrics) })
+    : new UseCollector({
+        ...parts,
+        members: () => presentIds(cluster.state.current.members),
+        guestCount: () => host?.list().length ?? 0,
+        onAmounts: (amounts) => history.addOfGuest(amounts),
+      });
+  closer.own('reads at guests', use);
 }
 
 export function openPinMeter(
