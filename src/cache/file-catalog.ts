@@ -67,6 +67,12 @@ export function nameOf({ path, space }: Pick<FileRecord, 'path' | 'space'>): str
 /** The space of files that were read through (`src/read/engine/records/read-through.ts`). */
 export const READ_THROUGH_SPACE = '#';
 
+/** The space of the records that another member alone owns (`src/versions/loads/witnesses.ts`). */
+export const WITNESS_SPACE = '$';
+
+/** The spaces of no snapshot. Their records end with a free, and repair copies no segments for them. */
+export const LIVE_SPACES: readonly string[] = [READ_THROUGH_SPACE, WITNESS_SPACE];
+
 /** The space in which a peer that is no home notes the files of which it has segments for a snapshot. */
 export function partsSpaceOf(space: string): string {
   return `${space}+`;
@@ -230,7 +236,7 @@ export async function deleteLiveRecords(catalog: FileCatalog): Promise<void> {
     const page = await catalog.scan({ root: '', after, limit: 1000 });
     const last = page.at(-1);
     if (!last) return;
-    const live = page.filter(({ space }) => space === undefined || space === READ_THROUGH_SPACE);
+    const live = page.filter(({ space }) => space === undefined || LIVE_SPACES.includes(space));
     await catalog.deleteAll(live.map(nameOf));
     after = nameOf(last);
   }

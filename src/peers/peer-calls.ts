@@ -100,6 +100,8 @@ export const PEER_CALLS = {
   record: call<{ path: string }, FileRecord | undefined>('catalog.get', 5000),
   /** Those of the files that the peer has a record of. */
   records: call<readonly string[], Records>('catalog.getAll', 5000),
+  /** Records that the caller alone owns, for its witness. */
+  witness: call<Records>('catalog.witness', 5000),
   /** The record of a file that was read through, which its first home makes if there is none. */
   keptVersion: call<VersionRequest, FileRecord | undefined>('catalog.readThrough', 5000),
   versionsReplaced: call<ReplacedReport>('versions.replaced', 2000),

@@ -21,6 +21,7 @@ import { bytesOf, placedAmong, planCopies, segmentCountOf, type CopyPlan } from 
 import type { CopyResult, FileSegments, RepairNetwork } from './repair-network.ts';
 import type { RepairPlacement } from '../base/model/repair-placement.ts';
 import { type JobOrder, storeOffered } from '../versions/record-order.ts';
+import type { Witnesses } from '../versions/loads/witnesses.ts';
 
 export interface PageOptions {
   readonly self: PeerId;
@@ -34,6 +35,7 @@ export interface PageOptions {
   readonly isFreed: (record: FileRecord) => boolean;
   /** Whether this peer has yet to check the record, because it has missed a load. Default false. */
   readonly isBehind?: (record: FileRecord) => boolean;
+  readonly witnesses?: Pick<Witnesses, 'repair'>;
   readonly pins: () => Pins;
   readonly logger: Logger;
 }
@@ -126,6 +128,10 @@ export class PageRepair {
       .filter((record) => !isFreed(record) && !this.#unfinished.has(nameOf(record)))
       .map((record) => this.#place(record));
     await this.#offerRecords(files);
+    if (this.#care === 'restore') {
+      const leaving = new Set(files.flatMap(({ role, record }) => (role === 'none' ? record : [])));
+      await this.#options.witnesses?.repair(records.filter((record) => !leaving.has(record)));
+    }
     if (this.#care !== 'none')
       await this.#repairSegments(files.filter(({ role }) => role === 'first'));
     // The record of a snapshot is never outdated, and keeps the segments here until they are copied.

@@ -8,7 +8,7 @@
  */
 import { homesOf, ownersOfCopies } from '../base/model/copies.ts';
 import type { PeerId } from '../base/ids.ts';
-import { READ_THROUGH_SPACE, type FileRecord } from '../cache/file-catalog.ts';
+import { LIVE_SPACES, type FileRecord } from '../cache/file-catalog.ts';
 import { segmentLengthOf } from '../cache/segment-cache.ts';
 import { isInPart } from '../base/model/part.ts';
 import { segmentCountOf } from './copy-orders.ts';
@@ -132,7 +132,7 @@ export function expectedCopies(
   placement: RepairPlacement,
   self: PeerId,
 ): Amount {
-  if (record.space === READ_THROUGH_SPACE) return NOTHING;
+  if (LIVE_SPACES.includes(record.space ?? '')) return NOTHING;
   const homes = homesOf(placement, record.path, record);
   if (homes.find((home) => home === self || placement.isReachable(home)) !== self) return NOTHING;
   const count = segmentCountOf(record);

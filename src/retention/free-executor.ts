@@ -3,7 +3,7 @@ import { BoundedMap } from '../base/collections/bounded-map.ts';
 import { withTimeout } from '../base/clock.ts';
 import { errorFields } from '../base/errors.ts';
 import type { Logger } from '../base/logger.ts';
-import { nameOf, READ_THROUGH_SPACE, type FileCatalog } from '../cache/file-catalog.ts';
+import { LIVE_SPACES, nameOf, type FileCatalog } from '../cache/file-catalog.ts';
 import type { SegmentKey, SegmentCache } from '../cache/segment-cache.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import { type FreeRecord, coversRecord, keepReason } from '../cluster/state/records/frees.ts';
@@ -137,7 +137,7 @@ async function freeLocally(
   const sums: FreeSum[] = [];
   for (const free of frees) {
     const records = await freeRecords(parts, free, signal);
-    await freeRecords(parts, free, signal, READ_THROUGH_SPACE);
+    for (const space of LIVE_SPACES) await freeRecords(parts, free, signal, space);
     sums.push({ free, amounts: { ...NOTHING_FREED, records } });
   }
   await freeSegments(parts, sums, signal);

@@ -10,8 +10,8 @@ interface LoadReadersOptions {
   readonly tally: Tally;
   readonly checker: LoadChecker;
   readonly contents: Contents;
-  /** Whether a read may get this state only for as long as some members are away. */
-  readonly isProvisional: (value: Value) => boolean;
+  /** Whether a read may get a state only for as long as some members are away. */
+  readonly isProvisional: () => boolean;
 }
 
 type Got = Served & { readonly value: Value };
@@ -33,7 +33,7 @@ export class LoadReaders {
     try {
       const served = await scene.read(peer, key);
       const value = contents.valueIn(served.bytes);
-      check(value, served.isCutOff, this.#options.isProvisional(value));
+      check(value, served.isCutOff, this.#options.isProvisional());
       tally.count(served.isCutOff ? 'reads.cutOff' : 'reads');
       return { ...served, value };
     } catch (error) {
@@ -101,7 +101,7 @@ export class LoadReaders {
         const served = await scene.read(peer, key, { offset, length: 4 });
         if (!served.bytes) break;
         const value = Buffer.from(served.bytes).readUInt32BE();
-        check(value, served.isCutOff, this.#options.isProvisional(value));
+        check(value, served.isCutOff, this.#options.isProvisional());
         tally.count('ranges');
         return { ...served, value };
       } catch (error) {

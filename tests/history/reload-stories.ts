@@ -122,7 +122,7 @@ export const RELOAD_STORIES = {
     it.change({ written: 0.85 });
     await it.load({ copies: 1 });
     await it.scene.sleep(1_100);
-    it.change({ written: 1 });
+    it.change({ written: 0.8, deleted: 0.2 });
     const absent = await it.strike('kill');
     await it.readInRanges();
     await watch(it);

@@ -1,7 +1,7 @@
 /** The steps of the story "the bucket changes, and is loaded again". `reload-stories.ts` puts them in order. */
 import { randomInt } from '../../src/base/random.ts';
 import { isActiveState } from '../../src/cluster/state/records/job-record.ts';
-import { Contents, type Value } from './contents.ts';
+import { Contents } from './contents.ts';
 import { LoadChecker } from './load-checker.ts';
 import { LoadReaders } from './load-readers.ts';
 import {
@@ -44,9 +44,8 @@ export class Reloads {
   readonly #away = new Map<number, { readonly fault: PeerFault; readonly undo: Undo }>();
   /** Every loaded file has to be readable while fewer members than this are away. */
   #sureCopies = 0;
-  /** The versions whose time is a second or more after the last load's. */
-  readonly #clearlyNewer = new Set<Value>();
-  #loadedAtMs = 0;
+  /** Since the last whole load, a member may have missed one that did not succeed. */
+  #isUnfinishedMissed = false;
   #faultCount = 0;
   #outageCount = 0;
   #changedAtMs = 0;
@@ -61,7 +60,7 @@ export class Reloads {
       tally,
       checker,
       contents,
-      isProvisional: (value) => this.#isProvisional(value),
+      isProvisional: () => this.#isProvisional(),
     });
     this.change({ written: 1 });
   }
@@ -225,13 +224,14 @@ export class Reloads {
     }).finally(() => (isOver = true));
     const judging = ending.then((state) => {
       this.#note(`loads.${state}`, job);
-      this.#clearlyNewer.clear();
-      this.#loadedAtMs = scene.nowMs();
       const success = outageCount === this.#outageCount ? 'succeeded' : 'succeeded blind';
       end(state === 'SUCCEEDED' ? success : 'unfinished');
       // Repair may still be moving the copies of a load that a member has missed.
-      const sure = wasWhole && faultCount === this.#faultCount ? copies : 1;
+      const wasCalm = wasWhole && faultCount === this.#faultCount;
+      const sure = wasCalm ? copies : 1;
       const isAll = state === 'SUCCEEDED' && directory === OUTER;
+      this.#isUnfinishedMissed ||= state !== 'SUCCEEDED' && !wasCalm;
+      if (isAll) this.#isUnfinishedMissed = false;
       this.#sureCopies = isAll ? sure : Math.min(sure, this.#sureCopies);
     });
     await Promise.all([judging, meanwhile?.(job), this.#readUntil(() => isOver)]);
@@ -265,15 +265,12 @@ export class Reloads {
     this.scene.store(key, bytes, age);
     this.#checker.of(key).add(value);
     this.#changedAtMs = this.scene.nowMs();
-    if (bytes && age === 'newer' && this.#changedAtMs > this.#loadedAtMs + 1_000)
-      this.#clearlyNewer.add(value);
   }
 
-  /** Without the metadata owners of a file, only its time tells a peer that it has changed since the load. */
-  #isProvisional(value: Value): boolean {
+  /** An unfinished load proves nothing, and two members that are away may be an owner and its witness. */
+  #isProvisional(): boolean {
     const awayCount = this.scene.peerCount - this.present.length;
-    if (awayCount < Math.max(1, this.#sureCopies)) return false;
-    return awayCount > this.present.length || !this.#clearlyNewer.has(value);
+    return awayCount >= (this.#isUnfinishedMissed ? 1 : 2);
   }
 
   #outwaitLookups(): Promise<void> {

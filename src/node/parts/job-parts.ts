@@ -196,7 +196,7 @@ function countFiles(metrics: Context['metrics'], counters: Readonly<Record<strin
 }
 
 function openExecutor(
-  { local, cluster, limits, metrics, closer, logger, mayTrustCaches }: Context,
+  { local, cluster, repair, limits, metrics, closer, logger, mayTrustCaches }: Context,
   link: OwnerLink,
   deadVersions: DeadVersions,
 ): Executor {
@@ -215,6 +215,7 @@ function openExecutor(
     }),
     ...(mayTrustCaches && { mayTrustCaches }),
     versionAtStore: versionsAt(local.stores, local.clock),
+    onChanged: (records) => repair.witnesses.tell(records),
     onNarrowed: (records) =>
       updateFormerHomes(cluster.calls, cluster.ring.readPlacement(), records),
     recordAt: (peer, path) => cluster.calls.record.ask(peer, { path }),

@@ -2,6 +2,7 @@
 import { catchUp } from '../../admin/services/catch-up.ts';
 import type { Logger } from '../../base/logger.ts';
 import {
+  isTouchedByLoad,
   loadedPathsOf,
   provedLoadOf,
   recordsAround,
@@ -18,6 +19,7 @@ import type { LocalParts } from './local-parts.ts';
 import type { ChangeParts } from './write/change-parts.ts';
 import { atLoadedCommit } from '../../versions/loads/loaded-commit.ts';
 import type { FileFinderOptions } from '../../read/engine/records/file-finder.ts';
+import { witnessedAt } from '../../versions/loads/witnesses.ts';
 
 interface Context {
   readonly local: Pick<LocalParts, 'clock'>;
@@ -35,9 +37,12 @@ export function openLostVersions({
   logger,
 }: Context): LostVersions {
   const { ring, state, changes } = cluster;
+  const placement = () => ring.readPlacement();
   return new LostVersions({
     network: readLink,
-    placement: () => ring.readPlacement(),
+    placement,
+    mayBeLoaded: (path) => isTouchedByLoad(state.current, path),
+    witnessed: (...asked) => witnessedAt({ ...cluster, placement }, ...asked),
     stateOf: (member) => state.current.members.get(member)?.state,
     ownersWithDown: (segment, count) => ring.ownersWithDown(segment, count),
     loadOf: (path) => {

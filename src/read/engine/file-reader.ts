@@ -34,7 +34,8 @@ import type { LostVersions } from './records/lost-versions.ts';
 export interface FileReaderOptions extends FileFinderOptions, RangeWatch, ListerParts {
   readonly catalog: Pick<FileCatalog, 'get' | 'scan'>;
   readonly sources: SegmentSources;
-  readonly lost: Pick<LostVersions, 'giveUp'> & Partial<Pick<LostVersions, 'mayBeOtherAway'>>;
+  readonly lost: Pick<LostVersions, 'giveUp'> &
+    Partial<Pick<LostVersions, 'othersAway' | 'hasOwnerAway'>>;
   /** Absent: this thread reads from `stores`. */
   readonly openStoreRange?: OpenStoreRange | undefined;
   /** Holds back what would show half a rename of a directory. */
@@ -63,7 +64,7 @@ export class FileReader extends FileFinder implements FileService {
       reach: this.reach,
       list: (...asked) => listFiles(options, ...asked),
       find: (path) => super.find(path),
-      mayBeOtherAway: (object) => options.lost.mayBeOtherAway?.(object) === true,
+      othersAway: options.lost.othersAway?.bind(options.lost),
       maxAgeMs: options.metadataMaxAgeMs ?? 0,
       mayRemember: (prefix) =>
         this.mayTrustCaches(prefix) &&
@@ -144,7 +145,7 @@ export class FileReader extends FileFinder implements FileService {
    * @returns the error that the reader is to get
    */
   async explainLoss({ file, index, error, isBareRange, hasBegun }: Loss): Promise<WireError> {
-    if (error.code !== 'ufs_changed') return error;
+    if (error.code !== 'ufs_changed') return this.#explainAbsence({ file, index, error });
     const { path, version } = file;
     this.forget(path);
     if (isBareRange && hasBegun) return error;
@@ -157,6 +158,15 @@ export class FileReader extends FileFinder implements FileService {
     const obstacle = await givingUp.then(() => undefined, toWireError);
     if (!isBareRange) return obstacle ?? error;
     return toWireError(versionGone(path, obstacle?.message));
+  }
+
+  /** The store has no such file. A reader may learn that only if no member brings the file back. */
+  async #explainAbsence({ file, index, error }: Loss): Promise<WireError> {
+    const { lost } = this.#options;
+    if (lost.hasOwnerAway?.(file, index) !== true) return error;
+    const kept = await this.keptRecordOf(file.path).catch(() => undefined);
+    if (kept?.source !== 'catalog' || kept.version !== file.version) return error;
+    return lost.giveUp(kept, index).then(() => error, toWireError);
   }
 
   /** Whether the bytes have to come from the store, by the rule of the path. */

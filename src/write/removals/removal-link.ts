@@ -1,7 +1,13 @@
 /** Finds and removes deleted and replaced files on all members for a load, and does this peer's part of that. */
 import type { JobId, PeerId } from '../../base/ids.ts';
 import { gather, type Call } from '../../base/calls/peer-call.ts';
-import type { FileCatalog, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
+import {
+  nameOf,
+  WITNESS_SPACE,
+  type FileCatalog,
+  type FileRecord,
+  type ScanRequest,
+} from '../../cache/file-catalog.ts';
 import { segmentKeyOf, type SegmentCache } from '../../cache/segment-cache.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { adminPinsOf, type RuleBook } from '../../cluster/state/rule-book.ts';
@@ -107,11 +113,11 @@ export class RemovalLink implements Caches {
   /** The records go first, so that no repair restores the segments. Another version stays. */
   async #removeHere(records: readonly FileRecord[]): Promise<void> {
     const { catalog, cache, readers } = this.#options;
-    const known = await catalog.getAll(records.map(({ path }) => path));
-    const same = known.flatMap((record, at) =>
-      record && record.version === records[at]?.version ? record : [],
+    const names = records.flatMap(({ path }) => [path, nameOf({ path, space: WITNESS_SPACE })]);
+    const same = (await catalog.getAll(names)).flatMap((record, at) =>
+      record && record.version === records[Math.floor(at / 2)]?.version ? record : [],
     );
-    await catalog.deleteAll(same.map(({ path }) => path));
+    await catalog.deleteAll(same.map(nameOf));
     const drops: Promise<unknown>[] = [];
     for (const record of records) {
       readers.forget(record.path);

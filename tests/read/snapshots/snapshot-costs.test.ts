@@ -97,7 +97,7 @@ test('snapshot costs: a level reads few records, also after restarts, and is nev
   await story.restart(other, async () => {
     await story.fleet.pass(REST_MS);
     await t.throwsAsync(story.browse(reader, `${ROOT}/`), { code: 'peer_unreachable' });
-    const records = await other.catalog.scan({ root: '', limit: 10 });
+    const records = await other.catalog.scan({ root: '', after: '@', limit: 10 });
     await other.catalog.delete(nameOf(records[9]!));
   });
   await t.throwsAsync(story.browse(reader, `${ROOT}/`), { code: 'snapshot_lost' });

@@ -13,6 +13,7 @@ import { sampled, sampleOf } from '../../support/depth.ts';
 import { seeds } from '../../support/seed.ts';
 import { replaced } from '../cluster/planted-bugs.ts';
 import { runStory } from './run-history.ts';
+import { Witnesses } from '../../../src/versions/loads/witnesses.ts';
 
 const SEEDS = seeds(sampleOf(3));
 
@@ -87,6 +88,12 @@ const DEFECTS: readonly Defect[] = [
     stories: ['the only holder of overwritten files goes and returns'],
     breaks: 'no way back',
     plant: replaced(LostVersions.prototype, 'admit', () => () => Promise.resolve(false)),
+  },
+  {
+    name: 'no witness knows the version of a file whose metadata owner is away',
+    stories: ['the only holder of overwritten files goes and returns'],
+    breaks: 'no way back',
+    plant: replaced(Witnesses.prototype, 'tell', () => () => undefined),
   },
   {
     name: "a cut-off peer serves the store's version below a snapshot",

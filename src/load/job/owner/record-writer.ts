@@ -30,6 +30,8 @@ interface Waiting {
 }
 
 export class RecordWriter {
+  /** Gets the stored records in which more has changed than the number of the pass. */
+  onChanged: ((records: readonly FileRecord[]) => void) | undefined;
   /** `put` resolves only after this. Never rejects. */
   onNarrowed: ((records: readonly Narrowed[]) => Promise<unknown>) | undefined;
   readonly #catalog: FileCatalog;
@@ -85,6 +87,7 @@ export class RecordWriter {
     const held: HeldRecord[] = [];
     const stored: FileRecord[] = [];
     const narrowed: Narrowed[] = [];
+    const news: FileRecord[] = [];
     for (const { records, reload, holder, overlapsFrom } of group) {
       records.forEach((wanted) => {
         const before = written.get(nameOf(wanted)) ?? known[stored.length];
@@ -92,16 +95,19 @@ export class RecordWriter {
           stored.push(before);
           return;
         }
-        const merged = numbered(confirmed(changed(before, wanted, reload), wanted), before, wanted);
+        const found = confirmed(changed(before, wanted, reload), wanted);
+        const merged = numbered(found, before, wanted);
         const record = compared(merged, wanted.comparison ?? lastingComparison(before, wanted));
         written.set(nameOf(wanted), record);
         stored.push(record);
+        if (found !== before || before.loadNumber === undefined) news.push(record);
         if (before && !isSameContent(before, record) && withCopiesOf(record, before) !== record)
           narrowed.push({ old: before, record });
         held.push({ holder, record, isNew: record !== before });
       });
     }
     await this.#catalog.hold(held);
+    this.onChanged?.(news);
     if (narrowed.length > 0) await this.onNarrowed?.(narrowed);
     return stored;
   }

@@ -15,6 +15,7 @@ import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
 
 export interface TaskRecordsOptions extends OldVersionsOptions {
   readonly catalog: FileCatalog;
+  readonly onChanged?: RecordWriter['onChanged'];
   readonly onNarrowed?: RecordWriter['onNarrowed'];
   /** Decides between passes that overlap. Undefined: the file does not exist. Absent: no pass has a number. */
   readonly versionAtStore?: (path: string) => Promise<string | undefined>;
@@ -36,6 +37,7 @@ export class TaskRecords {
   constructor(options: TaskRecordsOptions) {
     this.#options = options;
     this.writer = new RecordWriter(options.catalog);
+    this.writer.onChanged = options.onChanged;
     this.writer.onNarrowed = options.onNarrowed;
     this.old = new OldVersions(options);
   }

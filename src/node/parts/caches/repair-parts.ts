@@ -14,6 +14,7 @@ import { RepairCauses } from '../../../peers/repair-causes.ts';
 import { isRepaired, namesInSnapshots } from '../../../read/snapshots/spaces.ts';
 import { openSnapshotCare, type CareContext, type SnapshotCare } from './snapshot-care.ts';
 import { EARLIER_RELEASES } from '../../earlier-releases.ts';
+import { Witnesses } from '../../../versions/loads/witnesses.ts';
 
 const SETTLE_DELAY_MS = 1000;
 
@@ -24,6 +25,7 @@ interface Context extends CareContext {
 
 export interface RepairParts extends Pick<SnapshotCare, 'rescue' | 'census'> {
   readonly repairer: Repairer;
+  readonly witnesses: Witnesses;
   readonly report: () => RepairReport;
   readonly jobOrder: JobOrder;
   /** Stores those of the records that are neither outdated here nor freed. */
@@ -55,8 +57,15 @@ export function openRepairParts(context: Context): RepairParts {
       copiedSegmentCount += 1;
     },
   };
+  const witnesses = new Witnesses({
+    ...local,
+    ...cluster,
+    placement: () => ring.readPlacement(),
+    isMember: (peer) => state.current.members.has(peer),
+  });
   const repairer = new Repairer({
     self,
+    witnesses,
     catalog: local.catalog,
     network,
     placement: () => ring.repairPlacement(),
@@ -92,8 +101,11 @@ export function openRepairParts(context: Context): RepairParts {
     snapshotsAtRisk: census.risks(),
   });
   calls.repairStatus.handle(report);
-  const storeRecords: RepairParts['storeRecords'] = (records) =>
-    storeOffered(local.catalog, records, jobOrder, isFreed);
+  const storeRecords: RepairParts['storeRecords'] = async (records) => {
+    const outcome = await storeOffered(local.catalog, records, jobOrder, isFreed);
+    witnesses.tell(outcome.taken);
+    return outcome;
+  };
   const takeOver = async (offered: readonly FileRecord[]): Promise<readonly FileRecord[]> => {
     if (!offered.every((record) => changes.mayStore(record)))
       throw new RingloadError(
@@ -108,6 +120,7 @@ export function openRepairParts(context: Context): RepairParts {
   calls.repairCopy.handle((order) => rescue.take(() => copySegments(copying, order)));
   return {
     repairer,
+    witnesses,
     rescue,
     census,
     report,

@@ -62,7 +62,7 @@ export interface KnownNamesOptions {
   readonly onBrowse?: () => void;
 }
 
-/** How long a count holds. What takes records without a change of the state is seen later. */
+/** How long a count holds. Only damage to a catalogue takes records without a change of the state. */
 const COUNT_KEPT_MS = 30_000;
 /** How often a listing begins, if members fail or come back during it. */
 const ATTEMPT_MAX_COUNT = 3;
@@ -226,11 +226,12 @@ export class KnownNames {
 
   /** All that a count depends on. A change elsewhere may outdate a symbolic link. */
   #view(load: ProvedRecord): string {
-    const { lastFree, changes, loadMarks } = this.#options.state();
+    const { lastFree, changes, loadMarks, members } = this.#options.state();
     const asked = this.#options.reachable().filter((peer) => !this.#leftOut.has(peer));
     const lastChange = load.paths.some(hasLinks) ? changes.last : this.#later(load).lastChange;
     const marks = loadMarks.flatMap(({ number, waitsFor }) => [number, waitsFor.length]);
-    return [lastFree, lastChange, ...marks, ...asked].join(' ');
+    const starts = asked.map((peer) => members.get(peer)?.generation);
+    return [lastFree, lastChange, ...marks, ...asked, ...starts].join(' ');
   }
 
   #counted(load: ProvedRecord, view: string): Promise<boolean> {

@@ -20,6 +20,7 @@ import { justBefore, type LevelScan } from '../records/level-scan.ts';
 import type { RecordSearchOptions } from '../records/record-search.ts';
 import type { LeftOut } from '../records/names.ts';
 import { atLoadedCommit } from '../../../versions/loads/loaded-commit.ts';
+import type { LostVersions } from '../records/lost-versions.ts';
 
 const FIND_MAX_COUNT = 16;
 const DIRECTORY_MAX_COUNT = 10_000;
@@ -35,8 +36,8 @@ export interface ServedLevelsOptions extends Pick<RecordSearchOptions, 'guest'> 
     leftOut: LeftOut,
     disputed?: Set<string>,
   ) => Promise<FilePage>;
-  /** As `LostVersions` has it. */
-  readonly mayBeOtherAway: (object: BrowsedObject) => boolean;
+  /** Absent: all members are reachable. */
+  readonly othersAway?: LostVersions['othersAway'] | undefined;
   /** As for a read. */
   readonly find: (path: string) => Promise<FileRecord>;
 }
@@ -71,13 +72,13 @@ export class ServedLevels {
     const disputed = new Set<string>();
     const records = await this.#recordsOf(page, request, disputed);
     const state = this.#options.loaded?.();
+    const away = await this.#options.othersAway?.(
+      page.objects.filter(({ path }) => !records.has(path)),
+    );
     const differing = page.objects.filter((object) => {
       if (disputed.has(object.path)) return true;
       const record = records.get(object.path) ?? this.#options.guest?.records.kept(object.path);
-      if (!record)
-        return (
-          (state && atLoadedCommit(state, object.path)) ?? this.#options.mayBeOtherAway(object)
-        );
+      if (!record) return (state && atLoadedCommit(state, object.path)) ?? away?.has(object.path);
       return !(hasSameBytes(record, object) && record.mtimeMs === object.mtimeMs);
     });
     await forEachAtOnce(differing, FIND_MAX_COUNT, async ({ path }) => {

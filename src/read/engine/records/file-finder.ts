@@ -322,9 +322,14 @@ export abstract class FileFinder {
     hasNoRule: boolean,
   ): Promise<FoundFile> {
     if (record) return { ...record, source: 'catalog' };
-    const { metadataMaxAgeMs = 0, onLookup, partOf } = this.#options;
+    const { metadataMaxAgeMs = 0, onLookup, partOf, admit } = this.#options;
     const limits = { onAsked: hasNoRule ? onLookup : undefined };
-    return this.fromStore(await this.#heads.get(path, metadataMaxAgeMs, limits), partOf?.(path));
+    try {
+      return this.fromStore(await this.#heads.get(path, metadataMaxAgeMs, limits), partOf?.(path));
+    } catch (thrown) {
+      if (toRingloadError(thrown).code === 'ufs_not_found') await admit?.({ path });
+      throw thrown;
+    }
   }
 
   /** @throws ufs_corrupt unless the store has replaced or deleted the marked version */

@@ -4,8 +4,8 @@
  * That is a removal in the log of changes, so the file changes at all peers at once, and never back. It
  * waits for a member that may have the segment and is not down yet: a restart changes no file.
  *
- * The same holds for a file whose record is away with all its homes. Nobody knows its loaded version then,
- * so the store's version counts as another one if its time is later than the load.
+ * The same holds for a file whose record is away with all its homes. A witness then tells its loaded
+ * version. Without one, the store's version counts as another one if its time is later than the load.
  */
 import { RingloadError } from '../../../base/errors.ts';
 import { gather } from '../../../base/calls/peer-call.ts';
@@ -22,8 +22,11 @@ import type { SegmentNetwork } from '../sources/read-network.ts';
 import { ownersAndNext } from '../sources/source-ways.ts';
 import { isLaterTime } from '../../../base/model/file-time.ts';
 import type { ProvedRecord } from '../../../cluster/state/records/loaded-paths.ts';
+import type { WitnessedRecord } from '../../../versions/loads/witnesses.ts';
+import { peersNearFile } from '../../../versions/loads/records-near.ts';
 
-type StoredFile = Pick<FileRecord, 'path' | 'mtimeMs'>;
+/** Only the path, if the store has no such file. */
+type StoredFile = Pick<FileRecord, 'path'> & Partial<Pick<FileRecord, 'version' | 'mtimeMs'>>;
 
 export interface LostVersionsOptions {
   readonly network: Pick<SegmentNetwork, 'holds'>;
@@ -33,6 +36,12 @@ export interface LostVersionsOptions {
   readonly ownersWithDown: Owners['ownersOf'];
   /** The last load of the file, unless a change of the file has followed it. */
   readonly loadOf: (path: string) => ProvedRecord | undefined;
+  readonly mayBeLoaded: (path: string) => boolean;
+  /** As `witnessedAt`. */
+  readonly witnessed: (
+    owners: ReadonlySet<PeerId>,
+    paths: readonly string[],
+  ) => Promise<ReadonlyMap<string, WitnessedRecord>>;
   readonly hasQuorum: () => boolean;
   /** Resolves when this peer and all current ones have applied the change. False: no leader has taken it. */
   readonly order: (change: ChangeDraft) => Promise<boolean>;
@@ -59,13 +68,22 @@ export class LostVersions {
     await this.#remove({ kind: 'removal', path, version });
   }
 
+  /** Whether a member that is down or silent may have the segment. */
+  hasOwnerAway(record: FileRecord, index: number): boolean {
+    const placement = this.#placementWithDown();
+    return (
+      isInPart(record, index) &&
+      !ownersAndNext({ record, index }, placement).every(placement.isReachable)
+    );
+  }
+
   /**
-   * Resolves when the store's version of a file without a record may be served.
+   * Resolves when the store's state of a file without a record may be served.
    * @returns whether that has given up a loaded version
    * @throws as `giveUp`
    */
   async admit(file: StoredFile): Promise<boolean> {
-    const homes = this.#homesAwayWith(file);
+    const homes = (await this.othersAway([file])).get(file.path);
     if (!homes) return false;
     const holder = homes.find((peer) => this.#options.stateOf(peer) !== 'down');
     if (holder !== undefined) throw silentHolder(file.path, holder);
@@ -73,21 +91,44 @@ export class LostVersions {
     return true;
   }
 
-  /** Whether members that are away may have another version than this one of the store. */
-  mayBeOtherAway(file: StoredFile): boolean {
-    return this.#homesAwayWith(file) !== undefined;
+  /** By path, the members that are away and may have another state of the file than this one of the store. */
+  async othersAway(files: readonly StoredFile[]): Promise<ReadonlyMap<string, readonly PeerId[]>> {
+    const { mayBeLoaded, witnessed } = this.#options;
+    const placement = this.#placementWithDown();
+    const away = new Set<PeerId>();
+    const unsure = files.filter(({ path }) => {
+      const near = peersNearFile(placement, path).filter((peer) => !placement.isReachable(peer));
+      for (const peer of near) away.add(peer);
+      return near.length > 0 && mayBeLoaded(path);
+    });
+    const others = new Map<string, readonly PeerId[]>();
+    if (unsure.length === 0) return others;
+    const records = await witnessed(
+      away,
+      unsure.map(({ path }) => path),
+    );
+    for (const file of unsure) {
+      const record = records.get(file.path);
+      const homes = record
+        ? record.version !== file.version && [record.heldAt]
+        : this.#homesAwayWithOlder(file);
+      if (homes) others.set(file.path, homes);
+    }
+    return others;
   }
 
-  #homesAwayWith({ path, mtimeMs }: StoredFile): readonly PeerId[] | undefined {
-    const { loadOf, ownersWithDown, hasQuorum } = this.#options;
-    const placement = this.#options.placement();
-    const [first] = ownersWithDown({ path, index: 0, segmented: true }, 1);
-    const load = first === undefined || placement.isReachable(first) ? undefined : loadOf(path);
+  #homesAwayWithOlder({ path, mtimeMs = 0 }: StoredFile): readonly PeerId[] | undefined {
+    const { loadOf, hasQuorum } = this.#options;
+    const placement = this.#placementWithDown();
+    const load = loadOf(path);
     if (!load || !isLaterTime(mtimeMs, load.proof.submittedMs)) return undefined;
-    const copies = { ...load, replicaCount: load.proof.replicaMinCount };
-    const homes = homesOf({ ...placement, ownersOf: ownersWithDown }, path, copies);
+    const homes = homesOf(placement, path, { ...load, replicaCount: load.proof.replicaMinCount });
     // Without a quorum no home is ever found down, and a file that is merely new would stay unreadable.
     return homes.some(placement.isReachable) || !hasQuorum() ? undefined : homes;
+  }
+
+  #placementWithDown(): ReadPlacement {
+    return { ...this.#options.placement(), ownersOf: this.#options.ownersWithDown };
   }
 
   #remove(change: ChangeDraft): Promise<void> {

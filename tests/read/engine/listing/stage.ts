@@ -69,7 +69,6 @@ export class ListingStage {
       mayTell: () => true,
     });
     this.lister = new Lister({
-      mayBeOtherAway: () => false,
       ...{ stores, clock, list, names: this.known, maxAgeMs: 1000 },
       reach: new StoreReach({ stores, clock }),
       loaded: () => this.current,

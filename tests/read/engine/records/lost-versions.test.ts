@@ -132,3 +132,19 @@ test('lost versions: the only home of a file is waited for, and brings back no v
   await fleet.pass(10_000);
   t.is(await seen(), 'nnn');
 });
+
+test('lost versions: a witness shows a delete, and a version with an old time', async (t) => {
+  const { fleet, home, holder, read, seen } = await open(t);
+  home.powerOff();
+  fleet.world.ufs.put(PATH, Buffer.alloc(COUNT * SEGMENT, 'n'), 1);
+  await fleet.pass(8000);
+  t.is(await read(holder), 'peer_unreachable');
+  fleet.world.ufs.delete(PATH);
+  await fleet.pass(2000);
+  t.is(await read(holder), 'peer_unreachable');
+  await fleet.pass(30_000);
+  t.is(await read(holder), 'ufs_not_found');
+  home.start([]);
+  await fleet.pass(10_000);
+  t.is(await seen(), 'ufs_not_found'.repeat(3));
+});
