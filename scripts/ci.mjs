@@ -21,6 +21,11 @@ const FAULTS = [
     suite: suite('netns', 'extended/netns-partition'),
   },
   {
+    name: 'a frozen disk',
+    programs: ['disk-tools'],
+    suite: suite('extended', 'extended/disk-frozen'),
+  },
+  {
     name: 'releases and an upgrade',
     programs: ['python-package', 'fuse'],
     suite: suite('released', 'released/*'),

@@ -50,6 +50,17 @@ export class Ailments {
   }
 }
 
+export function isDiskAilment({ kind }: { readonly kind: string }): boolean {
+  return kind.startsWith('disk_');
+}
+
+export function isOutOfUse(ailments: readonly Ailment[], directory: string): boolean {
+  return ailments.some(
+    ({ kind, subject }) =>
+      subject === directory && (kind === 'disk_failed' || kind === 'disk_hangs'),
+  );
+}
+
 function without(ailments: readonly Ailment[], others: readonly Ailment[]): Ailment[] {
   return ailments.filter(
     ({ kind, subject }) => !others.some((each) => each.kind === kind && each.subject === subject),

@@ -218,6 +218,10 @@ export interface CacheUsage {
   }[];
 }
 
+export function hasNoDisk({ directories }: Pick<CacheUsage, 'directories'>): boolean {
+  return directories.every(({ state }) => state !== 'ok');
+}
+
 /** For `inventory`: names the segments that the job had leased and that are still resident. */
 export function endedLease(job: JobId): JobId {
   return `~${job}` as JobId;
@@ -282,8 +286,14 @@ export interface SegmentCache {
   /**
    * Every resident segment, in no particular order. The cache may change during the iteration.
    * @param roots segments that are not at or below one of them may be left out
+   * @param isFreed the paths that the caller frees. A directory that is out of service frees them when it returns
    */
-  segments(roots?: readonly string[]): AsyncIterable<ResidentSegment>;
+  segments(
+    roots?: readonly string[],
+    isFreed?: (path: string) => boolean,
+  ): AsyncIterable<ResidentSegment>;
+  /** Resolves when no segment counts as resident whose cache file was deleted before the call. Never rejects. */
+  confirmFiles(): Promise<void>;
   usage(): CacheUsage;
   close(): Promise<void>;
 }

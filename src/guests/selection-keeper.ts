@@ -127,6 +127,12 @@ export class SelectionKeeper {
     this.#running ??= this.#run();
   }
 
+  /** A disk has gone with its segments, or is back with those that it had. */
+  diskChanged(): void {
+    this.#mayHaveMissedFrees = true;
+    this.#walkAgain();
+  }
+
   async close(): Promise<void> {
     this.#unfollow();
     this.#closed.abort(OUTDATED);

@@ -7,6 +7,7 @@
  * peers need not wait for a timeout.
  */
 import { sleep } from '../base/clock.ts';
+import { watchDataDir } from './parts/data-dir-watch.ts';
 import { RingloadError } from '../base/errors.ts';
 import type { ClusterId, PeerId } from '../base/ids.ts';
 import { openChangeFiles } from '../write/changes/io/change-files.ts';
@@ -106,6 +107,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   });
   const local = { ...opened, stores, catalog: order.catalog };
   const wiring: Wiring = { ...base, local, cluster };
+  watchDataDir(wiring);
   const names = openNames({ ...wiring, files: () => files, compat, order });
   const readLink = new ReadLink({ ...local, ...cluster });
   local.loader.drainingEndpoints = () =>

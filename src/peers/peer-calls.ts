@@ -144,6 +144,8 @@ export const PEER_CALLS = {
   repairStatus: call<null, RepairReport>('repair.status', 2000),
   placementMoves: call<PlacementKind, Amount>('repair.moves', 20_000),
   repairPaths: call<readonly string[]>('repair.look', 10_000),
+  /** A cache directory of the caller has gone out of service, or is back. */
+  repairDisks: call<null>('repair.disks', 5000),
   repairCopy: call<CopyOrder, CopyResult>('repair.copy', 300_000),
   repairHandOver: call<Records, Records>('repair.handOver', 10_000),
   repairKeepSegments: call<readonly FileSegments[], readonly (readonly number[])[]>(
@@ -197,6 +199,8 @@ export interface RepairReport extends RepairStatus {
   readonly appliedIndex: number;
   /** Cache directories whose disk is too full for their configured size. */
   readonly fullDisks?: readonly ({ readonly path: string } & DiskShortage)[];
+  /** None of its cache directories is in service. */
+  readonly hasNoDisk?: boolean;
   /** Whether everybody on another machine may use the peer's REST port. */
   readonly isRestOpen?: boolean;
   /** Of the snapshots that this peer counts. */

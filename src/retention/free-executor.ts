@@ -171,7 +171,9 @@ async function freeSegments(
 ): Promise<void> {
   let batch: Promise<void>[] = [];
   const roots = sums.map(({ free }) => free.path);
-  for await (const { key, lengthBytes } of parts.cache.segments(roots)) {
+  const isFreed = (path: string): boolean =>
+    sums.some(({ free }) => isAtOrBelow(free.path, path) && !keepReason(free, path));
+  for await (const { key, lengthBytes } of parts.cache.segments(roots, isFreed)) {
     const meant = sums.filter(({ free }) => isAtOrBelow(free.path, key.path));
     if (meant.length === 0) continue;
     signal.throwIfAborted();

@@ -299,7 +299,7 @@ async function vanish(folder: string): Promise<void> {
 
 for (const how of ['removed', 'made read-only by the kernel'] as const) {
   requires(mountMissing())(
-    `disk: a cache directory ${how} under a running peer goes out of service, the other serves`,
+    `disk: a cache directory ${how} under a running peer is reported, and the load succeeds`,
     async (t) => {
       await using volume = await Volume.inFile(96);
       const second = join(volume.path, 'cache');
@@ -321,7 +321,8 @@ for (const how of ['removed', 'made read-only by the kernel'] as const) {
       await expectLoaded(t, load);
       await expectBytes(t, stage, first.keys);
       t.true(victim.running);
-      await expectFailedDirectory(t, stage, victim, second);
+      if (how === 'removed') t.regex(await victim.api.metrics(), /kind="disk_emptied"/);
+      else await expectFailedDirectory(t, stage, victim, second);
       await stage.cluster.stop();
     },
   );

@@ -1,5 +1,6 @@
 /** Checks the cluster as a whole: leader, members, and what differs between them. */
 import { groupBy } from '../../base/collections/group-by.ts';
+import { isDiskAilment } from '../../base/ailments.ts';
 import { riskRemedy, riskText } from '../../base/model/snapshot-risk.ts';
 import type { CheckResult, ClusterView, MemberView } from '../../http/contract/services.ts';
 import type { ScheduleStatus } from '../../http/contract/setup-services.ts';
@@ -40,7 +41,7 @@ export function checkCluster(view: ClusterView, offsets: ClockOffsets): readonly
   return [
     ...checkLeader(view),
     ...checkMembers(view),
-    ...checkAilments(view),
+    ...checkAilments(view, offsets),
     ...checkCopies(view),
     ...checkWeights(view),
     ...checkGuests(view),
@@ -143,11 +144,14 @@ function checkGone(gone: readonly MemberView[], view: ClusterView): readonly Che
   return [note(CLUSTER, `${down} down, without a vote, and repair has ended`, remedy)];
 }
 
-function checkAilments({
-  ailments = [],
-  members,
-  guests = [],
-}: ClusterView): readonly CheckResult[] {
+/** A peer that has responded has named its disks itself. */
+function checkAilments(view: ClusterView, responded: ClockOffsets): readonly CheckResult[] {
+  const { members, guests = [] } = view;
+  const checked = new Set(
+    [...members, ...guests].flatMap(({ id, address }) => (responded.has(address) ? id : [])),
+  );
+  const ailments =
+    view.ailments?.filter((each) => !isDiskAilment(each) || !checked.has(each.id)) ?? [];
   const names = new Map([
     ...members.map(({ id, address }) => [id, `peer ${address}`] as const),
     ...guests.map(({ id, address }) => [id, `guest ${address}`] as const),
@@ -178,9 +182,10 @@ function checkCopies({ repair }: ClusterView): readonly CheckResult[] {
   return results;
 }
 
-function checkGuests({ guests = [] }: ClusterView): readonly CheckResult[] {
-  const faults = guests.flatMap(({ address, fault }) => {
-    if (fault === undefined) return [];
+function checkGuests({ guests = [], ailments = [] }: ClusterView): readonly CheckResult[] {
+  const faults = guests.flatMap(({ id, address, fault }) => {
+    if (fault === undefined || ailments.some((each) => each.id === id && isDiskAilment(each)))
+      return [];
     const remedy = 'fix its disk or its cache settings, and restart it';
     return wrong(GUESTS, `guest ${address} cannot store files: ${fault}`, remedy);
   });

@@ -105,7 +105,7 @@ export const METRIC_TABLE = {
   },
   directory_failed: {
     type: 'gauge',
-    help: '1 while the peer does not use a directory because its disk fails, else 0.',
+    help: '1 while the peer does not use a directory because its disk fails or hangs, else 0.',
     labels: { directory: 'path of a cache directory or of the data directory' },
   },
   directory_full: {

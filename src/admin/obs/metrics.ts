@@ -7,6 +7,7 @@
  * registers these sources when its parts start.
  */
 import { readdir } from 'node:fs/promises';
+import { isOutOfUse, type Ailment } from '../../base/ailments.ts';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import type { DiskShortage } from '../../base/model/disk-shortage.ts';
@@ -41,10 +42,8 @@ export interface MetricSources {
       readonly shortage?: DiskShortage;
     }[];
   };
-  readonly directories: () => Promise<
-    readonly { readonly path: string; readonly isFailed: boolean; readonly isFull: boolean }[]
-  >;
-  readonly ailments: () => readonly { readonly kind: string; readonly subject: string }[];
+  readonly directories: () => readonly string[];
+  readonly ailments: () => readonly Ailment[];
   readonly mounts: () => readonly { readonly path: string; readonly isReachable: boolean }[];
   readonly hot: () => {
     readonly usedBytes: number;
@@ -227,8 +226,12 @@ export class Metrics {
       for (const { kind, subject } of this.#sources.ailments?.() ?? [])
         gauge.set({ kind, subject }, 1);
     });
-    this.#gauge('directory_failed', (gauge) => this.#setDirectories(gauge, 'isFailed'));
-    this.#gauge('directory_full', (gauge) => this.#setDirectories(gauge, 'isFull'));
+    this.#gauge('directory_failed', (gauge) => this.#setDirectories(gauge, isOutOfUse));
+    this.#gauge('directory_full', (gauge) =>
+      this.#setDirectories(gauge, (ailments, path) =>
+        ailments.some(({ kind, subject }) => kind === 'disk_full' && subject === path),
+      ),
+    );
     this.#gauge('mount_reachable', (gauge) => {
       gauge.reset();
       for (const { path, isReachable } of this.#sources.mounts?.() ?? [])
@@ -242,11 +245,13 @@ export class Metrics {
     this.#total('segments_corrupt_total', () => cache()?.corruptSegmentCount ?? 0);
   }
 
-  async #setDirectories(gauge: Gauge, trouble: 'isFailed' | 'isFull'): Promise<void> {
-    const directories = (await this.#sources.directories?.()) ?? [];
-    gauge.reset();
-    for (const directory of directories)
-      gauge.set({ directory: directory.path }, directory[trouble] ? 1 : 0);
+  #setDirectories(
+    gauge: Gauge,
+    holds: (ailments: readonly Ailment[], path: string) => boolean,
+  ): void {
+    const ailments = this.#sources.ailments?.() ?? [];
+    for (const directory of this.#sources.directories?.() ?? [])
+      gauge.set({ directory }, Number(holds(ailments, directory)));
   }
 
   #declareRaft(): void {

@@ -78,6 +78,13 @@ export class NodeClusterService implements ClusterService {
     ]);
     const reports = [...repair.responses];
     const ailments = ailmentsOf([...[...facts].map(([id, told]) => ({ ...told, id })), ...guests]);
+    const fullDisks = reports.flatMap(([id, report]) =>
+      (report.fullDisks ?? []).map((disk) => ({ id, ...disk })),
+    );
+    const others = ailments.filter(
+      ({ id, kind, subject }) =>
+        kind !== 'disk_full' || !fullDisks.some((disk) => disk.id === id && disk.path === subject),
+    );
     return {
       clusterId: current.clusterId ?? clusterId(''),
       ...(leaderId !== undefined && { leaderId }),
@@ -97,15 +104,13 @@ export class NodeClusterService implements ClusterService {
         })),
       }),
       repair: reports.map(([id, report]) => viewOfRepair(id, report)),
-      fullDisks: reports.flatMap(([id, { fullDisks = [] }]) =>
-        fullDisks.map((disk) => ({ id, ...disk })),
-      ),
+      fullDisks,
       openRest: reports.flatMap(([id, report]) => (report.isRestOpen === true ? [id] : [])),
       snapshotsAtRisk: risksOf(reports.map(([, report]) => report)),
       differences: differencesOf(facts),
       troubles: [
         ...[...facts].flatMap(([id, told]) => troublesOf(told).map((text) => ({ id, text }))),
-        ...ailments.map(({ id, text }) => ({ id, text })),
+        ...others.map(({ id, text }) => ({ id, text })),
       ],
       ...(ailments.length > 0 && { ailments }),
       stale,

@@ -1,5 +1,5 @@
 /** Reports whether this peer can do its work, with the reasons if it cannot. */
-import { shortageText } from '../../base/model/disk-shortage.ts';
+import { isDiskAilment, type Ailments } from '../../base/ailments.ts';
 import { type PeerId, type RaftId, isGuestId } from '../../base/ids.ts';
 import type { SegmentCache } from '../../cache/segment-cache.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
@@ -12,6 +12,7 @@ export interface HealthOptions {
   readonly state: () => ClusterState;
   readonly leader: () => PeerId | undefined;
   readonly cache: SegmentCache;
+  readonly ailments?: Pick<Ailments, 'list'>;
   /** Absent: this peer is never cut off. */
   readonly currency?: Pick<Currency, 'isCutOff' | 'isRefusing' | 'watch'>;
   /** Why clients should not send requests here yet, or any more. Undefined if they may. */
@@ -39,7 +40,9 @@ export class NodeHealthService implements HealthService {
     const found = obstacle?.();
     if (found !== undefined) reasons.push(found);
     if (this.#options.currency?.isRefusing) reasons.push(CUT_OFF);
-    if (!cache.usage().directories.some((directory) => directory.state === 'ok')) {
+    // Without a disk, reads are served from other peers.
+    const needsDisk = purpose === 'loads' || isSyncNeeded;
+    if (needsDisk && !cache.usage().directories.some((directory) => directory.state === 'ok')) {
       reasons.push('no cache directory is in service');
     }
     const lag = isSyncNeeded ? this.#options.lag?.() : undefined;
@@ -64,11 +67,13 @@ export class NodeHealthService implements HealthService {
   }
 
   warnings(): readonly string[] {
-    const { self, state, cache, troubles, currency } = this.#options;
+    const { self, state, ailments, troubles, currency } = this.#options;
     const address = state().members.get(self)?.address ?? self;
-    const ofDisks = cache
-      .usage()
-      .directories.map(({ path, shortage }) => shortage && shortageText(path, shortage));
+    const ofDisks =
+      ailments
+        ?.list()
+        .filter(isDiskAilment)
+        .map(({ text }) => text) ?? [];
     const ofCluster = currency?.isCutOff ? CUT_OFF : undefined;
     return [ofCluster, ...ofDisks, ...(troubles?.() ?? [])].flatMap((text) =>
       text === undefined ? [] : [`peer ${address}: ${text}`],

@@ -38,7 +38,7 @@ const PATIENCE_MS = 300;
 
 export interface PathReadinessOptions {
   readonly files: Pick<FileService, 'list'>;
-  readonly cache: Pick<SegmentCache, 'lookup'>;
+  readonly cache: Pick<SegmentCache, 'lookup' | 'confirmFiles'>;
   readonly stores: Pick<UnderStores, 'storeOf'>;
   readonly state: () => ClusterState;
   readonly changes: Pick<ChangesInForce, 'keepCurrent' | 'isWrittenSince'>;
@@ -94,6 +94,7 @@ export class PathReadiness {
     const { stores, state, clock } = this.#options;
     // No file outside the mounts is served, even if it is cached.
     stores.storeOf(root);
+    await within(clock, PATIENCE_MS, this.#options.cache.confirmFiles());
     // The caller may have heard of the verdict before this peer.
     const isOver = (): boolean => firstLoadOf(state(), root)?.state !== 'VERIFYING';
     await pollUntil(clock, 2 * PATIENCE_MS, isOver);

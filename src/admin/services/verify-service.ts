@@ -94,8 +94,8 @@ export class VerifyService {
     const { ring, calls, fullPeersOf } = this.#options;
     const { members, isReachable } = ring.readPlacement();
     const { responses } = await calls.repairStatus.askAll(members.filter(isReachable), null);
-    const fullNow = [...responses].flatMap(([peer, { fullDisks }]) =>
-      fullDisks?.length ? peer : [],
+    const fullNow = [...responses].flatMap(([peer, { fullDisks, hasNoDisk }]) =>
+      hasNoDisk === true || fullDisks?.length ? peer : [],
     );
     return [...fullPeersOf(job), ...fullNow];
   }

@@ -3,7 +3,7 @@
  * file stays open while it is used, and afterwards until too many are open: then the least recently
  * used one is closed.
  *
- * Invariant: a file in use is not closed, and each key is open at most once.
+ * Invariant: a file in use is not closed, and new users of a key share one file.
  */
 
 export interface PooledFile<F> {
@@ -20,6 +20,8 @@ export class FilePool<F> {
   readonly #close: (fd: F) => Promise<void>;
   readonly #files = new Map<string, PooledFile<F>>();
   readonly #closing = new Set<Promise<void>>();
+  /** Files that are closed after their last use, and get no new users. */
+  readonly #forgotten = new Set<PooledFile<F>>();
   #maxCount: number;
   #useCount = 0;
 
@@ -43,6 +45,7 @@ export class FilePool<F> {
 
   release(file: PooledFile<F>): void {
     file.userCount--;
+    if (file.userCount === 0 && this.#forgotten.delete(file)) this.#closeFile(file);
     this.#closeIdle();
   }
 
@@ -54,6 +57,15 @@ export class FilePool<F> {
     } finally {
       this.release(file);
     }
+  }
+
+  /** Each file is opened anew at its next use. */
+  forget(): void {
+    for (const file of this.#files.values()) {
+      if (file.userCount === 0) this.#closeFile(file);
+      else this.#forgotten.add(file);
+    }
+    this.#files.clear();
   }
 
   /** Closes the idle files now and every other file when its last user has finished. */
@@ -84,11 +96,15 @@ export class FilePool<F> {
       const [key, oldest] = this.#leastRecent() ?? [];
       if (key === undefined || !oldest) return;
       this.#files.delete(key);
-      // What matters is synced by other means, so a failed close of a cache file has no effect.
-      const forget = (): void => void this.#closing.delete(closing);
-      const closing: Promise<void> = oldest.opened.then(this.#close).then(forget, forget);
-      this.#closing.add(closing);
+      this.#closeFile(oldest);
     }
+  }
+
+  #closeFile(file: PooledFile<F>): void {
+    // What matters is synced by other means, so a failed close of a cache file has no effect.
+    const forget = (): void => void this.#closing.delete(closing);
+    const closing: Promise<void> = file.opened.then(this.#close).then(forget, forget);
+    this.#closing.add(closing);
   }
 
   /** Of the files without users. */

@@ -16,7 +16,7 @@ export function shortageText(path: string, { freeBytes, neededBytes }: DiskShort
     : `the disk of ${path} takes no more data although it has ${free} free: check its inodes and quotas`;
 }
 
-/** Whether a cache has refused a segment while its disk has too little room. Its error has the shortage. */
+/** Whether a cache has refused a segment because its disk has too little room, or does not work. */
 export function isDiskFull({ code, details }: WireError): boolean {
   return code === 'cache_full' && details?.['neededBytes'] !== undefined;
 }

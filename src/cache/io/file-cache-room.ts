@@ -115,6 +115,8 @@ export class FileCacheRoom {
     isOwn: IsOwn,
     demand: PartDemand,
   ): Promise<LargestParts> {
+    if (this.#parts.directories.every(({ state }) => state !== 'ok'))
+      return { sparing: 0, wanted: 0, hasNoDisk: true };
     return largestParts(await this.#contents(paths, isOwn), demand);
   }
 

@@ -6,8 +6,9 @@
  * Invariant: the data and the record of a segment were durable before `lookup` reports it.
  */
 import { setImmediate as soon } from 'node:timers/promises';
+import type { Ailments } from '../../base/ailments.ts';
 
-import type { Clock } from '../../base/clock.ts';
+import { within, type Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
 import { checkKey, type HashKey } from '../index/key-hash.ts';
@@ -60,6 +61,7 @@ import { moveSegment } from './regions/move-segment.ts';
 import type { SegmentPlan } from '../plan/cache-plan.ts';
 import { FileCacheRoom } from './file-cache-room.ts';
 import { DistantReads } from '../regions/distant-reads.ts';
+import { DiskWatch } from './disk-watch.ts';
 import { FileCachePlan } from './file-cache-plan.ts';
 
 interface Wiring {
@@ -80,6 +82,9 @@ export class FileSegmentCache implements SegmentCache {
   readonly #places: PlaceFinder<CacheDirectory>;
   readonly #reservations = new Map<Extent, FileReservation>();
   readonly #reserver: Reserver;
+  readonly #diskListeners: (() => void)[] = [];
+  readonly #leasers: (() => Promise<unknown>)[] = [];
+  #watches: readonly DiskWatch[] = [];
   #isClosed = false;
   /** Set until leases that the index logs may lack were taken again. */
   #leasing: Promise<void> | undefined;
@@ -117,6 +122,32 @@ export class FileSegmentCache implements SegmentCache {
     this.#parts.listeners.beforeEviction = listener;
   }
 
+  /** From now on the directories are probed, reported, and taken back after a fault. */
+  watchDisks(ailments: Ailments): void {
+    this.#watches = this.#parts.directories.map(
+      (directory) =>
+        new DiskWatch({
+          cache: this.#parts,
+          directory,
+          restartPlaces: () => this.#places.restart(directory),
+          lease: () => Promise.all(this.#leasers.map((lease) => lease())),
+          onChange: () => this.#diskListeners.forEach((listener) => listener()),
+          stamp: this.#reserver.stamp,
+          ailments,
+          clock: this.#wiring.clock,
+        }),
+    );
+  }
+
+  /** Calls the listener when a directory has gone out of service with its segments, or is back. */
+  onDiskChange(listener: () => void): void {
+    this.#diskListeners.push(listener);
+  }
+
+  async confirmFiles(): Promise<void> {
+    await Promise.all(this.#parts.directories.map((directory) => directory.confirmFiles()));
+  }
+
   async lookup(key: SegmentKey): Promise<ResidentSegment | undefined> {
     const id = this.#parts.reading.isDone
       ? this.#find(key)
@@ -136,6 +167,8 @@ export class FileSegmentCache implements SegmentCache {
     admission: Admission = 'wanted',
   ): Promise<Reservation> {
     this.#checkReservable(key, lengthBytes);
+    for (const { refilling } of this.#watches)
+      if (refilling) await within(this.#wiring.clock, this.#wiring.placeWaitMs, refilling);
     // Before that the bytes below a quota are not known.
     if (this.#wiring.retention.hasQuota(key.path)) {
       await Promise.all([this.#parts.reading.done, this.#leasing]);
@@ -371,6 +404,11 @@ export class FileSegmentCache implements SegmentCache {
   async drop(key: SegmentKey): Promise<boolean> {
     this.#checkOpen();
     const id = this.#find(key) || (await this.#findLater(key));
+    for (const { missed } of this.#outOfService()) missed.add(this.#wiring.hashKey(key), 'dropped');
+    return this.#dropEntry(id);
+  }
+
+  async #dropEntry(id: EntryId): Promise<boolean> {
     if (id === NO_ENTRY) return false;
     const copy = copyOf(this.#parts, id);
     this.#parts.table.kill(id);
@@ -380,6 +418,7 @@ export class FileSegmentCache implements SegmentCache {
     } catch {
       // The directory has counted the error. The segment is dropped in memory, but a restart may
       // bring it back.
+      copy.directory.missed.add(copy.hash, 'dropped');
     }
     return true;
   }
@@ -390,7 +429,10 @@ export class FileSegmentCache implements SegmentCache {
     if (this.#leasing) await this.#leasing;
     const id = this.#find(key);
     if (id !== NO_ENTRY && this.#parts.table.isLeased(id)) return 'leased';
-    return (await this.drop(key)) ? 'freed' : 'missing';
+    this.#checkOpen();
+    for (const { missed } of this.#outOfService()) missed.add(this.#wiring.hashKey(key), 'freed');
+    if (id !== NO_ENTRY && copyOf(this.#parts, id).directory.lacksLeases) return 'missing';
+    return (await this.#dropEntry(id)) ? 'freed' : 'missing';
   }
 
   lease(key: SegmentKey, job: JobId): boolean {
@@ -413,9 +455,13 @@ export class FileSegmentCache implements SegmentCache {
     return id === NO_ENTRY ? [] : [...this.#parts.table.leasesOf(id)];
   }
 
-  /** Evicts and frees nothing until `leasing` has taken the leases that must outlast a restart. */
-  awaitLeases(leasing: Promise<unknown>): void {
-    this.#leasing = this.#wiring.retention.waitFor(leasing).then(() => {
+  /**
+   * Evicts and frees nothing until `lease` has taken the leases that must outlast a restart. It is called
+   * again for each directory that returns.
+   */
+  awaitLeases(lease: () => Promise<unknown>): void {
+    this.#leasers.push(lease);
+    this.#leasing = this.#wiring.retention.waitFor(lease()).then(() => {
       this.#leasing = undefined;
       this.#wiring.changes.notify();
     });
@@ -477,20 +523,26 @@ export class FileSegmentCache implements SegmentCache {
 
   async inventory(job: JobId): Promise<Inventory> {
     await this.#parts.reading.done;
+    await this.confirmFiles();
     return this.#parts.table.inventory(job, soon);
   }
 
-  segments(roots?: readonly string[]): AsyncIterable<ResidentSegment> {
-    return listSegments(this.#parts, roots);
+  async *segments(
+    roots?: readonly string[],
+    isFreed?: (path: string) => boolean,
+  ): AsyncIterable<ResidentSegment> {
+    const remember = (): void => {
+      if (isFreed) for (const { missed } of this.#outOfService()) missed.addRule(isFreed);
+    };
+    // A directory may return during the listing, or go out.
+    remember();
+    yield* listSegments(this.#parts, roots);
+    remember();
   }
 
-  /**
-   * Bytes that the directories in service can hold when their disks have room for the configured
-   * size.
-   */
+  /** Bytes that the directories can hold when their disks work and have room for the configured size. */
   get configuredBytes(): number {
-    const serving = this.#parts.directories.filter(({ state }) => state !== 'failed');
-    return serving.reduce((sum, { configuredBytes }) => sum + configuredBytes, 0);
+    return this.#parts.directories.reduce((sum, { configuredBytes }) => sum + configuredBytes, 0);
   }
 
   /** Bytes by the group of their paths (see `retention.ts`). */
@@ -508,9 +560,9 @@ export class FileSegmentCache implements SegmentCache {
       pinnedBytes: table.spaceAtRank[RANK_PINNED] ?? 0,
       evictedSegmentCount: counters.evicted,
       corruptSegmentCount: counters.corrupt,
-      directories: directories.map(({ files, state, room }) => ({
+      directories: directories.map(({ files, health, room }) => ({
         path: files.directoryPath,
-        state: state === 'failed' ? 'failed' : 'ok',
+        state: health.fault ? 'failed' : 'ok',
         ...(room.shortage && { shortage: room.shortage }),
       })),
     };
@@ -520,10 +572,14 @@ export class FileSegmentCache implements SegmentCache {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#wiring.changes.notify();
-    await this.#parts.reading.stop();
+    await Promise.all([this.#parts.reading.stop(), ...this.#watches.map((watch) => watch.close())]);
     await this.#places.idle();
     await Promise.all(this.#parts.directories.map((directory) => directory.close()));
     await this.#wiring.pool.close();
+  }
+
+  #outOfService(): CacheDirectory[] {
+    return this.#parts.directories.filter(({ state }) => state !== 'ok');
   }
 
   #find(key: SegmentKey): EntryId {

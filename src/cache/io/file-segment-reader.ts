@@ -194,7 +194,8 @@ export class FileSegmentReader implements SegmentReader, PlacedSegment {
    * @returns the error for the reader.
    */
   unread(systemCode: string, message: string): RingloadError {
-    const { directory, region } = this.copy;
+    const { directory, region, location } = this.copy;
+    directory.files.readFailed(region, location.offset, this.lengthBytes);
     const cause = Object.assign(new Error(message), { code: systemCode });
     const error = directory.countFailure(`read cache file ${region.id}`, cause);
     dropUnreadable(this.#cache, this.copy, error, this.#reportedKey);

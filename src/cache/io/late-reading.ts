@@ -89,7 +89,7 @@ export class LateReading implements IndexReading {
       const segment = await region.find(hash, candidates);
       // Why: then the index has all segments, and the region may have been emptied.
       if (this.#isDone) return;
-      if (segment) this.#addSegment(segment);
+      if (segment && region.directory.state === 'ok') this.#addSegment(segment);
       if (this.#isResident(hash)) return;
     }
   }
@@ -114,7 +114,7 @@ export class LateReading implements IndexReading {
       for (const content of found.read) await this.#add(directory, content);
       return found;
     } catch (error) {
-      directory.fail(toRingloadError(error).message);
+      directory.fail(toRingloadError(error));
       return undefined;
     }
   }

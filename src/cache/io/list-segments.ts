@@ -38,7 +38,7 @@ export async function* listEntries(
     let sequence = 0;
     for (;;) {
       const region = nextRegion(directory, sequence);
-      if (!region || directory.state !== 'ok') break;
+      if (!region || !directory.hasSegments) break;
       sequence = region.sequence;
       yield* listRegion(cache, directory, region, roots);
     }
@@ -91,11 +91,14 @@ async function nextWindow(
   region: Region,
   scan: AsyncGenerator<ScannedWindow>,
 ): Promise<ScannedWindow | undefined> {
-  if (!isFilled(region)) return undefined;
+  if (!isFilled(region) || !directory.hasSegments) return undefined;
   directory.pin(region);
   try {
     const step = await directory.attempt(`list cache file ${region.id}`, () => scan.next());
     return step.done ? undefined : step.value;
+  } catch (error) {
+    if (directory.state === 'failed') return undefined;
+    throw error;
   } finally {
     directory.unpin(region);
   }

@@ -20,6 +20,8 @@ export interface LargestParts {
   readonly sparing: number;
   /** If all goes that is neither pinned nor leased. */
   readonly wanted: number;
+  /** No cache directory is in service, so other peers stand in. */
+  readonly hasNoDisk?: true;
 }
 
 /** What lies in a region, or below a quota. */

@@ -111,12 +111,25 @@ export class PlaceFinder<Directory extends ReclaimedDirectory> {
 
   /**
    * The directories in service. Those that need not evict anything for the segment come first.
-   * @throws cache_io
+   * @throws cache_full
    */
   #withoutEvictionFirst(lengthBytes: number): Directory[] {
     const directories = this.#inOrder();
     if (directories.length === 0) {
-      throw new RingloadError('cache_io', 'every cache directory has failed');
+      const paths = this.#options.parts.directories.map(({ files }) => files.directoryPath);
+      // With these details it counts as a full disk, so other peers stand in.
+      throw new RingloadError(
+        'cache_full',
+        `no cache directory is in service: ${paths.join(', ')}`,
+        {
+          details: {
+            lengthBytes,
+            directory: paths[0] ?? '',
+            freeBytes: 0,
+            neededBytes: lengthBytes,
+          },
+        },
+      );
     }
     if (directories.length === 1) return directories;
     const needsEviction = new Set(
@@ -157,6 +170,11 @@ export class PlaceFinder<Directory extends ReclaimedDirectory> {
   /** See {@link RegionReclaimer.expect}. */
   expect(): void {
     if (this.#options.parts.reading.isDone) for (const places of this.#places) places.expect();
+  }
+
+  /** See {@link RegionReclaimer.restart}. */
+  async restart({ index }: Directory): Promise<void> {
+    await this.#places[index]?.restart();
   }
 
   /** Resolves when no directory is making space. */

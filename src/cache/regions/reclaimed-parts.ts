@@ -32,7 +32,7 @@ export interface ReclaimedDirectory {
     readonly obstacle: 'busy' | 'full' | undefined;
     readonly shortage: DiskShortage | undefined;
   };
-  readonly state: 'ok' | 'failed' | 'closed';
+  readonly state: 'ok' | 'failed' | 'returning' | 'closed';
   readonly capacityBytes: number;
   reservedBytes: number;
   /** @throws cache_io when the directory is out of service. */

@@ -96,6 +96,12 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     if (!this.#directory.set.open) this.#prepareNext();
   }
 
+  /** For a directory that is out of service: its fault may have interrupted the emptying of a region. */
+  async restart(): Promise<void> {
+    await this.idle();
+    this.#isInterrupted = true;
+  }
+
   /** Resolves when no call is under way. */
   async idle(): Promise<void> {
     await this.#queue;

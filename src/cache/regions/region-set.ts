@@ -131,10 +131,22 @@ export class RegionSet {
     return ++this.#sequence;
   }
 
+  /** Makes the set ready for another {@link adopt}. Sequences keep growing. */
+  reset(): void {
+    for (const region of this.regions) {
+      region.knownIndexTail = Math.max(region.knownIndexTail, region.indexTail);
+      region.clear();
+      region.state = 'free';
+    }
+    for (const list of [this.#free, this.#shelved, this.#sealed]) list.length = 0;
+    this.#open = undefined;
+    this.#abandonedCount = 0;
+  }
+
   /** Sets the regions that recovery found filled. The newest one is filled further. */
   adopt(filled: Region[]): void {
     filled.sort((left, right) => left.sequence - right.sequence);
-    this.#sequence = filled.at(-1)?.sequence ?? 0;
+    this.#sequence = Math.max(this.#sequence, filled.at(-1)?.sequence ?? 0);
     const newest = filled.pop();
     for (const region of filled) this.#seal(region);
     if (newest) {
@@ -150,6 +162,7 @@ export class RegionSet {
     if (!next) invariant(false, 'a free region is there to be opened');
     if (this.#open) this.#seal(this.#open);
     next.state = 'open';
+    next.knownIndexTail = 0;
     this.#open = next;
     return next;
   }

@@ -46,6 +46,8 @@ export class Region {
   salt = 0;
   /** Length of the valid part of the sidecar, in bytes. */
   indexTail = 0;
+  /** The length that the sidecar had when the directory went out of service. */
+  knownIndexTail = 0;
   /** Whether its data file has its full size on the disk. */
   isAllocated = false;
   /** The file system cannot reserve blocks, so a write may still find the disk full. */

@@ -10,6 +10,8 @@ import type { Founding, Proposal } from './entering/founding.ts';
 export const MEMBER_CALLS = {
   // Raft
   raft: message<RaftFrame>('raft'),
+  /** See `hung-logs.ts`. */
+  logHangs: message<null>('member.logHangs'),
   snapshotPiece: call<SnapshotPiece, { next: number }>('raft.snapshotPiece', 10_000),
   /** The deadline is short, so that the proposer has time left for another leader. */
   propose: call<Command, CommandResult>('cluster.propose', 3000),

@@ -7,6 +7,7 @@
  * complete, checked and durable.
  */
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
+import { isDiskFull } from '../../base/model/disk-shortage.ts';
 import { cancellation, type StopSignal } from '../../base/stop-signal.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -264,6 +265,9 @@ export class SegmentLoader {
     const isFailure = outcome instanceof RingloadError;
     if (this.#fills.get(fill.name) === fill) this.#fills.delete(fill.name);
     if (!isFailure) this.#storedCount++;
+    // A stand-in gets the new bytes of a reload, so the old ones must not stay here.
+    else if (fill.request.reload === true && isDiskFull(outcome))
+      this.#options.cache.free(fill.request.key).catch(() => undefined);
     fill.endDemand?.();
     for (const waiter of fill.waiters.splice(0)) {
       const { request, leave } = waiter;

@@ -5,6 +5,7 @@ import type {
   DoctorService,
   HealthService,
 } from '../../http/contract/services.ts';
+import { isDiskAilment } from '../../base/ailments.ts';
 import { wrong } from '../../admin/doctor/check.ts';
 import { checkDisks } from '../../admin/doctor/io/disk-checks.ts';
 import { checkExposure, checkLimits, checkSending } from '../../admin/doctor/peer-checks.ts';
@@ -42,6 +43,10 @@ export function openDoctor({
     ...services.health
       .notReadyReasons('reads')
       .map((reason) => wrong('ready', reason, 'see the log of the peer')),
+    ...local.ailments
+      .list()
+      .filter(isDiskAilment)
+      .map(({ text, remedy }) => wrong('disk', text, remedy)),
     ...troubles().map((text) =>
       wrong('access', text, 'correct or replace the file; the peer reads it within seconds'),
     ),
@@ -55,7 +60,16 @@ export function openDoctor({
     clock,
     groups: [
       ['ready', () => Promise.resolve(checkReadiness())],
-      ['disk', () => checkDisks({ dataDir, usage: () => cache.usage(), clock })],
+      [
+        'disk',
+        () =>
+          checkDisks({
+            dataDir,
+            usage: () => cache.usage(),
+            ailments: local.ailments.list(),
+            clock,
+          }),
+      ],
       ['limits', () => Promise.resolve(checkLimits())],
       ['sending', () => Promise.resolve([checkSending(whyCopying(local.hot))])],
       [

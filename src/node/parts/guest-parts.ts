@@ -122,6 +122,7 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     logger,
   });
   closer.own('selected files', keeper);
+  cache.onDiskChange(() => keeper.diskChanged());
   visit.usage = () => {
     const { tally, fault } = keeper;
     const ailments = local.ailments.list();

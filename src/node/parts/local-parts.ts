@@ -168,6 +168,7 @@ export async function openLocalParts(
     logger,
   });
   closer.add('segment cache', () => cache.close());
+  cache.watchDisks(ailments);
   const control = closer.own('control of requests', openControl(loaded));
   const health = new MountHealth(systemClock);
   const hosts = new InodeLink();

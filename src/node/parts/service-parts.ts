@@ -36,7 +36,7 @@ import {
   votersSeen,
 } from '../../admin/services/health-service.ts';
 import { NodeJobService, JobWaits } from '../../admin/services/job-service.ts';
-import { directoryHealth } from '../../admin/doctor/io/disk-checks.ts';
+import { resolve } from 'node:path';
 import { ChangeFeed } from '../../admin/services/change-feed.ts';
 import { EventBook } from '../../admin/services/event-book.ts';
 import { NodeHistoryService } from '../../admin/services/history-service.ts';
@@ -318,7 +318,10 @@ export function openServices(context: Context): Services {
   });
   metrics.watch({
     cache: () => local.cache.usage(),
-    directories: () => directoryHealth(dataDir, () => local.cache.usage()),
+    directories: () => [
+      resolve(dataDir),
+      ...local.cache.usage().directories.map(({ path }) => path),
+    ],
     mounts: () => local.health.states(),
     raft: () => consensus.status(),
     voters: () => votersSeen(localView()),

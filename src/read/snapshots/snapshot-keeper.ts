@@ -38,7 +38,7 @@ export interface SnapshotKeeperOptions {
     leaseHolders(): ReadonlySet<JobId>;
     leasesOf(key: SegmentKey): JobId[];
     endLease(key: SegmentKey, job: JobId): unknown;
-    awaitLeases(leasing: Promise<unknown>): void;
+    awaitLeases(lease: () => Promise<unknown>): void;
   };
   /** No snapshot keeps these versions any more: the judge of versions may drop them. */
   readonly onGivenUp: (records: readonly FileRecord[]) => Promise<unknown>;
@@ -58,7 +58,7 @@ export class SnapshotKeeper {
 
   constructor(options: SnapshotKeeperOptions) {
     this.#options = options;
-    options.cache.awaitLeases(this.#queue(() => this.#leaseAll()));
+    options.cache.awaitLeases(() => this.#queue(() => this.#leaseAll()));
     this.#unsubscribe = options.state.onChange(() => {
       this.#follow();
     });

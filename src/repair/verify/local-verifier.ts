@@ -41,6 +41,7 @@ export class LocalVerifier {
     const keys = lists.flatMap(({ record, indexes }) =>
       indexes.map((index) => segmentKeyOf(record, index)),
     );
+    await this.#options.cache.confirmFiles();
     const checks: SegmentCheck[] = [];
     await forEachAtOnce(keys, LANES, async (key, at) => {
       checks[at] = await this.#options.cache.check(key);

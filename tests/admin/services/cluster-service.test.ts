@@ -1,4 +1,6 @@
 import test from 'ava';
+import { wallClock } from '../../cache/support/wall-clock.ts';
+import { DiskHealth } from '../../../src/cache/io/regions/disk-health.ts';
 import { RingloadError } from '../../../src/base/errors.ts';
 import { epoch, logIndex, type PeerId } from '../../../src/base/ids.ts';
 import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
@@ -246,6 +248,7 @@ test('health: a disk that is too full is a warning that names peer, directory an
     state: () => stateOf([memberOf('a')]),
     leader: () => idOf('a'),
     cache: { usage: () => usage } as unknown as MemorySegmentCache,
+    ailments: { list: () => [new DiskHealth('/1', wallClock, 5).ailment(shortage)!] },
   });
   t.deepEqual(health.notReadyReasons('loads'), []);
   t.deepEqual(health.warnings(), [
@@ -281,7 +284,7 @@ function reasons(
   return health.notReadyReasons(purpose);
 }
 
-test('health: loads need a leader, membership and a disk; cached reads only a disk', (t) => {
+test('health: loads need a leader, membership and a disk; reads need none of these', (t) => {
   t.deepEqual(reasons({}), []);
   t.deepEqual(reasons({ leader: false }), ['no leader is elected']);
   t.deepEqual(reasons({ state: 'none' }), ['this peer is not a member yet']);
@@ -289,7 +292,7 @@ test('health: loads need a leader, membership and a disk; cached reads only a di
   t.deepEqual(reasons({ isDiskOk: false }), ['no cache directory is in service']);
   t.deepEqual(reasons({ obstacle: 'closed' }, 'reads'), ['closed']);
   t.deepEqual(reasons({ leader: false, state: 'none' }, 'reads'), []);
-  t.deepEqual(reasons({ isDiskOk: false }, 'reads'), ['no cache directory is in service']);
+  t.deepEqual(reasons({ isDiskOk: false }, 'reads'), []);
 });
 
 test('remove: by force ends at its deadline, also at a leader whose rounds stand still', async (t) => {

@@ -285,14 +285,14 @@ test('faults: a directory that cannot be used at start does not keep the others 
   await cache.close();
 });
 
-test('faults: with every directory out, reads miss and reservations say cache_io', async (t) => {
+test('faults: with every directory out, reads miss and reservations say cache_full', async (t) => {
   await using folder = await temporaryFolder();
   const disk = newFaultyDisk();
   disk.fault = (operation) => (operation === 'prepare' ? 'EROFS' : undefined);
   const cache = await openTwo(folder.path, disk);
   t.is(await cache.lookup(keyOf(1)), undefined);
   t.is(await cache.open(keyOf(1)), undefined);
-  t.is(codeOf(await t.throwsAsync(cache.reserve(keyOf(1), 10))), 'cache_io');
+  t.is(codeOf(await t.throwsAsync(cache.reserve(keyOf(1), 10))), 'cache_full');
   t.is(cache.usage().capacityBytes, 0);
   await cache.close();
 });

@@ -1,5 +1,6 @@
 /** Mounted volumes and failing system calls: what root and two Debian packages make possible. */
-import { execFile, execFileSync } from 'node:child_process';
+import { execFile, execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -88,6 +89,21 @@ export class Volume implements AsyncDisposable {
   /** As after an error that ext4 cannot go on from: nothing is written any more. */
   async breakDown(): Promise<void> {
     await run('mount', ['-o', 'remount,abort', this.path]);
+  }
+
+  /** All changes wait until the result is disposed of, or this process ends. */
+  async freeze(): Promise<AsyncDisposable> {
+    const thaw = spawn('sh', ['-c', 'read -r _; fsfreeze -u "$0"', this.path], {
+      stdio: ['pipe', 'ignore', 'ignore'],
+      detached: true,
+    });
+    await run('fsfreeze', ['-f', this.path]);
+    return {
+      [Symbol.asyncDispose]: async () => {
+        thaw.stdin.end();
+        await once(thaw, 'exit');
+      },
+    };
   }
 
   async unmount(): Promise<void> {

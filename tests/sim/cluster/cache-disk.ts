@@ -9,6 +9,11 @@ import type { Life } from './life.ts';
 export const USUAL_SYNC_MS = 2;
 const SECTOR_BYTES = 512;
 
+/** After this time the I/O layer fails all calls to a disk that hangs. */
+const HUNG_AFTER_MS = 8000;
+
+export type DiskFault = 'hangs' | 'failed' | 'emptied';
+
 interface Inode {
   bytes: Uint8Array;
   length: number;
@@ -27,11 +32,26 @@ export class SimCacheDisk {
   readonly weather: DiskWeather = { syncMaxMs: USUAL_SYNC_MS, isFull: false };
   #names = new Map<string, Inode>();
   #durableNames = new Map<string, Inode>();
+  #fault: DiskFault | undefined;
+  /** Calls that hang. They take effect when the disk recovers, also if their callers have given up. */
+  readonly #hanging: (() => void)[] = [];
+  #isOverdue = false;
   /** Told of what goes wrong, by kind. */
   readonly #count: (what: string, by: number) => void;
 
   constructor(count: (what: string, by: number) => void) {
     this.#count = count;
+  }
+
+  strike(fault: DiskFault): void {
+    this.#fault = fault;
+    if (fault === 'emptied') for (const names of [this.#names, this.#durableNames]) names.clear();
+  }
+
+  recover(): void {
+    this.#fault = undefined;
+    this.#isOverdue = false;
+    for (const call of this.#hanging.splice(0)) call();
   }
 
   /** Files that lie elsewhere than in that directory. */
@@ -66,11 +86,25 @@ export class SimCacheDisk {
   /** The disk as one life of the process uses it. */
   access(life: Life, chance: Chance): Disk {
     const { weather } = this;
+    const call: typeof settle = (action, resolve, reject) => {
+      const fail = (code: string) => reject(Object.assign(new Error(code), { code }));
+      if (this.#fault === 'failed') return fail('EIO');
+      if (this.#fault !== 'hangs') return settle(action, resolve, reject);
+      if (this.#isOverdue) return fail('EHUNG');
+      const deadline = life.clock.setTimer(HUNG_AFTER_MS, () => {
+        this.#isOverdue = true;
+        fail('EHUNG');
+      });
+      this.#hanging.push(() => {
+        deadline.cancel();
+        settle(action, resolve, reject);
+      });
+    };
     const quick = <T>(action: () => T): Promise<T> =>
       new Promise((resolve, reject) => {
         if (!life.begin()) return;
         life.deliver(() => {
-          settle(action, resolve, reject);
+          call(action, resolve, reject);
         });
       });
     const sync = (action: () => void): Promise<void> =>
@@ -79,7 +113,7 @@ export class SimCacheDisk {
         const latencyMs = chance.between(0.1, weather.syncMaxMs);
         if (latencyMs > USUAL_SYNC_MS) this.#count('disk.slowSyncs', 1);
         life.clock.setTimer(latencyMs, () => {
-          settle(action, resolve, reject);
+          call(action, resolve, reject);
         });
       });
     const file = (inode: Inode): DiskFile => ({

@@ -60,6 +60,7 @@ import { StallWatch } from '../../../src/base/stall-watch.ts';
 
 /** A started process, as far as it has got. */
 export interface Running {
+  ailments?: Ailments;
   readonly life: Life;
   cache: FileSegmentCache | undefined;
   endpoint: DataEndpoint | undefined;
@@ -284,6 +285,8 @@ export class SimPeer {
       dataServer: { port: 1, close: () => Promise.resolve() },
       cluster: { id: this.identity.membership?.clusterId },
     };
+    running.ailments = opened.ailments;
+    if (world.hasSickDisks) cache.watchDisks(opened.ailments);
     const cluster = await this.#formCluster(running, opened, closer);
     const order = openSimChanges({
       local: opened,

@@ -28,6 +28,8 @@ export class Violation extends Error {
 }
 
 export class World {
+  /** The peers probe their disks, and take them back after a fault. */
+  hasSickDisks = false;
   readonly seed: number;
   readonly time: VirtualTime;
   readonly bug: PlantedBug | undefined;

@@ -6,6 +6,8 @@ import {
   Rounds,
   type DirectedRound,
 } from '../../history/rounds.ts';
+import { DISK_STORIES, type DiskStory } from './disk-stories.ts';
+import { Reloads } from '../../history/reloads.ts';
 import { DRAWN_RELOADS, needsWrites, play, type Story } from '../../history/stories.ts';
 import { Tally } from '../../history/tally.ts';
 import { SimScene } from './sim-scene.ts';
@@ -74,6 +76,12 @@ export function runStory(seed: number, story: Story, log?: Log): Promise<Tally> 
     await scene.addGuests(story === DRAWN_RELOADS && seed % 3 === 0 ? 1 : 0);
     await play(story, scene, tally);
   });
+}
+
+export function runDiskStory(seed: number, story: DiskStory, log?: Log): Promise<Tally> {
+  const scene = new SimScene(seed, { log, isReadOnly: true });
+  scene.world.hasSickDisks = true;
+  return simulate(scene, (tally) => DISK_STORIES[story](new Reloads(scene, tally), scene));
 }
 
 /** Ends at the first broken promise. */

@@ -258,6 +258,10 @@ export class MemorySegmentCache implements SegmentCache {
     return Promise.resolve(this.#eviction.expire());
   }
 
+  async confirmFiles(): Promise<void> {}
+
+  onDiskChange(): void {}
+
   usage(): CacheUsage {
     let usedBytes = 0;
     for (const { lengthBytes } of this.#contents.segments.values())

@@ -1,18 +1,19 @@
-/** Checks the directories of this peer: state, room, file system, speed. */
+/** Checks the directories of this peer: room, file system, speed. */
 import { constants } from 'node:fs';
 import { stat, statfs, type FileHandle, open, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import type { Clock } from '../../../base/clock.ts';
-import { shortageText } from '../../../base/model/disk-shortage.ts';
+import { isOutOfUse, type Ailment } from '../../../base/ailments.ts';
 import { formatSize, MIB } from '../../../base/units.ts';
 import type { CacheUsage } from '../../../cache/segment-cache.ts';
 import { LARGE_BUFFER_BYTES, PageBuffers } from '../../../load/fill/io/lanes/page-buffers.ts';
 import type { CheckResult } from '../../../http/contract/services.ts';
-import { note, ok, timed, wrong } from '../check.ts';
+import { note, ok, timed } from '../check.ts';
 
 export interface DiskOptions {
   readonly dataDir: string;
   readonly usage: () => Pick<CacheUsage, 'directories'>;
+  readonly ailments: readonly Ailment[];
   readonly clock: Clock;
 }
 
@@ -49,25 +50,13 @@ const UNFIT: Readonly<Record<string, string>> = {
   lustre: 'is reached over the network',
 };
 
-export async function checkDisks(options: DiskOptions): Promise<readonly CheckResult[]> {
-  const { dataDir, usage } = options;
-  const directories = await directoryHealth(dataDir, usage);
-  const shortages = new Map(usage().directories.map(({ path, shortage }) => [path, shortage]));
-  const sound: string[] = [];
-  const results: CheckResult[] = [];
-  for (const directory of directories) {
-    const { path } = directory;
-    const setting = path === dataDir ? 'peer.dataDir' : 'cache.directories';
-    const shortage = shortages.get(path);
-    const trouble = shortage ? shortageText(path, shortage) : directoryTrouble(directory);
-    if (!directory.isFailed) sound.push(path);
-    if (trouble === undefined) continue;
-    const remedy = directory.isFailed
-      ? `repair the disk or change ${setting}, then restart the peer`
-      : `free space on that disk, or change ${setting}`;
-    results.push(wrong(DISK, trouble, remedy));
-  }
-  return [...results, ...(await checkDevices(sound, options))];
+export function checkDisks(options: DiskOptions): Promise<readonly CheckResult[]> {
+  const { dataDir, usage, ailments } = options;
+  const paths = new Set([dataDir, ...usage().directories.map(({ path }) => path)]);
+  return checkDevices(
+    [...paths].filter((path) => !isOutOfUse(ailments, resolve(path))),
+    options,
+  );
 }
 
 /** Disks are measured side by side, each once. */
@@ -203,44 +192,4 @@ async function transfer(
   }
   const seconds = Math.max(1e-6, (clock.nowMs() - startedMs) / 1000);
   return { bytes, bytesPerSecond: bytes / seconds };
-}
-
-/** The Raft log needs some room for its next files; a peer whose data directory is full ends. */
-const DATA_DIR_MIN_BYTES = 64 * MIB;
-
-export interface DirectoryHealth {
-  readonly path: string;
-  readonly isFailed: boolean;
-  readonly isFull: boolean;
-}
-
-/**
- * Which directories of this peer fail or have no room: those of the cache, and the data directory.
- */
-export async function directoryHealth(
-  dataDir: string,
-  usage: () => Pick<CacheUsage, 'directories'>,
-): Promise<readonly DirectoryHealth[]> {
-  const own = await dataDirHealth(dataDir);
-  const ofCache = usage().directories.map(({ path, state, shortage }) => ({
-    path,
-    isFailed: state === 'failed',
-    isFull: shortage !== undefined,
-  }));
-  return [own, ...ofCache.filter(({ path }) => path !== dataDir)];
-}
-
-async function dataDirHealth(path: string): Promise<DirectoryHealth> {
-  try {
-    const { bavail, bsize } = await statfs(path);
-    return { path, isFailed: false, isFull: bavail * bsize < DATA_DIR_MIN_BYTES };
-  } catch {
-    return { path, isFailed: true, isFull: false };
-  }
-}
-
-/** A phrase for people; undefined if the directory is in order. */
-export function directoryTrouble({ path, isFailed, isFull }: DirectoryHealth): string | undefined {
-  if (isFailed) return `the directory ${path} has failed`;
-  return isFull ? `the disk of ${path} is almost full` : undefined;
 }

@@ -1,6 +1,6 @@
 /**
- * One cache directory: its regions and files, the users of each region, and the number of recent
- * errors. After too many errors the directory is out of service until the next start.
+ * One cache directory: its regions and files, the users of each region, and whether it is in
+ * service. `disk-health.ts` says when it goes out, and `../disk-watch.ts` takes it back.
  *
  * Invariant: a region is reset only when no user has pinned it.
  */
@@ -19,13 +19,13 @@ import type { RegionSet } from '../../regions/region-set.ts';
 import { encodeSummary, type SummaryEntry } from '../../regions/region-summary.ts';
 import type { SegmentTable } from '../../index/segment-table.ts';
 import { cacheIoError, isDiskFull, isShortOfFiles } from './disk.ts';
+import { DiskHealth, isOfDisk } from './disk-health.ts';
+import { MissedDrops } from './missed-drops.ts';
 import { DiskRoom } from './disk-room.ts';
 import { GroupCommit, type CommitRest, type CommitTarget } from './group-commit.ts';
 import type { RegionFiles } from './region-files.ts';
 import type { SegmentRecord } from '../../regions/sidecar-format.ts';
 
-/** The directory fails when `errorMaxCount` errors occur within this time. */
-const ERROR_WINDOW_MS = 60_000;
 /** How often it is looked whether serving threads have finished with an emptied region. */
 const USERS_POLL_MS = 20;
 
@@ -56,14 +56,22 @@ export class CacheDirectory implements CommitTarget {
   readonly room: DiskRoom;
   readonly logger: Logger;
   readonly crc32c: Crc32c;
-  state: 'ok' | 'failed' | 'closed' = 'ok';
+  readonly health: DiskHealth;
+  readonly missed = new MissedDrops();
+  /** `returning`: its segments are read into the index again, and it takes no new ones yet. */
+  state: 'ok' | 'failed' | 'returning' | 'closed' = 'ok';
+  /** Set while returned segments wait for their leases, so that none may be freed. */
+  lacksLeases = false;
+  /** Called when the health may have changed. */
+  onHealth = (): void => undefined;
+  /** Called after an error of the disk of a directory in service. */
+  onError = (): void => undefined;
   /**
    * Bytes reserved since the start. New segments go to the directory where this is the smallest
    * part of the capacity.
    */
   reservedBytes = 0;
   readonly #parts: CacheDirectoryParts;
-  #errorTimesMs: number[] = [];
   #isSparseLogged = false;
   readonly #resets = new Set<Promise<void>>();
   /** Summaries that are being written. */
@@ -84,7 +92,12 @@ export class CacheDirectory implements CommitTarget {
     this.logger = parts.logger;
     this.crc32c = parts.crc32c;
     const { clock, demands, files, set, logger, onChange } = parts;
-    this.room = new DiskRoom({ set, files, clock, logger, onChange });
+    this.health = new DiskHealth(files.directoryPath, clock, parts.errorMaxCount);
+    const onRoom = (): void => {
+      onChange();
+      this.onHealth();
+    };
+    this.room = new DiskRoom({ set, files, clock, logger, onChange: onRoom });
     this.commits = new GroupCommit(this, demands && { clock, demands });
   }
 
@@ -100,6 +113,23 @@ export class CacheDirectory implements CommitTarget {
    */
   get capacityBytes(): number {
     return this.set.capacityBytes;
+  }
+
+  get hasSegments(): boolean {
+    return this.state === 'ok' || this.state === 'returning';
+  }
+
+  /** No thread reads or writes a region. */
+  get isUnused(): boolean {
+    return this.set.regions.every(
+      (each) => each.pinCount === 0 && !this.#parts.board.isUsed(each.slot),
+    );
+  }
+
+  /** Takes the directory out of service if files of it were deleted. Never rejects. */
+  async confirmFiles(): Promise<void> {
+    if (this.state !== 'ok') return;
+    await this.attempt('list the files', () => this.files.confirm()).catch(() => undefined);
   }
 
   /**
@@ -171,7 +201,7 @@ export class CacheDirectory implements CommitTarget {
 
   /** @throws cache_io when the directory is out of service. */
   checkServing(): void {
-    if (this.state !== 'ok') {
+    if (!this.hasSegments) {
       throw new RingloadError(
         'cache_io',
         `the cache directory ${this.files.directoryPath} is ${this.state}`,
@@ -299,7 +329,7 @@ export class CacheDirectory implements CommitTarget {
    * read.
    */
   abandon(region: Region): void {
-    if (region.state === 'abandoned') return;
+    if (region.state === 'abandoned' || this.state === 'failed') return;
     this.set.abandon(region);
     this.logger.warn('stopped writing to a cache file until the next start', {
       region: region.id,
@@ -308,12 +338,39 @@ export class CacheDirectory implements CommitTarget {
   }
 
   /** Takes the directory out of service and drops its segments from the index. */
-  fail(reason: string): void {
-    if (this.state !== 'ok') return;
+  fail(error: RingloadError): void {
+    if (this.state === 'closed') return;
+    this.health.failed(error);
+    if (this.state === 'failed') return;
+    const wasServing = this.state === 'ok';
     this.state = 'failed';
     let lostCount = 0;
     for (const region of this.set.regions) lostCount += this.table.purgeRegion(region.slot);
-    this.logger.error('took a cache directory out of service', { reason, lostCount });
+    this.files.forgetOpen();
+    if (wasServing)
+      this.logger.error('took a cache directory out of service', {
+        reason: error.message,
+        lostCount,
+      });
+    this.#parts.onChange();
+    this.onHealth();
+  }
+
+  /** Forgets what the regions held, so that they can be recovered. They must be unused. */
+  async beginReturn(): Promise<void> {
+    await Promise.all([...this.#resets, ...this.#summaries, this.#prepared?.made]);
+    this.#prepared = undefined;
+    this.files.forgetOpen();
+    this.set.reset();
+    this.lacksLeases = true;
+    this.state = 'returning';
+  }
+
+  endReturn(): void {
+    this.state = 'ok';
+    this.missed.clear();
+    this.health.recovered();
+    this.logger.info('took a cache directory back into service');
     this.#parts.onChange();
   }
 
@@ -321,7 +378,7 @@ export class CacheDirectory implements CommitTarget {
   async close(): Promise<void> {
     this.room.close();
     await this.commits.idle();
-    if (this.state === 'ok') this.state = 'closed';
+    if (this.hasSegments) this.state = 'closed';
     for (const timer of this.#waiting.values()) timer.cancel();
     await this.commits.idle();
     await Promise.all([...this.#resets, ...this.#summaries, this.#prepared?.made]);
@@ -356,11 +413,11 @@ export class CacheDirectory implements CommitTarget {
   }
 
   #countError(error: RingloadError): void {
+    if (!this.hasSegments) return;
     this.logger.warn('cache directory error', { reason: error.message });
-    if (isDiskFull(error) || isShortOfFiles(error)) return;
-    const nowMs = this.#parts.clock.nowMs();
-    this.#errorTimesMs = this.#errorTimesMs.filter((atMs) => nowMs - atMs < ERROR_WINDOW_MS);
-    this.#errorTimesMs.push(nowMs);
-    if (this.#errorTimesMs.length >= this.#parts.errorMaxCount) this.fail(error.message);
+    // A return that has missed a file would give up its segments for good.
+    const endsReturn = this.state === 'returning' && !isDiskFull(error);
+    if (endsReturn || this.health.isFatal(error)) this.fail(error);
+    if (isOfDisk(error)) this.onError();
   }
 }

@@ -10,6 +10,7 @@ import {
   open,
   readdir,
   rm,
+  stat,
   statfs,
   truncate,
   type FileHandle,
@@ -127,6 +128,8 @@ export interface Disk {
   prepareDirectory(path: string): Promise<void>;
   /** Names of the files in it. */
   list(path: string): Promise<string[]>;
+  /** A text that changes with the names in the directory. Undefined: only {@link list} can tell. */
+  stampOf?(path: string): Promise<string | undefined>;
   remove(path: string): Promise<void>;
   /** Opens for reading and writing; `create` makes the file when it is missing. */
   open(path: string, options: { create: boolean }): Promise<DiskFile>;
@@ -143,6 +146,9 @@ export interface Disk {
 }
 
 const preallocator = new Preallocator();
+/** Changes that are closer together may get the same time from a file system. */
+const TIME_GRAIN_MS = 2000;
+const PROBE_NAME = '.ringload-probe';
 /** Unit of `blocks` in the response of `stat`, on every file system. */
 const STAT_BLOCK_BYTES = 512;
 /** Complaints of `fallocate` that mean a full disk, with their error codes. */
@@ -215,6 +221,11 @@ export const nodeDisk: Disk = {
     return entries.filter((entry) => entry.isFile()).map((entry) => entry.name);
   },
 
+  async stampOf(path) {
+    const { dev, ino, ctimeMs } = await stat(path);
+    return Date.now() - ctimeMs < TIME_GRAIN_MS ? undefined : [dev, ino, ctimeMs].join();
+  },
+
   async remove(path) {
     await rm(path, { force: true });
   },
@@ -255,6 +266,17 @@ export const nodeDisk: Disk = {
 
 function withDescriptor<T>(open: () => Promise<T>): Promise<T> {
   return retryForDescriptor(open, pause);
+}
+
+/** Writes and syncs a small file in the directory. */
+export async function probeDisk(disk: Disk, directoryPath: string): Promise<void> {
+  const file = await disk.open(`${directoryPath}/${PROBE_NAME}`, { create: true });
+  try {
+    await file.write(new Uint8Array(1), 0);
+    await file.datasync();
+  } finally {
+    await file.close();
+  }
 }
 
 /** Whether the disk is full. A full disk does not count as a fault of the disk. */

@@ -1,5 +1,5 @@
 /**
- * Finds the filled regions of one directory when the cache is opened, and reads the newest one,
+ * Finds the filled regions of one directory when the cache is opened or the directory returns, and reads the newest one,
  * which is filled further. Of the others it reads the summaries; the rest is read afterwards, see
  * `late-reading.ts`.
  */
@@ -54,6 +54,8 @@ export async function recoverDirectory(directory: CacheDirectory): Promise<Recov
     if (region.state === 'free' && region.indexTail > SIDECAR_HEADER_BYTES) newest = region;
   }
   set.adopt(newest ? [...named, newest] : []);
+  // Threads remember bytes by their place, so the places of lost records must not be used again.
+  if (newest && newest.indexTail < newest.knownIndexTail) set.sealEarly(newest);
   // The region that is filled further may come from a system that could not reserve its blocks.
   if (newest) newest.isSparse = await files.isSparse(newest).catch(() => false);
   await directory.room.fit();
@@ -73,7 +75,14 @@ async function readHeader(
     const length = await files.useSidecar(region, (file) => file.read(bytes, 0));
     if (length === 0) return 'none';
     const header = decodeHeader(bytes.subarray(0, length), crc32c);
-    if (header?.regionId === region.id && header.regionSizeBytes === region.sizeBytes) {
+    // Threads remember bytes by the sequence of their region, so another disk must not bring an old one.
+    const isKnownOrNewer =
+      header && (header.salt === region.salt || header.sequence > region.sequence);
+    if (
+      isKnownOrNewer &&
+      header.regionId === region.id &&
+      header.regionSizeBytes === region.sizeBytes
+    ) {
       region.sequence = header.sequence;
       region.salt = header.salt;
       return 'sound';
@@ -83,10 +92,7 @@ async function readHeader(
   } catch (error) {
     // Continue: one unreadable file must not cost the other regions. If the fault persists, it
     // shows again when the region is filled.
-    directory.logger.warn('cannot read a cache file', {
-      region: region.id,
-      reason: String(error),
-    });
+    directory.countFailure(`read cache file ${region.id}`, error);
     return 'none';
   }
 }
@@ -256,8 +262,8 @@ async function readRegion(
     }
   } catch (error) {
     // The region may have records that could not be read, so it must not be written to.
+    directory.countFailure(`read all of cache file ${region.id}`, error);
     directory.abandon(region);
-    logger.warn('cannot read all of a cache file', { region: region.id, reason: String(error) });
   }
   if (damagedCount > 0) {
     logger.warn('dropped damaged index entries', { region: region.id, damagedCount });

@@ -4,6 +4,7 @@
  * classes decide what is valid.
  */
 import { basename, join } from 'node:path';
+import { declareFilesStale } from '../../../base/io/stale-files.ts';
 
 import { failpoint } from '../../../base/failpoint.ts';
 import type { Crc32c } from '../../segment-cache.ts';
@@ -18,7 +19,7 @@ import {
   encodeHeader,
   type SegmentRecord,
 } from '../../regions/sidecar-format.ts';
-import type { Disk, DiskFile } from './disk.ts';
+import { probeDisk, type Disk, type DiskFile } from './disk.ts';
 import type { FilePool } from '../../../base/limits/file-pool.ts';
 import type { SidecarSource } from './sidecar-scan.ts';
 
@@ -37,6 +38,13 @@ export class RegionFiles {
   /** Each segment of a load asks for the same path, and a text that is known has its hash already. */
   #lastData: { readonly id: number; readonly path: string } | undefined;
   readonly #keptFreeBytes: number;
+  /** Regions that have both files. A thread may have them open, so they are never made a second time. */
+  #present = new Set<number>();
+  /** Of the directory when it last had all these files. */
+  #stamp: string | undefined;
+  #failedRead:
+    | { readonly id: number; readonly position: number; readonly length: number }
+    | undefined;
 
   constructor(parts: {
     directoryPath: string;
@@ -88,7 +96,50 @@ export class RegionFiles {
         present.add(id);
       }
     }
+    this.#present = present;
     return present;
+  }
+
+  /** @throws ENOENT if a file of a region was deleted */
+  async confirm(): Promise<void> {
+    const stamp = await this.#disk.stampOf?.(this.directoryPath);
+    if (stamp !== undefined && stamp === this.#stamp) return;
+    const present = this.#present;
+    const paths = [...present].flatMap((id) => [this.dataPath({ id }), this.sidecarPath({ id })]);
+    const names = new Set(await this.#disk.list(this.directoryPath));
+    const lost = paths.find((path) => !names.has(basename(path)));
+    if (present !== this.#present) return;
+    if (lost) throw Object.assign(new Error(`${basename(lost)} is gone`), { code: 'ENOENT' });
+    this.#stamp = stamp;
+  }
+
+  probe(): Promise<void> {
+    return probeDisk(this.#disk, this.directoryPath);
+  }
+
+  /** A disk may take writes and fail reads, so {@link reopen} repeats this read. */
+  readFailed({ id }: Region, position: number, length: number): void {
+    this.#failedRead = { id, position, length };
+  }
+
+  /** Makes the directory if it is gone. @throws while the last read that has failed still does */
+  async reopen(): Promise<void> {
+    await this.#disk.prepareDirectory(this.directoryPath);
+    const read = this.#failedRead;
+    if (!read) return;
+    try {
+      const file = await this.#disk.open(this.dataPath(read), { create: false });
+      await file.read(new Uint8Array(read.length), read.position).finally(() => file.close());
+    } catch (error) {
+      if ((error as { code?: unknown }).code !== 'ENOENT') throw error;
+    }
+    this.#failedRead = undefined;
+  }
+
+  /** Closes the cache files in all threads. */
+  forgetOpen(): void {
+    this.#pool.forget();
+    declareFilesStale();
   }
 
   /**
@@ -96,11 +147,13 @@ export class RegionFiles {
    * @returns why the blocks of the data file are not allocated; empty when they are.
    */
   async create(region: Region): Promise<string> {
-    const allocatedBytes = await this.#allocatedSize(region, { create: true });
+    const create = !this.#present.has(region.id);
+    const allocatedBytes = await this.#allocatedSize(region, { create });
     region.isAllocated = allocatedBytes === region.sizeBytes;
     const errorText = region.isAllocated ? '' : await this.#allocate(region, allocatedBytes);
     region.isSparse = errorText !== '';
-    const sidecar = await this.#disk.open(this.sidecarPath(region), { create: true });
+    const sidecar = await this.#disk.open(this.sidecarPath(region), { create });
+    this.#present.add(region.id);
     await sidecar.close();
     await this.#disk.syncDirectory(this.directoryPath);
     return errorText;
@@ -210,7 +263,12 @@ export class RegionFiles {
   /** Fills `target`. False when the file ends before that. */
   async readData(region: Region, target: Uint8Array, position: number): Promise<boolean> {
     const read = (file: DiskFile): Promise<number> => file.read(target, position);
-    return (await this.#pool.with(this.dataPath(region), read)) === target.length;
+    try {
+      return (await this.#pool.with(this.dataPath(region), read)) === target.length;
+    } catch (error) {
+      this.readFailed(region, position, target.length);
+      throw error;
+    }
   }
 
   async writeData(region: Region, bytes: Uint8Array, position: number): Promise<void> {

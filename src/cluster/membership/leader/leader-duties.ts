@@ -4,6 +4,7 @@
  * does so in rounds, five times a second, while this peer leads. When one duty fails, the others are still done.
  */
 import type { Timer } from '../../../base/clock.ts';
+import { HungLogs } from '../hung-logs.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { Command } from '../../state/commands.ts';
@@ -37,6 +38,7 @@ const DATE_MAX_COUNT = 4;
 export class LeaderDuties {
   readonly #options: LeaderDutiesOptions;
   readonly #judge: LivenessJudge;
+  readonly #hungLogs: HungLogs;
   readonly #placement: PlacementWatch;
   readonly #pruning: StatePruning;
   readonly #memberPruning: MemberPruning;
@@ -52,6 +54,7 @@ export class LeaderDuties {
     const { self, limits, repairReport } = options;
     this.#options = options;
     this.#judge = new LivenessJudge(self, limits);
+    this.#hungLogs = new HungLogs(options.calls, options.clock);
     this.#voters = new VoterKeeper(options, this.#judge);
     this.#pruning = new StatePruning(limits);
     this.#memberPruning = new MemberPruning(limits);
@@ -149,7 +152,7 @@ export class LeaderDuties {
     const now = { nowMs, wallMs: clock.wallMs() };
     const commands = this.#judge.judge(
       state().members.values(),
-      (id) => heard.get(id),
+      (id) => this.#hungLogs.sinceMs(id) ?? heard.get(id),
       now,
       (id) => network.linkTo(id)?.graceMs ?? 0,
       (id) => stopping.isStopping(id) && network.linkTo(id)?.connected !== true,

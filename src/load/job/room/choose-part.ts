@@ -3,6 +3,7 @@
  * step (`base/model/part.ts`), and takes the largest part for which every owner has room.
  */
 import { ownersOfCopies } from '../../../base/model/copies.ts';
+import { ownersWithout } from '../../../base/model/stand-ins.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { stepOf, WHOLE_PART } from '../../../base/model/part.ts';
@@ -66,6 +67,12 @@ export async function choosePart(
       insist(() => calls.roomParts.ask(peer, { spec, demand: demand.toJSON() })),
     ),
   );
+  const diskless = new Set(reachable.flatMap(([peer], at) => (parts[at]?.hasNoDisk ? peer : [])));
+  if (diskless.size > 0)
+    return choosePart({
+      ...options,
+      placement: { ...placement, ...ownersWithout(placement, diskless) },
+    });
   const sparing = Math.min(WHOLE_PART, ...parts.map((each) => each.sparing));
   const { fit: sizeBytes } = spec;
   const part =

@@ -1,5 +1,7 @@
 /** Opens repair on this peer, and responds to the repair requests of other peers. */
 import { RingloadError } from '../../../base/errors.ts';
+import { hasNoDisk } from '../../../cache/segment-cache.ts';
+import { DiskNews } from '../../../repair/disk-news.ts';
 import { nameOf, type FileRecord } from '../../../cache/file-catalog.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import { isActiveState } from '../../../cluster/state/records/job-record.ts';
@@ -87,6 +89,10 @@ export function openRepairParts(context: Context): RepairParts {
     repairer.request(paths.flatMap((path) => [path, ...namesInSnapshots(state.current, path)]));
   });
   watchDamage(context);
+  calls.repairDisks.handle(() => {
+    repairer.request();
+    if (state.current.snapshots.size > 0) for (const part of [rescue, census]) part.request();
+  });
   const causes = new RepairCauses(repairer);
   state.onChange((current) => {
     causes.changed(current);
@@ -97,6 +103,7 @@ export function openRepairParts(context: Context): RepairParts {
     fullDisks: local.cache
       .usage()
       .directories.flatMap(({ path, shortage }) => (shortage ? [{ path, ...shortage }] : [])),
+    ...(hasNoDisk(local.cache.usage()) && { hasNoDisk: true }),
     isRestOpen: context.isRestOpen === true,
     snapshotsAtRisk: census.risks(),
   });
@@ -142,9 +149,7 @@ function pinsOf(state: () => ClusterState): () => Pins {
   };
 }
 
-/**
- * When a read finds a damaged copy, starts repair so that the copy is restored from another owner.
- */
+/** Starts repair when a read finds a damaged copy, and when a disk goes or returns. */
 function watchDamage({ local, cluster, closer, logger }: Context): void {
   const { ring, calls } = cluster;
   const watch = new DamageWatch({
@@ -158,6 +163,11 @@ function watchDamage({ local, cluster, closer, logger }: Context): void {
     watch.dropped(key);
   };
   closer.add('watch for damage', () => watch.close());
+  if (cluster.guests.visit) return;
+  const members = () => ring.repairPlacement().members;
+  const news = new DiskNews({ call: calls.repairDisks, members, clock: local.clock });
+  local.cache.onDiskChange(() => news.tell());
+  closer.own('news of disks', news);
 }
 
 export function jobOrderOf(state: () => ClusterState): JobOrder {

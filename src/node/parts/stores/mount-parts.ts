@@ -9,7 +9,6 @@ import type { UnderStores } from '../../../stores/under-store.ts';
 import { agreedStores } from '../../../admin/mounts/agreed-stores.ts';
 import { EndpointWatch } from '../../../admin/mounts/endpoint-watch.ts';
 import { followClusterMounts } from '../../../admin/mounts/io/cluster-mounts.ts';
-import { directoryHealth, directoryTrouble } from '../../../admin/doctor/io/disk-checks.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 
 /** Longest wait for stores that were not used lately. */
@@ -47,7 +46,6 @@ function ownFacts(
 ): (request: { asksStores: boolean }) => Promise<PeerFacts> {
   const { version, loaded, local, access, troubles } = context;
   const { mounted, health, clock, cache } = local;
-  const { dataDir } = loaded.config.peer;
   const startedAtMs = clock.wallMs();
   const settings = sharedSettings(loaded.describeOrigins());
   return async ({ asksStores }) => {
@@ -65,11 +63,6 @@ function ownFacts(
         ...(reason !== undefined && { reason }),
       };
     });
-    const directories = await directoryHealth(dataDir, () => cache.usage());
-    // Cache directories that are too full travel with the report of repairs.
-    const ofDisks = directories.flatMap((directory) =>
-      directory.isFailed || directory.path === dataDir ? (directoryTrouble(directory) ?? []) : [],
-    );
     const { capacityBytes, usedBytes } = cache.usage();
     const principals = { 'access.file': access.summary };
     return {
@@ -79,7 +72,7 @@ function ownFacts(
       mounts,
       cache: { capacityBytes, usedBytes },
       endpoints: clientEndpoints(context),
-      troubles: [...ofDisks, ...troubles()],
+      troubles: troubles(),
       ailments: local.ailments.list(),
     };
   };

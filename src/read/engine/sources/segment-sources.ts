@@ -5,6 +5,7 @@
  * reader gets every byte of one version, or an error.
  */
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
+import { isDiskFull } from '../../../base/model/disk-shortage.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { isInPart } from '../../../base/model/part.ts';
@@ -168,6 +169,7 @@ export class SegmentSources {
     const { logger, choice, onTrouble } = this.#options;
     const { code, message } = error;
     if (code.startsWith('ufs_') && peer === undefined) progress.hasStoreFailed = true;
+    if (isDiskFull(error)) progress.hasDiskRefused = true;
     if (code !== 'not_found') onTrouble?.('failure');
     if (code === 'deadline_exceeded' && peer !== undefined) {
       progress.stalled.add(peer);

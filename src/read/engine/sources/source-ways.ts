@@ -68,6 +68,8 @@ export interface ReadProgress {
   done: number;
   /** The under store has failed for this read: it is not asked again. */
   hasStoreFailed: boolean;
+  /** A fill was refused by a disk that is full or does not work. */
+  hasDiskRefused?: true;
   /**
    * Peers that stalled in a body. They are tried again, with more patience, when all else has
    * failed.
@@ -135,7 +137,8 @@ export class SourceWays {
     const early = isLikelyMissed ? this.#askHolders(others, slice) : undefined;
     for (const peer of awake) yield this.#peerWay(progress, peer);
     if (others.length > 0) yield this.#holderWay(progress, others, early);
-    for (const peer of this.fillersOf(slice, placement)) {
+    const fillers = this.fillersOf(slice, placement);
+    for (const peer of fillers) {
       if (peer === placement.self) break;
       yield this.#fillWay(progress, peer);
       if (progress.hasStoreFailed) break;
@@ -144,6 +147,9 @@ export class SourceWays {
       if (!choice.isQuiet(peer)) yield this.#peerWay(progress, peer);
     }
     yield this.#hereWay(progress);
+    // The readers at other peers have the same peer stand in for this one.
+    const standIn = fillers[0] === placement.self && progress.hasDiskRefused && fillers[1];
+    if (standIn) yield this.#fillWay(progress, standIn);
     if (!progress.hasStoreFailed) yield this.#storeWay(progress);
     for (const peer of [...quiet, ...progress.stalled]) yield this.#peerWay(progress, peer, true);
   }

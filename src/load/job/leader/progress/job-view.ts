@@ -188,7 +188,7 @@ function fullDiskWarnings({ checkpoint }: JobRecord, { members }: ClusterState):
   const full = (checkpoint?.fullPeers ?? []).map((peer) => members.get(peer)?.address ?? peer);
   if (full.length === 0) return [];
   return [
-    `other peers hold copies for ${full.sort().join(', ')}, whose disk is too full: see 'ringload doctor'`,
+    `other peers hold copies for ${full.sort().join(', ')}, whose disk is too full or does not work: see 'ringload doctor'`,
   ];
 }
 
