@@ -34,6 +34,7 @@ async function open(t: ExecutionContext, codeAtStart?: string) {
     new ManualClock(),
     new Ailments(silentLogger),
   ];
+  disk.devicesOf = async () => [2, 1];
   const first = await openSmallCache(folder.path, { disk });
   for (const file of ALL) await storeBytes(first, key(file), bytesOf(file, BLOCK), JOB);
   await first.close();
@@ -111,6 +112,16 @@ test('disks: a disk that takes writes stays out while its reads fail', async (t)
   await until(() => kinds() === '' || (disk.counts.get('prepare') ?? 0) > 3);
   t.is(kinds(), 'disk_failed');
   await strike(undefined);
+});
+
+test('disks: the file system beneath an unmounted disk is not filled', async (t) => {
+  const { path, disk, kinds, until } = await open(t);
+  disk.devicesOf = async () => [1, 1];
+  await rm(path, { recursive: true });
+  await until(() => kinds() === 'disk_failed');
+  await t.throwsAsync(readdir(path), { code: 'ENOENT' });
+  disk.devicesOf = async () => [3, 1];
+  await t.notThrowsAsync(until(() => kinds() === ''));
 });
 
 test('disks: a deleted cache file counts for no inventory, and the others stay', async (t) => {

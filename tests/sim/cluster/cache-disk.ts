@@ -88,17 +88,19 @@ export class SimCacheDisk {
     const { weather } = this;
     const call: typeof settle = (action, resolve, reject) => {
       const fail = (code: string) => reject(Object.assign(new Error(code), { code }));
-      if (this.#fault === 'failed') return fail('EIO');
-      if (this.#fault !== 'hangs') return settle(action, resolve, reject);
-      if (this.#isOverdue) return fail('EHUNG');
-      const deadline = life.clock.setTimer(HUNG_AFTER_MS, () => {
-        this.#isOverdue = true;
-        fail('EHUNG');
-      });
-      this.#hanging.push(() => {
-        deadline.cancel();
-        settle(action, resolve, reject);
-      });
+      if (this.#fault === 'failed') fail('EIO');
+      else if (this.#fault !== 'hangs') settle(action, resolve, reject);
+      else if (this.#isOverdue) fail('EHUNG');
+      else {
+        const deadline = life.clock.setTimer(HUNG_AFTER_MS, () => {
+          this.#isOverdue = true;
+          fail('EHUNG');
+        });
+        this.#hanging.push(() => {
+          deadline.cancel();
+          settle(action, resolve, reject);
+        });
+      }
     };
     const quick = <T>(action: () => T): Promise<T> =>
       new Promise((resolve, reject) => {

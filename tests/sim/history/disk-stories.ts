@@ -7,6 +7,7 @@ import type { SimScene } from './sim-scene.ts';
 
 const FAULTS: readonly DiskFault[] = ['hangs', 'failed', 'emptied'];
 const NAMED_WITHIN_MS = 30_000;
+const REPAIR_MS = 5000;
 
 const cacheOf = (peer: SimPeer) => peer.running!.cache!;
 
@@ -19,9 +20,12 @@ async function strike(
   it.tally.count(`disks.${fault}`);
   it.tally.say(`the disk of ${peer.address}: ${fault}`);
   peer.cacheDisk.strike(fault);
-  await scene.sleep(NAMED_WITHIN_MS);
-  const named = peer.running!.ailments!.list().map(({ kind }) => kind);
-  it.tally.verdict('a sick disk is named', named.includes(`disk_${fault}`), () => named.join());
+  const sinceMs = scene.nowMs();
+  const isNamed = async () =>
+    peer.running!.ailments!.list().some(({ kind }) => kind === `disk_${fault}`);
+  await until(scene, 'an ailment', isNamed);
+  it.tally.verdict('a sick disk is named', scene.nowMs() - sinceMs < NAMED_WITHIN_MS, () => fault);
+  await scene.sleep(REPAIR_MS);
 }
 
 async function recover(scene: SimScene, peer: SimPeer): Promise<void> {
@@ -64,14 +68,14 @@ export const DISK_STORIES = {
   'one disk after the other is lost without the store': async (it, scene) => {
     await load(it);
     if (it.pick([true, false])) await scene.publish(OUTER, 2);
-    await scene.sleep(5000);
+    await scene.sleep(REPAIR_MS);
     await it.withoutStore(async () => {
       for (const peer of scene.peers.slice(1)) {
         await strike(it, scene, peer, it.pick(['hangs', 'failed']));
         await it.readEverywhere();
       }
       for (const peer of scene.peers) await recover(scene, peer);
-      await scene.sleep(NAMED_WITHIN_MS);
+      await scene.sleep(REPAIR_MS);
       await strike(it, scene, scene.peers[0]!, 'emptied');
       await it.readEverywhere();
     });
@@ -83,7 +87,9 @@ export const DISK_STORIES = {
     const { leasedBytes } = cacheOf(guest).usage();
     for (const fault of FAULTS) {
       await strike(it, scene, guest, fault);
-      await it.withoutStore(async () => void (await scene.read(scene.peerCount, `${OUTER}/f0`)));
+      await it.withoutStore(async () => {
+        await scene.read(scene.peerCount, `${OUTER}/f0`);
+      });
       await recover(scene, guest);
       await until(
         scene,

@@ -15,6 +15,7 @@ import {
   truncate,
   type FileHandle,
 } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import { retryForDescriptor, isOutOfDescriptors } from '../../../base/limits/descriptors.ts';
@@ -130,6 +131,8 @@ export interface Disk {
   list(path: string): Promise<string[]>;
   /** A text that changes with the names in the directory. Undefined: only {@link list} can tell. */
   stampOf?(path: string): Promise<string | undefined>;
+  /** The devices of the path and of the directories above it, as far as they exist. The innermost is first. */
+  devicesOf?(path: string): Promise<number[]>;
   remove(path: string): Promise<void>;
   /** Opens for reading and writing; `create` makes the file when it is missing. */
   open(path: string, options: { create: boolean }): Promise<DiskFile>;
@@ -224,6 +227,15 @@ export const nodeDisk: Disk = {
   async stampOf(path) {
     const { dev, ino, ctimeMs } = await stat(path);
     return Date.now() - ctimeMs < TIME_GRAIN_MS ? undefined : [dev, ino, ctimeMs].join();
+  },
+
+  async devicesOf(path) {
+    const devices: number[] = [];
+    for (let at = path, last = ''; at !== last; [at, last] = [dirname(at), at]) {
+      const found = await stat(at).catch(() => undefined);
+      if (found) devices.push(found.dev);
+    }
+    return devices;
   },
 
   async remove(path) {

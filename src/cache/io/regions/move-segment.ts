@@ -33,6 +33,8 @@ export async function moveSegment(move: Move): Promise<void> {
   const indexRecord = await recordOf(copy).catch(() => undefined);
   if (!indexRecord || !(await copyBlocks(move, copy, indexRecord))) {
     place.region.giveBack(place.offset, cache.table.index.lengthOf(id));
+    // The segment may be sound, and returns with its disk.
+    move.directory.checkServing();
     dropDamaged(cache, copy, indexRecord && decodeBody(indexRecord).key);
     return;
   }

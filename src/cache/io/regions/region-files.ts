@@ -42,6 +42,8 @@ export class RegionFiles {
   #present = new Set<number>();
   /** Of the directory when it last had all these files. */
   #stamp: string | undefined;
+  /** The devices on which the directory's disk is mounted. The cache must not fill them in its place. */
+  #outerDevices: readonly number[] = [];
   #failedRead:
     | { readonly id: number; readonly position: number; readonly length: number }
     | undefined;
@@ -97,6 +99,8 @@ export class RegionFiles {
       }
     }
     this.#present = present;
+    const [own, ...outer] = (await this.#disk.devicesOf?.(this.directoryPath)) ?? [];
+    this.#outerDevices = outer.filter((device) => device !== own);
     return present;
   }
 
@@ -124,6 +128,8 @@ export class RegionFiles {
 
   /** Makes the directory if it is gone. @throws while the last read that has failed still does */
   async reopen(): Promise<void> {
+    const [device = -1] = (await this.#disk.devicesOf?.(this.directoryPath)) ?? [];
+    if (this.#outerDevices.includes(device)) throw new Error('its disk is not mounted');
     await this.#disk.prepareDirectory(this.directoryPath);
     const read = this.#failedRead;
     if (!read) return;
