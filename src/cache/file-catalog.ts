@@ -42,6 +42,8 @@ export interface FileRecord extends Copies {
   readonly afterChange?: number;
   /** There is such a change: the record counts only while the store confirms its version. */
   readonly isDoubted?: true;
+  /** A guest keeps the record for a selected file. It holds although the ring has lost the file. */
+  readonly isGuestCopy?: true;
   /** Attributes of the object, from the response that brought its first byte. */
   readonly attributes?: ObjectAttributes;
   /**

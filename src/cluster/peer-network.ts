@@ -75,8 +75,6 @@ export interface PeerNetwork extends CallTransport {
    * unsubscribe function.
    */
   onLinkChange(listener: (status: LinkChange) => void): () => void;
-  /** Called when a guest has closed its end of the link, or its process has ended. Not for a reset or a silence. */
-  onGuestHangUp?(listener: (guest: PeerId) => void): void;
   links(): readonly LinkStatus[];
   /** The link to one of the wanted peers. */
   linkTo(peer: PeerId): LinkStatus | undefined;

@@ -1,6 +1,7 @@
 /**
  * Brings segments into the cache of a guest, for its readers and in the background. They come from other
- * guests or from the ring (`copy-turns.ts`). Only the ring reads the store.
+ * guests or from the ring (`copy-turns.ts`). What the ring lacks of a selected file comes from a guest that
+ * has it (`other-guests.ts`), and otherwise from the store, which only the ring reads.
  */
 import { type RingloadError, toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
@@ -14,6 +15,7 @@ import type { SegmentLoader } from '../load/fill/segment-loader.ts';
 import { fillOf, keyOf, type SegmentSlice } from '../read/engine/sources/segment-slice.ts';
 import { TURN_MAX_MS, type CopyCalls, type Turn } from './copy-calls.ts';
 import type { RingCopies } from './ring-copies.ts';
+import type { OtherGuests } from './other-guests.ts';
 
 /** From this size on a segment is a unit of its own, and is passed on while it arrives. */
 export const FOLLOW_MIN_BYTES = MIB;
@@ -30,6 +32,9 @@ export interface WantedSegment {
 export interface GuestCopiesOptions {
   readonly calls: Pick<CopyCalls, 'turn' | 'progress'>;
   readonly ring: Pick<RingCopies, 'ownersOf' | 'find'>;
+  readonly others: Pick<OtherGuests, 'holdersOf'>;
+  /** Whether a rule lets the file's bytes expire. Only a reader brings those back. */
+  readonly expires: (path: string) => boolean;
   readonly loader: Pick<SegmentLoader, 'load' | 'isLoading'>;
   readonly placement: () => Pick<Owners, 'isReachable'>;
   readonly endpointOf: (peer: PeerId) => string | undefined;
@@ -72,6 +77,14 @@ export class GuestCopies {
     }
     const holders = (await ring.find([placed]))[0]?.holders ?? [];
     if (holders.length > 0) return from(holders).then(() => 'peer');
+    if (
+      record.isGuestCopy &&
+      (await from([]).then(
+        () => true,
+        () => false,
+      ))
+    )
+      return 'peer';
     await from([(await fillAtRing(slice, signal)) ?? []].flat());
     return 'ufs';
   }
@@ -89,7 +102,7 @@ export class GuestCopies {
     isForReader: boolean,
     signal: StopSignal,
   ): Promise<(RingloadError | undefined)[]> {
-    const { loader, placement, endpointOf, inOrder } = this.#options;
+    const { loader, others } = this.#options;
     const [first] = unit;
     if (!first) return [];
     const isLarge = fillOf(first).lengthBytes >= FOLLOW_MIN_BYTES;
@@ -98,23 +111,63 @@ export class GuestCopies {
     let failures: (RingloadError | undefined)[] | undefined;
     try {
       const guests = turn ? await unlessAborted(turn.endpoints, signal) : [];
-      const { isReachable } = placement();
-      const load = (segment: WantedSegment): Promise<RingloadError | undefined> => {
-        const holders = inOrder(segment.holders.filter(isReachable));
+      let atGuests: Promise<string[]> | undefined;
+      const load = async (segment: WantedSegment): Promise<RingloadError | undefined> => {
         const request = {
           ...fillOf(segment),
-          peerEndpoints: [...guests, ...holders.flatMap((peer) => endpointOf(peer) ?? [])],
           allowUfs: false,
           isRepair: !isForReader,
           ...(isLarge &&
             turn && { follows: guests.length > 0, isChained: true, onBegun: turn.begin }),
         };
-        return loader.load(request, signal).then(() => undefined, toRingloadError);
+        const from = (peerEndpoints: readonly string[]): Promise<undefined> =>
+          loader
+            .load(
+              { ...request, peerEndpoints: peerEndpoints.map((each) => this.#usable(each)) },
+              signal,
+            )
+            .then(() => undefined);
+        let failure = await from([...guests, ...this.#endpointsOf(segment.holders)]).catch(
+          toRingloadError,
+        );
+        if (
+          segment.holders.length > 0 ||
+          (!isForReader && this.#options.expires(segment.record.path))
+        )
+          return failure;
+        const lastSources = [
+          () => (atGuests ??= others.holdersOf(segment.record)),
+          ...(isForReader ? [] : [() => this.#filledAtRing(segment, signal)]),
+        ];
+        for (const find of lastSources)
+          if (failure && !isOwnFault(failure) && !signal.aborted)
+            failure = await find().then(from).catch(toRingloadError);
+        return failure;
       };
       return (failures = await Promise.all(unit.map(load)));
     } finally {
       turn?.end(failures?.every((failure) => !failure) === true);
     }
+  }
+
+  #endpointsOf(peers: readonly PeerId[]): string[] {
+    const { placement, endpointOf, inOrder } = this.#options;
+    return inOrder(peers.filter(placement().isReachable)).flatMap((peer) => endpointOf(peer) ?? []);
+  }
+
+  /** TLS is used between two peers that both have a certificate. */
+  #usable(other: string): string {
+    return this.#options.endpoint.startsWith('https:') ? other : other.replace(/^https:/, 'http:');
+  }
+
+  async #filledAtRing({ record, index }: WantedSegment, signal: StopSignal): Promise<string[]> {
+    const slice = { record, index, offset: 0, length: fillOf({ record, index }).lengthBytes };
+    // Other guests may wait for the same fill, so it goes on without this one.
+    const filler = await unlessAborted(
+      this.#options.fillAtRing(slice, new AbortController().signal),
+      signal,
+    );
+    return this.#endpointsOf(filler ? [filler] : []);
   }
 
   /** Undefined: this guest is at the unit already, or no owner can be asked. */
@@ -138,11 +191,8 @@ export class GuestCopies {
       const turn = await asked;
       if (turn) calls.progress.send(owner, { name: turn.name, stage });
     };
-    // TLS is used between two peers that both have a certificate.
-    const usable = (other: string): string =>
-      endpoint.startsWith('https:') ? other : other.replace(/^https:/, 'http:');
     return {
-      endpoints: asked.then((turn) => turn?.endpoints.map(usable) ?? []),
+      endpoints: asked.then((turn) => turn?.endpoints ?? []),
       begin: () => void tell('begun'),
       end: (isWhole: boolean) =>
         void tell(isWhole ? 'whole' : 'failed').then(() => this.#inTurn.delete(name)),

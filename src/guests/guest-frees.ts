@@ -1,44 +1,59 @@
 /**
- * Takes freed bytes off the disk of a guest. No free waits for that: the records are gone when the guest has
- * applied the free, and without a record no reader gets the bytes.
+ * Takes freed records and bytes off the disk of a guest. No free waits for that: the records count as removed
+ * when the guest has applied the free.
  */
 import type { StopSignal } from '../base/stop-signal.ts';
 import { type ResidentSegment, type SegmentCache, HELD_PATH } from '../cache/segment-cache.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
-import { keepReason, type FreeRecord } from '../cluster/state/records/frees.ts';
+import { keepReason, coversRecord } from '../cluster/state/records/frees.ts';
 import { snapshotSetAt } from '../cluster/state/records/snapshot-record.ts';
 import { isAtOrBelow } from '../stores/path.ts';
 import { KEY_MAX_COUNT, type RingCopies } from './ring-copies.ts';
 import { jobId } from '../base/ids.ts';
+import type { GuestMarks } from '../versions/loads/guest-marks.ts';
+import type { KeptNames } from './kept-names.ts';
+import { isTouchedByLoad } from '../cluster/state/records/loaded-paths.ts';
 
 export interface GuestFreesOptions {
   readonly cache: Pick<SegmentCache, 'segments' | 'drop'>;
   readonly ring: Pick<RingCopies, 'compare' | 'recordsOf'>;
+  readonly names: KeptNames;
+  readonly marks: GuestMarks;
   readonly state: { readonly current: ClusterState };
 }
 
 /** The layout of a segment's file is not known, so all members are asked for it. */
 const ANY_LOAD = { replicaCount: 1, segmented: true, loadedBy: jobId('any') };
 
-/** Drops what the frees cover. Below the root of a snapshot it drops what the ring has dropped. */
-export async function carryOutFrees(
-  options: GuestFreesOptions,
-  frees: readonly FreeRecord[],
-): Promise<void> {
-  const { cache, state } = options;
+/** Drops what the new frees cover. Below the root of a snapshot it drops what the ring has dropped. */
+export async function carryOutFrees(options: GuestFreesOptions): Promise<void> {
+  const { cache, state, names, marks } = options;
+  const { lastFree } = state.current;
+  const frees = state.current.frees.filter(({ number }) => number > marks.progress.lastFree);
+  if (frees.length === 0) return;
+  for (const free of frees)
+    for await (const page of names.below(free.path))
+      await names.drop(page.filter((record) => coversRecord(free, record)));
   const covers = (path: string): boolean =>
     frees.some((free) => isAtOrBelow(free.path, path) && keepReason(free, path) === undefined);
   for await (const batch of inBatches(cache.segments(frees.map(({ path }) => path)))) {
-    const covered = batch.filter(({ key }) => covers(key.path));
+    const covered = await withoutRecord(
+      names,
+      batch.filter(({ key }) => covers(key.path)),
+    );
     const isKept = ({ key }: ResidentSegment): boolean => !!snapshotSetAt(state.current, key.path);
     await Promise.all(covered.filter((each) => !isKept(each)).map(({ key }) => cache.drop(key)));
     await dropUnknown(options, covered.filter(isKept));
   }
+  marks.update({
+    lastFree,
+    listed: marks.progress.listed.filter(({ root }) => isTouchedByLoad(state.current, root)),
+  });
 }
 
 /**
- * For a guest that may have missed frees: drops each segment of which the ring has neither a copy nor the
- * record. @returns false if some peer that may have one has not responded
+ * For a guest that may have missed frees: drops each segment without a record here, of which the ring has
+ * neither a copy nor the record. @returns false if some peer that may have one has not responded
  */
 export async function carryOutMissedFrees(
   options: GuestFreesOptions,
@@ -47,9 +62,17 @@ export async function carryOutMissedFrees(
   let isSure = true;
   for await (const batch of inBatches(options.cache.segments())) {
     signal.throwIfAborted();
-    isSure = (await dropUnknown(options, batch)) && isSure;
+    isSure = (await dropUnknown(options, await withoutRecord(options.names, batch))) && isSure;
   }
   return isSure;
+}
+
+async function withoutRecord(
+  names: KeptNames,
+  segments: readonly ResidentSegment[],
+): Promise<ResidentSegment[]> {
+  const areNamed = await Promise.all(segments.map(({ key }) => names.hasVersionOf(key)));
+  return segments.filter((_, at) => !areNamed[at]);
 }
 
 async function dropUnknown(

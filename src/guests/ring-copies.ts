@@ -5,8 +5,11 @@ import type { PeerId } from '../base/ids.ts';
 import { ownersOfCopies, type Copies } from '../base/model/copies.ts';
 import { peersNear, type Owners } from '../base/model/placement.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
-import type { SegmentCache, SegmentKey } from '../cache/segment-cache.ts';
+import { segmentKeysOf, type SegmentCache, type SegmentKey } from '../cache/segment-cache.ts';
 import type { CopyCalls } from './copy-calls.ts';
+import type { ChangesInForce } from '../versions/changes-in-force.ts';
+import { peersNearFile, recordsNear } from '../versions/loads/records-near.ts';
+import { newestRecord, type JobOrder } from '../versions/record-order.ts';
 
 /** Of one request. */
 export const KEY_MAX_COUNT = 1000;
@@ -32,9 +35,9 @@ export interface RingCopiesOptions {
     readonly records: Call<readonly string[], readonly FileRecord[]>;
   };
   readonly placement: () => Owners;
-  /** The members that have missed a load of the file. */
-  readonly hasMissed: (peer: PeerId, path: string) => boolean;
-  readonly cache: Pick<SegmentCache, 'lookup' | 'drop'>;
+  readonly changes: Pick<ChangesInForce, 'doubts' | 'isFreed'>;
+  readonly jobOrder: JobOrder;
+  readonly cache: Pick<SegmentCache, 'lookup' | 'lacks' | 'drop'>;
 }
 
 export class RingCopies {
@@ -84,39 +87,45 @@ export class RingCopies {
   /**
    * Drops those of the segments that this cache has with other bytes than the ring: a load has fetched the
    * same version anew, because the first bytes were damaged or the store tells no versions.
-   * @returns what the ring has of each segment, and whether this cache still has it
+   * @returns what the ring has of each segment
    */
-  async compare(segments: readonly Placed[]): Promise<(RingCopy & { isHere: boolean })[]> {
+  async compare(segments: readonly Placed[]): Promise<RingCopy[]> {
     const { cache } = this.#options;
     const copies = await this.find(segments);
     return Promise.all(
       segments.map(async ({ key }, at) => {
         const copy = copies[at] as RingCopy;
         const own = (await cache.lookup(key))?.crc32c;
-        const isHere = own !== undefined && own === (copy.crc32c ?? own);
-        if (own !== undefined && !isHere) await cache.drop(key);
-        return { ...copy, isHere };
+        if (own !== undefined && own !== (copy.crc32c ?? own)) await cache.drop(key);
+        return copy;
       }),
     );
   }
 
-  /** The records that the first homes have, by path. Null for a file whose first home has not responded, or has missed a load of it. */
-  async recordsOf(paths: readonly string[]): Promise<Map<string, FileRecord | null>> {
+  /** Resolves when this cache has no other bytes of these versions than the ring. */
+  async compareFiles(records: readonly FileRecord[]): Promise<void> {
+    const cached = records
+      .flatMap((record) => [...segmentKeysOf(record)].map((key) => ({ key, record })))
+      .filter(({ key }) => !this.#options.cache.lacks(key));
+    for (let at = 0; at < cached.length; at += KEY_MAX_COUNT)
+      await this.compare(cached.slice(at, at + KEY_MAX_COUNT));
+  }
+
+  /** The records in force, by path. Null for a file without one whose first home has not responded. */
+  async recordsOf(paths: readonly string[]): Promise<Map<string, FileRecord | null | undefined>> {
+    const { calls, changes, jobOrder } = this.#options;
     const placement = this.#options.placement();
-    const found = new Map<string, FileRecord | null>();
-    const byHome = groupBy(paths, (path) => {
-      const homes = placement.ownersOf({ path, index: 0, segmented: true }, 1);
-      if (!homes.some((home) => this.#options.hasMissed(home, path))) return homes;
-      found.set(path, null);
-      return [];
-    });
-    await Promise.all(
-      [...byHome].map(async ([home, asked]) => {
-        const records = await this.#options.calls.records.ask(home, asked).catch(() => undefined);
-        for (const record of records ?? []) found.set(record.path, record);
-        for (const path of records ? [] : asked) found.set(path, null);
+    const { found, heard } = await recordsNear(calls.records, placement, paths);
+    const byPath = groupBy(
+      found.map(({ record }) => record),
+      (record) => (changes.doubts(record) || changes.isFreed(record) ? [] : [record.path]),
+    );
+    return new Map(
+      paths.map((path) => {
+        const [home] = peersNearFile(placement, path);
+        const record = newestRecord(byPath.get(path) ?? [], jobOrder);
+        return [path, record ?? (home && heard.has(home) ? undefined : null)];
       }),
     );
-    return found;
   }
 }

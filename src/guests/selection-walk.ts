@@ -1,6 +1,6 @@
 /**
- * One walk of a guest through the files that select it. It compares what the guest has with the ring, copies
- * what is missing, and leases both, so that neither readers nor further copies evict them.
+ * One walk of a guest through the files that select it. It copies what is missing, and leases
+ * all their segments, so that neither readers nor further copies evict them.
  *
  * Whole files are taken in the order of the walk while they fit. All guests walk in the same order, so those
  * that come together want the same units at the same time, and pass them on.
@@ -31,7 +31,7 @@ export interface SelectionWalkOptions {
   readonly cache: Pick<SegmentCache, 'lease' | 'releaseLease'> & {
     leasesOf(key: SegmentKey): readonly JobId[];
   };
-  readonly ring: Pick<RingCopies, 'compare'>;
+  readonly ring: Pick<RingCopies, 'find'>;
   readonly copies: Pick<GuestCopies, 'inBackground'>;
   /** The most that selected files may take. */
   readonly roomBytes: () => number;
@@ -52,13 +52,6 @@ export interface WalkTally {
   missedBytes: number;
   /** A fault of the cache keeps them out. */
   refusedBytes: number;
-}
-
-/** Records, and what to do when their segments were compared with the ring. */
-export interface SelectedPage {
-  /** Of the files that select this guest. */
-  readonly records: readonly FileRecord[];
-  readonly onCompared: (records: readonly FileRecord[]) => void;
 }
 
 type Wanted = WantedSegment & { readonly key: SegmentKey; readonly bytes: number };
@@ -87,7 +80,7 @@ export class SelectionWalk {
   }
 
   /** Resolves when no copy runs any more. @throws what `pages` throws, and the signal's reason */
-  async take(pages: AsyncIterable<SelectedPage>): Promise<void> {
+  async take(pages: AsyncIterable<readonly FileRecord[]>): Promise<void> {
     const units = this.#unitsIn(pages);
     const work = async (): Promise<void> => {
       for await (const unit of units) await this.#copy(unit);
@@ -101,15 +94,14 @@ export class SelectionWalk {
     this.#options.cache.releaseLease(EXPIRING);
   }
 
-  async *#unitsIn(pages: AsyncIterable<SelectedPage>): AsyncGenerator<readonly Wanted[]> {
-    for await (const { records, onCompared } of pages) {
+  async *#unitsIn(pages: AsyncIterable<readonly FileRecord[]>): AsyncGenerator<readonly Wanted[]> {
+    for await (const records of pages) {
       const taken = records.filter((record) => this.#takes(record));
       const segments = taken.flatMap(segmentsOf);
       for (let at = 0; at < segments.length; at += KEY_MAX_COUNT) {
         this.#signal.throwIfAborted();
         yield* unitsOf(await this.#missingAmong(segments.slice(at, at + KEY_MAX_COUNT)));
       }
-      onCompared(taken);
     }
   }
 
@@ -141,11 +133,9 @@ export class SelectionWalk {
   }
 
   async #missingAmong(segments: readonly Wanted[]): Promise<Wanted[]> {
-    const copies = await this.#options.ring.compare(segments);
-    return segments.flatMap((segment, at) => {
-      const { isHere = false, holders = [] } = copies[at] ?? {};
-      return isHere && this.#keep(segment) ? [] : { ...segment, holders };
-    });
+    const missing = segments.filter((segment) => !this.#keep(segment));
+    const copies = await this.#options.ring.find(missing);
+    return missing.map((segment, at) => ({ ...segment, holders: copies[at]?.holders ?? [] }));
   }
 
   async #copy(unit: readonly Wanted[]): Promise<void> {

@@ -4,8 +4,9 @@ import { join } from 'node:path';
 import type { PeerId } from '../base/ids.ts';
 import { writeIdentity } from '../cluster/membership/io/identity.ts';
 
-export function catalogFolder(dataDir: string): string {
-  return join(dataDir, 'catalog');
+/** The records of a guest must never pass for those of a member, which repair hands on. */
+export function catalogFolder(dataDir: string, isGuest = false): string {
+  return join(dataDir, isGuest ? 'guest-catalog' : 'catalog');
 }
 
 /** Removes all that the directory has, for a peer that has an id already, and no cluster. */

@@ -11,6 +11,7 @@ import type { ChangeQueue } from '../write/changes/change-queue.ts';
 import type { OpenedLocalParts } from './parts/local-parts.ts';
 import type { JobId } from '../base/ids.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
+import type { Clock } from '../base/clock.ts';
 
 /** What the log of changes and the cached names leave to `src/compat/compat.ts`, which explains each. */
 export interface Translations {
@@ -30,6 +31,11 @@ interface EarlierReleases {
   readonly rules: StateRules;
   /** Orders the jobs whose passes have no numbers, from 0 on. */
   readonly jobPositions: (jobs: ClusterState['jobs']) => (job: JobId) => number | undefined;
+  readonly hostOldGuests: (
+    cluster: ClusterParts,
+    catchUp: () => Promise<boolean>,
+    clock: Clock,
+  ) => void;
   readonly open: (dataDir: string, parts: Parts) => Translations;
 }
 

@@ -190,7 +190,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     jobs.deadVersions.sweep();
     jobs.listings.keepOnly(new Map());
   });
-  if (!cluster.guests.visit) {
+  if (!cluster.guests.follower) {
     const onWait = (text: string): void => cluster.rest.explainWait(text);
     const { duplicateId, oldPeers, consensus } = cluster;
     const ends = [consensus.failed, duplicateId.found, duplicateId.left, oldPeers.barred];
@@ -221,9 +221,9 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     clock: local.clock,
   });
   closer.add('bandwidth leases', () => leases.close());
-  const { visit } = cluster.guests;
+  const { follower } = cluster.guests;
   void local.cache.readRest().then(() => {
-    if (!visit) releaseEndedJobLeases(local.cache, state.current);
+    if (!follower) releaseEndedJobLeases(local.cache, state.current);
   });
   const announcer = new Announcer({ ...cluster, clock: local.clock, logger });
   announcer.start();
@@ -254,10 +254,10 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     drain: async () => {
       obstacle.text = 'this peer is stopping';
       const times = stopTimesOf(options.loaded);
-      if (visit) {
+      if (follower) {
         closer.limit({ ...times, responsesMs: 0 });
         await sleep(local.clock, config.peer.drainMs);
-        return visit.stop();
+        return follower.stop();
       }
       closer.limit(times);
       await Promise.all([

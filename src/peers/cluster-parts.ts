@@ -18,7 +18,8 @@ import type { StoppingPeers } from '../cluster/membership/stopping.ts';
 import type { GuestCalls } from '../cluster/membership/guests/guest-calls.ts';
 import type { GuestHost } from '../cluster/membership/guests/guest-host.ts';
 import type { GuestRoll } from '../cluster/membership/guests/guest-roll.ts';
-import type { Visit } from '../cluster/membership/guests/visit.ts';
+import type { LogFollower } from '../cluster/membership/guests/log-follower.ts';
+import type { GuestMarks } from '../versions/loads/guest-marks.ts';
 
 export interface ClusterParts {
   readonly self: PeerId;
@@ -48,6 +49,8 @@ export interface ClusterParts {
     /** Present on a member. */
     readonly host?: GuestHost;
     /** Present on a guest. It is also its `consensus`. */
-    readonly visit?: Visit;
+    readonly follower?: LogFollower;
+    /** Present on a guest. */
+    readonly marks?: GuestMarks;
   };
 }

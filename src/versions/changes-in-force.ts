@@ -33,6 +33,7 @@ interface Source {
 interface Stamped extends LoadedPath {
   readonly afterChange?: number;
   readonly isDoubted?: true;
+  readonly isGuestCopy?: true | undefined;
   readonly linkTarget?: string | undefined;
 }
 
@@ -59,6 +60,8 @@ export interface Unordered {
 
 export class ChangesInForce {
   unordered: Unordered = { changed: new Map(), open: new Set() };
+  /** See `loads/guest-marks.ts`. */
+  isBehindAtGuest: (record: FileRecord) => boolean = () => false;
   readonly #self: PeerId;
   readonly #source: Source;
   readonly #listeners = new Set<(news: ChangeNotice) => void>();
@@ -68,6 +71,7 @@ export class ChangesInForce {
   #open: ReadonlySet<string> = new Set();
   /** The newest number, by path. */
   readonly #files = new Map<string, number>();
+  readonly #losses = new Map<string, number>();
   readonly #directories = new Map<string, number>();
   readonly #trees = new Map<string, number>();
   #frees = { of: undefined as unknown, table: new FreeTable(0, []) };
@@ -102,7 +106,7 @@ export class ChangesInForce {
 
   /** Whether a load that this peer has missed puts its own record in doubt. */
   isBehind(record: FileRecord): boolean {
-    return this.loadMarks.isBehind(this.#self, record);
+    return this.loadMarks.isBehind(this.#self, record) || this.isBehindAtGuest(record);
   }
 
   /** A record that is in force after these marks, with a number that says so. Doubt from a write stays. */
@@ -136,9 +140,9 @@ export class ChangesInForce {
   }
 
   /** Number of the newest change that may have been of this file; 0 if there is none. */
-  numberOf(path: string): number {
+  numberOf(path: string, isGuestCopy = false): number {
     const { marks } = this.log;
-    let number = this.#files.get(path) ?? 0;
+    let number = this.#numberOfFile(path, isGuestCopy);
     if (marks.length === 0) return number;
     const above = pathsUpwards(path);
     number = Math.max(number, this.#directories.get(above[1] ?? '') ?? 0);
@@ -152,7 +156,7 @@ export class ChangesInForce {
     if (space !== undefined) return false;
     if (isDoubted) return true;
     if (this.log.last <= afterChange) return false;
-    return this.numberOf(path) > afterChange || this.doubtsTarget(record);
+    return this.numberOf(path, record.isGuestCopy) > afterChange || this.doubtsTarget(record);
   }
 
   /** Whether the file that symbolic links lead to may have changed after the load. */
@@ -167,7 +171,10 @@ export class ChangesInForce {
   /** Whether this very file was changed or freed after its load had begun. Repair lets go of such a record. */
   isOvertaken(record: Stamped): boolean {
     this.#follow();
-    return (this.#files.get(record.path) ?? 0) > (record.afterChange ?? 0) || this.isFreed(record);
+    return (
+      this.#numberOfFile(record.path, record.isGuestCopy) > (record.afterChange ?? 0) ||
+      this.isFreed(record)
+    );
   }
 
   /** Whether a name at or below the path may have been written since a load has listed it. */
@@ -242,6 +249,10 @@ export class ChangesInForce {
     for (const listener of this.#listeners) listener({ files: [], marks, unsure, roots });
   }
 
+  #numberOfFile(path: string, isGuestCopy = false): number {
+    return Math.max(this.#files.get(path) ?? 0, isGuestCopy ? 0 : (this.#losses.get(path) ?? 0));
+  }
+
   #recentSince(number: number): readonly Change[] {
     const { recent } = this.#log;
     return recent.slice(recent.findLastIndex((change) => change.number <= number) + 1);
@@ -273,12 +284,13 @@ export class ChangesInForce {
     const later = this.since(before.last);
     const isFolded = log.marks !== before.marks;
     if (isFolded) {
-      for (const table of [this.#files, this.#directories, this.#trees]) table.clear();
+      for (const table of [this.#files, this.#losses, this.#directories, this.#trees])
+        table.clear();
       for (const { path, number, isDeep } of log.marks)
         (isDeep ? this.#trees : this.#directories).set(path, number);
     }
-    for (const { path, number } of isFolded ? log.recent.filter(isOfFiles) : later.files)
-      this.#files.set(path, number);
+    for (const { path, number, isLoss } of isFolded ? log.recent.filter(isOfFiles) : later.files)
+      (isLoss ? this.#losses : this.#files).set(path, number);
     const open = log.writers.flatMap(({ intents }) => intents.flatMap(({ paths }) => paths));
     const unsure = open.filter((path) => !this.#open.has(path));
     this.#open = new Set(open);

@@ -114,7 +114,8 @@ export class SweptCatalog implements FileCatalog {
       return { ...record, isDoubted: true };
     if (!changes.doubts(record)) return record;
     if (record.isDoubted ?? changes.doubtsTarget(record)) this.#report(record);
-    else if (changes.numberOf(record.path) <= swept) return { ...record, afterChange: swept };
+    else if (changes.numberOf(record.path, record.isGuestCopy) <= swept)
+      return { ...record, afterChange: swept };
     return { ...record, isDoubted: true };
   }
 
@@ -170,8 +171,8 @@ export class SweptCatalog implements FileCatalog {
   /** The record with the flag that its number calls for. The same object if it has that. */
   #admitted(record: FileRecord): FileRecord {
     if (record.space !== undefined) return record;
-    const { path, afterChange = 0, linkTarget } = record;
-    const isDoubted = this.#changes.doubts({ path, afterChange, linkTarget });
+    const { path, afterChange = 0, linkTarget, isGuestCopy } = record;
+    const isDoubted = this.#changes.doubts({ path, afterChange, linkTarget, isGuestCopy });
     if (isDoubted) this.#report(record);
     if (isDoubted === (record.isDoubted ?? false)) return record;
     const { isDoubted: _, ...plain } = record;

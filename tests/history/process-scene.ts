@@ -261,7 +261,8 @@ export class ProcessScene implements Scene, AsyncDisposable {
     const peer = this.#hosts[index]!;
     if (fault === 'kill' || fault === 'stop') {
       await (fault === 'kill' ? peer.kill() : peer.stop(60_000));
-      return () => (index < this.peerCount ? peer.start() : this.#startGuest(index));
+      return () =>
+        index < this.peerCount ? peer.start() : this.#startGuest(index, fault === 'kill');
     }
     if (fault === 'pause') {
       peer.pause();
@@ -316,12 +317,12 @@ export class ProcessScene implements Scene, AsyncDisposable {
     await this.#store.stop();
   }
 
-  /** It is told the peers of today. Every other time it has nothing left but its cache. */
-  async #startGuest(index: number): Promise<void> {
+  /** It is told the peers of today. After every other kill it has nothing left but its cache. */
+  async #startGuest(index: number, wasKilled: boolean): Promise<void> {
     const { peers, guests } = this.cluster;
     const ended = this.#hosts[index]!;
     const { restPort, dataPort, dataDir } = ended;
-    const lost = this.#guestStartCount++ % 2 === 0 ? await readdir(dataDir) : [];
+    const lost = wasKilled && this.#guestStartCount++ % 2 === 0 ? await readdir(dataDir) : [];
     for (const name of lost)
       if (name !== 'cache') await rm(join(dataDir, name), { recursive: true });
     const guest = ended.movedTo({

@@ -80,14 +80,35 @@ export const RELOAD_STORIES = {
     await it.list();
     await it.withoutStore(() => it.list());
   },
-  'a guest lists overwritten files whose metadata owner is away': async (it) => {
+  'a guest outlives a member, the ring and the store': async (it) => {
+    const guest = it.scene.peerCount;
     await it.scene.addGuests(1);
     await it.load({ copies: 1 });
-    await it.readEverywhere();
+    const expectCopy = await it.noteCopyAt(guest);
+    await it.scene.sleep(1_100);
     it.change({ written: 1 });
     await it.strike('kill');
     await watch(it);
-    await it.list(it.scene.peerCount);
+    await expectCopy(false);
+    while (it.present.length > 0) await it.strike('kill');
+    await expectCopy(true);
+    await it.bringBack(await it.strike('stop', guest));
+    await expectCopy(true);
+    await it.withoutStore(() => expectCopy(true));
+  },
+  'a guest is cut off from a load, and sleeps through the next': async (it) => {
+    const guest = it.scene.peerCount;
+    await it.scene.addGuests(1);
+    await it.load({ copies: 2 });
+    const expectCopy = await it.noteCopyAt(guest);
+    for (const fault of ['cut', 'pause', 'stop'] as const) {
+      await it.strike(fault, guest);
+      it.change({ written: 1 });
+      await it.load({ copies: 2 });
+      if (fault === 'cut') await expectCopy(true);
+      await it.bringBack(guest);
+      await it.readEverywhere();
+    }
   },
   'a member misses a load that is stopped': async (it) => {
     await it.load({ copies: 2 });

@@ -10,6 +10,7 @@ import {
   type LoadRequest,
   type PeerFault,
   type Scene,
+  type Served,
   type Undo,
 } from './scene.ts';
 import type { Tally } from './tally.ts';
@@ -179,6 +180,34 @@ export class Reloads {
       tally.verdict('loaded stays readable', !(got instanceof Error), message);
     };
     await Promise.all(this.#running().flatMap((peer) => KEYS.map((key) => read(peer, key))));
+  }
+
+  /**
+   * Call it when a load has filled the guest. The result checks that the guest still serves and lists those
+   * versions, and says whether it is cut off.
+   */
+  async noteCopyAt(guest: number): Promise<(isCutOff: boolean) => Promise<void>> {
+    const { scene, tally } = this;
+    const readAll = () => Promise.all(KEYS.map((key) => this.#readers.read(guest, key)));
+    const textOf = (got: Served | Error): string =>
+      got instanceof Error ? got.message : `${got.bytes?.length} ${got.stamp}`;
+    const copy = (await readAll()).map(textOf);
+    return async (isCutOff) => {
+      const hasSettled = async () => (await scene.read(guest, LASTING)).isCutOff === isCutOff;
+      await until(scene, `peer ${guest} to be ${isCutOff ? 'cut off' : 'current'}`, hasSettled);
+      const listing = await scene.list(guest, OUTER).catch(() => undefined);
+      for (const [at, got] of (await readAll()).entries()) {
+        const listed = listing?.files.get(KEYS[at]!);
+        const seen = [textOf(got), `${listed?.sizeBytes} ${listed?.stamp}`];
+        const message = () =>
+          `peer ${guest} had ${KEYS[at]} as ${copy[at]}, and serves and lists ${seen.join(' and ')}`;
+        tally.verdict(
+          'a guest keeps its copy',
+          seen.every((text) => text === copy[at]),
+          message,
+        );
+      }
+    };
   }
 
   async readInRanges(): Promise<void> {

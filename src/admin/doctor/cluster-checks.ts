@@ -60,11 +60,7 @@ function checkLeader({ leaderId, stale, members }: ClusterView): readonly CheckR
   const leader = members.find(({ id }) => id === leaderId);
   if (stale || !leader) {
     const [text, remedy] = withoutLeader(leader, lost, voters.length);
-    // A member always reaches itself.
-    const reads = members.every(({ reachable }) => reachable === false)
-      ? 'this guest serves no file until it reaches a member'
-      : 'reads of cached files go on';
-    return [wrong(CLUSTER, `${text}: ${counts}; ${reads}`, remedy)];
+    return [wrong(CLUSTER, `${text}: ${counts}; reads of cached files go on`, remedy)];
   }
   const spare = spareVotersText(voters.length, voters.length - lost.length);
   const names = lost.length > 0 ? ` (not ${lost.map(({ address }) => address).join(', ')})` : '';

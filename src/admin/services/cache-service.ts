@@ -78,7 +78,7 @@ export class NodeCacheService implements CacheService {
     calls.freed.handle(async ({ number }) => {
       const amounts = await this.#duty.freed(number, new AbortController().signal);
       // A guest that has applied the free serves none of its files.
-      await options.guests.host?.untilGuestsKnow();
+      await options.guests.host?.untilHoldersKnow();
       return amounts;
     });
     calls.freeStatus.handle(({ path }) => this.#frees.statusOf(path));

@@ -43,8 +43,6 @@ export interface PathReadinessOptions {
   readonly state: () => ClusterState;
   readonly changes: Pick<ChangesInForce, 'keepCurrent' | 'isWrittenSince'>;
   readonly laterWrites: Pick<LaterWrites, 'list'>;
-  /** The files that a guest keeps at and below a path. */
-  readonly taken: { below(root: string): readonly FileRecord[] } | undefined;
   readonly clock: Clock;
 }
 
@@ -59,8 +57,6 @@ interface Finding {
 interface Loaded {
   readonly jobId: string;
   readonly fileCount: number;
-  /** The path has no further loaded files. */
-  readonly isExact: boolean;
 }
 
 interface Probed {
@@ -111,19 +107,17 @@ export class PathReadiness {
   }
 
   async #search(root: string, probed: Probed): Promise<Finding> {
-    const { files, state, taken } = this.#options;
+    const { files, state } = this.#options;
     const [view, loaded] = [this.#viewOf(root, probed), await this.#loadedAt(root)];
-    const unlisted = new Set(taken?.below(root).map(({ path }) => path));
     const found: FileRecord[] = [];
-    let [fileCount, hasGaps] = [0, false];
+    let [count, hasGaps] = [0, false];
     for (let after: string | undefined, isDone = false; !isDone;) {
       const { wasWhole } = probed;
       const page = await files.list({ root, after, limit: PAGE_MAX_COUNT, check: !wasWhole });
       const silent = page.unanswered?.map((id) => state().members.get(id));
       const member = page.isComplete ? undefined : silent?.find((each) => each && isOnRing(each));
       for (const record of page.files) {
-        unlisted.delete(record.path);
-        if (++fileCount <= FILE_MAX_COUNT) found.push(record);
+        if (++count <= FILE_MAX_COUNT) found.push(record);
         if (await this.#has(record)) continue;
         [probed.wasWhole, probed.whole] = [false, undefined];
         return { lack: `this peer does not have all of ${record.path}` };
@@ -136,7 +130,6 @@ export class PathReadiness {
       after = page.next;
       isDone = after === undefined;
     }
-    const count = fileCount + unlisted.size;
     if (count === 0) return { lack: `no file of ${root} is loaded`, isUnsure: true };
     if (loaded && count < loaded.fileCount) {
       const lack = `only ${String(count)} of the ${String(loaded.fileCount)} files that job ${loaded.jobId} has loaded are still cached: load ${root} again`;
@@ -150,18 +143,9 @@ export class PathReadiness {
   /** Asks no other peer. */
   async #hasKnownFiles(root: string, probed: Probed): Promise<boolean> {
     const { whole } = probed;
-    const files =
-      whole?.view === this.#viewOf(root, probed) ? whole.files : await this.#takenOf(root);
+    const files = whole?.view === this.#viewOf(root, probed) ? whole.files : [];
     for (const record of files) if (!(await this.#has(record))) return false;
     return files.length > 0;
-  }
-
-  /** The files of the last load of the path, if this guest has taken them all. Otherwise none. */
-  async #takenOf(root: string): Promise<readonly FileRecord[]> {
-    const { state, taken } = this.#options;
-    if (activeJobsAround(state(), root).length > 0) return [];
-    const [loaded, files = []] = [await this.#loadedAt(root), taken?.below(root)];
-    return loaded?.isExact && files.length === loaded.fileCount ? files : [];
   }
 
   /** Changes with each load, write, free and snapshot that touches the path. */
@@ -183,15 +167,14 @@ export class PathReadiness {
       const snapshot = currentOf(set);
       const { items, trees } = await laterWrites.list(snapshot, { root, limit: 1 });
       const holds = set.root === root && items.length + trees.length === 0;
-      return holds ? { ...snapshot, isExact: true } : undefined;
+      return holds ? snapshot : undefined;
     }
     const around = recordsAround(state, root).filter((each) => each.state === 'SUCCEEDED');
     const load = provedLoadOf(state, root) ?? around.findLast(isProved);
     if (!load?.paths.every((path) => isWithin(root, path))) return undefined;
-    const { jobId, paths, fileCount, proof } = load;
+    const { jobId, fileCount, proof } = load;
     if (changes.isWrittenSince(proof, root)) return undefined;
-    const isExact = paths.includes(root) && load === around.at(-1);
-    return { jobId, fileCount: fileCount - proof.removedCount, isExact };
+    return { jobId, fileCount: fileCount - proof.removedCount };
   }
 
   async #has(record: FileRecord): Promise<boolean> {

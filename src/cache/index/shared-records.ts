@@ -13,7 +13,6 @@
  * A record is found only until the lease of this peer ends, unless it is in the own path of a snapshot. Each
  * thread compares that deadline with the clock itself, so it also holds while the main thread stands still.
  * A cut-off peer has another deadline, for its own clients and the records that need no check with the store.
- * On a guest a further deadline holds for all records.
  *
  * An entry also has what each read would have to compute: the hash of the first segment, and header lines.
  * `record-table.ts` has the layout.
@@ -47,10 +46,10 @@ export interface FoundRecord {
 }
 
 /**
- * `path`: the lease of reads. `root`: the same, but not while a step of a snapshot is announced. `all`: the
- * confirmation of a guest. `cutOff`: the time for which the peer serves as a cut-off peer.
+ * `path`: the lease of reads. `root`: the same, but not while a step of a snapshot is announced.
+ * `cutOff`: the time for which the peer serves as a cut-off peer.
  */
-const LEASES = { path: 0, root: 1, all: 2, cutOff: 3 };
+const LEASES = { path: 0, root: 1, cutOff: 2 };
 type Lease = keyof typeof LEASES;
 
 /** Flags of an entry: its mount takes writes, a root shows it, or it is in the own path of a snapshot. */
@@ -92,7 +91,7 @@ export class SharedRecords {
   constructor(from: SharedRecordMemory | number = SHARED_RECORDS_MIN_BYTES, nowMs = () => 0) {
     const known = typeof from === 'number' ? undefined : from;
     const marks = known?.marks ?? new SharedArrayBuffer(4 * (RESERVED + RESERVED_COUNT));
-    this.#leaseEnds = new Float64Array(marks, 0, 4);
+    this.#leaseEnds = new Float64Array(marks, 0, 3);
     if (!known) this.#leaseEnds.fill(Infinity, 0, LEASES.cutOff);
     this.#words = new Int32Array(marks);
     this.#table = new RecordTable(from);
@@ -251,7 +250,6 @@ export class SharedRecords {
   #counts(flags: number, isForClient: boolean): boolean {
     const nowMs = this.#nowMs();
     const ends = this.#leaseEnds;
-    if (nowMs >= (ends[LEASES.all] ?? 0)) return false;
     if (flags & IN_OWN_PATH) return true;
     if (nowMs < (ends[flags & UNDER_ROOT ? LEASES.root : LEASES.path] ?? 0)) return true;
     return isForClient && (flags & WRITABLE) === 0 && nowMs < (ends[LEASES.cutOff] ?? 0);

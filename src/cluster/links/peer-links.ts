@@ -299,10 +299,6 @@ export class PeerLinks implements PeerNetwork, Admission {
     return this.#links.onChange(listener);
   }
 
-  onGuestHangUp(listener: (guest: PeerId) => void): void {
-    this.#links.onGuestHangUp(listener);
-  }
-
   links(): readonly LinkStatus[] {
     return this.#links.slots().map((slot) => this.#links.statusOf(slot));
   }

@@ -17,7 +17,7 @@ export function watchDataDir({ loaded, local, cluster, closer }: Wiring): void {
   const timer = repeat(local.clock, PROBE_INTERVAL_MS, async () => {
     const ailment = await ailmentOf(path);
     local.ailments.report('data directory', ailment ? [ailment] : []);
-    if (ailment?.kind === 'disk_hangs' && !cluster.guests.visit) tellOfHungLog(cluster);
+    if (ailment?.kind === 'disk_hangs' && !cluster.guests.follower) tellOfHungLog(cluster);
   });
   closer.add('watch of the data directory', () => timer.cancel());
 }

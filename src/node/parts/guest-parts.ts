@@ -6,18 +6,21 @@ import type { RulesInForce } from '../../cluster/state/rule-book.ts';
 import { COPY_CALLS } from '../../guests/copy-calls.ts';
 import { CopyTurns } from '../../guests/copy-turns.ts';
 import { GuestCopies } from '../../guests/guest-copies.ts';
-import { GuestRecords } from '../../guests/guest-records.ts';
 import { RingCopies } from '../../guests/ring-copies.ts';
 import { SelectionKeeper } from '../../guests/selection-keeper.ts';
-import { TakenFiles } from '../../guests/taken-files.ts';
 import { compileFilters } from '../../load/job/spec/file-filter.ts';
 import type { FileReader } from '../../read/engine/file-reader.ts';
-import type { GuestReads } from '../../read/engine/records/record-search.ts';
+import type { RecordSearchOptions } from '../../read/engine/records/record-search.ts';
 import type { OwnCache } from '../../read/engine/sources/own-cache.ts';
 import type { ReadLink } from '../../read/engine/sources/read-link.ts';
 import type { SegmentSources } from '../../read/engine/sources/segment-sources.ts';
 import type { Closer } from '../closer.ts';
 import type { LocalParts } from './local-parts.ts';
+import { BorrowedRecords } from '../../guests/borrowed-records.ts';
+import { OtherGuests, relayOffers } from '../../guests/other-guests.ts';
+import { jobOrderOf } from './caches/repair-parts.ts';
+import { versionsAt } from './caches/version-parts.ts';
+import type { ChangeParts } from './write/change-parts.ts';
 
 /** Of the cache, at least, for what readers read and for the ends of regions. */
 const SPARE_SHARE = 0.05;
@@ -26,6 +29,7 @@ const SPARE_REGION_COUNT = 2;
 interface Context {
   readonly local: Pick<LocalParts, 'clock' | 'cache' | 'loader' | 'stores' | 'ailments'>;
   readonly cluster: ClusterParts;
+  readonly order: Pick<ChangeParts, 'catalog' | 'guestNames' | 'laterWrites'>;
   readonly readLink: ReadLink;
   readonly regionSizeBytes: number;
   /** Whether this peer has a certificate. */
@@ -40,14 +44,11 @@ interface Reading {
   readonly files: () => FileReader;
   readonly sources: () => SegmentSources;
   readonly inOrder: (peers: readonly PeerId[]) => readonly PeerId[];
-  /** The serving threads have to forget their records. */
-  readonly onDoubt: () => void;
 }
 
 export interface GuestParts {
-  readonly reads: GuestReads;
+  readonly reads: Pick<RecordSearchOptions, 'guest' | 'guestNames'>;
   readonly copy: NonNullable<OwnCache['copy']>;
-  readonly taken: Pick<TakenFiles, 'below'>;
   /** Begins to copy what selects the guest. To be called when the cache knows all its segments. */
   readonly start: () => void;
 }
@@ -58,23 +59,23 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
   const { state, changes, network, endpointOf, announcement, guests } = cluster;
   const { clock, cache, loader, stores } = local;
   const calls = { ...cluster.bindCalls(COPY_CALLS), records: cluster.calls.records };
-  const { visit } = guests;
-  if (!visit) {
+  const { follower, marks, host } = guests;
+  const { catalog, guestNames: names, laterWrites } = context.order;
+  if (!follower || !marks || !names) {
+    relayOffers(calls, state, () => host?.list() ?? []);
     const isLinked = (guest: PeerId): boolean => network.linkTo(guest)?.connected === true;
     closer.own('turns of guests', new CopyTurns({ calls, cache, isLinked, clock }));
     return undefined;
   }
   const placement = () => cluster.ring.readPlacement();
-  const ring = new RingCopies({
-    calls,
-    placement,
-    cache,
-    hasMissed: (peer, path) => changes.loadMarks.hasMissed(peer, path),
-  });
-  const records = closer.own('records', new GuestRecords({ state, changes, ring, cache, clock }));
-  records.onDoubt = reading.onDoubt;
-  readLink.onRecord = (record) => records.compare(record);
+  const shared = { calls, state, changes, placement, cache, catalog, names, marks };
+  const ring = new RingCopies({ ...shared, jobOrder: jobOrderOf(() => state.current) });
+  readLink.onRecord = (record) => ring.compareFiles([record]).catch(() => undefined);
   const { dataEndpoint, zone, labels = [] } = announcement;
+  const { rules, files } = reading;
+  const endpoint = context.usesTls ? dataEndpoint.replace(/^http:/, 'https:') : dataEndpoint;
+  const expires = (path: string): boolean => rules.book.effective(path).ttlMs !== undefined;
+  const others = new OtherGuests({ ...shared, self: cluster.self, endpoint });
   const copies = new GuestCopies({
     calls,
     ring,
@@ -83,25 +84,23 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     endpointOf,
     inOrder: reading.inOrder,
     fillAtRing: (slice, signal) => reading.sources().fillAtOwner(slice, signal),
-    endpoint: context.usesTls ? dataEndpoint.replace(/^http:/, 'https:') : dataEndpoint,
+    endpoint,
+    others,
+    expires,
     zone,
   });
-  const { rules, files } = reading;
-  const taken = new TakenFiles({ changes, cache });
   const keeper = new SelectionKeeper({
-    taken,
-    cache,
+    ...shared,
     ring,
     copies,
-    records,
-    state,
+    others,
+    laterWrites,
     labels,
     compileFilters,
     fillCall: guests.calls.fill,
-    files: {
-      list: (request) => files().list(request),
-      listRecords: (request) => files().listRecords(request),
-    },
+    listRecords: (request) => files().listRecords(request),
+    versionAtStore: versionsAt(stores, clock),
+    isPinned: (path) => rules.book.effective(path).pinned === true,
     mounts: () => stores.mounts,
     roomBytes: () => roomOf(cache.usage().capacityBytes, context.regionSizeBytes),
     regionSizeBytes: context.regionSizeBytes,
@@ -109,21 +108,14 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
       const failed = cache.usage().directories.find((each) => each.state === 'failed');
       return failed && `its cache directory ${failed.path} has failed`;
     },
-    expires: (path) => rules.book.effective(path).ttlMs !== undefined,
+    expires,
     hasQuota: (path) => rules.book.quotasOf(path).length > 0,
-    // So the serving threads have the record before its first read.
-    onKept: (path) => {
-      if (files().mayTrustCaches(path))
-        files()
-          .find(path)
-          .catch(() => undefined);
-    },
     clock,
     logger,
   });
   closer.own('selected files', keeper);
   cache.onDiskChange(() => keeper.diskChanged());
-  visit.usage = () => {
+  follower.usage = () => {
     const { tally, fault } = keeper;
     const ailments = local.ailments.list();
     return {
@@ -134,9 +126,8 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     };
   };
   return {
-    reads: { records, untilConfirmed: () => visit.untilConfirmed() },
+    reads: { guest: new BorrowedRecords(shared), guestNames: names },
     copy: (slice, signal) => copies.forReader(slice, signal),
-    taken,
     start: () => keeper.start(),
   };
 }

@@ -133,7 +133,7 @@ export async function openLocalParts(
   const shared = new SharedRecords(sharedRecordBytes(), processMs);
   const stored: OpenedLocalParts['stored'] = { tell: () => undefined };
   const catalog = await onDataDir(dataDir, () =>
-    LevelFileCatalog.open(catalogFolder(dataDir), logger, {
+    LevelFileCatalog.open(catalogFolder(dataDir, config.peer.guest), logger, {
       shared,
       onStored: (records) => {
         stored.tell(records);

@@ -50,7 +50,7 @@ export function openLostVersions({
       return load && changes.numberOf(path) <= load.number ? load : undefined;
     },
     hasQuorum: () =>
-      cluster.guests.visit ? cluster.leader() !== undefined : reachesMajority(cluster),
+      cluster.guests.follower ? cluster.leader() !== undefined : reachesMajority(cluster),
     order: async (change) => {
       const { last } = changes.log;
       const isApplied = (): boolean => changes.numberOf(change.path) > last;

@@ -25,7 +25,7 @@ import { SnapshotReader, type SnapshotParts } from '../../read/snapshots/snapsho
 import type { ReadBook } from '../../retention/usage/read-book.ts';
 import { openKeptVersions } from './read-through-parts.ts';
 import { openReadBook } from './caches/usage-parts.ts';
-import { openGuestParts, type GuestParts } from './guest-parts.ts';
+import { openGuestParts } from './guest-parts.ts';
 import { jobOrderOf } from './caches/repair-parts.ts';
 import { newestRecord } from '../../versions/record-order.ts';
 import { loadedVersionsOf, openLostVersions, withoutRecords } from './lost-parts.ts';
@@ -49,8 +49,6 @@ export interface ReadParts {
   readonly sources: MainSources;
   readonly served: ServedRecords;
   readonly readBook: ReadBook;
-  /** Undefined on a member. */
-  readonly taken: GuestParts['taken'] | undefined;
   /** Serving threads have read these segments, by the number of their entries in the index. */
   readonly noteReads: (entries: Uint32Array, bytes: number) => void;
 }
@@ -77,7 +75,7 @@ function openHotCopies(
     },
     isOwner: (slice) => ownersOf(slice).includes(self),
     // A guest keeps all that it reads.
-    budgetBytes: cluster.guests.visit ? 0 : loaded.config.cache.hotCopiesBytes,
+    budgetBytes: cluster.guests.follower ? 0 : loaded.config.cache.hotCopiesBytes,
     clock: local.clock,
     logger,
   });
@@ -114,7 +112,7 @@ function followChanges(
 }
 
 /** Tells the serving threads for how long they may serve, and keeps the lease while they do. */
-function shareCurrency({ local: { shared, clock }, cluster, order, closer }: Context): void {
+function shareCurrency({ local: { shared, clock }, order, closer }: Context): void {
   const { lease, steps, currency } = order;
   const share = (): void => {
     // First, so that no thread serves as a cut-off peer without saying so.
@@ -129,10 +127,6 @@ function shareCurrency({ local: { shared, clock }, cluster, order, closer }: Con
   currency.onProgress = share;
   const wanting = repeat(clock, WANT_PAUSE_MS, () => shared.untilUsed().then(() => lease.want()));
   closer.add('lease of the serving threads', () => wanting.cancel());
-  const { visit } = cluster.guests;
-  if (!visit) return;
-  visit.onConfirmation = () => shared.takeLease('all', () => visit.confirmedForMs);
-  visit.onConfirmation();
 }
 
 /**
@@ -206,7 +200,6 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
       files: () => files,
       sources: () => sources,
       inOrder: (peers) => choice.order(peers),
-      onDoubt: () => served.changed(),
     },
   );
   if (guest) void cache.readRest().then(guest.start);
@@ -226,7 +219,7 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
   const kept = openKeptVersions(context, rules, () => files);
   const files: SnapshotReader = new SnapshotReader(
     {
-      guest: guest?.reads,
+      ...guest?.reads,
       names,
       loaded: () => cluster.state.current,
       reach: local.reach,
@@ -287,7 +280,7 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
     hot.servedHere((key) => (read ??= new Set(entries)).has(cache.entryOf(key)));
   };
   const forThreads = { cache, loader, network: readLink, files, watch, copy: guest?.copy };
-  return { files, sources: forThreads, served, noteReads, readBook, taken: guest?.taken };
+  return { files, sources: forThreads, served, noteReads, readBook };
 }
 
 type ReadCatalog = Pick<FileCatalog, 'get' | 'scan'>;

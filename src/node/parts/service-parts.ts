@@ -64,7 +64,6 @@ import { openGuestUse, openPinMeter, openUsage } from './caches/usage-parts.ts';
 import type { RecordedSpec } from '../../cluster/state/records/job-record.ts';
 import { StartSync } from '../../admin/services/start-sync.ts';
 import { PathReadiness } from '../../admin/services/path-readiness.ts';
-import { UNCONFIRMED } from '../../cluster/membership/guests/visit.ts';
 import { provenRevision } from '../proven-revision.ts';
 
 interface Context extends Wiring {
@@ -106,7 +105,7 @@ export function openServices(context: Context): Services {
   const share = () => ring.ring().shares().get(self) ?? 0;
   const rules = new RulesInForce(readState, () => local.mounted.inForce);
   const book = () => rules.book;
-  const { visit } = cluster.guests;
+  const { follower } = cluster.guests;
   const { currency } = context.order;
   closer.own(
     'retention',
@@ -117,8 +116,8 @@ export function openServices(context: Context): Services {
       clock,
       logger,
       // Each guest may use a whole quota.
-      share: visit ? () => 1 : share,
-      ignoresPins: visit !== undefined,
+      share: follower ? () => 1 : share,
+      ignoresPins: follower !== undefined,
     }),
   );
   openPinMeter(context, () => context.coordinator.isLeading);
@@ -149,7 +148,13 @@ export function openServices(context: Context): Services {
   const events = closer.own('events', new EventBook(state));
   const changes = closer.own(
     'changes',
-    new ChangeFeed({ state, book, currency, clock, guest: visit && cluster.announcement.address }),
+    new ChangeFeed({
+      state,
+      book,
+      currency,
+      clock,
+      guest: follower && cluster.announcement.address,
+    }),
   );
   const history = closer.own('history', new NodeHistoryService({ ...parts, state }));
   openGuestUse(context, reads.readBook, history);
@@ -163,7 +168,6 @@ export function openServices(context: Context): Services {
     state: readState,
     changes: cluster.changes,
     laterWrites: context.order.laterWrites,
-    taken: reads.taken,
     clock,
   });
   const sync = new StartSync({
@@ -174,9 +178,8 @@ export function openServices(context: Context): Services {
   const health = new NodeHealthService({
     ...parts,
     currency,
-    // A guest opens its ports only when it has caught up.
-    lag: () => (visit ? undefined : sync.lag()),
-    obstacle: () => context.obstacle() ?? (visit?.isLost ? UNCONFIRMED : undefined),
+    // No member waits for a guest.
+    lag: () => (follower ? undefined : sync.lag()),
     lackOf: (path) => readiness.lackOf(path),
     clusterObstacle: () => cluster.second.obstacle() ?? cluster.oldPeers.obstacle(),
   });
@@ -284,7 +287,7 @@ export function openServices(context: Context): Services {
     offerPlaces: () =>
       local.localSocket && {
         ...offerOf(local.localSocket),
-        ...(visit && { guest: cluster.announcement.address }),
+        ...(follower && { guest: cluster.announcement.address }),
       },
     renames: context.renames.renamer,
     pathOfBucket: pathsOf(local.stores).pathOf,
@@ -335,7 +338,10 @@ export function openServices(context: Context): Services {
     schedules: () => schedules.known(),
     ring: () => ({ epoch: state.current.epoch, share: share() }),
     repair: () => ({ copiedSegmentCount: repair.copiedSegmentCount() }),
-    guests: () => ({ hostedCount: cluster.guests.host?.list().length ?? 0, own: visit?.usage() }),
+    guests: () => ({
+      hostedCount: cluster.guests.host?.list().length ?? 0,
+      own: follower?.usage(),
+    }),
     snapshotsAtRisk: () => repair.census.risks(),
     isCutOff: () => currency.isCutOff,
     isRestOpen: () => repair.report().isRestOpen === true,

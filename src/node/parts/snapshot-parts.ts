@@ -11,7 +11,7 @@ interface Context {
   readonly cluster: ClusterParts;
   readonly local: Pick<LocalParts, 'clock' | 'catalog' | 'identity'>;
   readonly readLink: ReadLink;
-  readonly order: Pick<ChangeParts, 'currency' | 'steps' | 'laterWrites'>;
+  readonly order: Pick<ChangeParts, 'currency' | 'steps' | 'laterWrites' | 'guestNames'>;
 }
 
 export interface OpenSnapshotParts extends SnapshotParts {
@@ -27,7 +27,15 @@ export function openSnapshotParts({ local, cluster, readLink, order }: Context):
   const sums = new SnapshotSums({ self, generation, state, catalog, calls });
   cluster.state.onChange(() => sums.follow());
   sums.follow();
-  const names = new SnapshotNames({ state, catalog, network: readLink, placement, sums, clock });
+  const names = new SnapshotNames({
+    state,
+    catalog,
+    network: readLink,
+    placement,
+    sums,
+    kept: order.guestNames,
+    clock,
+  });
   cluster.network.onLinkChange(({ peerId, connected }) => {
     if (connected) names.noteAlive(peerId);
   });

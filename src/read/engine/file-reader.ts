@@ -149,7 +149,10 @@ export class FileReader extends FileFinder implements FileService {
     const { path, version } = file;
     this.forget(path);
     if (isBareRange && hasBegun) return error;
+    const wasAtGuest = await this.#options.guest?.giveUp(file);
     const kept = await this.keptRecordOf(path).catch(() => undefined);
+    if (wasAtGuest && isBareRange && kept?.version !== version)
+      return toWireError(versionGone(path));
     if (kept?.version !== version) return error;
     const givingUp =
       kept.source === 'catalog'

@@ -18,7 +18,7 @@ import {
 } from '../../cluster/state/records/snapshot-record.ts';
 import type { FilePage } from '../engine/door.ts';
 import type { LevelScan } from '../engine/records/level-scan.ts';
-import { listFiles, type LeftOut } from '../engine/records/names.ts';
+import { listFiles, type GuestNames, type LeftOut } from '../engine/records/names.ts';
 import { recordAtHomes, type ReadNetwork } from '../engine/sources/read-network.ts';
 import type { ReadPlacement } from '../../base/model/placement.ts';
 import { pagesOf } from '../../stores/browse.ts';
@@ -32,6 +32,8 @@ export interface SnapshotNamesOptions {
   readonly network: ReadNetwork;
   readonly placement: () => ReadPlacement;
   readonly sums: Pick<SnapshotSums, 'prove' | 'noteCount'>;
+  /** Present on a guest. Its records count only if they are all, because the proofs are about members. */
+  readonly kept?: GuestNames | undefined;
   readonly clock: Clock;
 }
 
@@ -63,10 +65,13 @@ export class SnapshotNames {
 
   /** Undefined: the snapshot has no such file. @throws snapshot_lost, peer_unreachable */
   async get(snapshot: SnapshotRecord, path: string): Promise<FileRecord | undefined> {
-    const { catalog, network, placement } = this.#options;
+    const { catalog, network, placement, kept } = this.#options;
     const name = nameOf({ path, space: snapshot.space });
     const search = { network, placement: placement(), isFreed: () => false };
-    const found = (await catalog.get(name)) ?? (await recordAtHomes(search, path, name));
+    const isWhole = kept && (await kept.wholeAt(name));
+    const own = await catalog.get(name);
+    if (own ?? isWhole) return own;
+    const found = await recordAtHomes(search, path, name);
     if (found) return found;
     const hasFile = ({ files }: FilePage): boolean => files[0]?.path === path;
     const page = await this.#wholePage(snapshot, { root: path, limit: 1 }, hasFile);
@@ -88,6 +93,10 @@ export class SnapshotNames {
     request: LevelScan,
     suffices?: (page: FilePage) => boolean,
   ): Promise<FilePage> {
+    const { kept } = this.#options;
+    const scan = scanIn(snapshot.space, request);
+    if (kept && (await kept.wholeAt(scan.root)))
+      return listFiles({ ...this.#options, guestNames: kept }, scan);
     let failed: string | undefined;
     for (let attempt = 1; ; attempt++) {
       const proofCount = this.#proofCount;

@@ -89,8 +89,6 @@ export class SnapshotReader extends FileReader {
   }
 
   override find(path: string): Promise<MarkedFile> {
-    const confirming = this.#options.guest?.untilConfirmed();
-    if (confirming) return confirming.then(() => this.find(path));
     return this.#read(path, {
       isPlain: () => !snapshotSetAt(this.#parts.state(), path),
       plain: () => super.find(path),

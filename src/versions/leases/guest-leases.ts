@@ -6,7 +6,7 @@
  * the leader waits at most, and a new leader that waits for every member has waited for every guest.
  */
 import type { Call } from '../../base/calls/peer-call.ts';
-import { pollUntil, sleep, type Clock } from '../../base/clock.ts';
+import { pollUntil, type Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
@@ -19,6 +19,7 @@ const WAIT_MS = 1000;
 export interface GuestLeasesOptions {
   readonly call: Pick<Call<null, Grant>, 'handle'>;
   readonly host: {
+    unknownUntilMs: number;
     noteLease(guest: PeerId, forMs: number): void;
     untilHoldersKnow(allUntilMs: number): Promise<void>;
   };
@@ -31,16 +32,10 @@ export interface GuestLeasesOptions {
 
 export function shareLease(options: GuestLeasesOptions): void {
   const { call, host, mayHaveGuests, lease, changes, clock } = options;
-  // The guests of this peer's last process may still have leases.
-  const unknownUntilMs = clock.nowMs() + GRANT_MS;
+  host.unknownUntilMs = clock.nowMs() + GRANT_MS;
   let allUntilMs = -Infinity;
   onNewMounts(changes, () => (allUntilMs = clock.nowMs() + GRANT_MS));
-  lease.afterApplied = () => {
-    if (!mayHaveGuests()) return undefined;
-    const unknownMs = Math.ceil(unknownUntilMs - clock.nowMs());
-    const known = host.untilHoldersKnow(allUntilMs);
-    return unknownMs > 0 ? Promise.all([known, sleep(clock, unknownMs)]) : known;
-  };
+  lease.afterApplied = () => (mayHaveGuests() ? host.untilHoldersKnow(allUntilMs) : undefined);
   call.handle(async (_, guest) => {
     lease.want();
     await pollUntil(clock, WAIT_MS, () => lease.leftMs > 0);

@@ -35,24 +35,23 @@ export class MarkTable {
   over(peer: PeerId, record: FileRecord): readonly LoadMark[] {
     const marks = this.#byPeer.get(peer);
     if (!marks || record.space !== undefined) return NONE;
-    const { path, afterChange = 0, loadNumber = 0 } = record;
+    const { afterChange = 0, loadNumber = 0 } = record;
     return marks.filter(
       (mark) =>
         afterChange < mark.number &&
         loadNumber <= mark.number &&
         loadNumber !== mark.pass &&
-        isOver(mark, path) &&
-        this.#filtersOf(mark).ofNames(record),
+        this.names(mark, record),
     );
+  }
+
+  /** Whether the paths and filters of a mark have the name of this file. */
+  names(mark: Pick<LoadMark, 'paths' | 'filters'>, record: FileRecord): boolean {
+    return isOver(mark, record.path) && this.#filtersOf(mark).ofNames(record);
   }
 
   isBehind(peer: PeerId, record: FileRecord): boolean {
     return this.over(peer, record).length > 0;
-  }
-
-  /** Whether the member may lack the record that a pass has written of the file. */
-  hasMissed(peer: PeerId, path: string): boolean {
-    return this.of(peer).some((mark) => isOver(mark, path));
   }
 
   /** Whether the pass takes a file with this name, size and time. */
@@ -60,7 +59,10 @@ export class MarkTable {
     return this.#filtersOf(mark).all(file);
   }
 
-  #filtersOf({ filters }: LoadMark): { readonly all: Filter; readonly ofNames: Filter } {
+  #filtersOf({ filters }: Pick<LoadMark, 'filters'>): {
+    readonly all: Filter;
+    readonly ofNames: Filter;
+  } {
     let known = compiled.get(filters);
     if (!known) {
       const { fileFilterRegex, include, exclude } = filters;
@@ -76,6 +78,6 @@ export class MarkTable {
   }
 }
 
-function isOver({ paths }: LoadMark, path: string): boolean {
+function isOver({ paths }: Pick<LoadMark, 'paths'>, path: string): boolean {
   return paths.includes('') || RootSet.of(paths).covers(path);
 }

@@ -65,7 +65,7 @@ test('cluster checks: a guest without a member claims nothing about them', (t) =
   const members = view().members.map(({ version: _, ...rest }) => ({ ...rest, reachable: false }));
   t.deepEqual(
     checkCluster(view({ members, stale: true }), clocks({})).map(({ text }) => text),
-    ['no quorum: 0 of 3 voters are reachable; this guest serves no file until it reaches a member'],
+    ['no quorum: 0 of 3 voters are reachable; reads of cached files go on'],
   );
 });
 

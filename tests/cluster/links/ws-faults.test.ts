@@ -263,21 +263,3 @@ story(
   },
   { limits: WATCHFUL },
 );
-
-story('a guest has hung up if its end was closed, and not after a reset', async (t, world) => {
-  const member = await world.start({ name: 'a' });
-  const guest = await world.start({ name: 'guest001-8' });
-  const proxy = await TcpProxy.to(member.address);
-  t.teardown(() => proxy.close());
-  const hungUp: string[] = [];
-  member.network.onGuestHangUp((id) => hungUp.push(id));
-  const isOpen = () => member.network.linkTo(guest.id)?.connected === true;
-  guest.network.setPeers([{ id: member.id, address: proxy.address }]);
-  await world.until('the link', isOpen);
-  proxy.reset();
-  await world.until('the next link', () => member.network.counters.linksOpened === 2);
-  t.deepEqual(hungUp, []);
-  proxy.hangUp();
-  await world.until('its end', () => !isOpen());
-  t.deepEqual(hungUp, [guest.id]);
-});

@@ -71,10 +71,6 @@ export class ObservedNetwork implements PeerNetwork {
     return this.#links.onLinkChange(listener);
   }
 
-  onGuestHangUp(listener: (guest: PeerId) => void): void {
-    this.#links.onGuestHangUp?.(listener);
-  }
-
   links(): readonly LinkStatus[] {
     return this.#links.links();
   }

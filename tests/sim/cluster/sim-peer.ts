@@ -57,6 +57,7 @@ import { StoreReach } from '../../../src/stores/reach.ts';
 import { openOnceParts } from '../../../src/node/parts/write/once-parts.ts';
 import type { Attempts } from '../../../src/write/once/attempt.ts';
 import { StallWatch } from '../../../src/base/stall-watch.ts';
+import { memoryStateFile } from '../../support/memory/memory-state-file.ts';
 
 /** A started process, as far as it has got. */
 export interface Running {
@@ -107,6 +108,7 @@ export class SimPeer {
   cacheDisk: SimCacheDisk;
   readonly catalog = new DurableCatalog();
   readonly changeFiles = memoryChangeFiles();
+  readonly stateFile = memoryStateFile();
   identity: Identity;
   running: Running | undefined;
   /** Removed, or its disk is lost: it does not come back. */
@@ -192,10 +194,10 @@ export class SimPeer {
   /** As after SIGTERM, with the default times. Resolves with whether it may keep last copies of snapshots. */
   async stop(): Promise<boolean> {
     const { cluster, repair } = this.services!;
-    const { visit } = cluster.guests;
+    const { follower } = cluster.guests;
     const [left] = await Promise.all([
-      visit ? [] : repair.rescue.handOver(HANDOVER_MAX_MS),
-      (visit ?? cluster.stopping).stop(),
+      follower ? [] : repair.rescue.handOver(HANDOVER_MAX_MS),
+      (follower ?? cluster.stopping).stop(),
     ]);
     this.crash(false);
     return left.length > 0;
@@ -315,7 +317,7 @@ export class SimPeer {
       failuresOf: () => ({ append: () => undefined }),
       metrics: { count: ignore },
     });
-    if (!cluster.guests.visit) releaseEndedJobLeases(cache, cluster.state.current);
+    if (!cluster.guests.follower) releaseEndedJobLeases(cache, cluster.state.current);
     const { state, consensus } = cluster;
     const announcer = new Announcer({ ...cluster, clock, logger });
     announcer.start();
@@ -457,6 +459,7 @@ export class SimPeer {
       config: config.config,
       joinAddresses: join,
       expect: 0,
+      stateFile: this.stateFile,
       local,
       ground: {
         openLinks,

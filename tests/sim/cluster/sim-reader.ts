@@ -51,18 +51,17 @@ export function openReading(parts: ReadingParts): Reading {
   const keeper = new RetentionKeeper({
     ...{ cache: segmentCache, state, clock, logger: silentLogger },
     book: () => rules.book,
-    share: () => (cluster.guests.visit ? 1 : (ring.ring().shares().get(self) ?? 0)),
-    ignoresPins: cluster.guests.visit !== undefined,
+    share: () => (cluster.guests.follower ? 1 : (ring.ring().shares().get(self) ?? 0)),
+    ignoresPins: cluster.guests.follower !== undefined,
   });
   closer.add('retention', () => keeper.close());
-  const { reader, taken } = openReader(parts, rules);
+  const reader = openReader(parts, rules);
   const readiness = new PathReadiness({
     ...local,
     files: reader,
     state: () => state.current,
     changes: cluster.changes,
     laterWrites: parts.snapshots.writes,
-    taken,
   });
   const cache = new NodeCacheService({
     ...{ ...local, ...cluster, readLink, jobOrder: repair.jobOrder, logger: silentLogger, rules },
@@ -89,6 +88,7 @@ function openReader(
     {
       local,
       cluster,
+      order,
       readLink: network,
       regionSizeBytes: REGION_BYTES,
       usesTls: false,
@@ -100,7 +100,6 @@ function openReader(
       files: () => reader,
       sources: () => sources,
       inOrder: (peers) => choice.order(peers),
-      onDoubt: () => undefined,
     },
   );
   const sources: SegmentSources = new SegmentSources({
@@ -128,7 +127,7 @@ function openReader(
       }),
       loaded: () => cluster.state.current,
       sources,
-      guest: guest?.reads,
+      ...guest?.reads,
       ...{ network, placement, clock },
       segmentSizeBytes: config.load.segmentSizeBytes,
       statTimeoutMs: config.ufs.listTimeoutMs,
@@ -143,5 +142,5 @@ function openReader(
   );
   cluster.changes.keepCurrent(reader);
   guest?.start();
-  return { reader, taken: guest?.taken };
+  return reader;
 }

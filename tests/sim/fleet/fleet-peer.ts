@@ -46,6 +46,7 @@ import { DEFAULT_TIMERS } from '../../../src/base/short-timers.ts';
 import { openSnapshotParts } from '../../../src/node/parts/snapshot-parts.ts';
 import { visitCluster } from '../../../src/node/parts/cluster/visit-cluster.ts';
 import { StoreReach } from '../../../src/stores/reach.ts';
+import { memoryStateFile } from '../../support/memory/memory-state-file.ts';
 
 export const { config: CONFIG } = await loadConfig({ searchPaths: [] });
 
@@ -88,6 +89,7 @@ export class FleetPeer {
   readonly catalog = new MemoryFileCatalog();
   cache = new MemorySegmentCache({ capacityBytes: CAPACITY_BYTES, crc32c: nativeCrc32c });
   readonly changeFiles = memoryChangeFiles();
+  readonly stateFile = memoryStateFile();
   identity: Identity;
   life: Life | undefined;
   endpoint: DataEndpoint | undefined;
@@ -140,7 +142,7 @@ export class FleetPeer {
   /** As after SIGTERM. */
   async stop(): Promise<void> {
     const cluster = this.services?.cluster;
-    await (cluster?.guests.visit ?? cluster?.stopping)?.stop();
+    await (cluster?.guests.follower ?? cluster?.stopping)?.stop();
     await this.#closer?.close();
     this.powerOff();
   }
@@ -291,6 +293,7 @@ export class FleetPeer {
       config: this.#around.config,
       joinAddresses,
       expect: 0,
+      stateFile: this.stateFile,
       local,
       ground: {
         openLinks,

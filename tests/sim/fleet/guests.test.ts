@@ -14,6 +14,8 @@ import { MOUNT } from '../cluster/sim-ufs.ts';
 import { CONFIG, type FleetPeer } from './fleet-peer.ts';
 import { Fleet } from './fleet.ts';
 import { joinCostAmong } from './guest-joins.ts';
+import { logIndex } from '../../../src/base/ids.ts';
+import { nameOf } from '../../../src/cache/file-catalog.ts';
 
 const POOL = ['pool=a'];
 const FILE_BYTES = 3000;
@@ -119,8 +121,28 @@ class Scene extends Fleet {
     return this.settle('a probe', services!.readiness.lackOf(ROOT));
   }
 
+  async readAll(peer: FleetPeer): Promise<string> {
+    let fills = '';
+    for (let at = 0; at < FILE_COUNT; at++) fills += await this.read(peer, `${ROOT}/${at}`);
+    return fills;
+  }
+
+  /** The only metadata owner of {@link FILE}. */
+  get home(): FleetPeer {
+    const [id] = this.ring.cluster.ring
+      .readPlacement()
+      .ownersOf({ path: FILE, index: 0, segmented: true }, 1);
+    return this.peers.find((peer) => peer.id === id)!;
+  }
+
+  /** A read makes it ask for one. */
+  async withLease(guest: FleetPeer): Promise<void> {
+    await this.read(guest);
+    await this.until('a lease', () => leaseAt(guest) > 1800);
+  }
+
   hostOf({ services }: FleetPeer): FleetPeer {
-    return this.peers.find(({ id }) => id === services!.cluster.guests.visit!.host)!;
+    return this.peers.find(({ id }) => id === services!.cluster.guests.follower!.host)!;
   }
 
   async addresses(): Promise<string[]> {
@@ -139,6 +161,8 @@ async function open(t: ExecutionContext, config = CONFIG): Promise<Scene> {
   return scene;
 }
 
+const leaseAt = ({ services }: FleetPeer): number => services!.order.lease.leftMs;
+const isCutOff = ({ services }: FleetPeer): boolean => services!.order.currency.isCutOff;
 const segmentsAt = ({ cache }: FleetPeer): number => cache.usage().segmentCount;
 
 test.serial(
@@ -296,16 +320,14 @@ test.serial('guests: one that lacks the store does not count as having the files
 
 for (const kind of [{}, { snapshot: true, keepSnapshots: 1 }] as const) {
   const what = 'snapshot' in kind ? 'a snapshot' : 'a load';
-  test.serial(`guests: a lost member leaves them ready for ${what}, and no new one`, async (t) => {
+  test.serial(`guests: a lost member leaves them ${what}, also for a new one`, async (t) => {
     const scene = await open(t);
     const [probed, unprobed] = [await scene.guest(), await scene.guest()];
     await scene.expire(await scene.load({ on: POOL, ...kind }));
     t.is(await scene.lackAt(probed), undefined);
     await scene.pass(2000);
-    const { ring } = scene.ring.cluster;
-    const [id] = ring.readPlacement().ownersOf({ path: FILE, index: 0, segmented: true }, 1);
-    const lost = scene.peers.find((peer) => peer.id === id)!;
-    lost.powerOff();
+    scene.home.powerOff();
+    scene.put(2);
     for (const pauseMs of [0, 4000, 40_000]) {
       await scene.pass(pauseMs);
       const beganMs = scene.world.time.nowMs;
@@ -315,17 +337,112 @@ for (const kind of [{}, { snapshot: true, keepSnapshots: 1 }] as const) {
       );
       t.true(scene.world.time.nowMs - beganMs <= 1000);
     }
+    // The ring gives the lost version up.
+    if (!('snapshot' in kind)) t.is(await scene.read(scene.leader!), 2);
+    unprobed.powerOff();
+    await scene.restart(unprobed);
     const late = await scene.guest();
+    await scene.until('the copies', () => segmentsAt(late) === SEGMENT_COUNT);
+    for (const guest of [probed, unprobed, late])
+      t.deepEqual([await scene.readAll(guest), await scene.lackAt(guest)], ['111111', undefined]);
+    const { files } = await scene.settle(
+      'a listing',
+      scene.ring.reader.listRecords({ root: FILE, limit: 1 }),
+    );
+    t.deepEqual(files, []);
+    await scene.free();
+    await scene.until('the disk', () => segmentsAt(late) === 0);
+    t.is(await scene.readAll(late), '222222');
+  });
+
+  test.serial(`guests: one restarts with ${what} and without a member`, async (t) => {
+    const scene = await open(t);
+    const guest = await scene.guest();
+    await scene.load({ on: POOL, ...kind });
+    await scene.pass(200);
+    scene.put(2);
+    for (const peer of scene.peers) peer.powerOff();
+    await scene.restart(guest);
+    t.deepEqual(
+      [await scene.readAll(guest), await scene.lackAt(guest), isCutOff(guest)],
+      ['111111', undefined, true],
+    );
+    guest.powerOff();
+    const [first] = await guest.catalog.scan({ root: '', limit: 1 });
+    await guest.catalog.delete(nameOf(first!));
+    await scene.restart(guest);
+    t.regex((await scene.lackAt(guest)) ?? '', /does not respond|only on/);
+    for (const member of scene.peers.slice(0, 3)) member.start([]);
+    await scene.until('the ring', () => !isCutOff(guest));
+    await scene.pass(10_000);
+    t.deepEqual([await scene.readAll(guest), await guest.catalog.count()], ['111111', FILE_COUNT]);
+  });
+
+  test.serial(
+    `guests: reads and probes of ${what} ask no member beside an index load`,
+    async (t) => {
+      const scene = await open(t);
+      const guest = await scene.guest();
+      await scene.load({ on: POOL, ...kind });
+      await scene.pass(1000);
+      scene.put(1, `${MOUNT}/other`);
+      scene.world.ufs.put(`${MOUNT}/list`, Buffer.from(`${MOUNT}/other/1\n`));
+      const { network } = guest.services!.cluster;
+      const request = network.request.bind(network);
+      const asked = new Set<string>();
+      network.request = (...given) => (asked.add(given[1]), request(...given));
+      await scene.withLease(guest);
+      asked.clear();
+      const id = await scene.submit({ path: `${MOUNT}/list`, index: UNPINNED_INDEX });
+      do {
+        await scene.pass(2);
+        t.deepEqual([await scene.read(guest), await scene.lackAt(guest)], [1, undefined]);
+      } while (guest.services!.cluster.state.current.jobs.get(id)?.state !== 'SUCCEEDED');
+      await scene.pass(1000);
+      t.deepEqual([...asked].sort(), ['guest.follow', 'guest.lease']);
+    },
+  );
+}
+
+test.serial(
+  'guests: a new one gets evicted bytes from the store, in the loaded version only',
+  async (t) => {
+    const scene = await open(t);
+    await scene.load({ on: ['*'] });
+    for (const { cache } of scene.peers)
+      for await (const { key } of cache.segments()) await cache.drop(key);
+    scene.world.ufs.put(FILE, Buffer.alloc(FILE_BYTES, 2));
+    const guest = await scene.guest();
     await scene.pass(3000);
-    t.regex((await scene.lackAt(late)) ?? '', /only \d of the 6 files|does not have|cannot be/);
-    // A load of another path makes it walk again.
-    scene.put(1, `${MOUNT}/other`);
-    await scene.load({ path: `${MOUNT}/other`, on: POOL });
-    await scene.pass(2000);
-    t.is(unprobed.services!.cluster.guests.visit!.usage().keptBytes, 2 * FILE_COUNT * FILE_BYTES);
-    lost.start([]);
-    await scene.until('the copies', () => segmentsAt(late) === 2 * SEGMENT_COUNT);
-    t.is(await scene.lackAt(late), undefined);
+    t.deepEqual(
+      [segmentsAt(guest), await scene.lackAt(guest)],
+      [SEGMENT_COUNT - 3, `this peer does not have all of ${FILE}`],
+    );
+    t.is(await scene.readAll(guest), '211111');
+  },
+);
+
+for (const change of ['a load', 'a free that the state has dropped'] as const) {
+  test.serial(`guests: one that gets the whole state anew finds ${change} in it`, async (t) => {
+    const scene = await open(t);
+    const guest = await scene.guest();
+    await scene.load({ on: POOL });
+    await scene.settle('a stop', guest.stop());
+    scene.put(2);
+    await (change === 'a load' ? scene.expire(await scene.load()) : scene.free());
+    if (change !== 'a load')
+      for (let count = 0; count < 101; count++) await scene.free(`${MOUNT}/other`);
+    scene.home.powerOff();
+    await scene.pass(40_000);
+    // No member has the entries from there on.
+    await guest.stateFile.write({ ...(await guest.stateFile.read())!, index: logIndex(0) });
+    await scene.restart(guest);
+    t.is(await scene.readAll(guest), '222222');
+    await scene.until(
+      'the check',
+      () => guest.services!.cluster.guests.marks!.progress.marks.length === 0,
+    );
+    t.is(await scene.readAll(guest), '222222');
   });
 }
 
@@ -354,7 +471,7 @@ test.serial('guests: they follow new versions within their filters, until a free
   await scene.load();
   await scene.pass(2000);
   t.is(await scene.lackAt(whole), undefined);
-  t.is(part.services!.cluster.guests.visit!.usage().keptBytes, FILE_BYTES);
+  t.is(part.services!.cluster.guests.follower!.usage().keptBytes, FILE_BYTES);
   await scene.free(FILE);
   t.regex((await scene.lackAt(whole)) ?? '', /only 5 of the 6 files/);
   await scene.free();
@@ -363,7 +480,7 @@ test.serial('guests: they follow new versions within their filters, until a free
   t.is(segmentsAt(whole), 0);
 });
 
-test.serial('guests: a free waits for a silent one, and not for a killed one', async (t) => {
+test.serial('guests: a free waits for a silent one only if it has a lease', async (t) => {
   const scene = await open(t);
   const [killed, silent] = [await scene.guest(), await scene.guest()];
   await scene.load();
@@ -372,15 +489,17 @@ test.serial('guests: a free waits for a silent one, and not for a killed one', a
   await scene.free();
   t.true(scene.world.time.nowMs - beganMs < 500);
   await scene.load();
+  await scene.withLease(silent);
   scene.isolated = silent.address;
   await scene.free();
-  t.true(silent.services!.cluster.guests.visit!.confirmedForMs <= 0);
+  t.true(leaseAt(silent) <= 0);
 });
 
 test.serial('guests: a free waits for those of an earlier process of a member', async (t) => {
   const scene = await open(t);
   const guest = await scene.guest();
   await scene.load();
+  await scene.withLease(guest);
   const host = scene.hostOf(guest);
   scene.isolated = guest.address;
   await scene.kill(host);
@@ -388,23 +507,23 @@ test.serial('guests: a free waits for those of an earlier process of a member', 
   const { network } = scene.ring.cluster;
   await scene.serving(host);
   await scene.until('its link', () => network.linkTo(host.id)?.connected === true);
-  t.true(guest.services!.cluster.guests.visit!.confirmedForMs > 0);
+  t.true(leaseAt(guest) > 0);
   await scene.free();
-  t.true(guest.services!.cluster.guests.visit!.confirmedForMs <= 0);
+  t.true(leaseAt(guest) <= 0);
 });
 
 test.serial('guests: a load waits for those of a member that has died', async (t) => {
-  // With so short a wait for the member, the load would end before the confirmation does.
+  // With so short a wait for the member, the load would end before the lease does.
   const liveness = { ...CONFIG.liveness, suspectAfterMs: 700 };
   const scene = await open(t, { ...CONFIG, liveness });
   const guest = await scene.guest();
   await scene.load({ replicaCount: 2 });
-  t.is(await scene.read(guest), 1);
+  await scene.withLease(guest);
   scene.isolated = guest.address;
   await scene.kill(scene.hostOf(guest));
   scene.put(2);
   t.is((await scene.load({ replicaCount: 2 })).state, 'SUCCEEDED');
-  t.true(guest.services!.cluster.guests.visit!.confirmedForMs <= 0);
+  t.true(leaseAt(guest) <= 0);
 });
 
 test.serial('guests: a member that has missed a load gives them no old version', async (t) => {
@@ -448,7 +567,7 @@ test.serial('guests: one that returns takes no word of a member that is behind',
   const { network } = guest.services!.cluster;
   await scene.until('that link', () => network.linkTo(behind.id)?.connected === true);
   await scene.pass(1200);
-  t.true(guest.services!.cluster.guests.visit!.confirmedForMs <= 0);
+  t.true(isCutOff(guest));
   scene.cutOff = scene.cutOff.with;
   await scene.until('another member', () => [host, scene.leader].includes(scene.hostOf(guest)));
   t.is(await scene.read(guest), 2);
@@ -524,7 +643,7 @@ test.serial(
 );
 
 test.serial(
-  'guests: one serves no file while it is cut off, and outlives its host and the quorum',
+  'guests: one serves freed files only while it is cut off, and outlives its host and the quorum',
   async (t) => {
     const scene = await open(t);
     const guest = await scene.guest();
@@ -532,9 +651,9 @@ test.serial(
     scene.isolated = guest.address;
     scene.put(2);
     await scene.free();
-    await t.throwsAsync(scene.read(guest), { code: 'overloaded', message: /no peer of the ring/ });
+    t.deepEqual([await scene.read(guest), isCutOff(guest)], [1, true]);
     scene.isolated = undefined;
-    await scene.until('it is back', () => guest.services!.cluster.guests.visit!.confirmedForMs > 0);
+    await scene.until('it is back', () => !isCutOff(guest));
     t.is(await scene.read(guest), 2);
     await scene.load({ on: POOL });
     await scene.pass(1000);

@@ -114,7 +114,7 @@ const DEFECTS: readonly Defect[] = [
   {
     name: 'a free does not wait for guests',
     directed: 'a guest is cut off, and files are freed',
-    plant: replaced(GuestHost.prototype, 'untilGuestsKnow', () => () => Promise.resolve()),
+    plant: replaced(GuestHost.prototype, 'untilHoldersKnow', () => () => Promise.resolve()),
   },
 ];
 

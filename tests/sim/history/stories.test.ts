@@ -14,6 +14,9 @@ import { seeds } from '../../support/seed.ts';
 import { replaced } from '../cluster/planted-bugs.ts';
 import { runStory } from './run-history.ts';
 import { Witnesses } from '../../../src/versions/loads/witnesses.ts';
+import { ChangesInForce } from '../../../src/versions/changes-in-force.ts';
+import { GuestMarks } from '../../../src/versions/loads/guest-marks.ts';
+import { KeptNames } from '../../../src/guests/kept-names.ts';
 
 const SEEDS = seeds(sampleOf(3));
 
@@ -64,6 +67,32 @@ const DEFECTS: readonly Defect[] = [
         return this.isCutOff
           ? Promise.reject(new Error('cut off'))
           : original.call(this, isCovered);
+      };
+    }),
+  },
+  {
+    name: 'a guest does not check its records after a load',
+    stories: ['a guest is cut off from a load, and sleeps through the next'],
+    breaks: 'a load stays true',
+    plant: replaced(GuestMarks.prototype, 'update', (original) => {
+      return function (this: GuestMarks, fields) {
+        original.call(this, { ...fields, marks: [] });
+      };
+    }),
+  },
+  {
+    name: 'a cut-off guest has no records of its own',
+    stories: ['a guest outlives a member, the ring and the store'],
+    breaks: 'a guest keeps its copy',
+    plant: replaced(KeptNames.prototype, 'keep', () => () => Promise.resolve()),
+  },
+  {
+    name: 'a guest gives up what the ring has lost',
+    stories: ['a guest outlives a member, the ring and the store'],
+    breaks: 'a guest keeps its copy',
+    plant: replaced(ChangesInForce.prototype, 'numberOf', (original) => {
+      return function (this: ChangesInForce, path) {
+        return original.call(this, path);
       };
     }),
   },

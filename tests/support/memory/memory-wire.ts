@@ -44,7 +44,6 @@ class MemoryWire implements Wire {
   #events: WireEvents | undefined;
   readonly #budget: SendBudget;
   #ended = false;
-  isHungUp = false;
 
   constructor(options: WireEndOptions) {
     this.#options = options;
@@ -99,7 +98,7 @@ class MemoryWire implements Wire {
 
   endFromOther(reason: WireEnd): void {
     if (this.#ended) return;
-    this.#ended = this.isHungUp = true;
+    this.#ended = true;
     this.#events?.onEnd(reason === 'drained' ? 'drained' : 'lost');
   }
 }

@@ -62,11 +62,6 @@ export type SendUrgency =
 export interface Wire {
   /** Whether it runs over TLS, and both sides have shown the certificates that they need. */
   readonly usesTls?: boolean;
-  /**
-   * The other side has closed its end, as the kernel also does for a process that is killed. After a reset
-   * or a silence the other side may still take the wire for open. Only the accepting side knows this.
-   */
-  readonly isHungUp?: boolean;
   /** Must be called once, in the same event-loop turn in which the wire was handed over. */
   bind(events: WireEvents): void;
   /**

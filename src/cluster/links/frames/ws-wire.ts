@@ -35,8 +35,6 @@ const CLOSE_CODES: Readonly<Record<WireEnd, number>> = {
 
 export interface WsWireOptions {
   readonly socket: WebSocket;
-  /** The connection below the WebSocket. */
-  readonly connection?: { readonly readableEnded: boolean };
   readonly seal: FrameSeal | undefined;
   readonly limits: PeerLimits;
   readonly counters: PeerCounters;
@@ -52,7 +50,6 @@ interface LongMessage {
 export class WsWire implements Wire {
   readonly usesTls: boolean;
   readonly #socket: WebSocket;
-  readonly #connection: WsWireOptions['connection'];
   readonly #seal: FrameSeal | undefined;
   readonly #limits: PeerLimits;
   readonly #counters: PeerCounters;
@@ -64,20 +61,15 @@ export class WsWire implements Wire {
   #streamId = 0;
   #ended = false;
 
-  constructor({ socket, connection, seal, limits, counters, clock, usesTls }: WsWireOptions) {
+  constructor({ socket, seal, limits, counters, clock, usesTls }: WsWireOptions) {
     this.usesTls = usesTls;
     this.#socket = socket;
-    this.#connection = connection;
     this.#seal = seal;
     this.#limits = limits;
     this.#counters = counters;
     this.#clock = clock;
     this.#budget = new SendBudget(limits);
     this.#joiner = new PartJoiner(limits.messageMaxBytes);
-  }
-
-  get isHungUp(): boolean {
-    return this.#connection?.readableEnded === true;
   }
 
   bind(events: WireEvents): void {

@@ -199,8 +199,7 @@ export class WsAcceptor {
       sockets.add(webSocket);
       const seal = keys && new FrameSeal({ send: keys.fromAcceptor, receive: keys.fromDialler });
       const usesTls = this.#hasTls(request);
-      const ends = { socket: webSocket, connection: socket };
-      const wire = new WsWire({ ...ends, seal, limits, counters, clock, usesTls });
+      const wire = new WsWire({ socket: webSocket, seal, limits, counters, clock, usesTls });
       admission.accept(asked.hello, wire);
     });
   }

@@ -53,7 +53,6 @@ export class LinkTable {
   /** By peer, the process that gets no link because its release is too old. */
   readonly #tooOld = new Map<PeerId, string>();
   readonly #listeners = new Set<(status: LinkChange) => void>();
-  readonly #hangUpListeners = new Set<(guest: PeerId) => void>();
 
   constructor(options: LinkTableOptions) {
     this.#options = options;
@@ -96,10 +95,6 @@ export class LinkTable {
   onChange(listener: (status: LinkChange) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
-  }
-
-  onGuestHangUp(listener: (guest: PeerId) => void): void {
-    this.#hangUpListeners.add(listener);
   }
 
   /** Closes the links to that process of the peer, and gives it no other. */
@@ -374,8 +369,6 @@ export class LinkTable {
     this.#options.logger.info('link closed', { peerId: slot.id, reason, lastedMs });
     const { generation } = session.remote;
     this.#emit({ ...statusOf(slot), connected: false, reachable: false, generation });
-    if (isGuestId(slot.id) && session.isHungUp)
-      for (const listener of this.#hangUpListeners) listener(slot.id);
   }
 
   #sessionEnded(session: LinkSession, reason: WireEnd): void {

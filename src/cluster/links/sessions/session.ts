@@ -101,10 +101,6 @@ export class LinkSession {
     return this.#lastHeardMs;
   }
 
-  get isHungUp(): boolean {
-    return this.#options.wire.isHungUp === true;
-  }
-
   get usesTls(): boolean {
     return this.#options.wire.usesTls === true;
   }

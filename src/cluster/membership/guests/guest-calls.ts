@@ -6,8 +6,6 @@ import type { Place } from '../member-calls.ts';
 
 /** A host keeps a request for news so long if it has none. */
 export const HOLD_MS = 1000;
-/** A guest serves files for so long from before a request that brought it up to date. */
-export const CONFIRMED_MS = 3000;
 
 export const GUEST_CALLS = {
   // From a guest to a member
@@ -16,17 +14,17 @@ export const GUEST_CALLS = {
   /** Without `index`: of any state from which the host can tell the later entries. */
   state: call<{ index?: LogIndex; offset: number }, StatePiece>('guest.state', 10_000),
   lease: call<null, { revision: number; forMs: number }>('guest.lease', 2000),
-  /** The guest has given up its lease, and serves no file on the word of this host. */
+  /** The guest has given up its lease. */
   leave: call<null>('guest.leave', 500),
 
   // To all members
   list: call<null, readonly HostedGuest[]>('guests.list', 1000),
-  /** Responds when the guests have applied the log up to `index`, with the fills of those that `on` selects. */
+  /** Responds when the guests with leases have applied the log up to `index`, with the fills of those that `on` selects. */
   load: call<LoadRound, readonly (GuestFill & { id: PeerId })[]>('guests.load', 10_000),
 
   // From a host to its guest
-  /** The ring has the files of that pass. Responds when the guest has them too, or after a moment. */
-  fill: call<FilledPass, GuestFill>('guest.fill', 1500),
+  /** The ring has the files of that pass, which has ended by `index`. Responds when the guest has them too, or after a moment. */
+  fill: call<FilledPass & { index?: LogIndex }, GuestFill>('guest.fill', 1500),
 };
 
 /** The call of a guest that does not know the cluster yet. */
@@ -71,8 +69,6 @@ export interface FollowRequest {
   readonly index: LogIndex;
   /** False: the guest needs the response at once. */
   readonly mayHold: boolean;
-  /** The guest is not confirmed, so changes may have ended without it: the host first catches up with the leader. */
-  readonly isReturning?: boolean;
   readonly facts: GuestFacts;
 }
 
@@ -83,8 +79,6 @@ export interface LogNews {
   readonly index: LogIndex;
   /** The host has applied further entries. */
   readonly hasMore: boolean;
-  /** The host could not catch up for a returning guest. */
-  readonly isUnsure?: true;
   readonly term: Term;
   readonly voters: readonly RaftId[];
   /** Absent: the host hears no leader. */

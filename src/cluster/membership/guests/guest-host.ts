@@ -14,7 +14,6 @@ import type { PeerNetwork } from '../../peer-network.ts';
 import type { Proposer } from '../consensus/proposer.ts';
 import type { ReplicatedState } from '../consensus/replicated-state.ts';
 import {
-  CONFIRMED_MS,
   HOLD_MS,
   type FollowRequest,
   type GuestCalls,
@@ -27,9 +26,8 @@ import {
 } from './guest-calls.ts';
 import { LogTail } from './log-tail.ts';
 
-/** Longer than a lease and a confirmation last. */
+/** Longer than a lease lasts. */
 const FORGET_MS = 5000;
-const CHECK_MS = 100;
 const APPLY_WAIT_MS = 2000;
 /** Shorter than the deadline of the guest that joins. */
 const COMMIT_DEADLINE_MS = 4000;
@@ -38,13 +36,11 @@ const NAMED_MAX_COUNT = 7;
 export interface GuestHostOptions {
   readonly self: PeerId;
   readonly calls: GuestCalls;
-  readonly network: Pick<PeerNetwork, 'linkTo' | 'onGuestHangUp'>;
+  readonly network: Pick<PeerNetwork, 'linkTo'>;
   readonly state: ReplicatedState;
   readonly consensus: Pick<Consensus, 'status' | 'onStatusChange'>;
   readonly proposer: Pick<Proposer, 'commit'>;
   readonly hearsLeader: () => boolean;
-  /** Waits until this member has applied all that is committed now. False if no leader confirms that. */
-  readonly catchUp: () => Promise<boolean>;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -53,7 +49,6 @@ interface Guest {
   facts: GuestFacts;
   /** It has applied the log up to here. */
   index: LogIndex;
-  confirmedUntilMs: number;
   leaseUntilMs: number;
   forget: Timer | undefined;
   /** Called when it asks again, or is forgotten. */
@@ -61,24 +56,20 @@ interface Guest {
 }
 
 export class GuestHost {
+  /** Until then the guests of this peer's last process may have leases. */
+  unknownUntilMs = -Infinity;
+  /** Resolves with further fields of the response, for guests of an earlier release. */
+  beforeNews: ((request: FollowRequest, guest: PeerId) => Promise<object>) | undefined;
   readonly #options: GuestHostOptions;
   readonly #tail: LogTail;
   readonly #guests = new Map<PeerId, Guest>();
   /** Requests that wait for news. */
   readonly #held = new Set<() => void>();
-  /** Until then the guests of this peer's last process may be confirmed. */
-  readonly #unknownUntilMs: number;
   #isClosed = false;
 
   constructor(options: GuestHostOptions) {
-    const { calls, network, state, consensus, clock } = options;
+    const { calls, state, consensus, clock } = options;
     this.#options = options;
-    this.#unknownUntilMs = clock.nowMs() + CONFIRMED_MS;
-    // A guest drops its confirmation when its end of the link closes.
-    network.onGuestHangUp?.((id) => {
-      const guest = this.#guests.get(id);
-      if (guest) guest.confirmedUntilMs = -Infinity;
-    });
     this.#tail = new LogTail(state, clock);
     this.#tail.onEntry = () => wakeAll(this.#held);
     consensus.onStatusChange(() => wakeAll(this.#held));
@@ -110,16 +101,11 @@ export class GuestHost {
    * Resolves when each guest has applied what this member has, or its lease has ended.
    * @param allUntilMs until then every guest counts as a holder
    */
-  untilHoldersKnow(allUntilMs: number): Promise<void> {
-    return this.#untilApplied((guest) => Math.max(allUntilMs, guest.leaseUntilMs));
-  }
-
-  /** Resolves when each guest has applied what this member has, or serves no file any more. */
-  async untilGuestsKnow(): Promise<void> {
+  async untilHoldersKnow(allUntilMs = -Infinity): Promise<void> {
     const { state, clock } = this.#options;
     if (!state.current.guests) return;
-    await this.#untilApplied(({ confirmedUntilMs }) => confirmedUntilMs);
-    const unknownMs = Math.ceil(this.#unknownUntilMs - clock.nowMs());
+    await this.#untilApplied(allUntilMs);
+    const unknownMs = Math.ceil(this.unknownUntilMs - clock.nowMs());
     if (unknownMs > 0) await sleep(clock, unknownMs);
   }
 
@@ -158,24 +144,23 @@ export class GuestHost {
   }
 
   async #follow(request: FollowRequest, id: PeerId): Promise<LogNews> {
-    const { index, mayHold, isReturning, facts } = request;
-    const { state, consensus, hearsLeader, catchUp, clock } = this.#options;
+    const { index, mayHold, facts } = request;
+    const { state, consensus, hearsLeader, clock } = this.#options;
     if (!isGuestId(id)) throw new RingloadError('forbidden', `peer ${id} is no guest`);
     if (this.#isClosed || !state.current.guests)
       throw new RingloadError('overloaded', 'this peer is stopping, or catching up');
     const known = this.#guests.get(id);
     const guest = known ?? newGuest(facts);
-    Object.assign(guest, { facts, index, confirmedUntilMs: clock.nowMs() + CONFIRMED_MS });
+    Object.assign(guest, { facts, index });
     this.#keep(id, guest);
     wakeAll(guest.waiting);
+    const further = await this.beforeNews?.(request, id);
     if (known && mayHold && index >= this.#index) await nextWake(clock, HOLD_MS, this.#held);
-    const isUnsure = isReturning === true && (await within(clock, HOLD_MS, catchUp())) !== true;
     const tail = this.#tail.after(index);
     const { term, voters, leaderId } = consensus.status();
     const end = tail?.hasMore ? tail.entries?.at(-1)?.[0] : undefined;
     const news = { term, voters, hasMore: true, ...tail, index: end ?? this.#index };
-    if (isUnsure) return { ...news, isUnsure };
-    return hearsLeader() ? { ...news, leaderId } : news;
+    return { ...news, ...(hearsLeader() && { leaderId }), ...further };
   }
 
   #keep(id: PeerId, guest: Guest): void {
@@ -192,16 +177,16 @@ export class GuestHost {
     wakeAll(guest.waiting);
   }
 
-  /** @param untilMsOf what a guest gets after the call does not count, since it comes with these entries */
-  async #untilApplied(untilMsOf: (guest: Guest) => number): Promise<void> {
+  /** A lease that a guest gets after the call does not count, since it comes with these entries */
+  async #untilApplied(allUntilMs: number): Promise<void> {
     const { clock } = this.#options;
     const { last } = this.#tail;
     const wait = async ([id, guest]: readonly [PeerId, Guest]): Promise<void> => {
-      const firstMs = untilMsOf(guest);
+      const untilMs = Math.max(allUntilMs, guest.leaseUntilMs);
       while (guest.index < last && this.#guests.get(id) === guest) {
-        const leftMs = Math.min(firstMs, untilMsOf(guest)) - clock.nowMs();
+        const leftMs = untilMs - clock.nowMs();
         if (leftMs <= 0) return;
-        await nextWake(clock, Math.min(CHECK_MS, Math.ceil(leftMs)), guest.waiting);
+        await nextWake(clock, Math.ceil(leftMs), guest.waiting);
       }
     };
     await Promise.all([...this.#guests].map(wait));
@@ -210,11 +195,13 @@ export class GuestHost {
   async #load({ index, on, ...pass }: LoadRound): Promise<(GuestFill & { id: PeerId })[]> {
     const { calls, clock } = this.#options;
     if (this.#guests.size > 0) await pollUntil(clock, APPLY_WAIT_MS, () => this.#index >= index);
-    await this.untilGuestsKnow();
+    await this.untilHoldersKnow();
     const selected = this.list().filter(({ labels }) => on && isSelected(labels, on));
     return Promise.all(
       selected.map(async ({ id }) => {
-        const fill = await calls.fill.ask(id, pass).catch(() => ({ state: 'copying' }) as const);
+        const fill = await calls.fill
+          .ask(id, { ...pass, index })
+          .catch(() => ({ state: 'copying' }) as const);
         return { ...fill, id };
       }),
     );
@@ -222,7 +209,7 @@ export class GuestHost {
 }
 
 function newGuest(facts: GuestFacts): Guest {
-  const times = { confirmedUntilMs: -Infinity, leaseUntilMs: -Infinity, forget: undefined };
+  const times = { leaseUntilMs: -Infinity, forget: undefined };
   return { facts, index: logIndex(0), ...times, waiting: new Set() };
 }
 

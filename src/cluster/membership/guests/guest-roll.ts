@@ -21,7 +21,6 @@ import { isOnRing } from '../../state/records/member.ts';
 import type { Proposer } from '../consensus/proposer.ts';
 import type { ReplicatedState } from '../consensus/replicated-state.ts';
 import {
-  CONFIRMED_MS,
   type FilledPass,
   type GuestCalls,
   type GuestFill,
@@ -31,8 +30,6 @@ import {
 const ROUND_PAUSE_MS = 100;
 /** A guest that no host names for this time has left. The longer time holds while a member is silent. */
 const ABSENT_MS = { answered: 500, unanswered: 4000 };
-/** A live member is heard at least so often. */
-const UNHEARD_MAX_MS = 1000;
 const NAMED_MAX_COUNT = 16;
 const TICK_MS = 1000;
 /** The intents of a guest end when it had no link to the leader for so many ticks. */
@@ -57,6 +54,8 @@ export interface GuestRollOptions {
 export class GuestRoll {
   /** Labels that guests may have, by the settings of this peer. */
   declared: readonly string[] = [];
+  /** A further wait of a load, for guests of an earlier release. */
+  afterFirstRound: ((silent: readonly PeerId[], signal: StopSignal) => Promise<void>) | undefined;
   readonly #options: GuestRollOptions;
   #silentTicks = new Map<PeerId, number>();
   #timer: Timer | undefined;
@@ -153,11 +152,10 @@ export class GuestRoll {
     const round = { jobId, run, pass, on, index: state.index };
     const fills = new Map<PeerId, GuestFill>();
     const absentSinceMs = new Map<PeerId, number>();
-    let orphanedUntilMs: number | undefined;
     for (let open = guests; ;) {
       onTally(tallyOf(guests, fills));
       const { responses, failed } = await calls.load.askAll(this.#hosts(), round);
-      orphanedUntilMs ??= this.#confirmedByUntilMs(failed);
+      if (open === guests) await this.afterFirstRound?.(failed, signal);
       const told = new Map([...responses.values()].flat().map((fill) => [fill.id, fill]));
       const absentMaxMs = failed.length > 0 ? ABSENT_MS.unanswered : ABSENT_MS.answered;
       open = open.filter(({ id }) => {
@@ -170,16 +168,10 @@ export class GuestRoll {
         if (!absentSinceMs.has(id)) absentSinceMs.set(id, clock.nowMs());
         return clock.nowMs() - (absentSinceMs.get(id) ?? 0) < absentMaxMs;
       });
-      if (open.length === 0 && clock.nowMs() >= orphanedUntilMs) break;
+      if (open.length === 0) break;
       await sleep(clock, ROUND_PAUSE_MS, signal);
     }
     onTally(tallyOf(guests, fills));
-  }
-
-  /** Until then the guests of members that have died without a word may serve what a load has replaced. */
-  #confirmedByUntilMs(hosts: readonly PeerId[]): number {
-    const heardMs = hosts.map((id) => this.#options.network.linkTo(id)?.lastHeardMs ?? -Infinity);
-    return Math.max(...heardMs) + UNHEARD_MAX_MS + CONFIRMED_MS;
   }
 
   async #endWrites(): Promise<void> {

@@ -33,6 +33,8 @@ export interface ChangeDraft {
   readonly isDeep?: true;
   /** Of a removal: the version that the store has deleted. */
   readonly version?: string;
+  /** Of a removal: its only cause is that the ring has lost bytes or metadata. Guests keep their copies. */
+  readonly isLoss?: true;
   /** Of a write into a loaded path. Every format keeps it: `apply` copies a draft as it is. */
   readonly result?: WriteResult;
 }

@@ -41,6 +41,7 @@ const record = {
   loadNumber: optional(count, 'number of the newest pass of a load that has found this version'),
   afterFree: optional(count, 'number of the newest free at the time of the load'),
   afterChange: optional(count, 'number of the newest write or removal at the time of the load'),
+  isGuestCopy: optional(flag, 'this guest keeps the metadata, because the file is selected for it'),
   isDoubted: optional(flag, 'the file may have changed since, so the store was asked'),
   attributes: optional(
     listOf({ ...listOf(text), minItems: 2, maxItems: 2 }),

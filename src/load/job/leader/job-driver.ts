@@ -18,7 +18,7 @@ import { askChecksum, stat } from './effects/look-ups.ts';
 import { askInventory, askToMove, discard, hash, record, send } from './effects/owner-orders.ts';
 import { PassNumbers } from './effects/pass-numbers.ts';
 import { PassPages } from './effects/pass-pages.ts';
-import { removeDeleted } from './effects/removal.ts';
+import { markForGuests, removeDeleted } from './effects/removal.ts';
 import { JobLister } from './job-lister.ts';
 import { type Bottlenecks, BottleneckWatch } from './progress/bottleneck-watch.ts';
 import { JobRun } from './run/job-run.ts';
@@ -64,10 +64,9 @@ export class JobDriver {
       logger,
       cached,
     });
-    const awaitGuests = options.guests?.(start.spec);
     this.#context = {
       options,
-      guests: awaitGuests && new GuestWait(awaitGuests),
+      guests: this.#guestWaitFor(start.spec),
       run: this.#run,
       numbers: this.#numbers,
       lister: this.#lister,
@@ -153,6 +152,11 @@ export class JobDriver {
     this.#signals.abort(new Error('the driver of the job stopped'));
   }
 
+  #guestWaitFor(spec: DriverOptions['start']['spec']): GuestWait | undefined {
+    const awaitGuests = this.#options.guests?.(spec);
+    return awaitGuests && new GuestWait(() => markForGuests(this.#context), awaitGuests);
+  }
+
   #tick(): void {
     this.#dispatch({ kind: 'tick' });
     if (this.#signals.isAborted) return;
@@ -225,6 +229,8 @@ export class JobDriver {
       case 'record':
         return record(context, effect);
       case 'ask-inventory':
+        // The cluster may have got its first guest since the start. The load does not wait for its copies.
+        context.guests ??= this.#guestWaitFor({ ...this.#options.start.spec, on: [] });
         if (context.guests && !(await context.guests.before(effect, this.#run.passRef))) return;
         return askInventory(context, effect);
       case 'ask-to-move':

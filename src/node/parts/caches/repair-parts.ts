@@ -85,6 +85,8 @@ export function openRepairParts(context: Context): RepairParts {
     settleDelayMs: SETTLE_DELAY_MS,
   });
   closer.add('repair', () => repairer.close());
+  // The copies of a guest are none of the ring's, so it hands nothing on.
+  if (cluster.guests.follower) for (const part of [repairer, rescue, keeper]) void part.close();
   calls.repairPaths.handle((paths) => {
     repairer.request(paths.flatMap((path) => [path, ...namesInSnapshots(state.current, path)]));
   });
@@ -163,7 +165,7 @@ function watchDamage({ local, cluster, closer, logger }: Context): void {
     watch.dropped(key);
   };
   closer.add('watch for damage', () => watch.close());
-  if (cluster.guests.visit) return;
+  if (cluster.guests.follower) return;
   const members = () => ring.repairPlacement().members;
   const news = new DiskNews({ call: calls.repairDisks, members, clock: local.clock });
   local.cache.onDiskChange(() => news.tell());

@@ -45,15 +45,19 @@ export function openGuestUse(
   book: ReadBook,
   history: NodeHistoryService,
 ): void {
-  const { visit, host } = cluster.guests;
+  const { follower, host } = cluster.guests;
   const parts = {
     calls: cluster.bindCalls(USE_CALLS),
     book,
     segments: cache.distantReads(),
     clock,
   };
-  const use = visit
-    ? new UseReporter({ ...parts, upstream: () => visit.host, totals: () => readTotalsOf(metrics) })
+  const use = follower
+    ? new UseReporter({
+        ...parts,
+        upstream: () => follower.host,
+        totals: () => readTotalsOf(metrics),
+      })
     : new UseCollector({
         ...parts,
         members: () => presentIds(cluster.state.current.members),

@@ -23,6 +23,8 @@ import { httpPortOf, type HttpPort } from '../../ports/http-port.ts';
 import { EARLIER_RELEASES } from '../../earlier-releases.ts';
 import { addressesBehind } from '../../../cluster/membership/io/join-names.ts';
 import { visitCluster } from './visit-cluster.ts';
+import { openStateFile } from '../../../guests/io/state-file.ts';
+import { catchUp } from '../../../admin/services/catch-up.ts';
 
 type Context = NodeOptions & {
   readonly local: OpenedLocalParts;
@@ -73,8 +75,11 @@ export async function openClusterParts(context: Context): Promise<OpenedCluster>
     addressesBehind,
     expect,
     ground,
+    stateFile: openStateFile(dataDir, context.logger),
     state,
   });
+  const { clock } = context.local;
+  EARLIER_RELEASES?.hostOldGuests(parts, () => catchUp({ ...parts, clock }), clock);
   const { roll } = parts.guests;
   roll.declared = config.cluster.guestLabels;
   context.reloads.add('labels of guests', ['cluster.guestLabels'], (next) => {

@@ -44,7 +44,6 @@ import { deleteLiveRecords } from '../../../cache/file-catalog.ts';
 import { GUEST_CALLS, GUEST_JOIN } from '../../../cluster/membership/guests/guest-calls.ts';
 import { GuestHost } from '../../../cluster/membership/guests/guest-host.ts';
 import { GuestRoll } from '../../../cluster/membership/guests/guest-roll.ts';
-import { catchUp } from '../../../admin/services/catch-up.ts';
 import { openCalls } from './open-calls.ts';
 
 /** Rules that decide which peers may connect. */
@@ -243,7 +242,6 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     ...ofGuests,
     consensus,
     hearsLeader,
-    catchUp: () => catchUp({ calls, consensus, leader, clock }),
     random: random(),
   });
   closer.own('guests', host);

@@ -1,6 +1,6 @@
-/** Connects a guest to its cluster. It gets the same parts as a member, with a visit in place of Raft. */
+/** Connects a guest to its cluster. It gets the same parts as a member, with a follower of the log in place of Raft. */
 import { callBinder } from '../../../base/calls/peer-call.ts';
-import { backoff, sleep } from '../../../base/clock.ts';
+import { backoff, sleep, within } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { raftId, type PeerId } from '../../../base/ids.ts';
 import { jitter, randomInt } from '../../../base/random.ts';
@@ -14,7 +14,7 @@ import {
   type Welcome,
 } from '../../../cluster/membership/guests/guest-calls.ts';
 import { GuestRoll } from '../../../cluster/membership/guests/guest-roll.ts';
-import { UNCONFIRMED, Visit } from '../../../cluster/membership/guests/visit.ts';
+import { LogFollower } from '../../../cluster/membership/guests/log-follower.ts';
 import { LinkKeeper } from '../../../cluster/membership/link-keeper.ts';
 import { AddressBook } from '../../../cluster/membership/member-search.ts';
 import { linkView, RingView } from '../../../cluster/membership/ring-view.ts';
@@ -22,15 +22,22 @@ import { StoppingPeers } from '../../../cluster/membership/stopping.ts';
 import { endpointsOf, linkLimitsOf, type FormOptions } from './form-cluster.ts';
 import { refusalOf } from '../../../cluster/refusal.ts';
 import { openCalls } from './open-calls.ts';
+import { nameOf } from '../../../cache/file-catalog.ts';
+import { StateSaver, type SavedState, type StateFile } from '../../../guests/saved-state.ts';
+import { recordsBelow } from '../../../read/snapshots/spaces.ts';
+import { GuestMarks } from '../../../versions/loads/guest-marks.ts';
 
 const RETRY_MIN_MS = 250;
 const RETRY_MAX_MS = 4000;
 const POLL_MS = 5;
 
-/** Resolves when the guest has the cluster state. @throws peer_refused, data_dir_foreign */
-export async function visitCluster(
-  options: FormOptions & { readonly version: string },
-): Promise<ClusterParts> {
+interface VisitOptions extends FormOptions {
+  readonly version: string;
+  readonly stateFile: StateFile;
+}
+
+/** Resolves when the guest has a cluster state, from a member or from its disk. @throws peer_refused, data_dir_foreign */
+export async function visitCluster(options: VisitOptions): Promise<ClusterParts> {
   const { config, local, ground, state, closer, logger, version } = options;
   const { clock } = local;
   const self = local.identity.peerId;
@@ -45,12 +52,21 @@ export async function visitCluster(
   });
   const { calls, changes } = openCalls(self, state, bindCalls);
   const guestCalls = bindCalls(GUEST_CALLS);
-  const { clusterId, members } = await untilWelcome(options, guestCalls);
+  const { clusterId, members, saved } = await findCluster(options, guestCalls);
+  if (saved) state.restore(saved.state, saved.index);
   local.cluster.id = clusterId;
   const book = new AddressBook(self);
+  const note = (found: Welcome['members']): void => {
+    for (const member of found) {
+      book.note(member);
+      book.noteLeader(member);
+    }
+  };
   book.tell(members);
+  if (saved) note(members);
   const { address, zone, labels = [], capacityBytes } = announcement;
-  const visit = new Visit({
+  const follower = new LogFollower({
+    voters: saved?.voters ?? [],
     calls: guestCalls,
     network,
     state,
@@ -58,30 +74,27 @@ export async function visitCluster(
     named: () => [...book.told, ...book.leadersBeyond(state.current.members)].map(({ id }) => id),
     search: async () => {
       const found = await askForWelcome(options, guestCalls).catch(() => undefined);
-      for (const member of found?.members ?? []) {
-        book.note(member);
-        book.noteLeader(member);
-      }
+      note(found?.members ?? []);
       keeper.refresh();
     },
     clock,
     random: local.random(),
     logger,
   });
-  closer.add('visit', () => visit.stop());
+  closer.add('follower', () => follower.stop());
   const leader = (): PeerId | undefined => {
-    const { leaderId } = visit.status();
+    const { leaderId } = follower.status();
     if (leaderId === undefined) return undefined;
     for (const member of state.current.members.values())
       if (member.raftId === leaderId) return member.id;
     return undefined;
   };
-  const shared = { self, network, calls, consensus: visit, leader, clock };
+  const shared = { self, network, calls, consensus: follower, leader, clock };
   const keeper = new LinkKeeper({
     ...shared,
     state,
     book,
-    lastRaftMessageMs: () => visit.ledMs,
+    lastRaftMessageMs: () => follower.ledMs,
     limits: linkLimitsOf(config),
   });
   closer.own('kept links', keeper).start();
@@ -94,7 +107,12 @@ export async function visitCluster(
   const ring = new RingView(self, readState, linkView(network, config.liveness, clock), zone);
   const roll = new GuestRoll({ ...shared, calls: guestCalls, state, proposer });
   closer.own('roll of guests', roll);
-  await untilConfirmed(options, visit);
+  const storedMarks = saved && new GuestMarks(state, changes, saved.progress);
+  follower.start();
+  if (members.length > 0)
+    await untilCaughtUp(options, follower, saved ? guestCalls.state.deadlineMs : Infinity);
+  const marks = storedMarks ?? new GuestMarks(state, changes);
+  keepSaved(options, { clusterId, follower, marks });
   return {
     ...shared,
     membership: { clusterId, raftId: raftId(0) },
@@ -112,8 +130,54 @@ export async function visitCluster(
     duplicateId: { found: never(), left: never() },
     stopping: new StoppingPeers({ ...shared, state: readState, self: announcement }),
     homes: new HomeListener(calls),
-    guests: { calls: guestCalls, roll, visit },
+    guests: { calls: guestCalls, roll, follower, marks },
   };
+}
+
+/** A guest with a stored state waits for one attempt only. It keeps no record of another cluster. */
+async function findCluster(
+  options: VisitOptions,
+  calls: GuestCalls,
+): Promise<Welcome & { readonly saved?: SavedState }> {
+  const { clock, catalog } = options.local;
+  const saved = await options.stateFile.read();
+  const askOnce = () =>
+    askForWelcome(options, calls).catch((thrown: unknown) => {
+      if (isLastingRefusal(toRingloadError(thrown))) throw thrown;
+      return undefined;
+    });
+  const welcome = saved
+    ? ((await within(clock, calls.join.deadlineMs, askOnce())) ?? {
+        clusterId: saved.clusterId,
+        members: [],
+      })
+    : await untilWelcome(options, calls);
+  if (welcome.clusterId === saved?.clusterId) return { ...welcome, saved };
+  for await (const page of recordsBelow((request) => catalog.scan(request), ''))
+    await catalog.deleteAll(page.map(nameOf));
+  return welcome;
+}
+
+function keepSaved(
+  { stateFile: file, state, local: { clock }, closer, logger }: VisitOptions,
+  {
+    clusterId,
+    follower,
+    marks,
+  }: Pick<Welcome, 'clusterId'> & { follower: LogFollower; marks: GuestMarks },
+): void {
+  const current = (): SavedState => ({
+    clusterId,
+    index: state.lastEntry,
+    voters: follower.status().voters,
+    state: state.serialize(),
+    progress: marks.progress,
+  });
+  const saver = closer.own('stored state', new StateSaver({ file, current, clock, logger }));
+  const save = (marks.onProgress = () => saver.request());
+  state.onChange(save);
+  follower.onStatusChange(save);
+  save();
 }
 
 async function untilWelcome(options: FormOptions, calls: GuestCalls): Promise<Welcome> {
@@ -160,12 +224,16 @@ export function explainedRefusal(error: RingloadError, address: string): Ringloa
   return new RingloadError('conflict', message);
 }
 
-async function untilConfirmed({ local, giveUp, onWait }: FormOptions, visit: Visit): Promise<void> {
+async function untilCaughtUp(
+  { local, giveUp, onWait }: FormOptions,
+  follower: LogFollower,
+  maxMs: number,
+): Promise<void> {
   let failure: Error | undefined;
-  void visit.failed.then((error) => (failure = error));
-  onWait?.(UNCONFIRMED);
-  visit.start();
-  while (visit.confirmedForMs <= 0) {
+  void follower.failed.then((error) => (failure = error));
+  onWait?.('this guest is getting the cluster state from a member');
+  const untilMs = local.clock.nowMs() + maxMs;
+  while (!follower.hasCaughtUp && local.clock.nowMs() < untilMs) {
     if (failure) throw failure;
     await sleep(local.clock, POLL_MS, giveUp);
   }

@@ -40,6 +40,7 @@ import { knowsStart } from '../../../cluster/state/records/member.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
 import { firstOnRing } from '../../../base/model/stand-ins.ts';
 import type { WriteResultsOptions } from '../../../write/changes/write-results.ts';
+import { KeptNames } from '../../../guests/kept-names.ts';
 
 const STAT_TIMEOUT_MS = 20_000;
 
@@ -63,6 +64,8 @@ interface Context {
 export interface ChangeParts {
   /** All other parts have to use it in place of the catalogue that was given. */
   readonly catalog: SweptCatalog;
+  /** Undefined on a member. */
+  readonly guestNames: KeptNames | undefined;
   readonly lease: ReadLease;
   readonly currency: Currency;
   readonly missedWrites: MissedWrites;
@@ -123,8 +126,10 @@ export function openChangeParts(context: Context): ChangeParts {
   });
   const laterWrites = new SnapshotWrites(changes, logger);
   compat?.orderUnsent(queue);
+  const { marks } = cluster.guests;
   return {
     catalog,
+    guestNames: marks && new KeptNames({ catalog, marks, state }),
     lease,
     currency,
     missedWrites,
@@ -140,11 +145,13 @@ export function openChangeParts(context: Context): ChangeParts {
 
 /** A member has its lease from the leader, and shares it with its guests. */
 function openLease({ guests, state }: ClusterParts, parts: ReadLeaseOptions): ReadLease {
-  const { calls, host, visit } = guests;
+  const { calls, host, follower } = guests;
   const lease = new ReadLease({
     ...parts,
-    askHost: visit && ((peer) => calls.lease.ask(peer, null)),
-    line: visit ? new LeaderLine({ leader: () => visit.host, consensus: visit }) : parts.line,
+    askHost: follower && ((peer) => calls.lease.ask(peer, null)),
+    line: follower
+      ? new LeaderLine({ leader: () => follower.host, consensus: follower })
+      : parts.line,
   });
   const mayHaveGuests = (): boolean => state.current.guests !== undefined;
   if (host) shareLease({ ...parts, call: calls.lease, host, mayHaveGuests, lease });
@@ -163,11 +170,12 @@ function openCurrency(context: Context, line: LeaderLine, lease: ReadLease): Cur
     whenCutOff: config.peer.whenCutOff,
   });
   if (linkKeeper) linkKeeper.onUnled = () => currency.check();
-  if (guests.visit) {
-    guests.visit.onLeave = () => {
+  if (guests.follower) {
+    guests.follower.onLeave = () => {
       lease.drop();
       currency.check();
     };
+    if (!guests.follower.hasCaughtUp) currency.check();
   }
   currency.onChange(() => {
     if (currency.isCutOff) logger.warn(CUT_OFF);

@@ -13,6 +13,8 @@ import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { Pauses } from '../../../write/once/pauses.ts';
 import { refusingAfterPauses } from '../../../write/objects/arrived-writes.ts';
+import { pollUntil, type Clock } from '../../../base/clock.ts';
+import { HOLD_MS } from '../../../cluster/membership/guests/guest-calls.ts';
 
 interface Context extends Pick<Wiring, 'closer' | 'logger'> {
   readonly local: Pick<Wiring['local'], 'clock' | 'stores' | 'identity'>;
@@ -40,7 +42,9 @@ export function openRenameParts(
   const { state } = cluster;
   const gate = new RenameGate(() => state.current.renames, clock);
   return {
-    renamer: cluster.guests.visit ? renamerOfHost(cluster) : openRenamer(wiring, writes, kept),
+    renamer: cluster.guests.follower
+      ? renamerOfHost(cluster, wiring.local.clock)
+      : openRenamer(wiring, writes, kept),
     gate,
     notices: refusingAfterPauses(pauses, (paths, kind) =>
       gate.beforeWrite(paths).then(() => writes.begin(paths, kind)),
@@ -80,12 +84,15 @@ function openRenamer(
 }
 
 /** The runner of a rename has to be a member, since the others take over when the cluster finds it down. */
-function renamerOfHost({ calls, guests: { visit } }: ClusterParts): RenameParts['renamer'] {
+function renamerOfHost(
+  { calls, guests: { follower } }: ClusterParts,
+  clock: Clock,
+): RenameParts['renamer'] {
   const host = async (): Promise<PeerId> => {
-    await visit?.untilConfirmed();
-    if (visit?.host === undefined)
+    await pollUntil(clock, HOLD_MS, () => follower?.host !== undefined);
+    if (follower?.host === undefined)
       throw new RingloadError('no_leader', 'this guest has no upstream member');
-    return visit.host;
+    return follower.host;
   };
   return {
     ready: async (mayWait) => calls.renameReady.ask(await host(), mayWait ?? true),

@@ -77,7 +77,9 @@ export class ServedLevels {
     );
     const differing = page.objects.filter((object) => {
       if (disputed.has(object.path)) return true;
-      const record = records.get(object.path) ?? this.#options.guest?.records.kept(object.path);
+      const borrowed = this.#options.guest?.borrowed(object.path);
+      const record = records.get(object.path) ?? borrowed;
+      if (borrowed && borrowed.version !== record?.version) return true;
       if (!record) return (state && atLoadedCommit(state, object.path)) ?? away?.has(object.path);
       return !(hasSameBytes(record, object) && record.mtimeMs === object.mtimeMs);
     });

@@ -143,7 +143,7 @@ export class LostVersions {
     const { hasQuorum, order, logger } = this.#options;
     const { path } = change;
     // Without a quorum, each failed read would leave a change in the queue.
-    if (!hasQuorum() || !(await order(change))) {
+    if (!hasQuorum() || !(await order({ ...change, isLoss: true }))) {
       const message = `the caches lack bytes of ${path}, and the switch to the store's other version needs a quorum`;
       throw new RingloadError('no_leader', message);
     }

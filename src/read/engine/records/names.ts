@@ -7,11 +7,22 @@ import type { ReadNetwork } from '../sources/read-network.ts';
 import type { ReadPlacement } from '../../../base/model/placement.ts';
 import { LevelFilter, scanLevel, type LevelScan } from './level-scan.ts';
 import type { Standing } from '../../../cluster/state/records/changes.ts';
+import { isSameCopies } from '../../../base/model/copies.ts';
 
 /** Most files of one page. A peer sends no more than these, so a larger page would have gaps. */
 const LIST_MAX_COUNT = 1000;
 
+/** The records in the catalogue of a guest. */
+export interface GuestNames {
+  /** Whether the record is the guest's own, and comes before those of the ring. */
+  isChecked(record: FileRecord): boolean;
+  /** Defined if the guest has all records at and below a name, but for those of members that are down. */
+  wholeAt(name: string): Promise<{ readonly unanswered: readonly PeerId[] } | undefined>;
+}
+
 export interface ListParts {
+  /** Present on a guest. */
+  readonly guestNames?: GuestNames | undefined;
   readonly catalog: Pick<FileCatalog, 'scan'>;
   readonly network: ReadNetwork;
   readonly placement: () => ReadPlacement;
@@ -32,7 +43,7 @@ export interface LeftOut {
  * @param disputed gets the paths of which members have different versions
  */
 export async function listFiles(
-  { network, catalog, changes, newestOf, placement: placementNow }: ListParts,
+  { network, catalog, changes, newestOf, guestNames, placement: placementNow }: ListParts,
   asked: LevelScan,
   leftOut?: LeftOut,
   disputed?: Set<string>,
@@ -43,24 +54,27 @@ export async function listFiles(
   const request = { ...asked, limit };
   const asks = (peer: PeerId): boolean =>
     peer === self || (placement.isReachable(peer) && leftOut?.has(peer) !== true);
-  const unanswered = members.filter((peer) => !asks(peer));
+  const whole = guestNames && (await guestNames.wholeAt(asked.root));
+  const unanswered = members.filter((peer) => whole?.unanswered.includes(peer) ?? !asks(peer));
   const scanAt = (peer: PeerId): Promise<readonly FileRecord[]> =>
     network.listAt(peer, request).catch((thrown: unknown) => {
       leftOut?.add(peer);
       throw thrown;
     });
-  const scans = members
-    .filter(asks)
-    .map((peer) => (peer === self ? scanLevel(catalog, request) : scanAt(peer)));
+  const scans = [...(guestNames ? [self] : []), ...(whole ? [] : members.filter(asks))].map(
+    (peer) => (peer === self ? scanLevel(catalog, request) : scanAt(peer)),
+  );
   if (leftOut) await Promise.allSettled(scans);
   const pages = await Promise.all(scans);
   const byPath = new Map<string, FileRecord>();
   for (const record of pages.flat()) {
     if ((changes?.standingOf(record) ?? 'holds') !== 'holds' || isCorrupt(record)) continue;
     const known = byPath.get(record.path);
+    if (known && guestNames?.isChecked(known)) continue;
     const differs = known !== undefined && known.version !== record.version;
     if (differs) disputed?.add(record.path);
-    const newest = differs ? newestOf?.([known, record]) : record;
+    const hasRival = known && !known.isGuestCopy && (differs || !isSameCopies(known, record));
+    const newest = hasRival ? newestOf?.([known, record]) : record;
     byPath.set(record.path, newest ?? record);
   }
   // A full page may have freed records. What its peer has behind it is not known yet.

@@ -6,6 +6,7 @@ import { isCorrupt, type FileCatalog, type FileRecord } from '../../../cache/fil
 import type { Standing } from '../../../cluster/state/records/changes.ts';
 import { isHome, recordAtHomes, type ReadNetwork } from '../sources/read-network.ts';
 import type { ReadPlacement } from '../../../base/model/placement.ts';
+import type { ListParts } from './names.ts';
 
 export interface KnownChanges {
   /** The paths of all writes that are under way. */
@@ -17,26 +18,21 @@ export interface KnownChanges {
   isBehind?(record: FileRecord): boolean;
 }
 
-/** The records that a guest has from the homes of their files. */
-export interface BorrowedRecords {
-  /** The record that the guest serves if no home has one. */
-  kept(path: string): FileRecord | undefined;
-  /** `isOwn`: the guest learns of every change of the record. */
-  recordOf(
+/** The records that the readers of a guest have from the homes of their files. */
+export interface GuestRecords {
+  /** The guest learns of every change of this record. */
+  borrowed(path: string): FileRecord | undefined;
+  borrow(
     path: string,
     askHomes: () => Promise<FileRecord | undefined>,
-  ): Promise<{ record?: FileRecord; isOwn?: true }>;
+  ): Promise<FileRecord | undefined>;
+  /** No source has bytes of this version, so the ring decides again. Resolves with whether the guest had its record. */
+  giveUp(record: FileRecord): Promise<boolean>;
 }
 
-export interface GuestReads {
-  readonly records: BorrowedRecords;
-  /** Undefined if the guest may serve files now. @throws overloaded when no peer of the ring confirms it */
-  readonly untilConfirmed: () => Promise<void> | undefined;
-}
-
-export interface RecordSearchOptions {
+export interface RecordSearchOptions extends Pick<ListParts, 'guestNames'> {
   /** Present on a guest. */
-  readonly guest?: GuestReads | undefined;
+  readonly guest?: GuestRecords | undefined;
   readonly catalog: Pick<FileCatalog, 'get'>;
   readonly network: ReadNetwork;
   readonly placement: () => ReadPlacement;
@@ -61,14 +57,18 @@ export class RecordSearch {
     const { guest } = this.#options;
     const here = await this.#here(path);
     if (here && !this.#isFreed(here) && this.isOwn(here)) return { record: here, isOwn: true };
-    if (guest) return guest.records.recordOf(path, () => this.#atHomes(path));
+    const askHomes = () => this.#atHomes(path);
+    const other = await (guest?.borrow(path, askHomes) ?? askHomes());
+    if (other && other === guest?.borrowed(path)) return { record: other, isOwn: true };
     // The peer that had the record in force may have handed it to this one meanwhile.
-    const record = (await this.#atHomes(path)) ?? (here?.isDoubted ? await this.#here(path) : here);
+    const record = other ?? (here?.isDoubted ? await this.#here(path) : here);
     return record ? { record } : {};
   }
 
   /** Only a home that has missed no load: a former home keeps its record but does not learn of later loads. */
   isOwn(record: FileRecord): boolean {
+    const { guestNames } = this.#options;
+    if (guestNames) return guestNames.isChecked(record);
     const placement = this.#options.placement();
     const { self } = placement;
     return isHome(placement, record, self) && this.#options.changes?.isBehind?.(record) !== true;

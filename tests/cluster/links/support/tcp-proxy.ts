@@ -49,12 +49,6 @@ export class TcpProxy {
     for (const socket of this.#sockets) socket.resetAndDestroy();
   }
 
-  /** Both sides get the end of their connection. {@link close} sends a reset if bytes are unread. */
-  hangUp(): void {
-    this.freeze();
-    for (const socket of this.#sockets) socket.end();
-  }
-
   async close(): Promise<void> {
     for (const socket of this.#sockets) socket.destroy();
     await new Promise((resolve) => this.#server.close(resolve));

@@ -63,7 +63,7 @@ export interface DriverOptions {
   readonly rooms?: Rooms | undefined;
   /** Gives what makes the claim for a page, if the job has to claim what it keeps. */
   readonly claim?: () => ((listedBytes: number) => Command) | undefined;
-  /** Called when the driver starts. Absent or undefined: the cluster has no guests. */
+  /** Takes note of the selected guests. Absent or undefined: the cluster has never had a guest. */
   readonly guests?: (spec: RunStart['spec']) => AwaitGuests | undefined;
   /** Called when peers that are not the owners hold copies, which repair has to move later. */
   readonly onDisplaced?: () => void;
@@ -77,7 +77,7 @@ export interface EffectContext {
   readonly numbers: Pick<PassNumbers, 'current'>;
   readonly lister: JobLister;
   readonly attempts: Attempts;
-  readonly guests: GuestWait | undefined;
+  guests: GuestWait | undefined;
   /** They are aborted when the driver stops. */
   readonly signals: TaskSignals;
   readonly placement: () => Placement;

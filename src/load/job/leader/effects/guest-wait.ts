@@ -9,7 +9,7 @@ import type { Placement } from '../../../../base/model/placement.ts';
 import type { PassRef } from '../../protocol.ts';
 import type { JobSpec } from '../../spec/spec.ts';
 
-/** Resolves when the guests know of the load, and those that it selected at its start have ended their copies. */
+/** Resolves when the guests that the load selected at its start have ended their copies. */
 export type AwaitGuests = (
   pass: PassRef,
   onTally: (tally: GuestTally) => void,
@@ -21,12 +21,14 @@ const OVER = new Error('the pass is over');
 
 export class GuestWait {
   tally: GuestTally | undefined;
+  readonly #mark: () => Promise<void>;
   readonly #awaitGuests: AwaitGuests;
   #current: { pass: number; ended: Promise<boolean>; stop: StopController } | undefined;
   /** The last request for each owner. The run repeats its requests meanwhile. */
   readonly #newest = new Map<PeerId, object>();
 
-  constructor(awaitGuests: AwaitGuests) {
+  constructor(mark: () => Promise<void>, awaitGuests: AwaitGuests) {
+    this.#mark = mark;
     this.#awaitGuests = awaitGuests;
   }
 
@@ -35,10 +37,12 @@ export class GuestWait {
     if (this.#current?.pass !== ref.pass) {
       this.stop();
       const stop = new StopController();
-      const ended = this.#awaitGuests(ref, (tally) => (this.tally = tally), stop).then(
-        () => !stop.aborted,
-        () => false,
-      );
+      const ended = this.#mark()
+        .then(() => this.#awaitGuests(ref, (tally) => (this.tally = tally), stop))
+        .then(
+          () => !stop.aborted,
+          () => false,
+        );
       this.#current = { pass: ref.pass, ended, stop };
     }
     this.#newest.set(request.to, request);

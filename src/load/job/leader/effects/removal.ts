@@ -41,3 +41,13 @@ export async function removeDeleted(context: EffectContext): Promise<void> {
     listFailed(context, thrown);
   }
 }
+
+/** Guests miss every pass. Resolves when those with leases know that this one has ended. */
+export async function markForGuests({ options, lister, giveUp }: EffectContext): Promise<void> {
+  try {
+    await options.markMissed?.(directoriesOf(await lister.roots(), options.stores), []);
+  } catch (thrown) {
+    giveUp(thrown);
+    throw thrown;
+  }
+}

@@ -1,15 +1,11 @@
 /**
  * A guest's side of the cluster. It asks one member, its *host*, for the commands that the host has applied,
  * and applies them to a state of its own. To the other parts of the peer it looks like the consensus of a
- * learner.
+ * learner. It takes another host when this one fails, or hears no leader.
  *
- * A response that brings the guest up to date *confirms* it, counted from before the request. The guest
- * serves files only while it is confirmed. It takes another host when this one fails, or hears no leader.
- *
- * No change waits for a guest that is not confirmed, and its next host may itself be behind. So that host has
- * to catch up with the leader. Only when no host has had a leader for some time does any of them do.
+ * Whether the guest may serve is not decided here: see `versions/leases/currency.ts`.
  */
-import { backoff, pollUntil, sleep, type Clock } from '../../../base/clock.ts';
+import { backoff, sleep, type Clock } from '../../../base/clock.ts';
 import { errorFields, RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { logIndex, raftId, term, type LogIndex, type PeerId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
@@ -19,32 +15,21 @@ import { unlessAborted } from '../../../base/stop-signal.ts';
 import type { Consensus, RaftStatus } from '../../../raft/consensus.ts';
 import type { PeerNetwork } from '../../peer-network.ts';
 import type { ReplicatedState } from '../consensus/replicated-state.ts';
-import {
-  CONFIRMED_MS,
-  HOLD_MS,
-  type GuestCalls,
-  type GuestFacts,
-  type LogNews,
-} from './guest-calls.ts';
+import { HOLD_MS, type GuestCalls, type GuestFacts, type LogNews } from './guest-calls.ts';
 
 const RETRY_MIN_MS = 20;
 const RETRY_MAX_MS = 500;
 /** Longer than an election takes. */
 const UNLED_MAX_MS = 3000;
-/** For so long a returning guest looks for a host that can catch up. */
-const UNSURE_MAX_MS = 2000;
 const SEARCH_EVERY_MS = 2000;
-/** A read waits so long for a confirmation, counted from the end of the last one. */
-const READ_WAIT_MS = 5000;
 
-export const UNCONFIRMED =
-  'this guest reaches no peer of the ring, so it cannot know that its files are current';
-
-export interface VisitOptions {
+export interface LogFollowerOptions {
   readonly calls: GuestCalls;
   readonly network: Pick<PeerNetwork, 'linkTo' | 'onLinkChange'>;
-  /** Must be new. */
+  /** New, or as the guest has stored it. */
   readonly state: ReplicatedState;
+  /** As of that state. */
+  readonly voters: LogNews['voters'];
   readonly facts: Omit<GuestFacts, keyof GuestUsage>;
   /** Members that the state may lack. */
   readonly named: () => readonly PeerId[];
@@ -60,66 +45,40 @@ type GuestUsage = Pick<
   'usedBytes' | 'selectedBytes' | 'keptBytes' | 'leftOutBytes' | 'fault' | 'ailments'
 >;
 
-export class Visit implements Consensus {
+export class LogFollower implements Consensus {
   usage: () => GuestUsage = () => ({
     usedBytes: 0,
     selectedBytes: 0,
     keptBytes: 0,
     leftOutBytes: 0,
   });
-  /** Called when {@link confirmedForMs} has changed. */
-  onConfirmation: () => void = () => undefined;
   /** Called before a host is told that this guest has left it: the lease has to end. */
   onLeave: () => void = () => undefined;
   host: PeerId | undefined;
+  /** The guest has once had all entries of a host. */
+  hasCaughtUp = false;
   /** When a host last told of a leader. */
   ledMs = -Infinity;
-  readonly #options: VisitOptions;
+  readonly #options: LogFollowerOptions;
   readonly #closed = new AbortController();
   readonly #listeners = new Set<(status: RaftStatus) => void>();
-  #index = logIndex(0);
+  #index: LogIndex;
   #loggedHost: PeerId | undefined;
-  #news: Pick<LogNews, 'term' | 'voters' | 'leaderId'> = { term: term(0), voters: [] };
-  #confirmedUntilMs = -Infinity;
-  /** The end of the last confirmation, as it was given. */
-  #lastUntilMs = -Infinity;
-  #waitUntilMs = -Infinity;
-  /** The first and the last of an unbroken row of responses without a leader. */
-  #unled: { readonly firstMs: number; readonly lastMs: number } | undefined;
+  #news: Pick<LogNews, 'term' | 'voters' | 'leaderId'>;
   #fail: (error: Error) => void = () => undefined;
 
   readonly failed = new Promise<Error>((resolve) => {
     this.#fail = resolve;
   });
 
-  constructor(options: VisitOptions) {
+  constructor(options: LogFollowerOptions) {
     this.#options = options;
-  }
-
-  /** Not positive: the guest must serve no file. */
-  get confirmedForMs(): number {
-    return this.#confirmedUntilMs - this.#options.clock.nowMs();
-  }
-
-  /** Whether the guest was not confirmed for longer than a change of its host takes. */
-  get isLost(): boolean {
-    return this.#options.clock.nowMs() > this.#lastUntilMs + HOLD_MS;
+    this.#index = options.state.lastEntry;
+    this.#news = { term: term(0), voters: options.voters };
   }
 
   start(): void {
     void this.#run();
-  }
-
-  /** Undefined if the guest is confirmed. @throws overloaded */
-  untilConfirmed(): Promise<void> | undefined {
-    if (this.confirmedForMs > 0) return undefined;
-    const { clock } = this.#options;
-    // The first read after a lapse starts the wait: this process may have stood still.
-    if (this.#waitUntilMs === -Infinity) this.#waitUntilMs = clock.nowMs() + READ_WAIT_MS;
-    const isOver = (): boolean => this.confirmedForMs > 0 || this.#closed.signal.aborted;
-    return pollUntil(clock, this.#waitUntilMs - clock.nowMs(), isOver).then(() => {
-      if (this.confirmedForMs <= 0) throw new RingloadError('overloaded', UNCONFIRMED);
-    });
   }
 
   status(): RaftStatus {
@@ -142,7 +101,7 @@ export class Visit implements Consensus {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Returns the lease. The guest serves no file from here on. */
+  /** Returns the lease. */
   async stop(): Promise<void> {
     this.#closed.abort(new RingloadError('cancelled', 'this guest is stopping'));
     await this.#leave();
@@ -171,6 +130,8 @@ export class Visit implements Consensus {
           });
         });
         void this.#leave();
+      } else {
+        this.#takeStatus({ ...this.#news, leaderId: undefined }, false);
       }
       failureCount = clock.nowMs() - sinceMs > HOLD_MS ? 0 : failureCount + 1;
       if (clock.nowMs() - Math.max(searchedMs, this.ledMs) > SEARCH_EVERY_MS) {
@@ -209,18 +170,17 @@ export class Visit implements Consensus {
     const { calls, clock, facts } = this.#options;
     const { signal } = this.#closed;
     for (let ledMs = clock.nowMs(), count = 0; clock.nowMs() - ledMs < UNLED_MAX_MS; count++) {
-      const askedMs = clock.nowMs();
-      const mayHold = this.confirmedForMs > 1.5 * HOLD_MS;
-      const asked = { index: this.#index, mayHold, isReturning: this.confirmedForMs <= 0 };
+      const asked = { index: this.#index, mayHold: count > 0 && this.hasCaughtUp };
       const request = { ...asked, facts: { ...facts, ...this.usage() } };
       const news = await unlessAborted(calls.follow.ask(host, request), signal);
       if (!news.entries) await this.#restoreFrom(host);
       else this.#apply(news.entries, news.index);
       signal.throwIfAborted();
       if (news.leaderId !== undefined) ledMs = this.ledMs = clock.nowMs();
-      this.#takeStatus(news, count === 0);
-      if (this.#noteLeader(news, askedMs) < UNSURE_MAX_MS && news.isUnsure) return;
-      if (!news.hasMore) this.#confirm(askedMs + CONFIRMED_MS);
+      // The voters have to be those of the last applied entry.
+      const { voters } = news.hasMore || news.index < this.#index ? this.#news : news;
+      this.#takeStatus({ ...news, voters }, count === 0);
+      this.hasCaughtUp ||= !news.hasMore;
       if (news.leaderId !== undefined) this.#logHost(host);
     }
   }
@@ -231,14 +191,6 @@ export class Visit implements Consensus {
     const { state, logger } = this.#options;
     const upstream = state.current.members.get(host)?.address ?? host;
     logger.info('this guest follows an upstream member', { upstream });
-  }
-
-  /** @returns for how long no host has had a leader. A pause of this process starts that time anew. */
-  #noteLeader({ leaderId }: LogNews, askedMs: number): number {
-    const before = this.#unled;
-    const firstMs = before && askedMs - before.lastMs <= CONFIRMED_MS ? before.firstMs : askedMs;
-    this.#unled = leaderId === undefined ? { firstMs, lastMs: askedMs } : undefined;
-    return askedMs - firstMs;
   }
 
   #apply(entries: NonNullable<LogNews['entries']>, index: LogIndex): void {
@@ -282,19 +234,11 @@ export class Visit implements Consensus {
     for (const listener of [...this.#listeners]) listener(this.status());
   }
 
-  #confirm(untilMs: number): void {
-    this.#confirmedUntilMs = untilMs;
-    this.#lastUntilMs = Math.max(this.#lastUntilMs, untilMs);
-    if (this.confirmedForMs > 0) this.#waitUntilMs = -Infinity;
-    this.onConfirmation();
-  }
-
   /** Never rejects. */
   async #leave(): Promise<void> {
     const { host } = this;
     if (host === undefined) return;
     this.host = undefined;
-    this.#confirm(-Infinity);
     this.onLeave();
     await this.#options.calls.leave.ask(host, null).catch(ignore);
   }

@@ -1,0 +1,68 @@
+/**
+ * The records that the readers of a guest have got from the ring, for files that its catalogue lacks. They are
+ * in memory, until the changes in force name their paths.
+ */
+import { BoundedMap } from '../base/collections/bounded-map.ts';
+import { isCorrupt, type FileCatalog, type FileRecord } from '../cache/file-catalog.ts';
+import { isWithin } from '../cluster/state/records/guests.ts';
+import type { GuestRecords } from '../read/engine/records/record-search.ts';
+import type { ChangesInForce } from '../versions/changes-in-force.ts';
+import type { GuestMarks } from '../versions/loads/guest-marks.ts';
+import type { KeptNames } from './kept-names.ts';
+
+/** The memory of the serving threads holds more. */
+const RECORD_MAX_COUNT = 100_000;
+
+export interface BorrowedRecordsOptions {
+  readonly changes: Pick<ChangesInForce, 'standingOf' | 'keepCurrent'>;
+  readonly marks: Pick<GuestMarks, 'over' | 'isOpen'>;
+  readonly catalog: Pick<FileCatalog, 'get'>;
+  readonly names: Pick<KeptNames, 'drop'>;
+}
+
+export class BorrowedRecords implements GuestRecords {
+  readonly #options: BorrowedRecordsOptions;
+  readonly #records = new BoundedMap<string, FileRecord>(RECORD_MAX_COUNT);
+  #forgetCount = 0;
+
+  constructor(options: BorrowedRecordsOptions) {
+    this.#options = options;
+    options.changes.keepCurrent(this);
+  }
+
+  borrowed(path: string): FileRecord | undefined {
+    const record = this.#records.use(path);
+    return record && this.#options.changes.standingOf(record) === 'holds' ? record : undefined;
+  }
+
+  async borrow(
+    path: string,
+    askHomes: () => Promise<FileRecord | undefined>,
+  ): Promise<FileRecord | undefined> {
+    const { marks } = this.#options;
+    const forgetCount = this.#forgetCount;
+    const record = this.borrowed(path) ?? (await askHomes());
+    if (!record || isCorrupt(record) || forgetCount !== this.#forgetCount) return record;
+    if (!marks.over(record).some((mark) => marks.isOpen(mark))) this.#records.set(path, record);
+    return record;
+  }
+
+  async giveUp({ path, version }: FileRecord): Promise<boolean> {
+    const { catalog, names } = this.#options;
+    const own = await catalog.get(path);
+    const wasBorrowed = this.borrowed(path)?.version === version;
+    this.forget(path);
+    if (own?.version !== version) return wasBorrowed;
+    await names.drop([own]);
+    return true;
+  }
+
+  forget(path: string): void {
+    this.#records.delete(path);
+  }
+
+  forgetBelow(root: string): void {
+    this.#forgetCount += 1;
+    for (const path of this.#records.keys()) if (isWithin(root, path)) this.#records.delete(path);
+  }
+}
