@@ -82,6 +82,11 @@ const withoutStores = {
 /** What imports `require` of Node gets it: bundled packages that are CommonJS expect it. */
 const BANNER =
   "import { createRequire as requireAt } from 'node:module';\nconst require = requireAt(import.meta.url);";
+/** The program's first file. `src/node/launch.ts` says why it is CommonJS. */
+const ENTRY = `#!/usr/bin/env node
+if (process.argv[2] === 'serve') require('./launch.js');
+import('../lib/main.js');
+`;
 
 const target = process.argv[2] === 'test' ? 'test' : 'build';
 const withTypes = process.argv.includes('types');
@@ -174,7 +179,7 @@ async function translateFiles() {
 async function bundleProgram() {
   const options = {
     outdir: program,
-    chunkNames: 'cli/[name]-[hash]',
+    chunkNames: 'lib/[name]-[hash]',
     bundle: true,
     format: 'esm',
     platform: 'node',
@@ -186,13 +191,22 @@ async function bundleProgram() {
     banner: { js: BANNER },
     logLevel: 'warning',
   };
-  const { 'cli/store-worker': storeWorker, ...threads } = workers();
+  const { 'lib/store-worker': storeWorker, ...threads } = workers();
   await Promise.all([
-    bundle({ ...options, entryPoints: { 'cli/main': 'src/cli/main.ts' }, splitting: true }),
+    bundle({ ...options, entryPoints: { 'lib/main': 'src/cli/main.ts' }, splitting: true }),
     bundle({ ...options, entryPoints: { index: 'src/index.ts' }, splitting: true }),
-    bundle({ ...options, entryPoints: { 'cli/store-worker': storeWorker }, splitting: true }),
+    bundle({ ...options, entryPoints: { 'lib/store-worker': storeWorker }, splitting: true }),
     bundle({ ...options, entryPoints: threads, plugins: [...options.plugins, withoutStores] }),
+    bundle({
+      ...options,
+      entryPoints: { 'cli/launch': 'src/node/launch.ts' },
+      format: 'cjs',
+      banner: {},
+      define: { 'import.meta.url': '__filename' },
+    }),
   ]);
+  writeFileSync(join(program, 'cli/package.json'), '{ "type": "commonjs" }\n');
+  writeFileSync(join(program, 'cli/main.js'), ENTRY);
   chmodSync(join(program, 'cli/main.js'), 0o755);
 }
 
@@ -230,7 +244,7 @@ function workers() {
   const entries = {};
   for (const path of filesBelow('src')) {
     const places = readFileSync(path, 'utf8').matchAll(/new URL\(`\.\/([^`]+)\.\$\{extension\}`/g);
-    for (const [, place] of places) entries[`cli/${place}`] = join(dirname(path), `${place}.ts`);
+    for (const [, place] of places) entries[`lib/${place}`] = join(dirname(path), `${place}.ts`);
   }
   return entries;
 }

@@ -110,7 +110,7 @@ const OTHER_PROGRAMS = {
     seconds: 150,
     isAlone: true,
     programs: ['disk-tools', 'faketime'],
-    files: ['disk-failures', 'disk-frozen', 'disk-power-cut', 'scarce', 'time'],
+    files: ['disk-failures', 'disk-frozen', 'disk-frozen-ends', 'disk-power-cut', 'scarce', 'time'],
   },
 };
 const named = new Set(Object.values(OTHER_PROGRAMS).flatMap(({ files }) => files));

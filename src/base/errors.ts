@@ -189,3 +189,6 @@ export function fromWireError(wire: WireError): RingloadError {
 function t(httpStatus: number, exitCode: number, retryable: boolean, meaning: string): ErrorTraits {
   return { httpStatus, exitCode, retryable, meaning };
 }
+
+/** In place of a system's error code: a disk or a `file://` store has not answered a call in time. */
+export const HUNG = 'EHUNG';

@@ -20,6 +20,7 @@ import { Spool } from './writing/spool.ts';
 import { cloneDevice, listFuseMounts } from './kernel/system.ts';
 import { Tree } from './nodes/tree.ts';
 import type { Writing } from './writing/operations.ts';
+import { exitAtOnce } from '../base/io/disk-queues.ts';
 
 const HEARTBEAT_MS = 1000;
 /** Longest wait for the rules of the cluster before requests are served. */
@@ -53,8 +54,11 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   const onEnd = (): void =>
     void Promise.resolve(writing?.settle())
       .then(() => local.copies.stop())
-      .then(() => channel.settle())
-      .then(() => process.exit(0));
+      .then(async (haveEnded) => {
+        await channel.settle();
+        if (haveEnded) process.exit(0);
+        exitAtOnce(0);
+      });
   const channel = new Channel({ fd, timeoutMs, counters, onFailure, onEnd });
   const cluster = (): string | undefined => client.clusterId;
   const shared = { settings, kernel, counters, logger, client, cluster, table, channel };

@@ -11,6 +11,7 @@ import { createNode } from './node.ts';
 import type { NodeOptions } from './node-options.ts';
 import { Reloads } from './reloads.ts';
 import { forgetRemovedMember, markRemoved, stayIdle } from './removal.ts';
+import { exitPastCalls } from '../base/io/disk-queues.ts';
 
 const REMOVED = 'removed from the cluster';
 const AFTER_REMOVAL =
@@ -33,6 +34,7 @@ export async function runNode(
 ): Promise<number> {
   // Why: otherwise the SDK prints a notice about Node versions into the output of the peer.
   process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
+  process.on('exit', exitPastCalls);
   trimMountEnv();
   allowLinkLocal(loaded.config.ufs.linkLocalHosts);
   const { level, format } = loaded.config.log;

@@ -8,6 +8,7 @@ import type { Clock } from '../base/clock.ts';
 import type { Logger } from '../base/logger.ts';
 import type { Random } from '../base/random.ts';
 import { Scope, throwIfCancelled } from './cancel.ts';
+import type { QueueMemory } from '../base/io/io-queue.ts';
 
 /** What one peer asks the others about a `file://` mount. */
 export interface InodeQuestion {
@@ -67,6 +68,8 @@ export interface UnderStoreDependencies {
     name: string,
     work: StoreFunction<Input, Result>,
   ) => StoreFunction<Input, Result>;
+  /** The queue of a `file://` store, in a thread other than the main thread. */
+  readonly queue?: QueueMemory | undefined;
   /** Resolves host names for the agents of the store. Default, and for lanes: the system. */
   readonly lookup?: LookupFunction;
 }

@@ -6,7 +6,7 @@
  * probed until it answers anything. A store that is merely slow is waited for.
  */
 import { backoff, repeat, sleep, within, withTimeout, type Clock } from '../base/clock.ts';
-import { RingloadError, toRingloadError, type ErrorCode } from '../base/errors.ts';
+import { HUNG, RingloadError, toRingloadError, type ErrorCode } from '../base/errors.ts';
 import { DEFAULT_TIMERS, type ShortTimers } from '../base/short-timers.ts';
 import { mountOf } from './path.ts';
 import { kindOf } from './table.ts';
@@ -161,22 +161,30 @@ export class StoreReach {
     const startedMs = clock.nowMs();
     const limitMs = Math.max(this.#timers.probeMs, SLOWNESS_MARGIN * lastAnswerTookMs);
     // One key of a directory may cost a look at all of it, and each call that hangs there takes a thread.
-    // So a directory gets one small probe, and is away until that probe ends.
+    // So a directory gets one small probe, and is away until its file system answers one.
     const isDirectory = kindOf(mount)?.isDirectory === true;
+    let isHung = false;
     const probe = isAnswer(
       isDirectory
-        ? store.stat(mount, new AbortController().signal)
+        ? store.stat(mount, new AbortController().signal).catch((thrown: unknown) => {
+            isHung = toRingloadError(thrown).details['errno'] === HUNG;
+            throw thrown;
+          })
         : withTimeout(clock, 2 * limitMs, (signal) => probeStore(store, mount, signal)),
     ).then((isAnswered) => {
       if (isAnswered) watched.lastAnswerTookMs = clock.nowMs() - startedMs;
-      if (isAnswered || isDirectory) answered(watched);
+      if (isAnswered || (isDirectory && !isHung)) answered(watched);
       return isAnswered;
     });
     const outcome = await within(clock, limitMs, probe);
     if (watched.answerCount !== answerCount) return;
     watched.away = outcome === undefined ? 'silent' : 'failing';
     for (const waiter of watched.waiters) waiter();
-    if (!isDirectory && watched.isAwaited !== true) void this.#awaitReturn(watched);
+    const awaitReturn = (): void => {
+      if (watched.isAwaited !== true) void this.#awaitReturn(watched);
+    };
+    if (isDirectory) void probe.then(awaitReturn);
+    else awaitReturn();
   }
 
   async #awaitReturn(watched: Watched): Promise<void> {

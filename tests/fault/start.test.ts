@@ -10,6 +10,7 @@ import { waitFor } from '../support/wait-for.ts';
 import { sharedByTests } from '../support/shared.ts';
 import { Stage } from './stage.ts';
 import { inCampaign } from '../support/campaign.ts';
+import { wantedSize } from '../../src/base/io/thread-pool.ts';
 
 const PROGRAM = join(process.cwd(), 'build/program/cli/main.js');
 const START_DEADLINE_MS = 60_000;
@@ -168,4 +169,10 @@ test.serial('start: while a peer waits to join, every request is answered', asyn
   t.is(await status('/v1/cluster'), 503);
   t.is(await status('/v1/load?path=s3%3A%2F%2Fx&opType=submit'), 503);
   t.deepEqual(await child.stop(20_000), { code: 0, signal: null });
+});
+
+test.serial('start: a peer has more threads for file I/O than Node gives it', async (t) => {
+  const status = await readFile(`/proc/${onlyPeer().pid}/status`, 'latin1');
+  t.true(Number(/^Threads:\s+(\d+)/m.exec(status)?.[1]) >= wantedSize(), status);
+  t.notRegex(stage.cluster.logs(), /too few threads/);
 });

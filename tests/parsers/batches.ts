@@ -12,6 +12,7 @@ import { copyInto } from '../../src/load/fill/io/lanes/target-sink.ts';
 import { FRAMES } from '../../src/http/contract/batch-formats.ts';
 import { inPieces, oneOf, someOf } from '../support/mutations.ts';
 import { drawnBytes, type Parser } from './parser.ts';
+import { spaceOf } from '../../src/cache/regions/layout.ts';
 
 const LENGTH_WORDS = ['\0', '\0\0\0\0', '\x01', '\x80', '\xff\xff\xff\x7f', '\xff\xff\xff\xff'];
 
@@ -72,7 +73,7 @@ export const BATCH_FOR_FOLDER: Parser = {
 class WrittenPieces extends TargetFiles {
   readonly written = new Map<number, Buffer>();
 
-  override writeSmall(_path: string, bytes: Uint8Array, position: number): Promise<void> {
+  override write(_path: string, bytes: Uint8Array, position: number): Promise<void> {
     this.written.set(position, Buffer.from(bytes));
     return Promise.resolve();
   }
@@ -119,11 +120,14 @@ export const BATCH_FOR_PEER: Parser = {
         assert.ok(sink.isFull);
         await sink.finish();
         for (const [position, { length }] of files.written) {
-          assert.equal(length, targets[position / 100]?.length);
+          assert.equal(length, spaceOf(targets[position / 100]!.length));
         }
         return Array.from(sink.facts().states!, (state, index) => {
           if (state === PART.stored)
-            assert.deepEqual(files.written.get(100 * index), segments[index]!.content);
+            assert.deepEqual(
+              files.written.get(100 * index),
+              Buffer.concat([segments[index]!.content], spaceOf(targets[index]!.length)),
+            );
           return state === PART.stored;
         });
       },

@@ -530,8 +530,8 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     name: 'sending: the thread waits for a disk',
     breaks: 'L5',
     file: 'read/server/io/threads/sending/source-files.ts',
-    find: 'cachedBytes !== undefined || ',
-    replace: '',
+    find: 'if (queue.isMemory) return',
+    replace: 'return',
     tests: ['read/server/io/threads/sending/sender.test.js'],
   },
   {

@@ -11,6 +11,8 @@ import { stat, statfs } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { GIB, MIB } from '../../base/units.ts';
 import { configInvalid, type Layer, printable } from './sources/layer.ts';
+import { HUNG } from '../../base/errors.ts';
+import { diskQueueOf } from '../../base/io/disk-queues.ts';
 
 const KEY = 'cache.directories';
 /** Passes the schema until the size is known. */
@@ -37,15 +39,14 @@ export interface Disk {
 
 /** The disk that has the path, or will have it when it is created. */
 export async function diskOf(path: string): Promise<Disk> {
+  const queue = diskQueueOf(resolve(path));
   for (let known = resolve(path); ; known = dirname(known)) {
     try {
-      const [{ dev }, { blocks, bfree, bavail, bsize }] = await Promise.all([
-        stat(known),
-        statfs(known),
-      ]);
+      const { dev } = await queue.run('read', () => stat(known));
+      const { blocks, bfree, bavail, bsize } = await queue.run('read', () => statfs(known));
       return { device: dev, usableBytes: (blocks - bfree + bavail) * bsize };
     } catch (cause) {
-      if (known !== dirname(known)) continue;
+      if (known !== dirname(known) && (cause as NodeJS.ErrnoException).code !== HUNG) continue;
       throw configInvalid(
         `${KEY}: the size of the disk of ${printable(path)} is unknown: ${String(cause)}`,
         { key: KEY },

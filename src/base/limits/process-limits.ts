@@ -56,12 +56,28 @@ export function memoryLimit(): number {
  * @param root where `proc` and `sys` are
  */
 export function cgroupMemoryLimit(root = '/'): number {
+  return cgroupLimit(root, 'memory', ['max', 'high'], ['limit_in_bytes', 'soft_limit_in_bytes']);
+}
+
+/** How many processes and threads the user or the cgroup may have. */
+export function taskLimit(): number {
+  const ofUser = /^Max processes +(\d+)/m.exec(textOf('/proc/self/limits'))?.[1] ?? Infinity;
+  return Math.min(Number(ofUser), cgroupLimit('/', 'pids', ['max'], ['max']));
+}
+
+function cgroupLimit(
+  root: string,
+  controller: string,
+  limits: string[],
+  oldLimits: string[],
+): number {
   const groups = textOf(join(root, 'proc/self/cgroup'));
-  const ofVersion1 = /^\d+:(?:[^:\n]*,)?memory(?:,[^:\n]*)?:(\/.*)$/m.exec(groups)?.[1];
-  const [mount, names] =
-    ofVersion1 === undefined
-      ? ['sys/fs/cgroup', ['memory.max', 'memory.high']]
-      : ['sys/fs/cgroup/memory', ['memory.limit_in_bytes', 'memory.soft_limit_in_bytes']];
+  const line = new RegExp(`^\\d+:(?:[^:\\n]*,)?${controller}(?:,[^:\\n]*)?:(/.*)$`, 'm');
+  const ofVersion1 = line.exec(groups)?.[1];
+  const mount = join('sys/fs/cgroup', ofVersion1 === undefined ? '' : controller);
+  const names = (ofVersion1 === undefined ? limits : oldLimits).map(
+    (name) => `${controller}.${name}`,
+  );
   let least = Infinity;
   // A container may see only its own cgroup, at the top.
   for (let path = ofVersion1 ?? /^0::(\/.*)$/m.exec(groups)?.[1] ?? '/'; ; path = dirname(path)) {

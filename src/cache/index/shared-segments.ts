@@ -19,8 +19,8 @@ import {
   claimedLength,
   decodeBody,
   decodeRecord,
+  RECORD_MAX_BYTES,
   RECORD_READ_BYTES,
-  type SegmentBody,
 } from '../regions/sidecar-format.ts';
 import { hashSegmentKey, isSameHash, type KeyHash } from './key-hash.ts';
 import { ReadTimes, type SharedReadTimes } from './read-times.ts';
@@ -52,8 +52,10 @@ export interface SharedSegmentCache {
 export interface SharedSegmentsOptions {
   readonly cache: SharedSegmentCache;
   readonly crc32c: Crc32c;
-  /** Reads into `target` and returns the number of bytes. @throws what the system says */
+  /** Reads into `target` what needs no wait, and returns the number of bytes. @throws what the system says */
   readonly read: (path: string, target: Buffer, position: number) => number;
+  /** Fills `target`, up to the end of the file. Absent: `read` gets everything. */
+  readonly readLater?: (path: string, target: Buffer, position: number) => unknown;
 }
 
 interface Found {
@@ -80,6 +82,8 @@ export class SharedSegments {
   /** Block checksums of segments that were read a short while ago. */
   readonly #records = new RecordCache(RECORDS_MAX_BYTES);
   readonly #record = Buffer.allocUnsafeSlow(RECORD_READ_BYTES);
+  /** Records that are being read from the disk, by their names in `#records`. */
+  readonly #fetches = new Map<string, Promise<unknown>>();
   readonly #paths: { readonly data: string; readonly sidecar: string }[] = [];
 
   constructor(options: SharedSegmentsOptions) {
@@ -98,6 +102,13 @@ export class SharedSegments {
   locate(key: SegmentKey): HeldSegment | undefined {
     const hash = hashSegmentKey(key);
     return this.#enter(hash, (found) => this.#checksumsOf(key, hash, found), false);
+  }
+
+  /** After {@link open} or {@link locate} has failed: the read of the segment's record, if one is under way. */
+  pendingRecord(key: SegmentKey): Promise<unknown> | undefined {
+    if (this.#fetches.size === 0) return undefined;
+    const found = this.#find(hashSegmentKey(key));
+    return found && this.#fetches.get(this.#nameOf(found));
   }
 
   /** The entry may have another segment by now, which then looks younger. */
@@ -183,37 +194,53 @@ export class SharedSegments {
     return { id, path, generation, offset, lengthBytes, crc32c, blockCrc32c, close };
   }
 
-  /** Undefined when the record is damaged or cannot be read: the main thread deals with it. */
+  /** Undefined when the record is damaged or has to come from the disk: the main thread deals with it. */
   #checksumsOf(key: SegmentKey, hash: KeyHash, found: Found): Uint32Array | undefined {
-    const { slot, indexOffset } = found;
-    const name = `${slot}:${this.#board.generationOf(slot)}:${indexOffset}`;
+    const name = this.#nameOf(found);
     const known = this.#records.use(name);
     if (known) return known.blockCrc32c;
-    try {
-      const body = this.#readBody(hash, found);
-      if (!body || !isSameKey(body.key, key)) return undefined;
+    const seal = { salt: this.#board.saltOf(found.slot), crc32c: this.#options.crc32c };
+    const keep = (bytes: Buffer): Uint32Array | undefined => {
+      const record = decodeRecord(bytes, seal);
+      if (record?.kind !== 'segment' || record.offset !== found.offset) return undefined;
+      const body = decodeBody(record);
+      if (!isSameHash(record.hash, hash) || !isSameKey(body.key, key)) return undefined;
       this.#records.set(name, body);
       return body.blockCrc32c;
+    };
+    try {
+      const bytes = this.#readRecord(found);
+      if (bytes) return keep(bytes);
     } catch {
       return undefined;
     }
+    if (!this.#fetches.has(name)) {
+      const forget = (): boolean => this.#fetches.delete(name);
+      this.#fetches.set(name, this.#fetchRecord(found).then(keep).then(forget, forget));
+    }
+    return undefined;
+  }
+
+  #nameOf({ slot, indexOffset }: Found): string {
+    return `${slot}:${this.#board.generationOf(slot)}:${indexOffset}`;
   }
 
   /** @throws what the system says */
-  #readBody(hash: KeyHash, { slot, offset, indexOffset }: Found): SegmentBody | undefined {
+  #readRecord({ slot, indexOffset }: Found): Buffer | undefined {
     const { sidecar } = this.#pathsOf(slot);
     const readBytes = this.#options.read(sidecar, this.#record, indexOffset);
     const length = claimedLength(this.#record.subarray(0, readBytes), 0);
     if (length === undefined) return undefined;
-    let bytes = this.#record.subarray(0, length);
-    if (length > readBytes) {
-      bytes = Buffer.allocUnsafe(length);
-      if (this.#options.read(sidecar, bytes, indexOffset) !== length) return undefined;
-    }
-    const seal = { salt: this.#board.saltOf(slot), crc32c: this.#options.crc32c };
-    const indexRecord = decodeRecord(bytes, seal);
-    if (indexRecord?.kind !== 'segment' || indexRecord.offset !== offset) return undefined;
-    return isSameHash(indexRecord.hash, hash) ? decodeBody(indexRecord) : undefined;
+    if (length <= readBytes) return this.#record.subarray(0, length);
+    const bytes = Buffer.allocUnsafe(length);
+    return this.#options.read(sidecar, bytes, indexOffset) === length ? bytes : undefined;
+  }
+
+  async #fetchRecord(found: Found, byteCount = RECORD_READ_BYTES): Promise<Buffer> {
+    const bytes = Buffer.alloc(byteCount);
+    await this.#options.readLater?.(this.#pathsOf(found.slot).sidecar, bytes, found.indexOffset);
+    const length = Math.min(claimedLength(bytes, 0) ?? 0, RECORD_MAX_BYTES);
+    return length > byteCount ? this.#fetchRecord(found, length) : bytes.subarray(0, length);
   }
 
   #pathsOf(slot: number): { readonly data: string; readonly sidecar: string } {

@@ -15,6 +15,11 @@ import { printable, tableLines } from '../text/format.ts';
 import type { OptionSpec } from '../command.ts';
 import type { CommandInput } from '../input.ts';
 import { packageVersion } from './version.ts';
+import { toRingloadError } from '../../base/errors.ts';
+import { exitPastCalls } from '../../base/io/disk-queues.ts';
+
+/** Time for the error message to leave. */
+const OUTPUT_MS = 500;
 
 const GENERAL_OPTIONS: readonly OptionSpec[] = [
   { flags: '--config <file>', description: 'YAML file with the settings (also: RINGLOAD_CONFIG)' },
@@ -68,7 +73,11 @@ function attributeOf(flagName: string): string {
 export async function runServe(_context: CliContext, input: CommandInput): Promise<number> {
   const env = readEnv();
   const load = (): Promise<LoadedConfig> => loadConfig({ flags: serverFlags(input), env });
-  const loaded = await load();
+  const loaded = await load().catch((thrown: unknown) => {
+    // A disk that has not told its size would keep the process alive.
+    setTimeout(() => exitPastCalls(toRingloadError(thrown).exitCode), OUTPUT_MS).unref();
+    throw thrown;
+  });
   const { runNode } = await import('../../node/main.ts');
   const failpoints = envValue(env, FAILPOINTS_ENV);
   return runNode(loaded, await packageVersion(), load, failpoints);

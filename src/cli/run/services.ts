@@ -26,6 +26,7 @@ import type { Folder, Plan } from './plan.ts';
 import { poll } from './poll.ts';
 import { TETHER } from './signals.ts';
 import { whyTooFull } from './workspace.ts';
+import { threadPoolVariables } from '../../base/io/thread-pool.ts';
 
 /** The settings that tune a peer. All others could open it, or are meant for a standing cluster. */
 const TUNING = /^RINGLOAD_(?:(?:CACHE|LANES|UFS|LOAD|RAFT|LIVENESS|FUSE|HF_XET)_|PRESET$)/;
@@ -265,7 +266,7 @@ export class Services {
       ...['--cache-dir', `${cache.path}=${cache.capacityBytes}`],
       ...plan.stores.flatMap((store) => ['--mount', store]),
     ];
-    return this.#processes.start(words, { tether: TETHER });
+    return this.#processes.start(words, { tether: TETHER, settings: threadPoolVariables() });
   }
 
   #connect(): RingloadClient {

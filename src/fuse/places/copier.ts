@@ -16,6 +16,7 @@ import { CHECKSUM_BLOCK_BYTES } from '../../cache/segment-cache.ts';
 import { OUT_HEAD_BYTES, TRANSFER_MAX_BYTES } from '../kernel/protocol.ts';
 import { system } from '../kernel/system.ts';
 import { newSlabMemory } from '../reading/slab-memory.ts';
+import { pageCacheCheck } from '../../base/io/page-cache.ts';
 
 /** The bytes are the response to a READ, go to an address of each piece, or only into the page cache. */
 export const KIND = { respond: 0, fill: 1, advise: 2 } as const;
@@ -57,6 +58,7 @@ export class Copier {
   readonly #words: Float64Array;
   readonly #deviceFd: number;
   readonly #calls = system();
+  readonly #lacksPages = pageCacheCheck();
   readonly #sockets = localSockets();
   readonly #bytes = newSlabMemory(BUFFER_BYTES);
   readonly #address = Number(this.#calls.address(this.#bytes));
@@ -161,6 +163,7 @@ export class Copier {
     length: number,
     mayWait: boolean,
   ): Outcome {
+    if (!mayWait && this.#lacksPages(fd, position, length)) return OUTCOME.wouldWait;
     const vector = this.#vector;
     vector[0] = address % 2 ** 32;
     vector[1] = address / 2 ** 32;

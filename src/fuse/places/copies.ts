@@ -3,6 +3,7 @@
  * copying threads. There are as many as there is work for: up to one for each core, and more once a disk has made
  * them wait. So this thread touches no byte of a large read, and waits for no disk.
  */
+import { setTimeout as pause } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import { usableCpuCount } from '../../base/limits/process-limits.ts';
 import { errorFields } from '../../base/errors.ts';
@@ -132,14 +133,20 @@ export class Copies {
     }
   }
 
-  /** Resolves when the threads have ended. A process that exits while one of them loads `koffi` aborts. */
-  async stop(): Promise<void> {
+  /**
+   * Resolves when the threads have ended: a process that exits while one of them loads `koffi` aborts.
+   * @returns false if a thread hangs on a disk
+   */
+  stop(): Promise<boolean> {
     const { control } = this.#queue;
     this.#threadMaxCount = 0;
     Atomics.store(control, CONTROL.isStopping, 1);
     Atomics.add(control, CONTROL.put, 1);
     Atomics.notify(control, CONTROL.put);
-    await Promise.all(this.#threads);
+    return Promise.race([
+      Promise.all(this.#threads).then(() => true),
+      pause(SILENCE_MS, false, { ref: false }),
+    ]);
   }
 
   /** @returns the bytes of its blocks; undefined: it cannot be carried out */

@@ -7,13 +7,11 @@ import { Ailments } from '../../base/ailments.ts';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { ClusterId } from '../../base/ids.ts';
-import type { Logger } from '../../base/logger.ts';
 import type { Random } from '../../base/random.ts';
 import { LevelFileCatalog } from '../../cache/io/catalogue/level-file-catalog.ts';
 import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
 import { SharedRecords } from '../../cache/index/shared-records.ts';
 import type { FileSegmentCache } from '../../cache/io/file-segment-cache.ts';
-import { lockLevel } from '../../cache/io/catalogue/open-level.ts';
 import { openFileSegmentCache } from '../../cache/io/open-file-segment-cache.ts';
 import { keptFreeBytes } from '../../admin/config/disk-shares.ts';
 import { unusableRoomOf } from '../../admin/config/small-caches.ts';
@@ -62,6 +60,8 @@ import { SegmentLoader } from '../../load/fill/segment-loader.ts';
 import { shortTimers, type ShortTimers } from '../../base/short-timers.ts';
 import { StoreReach } from '../../stores/reach.ts';
 import type { LoadedVersions } from '../../stores/dependencies.ts';
+import { lockCacheDirectories } from './cache-locks.ts';
+import { watchHungStores } from '../../admin/mounts/io/hung-stores.ts';
 
 export interface LocalParts {
   readonly clock: Clock;
@@ -144,7 +144,7 @@ export async function openLocalParts(
   const identity = await (config.peer.guest ? guestIdentity : startIdentity)(dataDir);
   const { directories, regionSizeBytes } = config.cache;
   const paths = directories.map(({ path }) => path);
-  await lockCacheDirectories(paths, closer, logger);
+  await lockCacheDirectories({ paths, dataDir }, closer, logger);
   for (const { path, capacityBytes } of directories) {
     const unusable = unusableRoomOf(capacityBytes, { ...config.load, regionSizeBytes });
     if (unusable) logger.info('a cache directory holds less than its size', { path, ...unusable });
@@ -154,7 +154,7 @@ export async function openLocalParts(
     directories: await Promise.all(
       directories.map(async (each) => ({
         ...each,
-        keptFreeBytes: await keptFreeBytes(each.path, dataDir),
+        keptFreeBytes: await keptFreeBytes(each.path, dataDir).catch(() => 0),
       })),
     ),
     regionSizeBytes,
@@ -207,6 +207,8 @@ export async function openLocalParts(
     'probes of stores',
     new StoreReach({ stores, clock: systemClock, timers }),
   );
+  const hungStores = watchHungStores(stores, ailments, systemClock);
+  closer.add('watch of hung stores', () => hungStores.cancel());
   health.onAnswer = (mount) => reach.noteAnswer(mount);
   const limits = { descriptors, bandwidth, control, timers };
   const { plane, expectLoad, isDirect } = openDataPlane(options, {
@@ -329,28 +331,4 @@ function tokenOf(
     }
     return dataTokens(clusterSecrets, cluster.id);
   };
-}
-
-/**
- * Locks the cache directories, so that only one process uses each. The lock of the data directory is
- * not enough: two peers with different data directories may use the same cache directory by mistake.
- * If a directory cannot be locked for a reason other than another process, the cache works without
- * it.
- * @throws data_dir_locked
- */
-async function lockCacheDirectories(
-  paths: readonly string[],
-  closer: Closer,
-  logger: Logger,
-): Promise<void> {
-  for (const path of paths) {
-    try {
-      const lock = await lockLevel(path, 'cache directory');
-      closer.add('lock of a cache directory', () => lock.close());
-    } catch (thrown) {
-      const error = toRingloadError(thrown);
-      if (error.code === 'data_dir_locked') throw error;
-      logger.warn('cannot lock a cache directory', { path, reason: error.message });
-    }
-  }
 }

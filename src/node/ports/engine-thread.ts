@@ -136,6 +136,7 @@ const ranges = threadRanges(mainThreadCalls, {
 const files = new ThreadFiles({
   findRecord: (path) => records.findWhole(path),
   openSegment: (key, hash) => segments.open(key, hash),
+  pendingRecord: (key) => segments.pendingRecord(key),
   reads: records.reads,
   main,
   ranges,

@@ -29,6 +29,7 @@ export function openSharedCache(
       cache: segments,
       crc32c: nativeCrc32c,
       read: (path, target, position) => files.readNow(path, target, position),
+      readLater: (path, target, position) => files.read(path, target, position),
     }),
   };
 }

@@ -16,7 +16,7 @@ export interface FilePlacesOptions {
   readonly findRecord: (path: string) => FileRecord | undefined;
   /** Asks the main thread for a record that this thread lacks. */
   readonly findSoon: (path: string) => Promise<FileRecord | undefined>;
-  readonly segments: Pick<SharedSegments, 'locate' | 'markRead'>;
+  readonly segments: Pick<SharedSegments, 'locate' | 'pendingRecord' | 'markRead'>;
   readonly files: Pick<ThreadFiles, 'countHit'>;
 }
 
@@ -46,10 +46,12 @@ export class FilePlaces {
       }
     }
     await Promise.allSettled(asked);
-    return wanted.map((place) => {
-      const record = records.get(place[0]);
-      return record && staysWithin(principal, record) ? this.#placesOf(record, place) : undefined;
-    });
+    return Promise.all(
+      wanted.map(async (place) => {
+        const record = records.get(place[0]);
+        return record && staysWithin(principal, record) ? this.#placesOf(record, place) : undefined;
+      }),
+    );
   }
 
   count(token: string | undefined, read: readonly ReadPlace[]): void {
@@ -62,14 +64,18 @@ export class FilePlaces {
     }
   }
 
-  #placesOf(
+  async #placesOf(
     record: FileRecord,
     [, version, offset, length]: WantedPlace,
-  ): FoundPlace[] | undefined {
+  ): Promise<FoundPlace[] | undefined> {
     if (record.version !== version || offset + length > record.sizeBytes) return undefined;
+    const { segments } = this.#options;
     const places: FoundPlace[] = [];
     for (const slice of slicesOf(record, offset, length)) {
-      const held = this.#options.segments.locate(keyOf(slice));
+      const key = keyOf(slice);
+      const held =
+        segments.locate(key) ??
+        (await segments.pendingRecord(key)?.then(() => segments.locate(key)));
       const range = held && heldRange(held, slice.offset, slice.length);
       if (!range) {
         for (const { close } of places) close();

@@ -47,7 +47,7 @@ export interface FirstTryOptions {
   readonly nowMs: () => number;
 }
 
-type PlanOf = (file: ServedFile<DescribedFile>, request: FileRequest) => ReadPlan;
+type PlanOf = (file: ServedFile<DescribedFile>, request: FileRequest) => ReadPlan | undefined;
 
 /** The reads of one segment since the last report to the main thread. */
 interface Counted extends RemoteReads {

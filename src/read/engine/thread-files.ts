@@ -56,10 +56,14 @@ export interface ThreadFilesOptions extends FirstTryOptions {
   readonly findRecord: (path: string) => ServedFile<DescribedFile> | undefined;
   /** Finds a segment in this peer's cache. */
   readonly openSegment: (key: SegmentKey, hash?: KeyHash) => HeldSegment | undefined;
+  /** After `openSegment` has failed: the read of the segment's checksums from the disk, if one is under way. */
+  readonly pendingRecord?: (key: SegmentKey) => Promise<unknown> | undefined;
   readonly main: MainThreadFiles;
   readonly ranges: Pick<RangeReader, 'open' | 'lostByteIn'>;
   readonly reads?: Pick<OpenReads, 'begin'>;
 }
+
+type DeferredPlan = () => Promise<StreamedPlan>;
 
 export class ThreadFiles {
   /** Whoever sends bytes of a file in this thread without a plan counts them here. */
@@ -79,7 +83,10 @@ export class ThreadFiles {
     const local: BodySources['partAt'] = (file, within, reader) =>
       this.#localPart(file, within, reader);
     const any: BodySources['partAt'] = (file, within, reader) =>
-      local(file, within, reader) ?? this.#others.partOf(file.record, within, reader);
+      local(file, within, reader) ??
+      (this.#pendingRecord(file, within)
+        ? undefined
+        : this.#others.partOf(file.record, within, reader));
     const opener =
       (skipsCaches: boolean): BodySources['open'] =>
       (wanted) =>
@@ -94,9 +101,12 @@ export class ThreadFiles {
 
   read(request: FileRequest): Planned & FileRead {
     let attemptCount = 0;
+    const deferred: DeferredPlan[] = [];
     return {
-      plan: this.plan(request),
+      plan: this.plan(request, deferred),
       replan: (failure) => {
+        const later = deferred.pop();
+        if (later) return later();
         const isLast =
           !failure || !takesOtherVersion(failure) || attemptCount === ATTEMPT_MAX_COUNT;
         const given = attemptCount++ === 0 ? request.given : undefined;
@@ -109,13 +119,16 @@ export class ThreadFiles {
     };
   }
 
-  /** Without the main thread. Undefined: this thread does not know enough. */
-  plan(request: FileRequest): ReadPlan | undefined {
+  /**
+   * Without the main thread. Undefined: this thread does not know enough.
+   * @param deferred gets the plan if that has to wait for the disk
+   */
+  plan(request: FileRequest, deferred?: DeferredPlan[]): ReadPlan | undefined {
     const { path, principal } = request;
     if (request.needsMainThread === true || !mayUse(principal, path)) return undefined;
     const found = this.#options.findRecord(path);
     try {
-      return found ? this.#fromRecord(found, request) : this.#others.fromHome(request);
+      return found ? this.#fromRecord(found, request, deferred) : this.#others.fromHome(request);
     } catch {
       return undefined;
     }
@@ -164,7 +177,11 @@ export class ThreadFiles {
     }
   }
 
-  #fromRecord(file: ServedFile<DescribedFile>, request: FileRequest): ReadPlan {
+  #fromRecord(
+    file: ServedFile<DescribedFile>,
+    request: FileRequest,
+    deferred?: DeferredPlan[],
+  ): ReadPlan | undefined {
     const { record } = file;
     const response = responseOf(file, request);
     const head = plannedHead(response);
@@ -176,6 +193,16 @@ export class ThreadFiles {
     const { from, length } = within;
     const reader = request.principal.name;
     const here = this.#localPart(file, within, reader);
+    const pending = !here && deferred && this.#pendingRecord(file, within);
+    if (pending) {
+      deferred.push(async () => {
+        const body = new FileBody(file, range, request, this.#sources.all);
+        await pending;
+        body.first = this.#localPart(file, within, reader);
+        return { ...head, body };
+      });
+      return undefined;
+    }
     const isShort = length <= REMOTE_MAX_BYTES && from + length <= record.segmentSizeBytes;
     const remote =
       !here && isShort ? this.#others.fromOwner(record, within, head, reader) : undefined;
@@ -183,6 +210,10 @@ export class ThreadFiles {
     const body = new FileBody(file, range, request, this.#sources.all);
     body.first = here ?? (isShort ? undefined : this.#others.partOf(record, within, reader));
     return { status: head.status, headers: head.headers, fixed: head.fixed, body };
+  }
+
+  #pendingRecord({ record }: ServedFile, { index }: Within): Promise<unknown> | undefined {
+    return this.#options.pendingRecord?.(segmentKeyOf(record, index));
   }
 
   /** The part of the range that is in its first segment; undefined: it is not in this cache. */

@@ -7,12 +7,12 @@
  */
 import { createHash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
-import { link, lstat, rename, stat, unlink } from 'node:fs/promises';
 import { RingloadError } from '../../base/errors.ts';
 import type { PutRequest } from '../store-writer.ts';
 import type { UfsObject } from '../under-store.ts';
-import { bytesOf, UNFINISHED_PREFIX, unlessMissing, unlessThere } from './folder.ts';
+import { UNFINISHED_PREFIX, unlessMissing, unlessThere } from './folder.ts';
 import { describe, type FileVersions } from './versions.ts';
+import type { FileSystem } from './file-system.ts';
 
 /** The directory and the name of a file, as latin1 strings with one character for each byte. */
 export interface Target {
@@ -28,22 +28,23 @@ const CLAIM_MAX_MS = 60_000;
 
 /** @throws ufs_changed if a condition is not met */
 export async function putInPlace(
+  fs: FileSystem,
   unfinished: string,
   { directory, name }: Target,
   { path, fields }: Pick<PutRequest, 'path' | 'fields'>,
   versions: Versions,
 ): Promise<void> {
-  const [written, target] = [bytesOf(unfinished), bytesOf(`${directory}/${name}`)];
+  const [written, target] = [unfinished, `${directory}/${name}`];
   const given = new Map(fields);
   const version = given.get('if-match')?.replaceAll('"', '');
   if (given.has('if-none-match')) {
-    if (version === undefined && (await linked(written, target))) return;
+    if (version === undefined && (await linked(fs, written, target))) return;
     throw unmet('the file exists already');
   }
-  if (version === undefined) return rename(written, target);
+  if (version === undefined) return fs.rename(written, target);
 
-  await whileClaimed(written, { directory, name }, { path, version }, versions, (claim) =>
-    rename(claim, target),
+  await whileClaimed(fs, written, { directory, name }, { path, version }, versions, (claim) =>
+    fs.rename(claim, target),
   );
 }
 
@@ -52,39 +53,39 @@ export async function putInPlace(
  * @throws ufs_changed unless the file has this version
  */
 export function removeVersion(
+  fs: FileSystem,
   own: string,
   target: Target,
   wanted: Wanted,
   versions: Versions,
 ): Promise<void> {
-  return whileClaimed(bytesOf(own), target, wanted, versions, async (claim, checked) => {
+  return whileClaimed(fs, own, target, wanted, versions, async (claim, checked) => {
     // A writer without a condition may replace the file at any time, so it is taken away and compared again.
-    const [name, taken] = [bytesOf(`${target.directory}/${target.name}`), bytesOf(own)];
-    await rename(name, taken);
-    const { ino, mtimeNs } = await stat(taken, { bigint: true });
+    const [name, taken] = [`${target.directory}/${target.name}`, own];
+    await fs.rename(name, taken);
+    const { ino, mtimeNs } = await fs.stat(taken);
     if (ino !== checked.ino || mtimeNs !== checked.mtimeNs) {
-      await linked(taken, name);
+      await linked(fs, taken, name);
       throw unmet('another write has replaced the file');
     }
-    await unlink(claim);
+    await fs.unlink(claim);
   });
 }
 
 /** @param change ends the claim */
 async function whileClaimed(
-  own: Buffer,
+  fs: FileSystem,
+  own: string,
   { directory, name }: Target,
   { path, version }: Wanted,
   versions: Versions,
-  change: (claim: Buffer, checked: BigIntStats) => Promise<void>,
+  change: (claim: string, checked: BigIntStats) => Promise<void>,
 ): Promise<void> {
   const hash = createHash('sha256').update(name).digest('hex').slice(0, 32);
-  const claim = bytesOf(`${directory}/${UNFINISHED_PREFIX}${hash}`);
-  if (!(await claimed(own, claim))) throw unmet('another write is replacing the file');
+  const claim = `${directory}/${UNFINISHED_PREFIX}${hash}`;
+  if (!(await claimed(fs, own, claim))) throw unmet('another write is replacing the file');
   try {
-    const stats = await stat(bytesOf(`${directory}/${name}`), { bigint: true }).catch(
-      unlessMissing,
-    );
+    const stats = await fs.stat(`${directory}/${name}`).catch(unlessMissing);
     if (!stats) throw unmet('the file does not exist');
     const found = describe(path, stats, path);
     if (version !== '*') {
@@ -94,22 +95,22 @@ async function whileClaimed(
     }
     await change(claim, stats);
   } catch (thrown) {
-    await unlink(claim).catch(() => undefined);
+    await fs.discard(claim);
     throw thrown;
   }
 }
 
 /** Both times are those of the file system, whose clock may differ from this host's. */
-async function claimed(written: Buffer, claim: Buffer): Promise<boolean> {
-  if (await linked(written, claim)) return true;
-  const [own, other] = [await lstat(written), await lstat(claim).catch(unlessMissing)];
+async function claimed(fs: FileSystem, written: string, claim: string): Promise<boolean> {
+  if (await linked(fs, written, claim)) return true;
+  const [own, other] = [await fs.lstat(written), await fs.lstat(claim).catch(unlessMissing)];
   if (other && own.mtimeMs - other.ctimeMs < CLAIM_MAX_MS) return false;
-  if (other) await unlink(claim).catch(unlessMissing);
-  return linked(written, claim);
+  if (other) await fs.unlink(claim).catch(unlessMissing);
+  return linked(fs, written, claim);
 }
 
-function linked(existing: Buffer, name: Buffer): Promise<boolean> {
-  return link(existing, name).then(() => true, unlessThere);
+function linked(fs: FileSystem, existing: string, name: string): Promise<boolean> {
+  return fs.link(existing, name).then(() => true, unlessThere);
 }
 
 function unmet(reason: string): RingloadError {

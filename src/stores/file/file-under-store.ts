@@ -10,7 +10,6 @@
  * of the file system.
  */
 import type { BigIntStats } from 'node:fs';
-import { lstat, statfs, type FileHandle } from 'node:fs/promises';
 
 import { RingloadError } from '../../base/errors.ts';
 import { browseByList, isWithinLimit } from '../browse.ts';
@@ -32,7 +31,6 @@ import { comparePaths, isAmong, lastOf } from '../path.ts';
 import { openScope, type UnderStoreDependencies } from '../dependencies.ts';
 import { classed, describe, changed, FileVersions } from './versions.ts';
 import {
-  bytesOf,
   LEADS_TO_OTHERS,
   MountedFolder,
   openFile,
@@ -46,6 +44,10 @@ import { FileWalk, PAST_ALL, type Found, type WalkOptions } from './walk.ts';
 import { latin1, textOf } from './names.ts';
 import { FileWriter } from './writer.ts';
 import type { FileMount } from './kind.ts';
+import { fileSystemOver, type FileSystem } from './file-system.ts';
+import type { QueuedFile } from '../../base/io/queued-file.ts';
+import { IoQueue } from '../../base/io/io-queue.ts';
+import { storeQueueOf } from '../../base/io/disk-queues.ts';
 
 /** Each chunk passes the thread pool, and often another thread: smaller ones cost more for each byte. */
 const CHUNK_BYTES = 1024 * 1024;
@@ -57,6 +59,7 @@ const NFS = 0x6969;
 
 export class FileUnderStore implements UnderStore {
   readonly writer?: FileWriter;
+  readonly #fs: FileSystem;
   readonly #folder: MountedFolder;
   readonly #dependencies: UnderStoreDependencies;
   readonly #limits: UfsLimits;
@@ -72,16 +75,19 @@ export class FileUnderStore implements UnderStore {
   constructor(mount: FileMount, dependencies: UnderStoreDependencies) {
     const { clock, random, logger } = dependencies;
     const checked = checkMount(mount);
-    this.#folder = new MountedFolder(checked.path);
+    this.#limits = { ...UFS_DEFAULT_LIMITS, ...mount.limits };
+    const giveUpMs = Math.max(this.#limits.requestTimeoutMs, this.#limits.listTimeoutMs);
+    const queue = new IoQueue(dependencies.queue ?? storeQueueOf(mount.path).memory, giveUpMs);
+    this.#fs = fileSystemOver(queue);
+    this.#folder = new MountedFolder(checked.path, this.#fs);
     this.#versions = new FileVersions(checked, dependencies, (path) =>
       this.#request(`stat ${path}`, this.#closing.signal, async (scope) => {
         const { object, place } = await this.#inspect(path, scope);
-        const { type } = await scope.race(statfs(bytesOf(place.location)));
+        const { type } = await scope.race(this.#fs.statfs(place.location));
         return { object, isShared: type === NFS };
       }),
     );
     this.#dependencies = dependencies;
-    this.#limits = { ...UFS_DEFAULT_LIMITS, ...mount.limits };
     this.#walks = new KeptWalks(clock);
     this.#browsed = new KeptWalks(clock);
     this.#leftOut = new LeftOutLinks(clock, logger);
@@ -134,7 +140,7 @@ export class FileUnderStore implements UnderStore {
     checkRange(request);
     const { path, offset, length } = request;
     const scope = openScope(`read ${path}`, signal, this.#closing.signal);
-    let opened: FileHandle | undefined;
+    let opened: QueuedFile | undefined;
     try {
       let lift = scope.limit(this.#dependencies.clock, this.#limits.requestTimeoutMs);
       const { file, stats, place } = await this.#open(path, scope);
@@ -144,13 +150,12 @@ export class FileUnderStore implements UnderStore {
       await check(stats);
       for (let done = 0; done < length;) {
         const chunk = Buffer.allocUnsafeSlow(Math.min(CHUNK_BYTES, length - done));
-        const reading = file.read(chunk, 0, chunk.length, offset + done);
-        const { bytesRead } = await scope.race(reading);
+        const bytesRead = await scope.race(file.read(chunk, offset + done));
         if (bytesRead === 0) throw changed(path, `it ends at ${offset + done}`);
         done += bytesRead;
         // Check before the last chunk: a consumer that has all its bytes does not call again.
         if (done === length) {
-          await check(await scope.race(file.stat({ bigint: true })));
+          await check(await scope.race(file.stat()));
         }
         lift();
         yield chunk.subarray(0, bytesRead);
@@ -238,7 +243,7 @@ export class FileUnderStore implements UnderStore {
   async #open(path: string, scope: Scope): ReturnType<typeof openFile> {
     const place = await this.#folder.find(path, scope);
     if (!place || place.location === place.mount) await this.#requireMounted(scope);
-    if (place) return openFile(path, place, scope);
+    if (place) return openFile(this.#fs, path, place, scope);
     throw new RingloadError('ufs_not_found', `${path} does not exist`);
   }
 
@@ -250,7 +255,7 @@ export class FileUnderStore implements UnderStore {
   async #list(request: ListRequest, scope: Scope): Promise<ListPage> {
     const { root, after, limit, namesUnlisted = false } = request;
     const place = await this.#findRoot(root, request, scope);
-    const stats = place && (await statsAt(place, scope));
+    const stats = place && (await statsAt(this.#fs, place, scope));
     if (!place || !stats) {
       const isAsked = request.provesAbsence === true || request.namesGaps === true;
       return { objects: [], done: true, ...(isAsked && (await this.#gapAtMissing(root, scope))) };
@@ -314,12 +319,18 @@ export class FileUnderStore implements UnderStore {
     const mayEnter = this.#mayEnter(request, place);
     const way = await this.#folder.wayTo(root, place, scope);
     const isPast = after !== undefined && comparePaths(after, `${root}/`) > 0;
-    if (!isPast) return new FileWalk({ way, mayEnter, namesEmpty });
+    if (!isPast) return new FileWalk({ fs: this.#fs, way, mayEnter, namesEmpty });
     // `after` sorts after `root/` but is not below it, so it sorts after everything below the root.
     const relative = after.startsWith(`${root}/`) ? after.slice(root.length + 1) : '\u{10ffff}';
     // Only a directory that could not be read is a cursor with a slash at its end: it is over.
     const rest = relative.endsWith('/') ? PAST_ALL : '';
-    return new FileWalk({ way, mayEnter, namesEmpty, after: latin1(relative) + rest });
+    return new FileWalk({
+      fs: this.#fs,
+      way,
+      mayEnter,
+      namesEmpty,
+      after: latin1(relative) + rest,
+    });
   }
 
   /** With a delimiter, every directory is a group, even an empty one: its contents are not read. */
@@ -328,7 +339,7 @@ export class FileUnderStore implements UnderStore {
     const root = prefix.slice(0, prefix.lastIndexOf('/'));
     const nothing = { objects: [], groups: [], done: true };
     const place = await this.#findRoot(root, request, scope);
-    const stats = place && (await statsAt(place, scope));
+    const stats = place && (await statsAt(this.#fs, place, scope));
     if (!stats && namesGaps) return { ...nothing, ...(await this.#gapAtMissing(root, scope)) };
     if (!place || !stats?.isDirectory()) return nothing;
     const isBelow = after.startsWith(`${root}/`);
@@ -341,6 +352,7 @@ export class FileUnderStore implements UnderStore {
     if (!walk) {
       const marker = isBelow ? latin1(after.slice(root.length + 1)) : '';
       walk = new FileWalk({
+        fs: this.#fs,
         way: await this.#folder.wayTo(root, place, scope),
         // Keys with the prefix sort after the prefix without its last byte, so begin there.
         after: marker >= wanted ? marker : wanted.slice(0, -1),
@@ -405,7 +417,7 @@ export class FileUnderStore implements UnderStore {
     for (let start = 0; start < found.length; start += STAT_CONCURRENCY) {
       const group = found.slice(start, start + STAT_CONCURRENCY);
       const each = group.map((one) =>
-        describeOne(`${root}/${textOf(one.key)}`, one, { mount, pathAt }),
+        describeOne(this.#fs, `${root}/${textOf(one.key)}`, one, { mount, pathAt }),
       );
       for (const one of await scope.race(Promise.all(each))) {
         if (!one) continue;
@@ -419,8 +431,12 @@ export class FileUnderStore implements UnderStore {
   }
 }
 
-async function statsAt({ location }: Place, scope: Scope): Promise<BigIntStats | undefined> {
-  return scope.race(lstat(bytesOf(location), { bigint: true })).catch(unlessMissing);
+async function statsAt(
+  fs: FileSystem,
+  { location }: Place,
+  scope: Scope,
+): Promise<BigIntStats | undefined> {
+  return scope.race(fs.lstat(location)).catch(unlessMissing);
 }
 
 /** The name under which a walk is kept. A walk serves only requests with its own options. */

@@ -9,26 +9,14 @@
  * Locations are real paths: absolute, without links, as latin1 strings with one character for each byte.
  */
 import type { BigIntStats } from 'node:fs';
-import {
-  constants,
-  lstat,
-  open,
-  opendir,
-  readlink,
-  realpath,
-  type FileHandle,
-} from 'node:fs/promises';
 import { posix } from 'node:path';
 import { RingloadError } from '../../base/errors.ts';
 import type { Scope } from '../cancel.ts';
 import { isAtOrBelow, parsePath } from '../path.ts';
 import { classed } from './versions.ts';
 import { keyOfName, latin1, nameOfKey, textOf } from './names.ts';
-
-/** A location, as the functions of `node:fs` take it. */
-export function bytesOf(location: string): Buffer {
-  return Buffer.from(location === '' ? '/' : location, 'latin1');
-}
+import type { FileSystem } from './file-system.ts';
+import type { QueuedFile } from '../../base/io/queued-file.ts';
 
 /** The names of unfinished files and uploads begin with this. They are neither listed nor read. */
 export const UNFINISHED_PREFIX = '.ringload-unfinished-';
@@ -54,9 +42,11 @@ export const LEADS_TO_OTHERS =
 const LINK_MAX_COUNT = 40;
 
 export class MountedFolder {
+  readonly fs: FileSystem;
   readonly #mountPath: string;
 
-  constructor(mountPath: string) {
+  constructor(mountPath: string, fs: FileSystem) {
+    this.fs = fs;
     this.#mountPath = mountPath;
   }
 
@@ -68,7 +58,7 @@ export class MountedFolder {
     const below = this.nameBelow(path);
     const mount = await this.findMount(scope);
     if (below === undefined) return undefined;
-    const location = await scope.race(resolved(mount + below)).catch(unlessMissing);
+    const location = await scope.race(this.fs.realpath(mount + below)).catch(unlessMissing);
     if (location === undefined) return undefined;
     if (!isWithin(mount, location)) {
       throw new RingloadError('ufs_forbidden', `cannot ${scope.action}: ${LEADS_OUTSIDE}`);
@@ -104,7 +94,7 @@ export class MountedFolder {
     const [first = ''] = /^\/[^/]+/.exec(rest) ?? [];
     const name = nameOfKey(latin1(first));
     if (!name) return undefined;
-    const reading = readlink(bytesOf(place.location + name), 'latin1').catch(() => undefined);
+    const reading = this.fs.readlink(place.location + name).catch(() => undefined);
     const text = await scope.race(reading);
     if (text === undefined) return undefined;
     const location = posix.resolve(place.location || '/', text);
@@ -122,13 +112,12 @@ export class MountedFolder {
     const below = this.nameBelow(path);
     if (below === undefined) return false;
     let location = mount + below;
-    const exists = (): Promise<unknown> =>
-      scope.race(lstat(bytesOf(location))).catch(unlessMissing);
+    const exists = (): Promise<unknown> => scope.race(this.fs.lstat(location)).catch(unlessMissing);
     while (location !== mount && !(await exists())) {
       location = location.slice(0, location.lastIndexOf('/'));
     }
     try {
-      return !(await scope.race(isEmpty(location)));
+      return !(await scope.race(isEmpty(this.fs, location)));
     } catch (thrown) {
       // A file has taken the place of a directory.
       return (thrown as NodeJS.ErrnoException).code === 'ENOTDIR';
@@ -154,7 +143,7 @@ export class MountedFolder {
    */
   async requireMounted(isCached: (path: string) => Promise<boolean>, scope: Scope): Promise<void> {
     const mount = await this.findMount(scope);
-    if (!(await scope.race(isEmpty(mount)).catch(() => false))) return;
+    if (!(await scope.race(isEmpty(this.fs, mount)).catch(() => false))) return;
     if (!(await scope.race(isCached(this.#mountPath)))) return;
     throw new RingloadError(
       'ufs_unavailable',
@@ -165,7 +154,7 @@ export class MountedFolder {
   /** The location of the mounted directory. @throws ufs_unavailable if it does not exist */
   async findMount(scope: Scope): Promise<string> {
     const name = nameOfKey(latin1(`/${parsePath(this.#mountPath).key}`));
-    const location = name && (await scope.race(resolved(name)).catch(unlessMissing));
+    const location = name && (await scope.race(this.fs.realpath(name)).catch(unlessMissing));
     if (location !== undefined) return location === '/' ? '' : location;
     const message = `cannot ${scope.action}: the directory of ${this.#mountPath} does not exist`;
     throw new RingloadError('ufs_unavailable', message, { details: { cause: 'ENOENT' } });
@@ -181,7 +170,7 @@ export class MountedFolder {
     const way = [location];
     for (const name of names.split('/').slice(1)) {
       const expected = `${location}/${name}`;
-      location = await scope.race(resolved(expected));
+      location = await scope.race(this.fs.realpath(expected));
       if (location !== expected && way.includes(location)) {
         throw new RingloadError('ufs_forbidden', `cannot ${scope.action}: ${LEADS_BACK}`);
       }
@@ -198,14 +187,15 @@ const LEADS_BACK = 'a symbolic link that leads back to a directory above it is n
  * the way to it. @throws the errors of realpath and lstat that are not about the link itself
  */
 export async function targetOf(
+  fs: FileSystem,
   location: string,
   mount: string,
   way: readonly string[],
 ): Promise<Target> {
   try {
-    const target = await resolved(location);
+    const target = await fs.realpath(location);
     if (!isWithin(mount, target)) return { kind: 'left-out', reason: LEADS_OUTSIDE };
-    const stats = await lstat(bytesOf(target), { bigint: true });
+    const stats = await fs.lstat(target);
     if (stats.isFile()) return { kind: 'file', location: target, stats };
     if (!stats.isDirectory()) return { kind: 'other' };
     if (way.includes(target)) return { kind: 'left-out', reason: LEADS_BACK };
@@ -233,15 +223,14 @@ export async function targetOf(
  * @throws ufs_forbidden, ufs_not_found
  */
 export async function openFile(
+  fs: FileSystem,
   path: string,
   { location, mount }: Place,
   scope: Scope,
-): Promise<{ file: FileHandle; stats: BigIntStats; place: Place }> {
-  // Without NONBLOCK, opening a FIFO would wait for a writer.
-  const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
-  const file = await scope.race(open(bytesOf(location), flags), release);
+): Promise<{ file: QueuedFile; stats: BigIntStats; place: Place }> {
+  const file = await scope.race(fs.open(location), release);
   try {
-    const facts = Promise.all([file.stat({ bigint: true }), locationOf(file)]);
+    const facts = Promise.all([file.stat(), locationOf(fs, file)]);
     const [stats, opened] = await scope.race(facts);
     if (opened !== undefined && !isWithin(mount, opened)) {
       throw new RingloadError('ufs_forbidden', `cannot ${scope.action}: ${LEADS_OUTSIDE}`);
@@ -258,23 +247,20 @@ export async function openFile(
 }
 
 /** Closes a file without waiting: closing waits for pending reads, and a read may hang. */
-export function release(file: FileHandle): void {
+export function release(file: QueuedFile): void {
   file.close().catch(() => undefined);
 }
 
 /** The location of an opened file. Undefined where the system has no `/proc`. */
-function locationOf(file: FileHandle): Promise<string | undefined> {
-  return readlink(`/proc/self/fd/${file.fd}`, 'latin1').catch(unlessMissing);
+function locationOf(fs: FileSystem, file: QueuedFile): Promise<string | undefined> {
+  return fs.readlink(`/proc/self/fd/${file.fd}`).catch(unlessMissing);
 }
 
-/** The location that a path leads to; all links are followed. */
-export function resolved(location: string): Promise<string> {
-  return realpath(bytesOf(location), 'latin1');
-}
-
-async function isEmpty(location: string): Promise<boolean> {
-  const directory = await opendir(bytesOf(location), { bufferSize: 1 });
-  return (await directory.read().finally(() => directory.close())) === null;
+async function isEmpty(fs: FileSystem, location: string): Promise<boolean> {
+  const entries = fs.entries(location, 1);
+  const { done } = await entries.next();
+  await entries.return(undefined);
+  return done === true;
 }
 
 function isWithin(mount: string, location: string): boolean {
@@ -291,16 +277,6 @@ export function unlessMissing(thrown: unknown): undefined {
 export function unlessThere(thrown: unknown): false {
   if ((thrown as NodeJS.ErrnoException).code === 'EEXIST') return false;
   throw thrown;
-}
-
-/** Syncs a directory: only then are new and removed names in it durable. */
-export async function sync(directory: string): Promise<void> {
-  const handle = await open(bytesOf(directory), 'r');
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
 }
 
 /** For `catch`: undefined if the system denies the access. */

@@ -1,19 +1,20 @@
 /** Turns what a walk finds into objects of a listing, or into the reason why they are not listed. */
-import { lstat } from 'node:fs/promises';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { ListingGap, UfsObject, UnlistedPath } from '../under-store.ts';
-import { bytesOf, targetOf, unlessMissing } from './folder.ts';
+import { targetOf, unlessMissing } from './folder.ts';
 import { textOf } from './names.ts';
 import { describe } from './versions.ts';
 import { UNREADABLE, type Found } from './walk.ts';
+import type { FileSystem } from './file-system.ts';
 
 /** Most characters of a path in a message. */
 const SHOWN_MAX_LENGTH = 200;
 
 /** Undefined for directories, and if the file no longer exists. @throws the errors of lstat */
 export async function describeOne(
+  fs: FileSystem,
   path: string,
   found: Found,
   { mount, pathAt }: { readonly mount: string; readonly pathAt: (location: string) => string },
@@ -21,7 +22,7 @@ export async function describeOne(
   switch (found.kind) {
     case 'file':
       try {
-        const stats = await lstat(bytesOf(found.location), { bigint: true });
+        const stats = await fs.lstat(found.location);
         return stats.isFile() ? describe(path, stats, pathAt(found.location)) : undefined;
       } catch (thrown) {
         const { code = '' } = thrown as NodeJS.ErrnoException;
@@ -30,7 +31,7 @@ export async function describeOne(
         return undefined;
       }
     case 'link': {
-      const target = await targetOf(found.location, mount, []);
+      const target = await targetOf(fs, found.location, mount, []);
       if (target.kind === 'file') return describe(path, target.stats, pathAt(target.location));
       return target.kind === 'left-out' ? leftOut(path, target.reason) : undefined;
     }

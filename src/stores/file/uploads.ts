@@ -13,9 +13,6 @@
  * Every name has the prefix of unfinished files, which listings leave out.
  */
 import { createHash, randomUUID } from 'node:crypto';
-import { constants } from 'node:fs';
-import { lstat, mkdir, open, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
-import type { FileHandle } from 'node:fs/promises';
 import type { Timer } from '../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Scope } from '../cancel.ts';
@@ -30,15 +27,15 @@ import type {
   WriteField,
 } from '../store-writer.ts';
 import {
-  bytesOf,
   release,
-  sync,
   UNFINISHED_PREFIX,
   unlessMissing,
   unlessThere,
   type MountedFolder,
 } from './folder.ts';
 import type { UnderStoreDependencies } from '../dependencies.ts';
+import type { FileSystem } from './file-system.ts';
+import type { QueuedFile } from '../../base/io/queued-file.ts';
 
 /** What uploads use of the writer of whole files. */
 export interface WholeFiles extends Pick<UnderStoreDependencies, 'clock' | 'logger'> {
@@ -78,10 +75,12 @@ const FIRST_SWEEP_MS = 60_000;
 
 export class FileUploads implements UploadWriter {
   readonly #files: WholeFiles;
+  readonly #fs: FileSystem;
   #timer: Timer;
 
   constructor(files: WholeFiles) {
     this.#files = files;
+    this.#fs = files.folder.fs;
     this.#timer = files.clock.setTimer(FIRST_SWEEP_MS, () => void this.#sweep());
     files.closing.addEventListener('abort', () => {
       this.#timer.cancel();
@@ -95,10 +94,11 @@ export class FileUploads implements UploadWriter {
         const uploadId = randomUUID();
         const { mount, directory } = await this.#locate({ path, uploadId }, scope);
         const all = `${mount}/${UPLOADS}`;
-        if (await mkdir(bytesOf(all)).then(() => true, unlessThere)) await sync(mount);
-        await requireDirectory(all);
-        await mkdir(bytesOf(directory));
-        await sync(all);
+        if (await this.#fs.mkdir(all).then(() => true, unlessThere))
+          await this.#fs.syncDirectory(mount);
+        await requireDirectory(this.#fs, all);
+        await this.#fs.mkdir(directory);
+        await this.#fs.syncDirectory(all);
         return uploadId;
       }),
     );
@@ -129,12 +129,10 @@ export class FileUploads implements UploadWriter {
         const unfinished = `${directory}/${UNFINISHED_PREFIX}${randomUUID()}`;
         try {
           await this.#files.fill(unfinished, { ...request, body: withMd5(), fields: [] }, scope);
-          await scope.race(
-            rename(bytesOf(unfinished), bytesOf(`${directory}/${PART}${partNumber}`)),
-          );
-          await scope.race(sync(directory));
+          await scope.race(this.#fs.rename(unfinished, `${directory}/${PART}${partNumber}`));
+          await scope.race(this.#fs.syncDirectory(directory));
         } finally {
-          await rm(bytesOf(unfinished)).catch(() => undefined);
+          await this.#fs.discard(unfinished);
         }
         return { fields: [['etag', etag]] };
       },
@@ -157,23 +155,19 @@ export class FileUploads implements UploadWriter {
       }
       const note = (location: string): Promise<void> =>
         this.#inTime(scope, () =>
-          writeFile(
-            bytesOf(`${directory}/${NOTE}${randomUUID()}`),
-            location.slice(mount.length),
-            'latin1',
-          ),
+          this.#fs.writeFile(`${directory}/${NOTE}${randomUUID()}`, location.slice(mount.length)),
         );
       const body = this.#joined(upload, parts, scope);
       const response = await this.#files.put({ path, sizeBytes, body, fields }, scope, note);
       // The object exists. Parts that cannot be removed now are left to the sweep.
-      await this.#inTime(scope, () => remove(upload)).catch(() => undefined);
+      await this.#inTime(scope, () => remove(this.#fs, upload)).catch(() => undefined);
       return response;
     });
   }
 
   abort(target: UploadTarget, signal: AbortSignal): Promise<void> {
     return this.#within(target, 'abort the upload', signal, (upload, scope) =>
-      this.#inTime(scope, () => remove(upload)),
+      this.#inTime(scope, () => remove(this.#fs, upload)),
     );
   }
 
@@ -182,7 +176,7 @@ export class FileUploads implements UploadWriter {
     signal: AbortSignal,
   ): Promise<PartPage> {
     return this.#within(request, 'list the parts', signal, async (upload, scope) => {
-      const numbers = (await this.#inTime(scope, () => namesIn(upload.directory, PART)))
+      const numbers = (await this.#inTime(scope, () => namesIn(this.#fs, upload.directory, PART)))
         .map((name) => Number(name.slice(PART.length)))
         .filter((number) => number > request.after)
         .sort((a, b) => a - b);
@@ -207,7 +201,7 @@ export class FileUploads implements UploadWriter {
     return this.#files.run(`${action} of ${target.path}`, signal, async (scope) => {
       const upload = await this.#inTime(scope, () => this.#locate(target, scope));
       const requireUpload = async (): Promise<void> => {
-        if (await this.#inTime(scope, () => lstat(bytesOf(upload.directory)).catch(unlessMissing)))
+        if (await this.#inTime(scope, () => this.#fs.lstat(upload.directory).catch(unlessMissing)))
           return;
         throw refusal('NoSuchUpload', `${target.path} has no upload with this id`, 404);
       };
@@ -231,16 +225,15 @@ export class FileUploads implements UploadWriter {
     { directory }: Upload,
     { partNumber, etag }: { readonly partNumber: number; readonly etag?: string },
     scope: Scope,
-  ): Promise<{ readonly file: FileHandle; readonly part: Part }> {
-    const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
-    const opening = open(bytesOf(`${directory}/${PART}${partNumber}`), flags);
+  ): Promise<{ readonly file: QueuedFile; readonly part: Part }> {
+    const opening = this.#fs.open(`${directory}/${PART}${partNumber}`);
     const file = await this.#inTime(scope, () => scope.race(opening, release).catch(unlessMissing));
     if (!file) throw refusal('InvalidPart', `part ${partNumber} was not uploaded`);
     try {
       const { size, mtimeMs } = await this.#inTime(scope, () => file.stat());
-      const sizeBytes = size - MD5_BYTES;
+      const sizeBytes = Number(size) - MD5_BYTES;
       const md5 = Buffer.alloc(MD5_BYTES);
-      await this.#inTime(scope, () => file.read(md5, 0, MD5_BYTES, sizeBytes));
+      await this.#inTime(scope, () => file.read(md5, sizeBytes));
       const hex = md5.toString('hex');
       if (etag !== undefined && etag.replaceAll('"', '') !== hex) {
         throw refusal(
@@ -248,7 +241,7 @@ export class FileUploads implements UploadWriter {
           `part ${partNumber} has the ETag "${hex}", not ${etag.slice(0, 80)}`,
         );
       }
-      return { file, part: { partNumber, etag: `"${hex}"`, sizeBytes, mtimeMs } };
+      return { file, part: { partNumber, etag: `"${hex}"`, sizeBytes, mtimeMs: Number(mtimeMs) } };
     } catch (thrown) {
       release(file);
       throw thrown;
@@ -268,7 +261,9 @@ export class FileUploads implements UploadWriter {
       try {
         for (let done = 0; done < part.sizeBytes;) {
           const length = Math.min(CHUNK_BYTES, part.sizeBytes - done);
-          const { bytesRead } = await this.#inTime(scope, () => file.read(chunk, 0, length, done));
+          const bytesRead = await this.#inTime(scope, () =>
+            file.read(chunk.subarray(0, length), done),
+          );
           if (bytesRead === 0)
             throw refusal('InvalidPart', `part ${part.partNumber} was cut short`);
           done += bytesRead;
@@ -299,12 +294,14 @@ export class FileUploads implements UploadWriter {
     const sweep = async (scope: Scope): Promise<void> => {
       const mount = await folder.findMount(scope);
       const all = `${mount}/${UPLOADS}`;
-      const names = requireDirectory(all).then(() => namesIn(all, UNFINISHED_PREFIX));
+      const names = requireDirectory(this.#fs, all).then(() =>
+        namesIn(this.#fs, all, UNFINISHED_PREFIX),
+      );
       for (const name of (await names.catch(unlessMissing)) ?? []) {
         const directory = `${all}/${name}`;
-        const stats = await lstat(bytesOf(directory)).catch(unlessMissing);
-        if (!stats?.isDirectory() || clock.wallMs() - stats.mtimeMs < IDLE_MAX_MS) continue;
-        await remove({ mount, directory }).catch(unlessMissing).catch(warn);
+        const stats = await this.#fs.lstat(directory).catch(unlessMissing);
+        if (!stats?.isDirectory() || clock.wallMs() - Number(stats.mtimeMs) < IDLE_MAX_MS) continue;
+        await remove(this.#fs, { mount, directory }).catch(unlessMissing).catch(warn);
       }
     };
     await this.#files.run('remove abandoned uploads', closing, sweep).catch(warn);
@@ -313,26 +310,27 @@ export class FileUploads implements UploadWriter {
 }
 
 /** The rename ends the upload at once for all peers, also for parts that are still being written. */
-async function remove({ mount, directory }: Upload): Promise<void> {
+async function remove(fs: FileSystem, { mount, directory }: Upload): Promise<void> {
   const removed = `${mount}/${UPLOADS}/${UNFINISHED_PREFIX}${randomUUID()}`;
-  await rename(bytesOf(directory), bytesOf(removed));
-  for (const name of await namesIn(removed, NOTE)) {
-    const target = await readFile(bytesOf(`${removed}/${name}`), 'latin1');
+  await fs.rename(directory, removed);
+  for (const name of await namesIn(fs, removed, NOTE)) {
+    const target = await fs.readFile(`${removed}/${name}`);
     const names = target.split('/');
     const isUnfinished = names[0] === '' && names.at(-1)?.startsWith(UNFINISHED_PREFIX) === true;
-    if (isUnfinished && !names.includes('..'))
-      await rm(bytesOf(mount + target)).catch(unlessMissing);
+    if (isUnfinished && !names.includes('..')) await fs.unlink(mount + target).catch(unlessMissing);
   }
-  await rm(bytesOf(removed), { recursive: true, force: true });
+  for (const name of await fs.readdir(removed))
+    await fs.unlink(`${removed}/${name}`).catch(unlessMissing);
+  await fs.rmdir(removed).catch(unlessMissing);
 }
 
-async function namesIn(directory: string, prefix: string): Promise<string[]> {
-  return (await readdir(bytesOf(directory), 'latin1')).filter((name) => name.startsWith(prefix));
+async function namesIn(fs: FileSystem, directory: string, prefix: string): Promise<string[]> {
+  return (await fs.readdir(directory)).filter((name) => name.startsWith(prefix));
 }
 
 /** Nothing is written or removed through a symbolic link. */
-async function requireDirectory(location: string): Promise<void> {
-  if ((await lstat(bytesOf(location))).isDirectory()) return;
+async function requireDirectory(fs: FileSystem, location: string): Promise<void> {
+  if ((await fs.lstat(location)).isDirectory()) return;
   throw new RingloadError('ufs_forbidden', `${UPLOADS} in the store is not a directory`);
 }
 

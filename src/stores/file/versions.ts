@@ -13,7 +13,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
-import { RingloadError, type ErrorCode } from '../../base/errors.ts';
+import { HUNG, RingloadError, type ErrorCode } from '../../base/errors.ts';
 import type { RangeRequest } from '../range-reads.ts';
 import type { UfsObject } from '../under-store.ts';
 import { onMainThread, type UnderStoreDependencies } from '../dependencies.ts';
@@ -176,7 +176,8 @@ const CODES: Readonly<Record<string, ErrorCode>> = {
 export function classed(thrown: unknown, action: string): RingloadError {
   if (thrown instanceof RingloadError) return thrown;
   const code = (thrown as NodeJS.ErrnoException).code ?? 'unknown error';
-  return new RingloadError(CODES[code] ?? 'ufs_unavailable', `cannot ${action}: ${code}`, {
+  const reason = code === HUNG ? 'its file system does not answer' : code;
+  return new RingloadError(CODES[code] ?? 'ufs_unavailable', `cannot ${action}: ${reason}`, {
     details: { errno: code },
     cause: thrown,
   });

@@ -10,11 +10,10 @@
  * The walk follows symbolic links as `folder.ts` says, and names those that it leaves out. It also
  * names directories that cannot be read, and on request the empty ones. Sockets, devices and pipes are no files and are skipped.
  */
-import type { Dirent } from 'node:fs';
-import { lstat, opendir } from 'node:fs/promises';
 import type { Scope } from '../cancel.ts';
-import { bytesOf, LEADS_TO_OTHERS, targetOf, UNFINISHED_PREFIX, unlessMissing } from './folder.ts';
+import { LEADS_TO_OTHERS, targetOf, UNFINISHED_PREFIX, unlessMissing } from './folder.ts';
 import { keyOfName, nameOfKey } from './names.ts';
+import type { FileSystem } from './file-system.ts';
 
 /** Most names taken from one directory at a time. */
 const CHUNK_MAX_COUNT = 50_000;
@@ -42,6 +41,7 @@ export type Found =
   | { readonly kind: 'unreadable'; readonly key: string; readonly errno: string };
 
 export interface WalkOptions {
+  readonly fs: FileSystem;
   /** Locations of the directories from the mount down to the top of the walk. */
   readonly way: readonly string[];
   /** Relative key; the walk returns only later ones. Default: from the start. */
@@ -127,7 +127,7 @@ export class FileWalk {
   /** Whether the directories that the walk is in are as they were when they were read. */
   async isCurrent(): Promise<boolean> {
     const same = this.#frames.map(async ({ location, chunk: { mtimeNs } }) => {
-      return mtimeNs !== undefined && (await mtimeOf(location)) === mtimeNs;
+      return mtimeNs !== undefined && (await mtimeOf(this.#options.fs, location)) === mtimeNs;
     });
     return (await Promise.all(same)).every(Boolean);
   }
@@ -245,7 +245,7 @@ export class FileWalk {
       cut();
     };
     let entryCount = 0;
-    for await (const entry of await openDirectory(location)) {
+    for await (const entry of this.#options.fs.entries(location, READ_AHEAD_COUNT)) {
       if (++entryCount % READ_AHEAD_COUNT === 0) call.progress();
       if (entry.name.startsWith(UNFINISHED_PREFIX)) continue;
       const name = keyOfName(entry.name);
@@ -269,7 +269,7 @@ export class FileWalk {
   async #settledMtimeOf(location: string): Promise<bigint | undefined> {
     const { wallMs } = this.#options;
     if (!wallMs) return undefined;
-    const mtimeNs = await mtimeOf(location);
+    const mtimeNs = await mtimeOf(this.#options.fs, location);
     const isSettled = mtimeNs !== undefined && mtimeNs / NS_PER_MS < wallMs() - MTIME_STEP_MS;
     return isSettled ? mtimeNs : undefined;
   }
@@ -286,7 +286,9 @@ export class FileWalk {
     const resolved: (readonly [string, Link])[] = [];
     for (let start = 0; start < names.length; start += LINK_CONCURRENCY) {
       const group = names.slice(start, start + LINK_CONCURRENCY);
-      const targets = group.map((name) => targetOf(locationOf(directory, name), mount, passed));
+      const targets = group.map((name) =>
+        targetOf(this.#options.fs, locationOf(directory, name), mount, passed),
+      );
       for (const [index, target] of (await Promise.all(targets)).entries()) {
         const name = group[index] ?? '';
         if (target.kind === 'file') resolved.push([name, 'file']);
@@ -307,14 +309,8 @@ function locationOf(directory: string, key: string): string {
   return `${directory}/${nameOfKey(key) ?? key}`;
 }
 
-async function openDirectory(location: string): Promise<AsyncIterable<Dirent>> {
-  // opendir accepts a Buffer as path, but its type declaration does not say so.
-  const path = bytesOf(location) as unknown as string;
-  return await opendir(path, { encoding: 'latin1', bufferSize: READ_AHEAD_COUNT });
-}
-
-async function mtimeOf(location: string): Promise<bigint | undefined> {
-  const stats = await lstat(bytesOf(location), { bigint: true }).catch(unlessMissing);
+async function mtimeOf(fs: FileSystem, location: string): Promise<bigint | undefined> {
+  const stats = await fs.lstat(location).catch(unlessMissing);
   return stats?.mtimeNs;
 }
 

@@ -9,7 +9,6 @@
  */
 import { createHash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
-import { lstat, mkdir, open, rename, rmdir, unlink, type FileHandle } from 'node:fs/promises';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -20,9 +19,7 @@ import type { PutRequest, StoreWriter, WriteResponse } from '../store-writer.ts'
 import { putInPlace, removeVersion, type Target } from './conditions.ts';
 import { classed, describe, type FileVersions } from './versions.ts';
 import {
-  bytesOf,
-  resolved,
-  sync,
+  release,
   targetOf,
   UNFINISHED_PREFIX,
   unlessMissing,
@@ -32,6 +29,7 @@ import {
 import { keyOfName, textOf } from './names.ts';
 import { openScope } from '../dependencies.ts';
 import { FileUploads } from './uploads.ts';
+import type { FileSystem } from './file-system.ts';
 
 export interface FileWriterParts {
   readonly clock: Clock;
@@ -50,10 +48,12 @@ const IN_THE_WAY = new Set(['ENOTDIR', 'EEXIST', 'EISDIR', 'ENOTEMPTY', 'ENAMETO
 export class FileWriter implements StoreWriter {
   readonly uploads: FileUploads;
   readonly #folder: MountedFolder;
+  readonly #fs: FileSystem;
   readonly #parts: FileWriterParts;
 
   constructor(folder: MountedFolder, parts: FileWriterParts) {
     this.#folder = folder;
+    this.#fs = folder.fs;
     this.#parts = parts;
     this.uploads = new FileUploads({
       ...parts,
@@ -75,13 +75,17 @@ export class FileWriter implements StoreWriter {
       const isDirectory = path.endsWith('/');
       const place = await this.#find(isDirectory ? path.slice(0, -1) : path, scope, isDirectory);
       if (!place) return { fields: [] };
-      const location = bytesOf(`${place.directory}/${place.name}`);
+      const location = `${place.directory}/${place.name}`;
       const remove = (): Promise<void> =>
-        version === undefined ? unlink(location) : this.#removeVersion(place, path, version);
-      await scope.race(isDirectory ? rmdir(location) : remove()).catch((thrown: unknown) => {
-        if ((thrown as NodeJS.ErrnoException).code !== 'ENOTEMPTY') unlessMissing(thrown);
-      });
-      await sync(place.directory);
+        version === undefined
+          ? this.#fs.unlink(location)
+          : this.#removeVersion(place, path, version);
+      await scope
+        .race(isDirectory ? this.#fs.rmdir(location) : remove())
+        .catch((thrown: unknown) => {
+          if ((thrown as NodeJS.ErrnoException).code !== 'ENOTEMPTY') unlessMissing(thrown);
+        });
+      await this.#fs.syncDirectory(place.directory);
       return { fields: [] };
     });
   }
@@ -94,27 +98,28 @@ export class FileWriter implements StoreWriter {
         throw new RingloadError('ufs_not_found', `the directory ${source} does not exist`);
       }
       const to = await this.#placeFor(target, scope);
-      const locationOf = ({ directory, name }: Target) => bytesOf(`${directory}/${name}`);
+      const locationOf = ({ directory, name }: Target) => `${directory}/${name}`;
       try {
-        await scope.race(rename(locationOf(from), locationOf(to)));
+        await scope.race(this.#fs.rename(locationOf(from), locationOf(to)));
       } catch (thrown) {
         if ((thrown as NodeJS.ErrnoException).code !== 'EXDEV') throw thrown;
         // Copies would follow symbolic links.
         const message = `cannot rename ${source}: ${target} is on another file system`;
         throw new RingloadError('method_not_allowed', message);
       }
-      for (const directory of new Set([to.directory, from.directory])) await sync(directory);
+      for (const directory of new Set([to.directory, from.directory]))
+        await this.#fs.syncDirectory(directory);
       return true;
     });
   }
 
   async #removeVersion(place: Target, path: string, version: string): Promise<void> {
     const own = `${place.directory}/${UNFINISHED_PREFIX}${this.#newName()}`;
-    await (await open(bytesOf(own), 'wx')).close();
+    await (await this.#fs.create(own)).close();
     try {
-      await removeVersion(own, place, { path, version }, this.#parts.versions);
+      await removeVersion(this.#fs, own, place, { path, version }, this.#parts.versions);
     } finally {
-      await unlink(bytesOf(own)).catch(() => undefined);
+      await this.#fs.discard(own);
     }
   }
 
@@ -131,12 +136,12 @@ export class FileWriter implements StoreWriter {
     await onBegin?.(unfinished);
     try {
       const written = describe(path, await this.#fill(unfinished, request, scope), path);
-      await putInPlace(unfinished, place, request, this.#parts.versions);
-      await sync(place.directory);
+      await putInPlace(this.#fs, unfinished, place, request, this.#parts.versions);
+      await this.#fs.syncDirectory(place.directory);
       const [{ version } = written] = await this.#parts.versions.agreed([written]);
       return { fields: [['etag', `"${version}"`]], mtimeMs: written.mtimeMs };
     } finally {
-      await unlink(bytesOf(unfinished)).catch(() => undefined);
+      await this.#fs.discard(unfinished);
     }
   }
 
@@ -162,21 +167,21 @@ export class FileWriter implements StoreWriter {
     const { body, fields } = request;
     const md5 = fields.find(([name]) => name === 'content-md5')?.[1];
     const hash = md5 === undefined ? undefined : createHash('md5');
-    const file = await scope.race(open(bytesOf(unfinished), 'wx'), (late) => void late.close());
+    const file = await scope.race(this.#fs.create(unfinished), release);
     try {
       for await (const piece of body instanceof Uint8Array ? [body] : body) {
         throwIfCancelled(scope.signal);
         const lift = scope.limit(clock, limits.requestTimeoutMs);
         hash?.update(piece);
-        await scope.race(writeAll(file, piece));
+        await scope.race(file.write(piece));
         lift();
       }
       if (hash && hash.digest('base64') !== md5) throw otherDigest();
       scope.limit(clock, limits.listTimeoutMs);
       await scope.race(file.sync());
-      return await file.stat({ bigint: true });
+      return await file.stat();
     } finally {
-      await file.close();
+      await this.#fs.unlessHung(file.close());
     }
   }
 
@@ -187,8 +192,8 @@ export class FileWriter implements StoreWriter {
     for (const part of directory.slice(mount.length).split('/').slice(1)) {
       const above = reached;
       reached = `${above}/${part}`;
-      const isMade = await scope.race(mkdir(bytesOf(reached))).then(() => true, unlessThere);
-      if (isMade) await sync(above);
+      const isMade = await scope.race(this.#fs.mkdir(reached)).then(() => true, unlessThere);
+      if (isMade) await this.#fs.syncDirectory(above);
       else await this.#refuseOthers(path, reached, scope);
     }
     return { directory, name };
@@ -197,7 +202,7 @@ export class FileWriter implements StoreWriter {
   /** Undefined if the file does not exist. A link to a file is a file: the link itself is deleted. */
   async #find(path: string, scope: Scope, isDirectory = false): Promise<Target | undefined> {
     const { mount, directory, name } = await this.#locate(path, scope);
-    const found = await scope.race(resolved(directory)).catch(unlessMissing);
+    const found = await scope.race(this.#fs.realpath(directory)).catch(unlessMissing);
     if (found === undefined) {
       // The response must not reveal which directories exist behind a link.
       const parent = path.slice(0, path.lastIndexOf('/'));
@@ -205,10 +210,12 @@ export class FileWriter implements StoreWriter {
     }
     if (found !== (directory === '' ? '/' : directory)) throw throughLink(path);
     const location = `${directory}/${name}`;
-    const stats = await scope.race(lstat(bytesOf(location))).catch(unlessMissing);
+    const stats = await scope.race(this.#fs.lstat(location)).catch(unlessMissing);
     if (isDirectory) return stats?.isDirectory() === true ? { directory, name } : undefined;
     const isLink = stats?.isSymbolicLink() === true;
-    const kind = isLink ? (await scope.race(targetOf(location, mount, []))).kind : undefined;
+    const kind = isLink
+      ? (await scope.race(targetOf(this.#fs, location, mount, []))).kind
+      : undefined;
     return stats?.isFile() === true || kind === 'file' ? { directory, name } : undefined;
   }
 
@@ -233,7 +240,7 @@ export class FileWriter implements StoreWriter {
   }
 
   async #refuseOthers(path: string, directory: string, scope: Scope): Promise<void> {
-    const stats = await scope.race(lstat(bytesOf(directory)));
+    const stats = await scope.race(this.#fs.lstat(directory));
     if (stats.isDirectory()) return;
     if (stats.isSymbolicLink()) throw throughLink(path);
     throw refused(`cannot write ${path}: ${textOf(keyOfName(directory))} is not a directory`);
@@ -249,12 +256,6 @@ function otherDigest(): RingloadError {
   return new RingloadError('ufs_corrupt', 'the Content-MD5 does not match the received bytes', {
     details: { s3Code: 'BadDigest', status: 400 },
   });
-}
-
-async function writeAll(file: FileHandle, bytes: Uint8Array): Promise<void> {
-  for (let done = 0; done < bytes.length;) {
-    done += (await file.write(bytes, done, bytes.length - done)).bytesWritten;
-  }
 }
 
 function refused(message: string): RingloadError {

@@ -11,6 +11,8 @@ import { FileUnderStore } from '../../../src/stores/file/file-under-store.ts';
 import { FileWalk } from '../../../src/stores/file/walk.ts';
 import { codeOf, listAll, read } from '../../conformance/under-store.ts';
 import { ufsDependencies } from '../../support/ufs-dependencies.ts';
+import { storeQueueOf } from '../../../src/base/io/disk-queues.ts';
+import { fileSystemOver } from '../../../src/stores/file/file-system.ts';
 
 const never = new AbortController().signal;
 
@@ -142,7 +144,12 @@ test('file walk: a directory larger than a chunk is walked in order, from any pl
     await writeFile(path, '');
   }
   const walked = async (after: string): Promise<string[]> => {
-    const walk = new FileWalk({ way: [folder.mount], after, chunkMaxCount: 3 });
+    const walk = new FileWalk({
+      fs: fileSystemOver(storeQueueOf(folder.mount)),
+      way: [folder.mount],
+      after,
+      chunkMaxCount: 3,
+    });
     const found = await walk.take(names.length + 1, new Scope('walk', []));
     return found.map(({ key }) => key);
   };

@@ -9,6 +9,7 @@ import type { CacheUsage } from '../../../cache/segment-cache.ts';
 import { LARGE_BUFFER_BYTES, PageBuffers } from '../../../load/fill/io/lanes/page-buffers.ts';
 import type { CheckResult } from '../../../http/contract/services.ts';
 import { note, ok, timed } from '../check.ts';
+import { diskQueueOf } from '../../../base/io/disk-queues.ts';
 
 export interface DiskOptions {
   readonly dataDir: string;
@@ -66,7 +67,7 @@ async function checkDevices(
 ): Promise<readonly CheckResult[]> {
   const devices = new Map<number, string[]>();
   for (const path of paths) {
-    const { dev } = await stat(path);
+    const { dev } = await diskQueueOf(resolve(path)).run('read', () => stat(path));
     devices.set(dev, [...(devices.get(dev) ?? []), path]);
   }
   const checked = [...devices.values()].map((together) => checkDevice(together, options));
@@ -79,7 +80,7 @@ async function checkDevice(
 ): Promise<readonly CheckResult[]> {
   const [path = ''] = paths;
   const names = paths.join(', ');
-  const { type, bavail, bsize } = await statfs(path);
+  const { type, bavail, bsize } = await diskQueueOf(resolve(path)).run('read', () => statfs(path));
   const freeBytes = bavail * bsize;
   const system = FILE_SYSTEMS[type >>> 0] ?? 'another file system';
   const reason = UNFIT[system];
@@ -89,7 +90,7 @@ async function checkDevice(
       : [note(DISK, `${names}: ${system} ${reason}`, 'use a local disk or a volume')];
   const facts = `${names}: ${system}, ${formatSize(freeBytes)} free`;
   if (freeBytes < SPARE_BYTES) return [...results, ok(DISK, facts)];
-  const speed = await measureDisk(path, clock);
+  const speed = await diskQueueOf(resolve(path)).run('sync', () => measureDisk(path, clock));
   const hasCache = usage().directories.some((directory) => paths.includes(directory.path));
   return [
     ...results,

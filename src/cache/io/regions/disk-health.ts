@@ -5,7 +5,7 @@
  */
 import type { Ailment } from '../../../base/ailments.ts';
 import { backoff, type Clock } from '../../../base/clock.ts';
-import type { RingloadError } from '../../../base/errors.ts';
+import { HUNG, type RingloadError } from '../../../base/errors.ts';
 import { shortageText, type DiskShortage } from '../../../base/model/disk-shortage.ts';
 import { isDiskFull, isShortOfFiles } from './disk.ts';
 
@@ -99,6 +99,6 @@ export function isOfDisk(error: RingloadError): boolean {
 }
 
 export function faultOf({ details: { systemCode } }: RingloadError): Fault {
-  if (systemCode === 'EHUNG') return 'hangs';
+  if (systemCode === HUNG) return 'hangs';
   return systemCode === 'ENOENT' ? 'emptied' : 'failed';
 }

@@ -4,22 +4,15 @@
  */
 import { spawn, type ChildProcessByStdio } from 'node:child_process';
 import { constants } from 'node:fs';
-import {
-  chmod,
-  mkdir,
-  open,
-  readdir,
-  rm,
-  stat,
-  statfs,
-  truncate,
-  type FileHandle,
-} from 'node:fs/promises';
+import { chmod, mkdir, open, readdir, rm, stat, statfs, truncate } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import { retryForDescriptor, isOutOfDescriptors } from '../../../base/limits/descriptors.ts';
 import { RingloadError } from '../../../base/errors.ts';
+import { diskQueueOf } from '../../../base/io/disk-queues.ts';
+import type { IoQueue } from '../../../base/io/io-queue.ts';
+import { QueuedFile } from '../../../base/io/queued-file.ts';
 
 /**
  * Reads a length and a path, one line each, and responds with one line. The script ends with the
@@ -30,7 +23,6 @@ while IFS= read -r length && IFS= read -r path; do
   fallocate -l "$length" -- "$path" 2>&1 | tr -d '\\n'
   echo
 done`;
-const TIMEOUT_MS = 30_000;
 
 type Helper = ChildProcessByStdio<Writable, Readable, null>;
 
@@ -39,7 +31,7 @@ type OnResponse = (errorText: string) => void;
 
 /**
  * Allocates the disk blocks of files, which Node cannot do. One helper process does it for all
- * files; it is started at the first use.
+ * files of a cache directory; it is started at the first use.
  *
  * One process serves all files because starting a process stops its parent for 20 to 40 ms on busy
  * processors: the kernel copies the page tables, which are large for a peer. Raft runs on the main
@@ -62,13 +54,11 @@ export class Preallocator {
     if (path.includes('\n')) return 'its name has a line break';
     const helper = (this.#helper ??= this.#start());
     if (!helper) return 'the helper process cannot be started';
-    const timer = setTimeout(() => helper.kill('SIGKILL'), TIMEOUT_MS);
     setRef(helper, true);
     const errorText = await new Promise<string>((resolve) => {
       this.#waiting.push(resolve);
       helper.stdin.write(`${String(lengthBytes)}\n${path}\n`);
     });
-    clearTimeout(timer);
     if (this.#waiting.length === 0) setRef(helper, false);
     return errorText;
   }
@@ -148,79 +138,25 @@ export interface Disk {
   syncDirectory(path: string): Promise<void>;
 }
 
-const preallocator = new Preallocator();
+const preallocators = new Map<IoQueue, Preallocator>();
 /** Changes that are closer together may get the same time from a file system. */
 const TIME_GRAIN_MS = 2000;
 const PROBE_NAME = '.ringload-probe';
-/** Unit of `blocks` in the response of `stat`, on every file system. */
-const STAT_BLOCK_BYTES = 512;
 /** Complaints of `fallocate` that mean a full disk, with their error codes. */
 const FULL_DISK = [
   { errorText: /no space left/i, code: 'ENOSPC', reason: 'no space left on device' },
   { errorText: /quota exceeded/i, code: 'EDQUOT', reason: 'disk quota exceeded' },
 ] as const;
 
-class NodeDiskFile implements DiskFile {
-  readonly #handle: FileHandle;
-
-  constructor(handle: FileHandle) {
-    this.#handle = handle;
-  }
-
-  async read(target: Uint8Array, position: number): Promise<number> {
-    let done = 0;
-    while (done < target.length) {
-      const { bytesRead } = await this.#handle.read(
-        target,
-        done,
-        target.length - done,
-        position + done,
-      );
-      if (bytesRead === 0) break;
-      done += bytesRead;
-    }
-    return done;
-  }
-
-  async write(bytes: Uint8Array, position: number): Promise<void> {
-    let done = 0;
-    while (done < bytes.length) {
-      const { bytesWritten } = await this.#handle.write(
-        bytes,
-        done,
-        bytes.length - done,
-        position + done,
-      );
-      done += bytesWritten;
-    }
-  }
-
-  datasync(): Promise<void> {
-    return this.#handle.datasync();
-  }
-  truncate(lengthBytes: number): Promise<void> {
-    return this.#handle.truncate(lengthBytes);
-  }
-  async size(): Promise<number> {
-    return (await this.#handle.stat()).size;
-  }
-  async allocatedSize(): Promise<number> {
-    const { size, blocks } = await this.#handle.stat();
-    return Math.min(size, blocks * STAT_BLOCK_BYTES);
-  }
-  close(): Promise<void> {
-    return this.#handle.close();
-  }
-}
-
-export const nodeDisk: Disk = {
+/** Each of these makes one call at a time, so it needs one slot of a queue. */
+const unqueued: Required<Omit<Disk, 'open'>> = {
   async prepareDirectory(path) {
     await mkdir(path, { recursive: true, mode: 0o700 });
     await chmod(path, 0o700);
   },
 
   async list(path) {
-    const entries = await withDescriptor(() => readdir(path, { withFileTypes: true }));
+    const entries = await readdir(path, { withFileTypes: true });
     return entries.filter((entry) => entry.isFile()).map((entry) => entry.name);
   },
 
@@ -242,21 +178,18 @@ export const nodeDisk: Disk = {
     await rm(path, { force: true });
   },
 
-  async open(path, { create }) {
-    const flags = constants.O_RDWR | (create ? constants.O_CREAT : 0);
-    return new NodeDiskFile(await withDescriptor(() => open(path, flags, 0o600)));
-  },
-
   async preallocate(path, lengthBytes) {
+    const preallocator = preallocators.get(diskQueueOf(path)) ?? new Preallocator();
+    preallocators.set(diskQueueOf(path), preallocator);
     const errorText = await preallocator.allocate(path, lengthBytes);
     const full = FULL_DISK.find((each) => each.errorText.test(errorText));
     if (full) {
       // Some file systems keep the blocks that they found, which are all that the disk had left.
-      await withDescriptor(() => truncate(path, 0));
+      await truncate(path, 0);
       throw Object.assign(new Error(`preallocate ${path}: ${full.reason}`), { code: full.code });
     }
     // Without allocated blocks the file is sparse.
-    await withDescriptor(() => truncate(path, lengthBytes));
+    await truncate(path, lengthBytes);
     return errorText;
   },
 
@@ -267,13 +200,32 @@ export const nodeDisk: Disk = {
 
   async syncDirectory(path) {
     const flags = constants.O_RDONLY | constants.O_DIRECTORY;
-    const handle = await withDescriptor(() => open(path, flags));
+    const handle = await open(path, flags);
     try {
       await handle.sync();
     } finally {
       await handle.close();
     }
   },
+};
+
+export const nodeDisk: Required<Disk> = {
+  prepareDirectory: (path) => diskQueueOf(path).run('write', () => unqueued.prepareDirectory(path)),
+  list: (path) => withDescriptor(() => diskQueueOf(path).run('read', () => unqueued.list(path))),
+  stampOf: (path) => diskQueueOf(path).run('read', () => unqueued.stampOf(path)),
+  devicesOf: (path) => diskQueueOf(path).run('read', () => unqueued.devicesOf(path)),
+  remove: (path) => diskQueueOf(path).run('write', () => unqueued.remove(path)),
+  open(path, { create }) {
+    const flags = constants.O_RDWR | (create ? constants.O_CREAT : 0);
+    return withDescriptor(() => QueuedFile.open(diskQueueOf(path), path, flags, 0o600));
+  },
+  preallocate: (path, lengthBytes) =>
+    withDescriptor(() =>
+      diskQueueOf(path).run('sync', () => unqueued.preallocate(path, lengthBytes)),
+    ),
+  freeBytes: (path) => diskQueueOf(path).run('read', () => unqueued.freeBytes(path)),
+  syncDirectory: (path) =>
+    withDescriptor(() => diskQueueOf(path).run('sync', () => unqueued.syncDirectory(path))),
 };
 
 function withDescriptor<T>(open: () => Promise<T>): Promise<T> {

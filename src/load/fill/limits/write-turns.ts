@@ -1,4 +1,4 @@
-/** For all lane threads together: as many as Node's thread pool has threads. */
+/** For one disk, in the first receiving thread. Later threads get fewer. */
 export const AHEAD_WRITE_MAX_COUNT = 4;
 
 /**
@@ -9,12 +9,20 @@ export const AHEAD_WRITE_MAX_COUNT = 4;
 export class WriteTurns {
   readonly #readersWait: () => boolean;
   readonly #maxCount: number;
+  readonly #ofDisks = new Map<object, WriteTurns>();
   #underWayCount = 0;
   #waiting: { readonly isAhead: () => boolean; readonly begin: () => void }[] = [];
 
   constructor(readersWait: () => boolean, maxCount: number) {
     this.#readersWait = readersWait;
     this.#maxCount = maxCount;
+  }
+
+  /** Turns with the same limits for one disk, so that it holds up no other. */
+  of(disk: object): WriteTurns {
+    const turns = this.#ofDisks.get(disk) ?? new WriteTurns(this.#readersWait, this.#maxCount);
+    this.#ofDisks.set(disk, turns);
+    return turns;
   }
 
   /** @throws what `write` throws */

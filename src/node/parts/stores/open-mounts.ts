@@ -20,6 +20,7 @@ import type { UnderStoreDependencies } from '../../../stores/dependencies.ts';
 import { openUnderStore, logNetwork } from '../../../stores/kit/open-stores.ts';
 import { meterStore } from '../../../admin/mounts/metered-stores.ts';
 import { kindOf } from '../../../stores/table.ts';
+import { storeQueueOf } from '../../../base/io/disk-queues.ts';
 
 interface MountParts extends Required<
   Pick<UnderStoreDependencies, 'hosts' | 'isCached' | 'loaded'>
@@ -62,6 +63,7 @@ export async function openMounts(
     logger,
   });
   thread.handle(calls.ENV, (mount) => env([mount]));
+  thread.handle(calls.QUEUE, (mount) => storeQueueOf(mount).memory);
   thread.handle(calls.IS_CACHED, options.isCached);
   handleAdmissions(thread, options.bandwidth);
   thread.on(calls.PAST_CACHES, (bytes) => {

@@ -11,6 +11,7 @@ import type { CallName, ThreadCalls } from '../../../load/fill/io/store-thread/t
 import type { UfsRequest } from '../../../admin/obs/metrics.ts';
 import type { MountConfig } from '../../../stores/mounts.ts';
 import type { BrowseRequest } from '../../../stores/under-store.ts';
+import type { QueueMemory } from '../../../base/io/io-queue.ts';
 
 export interface StoreThreadData {
   readonly ufs: UfsConfig;
@@ -34,6 +35,7 @@ export const OPEN: CallName<undefined> = 'open';
 /** A page of names as JSON. */
 export const BROWSE: CallName<{ mount: string; request: BrowseRequest }, string> = 'browse';
 export const ENV: CallName<MountConfig, Environment> = 'env';
+export const QUEUE: CallName<string, QueueMemory> = 'queue';
 export const IS_CACHED: CallName<string, boolean> = 'is-cached';
 export const THROTTLED: CallName<string> = 'throttled';
 /** Bytes that a store has sent for a read past the caches. */

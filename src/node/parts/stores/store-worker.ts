@@ -32,6 +32,7 @@ import { LiveMounts } from '../../../admin/mounts/live-mounts.ts';
 import { systemClock as clock, systemRandom } from '../../system.ts';
 import { meterStore } from '../../../admin/mounts/metered-stores.ts';
 import * as calls from './store-calls.ts';
+import { kindOf } from '../../../stores/table.ts';
 
 const data = workerData as calls.StoreThreadData;
 const main = new PortCalls(parentPort as MessagePort);
@@ -95,6 +96,9 @@ async function open(mount: MountConfig): Promise<UnderStore> {
     random: systemRandom(),
     logger: calls.loggerOver(main),
     env: await main.call(calls.ENV, mount).result,
+    queue: kindOf(mount.path)?.isDirectory
+      ? await main.call(calls.QUEUE, mount.path).result
+      : undefined,
     isCached: (path) => main.call(calls.IS_CACHED, path).result,
     onThrottled: () => {
       main.notify(calls.THROTTLED, mount.path);

@@ -8,6 +8,7 @@
 import { constants, openSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
+import { pageCacheCheck } from '../../../base/io/page-cache.ts';
 
 /** The calls with which Linux sends bytes. */
 export interface Kernel {
@@ -25,6 +26,8 @@ export interface Kernel {
   sendfile(socketFd: number, fd: number, position: number, length: number): number;
   /** Reads as much as the page cache has, and never waits for a disk. */
   readCached(fd: number, target: Buffer, position: number): number;
+  /** Whether the page cache is known to lack a part of the range. Ask before {@link readCached}. */
+  lacksPages(fd: number, position: number, length: number): boolean;
   /** Starts to read a range into the page cache. That may wait for a disk, so the thread pool does it. */
   readAhead(fd: number, position: number, length: number): Promise<void>;
 }
@@ -174,6 +177,7 @@ function declare(koffi: Koffi): Kernel {
       words[1] = BigInt(target.length);
       return checked(preadv2(fd, words, 1, position, RWF_NOWAIT));
     },
+    lacksPages: pageCacheCheck(),
     readAhead: (fd, position, length) =>
       new Promise((resolve) => {
         fadvise.async(fd, position, length, POSIX_FADV_WILLNEED, () => {

@@ -19,6 +19,7 @@ import {
   type ThreadOptions,
   type ToThread,
 } from './threads/thread-messages.ts';
+import { untilThreadEnds } from '../../../base/io/disk-queues.ts';
 
 /** What the port of the data thread and that of the serving threads have in common. */
 export interface PortOptions extends Omit<
@@ -162,7 +163,7 @@ export class ServingThread {
     if (!worker) return;
     const stuck = setTimeout(() => void worker.terminate(), STUCK_MS);
     worker.postMessage(END_OF_THREAD);
-    await new Promise((resolve) => worker.once('exit', resolve));
+    await untilThreadEnds(new Promise((resolve) => worker.once('exit', resolve)));
     clearTimeout(stuck);
   }
 

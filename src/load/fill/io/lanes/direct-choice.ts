@@ -8,11 +8,13 @@
  * where it is twice as fast, or where direct I/O is refused.
  */
 import { constants } from 'node:fs';
-import { open, rm } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { rm } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
 import type { Clock } from '../../../../base/clock.ts';
 import type { Logger } from '../../../../base/logger.ts';
 import { LARGE_BUFFER_BYTES, PageBuffers } from './page-buffers.ts';
+import { diskQueueOf } from '../../../../base/io/disk-queues.ts';
+import { QueuedFile } from '../../../../base/io/queued-file.ts';
 
 /** Duration of one write: the fastest of the probe's rounds, milliseconds. */
 export interface ProbeResult {
@@ -85,14 +87,20 @@ export class DirectChoice {
 
 /** Removes its file at the end. @throws Node's errors, but not when only direct I/O is refused */
 export async function probeDirectory(directory: string, clock: Clock): Promise<ProbeResult> {
-  const path = join(directory, PROBE_NAME);
+  const path = resolve(directory, PROBE_NAME);
+  const queue = diskQueueOf(path);
   const bytes = new PageBuffers().take(LARGE_BUFFER_BYTES);
   try {
     const write = async (flags: number): Promise<number> => {
-      const file = await open(path, constants.O_WRONLY | constants.O_CREAT | flags, 0o600);
+      const file = await QueuedFile.open(
+        queue,
+        path,
+        constants.O_WRONLY | constants.O_CREAT | flags,
+        0o600,
+      );
       try {
         const startMs = clock.nowMs();
-        await file.write(bytes, 0, bytes.length, 0);
+        await file.write(bytes, 0);
         await file.datasync();
         return clock.nowMs() - startMs;
       } finally {
@@ -110,6 +118,6 @@ export async function probeDirectory(directory: string, clock: Clock): Promise<P
     // The minimum, because other load on the disk can only make a write slower.
     return { directMs: Math.min(...directMs), cachedMs: Math.min(...cachedMs) };
   } finally {
-    await rm(path, { force: true });
+    await queue.run('write', () => rm(path, { force: true }));
   }
 }

@@ -32,6 +32,7 @@ import type {
   ThreadSample,
   UnnumberedOrder,
 } from './lane-orders.ts';
+import { untilThreadEnds } from '../../../../base/io/disk-queues.ts';
 
 /**
  * A load that goes on for so long gets a thread for readers before the first reader comes. Otherwise
@@ -150,7 +151,7 @@ class LaneThread {
   }
 
   async close(): Promise<void> {
-    await this.#worker.terminate();
+    await untilThreadEnds(this.#worker.terminate());
   }
 
   #begun(id: number): void {

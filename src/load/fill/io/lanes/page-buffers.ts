@@ -3,6 +3,7 @@
  * back last is taken first, because it is still in the processor's cache.
  */
 import { foldingMemory } from '../../../../cache/io/checksums/folding-memory.ts';
+import { whenUntouched } from '../../../../base/io/io-queue.ts';
 
 export const PAGE_BYTES = 4096;
 export const LARGE_BUFFER_BYTES = 1024 * 1024;
@@ -45,7 +46,7 @@ export class PageBuffers {
   }
 
   giveBack(buffer: Buffer): void {
-    this.#free.get(buffer.length)?.push(buffer);
+    whenUntouched(buffer, () => this.#free.get(buffer.length)?.push(buffer));
   }
 
   #cut(sizeBytes: number): Buffer {

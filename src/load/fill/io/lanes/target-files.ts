@@ -6,10 +6,11 @@
  * waits for memory. When a file system refuses direct I/O, the same bytes are written through the
  * page cache.
  */
-import { constants, writeSync, writev } from 'node:fs';
+import { constants, writev } from 'node:fs';
 import type { WriteTurns } from '../../limits/write-turns.ts';
-import { OpenFiles, type OpenFile } from '../open-files.ts';
+import { OpenFiles, readSome, type Descriptor, type OpenFile } from '../open-files.ts';
 import { LARGE_BUFFER_BYTES, PAGE_BYTES } from './page-buffers.ts';
+import type { LaneTarget } from './lane-orders.ts';
 
 export type DirectIo = 'auto' | 'off';
 
@@ -49,7 +50,7 @@ export class TargetFiles {
         await this.#gathererOf(file).write(bytes, position, isAhead() ? HOLD_MS : 0);
       } else {
         const fd = file.fd ?? (await file.opened);
-        await this.#inTurn(() => writeAll(fd, [bytes], position), isAhead);
+        await this.#inTurn(fd, () => writeAll(fd, [bytes], position), isAhead);
       }
     } catch (error) {
       if (!direct || this.#isRefused || !isRefusal(error)) throw error;
@@ -60,24 +61,26 @@ export class TargetFiles {
     }
   }
 
-  /**
-   * Writes synchronously: for a small piece the way through the thread pool costs more than the
-   * write.
-   */
-  async writeSmall(path: string, bytes: Uint8Array, position: number): Promise<void> {
-    const file = this.#use(path, false);
-    try {
-      const fd = file.fd ?? (await file.opened);
-      for (let done = 0; done < bytes.length;) {
-        done += writeSync(fd, bytes, done, bytes.length - done, position + done);
+  /** Passes on a range that was written, in pieces that share their memory. */
+  async readBack(
+    { path, offset, length }: LaneTarget,
+    take: (bytes: Buffer) => void,
+  ): Promise<void> {
+    const buffer = Buffer.allocUnsafeSlow(LARGE_BUFFER_BYTES);
+    await this.#files.with(path, async (fd) => {
+      for (let done = 0, count = 1; done < length && count > 0; done += count) {
+        count = await readSome(fd, buffer.subarray(0, length - done), offset + done);
+        take(buffer.subarray(0, count));
       }
-    } finally {
-      this.#files.release(file);
-    }
+    });
   }
 
-  #inTurn(write: () => Promise<void>, isAhead: () => boolean): Promise<void> {
-    return this.#turns ? this.#turns.run(write, isAhead) : write();
+  #inTurn(
+    { queue }: Descriptor,
+    write: () => Promise<void>,
+    isAhead: () => boolean,
+  ): Promise<void> {
+    return this.#turns ? this.#turns.of(queue).run(write, isAhead) : write();
   }
 
   #use(path: string, direct: boolean): OpenFile {
@@ -89,7 +92,7 @@ export class TargetFiles {
     if (!gatherer) {
       gatherer = new WriteGatherer(async (buffers, position) => {
         const fd = await file.opened;
-        await this.#inTurn(() => writeAll(fd, buffers, position), isAlwaysAhead);
+        await this.#inTurn(fd, () => writeAll(fd, buffers, position), isAlwaysAhead);
       });
       this.#gatherers.set(file, gatherer);
     }
@@ -103,13 +106,14 @@ function isAlwaysAhead(): boolean {
 }
 
 async function writeAll(
-  fd: number,
+  { number, queue }: Descriptor,
   buffers: readonly Uint8Array[],
   position: number,
 ): Promise<void> {
   let rest = buffers;
   for (let at = position; rest.length > 0;) {
-    const writtenBytes = await writeSome(fd, rest, at);
+    const write = writeSome.bind(undefined, number, rest, at);
+    const writtenBytes = await queue.run('write', write, { buffers });
     at += writtenBytes;
     rest = behind(rest, writtenBytes);
   }

@@ -6,7 +6,6 @@
  * Invariant: bytes are written in order, and no write is under way
  * after `finish` or `stop`.
  */
-import { createReadStream } from 'node:fs';
 import type { SumAlgorithm } from '../../../../base/checksums/crc-combine.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../../../cache/segment-cache.ts';
 import type { ObjectSum } from '../../../../stores/object-sums.ts';
@@ -16,6 +15,7 @@ import { crc32cOf } from '../../../../cache/io/checksums/folding-memory.ts';
 import type { BatchReport, BlockRun, LaneTarget } from './lane-orders.ts';
 import { PAGE_BYTES, type PageBuffers } from './page-buffers.ts';
 import type { TargetFiles } from './target-files.ts';
+import { spaceOf } from '../../../../cache/regions/layout.ts';
 
 export interface SinkParts {
   readonly buffers: PageBuffers;
@@ -169,9 +169,7 @@ export class TargetSink implements BodySink {
     await this.#settle();
     if (!this.#sum || this.#bodyStart === 0) return;
     // Earlier bodies have brought the first bytes, and a running sum cannot be handed on.
-    const { path, offset: start, length } = this.#target;
-    for await (const chunk of createReadStream(path, { start, end: start + length - 1 }))
-      this.#sum.update(chunk as Buffer);
+    await this.#parts.files.readBack(this.#target, (bytes) => this.#sum?.update(bytes));
   }
 
   /** A copy of the bytes behind the last whole block, which `stop` does not write. */
@@ -268,11 +266,14 @@ export class TargetSink implements BodySink {
     if (this.#failure) return Promise.resolve();
     const { path } = this.#target;
     const isAhead = (): boolean => this.isAhead;
+    if (!this.#target.ownsPages) {
+      // With their padding, small segments lie side by side and leave in one write.
+      const bytes = buffer.subarray(0, spaceOf(byteCount)).fill(0, byteCount);
+      return this.#parts.files.write(path, bytes, position, { direct: false, isAhead });
+    }
     if (!this.#isDirect) {
       const bytes = buffer.subarray(0, byteCount);
-      return this.#target.ownsPages
-        ? this.#parts.files.write(path, bytes, position, { direct: false, isAhead })
-        : this.#parts.files.writeSmall(path, bytes, position);
+      return this.#parts.files.write(path, bytes, position, { direct: false, isAhead });
     }
     // The last page may be padded: no other segment shares it.
     const paddedBytes = Math.ceil(byteCount / PAGE_BYTES) * PAGE_BYTES;

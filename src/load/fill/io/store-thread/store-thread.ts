@@ -19,6 +19,7 @@ import { THREAD_CODE_LIMIT } from '../../../../base/limits/process-limits.ts';
 import { RingloadError } from '../../../../base/errors.ts';
 import type { Logger } from '../../../../base/logger.ts';
 import { ThreadCalls, type CallMessage, type CallName } from './thread-calls.ts';
+import { untilThreadEnds } from '../../../../base/io/disk-queues.ts';
 
 /** Tells the thread to close its stores, which cancels their requests. */
 export const CLOSE: CallName<undefined> = 'close';
@@ -55,7 +56,7 @@ export class StoreThread extends ThreadCalls {
     for (let ms = 0; this.pendingCount > 0 && ms < CLOSE_TIMEOUT_MS; ms += CLOSE_POLL_MS) {
       await sleep(CLOSE_POLL_MS);
     }
-    await this.#worker?.terminate();
+    await untilThreadEnds(this.#worker?.terminate());
   }
 
   /** Only a call starts the thread. Other messages are dropped while there is none. */

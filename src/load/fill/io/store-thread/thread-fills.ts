@@ -22,6 +22,7 @@ import type { TargetFiles } from '../lanes/target-files.ts';
 import { SegmentClient, type SegmentClientOptions } from '../segment-client.ts';
 import { StreamDataPlane } from '../stream-data-plane.ts';
 import type { CallName, ThreadCalls } from './thread-calls.ts';
+import { diskQueueOf } from '../../../../base/io/disk-queues.ts';
 
 interface FillOrder extends Pick<FillCommand, 'source' | 'extent' | 'sum'> {
   readonly target: { readonly path: string; readonly offset: number; readonly isDirect: boolean };
@@ -100,7 +101,7 @@ export interface FillParts {
 
 /** The half of the store thread. */
 export function handleFills(main: ThreadCalls, parts: FillParts): void {
-  const { files, turns } = parts;
+  const { files } = parts;
   const buffers = new PageBuffers();
   let token: string | undefined;
   const peers = new SegmentClient({ ...parts.peers, token: () => token });
@@ -113,6 +114,7 @@ export function handleFills(main: ThreadCalls, parts: FillParts): void {
     // A copy from a peer opens no store: the S3 client alone takes 20 MB.
     const stores = order.source.kind === 'ufs' ? await parts.stores() : (undefined as never);
     const writer = writerOf(files, target);
+    const turns = parts.turns.of(diskQueueOf(target.path));
     const plane = new StreamDataPlane({ stores, peers, writer, turns, buffers });
     const admission = buckets && parts.admissionOf(buckets);
     return plane.fill({ ...order, urgency, ...(admission && { admission }) }, signal);

@@ -5,9 +5,8 @@
  * read bypasses the page cache where the write did: filling that cache costs more than the hash. Any other
  * segment comes from the data endpoint of a holder. Both ways use the same few buffers again and again.
  */
-import { constants, read } from 'node:fs';
+import { constants } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { promisify } from 'node:util';
 import { crc32c } from '@node-rs/crc32';
 import { BoundedMap } from '../../../../base/collections/bounded-map.ts';
 import { combineCrc32c } from '../../../../base/checksums/crc-combine.ts';
@@ -18,7 +17,7 @@ import { CHECKSUM_BLOCK_BYTES, type SegmentCache } from '../../../../cache/segme
 import type { HashedBytes, HashOrder } from '../../peers/peer-segments.ts';
 import { WriteTurns } from '../../limits/write-turns.ts';
 import { crc32cOf } from '../../../../cache/io/checksums/folding-memory.ts';
-import { OpenFiles } from '../open-files.ts';
+import { OpenFiles, readSome, type Descriptor } from '../open-files.ts';
 import { PAGE_BYTES, PageBuffers } from '../lanes/page-buffers.ts';
 import { isRefusal } from '../lanes/target-files.ts';
 import { PeerConnections, type PeerConnectionsOptions } from '../peer-connections.ts';
@@ -45,10 +44,8 @@ type TakeBytes = (bytes: Buffer) => void;
 const HASH: CallName<ThreadOrder, HashedBytes> = 'hash';
 /** More than the files that loads have open. Sessions that a leader has given up are dropped in turn. */
 const SESSION_MAX_COUNT = 16_384;
-/** Of all hashes together, as for the copies that a data endpoint sends. */
+/** Of all hashes on one disk, as for the copies that a data endpoint sends. */
 const READ_MAX_COUNT = 2;
-
-const readAt = promisify(read);
 
 export interface ThreadHashesOptions {
   readonly thread: ThreadCalls;
@@ -161,10 +158,15 @@ class RegionReads {
     }
   }
 
-  async #piece(fd: number, buffer: Buffer, position: number, maxBytes: number): Promise<Buffer> {
+  async #piece(
+    fd: Descriptor,
+    buffer: Buffer,
+    position: number,
+    maxBytes: number,
+  ): Promise<Buffer> {
     const pagesBytes = Math.min(buffer.length, Math.ceil(maxBytes / PAGE_BYTES) * PAGE_BYTES);
-    const { bytesRead } = await this.#turns.run(
-      () => readAt(fd, buffer, 0, pagesBytes, position),
+    const bytesRead = await this.#turns.of(fd.queue).run(
+      () => readSome(fd, buffer.subarray(0, pagesBytes), position),
       () => true,
     );
     return buffer.subarray(0, Math.min(maxBytes, bytesRead));

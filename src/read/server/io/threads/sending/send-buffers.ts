@@ -3,6 +3,7 @@
  * of a response in front of the blocks, so that head and first bytes are sent in one piece.
  */
 import { CHECKSUM_BLOCK_BYTES } from '../../../../../cache/segment-cache.ts';
+import { whenUntouched } from '../../../../../base/io/io-queue.ts';
 
 export const HEAD_ROOM_BYTES = 512;
 /** What stays in the processor's cache between reading, checking and sending. */
@@ -26,6 +27,10 @@ export class SendBuffers {
   }
 
   giveBack(buffer: Buffer): void {
+    whenUntouched(buffer, () => this.#keep(buffer));
+  }
+
+  #keep(buffer: Buffer): void {
     const free = this.#free.get(buffer.length);
     if (!free) this.#free.set(buffer.length, [buffer]);
     else if (free.length < Math.max(FREE_MAX_COUNT, this.#freeBytes / buffer.length)) {

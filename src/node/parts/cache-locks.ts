@@ -1,0 +1,74 @@
+/**
+ * Gives each cache directory its queue, and locks it, so that only one process uses it. The lock of the data
+ * directory is not enough: two peers with different data directories may use the same cache directory by
+ * mistake. If a directory cannot be locked for a reason other than another process, the cache works without
+ * the lock.
+ *
+ * Taking the lock is the first call of the queue. So a disk that hangs at the start takes no other call
+ * before it is locked.
+ */
+import { stat, statfs } from 'node:fs/promises';
+import { resolve } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { toRingloadError } from '../../base/errors.ts';
+import { diskQueueOf, openDiskQueues } from '../../base/io/disk-queues.ts';
+import { smallPoolRemedy } from '../../base/io/thread-pool.ts';
+import type { Logger } from '../../base/logger.ts';
+import { lockLevel, type Level } from '../../cache/io/catalogue/open-level.ts';
+import type { Closer } from '../closer.ts';
+
+const RETRY_MS = 1000;
+
+/** Locks that outlast their peer, since a write may still land. A peer that starts again in this process takes them. */
+const kept = new Map<string, Level>();
+
+/** @throws data_dir_locked */
+export async function lockCacheDirectories(
+  { paths, dataDir }: { readonly paths: readonly string[]; readonly dataDir: string },
+  closer: Closer,
+  logger: Logger,
+): Promise<void> {
+  openDiskQueues(paths);
+  await identify(resolve(dataDir));
+  const remedy = smallPoolRemedy(paths.length);
+  if (remedy)
+    logger.warn('too few threads for file I/O: a disk that hangs may stop others', { remedy });
+  const locked = paths.map((path) => lock(resolve(path), closer, logger));
+  await Promise.allSettled(locked);
+  await Promise.all(locked);
+}
+
+async function lock(path: string, closer: Closer, logger: Logger): Promise<void> {
+  const queue = diskQueueOf(path);
+  let level = kept.get(path);
+  kept.delete(path);
+  closer.add('lock of a cache directory', async () => {
+    if (queue.isIdle) await queue.run('close', async () => level?.close());
+    else if (level) kept.set(path, level);
+  });
+  const take = async (): Promise<void> => {
+    // The directory may not exist yet.
+    await identify(path).catch(() => undefined);
+    for (let count = 0; !level; count++) {
+      level = await lockLevel(path, 'cache directory').catch((thrown: unknown) => {
+        if (!queue.isHung || !isLocked(thrown)) throw thrown;
+        if (count === 0)
+          logger.warn('waiting for another process to leave a cache directory', { path });
+        return pause(RETRY_MS, undefined);
+      });
+    }
+    await identify(path);
+  };
+  await queue.run('write', take).catch((thrown: unknown) => {
+    if (isLocked(thrown)) throw thrown;
+    logger.warn('cannot lock a cache directory', { path, reason: toRingloadError(thrown).message });
+  });
+}
+
+async function identify(path: string): Promise<void> {
+  diskQueueOf(path).identify((await stat(path)).dev, (await statfs(path)).type);
+}
+
+function isLocked(thrown: unknown): boolean {
+  return toRingloadError(thrown).code === 'data_dir_locked';
+}
