@@ -1,7 +1,7 @@
 /**
  * Brings segments into the cache of a guest, for its readers and in the background. They come from other
  * guests or from the ring (`copy-turns.ts`). What the ring lacks of a selected file comes from a guest that
- * has it (`other-guests.ts`), and otherwise from the store, which only the ring reads.
+ * has it (`other-guests.ts`), and otherwise from the store. The ring reads that for all guests, if it has room.
  */
 import { type RingloadError, toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
@@ -21,6 +21,8 @@ import type { OtherGuests } from './other-guests.ts';
 export const FOLLOW_MIN_BYTES = MIB;
 /** A reader waits no longer for a place at another guest. */
 const READER_TURN_MS = 200;
+
+type Failure = RingloadError | undefined;
 
 export interface WantedSegment {
   readonly record: FileRecord;
@@ -102,7 +104,7 @@ export class GuestCopies {
     isForReader: boolean,
     signal: StopSignal,
   ): Promise<(RingloadError | undefined)[]> {
-    const { loader, others } = this.#options;
+    const { loader, others, expires } = this.#options;
     const [first] = unit;
     if (!first) return [];
     const isLarge = fillOf(first).lengthBytes >= FOLLOW_MIN_BYTES;
@@ -112,37 +114,30 @@ export class GuestCopies {
     try {
       const guests = turn ? await unlessAborted(turn.endpoints, signal) : [];
       let atGuests: Promise<string[]> | undefined;
-      const load = async (segment: WantedSegment): Promise<RingloadError | undefined> => {
+      const load = async (segment: WantedSegment): Promise<Failure> => {
         const request = {
           ...fillOf(segment),
-          allowUfs: false,
           isRepair: !isForReader,
           ...(isLarge &&
             turn && { follows: guests.length > 0, isChained: true, onBegun: turn.begin }),
         };
-        const from = (peerEndpoints: readonly string[]): Promise<undefined> =>
-          loader
-            .load(
-              { ...request, peerEndpoints: peerEndpoints.map((each) => this.#usable(each)) },
-              signal,
-            )
-            .then(() => undefined);
-        let failure = await from([...guests, ...this.#endpointsOf(segment.holders)]).catch(
-          toRingloadError,
-        );
-        if (
-          segment.holders.length > 0 ||
-          (!isForReader && this.#options.expires(segment.record.path))
-        )
-          return failure;
-        const lastSources = [
-          () => (atGuests ??= others.holdersOf(segment.record)),
-          ...(isForReader ? [] : [() => this.#filledAtRing(segment, signal)]),
-        ];
-        for (const find of lastSources)
-          if (failure && !isOwnFault(failure) && !signal.aborted)
-            failure = await find().then(from).catch(toRingloadError);
-        return failure;
+        const from = (endpoints: readonly string[], allowUfs = false): Promise<Failure> => {
+          const peerEndpoints = endpoints.map((each) => this.#usable(each));
+          return loader
+            .load({ ...request, peerEndpoints, allowUfs }, signal)
+            .then(() => undefined, toRingloadError);
+        };
+        const { record, holders } = segment;
+        const mayGoOn = (failure: Failure): boolean =>
+          !!failure && !isOwnFault(failure) && !signal.aborted;
+        let failure = await from([...guests, ...this.#endpointsOf(holders)]);
+        if (holders.length > 0 || (!isForReader && expires(record.path))) return failure;
+        if (mayGoOn(failure)) failure = await from(await (atGuests ??= others.holdersOf(record)));
+        if (isForReader || !mayGoOn(failure)) return failure;
+        return this.#filledAtRing(segment, signal).then(from, (thrown: unknown) => {
+          const error = toRingloadError(thrown);
+          return error.code === 'cache_full' ? from([], true) : error;
+        });
       };
       return (failures = await Promise.all(unit.map(load)));
     } finally {

@@ -28,7 +28,7 @@ import type { LaterWrites } from '../read/snapshots/written-files.ts';
 import { pagesOf } from '../stores/browse.ts';
 import { isAtOrBelow } from '../stores/path.ts';
 import type { ChangesInForce } from '../versions/changes-in-force.ts';
-import type { ListedRoot } from '../versions/loads/guest-marks.ts';
+import type { GuestMarks, ListedRoot } from '../versions/loads/guest-marks.ts';
 import { onRingAmong, type KeptNames } from './kept-names.ts';
 import type { OtherGuests } from './other-guests.ts';
 import type { RingCopies } from './ring-copies.ts';
@@ -53,6 +53,7 @@ export interface SelectedFilesOptions {
   readonly compileFilters: (filters: LastingFilters) => (record: FileRecord) => boolean;
   readonly catalog: Pick<FileCatalog, 'getAll'>;
   readonly names: KeptNames;
+  readonly marks: GuestMarks;
   readonly ring: Pick<RingCopies, 'compareFiles'>;
   readonly others: Pick<OtherGuests, 'recordsBelow'>;
   /** Those of this guest and of the ring. */
@@ -132,12 +133,13 @@ export class SelectedFiles {
 
   /** From the catalogue. @throws after the last page, if the guest cannot serve a file */
   async *pagesOf(scope: Scope): AsyncGenerator<readonly FileRecord[]> {
-    const { names, mounts } = this.#options;
+    const { names, mounts, marks, ring } = this.#options;
     let outside: FileRecord | undefined;
     for (const root of this.#rootsOf(scope)) {
       for await (const page of names.below(nameOf(placeIn(scope, root)))) {
         const records = await this.#selectedAmong(page, scope);
         outside ??= records.find(({ path }) => !mounts().some((mount) => isAtOrBelow(mount, path)));
+        if (marks.progress.hasUnknownBytes) await ring.compareFiles(records);
         yield records;
       }
     }

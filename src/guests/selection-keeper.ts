@@ -117,6 +117,11 @@ export class SelectionKeeper {
     this.#running ??= this.#run();
   }
 
+  /** Members may be reachable again. */
+  retry(): void {
+    this.#wake();
+  }
+
   /** A disk has gone with its segments, or is back with those that it had. */
   diskChanged(): void {
     this.#options.marks.update({ hasUnknownBytes: true });
@@ -154,6 +159,7 @@ export class SelectionKeeper {
       if (!isActiveState(next.jobs.get(id)?.state ?? 'STOPPED')) this.#fills.delete(id);
     if (hasGap || hasMemberReturned(before, next)) this.#walkAgain();
     else if (changed.length > 0) this.#changed(before, changed);
+    else if (next.members !== before.members) this.retry();
   }
 
   #changed(state: ClusterState, roots: readonly string[]): void {

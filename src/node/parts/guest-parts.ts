@@ -29,7 +29,7 @@ const SPARE_REGION_COUNT = 2;
 interface Context {
   readonly local: Pick<LocalParts, 'clock' | 'cache' | 'loader' | 'stores' | 'ailments'>;
   readonly cluster: ClusterParts;
-  readonly order: Pick<ChangeParts, 'catalog' | 'guestNames' | 'laterWrites'>;
+  readonly order: Pick<ChangeParts, 'catalog' | 'guestNames' | 'laterWrites' | 'currency'>;
   readonly readLink: ReadLink;
   readonly regionSizeBytes: number;
   /** Whether this peer has a certificate. */
@@ -114,6 +114,7 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     logger,
   });
   closer.own('selected files', keeper);
+  context.order.currency.onChange(() => keeper.retry());
   cache.onDiskChange(() => keeper.diskChanged());
   follower.usage = () => {
     const { tally, fault } = keeper;

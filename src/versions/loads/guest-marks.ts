@@ -52,7 +52,7 @@ export interface GuestProgress {
   readonly listed: readonly ListedRoot[];
   /** Number of the last free that the guest has carried out. */
   readonly lastFree: number;
-  /** The cache may have bytes of another cluster, or of frees that the state has dropped. */
+  /** The cache may have bytes of another cluster, of a disk that was away, or of frees that the state has dropped. */
   readonly hasUnknownBytes: boolean;
 }
 

@@ -1,5 +1,5 @@
 /** Guests as real processes. Their races are in `sim/fleet/guests.test.ts`. */
-import { readdir, rm } from 'node:fs/promises';
+import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Peer } from '../../support/peer-process.ts';
 import { inSteps, sharedByTests } from '../../support/shared.ts';
@@ -62,6 +62,27 @@ step('guests: one keeps its cache under a new id, without its data directory', a
   t.not((await first.api.self()).id, id);
   t.is(await copiedBytesOf(first), 0);
   t.like(await member(stage).api.cluster(), { epoch });
+});
+
+step('guests: one starts without a member, unless its stored state is damaged', async (t) => {
+  const { peers } = stage.cluster;
+  await Promise.all([...peers.map((peer) => peer.kill()), first.stop()]);
+  await first.start();
+  await untilHas(stage, first, model);
+  await expectBytesFromCache(t, stage, model.keys, [first]);
+  const { headers } = await fetch(`${first.s3Url}/origin/${model.keys[0]}`, { method: 'HEAD' });
+  t.is(headers.get('x-ringload-cut-off'), 'true');
+  await first.stop();
+  const file = join(first.dataDir, 'guest-state.json');
+  await writeFile(file, (await readFile(file, 'utf8')).replace('"index":', '"index":9'));
+  await first.start();
+  await stage.cluster.waitFor(
+    async () => first.logs().includes('its checksum is wrong'),
+    'the warning',
+  );
+  for (const peer of peers) await peer.start();
+  await untilHas(stage, first, model);
+  t.is(await copiedBytesOf(first), 0);
 });
 
 step('guests: the data directory of a member is refused', async (t) => {

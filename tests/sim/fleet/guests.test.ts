@@ -16,6 +16,8 @@ import { Fleet } from './fleet.ts';
 import { joinCostAmong } from './guest-joins.ts';
 import { logIndex } from '../../../src/base/ids.ts';
 import { nameOf } from '../../../src/cache/file-catalog.ts';
+import { RingloadError } from '../../../src/base/errors.ts';
+import { parsedLevel } from '../../../src/read/engine/door.ts';
 
 const POOL = ['pool=a'];
 const FILE_BYTES = 3000;
@@ -123,7 +125,7 @@ class Scene extends Fleet {
 
   async readAll(peer: FleetPeer): Promise<string> {
     let fills = '';
-    for (let at = 0; at < FILE_COUNT; at++) fills += await this.read(peer, `${ROOT}/${at}`);
+    for (let at = 0; at < FILE_COUNT; at++) fills += String(await this.read(peer, `${ROOT}/${at}`));
     return fills;
   }
 
@@ -412,6 +414,10 @@ test.serial(
     for (const { cache } of scene.peers)
       for await (const { key } of cache.segments()) await cache.drop(key);
     scene.world.ufs.put(FILE, Buffer.alloc(FILE_BYTES, 2));
+    for (const { cache } of scene.peers.filter((peer) => peer !== scene.home)) {
+      cache.reserveNow = () => undefined;
+      cache.reserve = () => Promise.reject(new RingloadError('cache_full', 'all is pinned'));
+    }
     const guest = await scene.guest();
     await scene.pass(3000);
     t.deepEqual(
@@ -421,6 +427,27 @@ test.serial(
     t.is(await scene.readAll(guest), '211111');
   },
 );
+
+test.serial('guests: during a pass one lists old and new files as it serves them', async (t) => {
+  const scene = await open(t);
+  const guest = await scene.guest();
+  await scene.load({ on: POOL });
+  const { ufs } = scene.world;
+  for (const path of [FILE, `${ROOT}/new`]) ufs.put(path, Buffer.alloc(20, 2));
+  const { proposer } = scene.ring.cluster;
+  const commit = proposer.commitAsLeader.bind(proposer);
+  proposer.commitAsLeader = (command) =>
+    command.kind === 'job.missed' ? new Promise(() => undefined) : commit(command);
+  await scene.submit({ on: POOL });
+  await scene.pass(1000);
+  ufs.put(`${ROOT}/new`, Buffer.alloc(30, 3));
+  const listing = guest.services!.reader.browse({ prefix: `${ROOT}/`, delimiter: '/', limit: 10 });
+  const sizes = parsedLevel(await scene.settle('a listing', listing)).objects.map(
+    ({ sizeBytes }) => sizeBytes,
+  );
+  t.deepEqual([sizes[0], sizes.at(-1)], [FILE_BYTES, 20]);
+  t.deepEqual([await scene.read(guest), await scene.read(guest, `${ROOT}/new`)], [1, 2]);
+});
 
 for (const change of ['a load', 'a free that the state has dropped'] as const) {
   test.serial(`guests: one that gets the whole state anew finds ${change} in it`, async (t) => {

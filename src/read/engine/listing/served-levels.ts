@@ -10,7 +10,11 @@ import { toRingloadError, type ErrorCode } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
-import { isTouchedByLoad, type LoadedState } from '../../../cluster/state/records/loaded-paths.ts';
+import {
+  activeJobsAround,
+  isTouchedByLoad,
+  type LoadedState,
+} from '../../../cluster/state/records/loaded-paths.ts';
 import { pathsUpwards } from '../../../cluster/state/rule-book.ts';
 import { directoryIn } from '../../../stores/browse.ts';
 import { comparePaths, lastOf } from '../../../stores/path.ts';
@@ -70,8 +74,14 @@ export class ServedLevels {
 
   async of(page: NameLevel, request: BrowseRequest): Promise<NameLevel> {
     const disputed = new Set<string>();
-    const records = await this.#recordsOf(page, request, disputed);
+    let records = await this.#recordsOf(page, request, disputed);
     const state = this.#options.loaded?.();
+    const isLoading =
+      this.#options.guest &&
+      state &&
+      activeJobsAround(state, directoryIn(request.prefix)).length > 0;
+    if (isLoading && page.objects.some(({ path }) => !records.has(path)))
+      records = await this.#recordsOf(page, request, disputed, { asksRing: true });
     const away = await this.#options.othersAway?.(
       page.objects.filter(({ path }) => !records.has(path)),
     );
@@ -102,8 +112,9 @@ export class ServedLevels {
     { objects, groups }: NameLevel,
     { prefix, delimiter }: BrowseRequest,
     disputed: Set<string>,
+    fields: Pick<LevelScan, 'asksRing'> = {},
   ): Promise<Map<string, FileRecord>> {
-    const scan = { root: directoryIn(prefix), level: { prefix, delimiter } };
+    const scan = { ...fields, root: directoryIn(prefix), level: { prefix, delimiter } };
     const limit = objects.length + groups.length + 1;
     const records = new Map<string, FileRecord>();
     const silent = new Set<PeerId>();

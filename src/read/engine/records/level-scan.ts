@@ -24,6 +24,8 @@ export interface Level extends Pick<BrowseRequest, 'prefix' | 'delimiter' | 'lin
 export interface LevelScan extends ScanRequest {
   /** Present: records without its prefix may be left out, and those for which another one stands. */
   readonly level?: Level | undefined;
+  /** A guest also wants the new names of running loads, which only the ring has. */
+  readonly asksRing?: true;
 }
 
 /** One read has so many records for each that the last read has kept. So large groups get small reads. */

@@ -54,7 +54,7 @@ export async function listFiles(
   const request = { ...asked, limit };
   const asks = (peer: PeerId): boolean =>
     peer === self || (placement.isReachable(peer) && leftOut?.has(peer) !== true);
-  const whole = guestNames && (await guestNames.wholeAt(asked.root));
+  const whole = guestNames && !asked.asksRing ? await guestNames.wholeAt(asked.root) : undefined;
   const unanswered = members.filter((peer) => whole?.unanswered.includes(peer) ?? !asks(peer));
   const scanAt = (peer: PeerId): Promise<readonly FileRecord[]> =>
     network.listAt(peer, request).catch((thrown: unknown) => {
