@@ -70,8 +70,8 @@ export const DISK_STORIES = {
     if (it.pick([true, false])) await scene.publish(OUTER, 2);
     await scene.sleep(REPAIR_MS);
     await it.withoutStore(async () => {
-      for (const peer of scene.peers.slice(1)) {
-        await strike(it, scene, peer, it.pick(['hangs', 'failed']));
+      for (const [at, peer] of scene.peers.slice(1).entries()) {
+        await strike(it, scene, peer, at % 2 === 0 ? 'hangs' : 'failed');
         await it.readEverywhere();
       }
       for (const peer of scene.peers) await recover(scene, peer);
