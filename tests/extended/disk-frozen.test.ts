@@ -1,5 +1,6 @@
 /** A real file system is frozen under a member. CI freezes its cache, and the campaign also its data directory. */
 import { mkdir, readdir, rm, symlink } from 'node:fs/promises';
+import { lockLevel } from '../../src/cache/io/catalogue/open-level.ts';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { cli } from '../fault/commands.ts';
@@ -72,6 +73,7 @@ requires(mountMissing())(
       WAIT_MS,
     );
     await expectBytesFromCache(t, stage, keys, [peer], first.prefix);
+    await t.throwsAsync(lockLevel(path, 'cache directory'), { code: 'data_dir_locked' });
     t.is(
       await metricOf(peer, 'ringload_segments_corrupt_total'),
       0,

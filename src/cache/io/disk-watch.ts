@@ -34,6 +34,8 @@ export interface DiskWatchOptions {
   readonly onChange: () => void;
   /** The time from which the age of a segment counts. */
   readonly stamp: () => number;
+  /** @throws if another process has taken the directory */
+  readonly relock: ((path: string) => Promise<void>) | undefined;
   readonly ailments: Ailments;
   readonly clock: Clock;
 }
@@ -109,6 +111,7 @@ export class DiskWatch {
     await restartPlaces();
     await pollUntil(clock, PROBE_INTERVAL_MS, () => this.#isClosed || directory.isUnused);
     if (this.#isClosed || !directory.isUnused) return;
+    await this.#options.relock?.(directory.files.directoryPath);
     await directory.beginReturn();
     const { read, unread } = await recoverDirectory(directory);
     for (const region of directory.set.regions) cache.board.tell(region);

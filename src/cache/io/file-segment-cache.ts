@@ -61,7 +61,7 @@ import { moveSegment } from './regions/move-segment.ts';
 import type { SegmentPlan } from '../plan/cache-plan.ts';
 import { FileCacheRoom } from './file-cache-room.ts';
 import { DistantReads } from '../regions/distant-reads.ts';
-import { DiskWatch } from './disk-watch.ts';
+import { DiskWatch, type DiskWatchOptions } from './disk-watch.ts';
 import { FileCachePlan } from './file-cache-plan.ts';
 
 interface Wiring {
@@ -123,7 +123,7 @@ export class FileSegmentCache implements SegmentCache {
   }
 
   /** From now on the directories are probed, reported, and taken back after a fault. */
-  watchDisks(ailments: Ailments): void {
+  watchDisks(ailments: Ailments, relock?: DiskWatchOptions['relock']): void {
     this.#watches = this.#parts.directories.map(
       (directory) =>
         new DiskWatch({
@@ -134,6 +134,7 @@ export class FileSegmentCache implements SegmentCache {
           onChange: () => this.#diskListeners.forEach((listener) => listener()),
           stamp: this.#reserver.stamp,
           ailments,
+          relock,
           clock: this.#wiring.clock,
         }),
     );

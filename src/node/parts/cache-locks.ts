@@ -22,12 +22,15 @@ const RETRY_MS = 1000;
 /** Locks that outlast their peer, since a write may still land. A peer that starts again in this process takes them. */
 const kept = new Map<string, Level>();
 
-/** @throws data_dir_locked */
+/**
+ * @returns a function that locks a directory anew, because its disk may have been emptied or replaced
+ * @throws data_dir_locked
+ */
 export async function lockCacheDirectories(
   { paths, dataDir }: { readonly paths: readonly string[]; readonly dataDir: string },
   closer: Closer,
   logger: Logger,
-): Promise<void> {
+): Promise<(path: string) => Promise<void>> {
   openDiskQueues(paths);
   await identify(resolve(dataDir));
   const remedy = smallPoolRemedy(paths.length);
@@ -35,10 +38,11 @@ export async function lockCacheDirectories(
     logger.warn('too few threads for file I/O: a disk that hangs may stop others', { remedy });
   const locked = paths.map((path) => lock(resolve(path), closer, logger));
   await Promise.allSettled(locked);
-  await Promise.all(locked);
+  const relocks = await Promise.all(locked);
+  return async (path) => relocks[paths.findIndex((each) => resolve(each) === path)]?.();
 }
 
-async function lock(path: string, closer: Closer, logger: Logger): Promise<void> {
+async function lock(path: string, closer: Closer, logger: Logger): Promise<() => Promise<void>> {
   const queue = diskQueueOf(path);
   let level = kept.get(path);
   kept.delete(path);
@@ -59,10 +63,17 @@ async function lock(path: string, closer: Closer, logger: Logger): Promise<void>
     }
     await identify(path);
   };
-  await queue.run('write', take).catch((thrown: unknown) => {
+  const doWithout = (thrown: unknown): void => {
     if (isLocked(thrown)) throw thrown;
     logger.warn('cannot lock a cache directory', { path, reason: toRingloadError(thrown).message });
-  });
+  };
+  await queue.run('write', take).catch(doWithout);
+  const retake = async (): Promise<void> => {
+    await level?.close().catch(() => undefined);
+    level = undefined;
+    await take();
+  };
+  return () => queue.run('write', retake).catch(doWithout);
 }
 
 async function identify(path: string): Promise<void> {

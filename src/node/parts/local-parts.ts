@@ -144,7 +144,7 @@ export async function openLocalParts(
   const identity = await (config.peer.guest ? guestIdentity : startIdentity)(dataDir);
   const { directories, regionSizeBytes } = config.cache;
   const paths = directories.map(({ path }) => path);
-  await lockCacheDirectories({ paths, dataDir }, closer, logger);
+  const relock = await lockCacheDirectories({ paths, dataDir }, closer, logger);
   for (const { path, capacityBytes } of directories) {
     const unusable = unusableRoomOf(capacityBytes, { ...config.load, regionSizeBytes });
     if (unusable) logger.info('a cache directory holds less than its size', { path, ...unusable });
@@ -168,7 +168,7 @@ export async function openLocalParts(
     logger,
   });
   closer.add('segment cache', () => cache.close());
-  cache.watchDisks(ailments);
+  cache.watchDisks(ailments, relock);
   const control = closer.own('control of requests', openControl(loaded));
   const health = new MountHealth(systemClock);
   const hosts = new InodeLink();

@@ -25,10 +25,7 @@ if (IS_CAMPAIGN)
     async (t) => {
       t.timeout(600_000);
       t.teardown(replaced(DiskNews.prototype, 'tell', () => () => undefined)());
-      const { failures } = await runDiskStory(
-        1,
-        LOSSES,
-      );
+      const { failures } = await runDiskStory(1, LOSSES);
       t.regex(failures[0] ?? 'nothing', /^loaded stays readable:/);
     },
   );
