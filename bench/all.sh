@@ -51,6 +51,7 @@ runs=(
   'idle --rounds 3 --peers 3 --seconds 10'
   'idle --rounds 3 --peers 30 --seconds 10'
   'failover --runs 5 --count 1000'
+  'slow-member'
   'guests --rounds 3 --rows new,replaced'
   'fan-out --rounds 3 --peers 4,8 --rows data-set,model'
   'load-small --pairs 3 --count 4000 --store all'

@@ -154,7 +154,7 @@ const ALONE = [
   },
   {
     name: 'mounts, all variants',
-    programs: ['fuse', 'seaweedfs'],
+    programs: ['fuse', 'seaweedfs', 'python-package'],
     suite: inFull('fuse'),
     seconds: 900,
   },

@@ -8,7 +8,7 @@
  */
 import { repeat, type Clock, type Timer } from './clock.ts';
 
-/** Totals since the start of the thread. */
+/** How long the thread has run, and how long it has waited for a processor. */
 export interface ProcessorTimes {
   readonly runMs: number;
   readonly waitMs: number;
@@ -18,6 +18,13 @@ export interface Stall {
   readonly endMs: number;
   /** At least so long: the part before the timer was due is not seen. */
   readonly lengthMs: number;
+}
+
+/** The time between two samples. */
+export interface CpuSample extends ProcessorTimes {
+  readonly lengthMs: number;
+  /** The main thread waited for a processor, or was late and did not run. */
+  readonly withheldMs: number;
 }
 
 export const SAMPLE_MS = 500;
@@ -34,6 +41,7 @@ const LONG_TURN_MS = 60;
 const EXPECTED_MAX_MS = 2500;
 
 export class StallWatch {
+  onSample: (sample: CpuSample) => void = () => undefined;
   readonly #clock: Clock;
   readonly #readTimes: () => ProcessorTimes | undefined;
   readonly #timer: Timer;
@@ -42,7 +50,7 @@ export class StallWatch {
   #stalls: readonly Stall[] = [];
   #slowdown = 0;
 
-  /** @param readTimes returns undefined on a system that does not tell them */
+  /** @param readTimes returns undefined while the system does not tell them */
   constructor(clock: Clock, readTimes: () => ProcessorTimes | undefined) {
     this.#clock = clock;
     this.#readTimes = readTimes;
@@ -76,13 +84,20 @@ export class StallWatch {
 
   #sample(): void {
     this.#stalls = this.stalls();
+    const lateMs = this.#clock.nowMs() - this.#dueMs;
     this.#dueMs = this.#clock.nowMs() + SAMPLE_MS;
     const times = this.#readTimes();
     if (!times) return;
     const [first = times] = this.#samples;
+    const last = this.#samples.at(-1);
     this.#samples = [...this.#samples, times].slice(-WINDOW_COUNT);
     const waitMs = times.waitMs - first.waitMs;
     const slowdown = 1 + waitMs / Math.max(1, times.runMs - first.runMs);
     this.#slowdown = waitMs >= WAIT_MIN_MS && slowdown >= CROWDED_SLOWDOWN ? slowdown : 0;
+    if (!last) return;
+    const runMs = times.runMs - last.runMs;
+    const waitedMs = times.waitMs - last.waitMs;
+    const withheldMs = Math.max(waitedMs, lateMs - runMs);
+    this.onSample({ lengthMs: SAMPLE_MS + lateMs, runMs, waitMs: waitedMs, withheldMs });
   }
 }

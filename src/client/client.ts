@@ -361,9 +361,9 @@ export class RingloadClient implements AsyncDisposable {
     return this.#caller.openBody(call('GET /v1/files/changes', {}, { path: `${path}/` }));
   }
 
-  /** Adds members, by their `host:port`, to the peers that may be asked. */
-  learnAddresses(addresses: readonly string[]): void {
-    this.#caller.learn(addresses);
+  /** Adds members, by their `host:port`, to the peers that may be asked. The `slow` ones are asked last. */
+  learnAddresses(addresses: readonly string[], slow?: readonly string[]): void {
+    this.#caller.learn(addresses, slow);
   }
 
   /**

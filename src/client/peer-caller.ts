@@ -224,8 +224,8 @@ export class PeerCaller {
     this.learn(members.map((member) => member.address));
   }
 
-  learn(addresses: readonly string[]): void {
-    this.#peers.learn(addresses);
+  learn(addresses: readonly string[], slow?: readonly string[]): void {
+    this.#peers.learn(addresses, slow);
   }
 
   /** Reports that a body ended too early, so that the next call asks another peer first. */

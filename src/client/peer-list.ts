@@ -14,6 +14,7 @@ const PEER_MAX_COUNT = 32;
 export class PeerList {
   readonly #named: readonly string[];
   #order: string[];
+  #slow: readonly string[] = [];
 
   /** @param named origins such as `http://127.0.0.1:19999`, at least one. */
   constructor(named: readonly string[]) {
@@ -26,9 +27,9 @@ export class PeerList {
     return this.#order;
   }
 
-  /** Moves a peer that responded to the front. */
+  /** Moves a peer that responded to the front, unless it is slow. */
   prefer(origin: string): void {
-    if (this.#order[0] === origin) return;
+    if (this.#order[0] === origin || this.#slow.includes(origin)) return;
     this.#order = [origin, ...this.#order.filter((other) => other !== origin)];
   }
 
@@ -38,8 +39,8 @@ export class PeerList {
     this.#order = [...this.#order.filter((other) => other !== origin), origin];
   }
 
-  /** Adds members by their `host:port`, the best first. Malformed addresses are ignored. */
-  learn(addresses: readonly string[]): void {
+  /** Adds members by their `host:port`, the best first. Malformed addresses are ignored. Slow members go to the end. */
+  learn(addresses: readonly string[], slow: readonly string[] = []): void {
     const scheme = this.#named[0]?.startsWith('https:') ? 'https' : 'http';
     const learned = addresses.flatMap((address) => {
       try {
@@ -55,6 +56,9 @@ export class PeerList {
       0,
       Math.max(PEER_MAX_COUNT, this.#named.length),
     );
+    const before = this.#slow;
+    this.#slow = this.#order.filter((origin) => slow.includes(addressOf(origin)));
+    for (const origin of this.#slow) if (!before.includes(origin)) this.demote(origin);
   }
 }
 

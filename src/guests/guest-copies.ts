@@ -5,7 +5,7 @@
  */
 import { type RingloadError, toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
-import type { Owners } from '../base/model/placement.ts';
+import { withoutSlow, type Owners } from '../base/model/placement.ts';
 import { unlessAborted, type StopSignal } from '../base/stop-signal.ts';
 import { MIB } from '../base/units.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
@@ -38,7 +38,7 @@ export interface GuestCopiesOptions {
   /** Whether a rule lets the file's bytes expire. Only a reader brings those back. */
   readonly expires: (path: string) => boolean;
   readonly loader: Pick<SegmentLoader, 'load' | 'isLoading'>;
-  readonly placement: () => Pick<Owners, 'isReachable'>;
+  readonly placement: () => Pick<Owners, 'isReachable' | 'isSlow'>;
   readonly endpointOf: (peer: PeerId) => string | undefined;
   /** The best source first. */
   readonly inOrder: (peers: readonly PeerId[]) => readonly PeerId[];
@@ -72,7 +72,7 @@ export class GuestCopies {
       if (failure) throw failure;
     };
     try {
-      await from(ring.ownersOf(placed));
+      await from(ring.ownersOf(placed).filter(withoutSlow(this.#options.placement()).isReachable));
       return 'peer';
     } catch (thrown) {
       if (signal.aborted || isOwnFault(toRingloadError(thrown))) throw thrown;
@@ -170,7 +170,9 @@ export class GuestCopies {
     const { calls, ring, loader, placement, endpoint, zone } = this.#options;
     const key = keyOf(first);
     const name = segmentName(key);
-    const owner = ring.ownersOf({ key, record: first.record }).find(placement().isReachable);
+    const owner = ring
+      .ownersOf({ key, record: first.record })
+      .find(withoutSlow(placement()).isReachable);
     if (owner === undefined || this.#inTurn.has(name) || loader.isLoading(key)) return undefined;
     this.#inTurn.add(name);
     const waitMs = isForReader ? READER_TURN_MS : TURN_MAX_MS;

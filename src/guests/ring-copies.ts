@@ -3,7 +3,7 @@ import type { Call } from '../base/calls/peer-call.ts';
 import { groupBy } from '../base/collections/group-by.ts';
 import type { PeerId } from '../base/ids.ts';
 import { ownersOfCopies, type Copies } from '../base/model/copies.ts';
-import { peersNear, type Owners } from '../base/model/placement.ts';
+import { peersNear, withoutSlow, type Owners } from '../base/model/placement.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import { segmentKeysOf, type SegmentCache, type SegmentKey } from '../cache/segment-cache.ts';
 import type { CopyCalls } from './copy-calls.ts';
@@ -54,7 +54,7 @@ export class RingCopies {
     return owners.slice(0, record.replicaCount + FURTHER_COUNT);
   }
 
-  /** Asks the owners, and other members for what these lack. Never rejects. */
+  /** Asks the owners, and other members for what these lack. Slow members come last. Never rejects. */
   async find(segments: readonly Placed[]): Promise<RingCopy[]> {
     const placement = this.#options.placement();
     const all = segments.map((segment) => {
@@ -70,7 +70,8 @@ export class RingCopies {
         if (sum !== undefined && sum === (copy.crc32c ??= sum)) copy.holders.push(peer);
       }
     };
-    await Promise.all([...groupBy(all, ({ owners }) => owners)].map(ask));
+    const isQuick = (peer: PeerId): boolean => !placement.isSlow?.(peer);
+    await Promise.all([...groupBy(all, ({ owners }) => owners.filter(isQuick))].map(ask));
     const lacking = all.filter(({ copy }) => copy.crc32c === undefined);
     const others = groupBy(lacking, ({ key: { path, index }, record, owners }) => {
       const place = { path, index, segmented: record.segmented };
@@ -80,7 +81,10 @@ export class RingCopies {
         : peersNear(placement, place, 1 + FURTHER_COUNT);
       return peers.filter((peer) => !owners.includes(peer) && placement.isReachable(peer));
     });
-    await Promise.all([...others].map(ask));
+    await Promise.all([...others].filter(([peer]) => isQuick(peer)).map(ask));
+    const left = lacking.filter(({ copy, record }) => copy.crc32c === undefined && record.loadedBy);
+    const slow = left.length > 0 ? placement.members.filter((peer) => !isQuick(peer)) : [];
+    await Promise.all(slow.map((peer) => ask([peer, left])));
     return all.map(({ copy }) => copy);
   }
 
@@ -115,7 +119,17 @@ export class RingCopies {
   async recordsOf(paths: readonly string[]): Promise<Map<string, FileRecord | null | undefined>> {
     const { calls, changes, jobOrder } = this.#options;
     const placement = this.#options.placement();
-    const { found, heard } = await recordsNear(calls.records, placement, paths);
+    const quick = await recordsNear(calls.records, withoutSlow(placement), paths);
+    const known = new Set(
+      quick.found.flatMap(({ record }) =>
+        changes.doubts(record) || changes.isFreed(record) ? [] : record.path,
+      ),
+    );
+    const needsSlow = (path: string): boolean =>
+      !known.has(path) && peersNearFile(placement, path).some((peer) => placement.isSlow?.(peer));
+    const { found, heard } = paths.some(needsSlow)
+      ? await recordsNear(calls.records, placement, paths)
+      : quick;
     const byPath = groupBy(
       found.map(({ record }) => record),
       (record) => (changes.doubts(record) || changes.isFreed(record) ? [] : [record.path]),

@@ -42,9 +42,12 @@ export function busyShareMeter(): () => number {
 
 let hasProcessorTimes = true;
 
-/** Of the main thread. Only Linux tells them. */
+/** Of the main thread. Where only the whole process has a time, it counts as that of this thread. */
 export function processorTimes(): ProcessorTimes | undefined {
-  if (!hasProcessorTimes) return undefined;
+  if (!hasProcessorTimes) {
+    const { user, system } = process.cpuUsage();
+    return { runMs: (user + system) / 1e3, waitMs: 0 };
+  }
   try {
     const [runNs, waitNs] = readFileSync('/proc/self/schedstat', 'latin1').split(' ');
     return { runMs: Number(runNs) / 1e6, waitMs: Number(waitNs) / 1e6 };

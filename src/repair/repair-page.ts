@@ -149,9 +149,10 @@ export class PageRepair {
     const homes = homesOf(this.#ring, path, record);
     const { self } = this.#options;
     if (!homes.includes(self)) {
-      // The ring has no members, so the record stays here.
-      if (homes.length === 0) this.#unfinished.add(nameOf(record));
-      return { record, role: 'none', targets: homes };
+      // If the ring has no members, or readers would find the record only at slow ones, it stays here.
+      const stays = homes.every((home) => this.#ring.isSlow?.(home));
+      if (stays) this.#unfinished.add(nameOf(record));
+      return { record, role: 'none', targets: stays ? [] : homes };
     }
     const first = homes.find((home) => home === self || this.#ring.isReachable(home)) ?? self;
     if (first !== self) return { record, role: 'home', targets: [first] };

@@ -26,6 +26,9 @@ PEER = re.compile(r"(?:(https?)://)?(\[[0-9a-f:.]+\]|[a-z0-9._-]+)(?::(\d{1,5}))
 AVOID_S = 10.0
 #: The ring is asked for again after so many seconds.
 RING_MAX_AGE_S = 30.0
+#: A later answer may come from a slow member. The ring is then kept only for ``RING_MIN_AGE_S``.
+LATE_S = 0.25
+RING_MIN_AGE_S = 3.0
 #: So many folders are asked for their copies in that time. Files of others are read from owners.
 FOLDER_MAX_COUNT = 64
 #: Deeper folders are taken to have the copies of the one above: ``s3://bucket/data/train``.
@@ -80,6 +83,11 @@ class Peers:
         self._cluster: str | None = None
         self._ring: Ring | None = None
         self._ring_time = 0.0
+        self._ring_age_s = RING_MAX_AGE_S
+        #: The peers whose last answer was late.
+        self._late: set[str] = set()
+        #: The members that hardly get the CPU. The ring is without them.
+        self._slow: frozenset[str] = frozenset()
         #: The peer that has told the ring, if it is on this host, and its labels.
         self._local: tuple[str, frozenset[str] | None] | None = None
         #: By folder, whether that peer has a copy of everything in it.
@@ -158,6 +166,7 @@ class Peers:
             cluster, has_member = self._cluster, False
             strangers: set[str] = set()
             for peer in self._in_order(peers, strangers):
+                asked = time.monotonic()
                 try:
                     response = self._connections().request(
                         method,
@@ -173,6 +182,7 @@ class Peers:
                     is_final = is_final and reason_of(error) is not None
                     continue
                 is_final = False
+                self._note_wait(peer, time.monotonic() - asked)
                 if response.status < 300:
                     self._cluster = self._cluster or response.headers.get(CLUSTER_HEADER)
                     return peer, response
@@ -195,6 +205,15 @@ class Peers:
                 break
         assert failure is not None
         raise failure
+
+    def _note_wait(self, peer: str, seconds: float) -> None:
+        """If all peers answer late, the store or the network is the cause."""
+        if seconds <= LATE_S:
+            self._late.discard(peer)
+        elif peer not in self._slow:
+            self._late.add(peer)
+            if self._ring and 2 * len(self._late) <= len(self._ring.members):
+                self._ring_age_s = RING_MIN_AGE_S
 
     def broken(self, peer: str, error: Exception) -> RingloadError:
         """Notes that a peer did not answer, or not to the end: it is asked last for a while."""
@@ -260,7 +279,7 @@ class Peers:
 
     def _known_ring(self) -> Ring | None:
         now = time.monotonic()
-        if self._ring_time > 0 and now - self._ring_time < RING_MAX_AGE_S:
+        if self._ring_time > 0 and now - self._ring_time < self._ring_age_s:
             return self._ring
         # Other threads go on with the ring of before while this one asks.
         self._ring_time = now
@@ -269,6 +288,8 @@ class Peers:
             cluster = self._json(peer, response)
         except RingloadError:
             return self._ring
+        finally:
+            self._ring_age_s = RING_MAX_AGE_S
         self._local, self._is_selected = _local_member(peer, cluster), {}
         self.body_max_bytes = int(response.headers.get("Ringload-Body-Max-Bytes", BODY_MAX_BYTES))
         # Others are asked in the same way, with TLS or without.
@@ -282,8 +303,14 @@ class Peers:
                 member["zone"] if by_zone else "",
             )
             for member in cluster["members"]
-            if member["share"] > 0
+            if member["share"] > 0 and not member.get("slow")
         ]
+        slow = [each for each in cluster["members"] if each.get("slow")]
+        # The peer that has answered may have been named by another address than its own.
+        self._slow = frozenset(
+            [f"{scheme}://{each['address']}" for each in slow]
+            + [peer for each in slow if each["self"]]
+        )
         # The first of a zone's own ring is the owner of that zone's copy. The variable is read
         # here, because a process on another host may get this object.
         zone = os.environ.get("RINGLOAD_PEER_ZONE")
@@ -293,6 +320,11 @@ class Peers:
     def _in_order(self, preferred: Sequence[str], strangers: set[str]) -> Iterator[str]:
         """:param strangers: the caller adds the peers that turn out to be of another cluster"""
         peers = list(dict.fromkeys([*preferred, *self.given]))
+        if self._ring and self._slow.intersection(peers):
+            members = self._ring.members
+            quick = [peer for peer in peers if peer not in self._slow]
+            other = [members[os.getpid() % len(members)].url] if members else []
+            peers = list(dict.fromkeys([*quick, *other, *peers]))
         now = time.monotonic()
         late = {peer for peer in peers if self._avoided.get(peer, 0.0) > now}
         yield from (peer for peer in peers if peer not in late)
@@ -322,7 +354,7 @@ def _local_member(url: str, cluster: dict[str, Any]) -> tuple[str, frozenset[str
     members = cluster["members"]
     own = next((each for each in members if each.get("self") and each["share"] > 0), None)
     is_guest = any(each["self"] for each in cluster.get("guests", []))
-    if not is_guest and (own is None or len(members) == 1):
+    if not is_guest and (own is None or own.get("slow") or len(members) == 1):
         return None
     try:
         family, kind, _, _, address = socket.getaddrinfo(urlsplit(url).hostname, 0)[0]

@@ -156,13 +156,16 @@ function pathsBetween(before: ClusterState, after: ClusterState): (string | unde
 }
 
 function ringOf({ members, placement }: ClusterState): NonNullable<FileChanges['ring']> {
-  return [...members.values()].filter(isOnRing).map(({ id, address, weight, state, zone }) => ({
-    id,
-    address,
-    weight,
-    isSuspect: state !== 'up',
-    ...(placement === 'zones' && { zone }),
-  }));
+  return [...members.values()]
+    .filter(isOnRing)
+    .map(({ id, address, weight, state, zone, slow }) => ({
+      id,
+      address,
+      weight,
+      isSuspect: state !== 'up' || slow !== undefined,
+      ...(slow && { isSlow: true }),
+      ...(placement === 'zones' && { zone }),
+    }));
 }
 
 /** What is in force at the root, and the rules below it. */

@@ -11,7 +11,7 @@ import type { CacheUsage, SegmentCache } from '../../cache/segment-cache.ts';
 import type { PlacementKind } from '../../base/model/placement.ts';
 import type { SnapshotRisk } from '../../base/model/snapshot-risk.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { isPresent, type Member } from '../../cluster/state/records/member.ts';
+import { isPresent, isSlow, type Member } from '../../cluster/state/records/member.ts';
 import type {
   ClusterService,
   ClusterView,
@@ -210,6 +210,7 @@ export class NodeClusterService implements ClusterService {
       share,
       self: member.id === self,
       reachable: member.id === self || network.linkTo(member.id)?.reachable === true,
+      ...(isSlow(member) && { slow: true }),
     };
   }
 }

@@ -32,6 +32,8 @@ const OUTCOMES_MAX_CHARS = 2 ** 21;
 export interface TreeOptions {
   readonly clock: Clock;
   readonly isReachable: (peer: PeerId) => boolean;
+  /** Such a peer is asked directly, so that it holds up no group. */
+  readonly isSlow?: (peer: PeerId) => boolean;
 }
 
 interface Transport {
@@ -78,7 +80,7 @@ export class RelayTree {
    * @returns the response of each peer; it rejects as a direct request does
    */
   spread(peers: readonly PeerId[], call: Omit<Order, 'origin'>): Map<PeerId, Promise<unknown>> {
-    const { isReachable } = this.#options;
+    const { isReachable, isSlow } = this.#options;
     const direct = (peer: PeerId): Promise<unknown> =>
       this.#transport.request(peer, call.name, call.request, call.deadlineMs);
     if (peers.length <= FAN_OUT) return new Map(peers.map((peer) => [peer, direct(peer)]));
@@ -89,7 +91,7 @@ export class RelayTree {
     };
     const order = { origin: this.#self, ...call };
     const responses = new Map<PeerId, Promise<unknown>>();
-    const sorted = peers.filter((peer) => isReachable(peer)).sort();
+    const sorted = peers.filter((peer) => isReachable(peer) && !isSlow?.(peer)).sort();
     const before = sorted.filter((peer) => peer < this.#self);
     for (const group of split([...sorted.slice(before.length), ...before])) {
       const outcomes = this.#askGroup(order, group).then(

@@ -31,6 +31,8 @@ export interface Owners {
   /** The first `count` peers from the segment's point on. Absent: these are its owners. */
   readonly clockwiseOf?: ((segment: FileSegment, count: number) => readonly PeerId[]) | undefined;
   readonly isReachable: (peer: PeerId) => boolean;
+  /** Whether it is another member that hardly gets the CPU. Absent: none is. */
+  readonly isSlow?: (peer: PeerId) => boolean;
 }
 
 /** The ring as the scheduler of a job sees it. */
@@ -38,6 +40,8 @@ export interface Placement extends Pick<Owners, 'ownersOf' | 'selected' | 'clock
   readonly epoch: Epoch;
   /** Peers on the ring for which the next peers on the ring stand in. Absent: none. */
   readonly missed?: ReadonlySet<PeerId>;
+  /** The reachable peers on the ring that hardly get the CPU, with the bytes that their caches can hold. */
+  readonly slow?: ReadonlyMap<PeerId, number>;
   /** Each key has a second owner: see `load/job/leader/run/spare-copies.ts`. */
   readonly hasSpares?: true;
   /** All resident segments are on their owners. False while some may be on other peers. */
@@ -69,6 +73,17 @@ export interface ReadPlacement extends Owners {
   readonly self: PeerId;
   /** The peers of each set of labels: a selector takes all of them or none. Absent: no labels. */
   readonly labelGroups?: () => readonly (readonly PeerId[])[];
+  /**
+   * Whether the peer is slow, and the others of these peers have all its records at and below the path.
+   * Absent: never.
+   */
+  readonly isDispensable?: (peer: PeerId, path: string, among: readonly PeerId[]) => boolean;
+}
+
+/** For work that does without unreachable members, and so need not wait for slow ones. */
+export function withoutSlow<T extends Pick<Owners, 'isReachable' | 'isSlow'>>(placement: T): T {
+  const { isReachable, isSlow } = placement;
+  return { ...placement, isReachable: (peer) => isReachable(peer) && !isSlow?.(peer) };
 }
 
 /**

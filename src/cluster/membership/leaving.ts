@@ -174,7 +174,7 @@ function notLeading(): RingloadError {
 
 /**
  * The voter with the longest log, among those that have a link to this peer and are neither leaving
- * nor stopping. Undefined: there is none.
+ * nor stopping. Slow members come last. Undefined: there is none.
  */
 export function successorOf(
   { id, voters, matchIndex }: RaftStatus,
@@ -185,11 +185,14 @@ export function successorOf(
   const linked = new Set<PeerId>();
   for (const link of network.links()) if (link.connected) linked.add(link.peerId);
   const fit = new Set<RaftId>();
+  const slow = new Set<RaftId>();
   for (const member of members.values()) {
     const isLeaving = member.state === 'draining' || member.state === 'left';
     if (linked.has(member.id) && !isLeaving && !isStopping(member.id)) fit.add(member.raftId);
+    if (member.slow) slow.add(member.raftId);
   }
   return voters
     .filter((voter) => voter !== id && fit.has(voter))
-    .sort((a, b) => (matchIndex.get(b) ?? 0) - (matchIndex.get(a) ?? 0))[0];
+    .sort((a, b) => (matchIndex.get(b) ?? 0) - (matchIndex.get(a) ?? 0))
+    .sort((a, b) => Number(slow.has(a)) - Number(slow.has(b)))[0];
 }

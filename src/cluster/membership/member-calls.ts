@@ -4,8 +4,9 @@ import type { ClusterId, PeerId, RaftId } from '../../base/ids.ts';
 import type { LogEnd } from '../../raft/forced-snapshot.ts';
 import type { PeerAddress } from '../peer-network.ts';
 import type { Command, CommandResult } from '../state/commands.ts';
-import type { Announcement } from '../state/records/member.ts';
+import type { Announcement, Slowness } from '../state/records/member.ts';
 import type { Founding, Proposal } from './entering/founding.ts';
+import type { CpuReport } from './slow-judge.ts';
 
 export const MEMBER_CALLS = {
   // Raft
@@ -35,6 +36,8 @@ export const MEMBER_CALLS = {
   alive: call<{ raftId: RaftId } | null, AliveReply>('cluster.alive', 1000),
   /** Tells that a process stops. The leader responds with whether it may end. */
   stopping: call<Pick<Announcement, 'id' | 'generation'>, boolean>('cluster.stopping', 500),
+  cpuWanted: message<null>('cluster.cpuWanted'),
+  cpuReport: message<Slowness & { readonly cpu: CpuReport }>('cluster.cpuReport'),
   /** The wall clock of a peer. */
   date: call<null, number>('cluster.date', 500),
   places: call<readonly Place[], readonly Place[]>('cluster.places', 2000),

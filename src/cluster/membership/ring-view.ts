@@ -5,8 +5,9 @@ import type { RingOwners } from '../../base/model/stand-ins.ts';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
 import type { PeerId } from '../../base/ids.ts';
-import { isOnRing, isPresent, presentIds } from '../state/records/member.ts';
+import { isOnRing, isPresent, isSlow, presentIds } from '../state/records/member.ts';
 import type { ClusterState } from '../state/cluster-state.ts';
+import { hasSeveralOwners, holdersNameOf } from '../state/sole-records.ts';
 import type { PeerNetwork } from '../peer-network.ts';
 import {
   crossesZones,
@@ -114,6 +115,10 @@ export class RingView {
     return peer === this.#self || this.#links.wasHeardLately(peer);
   }
 
+  isSlow(peer: PeerId): boolean {
+    return peer !== this.#self && isSlow(this.#state().members.get(peer));
+  }
+
   /** A snapshot of ring and reachability for the scheduler; it does not change later. */
   placement(isInOrder: boolean): Placement {
     const ring = this.ring();
@@ -122,9 +127,11 @@ export class RingView {
     const ids = new Set(owners.map(({ id }) => id));
     const peers = [...ids, ...this.#draining()];
     const reachable = new Set(peers.filter((id) => this.wasHeardLately(id)));
+    const slow = owners.filter(({ id }) => reachable.has(id) && this.isSlow(id));
     return {
       epoch: ring.epoch,
       isInOrder,
+      ...(slow.length > 0 && { slow: new Map(slow.map((each) => [each.id, each.capacityBytes])) }),
       peers,
       memberCount: owners.length,
       reachableCount: [...ids].filter((id) => reachable.has(id)).length,
@@ -163,6 +170,8 @@ export class RingView {
         ...draining,
       ],
       isReachable,
+      // A drain ends only when all records are at their owners.
+      isSlow: (peer) => draining.length === 0 && this.isSlow(peer),
     };
   }
 
@@ -230,7 +239,25 @@ export class RingView {
 
   #newForReads(): ReadPlacement {
     const isReachable = (peer: PeerId): boolean => this.#links.isReachable(peer);
-    return readPlacementOf(this.#self, this.ring(), () => this.#state().members, isReachable);
+    const placement = readPlacementOf(
+      this.#self,
+      this.ring(),
+      () => this.#state().members,
+      isReachable,
+    );
+    const state = this.#state();
+    const isAway = (peer: PeerId): boolean =>
+      this.ring().has(peer) && (this.isSlow(peer) || !placement.isReachable(peer));
+    let holders: string | undefined;
+    return {
+      ...placement,
+      // The repair of a member proves only one further copy of each of its records.
+      isDispensable: (peer, path, among) =>
+        this.isSlow(peer) &&
+        state.members.get(peer)?.slow?.repairedFor === (holders ??= holdersNameOf(state)) &&
+        among.every((other) => other === peer || !isAway(other)) &&
+        hasSeveralOwners(state, path),
+    };
   }
 }
 
@@ -249,6 +276,7 @@ export function readPlacementOf(
     members: presentIds(members()),
     ownersOf: (segment, count) => ring.ownersOf(placementKey(segment), count),
     isReachable: (peer) => peer === self || isReachable(peer),
+    isSlow: (peer) => peer !== self && isSlow(members().get(peer)),
   };
 }
 

@@ -23,10 +23,11 @@ export class ThreadRing {
     this.far = new Set(far.flat());
   }
 
-  /** The data endpoints of those of the first `count` owners that can be asked. */
+  /** The data endpoints of those of the first `count` owners that can be asked, and are not slow. */
   otherOwnersOf(segment: FileSegment, count: number): string[] {
     return this.placement
       .ownersOf(segment, count)
+      .filter((peer) => !this.placement.isSlow?.(peer))
       .flatMap((peer) => this.endpoints.get(peer) ?? []);
   }
 }

@@ -56,6 +56,7 @@ const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
   'cluster.place': 5,
   'member.prune': 5,
   'member.drop': 7,
+  'member.slow': LOADS_FORMAT,
   'guests.expect': GUESTS_FORMAT,
   'guests.forget': GUESTS_FORMAT,
   'job.claim': OWNERS_FORMAT,

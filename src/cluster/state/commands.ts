@@ -10,7 +10,7 @@ import type { PlacementKind } from '../../base/model/placement.ts';
 import type { PrincipalLimits } from '../../base/model/principal-limits.ts';
 import type { ChangeGroup } from './records/changes.ts';
 import type { JobCheckpoint, RecordedSpec, RecordedState } from './records/job-record.ts';
-import type { Announcement } from './records/member.ts';
+import type { Announcement, Slowness } from './records/member.ts';
 import type { MountChanges, MountRecord } from './records/mount-record.ts';
 import type { RenameCommand } from './records/renames.ts';
 import type { RunFailure, ScheduleRecord, ScheduleSettings } from './records/schedule-record.ts';
@@ -55,6 +55,13 @@ type Change =
       readonly generation: number;
       readonly verdict: 'up' | 'suspect' | 'down';
       readonly atMs: number;
+    }
+  /** Without `slow`, the member is taken back. */
+  | {
+      readonly kind: 'member.slow';
+      readonly id: PeerId;
+      readonly generation: number;
+      readonly slow?: Slowness;
     }
   | { readonly kind: 'member.drain'; readonly id: PeerId; readonly atMs: number }
   | { readonly kind: 'member.remove'; readonly id: PeerId; readonly atMs: number }

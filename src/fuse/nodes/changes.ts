@@ -156,7 +156,11 @@ export class Changes {
       for await (const line of linesOf(body)) {
         silence.refresh();
         this.#heardAtMs = performance.now();
-        this.#take(JSON.parse(line) as FileChanges);
+        const changes = JSON.parse(line) as FileChanges;
+        this.#take(changes);
+        // A peer that is slow from the first line on may be the only one within reach.
+        if (this.isConnected && slowAmong(changes.ring).includes(new URL(origin).host))
+          throw new RingloadError('overloaded', `${origin} hardly gets the CPU`);
         if (this.isConnected) continue;
         this.isConnected = tree.areChangesReported = true;
         this.#hasOldPeer = false;
@@ -180,7 +184,10 @@ export class Changes {
     this.isCutOff = isCutOff === true;
     if (ring) {
       local.setMembers(ring, guest);
-      client.learnAddresses(ring.map(({ address }) => address));
+      client.learnAddresses(
+        ring.map(({ address }) => address),
+        slowAmong(ring),
+      );
     }
     if (freshness) {
       const rules = freshness.map(({ path, value }) => ({
@@ -260,4 +267,8 @@ export class Changes {
     this.#listings.delete(id);
     this.#options.channel.send(notifications.dropContent(id));
   }
+}
+
+function slowAmong(ring: FileChanges['ring'] = []): string[] {
+  return ring.flatMap(({ address, isSlow }) => (isSlow ? address : []));
 }

@@ -203,7 +203,9 @@ export interface RingPeer {
   readonly id: PeerId;
   readonly address: string;
   readonly weight: number;
+  /** It is silent or slow, so other peers are asked first. */
   readonly isSuspect: boolean;
+  readonly isSlow?: true;
   /** Present while owners are spread over zones. */
   readonly zone?: string;
 }

@@ -1,5 +1,6 @@
-/** Variants of the placement of a job: with stand-ins, and with spare copies. */
+/** Variants of the placement of a job: with stand-ins, with spare copies, and without slow peers. */
 import type { PeerId } from '../../base/ids.ts';
+import type { Copies } from '../../base/model/copies.ts';
 import type { Placement } from '../../base/model/placement.ts';
 import { ownersWithout, ownersWithSpares } from '../../base/model/stand-ins.ts';
 
@@ -27,4 +28,29 @@ export function hasSameOwners(one: Placement, other: Placement): boolean {
   return (
     one.epoch === other.epoch && one.missed === other.missed && one.hasSpares === other.hasSpares
   );
+}
+
+/** The share of the other caches that a load may need if it goes without the slow peers. */
+const FILLED_MAX_SHARE = 0.75;
+
+/** The placement in which the slow peers count as silent, unless the load needs them for its copies. */
+export function withSlowSilent(
+  placement: Placement,
+  { replicaCount, on = [] }: Copies,
+  bytes: number,
+): Placement {
+  const { slow, selected } = placement;
+  if (!slow) return placement;
+  const isReachable = (peer: PeerId): boolean => placement.isReachable(peer) && !slow.has(peer);
+  const reachableCount = placement.reachableCount - slow.size;
+  const roomBytes = [...slow.values()].reduce((left, own) => left - own, placement.capacityBytes);
+  const selectsOnlySlow = (selector: string): boolean => {
+    const ids = selected?.([selector]).map(({ id }) => id) ?? [];
+    return ids.length > 0 && !ids.some(isReachable);
+  };
+  const areNeeded =
+    reachableCount < replicaCount ||
+    bytes * replicaCount > FILLED_MAX_SHARE * roomBytes ||
+    on.some(selectsOnlySlow);
+  return areNeeded ? placement : { ...placement, isReachable, reachableCount };
 }

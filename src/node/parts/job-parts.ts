@@ -5,6 +5,7 @@
 import { segmentLengthOf } from '../../cache/segment-cache.ts';
 import type { JobId, PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
+import { withoutSlow } from '../../base/model/placement.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { Command } from '../../cluster/state/commands.ts';
 import { isActiveState } from '../../cluster/state/records/job-record.ts';
@@ -29,6 +30,7 @@ import type { Metrics } from '../../admin/obs/metrics.ts';
 import type { Closer } from '../closer.ts';
 import { PinTimes } from '../../cluster/membership/consensus/command-times.ts';
 import { LeaderDuties } from '../../cluster/membership/leader/leader-duties.ts';
+import { SlowMembers } from '../../cluster/membership/slow-members.ts';
 import { Leadership } from '../../peers/leadership.ts';
 import type { LocalParts } from './local-parts.ts';
 import { ownerLink, type OwnerLink } from '../../load/job/owner-link.ts';
@@ -57,6 +59,8 @@ interface Context {
     | 'bandwidth'
     | 'expectLoad'
     | 'stores'
+    | 'stalls'
+    | 'ailments'
   >;
   readonly cluster: ClusterParts;
   readonly repair: RepairParts;
@@ -157,6 +161,7 @@ export function openJobParts(context: Context): {
   const duties = new LeaderDuties({
     ...cluster,
     pinTimes,
+    slow: openSlowMembers(context),
     state: () => state.current,
     commit,
     repairReport: context.repair.report,
@@ -189,6 +194,18 @@ export function openJobParts(context: Context): {
   };
 }
 
+function openSlowMembers({ local, cluster, repair, config, logger }: Context): SlowMembers {
+  const state = () => cluster.state.current;
+  const isRepaired = (): boolean => {
+    const { idle, epoch } = repair.repairer.status;
+    return idle && epoch === state().epoch;
+  };
+  const { peerPatienceMs } = config.liveness;
+  const slow = new SlowMembers({ ...local, ...cluster, state, isRepaired, peerPatienceMs, logger });
+  if (local.stalls) local.stalls.onSample = (sample) => slow.take(sample);
+  return slow;
+}
+
 function countFiles(metrics: Context['metrics'], counters: Readonly<Record<string, number>>): void {
   for (const outcome of ['loaded', 'skipped', 'failed', 'filtered'] as const) {
     metrics.count('load_files_total', { state: outcome }, counters[`${outcome}Files`] ?? 0);
@@ -217,7 +234,7 @@ function openExecutor(
     versionAtStore: versionsAt(local.stores, local.clock),
     onChanged: (records) => repair.witnesses.tell(records),
     onNarrowed: (records) =>
-      updateFormerHomes(cluster.calls, cluster.ring.readPlacement(), records),
+      updateFormerHomes(cluster.calls, withoutSlow(cluster.ring.readPlacement()), records),
     recordAt: (peer, path) => cluster.calls.record.ask(peer, { path }),
     logger,
     limits: limits.owner,

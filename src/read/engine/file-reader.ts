@@ -93,6 +93,10 @@ export class FileReader extends FileFinder implements FileService {
     return this.#lister.lookUp(path, stat, wasSeen);
   }
 
+  protected mayBeLoaded(path: string): Promise<boolean> {
+    return this.#lister.mayBeLoaded(path);
+  }
+
   override forget(path: string): void {
     super.forget(path);
     this.#lister.forget(path);

@@ -67,7 +67,12 @@ export class SnapshotNames {
   async get(snapshot: SnapshotRecord, path: string): Promise<FileRecord | undefined> {
     const { catalog, network, placement, kept } = this.#options;
     const name = nameOf({ path, space: snapshot.space });
-    const search = { network, placement: placement(), isFreed: () => false };
+    const search = {
+      network,
+      placement: placement(),
+      isFreed: () => false,
+      needsSlow: () => false,
+    };
     const isWhole = kept && (await kept.wholeAt(name));
     const own = await catalog.get(name);
     if (own ?? isWhole) return own;
@@ -84,6 +89,12 @@ export class SnapshotNames {
     return { items: page.files, end: page.next };
   }
 
+  /** Whether the verdict of the load proves that the other members have all records. */
+  #isCertified(snapshot: SnapshotRecord, without: readonly PeerId[] = []): boolean {
+    const starts = startsDigestOf(this.#options.state());
+    return starts === snapshot.starts && without.length < sureCopiesOf(snapshot);
+  }
+
   /**
    * A page from members that are known to have had all records when it began.
    * @param suffices whether a page will do without that proof
@@ -97,14 +108,19 @@ export class SnapshotNames {
     const scan = scanIn(snapshot.space, request);
     if (kept && (await kept.wholeAt(scan.root)))
       return listFiles({ ...this.#options, guestNames: kept }, scan);
+    const { members, isSlow } = this.#options.placement();
+    const slow = members.filter((peer) => isSlow?.(peer));
+    if (slow.length > 0 && this.#isCertified(snapshot, slow)) {
+      const page = await this.#scan(snapshot, request, slow);
+      if (this.#isCertified(snapshot, page.unanswered)) return page;
+    }
     let failed: string | undefined;
     for (let attempt = 1; ; attempt++) {
       const proofCount = this.#proofCount;
       const page = await this.#scan(snapshot, request);
       const { unanswered = [] } = page;
       const starts = startsDigestOf(this.#options.state());
-      const isCertified = starts === snapshot.starts && unanswered.length < sureCopiesOf(snapshot);
-      if (isCertified || suffices?.(page)) return page;
+      if (this.#isCertified(snapshot, unanswered) || suffices?.(page)) return page;
       const name = [snapshot.space, starts, ...unanswered].join(' ');
       if (name === failed || attempt > ATTEMPT_MAX_COUNT)
         throw this.#notWhole(snapshot, unanswered, request.root);

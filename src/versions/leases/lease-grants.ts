@@ -42,6 +42,8 @@ export interface LeaseGrantsOptions {
   readonly changes: ChangesInForce;
   readonly voters: Voters;
   readonly members: () => readonly PeerId[];
+  /** Such a member gets no lease, because every write would wait for it. Its reads ask the voters. */
+  readonly isSlow: (member: PeerId) => boolean;
   readonly clock: Clock;
 }
 
@@ -73,6 +75,8 @@ export class LeaseGrants {
     });
     onNewMounts(changes, grantToAll);
     calls.changesLease.handle(async (_, from) => {
+      if (options.isSlow(from))
+        throw new RingloadError('overloaded', 'a slow member gets no lease');
       const isRenewal = clock.nowMs() < (this.#untilMs.get(from) ?? -Infinity);
       const mayWait = isRenewal || this.#confirmingCount >= CONFIRMING_MAX_COUNT;
       await (mayWait ? this.#confirmTogether() : this.#confirmTerm());

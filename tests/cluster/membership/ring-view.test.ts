@@ -150,7 +150,10 @@ test('readers: find a record at peers with labels while its owner on the ring is
   const recordAt = (peer: PeerId) => Promise.resolve(holders.includes(peer) ? record : undefined);
   const placement = world.view.readPlacement();
   const find = (network = { recordAt }) =>
-    recordAtHomes({ network, placement, isFreed: () => false }, SEGMENT.path);
+    recordAtHomes(
+      { network, placement, isFreed: () => false, needsSlow: () => true },
+      SEGMENT.path,
+    );
   t.not(order[0], idOf('a'));
   t.is(await find(), undefined, 'an owner that responds knows best');
   const refusing = (peer: PeerId) =>

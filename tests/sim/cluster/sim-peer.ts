@@ -268,7 +268,13 @@ export class SimPeer {
         return openSegment(cache, loader, request, signal);
       },
     };
+    // Work takes no virtual time.
+    const stalls = closer.own(
+      'stall watch',
+      new StallWatch(clock, () => ({ runMs: 0, waitMs: 0 })),
+    );
     const opened: LocalParts = {
+      stalls,
       ailments: new Ailments(logger),
       hashSegment: () => Promise.reject(new Error('no object here has a hash')),
       clock,
@@ -340,7 +346,6 @@ export class SimPeer {
       random: local.random(),
       ...duties,
     });
-    const stalls = closer.own('stall watch', new StallWatch(clock, () => undefined));
     const { pauses, attempts } = openOnceParts({
       local: { clock, stalls },
       cluster,

@@ -4,6 +4,7 @@
  * differ, one of them differs from the leader. A difference is sent to all members.
  */
 import type { PeerId } from '../../../base/ids.ts';
+import { withoutSlow } from '../../../base/model/placement.ts';
 import { FAN_OUT } from '../../../base/calls/relay-tree.ts';
 import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import type { InodeQuestion, OtherHosts } from '../../../stores/dependencies.ts';
@@ -40,7 +41,7 @@ export class InodeLink implements OtherHosts {
   #others(maxCount: number): PeerId[] {
     if (!this.#cluster) return [];
     const { self, ring, leader } = this.#cluster;
-    const { members, isReachable } = ring.readPlacement();
+    const { members, isReachable } = withoutSlow(ring.readPlacement());
     const others = new Set<PeerId>();
     const add = (peer: PeerId | undefined): void => {
       if (peer !== undefined && peer !== self && isReachable(peer)) others.add(peer);

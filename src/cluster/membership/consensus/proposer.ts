@@ -161,7 +161,7 @@ export class Proposer {
       await this.#useFormat(SHARES_FORMAT, deadlineMs);
     }
     const wanted = formatWantedBy(command);
-    if (state().format < wanted && (await this.#isReadByAll(wanted)))
+    if (state().format < wanted && (await this.isReadByAll(wanted)))
       await this.#useFormat(wanted, deadlineMs);
     const preparing = this.prepare(command);
     if (preparing) await preparing;
@@ -171,7 +171,7 @@ export class Proposer {
     return result;
   }
 
-  async #isReadByAll(format: number): Promise<boolean> {
+  async isReadByAll(format: number): Promise<boolean> {
     const isHeld = (): boolean => membersHolding(this.#options.state(), format).length > 0;
     return !isHeld() && !(await this.hasOldGuests()) && !isHeld();
   }

@@ -17,7 +17,7 @@ import { PREVIOUS_RELEASE } from '../../state/cluster-format.ts';
 import type { Command } from '../../state/commands.ts';
 import { selectionOf } from '../../state/records/guests.ts';
 import type { RecordedSpec, GuestTally } from '../../state/records/job-record.ts';
-import { isOnRing } from '../../state/records/member.ts';
+import { isOnRing, isSlow } from '../../state/records/member.ts';
 import type { Proposer } from '../consensus/proposer.ts';
 import type { ReplicatedState } from '../consensus/replicated-state.ts';
 import {
@@ -137,8 +137,9 @@ export class GuestRoll {
       throw invalidArgument(`${unmatched}; ${guestLabelsText(this.declared)}`);
   }
 
+  /** Guests leave a slow member, so it is not asked. */
   #hosts(): PeerId[] {
-    const members = [...this.#options.state.current.members.values()];
+    const members = [...this.#options.state.current.members.values()].filter((it) => !isSlow(it));
     return members.flatMap(({ id, state }) => (state === 'down' || state === 'left' ? [] : id));
   }
 
@@ -157,7 +158,8 @@ export class GuestRoll {
       const { responses, failed } = await calls.load.askAll(this.#hosts(), round);
       if (open === guests) await this.afterFirstRound?.(failed, signal);
       const told = new Map([...responses.values()].flat().map((fill) => [fill.id, fill]));
-      const absentMaxMs = failed.length > 0 ? ABSENT_MS.unanswered : ABSENT_MS.answered;
+      const isAnyUnheard = failed.length > 0 || [...state.current.members.values()].some(isSlow);
+      const absentMaxMs = isAnyUnheard ? ABSENT_MS.unanswered : ABSENT_MS.answered;
       open = open.filter(({ id }) => {
         const fill = told.get(id);
         if (fill) {

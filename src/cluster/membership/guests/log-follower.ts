@@ -152,7 +152,7 @@ export class LogFollower implements Consensus {
       const member = members.get(id);
       const flaws = [
         id === last,
-        member !== undefined && member.state !== 'up',
+        member !== undefined && (member.state !== 'up' || member.slow !== undefined),
         crossesZones(facts.zone, member?.zone) && this.#news.leaderId !== undefined,
         member !== undefined && member.raftId === this.#news.leaderId,
       ];
@@ -167,7 +167,8 @@ export class LogFollower implements Consensus {
 
   /** Follows the host until another one may be better. @throws when it fails */
   async #stayAt(host: PeerId): Promise<void> {
-    const { calls, clock, facts } = this.#options;
+    const { calls, clock, facts, state } = this.#options;
+    const isSlow = (id = host): boolean => state.current.members.get(id)?.slow !== undefined;
     const { signal } = this.#closed;
     for (let ledMs = clock.nowMs(), count = 0; clock.nowMs() - ledMs < UNLED_MAX_MS; count++) {
       const asked = { index: this.#index, mayHold: count > 0 && this.hasCaughtUp };
@@ -182,6 +183,7 @@ export class LogFollower implements Consensus {
       this.#takeStatus({ ...news, voters }, count === 0);
       this.hasCaughtUp ||= !news.hasMore;
       if (news.leaderId !== undefined) this.#logHost(host);
+      if (isSlow() && !isSlow(this.#chooseHost(host))) return;
     }
   }
 

@@ -13,8 +13,9 @@ import { planMembership, type MemberHealth } from '../../../raft/membership.ts';
 import { DEFAULT_TUNING } from '../../../raft/options.ts';
 import type { PeerNetwork } from '../../peer-network.ts';
 import type { ClusterState } from '../../state/cluster-state.ts';
-import type { Member } from '../../state/records/member.ts';
+import { isSlow, type Member } from '../../state/records/member.ts';
 import { successorOf } from '../leaving.ts';
+import type { SlowMembers } from '../slow-members.ts';
 import type { StoppingPeers } from '../stopping.ts';
 import type { LivenessJudge } from './liveness-judge.ts';
 
@@ -30,6 +31,7 @@ export interface VoterKeeperOptions {
   readonly network: PeerNetwork;
   readonly state: () => ClusterState;
   readonly stopping: Pick<StoppingPeers, 'isStopping' | 'mayEnd'>;
+  readonly slow: Pick<SlowMembers, 'isLeaderSlow'>;
   readonly limits: VoterLimits;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -108,7 +110,7 @@ export class VoterKeeper {
     const { consensus, logger } = this.#options;
     if (this.#barred !== undefined) return;
     // The next leader takes this peer's vote. Without a successor, the change gives one a vote.
-    if (this.#isGoing() && (await this.handOver())) return;
+    if ((this.#isGoing() || this.#options.slow.isLeaderSlow) && (await this.handOver())) return;
     const change = (this.#change = this.#plan());
     if (!change) return;
     logger.info('change of the raft configuration', { change: change.kind, member: change.id });
@@ -127,7 +129,14 @@ export class VoterKeeper {
 
   #successor(): ReturnType<typeof successorOf> {
     const { consensus, state, network, stopping } = this.#options;
-    return successorOf(consensus.status(), state(), network, (id) => stopping.isStopping(id));
+    const isUnfit = (id: PeerId): boolean => stopping.isStopping(id) || this.#isTooSlowToLead(id);
+    return successorOf(consensus.status(), state(), network, isUnfit);
+  }
+
+  /** A slow leader looks for a successor as one that stops does, but not among slow members. */
+  #isTooSlowToLead(id: PeerId): boolean {
+    const { self, state, slow } = this.#options;
+    return slow.isLeaderSlow && (id === self || isSlow(state().members.get(id)));
   }
 
   #isGoing(): boolean {
@@ -159,7 +168,7 @@ export class VoterKeeper {
       goneForMs: silentMs < limits.suspectAfterMs ? 0 : silentMs - (link?.graceMs ?? 0),
       // Why other members count as leaving only when they have left: until then they still vote.
       leaving: state === 'left' || (id === self && state === 'draining'),
-      stopping: stopping.isStopping(id),
+      stopping: stopping.isStopping(id) || this.#isTooSlowToLead(id),
       // One that has just fallen silent may be dead.
       unsteady:
         3 * silentMs >= limits.suspectAfterMs ||

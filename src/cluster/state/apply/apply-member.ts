@@ -144,6 +144,14 @@ export function judge(state: ClusterState, command: CommandOf<'member.judge'>): 
   return changeState(state, command.id, command.verdict, command.atMs);
 }
 
+export function markSlow(state: ClusterState, command: CommandOf<'member.slow'>): Applied {
+  const { id, generation, slow } = command;
+  const known = state.members.get(id);
+  if (known?.generation !== generation) return done(state, null);
+  const { slow: _, ...member } = known;
+  return done(withMember(state, slow ? { ...member, slow } : member), null);
+}
+
 /** Neither state has a place on the ring, so the epoch stays. */
 export function dropMember(state: ClusterState, command: CommandOf<'member.drop'>): Applied {
   const { id, keepsVote } = command;

@@ -13,6 +13,7 @@ import {
   createCluster,
   dropMember,
   judge,
+  markSlow,
   place,
   pruneMembers,
   useFormat,
@@ -75,6 +76,8 @@ function applyKind(state: ClusterState, command: Command): Applied {
       return followedBy(withoutLostWrites, announce(state, command));
     case 'member.judge':
       return followedBy(withoutLostWrites, judge(state, command));
+    case 'member.slow':
+      return markSlow(state, command);
     case 'member.drain':
       return changeState(state, command.id, 'draining', command.atMs);
     case 'member.remove':

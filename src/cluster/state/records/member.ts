@@ -38,6 +38,13 @@ export interface Member extends Announcement {
    * link and no place on the ring before it has asked to be admitted again. From cluster format 7 on.
    */
   readonly isDropped?: true;
+  /** It hardly gets the CPU: see `membership/slow-judge.ts`. From cluster format 8 on. */
+  readonly slow?: Slowness;
+}
+
+export interface Slowness {
+  /** The `holdersNameOf` the last state under which the member's repair had ended. */
+  readonly repairedFor?: string;
 }
 
 /** The newest cluster format that one process of a peer reads; see `cluster-format.ts`. */
@@ -68,6 +75,10 @@ export function hasSameLabels(a: Announcement, b: Announcement): boolean {
 /** Whether the member belongs to the cluster, alive or not. */
 export function isPresent(member: Member): boolean {
   return member.state !== 'left';
+}
+
+export function isSlow(member: Member | undefined): boolean {
+  return member?.slow !== undefined && isOnRing(member);
 }
 
 export function isSuspected({ state }: Member): boolean {

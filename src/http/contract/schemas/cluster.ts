@@ -47,6 +47,7 @@ const member = object({
   share: { ...number, minimum: 0, maximum: 1 },
   self: flag,
   reachable: optional(flag, 'whether the peer that answers has a link to it'),
+  slow: optional(flag, 'it hardly gets the CPU, so clients should ask other members'),
   version: optional(text),
   startedAtMs: optional(count),
   capacityBytes: optional(count, 'bytes that its cache may use'),

@@ -136,7 +136,7 @@ export const FILE_ROUTES = [
     input: { path: directory.describe('directory') },
     output: {
       200: raw(
-        'a JSON object per line, at least one a second, with what has changed: `ring` (id, address, weight, isSuspect, and zone under placement by zone), `freshness` (path, value), `changed` (paths). Every line of a cut-off peer has `isCutOff`',
+        'a JSON object per line, at least one a second, with what has changed: `ring` (id, address, weight, isSuspect, isSlow if it is slow, and zone under placement by zone), `freshness` (path, value), `changed` (paths). Every line of a cut-off peer has `isCutOff`',
         LINES_TYPE,
       ),
     },

@@ -83,9 +83,10 @@ export class RoomCheck {
     const { calls, members } = this.#rooms;
     const request = { paths: await this.#paths() };
     const limitOf = async (peer: PeerId) => {
-      const limit = placement.isReachable(peer)
-        ? calls.roomLimit.askTogether(peer, request)
-        : undefined;
+      const limit =
+        placement.isReachable(peer) && !placement.slow?.has(peer)
+          ? calls.roomLimit.askTogether(peer, request)
+          : undefined;
       return [peer, await limit?.catch(() => undefined)] as const;
     };
     return new Map(

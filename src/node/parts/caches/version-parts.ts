@@ -1,5 +1,6 @@
 /** Connects the dropping of replaced versions with the catalogue, the store and the other peers. */
 import { homesOf } from '../../../base/model/copies.ts';
+import { withoutSlow } from '../../../base/model/placement.ts';
 import { withTimeout, type Clock } from '../../../base/clock.ts';
 import { toRingloadError, type RingloadError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
@@ -68,7 +69,8 @@ export function openDeadVersions({
     calls,
     judge,
     cache,
-    placement,
+    // Loads wait for the reports. A slow member sweeps when it has recovered.
+    placement: () => withoutSlow(placement()),
     isPinned,
     clock,
     logger,

@@ -90,6 +90,7 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
   const bindCalls = callBinder(self, network, {
     clock,
     isReachable: (peer) => ring.readPlacement().isReachable(peer),
+    isSlow: (peer) => ring.isSlow(peer),
   });
   const { calls, changes } = openCalls(self, state, bindCalls);
   const homes = new HomeListener(calls);

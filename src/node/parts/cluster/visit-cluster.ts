@@ -49,6 +49,7 @@ export async function visitCluster(options: VisitOptions): Promise<ClusterParts>
   const bindCalls = callBinder(self, network, {
     clock,
     isReachable: (peer) => ring.readPlacement().isReachable(peer),
+    isSlow: (peer) => ring.isSlow(peer),
   });
   const { calls, changes } = openCalls(self, state, bindCalls);
   const guestCalls = bindCalls(GUEST_CALLS);

@@ -102,7 +102,7 @@ export function openChangeParts(context: Context): ChangeParts {
     clock,
     logger,
   };
-  new LeaseGrants(parts);
+  new LeaseGrants({ ...parts, isSlow: (member) => ring.isSlow(member) });
   const lease = closer.own('lease of reads', openLease(cluster, parts));
   const currency = openCurrency(context, parts.line, lease);
   const missedWrites = new MissedWrites({

@@ -1,6 +1,7 @@
 /** Opens what takes outdated files out of the caches: for a load, and after loads that this peer has missed. */
 import { errorFields } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
+import { withoutSlow } from '../../../base/model/placement.ts';
 import type { LoadMark } from '../../../cluster/state/records/load-marks.ts';
 import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import { OwedChanges } from '../../../repair/owed-changes.ts';
@@ -33,6 +34,8 @@ export function openRemovals(
   const caches = new RemovalLink({
     ...local,
     ...cluster,
+    // A slow member gets a mark, as a silent one does.
+    ring: { readPlacement: () => withoutSlow(ring.readPlacement()) },
     readers,
     writes: order.writes,
     jobOrder: repair.jobOrder,

@@ -70,6 +70,10 @@ export class Lister {
     }, by);
   }
 
+  mayBeLoaded(path: string): Promise<boolean> {
+    return this.#served.mayHaveLoaded(directoryIn(path));
+  }
+
   /**
    * What `stat` gets from the store, unless the names show that there is no such file. @throws ufs_*
    * @param wasSeen the store's last answer had the file, so the names of a load do not deny it

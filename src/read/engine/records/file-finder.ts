@@ -112,7 +112,11 @@ export abstract class FileFinder {
         this.#heads.peek(path) !== undefined,
       ),
     );
-    this.#records = new RecordSearch(options, (path) => this.#heads.peek(path) !== undefined);
+    this.#records = new RecordSearch(
+      options,
+      (path) => this.#heads.peek(path) !== undefined,
+      (path) => this.mayBeLoaded(path),
+    );
   }
 
   /** @throws path_not_mounted, ufs_not_found, ufs_* */
@@ -174,6 +178,9 @@ export abstract class FileFinder {
     stat: () => Promise<UfsObject>,
     wasSeen: boolean,
   ): Promise<UfsObject>;
+
+  /** False if no member has a record in the directory of the file. */
+  protected abstract mayBeLoaded(path: string): Promise<boolean>;
 
   /** Another peer has asked for a file that was read through. */
   protected abstract onKept(found: MarkedFile): void;

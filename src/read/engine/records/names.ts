@@ -61,7 +61,10 @@ export async function listFiles(
       leftOut?.add(peer);
       throw thrown;
     });
-  const scans = [...(guestNames ? [self] : []), ...(whole ? [] : members.filter(asks))].map(
+  const hasFailures = unanswered.some(placement.isReachable);
+  const isNeeded = (peer: PeerId): boolean =>
+    asks(peer) && (hasFailures || !placement.isDispensable?.(peer, asked.root, members));
+  const scans = [...(guestNames ? [self] : []), ...(whole ? [] : members.filter(isNeeded))].map(
     (peer) => (peer === self ? scanLevel(catalog, request) : scanAt(peer)),
   );
   if (leftOut) await Promise.allSettled(scans);

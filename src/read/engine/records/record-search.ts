@@ -45,11 +45,17 @@ export interface RecordSearchOptions extends Pick<ListParts, 'guestNames'> {
 export class RecordSearch {
   readonly #options: RecordSearchOptions;
   readonly #wasAskedOfStore: (path: string) => boolean;
+  readonly #mayBeLoaded: (path: string) => Promise<boolean>;
 
   /** @param wasAskedOfStore the store is mostly asked for files that no home knows */
-  constructor(options: RecordSearchOptions, wasAskedOfStore: (path: string) => boolean) {
+  constructor(
+    options: RecordSearchOptions,
+    wasAskedOfStore: (path: string) => boolean,
+    mayBeLoaded: (path: string) => Promise<boolean>,
+  ) {
     this.#options = options;
     this.#wasAskedOfStore = wasAskedOfStore;
+    this.#mayBeLoaded = mayBeLoaded;
   }
 
   /** `isOwn`: this peer learns of every change of the record. */
@@ -57,7 +63,7 @@ export class RecordSearch {
     const { guest } = this.#options;
     const here = await this.#here(path);
     if (here && !this.#isFreed(here) && this.isOwn(here)) return { record: here, isOwn: true };
-    const askHomes = () => this.#atHomes(path);
+    const askHomes = () => this.#atHomes(path, here);
     const other = await (guest?.borrow(path, askHomes) ?? askHomes());
     if (other && other === guest?.borrowed(path)) return { record: other, isOwn: true };
     // The peer that had the record in force may have handed it to this one meanwhile.
@@ -78,11 +84,13 @@ export class RecordSearch {
     return this.#options.changes?.standingOf(record) ?? 'holds';
   }
 
-  #atHomes(path: string): Promise<FileRecord | undefined> {
+  /** @param here the record of this peer, which may stand in for a slow home */
+  #atHomes(path: string, here?: FileRecord): Promise<FileRecord | undefined> {
     const { network, placement } = this.#options;
     const isFreed = (record: FileRecord): boolean => this.#isFreed(record);
     const isUnlikely = this.#wasAskedOfStore(path);
-    return recordAtHomes({ network, placement: placement(), isFreed, isUnlikely }, path);
+    const needsSlow = () => (!here || isFreed(here)) && this.#mayBeLoaded(path);
+    return recordAtHomes({ network, placement: placement(), isFreed, isUnlikely, needsSlow }, path);
   }
 
   /** Another home may have the record of a later load. */

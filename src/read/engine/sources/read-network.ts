@@ -48,17 +48,20 @@ interface HomeSearch {
    * comes quickly.
    */
   readonly isUnlikely?: boolean;
+  /** Whether slow members have to be asked if no other member knows the file. */
+  readonly needsSlow: () => boolean | Promise<boolean>;
 }
 
 const LABEL_GROUP_MAX_COUNT = 16;
 
 /**
  * The record from the first reachable other home that knows the file. Only the record names the labels of
- * further homes, so without the first home one peer of each set of labels is asked too.
+ * further homes, so without the first home one peer of each set of labels is asked too. Slow members are asked
+ * last, and only for a record that they alone may have.
  * @param name of the record in their catalogues
  */
 export async function recordAtHomes(
-  { network, placement, isFreed, isUnlikely = false }: HomeSearch,
+  { network, placement, isFreed, needsSlow, isUnlikely = false }: HomeSearch,
   path: string,
   name = path,
 ): Promise<FileRecord | undefined> {
@@ -66,7 +69,9 @@ export async function recordAtHomes(
   const away = new Set(near.filter((peer) => !placement.isReachable(peer)));
   const ask = (peer: PeerId): Promise<FileRecord | undefined> =>
     network.recordAt(peer, name).catch(() => void away.add(peer));
-  const reachable = near.filter((peer) => peer !== placement.self && !away.has(peer));
+  const others = near.filter((peer) => peer !== placement.self && !away.has(peer));
+  const slow = others.filter((peer) => placement.isSlow?.(peer));
+  const reachable = others.filter((peer) => !slow.includes(peer));
   const responses = isUnlikely ? reachable.map(ask) : [];
   const firstCount = reachable.length;
   for (const [position, peer] of reachable.entries()) {
@@ -74,6 +79,12 @@ export async function recordAtHomes(
     if (found && !isFreed(found)) return found;
     // A later peer may hand its record to this one, and delete it, before it is asked.
     if (found?.isDoubted && position < firstCount) reachable.push(peer);
+  }
+  const isSure = away.size === 0 && reachable.length === firstCount;
+  const needed = slow.filter((peer) => !(isSure && placement.isDispensable?.(peer, path, near)));
+  for (const response of needed.length > 0 && (await needsSlow()) ? needed.map(ask) : []) {
+    const found = await response;
+    if (found && !isFreed(found)) return found;
   }
   if (!near[0] || !away.has(near[0])) return undefined;
   const isNew = (peer: PeerId): boolean => !near.includes(peer) && placement.isReachable(peer);

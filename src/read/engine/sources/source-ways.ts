@@ -6,6 +6,8 @@
  * 4. this peer's own fill,
  * 5. the under store, past all caches.
  *
+ * Slow members fill nothing. They are asked after the second way for a loaded file, and otherwise last.
+ *
  * A guest first copies the segment into its own cache. A segment outside the part that a load has chosen goes from the first way to the last one.
  */
 import { ownersOfCopies } from '../../../base/model/copies.ts';
@@ -120,9 +122,9 @@ export class SourceWays {
     const owners = [...awake, ...quiet];
     // A file that no job loaded can only be on its owners or, after a ring change, on their
     // successors.
-    const others = (record.loadedBy === undefined ? near : placement.members).filter(
-      (peer) => !owners.includes(peer) && isOther(placement, peer),
-    );
+    const possible = record.loadedBy === undefined ? near : placement.members;
+    const others = possible.filter((peer) => !owners.includes(peer) && isOther(placement, peer));
+    const slow = possible.filter((peer) => placement.isSlow?.(peer) && placement.isReachable(peer));
     if (!isInPart(record, slice.index)) {
       // An owner has it if it was pinned or leased when the part was chosen.
       for (const peer of awake.slice(0, 1)) yield this.#peerWay(progress, peer);
@@ -137,6 +139,11 @@ export class SourceWays {
     const early = isLikelyMissed ? this.#askHolders(others, slice) : undefined;
     for (const peer of awake) yield this.#peerWay(progress, peer);
     if (others.length > 0) yield this.#holderWay(progress, others, early);
+    if (record.loadedBy !== undefined) {
+      const far = slow.filter((peer) => !near.includes(peer));
+      for (const peer of near) if (slow.includes(peer)) yield this.#peerWay(progress, peer);
+      if (far.length > 0) yield this.#holderWay(progress, far, undefined);
+    }
     const fillers = this.fillersOf(slice, placement);
     for (const peer of fillers) {
       if (peer === placement.self) break;
@@ -151,7 +158,8 @@ export class SourceWays {
     const standIn = fillers[0] === placement.self && progress.hasDiskRefused && fillers[1];
     if (standIn) yield this.#fillWay(progress, standIn);
     if (!progress.hasStoreFailed) yield this.#storeWay(progress);
-    for (const peer of [...quiet, ...progress.stalled]) yield this.#peerWay(progress, peer, true);
+    for (const peer of [...quiet, ...progress.stalled, ...slow])
+      yield this.#peerWay(progress, peer, true);
   }
 
   /**
@@ -361,9 +369,9 @@ function placeOf({ record, index }: Pick<SegmentSlice, 'record' | 'index'>): Fil
   return { path: record.path, index, segmented: record.segmented };
 }
 
-/** Whether it is another peer that can be reached. */
+/** Whether it is another peer that can be reached, and is not slow. */
 function isOther(placement: ReadPlacement, peer: PeerId): boolean {
-  return peer !== placement.self && placement.isReachable(peer);
+  return peer !== placement.self && placement.isReachable(peer) && !placement.isSlow?.(peer);
 }
 
 /** The first of the peers that says that it holds the segment. @throws not_found when none does */

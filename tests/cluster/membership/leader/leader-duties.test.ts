@@ -98,6 +98,7 @@ function world(state: ClusterState, limits = LIMITS) {
       return w.onCommit(command);
     },
     stopping: { isStopping: () => false, mayEnd: undefined },
+    slow: { isLeaderSlow: false },
     pinTimes: new PinTimes(clock),
     limits,
     repairReport,

@@ -166,7 +166,7 @@ export class JobRun implements RunView {
     const isLoading = this.#phase === 'loading';
     switch (event.kind) {
       case 'placement':
-        this.#owners.take(event.placement, this.pass === 1 && isLoading, nowMs);
+        this.#owners.take(event.placement, this.pass === 1 && isLoading, this.listedBytes, nowMs);
         return;
       case 'peer-lost':
         pass.losePeer(event.peer);

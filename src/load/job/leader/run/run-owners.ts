@@ -6,7 +6,7 @@
 import { hasSeveralCopies } from '../../../../base/model/copies.ts';
 import type { PeerId } from '../../../../base/ids.ts';
 import { NO_EPOCH, type PassPlacement } from '../../../../cluster/state/records/job-record.ts';
-import { withSpares } from '../../placement.ts';
+import { withSlowSilent, withSpares } from '../../placement.ts';
 import type { Placement } from '../../../../base/model/placement.ts';
 import type { MoveRequest } from '../../protocol.ts';
 import { MOVE_AFTER_MS, PassMoves, type MoveAsk } from './pass-moves.ts';
@@ -38,7 +38,7 @@ export class RunOwners {
     this.#lastRound = firstTaskId;
     const moves = checkpoint?.moves?.run === ref.run ? checkpoint.moves : undefined;
     const last = moves?.placements.at(-1);
-    this.#ring = new RunRing(placement, spec.replicaCount, last?.missed);
+    this.#ring = new RunRing(withSlowSilent(placement, spec, 0), spec.replicaCount, last?.missed);
     this.placement = this.#placementWith(last?.hasSpares);
     const hasBegun = moves !== undefined || checkpoint?.cursor !== undefined;
     const isCurrent = !hasBegun || checkpoint?.epoch === placement.epoch;
@@ -56,20 +56,21 @@ export class RunOwners {
   }
 
   /** @param takesBack as in {@link RunRing.take} */
-  take(ring: Placement, takesBack: boolean, nowMs: number): void {
-    this.#ring.take(ring, takesBack);
+  take(ring: Placement, takesBack: boolean, listedBytes: number, nowMs: number): void {
+    this.#ring.take(withSlowSilent(ring, this.#options.start.spec, listedBytes), takesBack);
     this.#follow(nowMs + MOVE_AFTER_MS);
   }
 
   /**
-   * Others stand in for a peer that alone holds the run up, or whose silence leaves too few copies for long.
+   * Others stand in for a peer that is slow, alone holds the run up, or whose silence leaves too few copies for long.
    * @param awaited gives the silent peers that the run waits for
    * @param isComparing a round would wait for a silent owner in vain, and fail
    */
   replaceSilent(awaited: () => readonly PeerId[], isComparing: boolean, nowMs: number): void {
     const silent = this.#ring.silentFor(MOVE_AFTER_MS, nowMs);
     const hasCopies = hasSeveralCopies(this.#options.start.spec) || this.placement.hasSpares;
-    const overdue = hasCopies || (isComparing && this.moves.hasMoved) ? silent : [];
+    const isUrgent = hasCopies || (isComparing && this.moves.hasMoved);
+    const overdue = [...new Set([...this.#ring.slowPeers, ...(isUrgent ? silent : [])])];
     const missed = overdue.length > 0 ? overdue : awaited();
     if (!this.#ring.standInFor(missed)) return;
     this.#options.emit({ kind: 'displaced', missed });

@@ -60,6 +60,12 @@ export class RunRing {
     return found;
   }
 
+  /** The peers that take part and count as silent because they are slow. */
+  get slowPeers(): PeerId[] {
+    const { slow, isOnRing, isReachable } = this.#placement;
+    return [...(slow?.keys() ?? [])].filter((peer) => isOnRing(peer) && !isReachable(peer));
+  }
+
   /** @returns false if none of these peers takes part, or too few peers are left */
   standInFor(silent: readonly PeerId[]): boolean {
     const { reachableCount, missed = NOBODY } = this.#placement;

@@ -62,7 +62,7 @@ export class FetcherChoice {
     this.endHelp(unit);
     const usual = firstOf(unit, free);
     if (usual === undefined) return undefined;
-    if (!this.#pace.isSlow(usual)) return { peer: usual, kind: 'fetch', isMoved: false };
+    if (!this.#isSlow(usual)) return { peer: usual, kind: 'fetch', isMoved: false };
     const fast = this.#fastOwner(unit);
     if (fast !== undefined) return { peer: fast, kind: 'fetch', isMoved: true };
     const queue = this.#tasks.queueOf(usual);
@@ -180,7 +180,11 @@ export class FetcherChoice {
   }
 
   #isFast(peer: PeerId): boolean {
-    return this.#placement().isReachable(peer) && !this.#pace.isSlow(peer);
+    return this.#placement().isReachable(peer) && !this.#isSlow(peer);
+  }
+
+  #isSlow(peer: PeerId): boolean {
+    return this.#placement().slow?.has(peer) === true || this.#pace.isSlow(peer);
   }
 }
 
