@@ -3,6 +3,7 @@
  * was loaded and how the file is cut into segments.
  */
 import type { Copies } from '../base/model/copies.ts';
+import type { WireError } from '../base/errors.ts';
 import type { JobId } from '../base/ids.ts';
 import type { ObjectAttributes } from '../base/model/object-attributes.ts';
 import { isLaterTime } from '../base/model/file-time.ts';
@@ -30,6 +31,8 @@ export interface FileRecord extends Copies {
    * record, or one before cluster format 8.
    */
   readonly loadNumber?: number;
+  /** The same for the pass that has brought this version; 0 if it had none. Absent: `loadNumber`. */
+  readonly firstNumber?: number;
   /**
    * Number of the newest free (a request to drop files from the cache) that was known when the
    * record was ordered. Only a later free removes the record. Absent: 0.
@@ -59,6 +62,8 @@ export interface FileRecord extends Copies {
   readonly space?: string;
   /** Only in what readers find: id of the snapshot that has this version. */
   readonly snapshot?: string;
+  /** Only in what readers of a replaced version find: they get bytes that a cache has, or else this error. */
+  readonly ifMissing?: WireError;
 }
 
 /** The key of a record in the catalogue. Where the catalogue takes a path, it takes any such name. */

@@ -98,6 +98,8 @@ export interface ResidentSegment {
   readonly crc32c: number;
   /** The job that loaded it; absent when a reader caused the load. */
   readonly loadedBy?: JobId;
+  /** Only in a listing: see {@link SegmentCache.retire}. */
+  readonly isRetired?: true;
 }
 
 /**
@@ -262,6 +264,11 @@ export interface SegmentCache {
    * Drops the segment unless it is leased. No lease can be taken between the check and the drop.
    */
   free(key: SegmentKey): Promise<'freed' | 'leased' | 'missing'>;
+  /**
+   * As {@link free}, but the segment stays readable until its room is needed, and a lease brings it back.
+   * `missing` also stands for one that is retired already. A restart forgets that it is retired.
+   */
+  retire(key: SegmentKey): Promise<'freed' | 'leased' | 'missing'>;
   /**
    * Leases the segment for `job`, so that it is not evicted until {@link releaseLease}. False when
    * it is not resident.

@@ -34,6 +34,8 @@ export interface PlacedFile extends Layout {
   readonly version: string;
   readonly sizeBytes: number;
   readonly mtimeMs: number;
+  /** The reader wants this version even after it was replaced. */
+  readonly isOpen?: true;
 }
 
 export interface PeerStatus {

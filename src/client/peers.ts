@@ -17,6 +17,7 @@ import {
 } from './peer-choice.ts';
 import { CHECK_MS, retried } from './retried.ts';
 import { CLUSTER_HEADER } from '../base/http/cluster-header.ts';
+import { formatOpened, OPENED_HEADER } from '../base/http/opened-version.ts';
 
 export interface PeersOptions extends PeerChoiceOptions {
   readonly counters: { rangeRequests: number; batchRequests: number; fetchedBytes: number };
@@ -116,6 +117,7 @@ export class Peers {
     const { node, offset, target } = wanted;
     const head =
       `GET /v1/files/content?path=${encodeURIComponent(node.path)} HTTP/1.1\r\n${this.#fieldsFor(peer)}` +
+      (node.isOpen ? `${OPENED_HEADER}: ${formatOpened(node)}\r\n` : '') +
       `If-Match: ${entityTagOf(node)}\r\nRange: bytes=${offset}-${offset + target.length - 1}\r\n\r\n`;
     this.#options.counters.rangeRequests++;
     await this.#send(peer, peer.origin, (connection) =>

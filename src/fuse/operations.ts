@@ -4,7 +4,7 @@
  * not needed, because the table keeps every node.
  */
 import { BoundedMap } from '../base/collections/bounded-map.ts';
-import { toRingloadError } from '../base/errors.ts';
+import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { Changes } from './nodes/changes.ts';
 import { ERRNO, type FuseRequest, type Operations } from './kernel/channel.ts';
 import { isAlias, shownName } from './nodes/names.ts';
@@ -107,6 +107,11 @@ export function readingOperations(parts: ReadingParts): Operations {
       const node = table.get(request.nodeId);
       counters.reads++;
       try {
+        if (tree.refetched.wouldMix(node))
+          throw new RingloadError(
+            'ufs_changed',
+            `a reload may have changed the bytes of ${node.path}`,
+          );
         await reader.read(request, node, { offset, length, flags: body.readUInt32LE(32) });
       } catch (thrown) {
         // The next open gets the version that is there.

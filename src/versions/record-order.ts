@@ -75,7 +75,17 @@ function withNumbersOf(known: FileRecord, other: FileRecord): FileRecord {
   let record = known;
   for (const name of ['afterFree', 'afterChange', 'loadNumber'] as const)
     if ((other[name] ?? 0) > (known[name] ?? 0)) record = { ...record, [name]: other[name] };
-  return record;
+  return withFirstNumber(record, Math.min(firstNumberOf(known), firstNumberOf(other)));
+}
+
+/** The number of the pass that has brought the version; 0 if it had none. */
+export function firstNumberOf({ firstNumber, loadNumber = 0 }: FileRecord): number {
+  return firstNumber ?? loadNumber;
+}
+
+/** The same object if unchanged. */
+export function withFirstNumber(record: FileRecord, firstNumber: number): FileRecord {
+  return firstNumberOf(record) === firstNumber ? record : { ...record, firstNumber };
 }
 
 function compareLoads(a: FileRecord, b: FileRecord, orderOf: JobOrder): number {

@@ -1,6 +1,8 @@
 /** Replaced versions go before live data does, also when no time has passed since their report. */
 import test, { type ExecutionContext } from 'ava';
 import { silentLogger } from '../../src/base/logger.ts';
+import { jobId } from '../../src/base/ids.ts';
+import { segmentKeysOf } from '../../src/cache/segment-cache.ts';
 import { RuleBook } from '../../src/cluster/state/rule-book.ts';
 import { retentionOf } from '../../src/retention/retention-keeper.ts';
 import {
@@ -47,7 +49,23 @@ async function openWorld(t: ExecutionContext, quotaBytes?: number) {
   };
   await store('s3://b/other', 1);
   const load = (version: number) => store('s3://b/changing', version);
-  return { clock, judge, dead, load, evictedCount: () => cache.usage().evictedSegmentCount };
+  const keysOf = (version: number) => [
+    ...segmentKeysOf({
+      path: 's3://b/changing',
+      version: String(version),
+      segmentSizeBytes: SIZE,
+      sizeBytes: SEGMENT_COUNT * SIZE,
+    }),
+  ];
+  return {
+    cache,
+    keysOf,
+    clock,
+    judge,
+    dead,
+    load,
+    evictedCount: () => cache.usage().evictedSegmentCount,
+  };
 }
 
 for (const [limit, quotaBytes] of [['cache'], ['quota', 3 * SEGMENT_COUNT * SIZE]] as const) {
@@ -77,4 +95,27 @@ test('dead versions: verdicts that do not come hold up one eviction', async (t) 
   };
   for (const version of [3, 4]) await load(version);
   t.true(evictedCount() > 0);
+});
+
+test('dead versions: they stay readable and count for no pin, and the oldest gives its room first', async (t) => {
+  const { cache, keysOf, dead, load, evictedCount } = await openWorld(t);
+  const pin = (path: string) =>
+    cache.setRetention(retentionOf(new RuleBook([{ path, pinned: true }]), 1));
+  const countOf = (version: number): number =>
+    keysOf(version).filter((key) => !cache.lacks(key)).length;
+  await pin('s3://b/changing');
+  for (const version of [1, 2]) await load(version);
+  await dead.beforeEviction();
+  await pin('s3://b');
+  const bytes = 2 * SEGMENT_COUNT * SIZE;
+  t.like(cache.usage(), { usedBytes: bytes, pinnedBytes: bytes, segmentCount: 2 * SEGMENT_COUNT });
+  t.is(countOf(1), SEGMENT_COUNT);
+
+  await load(3);
+  await dead.beforeEviction();
+  await storeBytes(cache, keysOf(4)[0]!, bytesOf(0, SIZE));
+  t.deepEqual([countOf(1), countOf(2), evictedCount()], [0, SEGMENT_COUNT, 0]);
+
+  t.true(cache.lease(keysOf(2)[0]!, jobId('back')));
+  t.like(cache.usage(), { usedBytes: bytes + 2 * SIZE, pinnedBytes: bytes + 2 * SIZE });
 });

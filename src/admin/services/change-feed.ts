@@ -13,6 +13,7 @@ import type { ChangeService, FileChanges } from '../../http/contract/services.ts
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import { cutOffError, type Currency } from '../../versions/leases/currency.ts';
+import { watchRefetches } from './refetches.ts';
 
 export interface ChangeFeedOptions {
   readonly state: Pick<ReplicatedState, 'current' | 'onChange'>;
@@ -82,6 +83,7 @@ export class ChangeFeed implements ChangeService {
     let sentMembers: ClusterState['members'] | undefined;
     let sentEpoch: number | undefined;
     let sentRules: string | undefined;
+    const newRefetches = watchRefetches(root);
     this.#followers.add(follower);
     signal.addEventListener('abort', wake);
     try {
@@ -95,6 +97,7 @@ export class ChangeFeed implements ChangeService {
         // The client must not go on serving what this peer refuses.
         const { isRefusing } = currency;
         if (isRefusing) follower.changed.add(root);
+        const refetched = newRefetches(state.current);
         const line: FileChanges = {
           ...(currency.isCutOff && { isCutOff: true }),
           ...((members !== sentMembers || epoch !== sentEpoch) && {
@@ -102,6 +105,7 @@ export class ChangeFeed implements ChangeService {
             ...(guest !== undefined && { guest }),
           }),
           ...(rules !== sentRules && { freshness }),
+          ...(refetched.length > 0 && { refetched }),
           ...(follower.changed.size > 0 && { changed: [...follower.changed] }),
         };
         [sentMembers, sentEpoch, sentRules] = [members, epoch, rules];

@@ -3,8 +3,11 @@
  * together, with the sums that `usage` reports. It changes memory only; regions, files and
  * durability are handled elsewhere.
  *
+ * A *retired* segment belongs to a replaced version. It can still be read, but its room counts as unused.
+ * Of the rules of its path only the time to live applies. A lease makes it an ordinary segment again.
+ *
  * Invariant: `usedBytes`, `leasedBytes` and `liveSpaceOf` are sums over live entries, including
- * padding.
+ * padding. `usedBytes` leaves out the retired ones.
  */
 import type { JobId } from '../../base/ids.ts';
 import { type KeyHash } from './key-hash.ts';
@@ -38,6 +41,9 @@ import { IDLE, LOADED, ON_TRIAL } from './segment-memory.ts';
 
 /** Number of entries that a scan examines between two pauses: well below a millisecond of work. */
 const SCAN_SLICE_ENTRIES = 32 * 1024;
+
+/** In front of the group of a retired segment. No path begins with it. */
+const RETIRED = '\0';
 
 export interface NewSegment extends SegmentLocation {
   readonly hash: KeyHash;
@@ -75,6 +81,8 @@ export class SegmentTable {
   readonly #rankSpaceInRegion: number[][] = [];
   /** By region slot: how often a segment that had to be kept may have left the region. */
   readonly #departureCounts: number[] = [];
+  readonly #retiredSpace = new Map<number, number>();
+  #retiredCount = 0;
   #usedBytes = 0;
   #releaseCount = 0;
   #replacementCount = 0;
@@ -87,6 +95,13 @@ export class SegmentTable {
 
   get usedBytes(): number {
     return this.#usedBytes;
+  }
+  get usedCount(): number {
+    return this.index.size - this.#retiredCount;
+  }
+  /** Bytes of retired segments by region slot. The region with the latest retirement is the last one. */
+  get retiredSpace(): ReadonlyMap<number, number> {
+    return this.#retiredSpace;
   }
   get leasedBytes(): number {
     return this.#leaseSets.leasedBytes;
@@ -164,6 +179,7 @@ export class SegmentTable {
     const leaseSet = this.index.leaseSetOf(id);
     const space = spaceOf(this.index.lengthOf(id));
     this.#countRank(id, -space);
+    this.#countRetired(id, -1);
     this.#leaseSets.leave(leaseSet, space);
     this.#usedBytes -= space;
     this.#countSpace(this.index.slotOf(id), -space);
@@ -176,13 +192,13 @@ export class SegmentTable {
     return this.purge(this.index.takeRegion(slot));
   }
 
-  /** Removes entries that are in no region's list. Returns how many of them were resident. */
+  /** Removes entries that are in no region's list. Returns how many of them were in use. */
   purge(ids: Iterable<EntryId>): number {
     let liveCount = 0;
     for (const id of ids) {
       if (this.index.isLive(id)) {
+        if (!this.isRetired(id)) liveCount++;
         this.kill(id);
-        liveCount++;
       }
       this.index.free(id);
     }
@@ -206,7 +222,9 @@ export class SegmentTable {
     this.#countSpace(this.index.slotOf(id), -space);
     this.#countSpace(location.slot, space);
     this.#countRank(id, -space);
+    this.#countRetired(id, -1);
     this.index.relocate(id, location);
+    this.#countRetired(id, 1);
     this.#countRank(id, space);
     this.index.setHeat(id, Math.max(0, this.index.heatOf(id) - 1));
   }
@@ -255,8 +273,33 @@ export class SegmentTable {
     this.#departureCounts[slot] = (this.#departureCounts[slot] ?? 0) + 1;
   }
 
+  /** For a segment without a lease. It no longer counts for ended leases either. */
+  retire(id: EntryId): void {
+    this.#setStanding(id, ON_TRIAL);
+    this.#changeGroup(id, this.#leaseSets.of(undefined, new Set(), RETIRED + this.groupOf(id)));
+  }
+
+  isRetired(id: EntryId): boolean {
+    return this.groupOf(id).startsWith(RETIRED);
+  }
+
+  #countRetired(id: EntryId, sign: 1 | -1): void {
+    if (!this.isRetired(id)) return;
+    const slot = this.index.slotOf(id);
+    const space = sign * spaceOf(this.index.lengthOf(id));
+    const sum = (this.#retiredSpace.get(slot) ?? 0) + space;
+    if (sign > 0 || sum === 0) this.#retiredSpace.delete(slot);
+    if (sum > 0) this.#retiredSpace.set(slot, sum);
+    this.#retiredCount += sign;
+    this.#usedBytes -= space;
+  }
+
   /** The segment counts as loaded from now on. */
   lease(id: EntryId, job: JobId): void {
+    if (this.isRetired(id)) {
+      const group = this.groupOf(id).slice(RETIRED.length);
+      this.#changeGroup(id, this.#leaseSets.inGroup(this.index.leaseSetOf(id), group));
+    }
     this.reads.mark(id, false);
     this.#setStanding(id, LOADED);
     this.#setLeaseSet(id, this.#leaseSets.withLease(this.index.leaseSetOf(id), job));
@@ -299,20 +342,27 @@ export class SegmentTable {
 
   /** Moves the segment to another group. */
   regroup(id: EntryId, group: string): void {
-    const from = this.index.leaseSetOf(id);
-    const to = this.#leaseSets.inGroup(from, group);
-    if (to === from) return;
+    const name = this.isRetired(id) ? RETIRED + group : group;
+    this.#changeGroup(id, this.#leaseSets.inGroup(this.index.leaseSetOf(id), name));
+  }
+
+  #changeGroup(id: EntryId, leaseSet: number): void {
+    if (leaseSet === this.index.leaseSetOf(id)) return;
     const space = spaceOf(this.index.lengthOf(id));
     this.#countRank(id, -space);
-    this.#leaseSets.enter(to, space);
-    this.#leaseSets.leave(from, space);
-    this.index.setLeaseSet(id, to);
+    this.#countRetired(id, -1);
+    this.#setLeaseSet(id, leaseSet);
+    this.#countRetired(id, 1);
     this.#countRank(id, space);
     this.#releaseCount++;
   }
 
   policyOf(id: EntryId): GroupPolicy {
-    return this.#policyOf(this.groupOf(id));
+    const group = this.groupOf(id);
+    if (!group.startsWith(RETIRED)) return this.#policyOf(group);
+    const { rank, ttlMs } = this.#policyOf(group.slice(RETIRED.length));
+    const expires = ttlMs !== undefined && rank !== RANK_PINNED;
+    return { rank: RANK_LOW, quotas: [], ...(expires && { ttlMs }) };
   }
   groupOf(id: EntryId): string {
     return this.#leaseSets.groupOf(this.index.leaseSetOf(id));

@@ -436,6 +436,17 @@ export class FileSegmentCache implements SegmentCache {
     return (await this.#dropEntry(id)) ? 'freed' : 'missing';
   }
 
+  async retire(key: SegmentKey): Promise<'freed' | 'leased' | 'missing'> {
+    const { table, reading } = this.#parts;
+    await Promise.all([reading.done, this.#leasing]);
+    const id = this.#find(key);
+    if (id === NO_ENTRY || table.isRetired(id)) return 'missing';
+    if (table.isLeased(id)) return 'leased';
+    table.retire(id);
+    this.#wiring.changes.notify();
+    return 'freed';
+  }
+
   lease(key: SegmentKey, job: JobId): boolean {
     const { table, leaseRecords } = this.#parts;
     const id = this.#find(key);
@@ -556,7 +567,7 @@ export class FileSegmentCache implements SegmentCache {
     return {
       capacityBytes: capacityOf(this.#parts),
       usedBytes: table.usedBytes,
-      segmentCount: table.index.size,
+      segmentCount: table.usedCount,
       leasedBytes: table.leasedBytes,
       pinnedBytes: table.spaceAtRank[RANK_PINNED] ?? 0,
       evictedSegmentCount: counters.evicted,

@@ -20,7 +20,10 @@ export async function* listSegments(
   cache: CacheParts,
   roots?: readonly string[],
 ): AsyncGenerator<ResidentSegment> {
-  for await (const { indexRecord } of listEntries(cache, roots)) yield describe(indexRecord);
+  for await (const { id, indexRecord } of listEntries(cache, roots)) {
+    const segment = describe(indexRecord);
+    yield cache.table.isRetired(id) ? { ...segment, isRetired: true } : segment;
+  }
 }
 
 /**

@@ -36,6 +36,8 @@ export class PlannedTable implements ReclaimedTable, QuotaTable {
   readonly #releaseCounts = new Map<number, number>();
   readonly #spaceByGroup = new Map<string, number>();
   readonly spaceAtRank: number[];
+  /** A plan takes retired segments for dead space. */
+  readonly retiredSpace = new Map<number, number>();
   #leasedBytes = 0;
   #addedBytes = 0;
   /** The region that was emptied last. */
@@ -61,6 +63,10 @@ export class PlannedTable implements ReclaimedTable, QuotaTable {
     this.#table = table;
     this.spaceAtRank = [...table.spaceAtRank];
     this.index.highestId = table.index.highestId;
+    for (const slot of table.retiredSpace.keys())
+      for (const id of this.#contentsOf(slot)) if (table.isRetired(id)) this.replace(id);
+    this.#addedBytes = 0;
+    this.evictedSlots.clear();
   }
 
   get leasedBytes(): number {

@@ -11,6 +11,7 @@ import type { RegionSet } from './region-set.ts';
 export interface ReclaimedTable extends Pick<
   SegmentTable,
   | 'liveSpaceOf'
+  | 'retiredSpace'
   | 'keptSpaceOf'
   | 'releaseCountOf'
   | 'spaceAtRank'

@@ -1,6 +1,7 @@
 /**
  * Finds places for new segments in one directory, and empties regions when it is full. A region
- * with enough dead space goes first: all its live segments are moved to another region. If there is
+ * with enough dead space goes first: all its live segments are moved to another region. Next is one
+ * with enough retired segments, those that were replaced longest ago first. If there is
  * none, segments have to be evicted. Those that must be kept, and some that were read, are moved
  * before; the others are evicted. To be kept are leased segments and those whose rank the fill may
  * not evict (`eviction-steps.ts`).
@@ -12,7 +13,7 @@ import type { RingloadError } from '../../base/errors.ts';
 import { spaceOf } from './layout.ts';
 import type { Place, Region } from './region.ts';
 import { paddingOf, type PlaceRequest } from './region-set.ts';
-import { NO_RANKS, type Ranks } from '../index/retention.ts';
+import { NO_RANKS, RANK_ON_TRIAL, type Ranks } from '../index/retention.ts';
 import type { EvictionStep } from './eviction-steps.ts';
 import type { EntryId } from '../index/segment-index.ts';
 import type { MoveSegment, ReclaimedDirectory, ReclaimedParts } from './reclaimed-parts.ts';
@@ -181,6 +182,19 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     return set.chooseEmptiest(request, ({ slot }) => table.liveSpaceOf(slot));
   }
 
+  #findRetired(request: PlaceRequest): Region | undefined {
+    const { set, table } = this.#directory;
+    const spaces = [...table.retiredSpace];
+    for (let count = 1; count < 2 * spaces.length; count *= 2) {
+      const oldest = new Map(spaces.slice(0, count));
+      const keptOf = ({ slot }: Region): number =>
+        table.liveSpaceOf(slot) - (oldest.get(slot) ?? 0);
+      const region = set.chooseEmptiest(request, keptOf);
+      if (region) return region;
+    }
+    return undefined;
+  }
+
   /**
    * Chooses a region that can be emptied without evicting anything, or else one to empty at the
    * earliest possible step.
@@ -192,6 +206,8 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     if (!this.#parts.retention.isKnown || !this.#parts.reading.isDone) return 'busy';
     const emptiest = this.#findEmptiest(request);
     if (emptiest) return { region: emptiest, ranks: NO_RANKS };
+    const retired = this.#findRetired(request);
+    if (retired) return { region: retired, ranks: 1 << RANK_ON_TRIAL };
     for (const step of steps()) {
       const choice = this.#chooseAtStep(request, step);
       if (typeof choice !== 'string') return choice;

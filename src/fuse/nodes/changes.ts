@@ -1,7 +1,7 @@
 /**
  * Keeps what the kernel remembers true. One peer reports the paths that loads, frees and writes change,
  * and the kernel is told to look the names there up again. A name that still has its version keeps its
- * node, and so its pages.
+ * node, and so its pages, unless it was reloaded or freed (`refetched.ts`).
  *
  * A new stream cannot tell what was missed, so all names are looked up again.
  *
@@ -157,6 +157,7 @@ export class Changes {
         silence.refresh();
         this.#heardAtMs = performance.now();
         const changes = JSON.parse(line) as FileChanges;
+        const hadNodes = table.count > 0;
         this.#take(changes);
         // A peer that is slow from the first line on may be the only one within reach.
         if (this.isConnected && slowAmong(changes.ring).includes(new URL(origin).host))
@@ -165,7 +166,7 @@ export class Changes {
         this.isConnected = tree.areChangesReported = true;
         this.#hasOldPeer = false;
         logger.info('following the changes of the cluster', { peer: origin });
-        if (table.count > 0) counters.resets++;
+        if (hadNodes) counters.resets++;
         this.report(table.root.path, false);
         onRules();
       }
@@ -179,7 +180,7 @@ export class Changes {
     }
   }
 
-  #take({ ring, guest, freshness, changed = [], isCutOff }: FileChanges): void {
+  #take({ ring, guest, freshness, changed = [], refetched = [], isCutOff }: FileChanges): void {
     const { client, local, tree, counters } = this.#options;
     this.isCutOff = isCutOff === true;
     if (ring) {
@@ -196,6 +197,7 @@ export class Changes {
       }));
       tree.rules = new RuleBook(rules);
     }
+    for (const each of refetched) tree.refetched.add(each);
     counters.changes += changed.length;
     for (const path of changed) this.report(path);
   }

@@ -132,7 +132,7 @@ export class NodeTable {
     return this.get(next);
   }
 
-  /** The node with this path and version, if there is one. */
+  /** The newest node with this path and version, if there is one. */
   find(facts: NodeFacts, hash = hashOf(facts)): Node | undefined {
     for (let id = this.#heads[hash % BUCKET_COUNT] ?? 0; id !== 0;) {
       const record = this.#read(id);
@@ -146,11 +146,19 @@ export class NodeTable {
     return undefined;
   }
 
-  /** The node of these facts; a new one if there is none. Call {@link flush} before the kernel gets it. */
-  intern(facts: NodeFacts): Node {
+  /** Whether the node had its facts before the node with that id was created. */
+  isOlder({ id }: Node, otherId: number): boolean {
+    return id < otherId && this.#recordOf(id) < otherId;
+  }
+
+  /**
+   * The node of these facts; a new one if there is none, or if it is outdated. Call {@link flush} before the
+   * kernel gets it.
+   */
+  intern(facts: NodeFacts, isOutdated?: (known: Node) => boolean): Node {
     const hash = hashOf(facts);
     const known = this.find(facts, hash);
-    if (!known) return this.#append(facts, hash);
+    if (!known || isOutdated?.(known) === true) return this.#append(facts, hash);
     const { segmentSizeBytes, replicaCount } = facts;
     // Where a version follows from the bytes, it can be written again.
     const isRewritten = isLaterTime(facts.mtimeMs, known.mtimeMs);

@@ -33,6 +33,7 @@ import { MINOR } from '../kernel/protocol.ts';
 import type { Counters, KernelFacts, FuseSettings } from '../settings.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import { asRead } from './earlier-pages.ts';
+import { Refetched } from './refetched.ts';
 
 export interface TreeOptions {
   readonly settings: Pick<FuseSettings, 'refreshMs' | 'refreshesLoaded' | 'timeoutMs'>;
@@ -97,6 +98,7 @@ export class Tree {
   rules = new RuleBook([]);
   /** False until the rules are known, and with peers of a version that reports no changes. */
   areChangesReported = false;
+  readonly refetched: Refetched;
   readonly #options: TreeOptions;
   readonly #pages = new BoundedMap<KeptPage, KeptPage>(KEPT_MAX_COUNT, {
     weightOf: ({ entries }) => Math.max(entries.length, PAGE_COUNT / 8),
@@ -111,6 +113,7 @@ export class Tree {
 
   constructor(options: TreeOptions) {
     this.#options = options;
+    this.refetched = new Refetched(options.table);
     this.#isKernelOld = options.kernel.minor < MINOR.EXPIRE_ONLY;
   }
 
@@ -360,7 +363,7 @@ export class Tree {
   }
 
   #fileEntry(parent: Node, file: ListedFile, isLoaded: boolean, layout = file.loaded): Entry {
-    const node = this.#options.table.intern({
+    const facts = {
       parentId: parent.id,
       path: file.path,
       isDirectory: false,
@@ -370,8 +373,8 @@ export class Tree {
       mtimeMs: file.mtimeMs,
       segmentSizeBytes: layout?.segmented === true ? layout.segmentSizeBytes : 0,
       replicaCount: isLoaded && layout ? (layout.on ? ON_SELECTED : layout.replicaCount) : 0,
-    });
-    return this.#entry(node, isLoaded);
+    };
+    return this.#entry(this.#options.table.intern(facts, this.refetched.isOutdated), isLoaded);
   }
 
   #directoryEntry(parent: Node, path: string, isShadowed: boolean): Entry {

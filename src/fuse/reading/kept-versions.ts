@@ -1,6 +1,6 @@
 /**
- * Reads a version whose path shows another one, from a snapshot that still has it. So a file that is open
- * across a step of a snapshot goes on. Peers are asked for the snapshots only after a read has failed.
+ * Reads the version of an open file, also when its path shows another one. Peers serve it from their caches.
+ * If that fails, a snapshot that has the version may still get it from the store.
  */
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { type ErrorCode, toRingloadError } from '../../base/errors.ts';
@@ -42,7 +42,7 @@ export class KeptVersions implements Pick<LocalPeers, 'read' | 'readFiles'> {
     if (known !== undefined && (await readAt(known))) return;
     this.#keptAt.delete(key);
     try {
-      await peers.read(file, offset, target, deadlineMs);
+      await peers.read({ ...file, isOpen: true }, offset, target, deadlineMs);
     } catch (thrown) {
       if (toRingloadError(thrown).code !== 'ufs_changed' || snapshotPlaceOf(file.path))
         throw thrown;

@@ -211,7 +211,18 @@ export interface RingPeer {
 }
 
 /** The first line has `ring` and `freshness`; later ones have what has changed, or nothing. */
+/** A reload or a free, after which files may have other bytes under the same versions. */
+export interface Refetch {
+  /** Names the reload or the free, alike at all peers. */
+  readonly id: string;
+  readonly path: string;
+  /** Some of the files do have other bytes. */
+  readonly hasOtherBytes?: true;
+}
+
 export interface FileChanges {
+  /** All that the cluster remembers and that this stream has not had yet. */
+  readonly refetched?: readonly Refetch[];
   readonly ring?: readonly RingPeer[];
   /** With `ring`: `host:port` of the peer that sends the line, if it is a guest. */
   readonly guest?: string;

@@ -106,7 +106,10 @@ type NamesIn<T> = { [Key in keyof T & string]-?: Key | `${Key}.${MemberNames<T[K
   string];
 
 /** The services remove these members from every job and record before they return it. */
-type Internal = 'space' | `${string}.${'linksWithin' | 'indexWithin' | 'keepMs' | 'space'}`;
+type Internal =
+  | 'space'
+  | `${string}ifMissing${string}`
+  | `${string}.${'linksWithin' | 'indexWithin' | 'keepMs' | 'space'}`;
 
 /** `Entry` if the schema describes the response. Otherwise a type that no table of routes accepts. */
 type Checked<Response, Value, Entry> = [Response] extends [Value]

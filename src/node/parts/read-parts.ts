@@ -157,7 +157,7 @@ function watchReads(
 ): ReadWatch {
   return {
     onServed: (from, bytes, slice, count) => {
-      if (from !== 'ufs') hot.served(from, slice, bytes);
+      if (from !== 'ufs' && !slice.record.ifMissing) hot.served(from, slice, bytes);
       const result = RESULTS[from];
       metrics.count('cache_requests_total', { result }, count);
       metrics.count('read_bytes_total', { result }, bytes);

@@ -42,7 +42,7 @@ interface CalledFiles extends NameSource, MainThreadFiles {
 
 /** For the main thread. @returns handles the calls of one serving thread */
 export function fileHandlers(
-  files: NameSource & StoreFacts & Pick<FileReader, 'find' | 'skipsCaches'>,
+  files: NameSource & StoreFacts & Pick<FileReader, 'find' | 'findOpened' | 'skipsCaches'>,
   resolveLinks: ResolveLinks,
   { clock, timers }: { readonly clock: Clock; readonly timers: ShortTimers },
 ): (thread: ThreadCalls) => void {
@@ -54,8 +54,8 @@ export function fileHandlers(
       lists.run(() => files.list(request), by).then(textOf),
     );
     thread.handle(BROWSE, (request) => files.browse(request).then(textOf));
-    thread.handle(FIND, async ([path]) => {
-      const found = await files.find(path);
+    thread.handle(FIND, async ([path, opened]) => {
+      const found = await (opened ? files.findOpened(path, opened) : files.find(path));
       return { found, skipsCaches: files.skipsCaches(found) };
     });
     thread.handle(SKIPS_CACHES, (input) => files.skipsCaches(...input));

@@ -11,6 +11,7 @@ import type { Principal } from '../rights/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { ByteRange, RangeSpec } from '../../base/http/byte-range.ts';
 import type { Field } from '../../base/http/header-map.ts';
+import type { OpenedVersion } from '../../base/http/opened-version.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { DescribedFile, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import type { BrowsedObject, BrowsePage, BrowseRequest } from '../../stores/under-store.ts';
@@ -38,6 +39,8 @@ export interface FileRequest {
   readonly range: RangeSpec | undefined;
   /** It asks for a range and names no version, so the client may join the bytes with those of another one. */
   readonly isBareRange?: boolean;
+  /** The client wants this version, even if it was replaced. @throws invalid_argument */
+  readonly opened?: OpenedVersion | undefined;
   /** Only the record is needed. */
   readonly isHead: boolean;
   /** No record of the caches is enough for the response. */
@@ -68,7 +71,10 @@ export type StoreFacts = Pick<FileFinder, 'attributesAtStore' | 'partAtStore'>;
 /** What a serving thread asks of the main thread. No rights are applied there. */
 export interface MainThreadFiles extends StoreFacts {
   /** @throws as {@link FileSource.find} */
-  find(path: string): Promise<{ readonly found: MarkedFile; readonly skipsCaches: boolean }>;
+  find(
+    path: string,
+    opened?: OpenedVersion,
+  ): Promise<{ readonly found: MarkedFile; readonly skipsCaches: boolean }>;
   /** Whether the bytes have to come from the store, by the rule of the path. */
   skipsCaches(file: FileRecord): Promise<boolean>;
   readonly resolveLinks: ResolveLinks;

@@ -5,6 +5,7 @@
 import { ownersOfCopies } from '../../base/model/copies.ts';
 import { ByteRoom } from '../../base/limits/byte-room.ts';
 import { toWireError, type WireError } from '../../base/errors.ts';
+import type { OpenedVersion } from '../../base/http/opened-version.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { FileCatalog, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
@@ -22,6 +23,7 @@ import {
   type OpenRange,
 } from './door.ts';
 import { FileFinder, type FileFinderOptions, type MarkedFile } from './records/file-finder.ts';
+import { findOpened } from './records/opened-files.ts';
 import { RangeReader, type Loss, type RangeWatch } from './range-reader.ts';
 import { RangeBody } from './sources/range-pieces.ts';
 import { AHEAD_MAX_BYTES } from './sources/read-ahead.ts';
@@ -115,6 +117,10 @@ export class FileReader extends FileFinder implements FileService {
     return found;
   }
 
+  findOpened(path: string, opened: OpenedVersion): Promise<MarkedFile> {
+    return findOpened(this, this.#options, path, opened);
+  }
+
   protected onKept(found: MarkedFile): void {
     this.#options.onFound?.(found);
   }
@@ -177,8 +183,8 @@ export class FileReader extends FileFinder implements FileService {
   }
 
   /** Whether the bytes have to come from the store, by the rule of the path. */
-  skipsCaches({ path, snapshot }: FileRecord): boolean {
-    return !snapshot && this.#options.freshnessOf?.(path) === 'skip';
+  skipsCaches({ path, snapshot, ifMissing }: FileRecord): boolean {
+    return !snapshot && !ifMissing && this.#options.freshnessOf?.(path) === 'skip';
   }
 
   /** A serving thread has read `count` ranges of a segment from another peer by itself. */

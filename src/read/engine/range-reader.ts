@@ -121,7 +121,8 @@ export class RangeReader {
       if (hasBegun()) this.#lost.set(file.path, { version: file.version, index });
       const error = toWireError(thrown);
       throw fromWireError(
-        await explainLoss({ file, index, error, isBareRange, hasBegun: hasBegun() }),
+        file.ifMissing ??
+          (await explainLoss({ file, index, error, isBareRange, hasBegun: hasBegun() })),
       );
     } finally {
       release?.();

@@ -13,7 +13,7 @@
  * refuse REST requests that are malformed or lack a token.
  */
 import { LinkRights } from '../rights/link-rights.ts';
-import { mayUse, requireUse, type Principal } from '../rights/principal.ts';
+import { mayUse, requireUse } from '../rights/principal.ts';
 import { type RingloadError, withoutInternals } from '../../base/errors.ts';
 import { ReadTally } from '../../base/model/read-tally.ts';
 import type { KeyHash } from '../../cache/index/key-hash.ts';
@@ -158,12 +158,12 @@ export class ThreadFiles {
     failure: RingloadError | undefined,
   ): Promise<StreamedPlan> {
     const { main, ranges } = this.#options;
-    const { path, principal } = request;
+    const { path } = request;
     if (failure) return plannedHead(door.refuse(withoutInternals(failure)));
     try {
       const { found, skipsCaches } = given
         ? { found: given, skipsCaches: await main.skipsCaches(given) }
-        : await findFor(principal, path, main);
+        : await findFor(request, main);
       if (found.hasSwitched && request.isBareRange) throw versionGone(path);
       const response = await door.respondFound(found, main);
       const { range } = response;
@@ -235,13 +235,13 @@ export class ThreadFiles {
 
 /** @throws forbidden, and as `find` does */
 async function findFor(
-  principal: Principal,
-  path: string,
+  { principal, path, opened }: FileRequest,
   main: MainThreadFiles,
 ): ReturnType<MainThreadFiles['find']> {
   requireUse(principal, path);
-  const finding = main.find(path);
   const links = new LinkRights(principal, main.resolveLinks);
+  // Nobody knows where symbolic links led a version that was replaced.
+  const finding = main.find(path, links.concern(path) ? undefined : opened);
   await links.found(path, async () => (await finding).found);
   return finding;
 }

@@ -58,8 +58,8 @@ export class CachedBytesCount {
     const { cache, isInSnapshot } = this.#options;
     const paths = this.#options.paths();
     const rows = new Map<string, { path: string; bytes: number; snapshotBytes: number }>();
-    for await (const { key, lengthBytes } of cache.segments()) {
-      if (key.path === HELD_PATH) continue;
+    for await (const { key, lengthBytes, isRetired } of cache.segments()) {
+      if (key.path === HELD_PATH || isRetired) continue;
       let path = paths.of(key.path);
       const isFull = !rows.has(path) && rows.size >= ROW_MAX_COUNT;
       if (isFull && !paths.isNamed(path)) path = paths.mountOf(path);

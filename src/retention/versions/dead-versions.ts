@@ -1,5 +1,6 @@
 /**
- * Finds the segments of versions that are no longer in force, and drops them, pinned or not.
+ * Finds the segments of versions that are no longer in force, and retires them, pinned or not: their room
+ * is free, and open files can read them until it is used.
  * `version-judge.ts` decides; this file only chooses what to look at, and when.
  *
  * - A home that replaces or deletes a record reports it to all peers, which look its segments up.
@@ -34,7 +35,7 @@ export type ReplacedReport = readonly Replaced[] | null;
 export interface DeadVersionsOptions {
   readonly calls: { readonly versionsReplaced: Call<ReplacedReport> };
   readonly judge: Pick<VersionJudge, 'verdictsOn'>;
-  readonly cache: Pick<SegmentCache, 'lookup' | 'free' | 'segments'>;
+  readonly cache: Pick<SegmentCache, 'lookup' | 'retire' | 'segments'>;
   readonly placement: () => Pick<Owners, 'members' | 'isReachable'>;
   readonly isPinned: (path: string) => boolean;
   readonly clock: Clock;
@@ -124,7 +125,7 @@ export class DeadVersions {
     this.#wake();
   }
 
-  /** Drops at once what is reported, and what has stopped being needed. Undefined: nothing waits. */
+  /** Retires at once what is reported, and what has stopped being needed. Undefined: nothing waits. */
   beforeEviction(): Promise<void> | undefined {
     if (this.#isJudgingSlow) return undefined;
     const { clock } = this.#options;
@@ -142,7 +143,7 @@ export class DeadVersions {
     });
   }
 
-  /** For a cache that is full: does at once what is waiting. True if that has dropped a segment. */
+  /** For a cache that is full: does at once what is waiting. True if that has retired a segment. */
   async makeRoom(): Promise<boolean> {
     const before = this.#droppedCount;
     await (this.#hurried ??= this.#inTurn(() => {
@@ -275,10 +276,10 @@ export class DeadVersions {
     wanted: ReadonlyMap<string, readonly string[]>,
     isSweep: boolean,
   ): AsyncGenerator<CachedVersion> {
-    for await (const { key, loadedBy } of this.#options.cache.segments()) {
+    for await (const { key, loadedBy, isRetired } of this.#options.cache.segments()) {
       if (this.#isClosed) return;
       const cause = wanted.get(key.path)?.includes(key.version) === false ? 'changed' : 'sweep';
-      if (cause === 'sweep' && !isSweep) continue;
+      if (isRetired || (cause === 'sweep' && !isSweep)) continue;
       const { index, ...file } = key;
       yield { ...file, indexes: [index], cause, loadedBy };
     }
@@ -307,7 +308,7 @@ export class DeadVersions {
     const verdicts = await this.#options.judge.verdictsOn(versions);
     await Promise.all(
       [...verdicts].map(async ([version, verdict]) => {
-        if (verdict === 'alive' || (verdict === 'dead' && (await this.#drop(version)))) return;
+        if (verdict === 'alive' || (verdict === 'dead' && (await this.#retire(version)))) return;
         if (this.#later.size < WAITING_MAX_COUNT) addTo(this.#later, version);
         else this.#isSweepWanted = true;
       }),
@@ -315,9 +316,9 @@ export class DeadVersions {
   }
 
   /** False if a job leases a segment: its inventory counts on it. */
-  async #drop(version: CachedVersion): Promise<boolean> {
+  async #retire(version: CachedVersion): Promise<boolean> {
     const outcomes = await Promise.all(
-      version.indexes.map((index) => this.#options.cache.free(segmentKeyOf(version, index))),
+      version.indexes.map((index) => this.#options.cache.retire(segmentKeyOf(version, index))),
     );
     this.#droppedCount += outcomes.filter((outcome) => outcome === 'freed').length;
     return !outcomes.includes('leased');

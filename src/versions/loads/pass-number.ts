@@ -8,6 +8,7 @@ import { reachOf } from '../../cluster/state/records/guests.ts';
 import { isActiveState } from '../../cluster/state/records/job-record.ts';
 import { RootSearch } from '../../cluster/state/root-set.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
+import { withFirstNumber } from '../record-order.ts';
 
 export interface PassNumber {
   /** Its number in the log of changes. */
@@ -43,5 +44,6 @@ export function isContested(
 
 /** The record whose version the store has confirmed, with a number that wins against its rival at every peer. */
 export function outranking(record: FileRecord, { loadNumber = 0 }: FileRecord): FileRecord {
-  return { ...record, loadNumber: Math.max(record.loadNumber ?? 0, loadNumber + 1) };
+  const own = record.loadNumber ?? 0;
+  return withFirstNumber({ ...record, loadNumber: Math.max(own, loadNumber + 1) }, own);
 }

@@ -8,7 +8,7 @@ import {
   type FileRecord,
   type ScanRequest,
 } from '../../cache/file-catalog.ts';
-import { segmentKeyOf, type SegmentCache } from '../../cache/segment-cache.ts';
+import { segmentKeysOf, type SegmentCache } from '../../cache/segment-cache.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { adminPinsOf, type RuleBook } from '../../cluster/state/rule-book.ts';
 import type { CachedFile, Caches } from '../../load/job/leader/deleted-files.ts';
@@ -24,9 +24,6 @@ import {
 } from '../../versions/loads/other-holders.ts';
 import type { PassNumber } from '../../versions/loads/pass-number.ts';
 
-/** Segments that are dropped at a time, so that one sync covers many. */
-const DROP_MAX_COUNT = 256;
-
 export interface RemovalLinkOptions extends Omit<OtherHoldersOptions, 'placement'> {
   readonly calls: OtherHoldersOptions['calls'] & {
     readonly deletedCandidates: Call<ScanRequest, readonly FileRecord[]>;
@@ -36,7 +33,7 @@ export interface RemovalLinkOptions extends Omit<OtherHoldersOptions, 'placement
   readonly state: { readonly current: ClusterState };
   readonly catalog: FileCatalog;
   readonly writes: Pick<WriteOrder, 'order'>;
-  readonly cache: Pick<SegmentCache, 'free'>;
+  readonly cache: Pick<SegmentCache, 'retire'>;
   readonly readers: Pick<FileReader, 'forget' | 'readThroughBelow'>;
 }
 
@@ -118,14 +115,9 @@ export class RemovalLink implements Caches {
       record && record.version === records[Math.floor(at / 2)]?.version ? record : [],
     );
     await catalog.deleteAll(same.map(nameOf));
-    const drops: Promise<unknown>[] = [];
     for (const record of records) {
       readers.forget(record.path);
-      for (let index = 0; index * record.segmentSizeBytes < record.sizeBytes; index += 1) {
-        drops.push(cache.free(segmentKeyOf(record, index)));
-        if (drops.length === DROP_MAX_COUNT) await Promise.all(drops.splice(0));
-      }
+      for (const key of segmentKeysOf(record)) await cache.retire(key);
     }
-    await Promise.all(drops);
   }
 }

@@ -1,7 +1,7 @@
 /** What programs see in a mount of a healthy cluster. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { mkdir, rm, utimes, writeFile } from 'node:fs/promises';
 import { createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
@@ -186,24 +186,68 @@ further('drawn operations give the same results as in a local directory', async 
   t.is((await set.folder.status()).counters.failedRequests, 0);
 });
 
-withFuse('an open file has the bytes of its version, or an error', async (t) => {
+/** Opens files. `read` prints the byte at an offset of each, or the error. ESTALE is EIO on older kernels. */
+const opening = (...names: string[]): string => `
+  const [fds, bytes] = [${JSON.stringify(names)}.map((name) => fs.openSync(M + '/' + name)), Buffer.alloc(1)];
+  const read = (offset) => console.log(fds.map((fd) => {
+    try { fs.readSync(fd, bytes, 0, 1, offset); return String(bytes); }
+    catch ({ errno }) { return [-116, -5].includes(errno) ? 'stale' : errno; }
+  }).join());
+  const pause = async (step) => {
+    fs.writeFileSync(T + '/' + step, '');
+    while (fs.existsSync(T + '/' + step)) await new Promise((go) => setTimeout(go, 20));
+  };`;
+
+async function inPause(folder: Folder, step: string, work: () => Promise<unknown>): Promise<void> {
+  await folder.until(`test -e "$T/${step}"`);
+  await work();
+  await rm(join(folder.scratch, step));
+}
+
+withFuse('an open file keeps a version that is replaced or deleted, until a free', async (t) => {
   await using set = await stage('replaced');
-  await set.put('model', Buffer.alloc(8 * MiB, 'a'));
+  const { folder } = set;
+  for (const name of ['model', 'shard']) await set.put(name, Buffer.alloc(8 * MiB, 'a'));
   await load(cluster, set.root);
-  await set.mount();
-  const reading = set.folder.js(`
-    const [fd, bytes] = [fs.openSync(M + '/model'), Buffer.alloc(1)];
-    const at = (offset) => { try { fs.readSync(fd, bytes, 0, 1, offset); return String(bytes); } catch ({ errno }) { return errno; } };
-    const first = at(0);
-    fs.writeFileSync(T + '/open', '');
-    while (fs.statSync(M + '/model').size === ${8 * MiB}) await new Promise((go) => setTimeout(go, 20));
-    console.log(first, at(1), at(${7 * MiB}), fs.fstatSync(fd).size, fs.readFileSync(M + '/model', 'latin1').at(-1));`);
-  await set.folder.until('test -e "$T/open"');
-  await set.put('model', Buffer.alloc(9 * MiB, 'b'));
-  await load(cluster, set.root);
-  // ESTALE; older kernels turn it into EIO.
-  t.regex(await reading, new RegExp(`^a a -(116|5) ${8 * MiB} b\n$`));
-  t.regex(set.folder.log(), /model was replaced or deleted/);
+  await set.mount('--read-ahead', '0');
+  const reading = folder.js(`${opening('model', 'shard')}
+    await pause('load'); read(${7 * MiB}); await pause('free'); read(${3 * MiB});`);
+  await inPause(folder, 'load', async () => {
+    await set.put('model', Buffer.from('b'));
+    await set.remove('shard');
+    await load(cluster, set.root);
+    await folder.until('diff -r "$M" "$T/copy"');
+  });
+  await inPause(folder, 'free', () => command('cache', 'free', set.root));
+  t.is(await reading, 'a,a\nstale,stale\n');
+  t.regex(folder.log(), /model was replaced or deleted/);
+});
+
+withFuse('a reload or a free shows other bytes of the same version, and mixes none', async (t) => {
+  const file = join(disk.path, 'same-version/file');
+  const root = `file://${dirname(file)}`;
+  const fill = async (letter: string): Promise<void> => {
+    await writeFile(file, Buffer.alloc(8 * MiB, letter));
+    await utimes(file, 1e9, 1e9);
+  };
+  await mkdir(dirname(file));
+  await fill('a');
+  await load(cluster, root);
+  await using folder = await Folder.mount(peer(), root, ['--read-ahead', '0']);
+  const reload = async (): Promise<void> => {
+    const inode = (await folder.sh('stat -c %i "$M/file"')).trim();
+    await cluster.waitForState(await cluster.submit({ path: root, reload: true }), 'SUCCEEDED');
+    await folder.until(`test $(stat -c %i "$M/file") != ${inode}`);
+    await folder.sh(`cmp "$M/file" ${file}`);
+  };
+  const reading = folder.js(`${opening('file')}
+    await pause('same'); read(${7 * MiB}); await pause('other'); read(${3 * MiB});`);
+  await inPause(folder, 'same', reload);
+  await inPause(folder, 'other', () => fill('b').then(reload));
+  t.is(await reading, 'a\nstale\n');
+  await fill('c');
+  await command('cache', 'free', root);
+  await folder.until(`cmp "$M/file" ${file}`);
 });
 
 withFuse('a loaded file is listed as it was loaded, until it is freed', async (t) => {

@@ -72,7 +72,7 @@ withFuse('fuse: a folder stays on its snapshot, holds it, and fails when it is g
   t.is((await ringload(['fuse', 'status', folder.path])).code, 1);
   t.regex(folder.log(), /the snapshot is gone/);
 
-  // On the root, open files keep their versions for as long as any snapshot has them.
+  // On the root, open files keep their versions until these are in no snapshot, and are freed.
   await using live = await Folder.mount(peer(), root, ['--read-ahead', '0']);
   const reader = live.js(`
     import { setTimeout as delay } from 'node:timers/promises';
@@ -98,14 +98,8 @@ withFuse('fuse: a folder stays on its snapshot, holds it, and fails when it is g
     await publish(root, { keepSnapshots: 3 });
     await live.until('test "$(cat "$M/a")" = three && ! test -e "$M/new"');
   });
-  // Two snapshots have those versions.
-  for (const [number, at] of [
-    [2, 1],
-    [3, 0],
-  ] as const) {
-    const remove = async () => ['snapshot', 'remove', root, (await snapshots(root))[at]!.id];
-    await step(number, async () => t.is((await command(await remove())).code, 0));
-  }
+  await step(2, () => publish(root, { keepSnapshots: 1 }));
+  await step(3, () => command(['cache', 'free', root]));
   const stale = -constants.errno.ESTALE;
   t.is(await reader, `two,two\ntwo,two\n${stale},${stale}\n`);
 });

@@ -319,6 +319,7 @@ test.serial(
         linkTarget: _link,
         afterFree: _free,
         loadNumber: _number,
+        firstNumber: _first,
         attributes: _all,
         ...required
       } = whole;

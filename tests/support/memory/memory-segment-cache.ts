@@ -200,6 +200,11 @@ export class MemorySegmentCache implements SegmentCache {
     return 'freed';
   }
 
+  /** This cache takes the room at once. */
+  retire(key: SegmentKey): Promise<'freed' | 'leased' | 'missing'> {
+    return this.free(key);
+  }
+
   lease(key: SegmentKey, job: JobId): boolean {
     const held = this.#contents.find(key);
     held?.leases.add(job);

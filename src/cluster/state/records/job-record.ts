@@ -33,6 +33,7 @@ export interface RecordedSpec extends Copies, LastingFilters {
   /** Size of the segments that files are cut into; the same for all active jobs of a path. */
   readonly segmentSizeBytes?: number;
   readonly metadataOnly?: boolean;
+  readonly reload?: boolean;
   /** False: all segments of a file are placed together. */
   readonly segmented?: boolean;
   readonly modifiedAfterMs?: number;
@@ -70,6 +71,8 @@ export interface TallyCounts {
   readonly storedBytes: number;
   readonly ufsBytes: number;
   readonly copiedBytes: number;
+  /** A reload has fetched other bytes than the cache had of the same version. */
+  readonly hasOtherBytes?: true;
 }
 
 /** What a peer must hold of the job's data when the verdict is made. */

@@ -39,6 +39,10 @@ const record = {
   ),
   loadedBy: optional(uuid()),
   loadNumber: optional(count, 'number of the newest pass of a load that has found this version'),
+  firstNumber: optional(
+    count,
+    'number of the pass that has brought it, if that was an earlier one',
+  ),
   afterFree: optional(count, 'number of the newest free at the time of the load'),
   afterChange: optional(count, 'number of the newest write or removal at the time of the load'),
   isGuestCopy: optional(flag, 'this guest keeps the metadata, because the file is selected for it'),

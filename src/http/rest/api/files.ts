@@ -12,6 +12,7 @@ import { LINES_TYPE, streamLines } from '../reply.ts';
 import { boolean, json, raw, route, whole, type Route } from '../route.ts';
 import * as schemas from '../../contract/schemas/files.ts';
 import { CLUSTER_HEADER } from '../../../base/http/cluster-header.ts';
+import { OPENED_HEADER } from '../../../base/http/opened-version.ts';
 
 const path = z
   .string()
@@ -55,7 +56,11 @@ export const FILE_ROUTES = [
     summary:
       "Return a file's bytes. Range, If-Range and the conditional headers of RFC 9110 are supported",
     input: { path },
-    headers,
+    headers: {
+      ...headers,
+      [OPENED_HEADER]:
+        'with Range and If-Match: size, segment size (0 if unknown) and version in base64url, with spaces between them. That version is served even if it was replaced, while a cache has its bytes',
+    },
     output: { 200: bytes, 206: bytes, 304: raw('the client already has this version') },
     head: {
       summary: 'Return size, ETag and date of a file as headers',
@@ -136,7 +141,7 @@ export const FILE_ROUTES = [
     input: { path: directory.describe('directory') },
     output: {
       200: raw(
-        'a JSON object per line, at least one a second, with what has changed: `ring` (id, address, weight, isSuspect, isSlow if it is slow, and zone under placement by zone), `freshness` (path, value), `changed` (paths). Every line of a cut-off peer has `isCutOff`',
+        'a JSON object per line, at least one a second, with what has changed: `ring` (id, address, weight, isSuspect, isSlow if it is slow, and zone under placement by zone), `freshness` (path, value), `changed` (paths), `refetched` (id, path, hasOtherBytes: the reloads and frees that the cluster remembers). Every line of a cut-off peer has `isCutOff`',
         LINES_TYPE,
       ),
     },

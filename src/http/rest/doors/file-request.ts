@@ -2,6 +2,11 @@
 import { toRingloadError } from '../../../base/errors.ts';
 import { namesVersion, parseRange, type RangeSpec } from '../../../base/http/byte-range.ts';
 import type { Field, HeaderMap } from '../../../base/http/header-map.ts';
+import {
+  OPENED_HEADER,
+  parseOpened,
+  type OpenedVersion,
+} from '../../../base/http/opened-version.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { DescribedFile, FileRecord } from '../../../cache/file-catalog.ts';
 import type {
@@ -89,6 +94,13 @@ export class RestFileRequest implements FileRequest, FoundResponder {
     // A window has no conditions.
     if (window) return (window.range ?? window.edge) !== undefined;
     return this.range !== undefined && !namesVersion(this.#asker.headers);
+  }
+
+  get opened(): OpenedVersion | undefined {
+    const { headers } = this.#asker;
+    const text = headers.find(OPENED_HEADER.toLowerCase());
+    const applies = this.range && !this.isHead && !this.isBareRange;
+    return applies && text !== undefined ? parseOpened(text) : undefined;
   }
 
   respond(record: DescribedFile): FileResponse {

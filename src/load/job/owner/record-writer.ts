@@ -17,6 +17,7 @@ import {
   type HeldRecord,
 } from '../../../cache/file-catalog.ts';
 import { isContested } from '../../../versions/loads/pass-number.ts';
+import { firstNumberOf, withFirstNumber } from '../../../versions/record-order.ts';
 import type { Narrowed } from '../../../versions/loads/other-holders.ts';
 
 /** Records that tasks want to store, and the pass that holds them. */
@@ -136,7 +137,8 @@ function numbered(
   wanted: FileRecord,
 ): FileRecord {
   const loadNumber = Math.max(known?.loadNumber ?? 0, wanted.loadNumber ?? 0);
-  return loadNumber > (record.loadNumber ?? 0) ? { ...record, loadNumber } : record;
+  const raised = loadNumber > (record.loadNumber ?? 0) ? { ...record, loadNumber } : record;
+  return withFirstNumber(raised, firstNumberOf(known?.version === wanted.version ? known : wanted));
 }
 
 /** The mark of a corrupt version holds however the file is cut. */

@@ -31,7 +31,7 @@ import {
 } from './task-work.ts';
 
 export interface PerformerOptions extends TaskRecordsOptions, Pick<WorkOptions, 'endpointOf'> {
-  readonly cache: Pick<SegmentCache, 'open' | 'drop' | 'lease'>;
+  readonly cache: Pick<SegmentCache, 'lookup' | 'open' | 'drop' | 'lease'>;
   readonly loader: SegmentLoader;
   /** Computes a checksum of the bytes, in hex digits. */
   readonly sumOf: (algorithm: CombinableSum, chunks: AsyncIterable<Uint8Array>) => Promise<string>;
@@ -92,8 +92,12 @@ export class TaskPerformer {
     const freed = this.#options.whenFreed?.(record.path, afterFree, signal);
     const isDoubted = task.record && lacksValidator(record.version);
     const ready = isDoubted ? this.records.checkReplaced(record, freed) : freed;
-    if (isRefetched !== true || !hasSegment(work)) return ready;
-    return Promise.resolve(ready).then(() => this.#options.cache.drop(key));
+    if (!hasSegment(work) || (isRefetched !== true && work.reload !== true)) return ready;
+    const { cache } = this.#options;
+    return Promise.resolve(ready).then(async () => {
+      if (isRefetched === true) await cache.drop(key);
+      else work.earlierCrc32c = (await cache.lookup(key))?.crc32c;
+    });
   }
 
   #begin(started: StartedTasks, works: readonly Work[]): void {
@@ -142,8 +146,11 @@ export class TaskPerformer {
       else ended.push({ task: work.task, result: outcome });
     }
     const { space, jobId } = started.batch;
-    for (const { request, outcome } of stored)
+    for (const { request, outcome } of stored) {
       if (outcome.own && outcome.filled) this.tallies.countStored(jobId, request.task.length);
+      const { crc32c } = outcome.segment;
+      if ((request.earlierCrc32c ?? crc32c) !== crc32c) this.tallies.of(jobId).hasOtherBytes = true;
+    }
     let failure: RingloadError | undefined;
     try {
       await this.records.putWithSegments(started.batch, stored, holder);

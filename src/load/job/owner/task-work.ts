@@ -51,6 +51,8 @@ export interface Work extends StoppableRequest {
   /** The catalogue keeps the record of another version instead. */
   isReplacing: boolean;
   loadCount: number;
+  /** Of the copy that a reload replaces. */
+  earlierCrc32c?: number | undefined;
 }
 
 export interface Stored extends Loaded<Work> {

@@ -12,6 +12,8 @@ export interface KnownChanges {
   /** The paths of all writes that are under way. */
   changingPaths?(): readonly string[];
   standingOf(record: FileRecord): Standing;
+  /** False while this peer has yet to carry out a free of the path. */
+  mayStore?(file: Pick<FileRecord, 'path'>): boolean;
   /** Whether a write of the path is under way. */
   isChanging(path: string): boolean;
   /** Whether a load that this peer has missed puts its own record in doubt. */

@@ -157,7 +157,7 @@ export class SegmentSources {
         this.#note(error, progress);
         return isFinal(error);
       },
-      failure: () => failure ?? endedEarly(progress.slice),
+      failure: () => failure ?? noSource(progress.slice),
     });
     return opening.first().catch((thrown: unknown) => {
       if (!signal.aborted) this.#options.onUnreadable?.();
@@ -183,6 +183,11 @@ export class SegmentSources {
 
 function isFinal({ code }: RingloadError): boolean {
   return code === 'ufs_changed' || code === 'ufs_not_found';
+}
+
+function noSource(slice: SegmentSlice): RingloadError {
+  if (!slice.record.ifMissing) return endedEarly(slice);
+  return new RingloadError('ufs_changed', 'no cache has this part of the replaced version');
 }
 
 function endedEarly({ index, record }: SegmentSlice): RingloadError {

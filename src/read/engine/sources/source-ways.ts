@@ -9,6 +9,7 @@
  * Slow members fill nothing. They are asked after the second way for a loaded file, and otherwise last.
  *
  * A guest first copies the segment into its own cache. A segment outside the part that a load has chosen goes from the first way to the last one.
+ * A replaced version has only the first two ways.
  */
 import { ownersOfCopies } from '../../../base/model/copies.ts';
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
@@ -120,6 +121,15 @@ export class SourceWays {
     const awake = choice.among(all).slice(0, maxCount);
     const quiet = all.filter((peer) => !awake.includes(peer)).slice(0, maxCount - awake.length);
     const owners = [...awake, ...quiet];
+    if (record.ifMissing) {
+      for (const peer of awake) yield this.#peerWay(progress, peer);
+      yield this.#holderWay(
+        progress,
+        placement.members.filter((peer) => isOther(placement, peer)),
+        undefined,
+      );
+      return;
+    }
     // A file that no job loaded can only be on its owners or, after a ring change, on their
     // successors.
     const possible = record.loadedBy === undefined ? near : placement.members;

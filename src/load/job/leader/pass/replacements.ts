@@ -4,7 +4,7 @@
  * A home that has the record of another version keeps it when it stores the first segment, and says so.
  * When all segments are stored and compared, the file gets one more unit, which *switches* the record
  * at its homes. So a load that fails, stops or crashes leaves the old version in force. The homes
- * report what they have replaced, and all peers drop it (`retention/versions/dead-versions.ts`).
+ * report what they have replaced, and all peers retire it (`retention/versions/dead-versions.ts`).
  *
  * Where both versions do not fit, units wait for the room that other files give back. When nothing else
  * runs, the waiting files go on in groups that grow while they succeed. A file that has no room even

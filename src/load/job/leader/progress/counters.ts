@@ -172,6 +172,7 @@ export function addTally(a: TallyCounts, b: TallyCounts): TallyCounts {
     storedBytes: a.storedBytes + b.storedBytes,
     ufsBytes: a.ufsBytes + b.ufsBytes,
     copiedBytes: a.copiedBytes + b.copiedBytes,
+    ...((a.hasOtherBytes ?? b.hasOtherBytes) && { hasOtherBytes: true }),
   };
 }
 
@@ -194,6 +195,7 @@ export function updateTally(
     storedBytes: Math.max(before.current.storedBytes, reported.storedBytes),
     ufsBytes: Math.max(before.current.ufsBytes, reported.ufsBytes),
     copiedBytes: Math.max(before.current.copiedBytes, reported.copiedBytes),
+    ...((before.current.hasOtherBytes ?? reported.hasOtherBytes) && { hasOtherBytes: true }),
   };
   return { generation, previous: before.previous, current };
 }
