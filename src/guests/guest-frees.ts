@@ -6,7 +6,6 @@ import type { StopSignal } from '../base/stop-signal.ts';
 import { type ResidentSegment, type SegmentCache, HELD_PATH } from '../cache/segment-cache.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import { keepReason, coversRecord } from '../cluster/state/records/frees.ts';
-import { snapshotSetAt } from '../cluster/state/records/snapshot-record.ts';
 import { isAtOrBelow } from '../stores/path.ts';
 import { KEY_MAX_COUNT, type RingCopies } from './ring-copies.ts';
 import { jobId } from '../base/ids.ts';
@@ -25,7 +24,7 @@ export interface GuestFreesOptions {
 /** The layout of a segment's file is not known, so all members are asked for it. */
 const ANY_LOAD = { replicaCount: 1, segmented: true, loadedBy: jobId('any') };
 
-/** Drops what the new frees cover. Below the root of a snapshot it drops what the ring has dropped. */
+/** Drops what the new frees cover. The files of the snapshots that this guest knows stay. */
 export async function carryOutFrees(options: GuestFreesOptions): Promise<void> {
   const { cache, state, names, marks } = options;
   const { lastFree } = state.current;
@@ -41,9 +40,7 @@ export async function carryOutFrees(options: GuestFreesOptions): Promise<void> {
       names,
       batch.filter(({ key }) => covers(key.path)),
     );
-    const isKept = ({ key }: ResidentSegment): boolean => !!snapshotSetAt(state.current, key.path);
-    await Promise.all(covered.filter((each) => !isKept(each)).map(({ key }) => cache.drop(key)));
-    await dropUnknown(options, covered.filter(isKept));
+    await Promise.all(covered.map(({ key }) => cache.drop(key)));
   }
   marks.update({
     lastFree,

@@ -74,6 +74,8 @@ export class SelectionKeeper {
   /** Of the walk that runs, or is the next one. */
   #outdated = new StopController();
   #isWalkDue = true;
+  /** Of the attempts since the last one that was whole or outdated. */
+  #failureCount = 0;
   #wake = (): void => undefined;
   #walk: SelectionWalk | undefined;
   #lastWalk: SelectionWalk | undefined;
@@ -105,6 +107,14 @@ export class SelectionKeeper {
       leftOutBytes = 0,
     } = (isBehind ? last : running) ?? {};
     return { selectedBytes, keptBytes, leftOutBytes };
+  }
+
+  /** Whether selected files are on their way here, or wait here for the end of their load. */
+  get isCopying(): boolean {
+    const hasWork =
+      this.#isWalkDue ||
+      [...this.#fills.values()].some(({ result }) => result.state === 'complete');
+    return hasWork && this.#failureCount < FILL_ATTEMPT_COUNT;
   }
 
   /** What is wrong with the cache, other than its size. */
@@ -176,7 +186,7 @@ export class SelectionKeeper {
 
   async #run(): Promise<void> {
     const { clock, logger } = this.#options;
-    for (let failureCount = 0; !this.#closed.signal.aborted;) {
+    while (!this.#closed.signal.aborted) {
       const woken = new Promise<void>((resolve) => (this.#wake = resolve));
       const signal = (this.#outdated = new StopController());
       const isWhole = await this.#work(signal).catch((thrown: unknown) => {
@@ -185,9 +195,9 @@ export class SelectionKeeper {
         return false;
       });
       if (isWhole) await woken;
-      else await within(clock, backoff(++failureCount, RETRY_MIN_MS, RETRY_MAX_MS), woken);
+      else await within(clock, backoff(++this.#failureCount, RETRY_MIN_MS, RETRY_MAX_MS), woken);
       // A load that waits does not inherit the pauses of earlier walks.
-      if (isWhole || signal.aborted) failureCount = 0;
+      if (isWhole || signal.aborted) this.#failureCount = 0;
     }
   }
 
@@ -221,7 +231,6 @@ export class SelectionKeeper {
     const selected = new SelectedFiles(this.#options, signal);
     const fills = [...this.#fills.values()].reverse();
     const scopes = await selected.scopes();
-    // Before the walk ends the leases, because silent members can make this slow.
     const unlisted = new Map<Scope, RingloadError>();
     for (const scope of [...fills.map((fill) => fill.scope), ...scopes]) {
       await selected
@@ -253,6 +262,7 @@ export class SelectionKeeper {
       // These come first, so the next attempt does not wait for older selections.
       if (fills.some(({ result }) => result.state === 'copying')) return false;
       for (const scope of scopes) await take(scope);
+      walk.releaseEarlier();
     } finally {
       walk.end();
     }

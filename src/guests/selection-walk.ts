@@ -24,12 +24,15 @@ const PARALLEL_COUNT = 4;
 /** Of a unit of small segments. */
 const UNIT_MAX_COUNT = 256;
 const UNIT_MAX_BYTES = 4 * MIB;
-/** Leases until the next walk, and until the end of this one. */
-const [KEPT, EXPIRING] = ['guest' as JobId, 'guest-walk' as JobId];
+/** Each walk has a lease that begins with this, and lasts until a later walk is complete or needs the room. */
+const KEPT = 'guest';
+/** A lease until the end of the walk. */
+const EXPIRING = 'guest-walk' as JobId;
 
 export interface SelectionWalkOptions {
   readonly cache: Pick<SegmentCache, 'lease' | 'releaseLease'> & {
     leasesOf(key: SegmentKey): readonly JobId[];
+    leaseHolders(): ReadonlySet<JobId>;
   };
   readonly ring: Pick<RingCopies, 'find'>;
   readonly copies: Pick<GuestCopies, 'inBackground'>;
@@ -70,13 +73,21 @@ export class SelectionWalk {
   failure: RingloadError | undefined;
   readonly #options: SelectionWalkOptions;
   readonly #signal: StopSignal;
+  readonly #lease: JobId;
+  readonly #earlier: JobId[];
   #takenBytes = 0;
   #isFull = false;
 
   constructor(options: SelectionWalkOptions, signal: StopSignal) {
     this.#options = options;
     this.#signal = signal;
-    options.cache.releaseLease(KEPT);
+    this.#earlier = [...options.cache.leaseHolders()].filter(
+      (holder) => holder.startsWith(KEPT) && holder !== EXPIRING,
+    );
+    const leaseOf = (number: number): JobId => `${KEPT}-${String(number)}` as JobId;
+    let number = 0;
+    while (this.#earlier.includes(leaseOf(number))) number += 1;
+    this.#lease = leaseOf(number);
   }
 
   /** Resolves when no copy runs any more. @throws what `pages` throws, and the signal's reason */
@@ -88,6 +99,11 @@ export class SelectionWalk {
     const ends = await Promise.allSettled(Array.from({ length: PARALLEL_COUNT }, work));
     for (const end of ends) if (end.status === 'rejected') throw end.reason;
     this.#signal.throwIfAborted();
+  }
+
+  /** Lets the cache evict what only earlier walks have taken, such as the version that servers still use. */
+  releaseEarlier(): void {
+    for (const holder of this.#earlier.splice(0)) this.#options.cache.releaseLease(holder);
   }
 
   end(): void {
@@ -109,7 +125,7 @@ export class SelectionWalk {
     const { roomBytes, regionSizeBytes, cache } = this.#options;
     const segments = segmentsOf(record);
     const isLeased = ({ key }: Wanted): boolean =>
-      cache.leasesOf(key).some((holder) => holder === KEPT || holder === EXPIRING);
+      cache.leasesOf(key).some((holder) => holder === this.#lease || holder === EXPIRING);
     // Another selection of this walk has the file too.
     if (segments.length > 0 && segments.every(isLeased)) return false;
     const bytes = bytesOf(segments);
@@ -144,7 +160,12 @@ export class SelectionWalk {
       this.#leaveOut(bytesOf(unit));
       return;
     }
+    const hadEarlier = this.#earlier.length > 0;
     const failures = await this.#options.copies.inBackground(unit, this.#signal);
+    if (hadEarlier && failures.some((failure) => failure?.code === 'cache_full')) {
+      this.releaseEarlier();
+      return this.#copy(unit);
+    }
     for (const [at, segment] of unit.entries()) {
       const failure = failures[at];
       if (!failure && this.#keep(segment)) continue;
@@ -160,7 +181,7 @@ export class SelectionWalk {
   /** False: the segment is not in the cache. */
   #keep({ key, bytes }: Wanted): boolean {
     const { cache, expires } = this.#options;
-    const isKept = cache.lease(key, expires(key.path) ? EXPIRING : KEPT);
+    const isKept = cache.lease(key, expires(key.path) ? EXPIRING : this.#lease);
     if (isKept) this.tally.keptBytes += bytes;
     return isKept;
   }

@@ -3,6 +3,9 @@
  *
  * The ring's listing names the files, and the count of their load shows whether it lacks some. If the listing
  * is slow or may lack files, the names that this peer had before count, unless a change has touched the path.
+ *
+ * A mixture of two loads is never ready (`unfinished-files.ts`). A guest that had all of a snapshot directory
+ * stays ready for it while it copies another snapshot: its readers get the missing bytes from the ring.
  */
 import { pollUntil, within, type Clock } from '../../base/clock.ts';
 import { isInPart } from '../../base/model/part.ts';
@@ -20,14 +23,19 @@ import {
   unfinishedLoadOf,
 } from '../../cluster/state/records/loaded-paths.ts';
 import { isOnRing } from '../../cluster/state/records/member.ts';
-import { currentOf, setsAround } from '../../cluster/state/records/snapshot-record.ts';
+import {
+  currentOf,
+  setsAround,
+  snapshotSetAt,
+} from '../../cluster/state/records/snapshot-record.ts';
 import type { FileService } from '../../read/engine/door.ts';
 import { keyOf } from '../../read/engine/sources/segment-slice.ts';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
-import { livePathOf } from '../../base/model/snapshot-path.ts';
+import { livePathOf, snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
 import type { ChangesInForce } from '../../versions/changes-in-force.ts';
 import type { LaterWrites } from '../../read/snapshots/written-files.ts';
+import { unfinishedAmong } from './unfinished-files.ts';
 
 const PAGE_MAX_COUNT = 1000;
 /** Of the paths that are remembered, and of the files of one of them. */
@@ -43,6 +51,8 @@ export interface PathReadinessOptions {
   readonly state: () => ClusterState;
   readonly changes: Pick<ChangesInForce, 'keepCurrent' | 'isWrittenSince'>;
   readonly laterWrites: Pick<LaterWrites, 'list'>;
+  /** Whether this guest reaches the ring, and is on its way to all selected files. Absent on a member. */
+  readonly isCopying?: (() => boolean) | undefined;
   readonly clock: Clock;
 }
 
@@ -64,6 +74,8 @@ interface Probed {
   changeCount: number;
   /** No search has found a file missing since one has found all. */
   wasWhole: boolean;
+  /** The snapshots that the path showed then. */
+  wholeSnapshots?: string;
   /** What that search has found, and when. */
   whole?: { readonly files: readonly FileRecord[]; readonly view: string } | undefined;
 }
@@ -98,7 +110,7 @@ export class PathReadiness {
     if (job) return `no load of ${root} has succeeded yet: job ${job.jobId} is ${job.state}`;
     const probed = this.#probed.use(root) ?? { changeCount: 0, wasWhole: false };
     this.#probed.set(root, probed);
-    const search = (probed.search ??= this.#search(root, probed)
+    const search = (probed.search ??= this.#steadySearch(root, probed)
       .catch((thrown: unknown): Finding => ({ lack: failureText(root, thrown), isUnsure: true }))
       .finally(() => (probed.search = undefined)));
     const first = await within(clock, PATIENCE_MS, search);
@@ -106,19 +118,36 @@ export class PathReadiness {
     return (await this.#hasKnownFiles(root, probed)) ? undefined : (await search).lack;
   }
 
+  /** A search across a switch of snapshots may have compared the files of one with the count of another. */
+  async #steadySearch(root: string, probed: Probed): Promise<Finding> {
+    for (;;) {
+      const shown = this.#snapshotsAt(root);
+      const finding = await this.#search(root, probed);
+      if (shown === this.#snapshotsAt(root)) return finding;
+    }
+  }
+
   async #search(root: string, probed: Probed): Promise<Finding> {
     const { files, state } = this.#options;
+    const shown = this.#snapshotsAt(root);
     const [view, loaded] = [this.#viewOf(root, probed), await this.#loadedAt(root)];
     const found: FileRecord[] = [];
-    let [count, hasGaps] = [0, false];
+    let [count, hasGaps, isSwitching] = [0, false, false];
     for (let after: string | undefined, isDone = false; !isDone;) {
       const { wasWhole } = probed;
       const page = await files.list({ root, after, limit: PAGE_MAX_COUNT, check: !wasWhole });
       const silent = page.unanswered?.map((id) => state().members.get(id));
       const member = page.isComplete ? undefined : silent?.find((each) => each && isOnRing(each));
+      const mixture = await this.#mixtureAmong(root, page.files);
+      if (mixture !== undefined) {
+        probed.whole = undefined;
+        return { lack: mixture };
+      }
       for (const record of page.files) {
         if (++count <= FILE_MAX_COUNT) found.push(record);
         if (await this.#has(record)) continue;
+        isSwitching = record.snapshot !== undefined && this.#isSwitching(root, probed);
+        if (isSwitching) continue;
         [probed.wasWhole, probed.whole] = [false, undefined];
         return { lack: `this peer does not have all of ${record.path}` };
       }
@@ -135,13 +164,42 @@ export class PathReadiness {
       const lack = `only ${String(count)} of the ${String(loaded.fileCount)} files that job ${loaded.jobId} has loaded are still cached: load ${root} again`;
       return { lack, isUnsure: true };
     }
-    probed.wasWhole = true;
+    if (isSwitching) return {};
+    [probed.wasWhole, probed.wholeSnapshots] = [true, shown];
     if (!hasGaps && count === found.length) probed.whole = { files: found, view };
     return {};
   }
 
+  async #mixtureAmong(root: string, files: readonly FileRecord[]): Promise<string | undefined> {
+    const { state, clock } = this.#options;
+    const find = () => unfinishedAmong(state(), root, files);
+    const first = find();
+    if (!first) return undefined;
+    if (first.load?.state === 'VERIFYING') await pollUntil(clock, 2 * PATIENCE_MS, () => !find());
+    const file = find();
+    const cause = file?.load ? `job ${file.load.jobId} is ${file.load.state}` : 'a load runs';
+    return file && `${root} is a mixture of two loads: ${file.path} is new, and ${cause}`;
+  }
+
+  #isSwitching(root: string, { wasWhole, wholeSnapshots }: Probed): boolean {
+    const { state, isCopying } = this.#options;
+    if (!wasWhole || snapshotPlaceOf(root) || isCopying?.() !== true) return false;
+    // On a small disk the next snapshot takes the room of the current one.
+    const isNextComing = activeJobsAround(state(), root).some(({ spec }) => spec.snapshot);
+    return isNextComing || wholeSnapshots !== this.#snapshotsAt(root);
+  }
+
+  #snapshotsAt(root: string): string {
+    return setsAround(this.#options.state(), livePathOf(root))
+      .map(({ current }) => current)
+      .join();
+  }
+
   /** Asks no other peer. */
   async #hasKnownFiles(root: string, probed: Probed): Promise<boolean> {
+    const state = this.#options.state();
+    // A load replaces files without a change of the state.
+    if (!snapshotSetAt(state, root) && activeJobsAround(state, root).length > 0) return false;
     const { whole } = probed;
     const files = whole?.view === this.#viewOf(root, probed) ? whole.files : [];
     for (const record of files) if (!(await this.#has(record))) return false;
@@ -154,8 +212,7 @@ export class PathReadiness {
     const live = livePathOf(root);
     const jobs = activeJobsAround(state, live).flatMap((job) => [job.id, job.run, job.state]);
     const loads = recordsAround(state, live).flatMap((it) => [it.jobId, it.number, it.state]);
-    const shown = setsAround(state, live).map(({ current }) => current);
-    return [changeCount, ...jobs, ...loads, ...shown].join();
+    return [changeCount, ...jobs, ...loads, this.#snapshotsAt(root)].join();
   }
 
   /** Undefined if the last load has also counted files outside the path, or a client has written there since. */
@@ -174,7 +231,8 @@ export class PathReadiness {
     if (!load?.paths.every((path) => isWithin(root, path))) return undefined;
     const { jobId, fileCount, proof } = load;
     if (changes.isWrittenSince(proof, root)) return undefined;
-    return { jobId, fileCount: fileCount - proof.removedCount };
+    // Files that an unfinished load has removed are missing.
+    return { jobId, fileCount: fileCount - (load === around.at(-1) ? 0 : proof.removedCount) };
   }
 
   async #has(record: FileRecord): Promise<boolean> {

@@ -49,6 +49,8 @@ interface Reading {
 export interface GuestParts {
   readonly reads: Pick<RecordSearchOptions, 'guest' | 'guestNames'>;
   readonly copy: NonNullable<OwnCache['copy']>;
+  /** Whether selected files are on their way from the ring. */
+  readonly isCopying: () => boolean;
   /** Begins to copy what selects the guest. To be called when the cache knows all its segments. */
   readonly start: () => void;
 }
@@ -129,6 +131,7 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
   return {
     reads: { guest: new BorrowedRecords(shared), guestNames: names },
     copy: (slice, signal) => copies.forReader(slice, signal),
+    isCopying: () => keeper.isCopying && !context.order.currency.isCutOff,
     start: () => keeper.start(),
   };
 }

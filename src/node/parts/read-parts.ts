@@ -49,6 +49,8 @@ export interface ReadParts {
   readonly sources: MainSources;
   readonly served: ServedRecords;
   readonly readBook: ReadBook;
+  /** As `GuestParts` has it. Undefined on a member. */
+  readonly isCopying: (() => boolean) | undefined;
   /** Serving threads have read these segments, by the number of their entries in the index. */
   readonly noteReads: (entries: Uint32Array, bytes: number) => void;
 }
@@ -280,7 +282,7 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
     hot.servedHere((key) => (read ??= new Set(entries)).has(cache.entryOf(key)));
   };
   const forThreads = { cache, loader, network: readLink, files, watch, copy: guest?.copy };
-  return { files, sources: forThreads, served, noteReads, readBook };
+  return { files, sources: forThreads, served, noteReads, readBook, isCopying: guest?.isCopying };
 }
 
 type ReadCatalog = Pick<FileCatalog, 'get' | 'scan'>;

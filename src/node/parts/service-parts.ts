@@ -168,6 +168,7 @@ export function openServices(context: Context): Services {
     state: readState,
     changes: cluster.changes,
     laterWrites: context.order.laterWrites,
+    isCopying: reads.isCopying,
     clock,
   });
   const sync = new StartSync({

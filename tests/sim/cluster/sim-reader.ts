@@ -55,13 +55,14 @@ export function openReading(parts: ReadingParts): Reading {
     ignoresPins: cluster.guests.follower !== undefined,
   });
   closer.add('retention', () => keeper.close());
-  const reader = openReader(parts, rules);
+  const { reader, isCopying } = openReader(parts, rules);
   const readiness = new PathReadiness({
     ...local,
     files: reader,
     state: () => state.current,
     changes: cluster.changes,
     laterWrites: parts.snapshots.writes,
+    isCopying,
   });
   const cache = new NodeCacheService({
     ...{ ...local, ...cluster, readLink, jobOrder: repair.jobOrder, logger: silentLogger, rules },
@@ -142,5 +143,5 @@ function openReader(
   );
   cluster.changes.keepCurrent(reader);
   guest?.start();
-  return reader;
+  return { reader, isCopying: guest?.isCopying };
 }

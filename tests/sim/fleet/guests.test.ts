@@ -119,8 +119,8 @@ class Scene extends Fleet {
     return this.settle('a write', write());
   }
 
-  lackAt({ services }: FleetPeer): Promise<string | undefined> {
-    return this.settle('a probe', services!.readiness.lackOf(ROOT));
+  lackAt({ services }: FleetPeer, path = ROOT): Promise<string | undefined> {
+    return this.settle('a probe', services!.readiness.lackOf(path));
   }
 
   async readAll(peer: FleetPeer): Promise<string> {
@@ -725,5 +725,67 @@ test.serial(
       heirs.some((it) => it.services!.cluster.guests.host!.list().length > 0),
     );
     t.is(await scene.read(guest), 1);
+  },
+);
+
+test.serial('guests: neither they nor members are ready for a mixture of two loads', async (t) => {
+  const scene = await open(t);
+  const peers = [await scene.guest(), scene.leader!];
+  const { ufs } = scene.world;
+  const lacksAfter = async (state: string, fields: Partial<JobSpec> = {}) => {
+    const job = await scene.load({ on: ['*'], ...fields });
+    t.is(job.state, state);
+    await scene.expire(job);
+    await scene.pass(1000);
+    const lacks = [await scene.lackAt(peers[0]!), await scene.lackAt(peers[1]!)];
+    return lacks
+      .map((lack) => lack?.replace(/.* is a (mixture) .* is FAILED/, '$1') ?? 'ready')
+      .join();
+  };
+  t.is(await lacksAfter('SUCCEEDED'), 'ready,ready');
+  ufs.put(FILE, Buffer.alloc(FILE_BYTES, 2));
+  ufs.refusals.set(FILE, 'ufs_forbidden');
+  t.is(await lacksAfter('FAILED'), 'ready,ready', 'it has replaced nothing');
+  scene.put(2);
+  t.is(await lacksAfter('FAILED'), 'mixture,mixture');
+  t.is(await lacksAfter('FAILED'), 'mixture,mixture');
+  t.is(await lacksAfter('SUCCEEDED', { include: ['1'] }), 'mixture,mixture');
+  ufs.refusals.clear();
+  t.is(await lacksAfter('SUCCEEDED'), 'ready,ready');
+});
+
+test.serial(
+  'guests: one stays ready while it copies the next snapshot, unless that fails',
+  async (t) => {
+    const scene = await open(t);
+    const guest = await scene.guest();
+    const kind = { snapshot: true, keepSnapshots: 2 } as const;
+    await scene.load({ on: POOL, ...kind });
+    t.is(await scene.lackAt(guest), undefined);
+    const { cache } = guest;
+    const reserve = cache.reserve.bind(cache);
+    const { leasedBytes } = cache.usage();
+    let goOn = (): void => undefined;
+    const held = new Promise<void>((resolve) => (goOn = resolve));
+    cache.reserveNow = () => undefined;
+    cache.reserve = (...asked) => held.then(() => reserve(...asked));
+    scene.put(2);
+    await scene.load(kind);
+    await scene.pass(500);
+    const versioned = `${ROOT}/.snapshot/${scene.ring.cluster.state.current.snapshots.get(ROOT)!.current}`;
+    t.deepEqual([await scene.lackAt(guest), cache.usage().leasedBytes], [undefined, leasedBytes]);
+    t.regex((await scene.lackAt(guest, versioned)) ?? '', /does not have all/);
+    goOn();
+    await scene.pass(1000);
+    t.deepEqual(
+      [await scene.lackAt(guest, versioned), cache.usage().leasedBytes],
+      [undefined, leasedBytes],
+    );
+
+    cache.reserve = () => Promise.reject(new Error('it is stuck'));
+    scene.put(3);
+    await scene.load(kind);
+    await scene.pass(6000);
+    t.regex((await scene.lackAt(guest)) ?? '', /does not have all/);
   },
 );
