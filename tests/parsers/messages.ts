@@ -1,4 +1,5 @@
 /** What peers say to each other, and to a folder on their host. */
+import { formatOpened, parseOpened } from '../../src/base/http/opened-version.ts';
 import assert from 'node:assert/strict';
 import { randomInt } from '../../src/base/random.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../src/cache/segment-cache.ts';
@@ -277,6 +278,22 @@ export const PLACE_RESPONSE: Parser = {
         }
         return response;
       },
+    };
+  },
+};
+
+export const OPENED_VERSION: Parser = {
+  words: [' ', '-1', '1e3', '9'.repeat(16), '=', '\xff'],
+  draw(random) {
+    const expected = {
+      sizeBytes: oneOf(random, [1, 2 ** 40]),
+      segmentSizeBytes: oneOf(random, [0, 2 ** 23]),
+      version: oneOf(random, ['"a-2"', 'W/"ä b"']),
+    };
+    return {
+      bytes: Buffer.from(formatOpened(expected)),
+      expected,
+      read: (pieces) => parseOpened(Buffer.concat(pieces).toString('latin1')),
     };
   },
 };

@@ -4,6 +4,7 @@ import { CLIENT_XML, INDEX_PAGE, S3_LISTING } from './documents.ts';
 import { AWS_CHUNKS, REQUEST_HEAD, RESPONSE } from './http.ts';
 import {
   LINK_FRAME,
+  OPENED_VERSION,
   PLACE_REQUEST,
   PLACE_RESPONSE,
   RAFT_MESSAGE,
@@ -31,6 +32,7 @@ export const PARSERS: Readonly<Record<string, Parser>> = {
   'a request for segments': SEGMENT_TARGET,
   'a frame of a link in parts': LINK_FRAME,
   'a message of Raft': RAFT_MESSAGE,
+  'the version of an open file': OPENED_VERSION,
   'a request for places': PLACE_REQUEST,
   'a response with places': PLACE_RESPONSE,
 };

@@ -732,7 +732,7 @@ test.serial('guests: neither they nor members are ready for a mixture of two loa
   const scene = await open(t);
   const peers = [await scene.guest(), scene.leader!];
   const { ufs } = scene.world;
-  const lacksAfter = async (state: string, fields: Partial<JobSpec> = {}) => {
+  const lacksAfter = async (state: 'SUCCEEDED' | 'FAILED', fields: Partial<JobSpec> = {}) => {
     const job = await scene.load({ on: ['*'], ...fields });
     t.is(job.state, state);
     await scene.expire(job);
