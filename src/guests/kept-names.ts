@@ -10,7 +10,7 @@ import { isWithin } from '../cluster/state/records/guests.ts';
 import { touches } from '../cluster/state/records/loaded-paths.ts';
 import { isOnRing } from '../cluster/state/records/member.ts';
 import { isDeadSpace, snapshotSetAt } from '../cluster/state/records/snapshot-record.ts';
-import type { GuestNames } from '../read/engine/records/names.ts';
+import type { GuestNames } from '../read/engine/records/record-search.ts';
 import { isSpace, namesInSnapshots, recordsBelow, spacesIn } from '../read/snapshots/spaces.ts';
 import type { GuestMarks, ListedRoot } from '../versions/loads/guest-marks.ts';
 

@@ -18,13 +18,14 @@ import {
 } from '../../cluster/state/records/snapshot-record.ts';
 import type { FilePage } from '../engine/door.ts';
 import type { LevelScan } from '../engine/records/level-scan.ts';
-import { listFiles, type GuestNames, type LeftOut } from '../engine/records/names.ts';
+import { listFiles, type LeftOut } from '../engine/records/names.ts';
 import { recordAtHomes, type ReadNetwork } from '../engine/sources/read-network.ts';
 import type { ReadPlacement } from '../../base/model/placement.ts';
 import { pagesOf } from '../../stores/browse.ts';
 import type { Run } from './runs.ts';
 import { sureCopiesOf, type SnapshotSums } from './snapshot-sums.ts';
 import { scanIn } from './spaces.ts';
+import type { GuestNames } from '../engine/records/record-search.ts';
 
 export interface SnapshotNamesOptions {
   readonly state: () => ClusterState;

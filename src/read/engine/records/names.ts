@@ -8,17 +8,10 @@ import type { ReadPlacement } from '../../../base/model/placement.ts';
 import { LevelFilter, scanLevel, type LevelScan } from './level-scan.ts';
 import type { Standing } from '../../../cluster/state/records/changes.ts';
 import { isSameCopies } from '../../../base/model/copies.ts';
+import type { GuestNames } from './record-search.ts';
 
 /** Most files of one page. A peer sends no more than these, so a larger page would have gaps. */
 const LIST_MAX_COUNT = 1000;
-
-/** The records in the catalogue of a guest. */
-export interface GuestNames {
-  /** Whether the record is the guest's own, and comes before those of the ring. */
-  isChecked(record: FileRecord): boolean;
-  /** Defined if the guest has all records at and below a name, but for those of members that are down. */
-  wholeAt(name: string): Promise<{ readonly unanswered: readonly PeerId[] } | undefined>;
-}
 
 export interface ListParts {
   /** Present on a guest. */

@@ -6,7 +6,7 @@ import { isCorrupt, type FileCatalog, type FileRecord } from '../../../cache/fil
 import type { Standing } from '../../../cluster/state/records/changes.ts';
 import { isHome, recordAtHomes, type ReadNetwork } from '../sources/read-network.ts';
 import type { ReadPlacement } from '../../../base/model/placement.ts';
-import type { ListParts } from './names.ts';
+import type { PeerId } from '../../../base/ids.ts';
 
 export interface KnownChanges {
   /** The paths of all writes that are under way. */
@@ -32,8 +32,17 @@ export interface GuestRecords {
   giveUp(record: FileRecord): Promise<boolean>;
 }
 
-export interface RecordSearchOptions extends Pick<ListParts, 'guestNames'> {
-  /** Present on a guest. */
+/** The records in the catalogue of a guest. */
+export interface GuestNames {
+  /** Whether the record is the guest's own, and comes before those of the ring. */
+  isChecked(record: FileRecord): boolean;
+  /** Defined if the guest has all records at and below a name, but for those of members that are down. */
+  wholeAt(name: string): Promise<{ readonly unanswered: readonly PeerId[] } | undefined>;
+}
+
+export interface RecordSearchOptions {
+  /** Both are present on a guest. */
+  readonly guestNames?: GuestNames | undefined;
   readonly guest?: GuestRecords | undefined;
   readonly catalog: Pick<FileCatalog, 'get'>;
   readonly network: ReadNetwork;
