@@ -59,6 +59,11 @@ requires(mountMissing())(
       await load.succeeds();
       await expectBytesFromCache(t, stage, keys, [peer], second.prefix);
       await cluster.waitFor(verifies, 'repair to restore the copies', WAIT_MS);
+      const [read, fitted] = [stage.addFiles({ count: 2 }), stage.addFiles({ count: 2 })];
+      await expectBytes(t, stage, read.keys, [peer]);
+      t.is((await cli(stage, 'load', fitted.path, '--fit')).exitCode, 0);
+      for (const set of [read, fitted])
+        await expectBytesFromCache(t, stage, set.keys, [peer], set.prefix);
     }
     const isBack = async () => !(await peer.api.metrics()).includes('kind="disk_hangs"');
     await cluster.waitFor(isBack, 'the disk to return', WAIT_MS);

@@ -1,5 +1,5 @@
 /** Reports whether this peer can do its work, with the reasons if it cannot. */
-import { isDiskAilment, type Ailments } from '../../base/ailments.ts';
+import type { Ailments } from '../../base/ailments.ts';
 import { type PeerId, type RaftId, isGuestId } from '../../base/ids.ts';
 import type { SegmentCache } from '../../cache/segment-cache.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
@@ -67,13 +67,12 @@ export class NodeHealthService implements HealthService {
   }
 
   warnings(): readonly string[] {
-    const { self, state, ailments, troubles, currency } = this.#options;
+    const { self, state, cache, ailments, troubles, currency } = this.#options;
     const address = state().members.get(self)?.address ?? self;
-    const ofDisks =
-      ailments
-        ?.list()
-        .filter(isDiskAilment)
-        .map(({ text }) => text) ?? [];
+    const paths = cache.usage().directories.map(({ path }) => path);
+    const ofDisks = (ailments?.list() ?? []).flatMap(({ subject, text }) =>
+      paths.includes(subject) ? text : [],
+    );
     const ofCluster = currency?.isCutOff ? CUT_OFF : undefined;
     return [ofCluster, ...ofDisks, ...(troubles?.() ?? [])].flatMap((text) =>
       text === undefined ? [] : [`peer ${address}: ${text}`],
