@@ -69,3 +69,32 @@ def test_a_guest_on_this_host_is_asked_first(is_guest: bool) -> None:
         url = f"http://127.0.0.1:{server.server_port}"
         readers = Peers(url).readers_of("s3://origin/file")
         assert readers[0] == (url if is_guest else "http://peer:1")
+
+
+def test_a_late_answer_brings_the_ring_without_slow_members(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    members = [
+        {"id": name, "address": f"{name}:1", "weight": 1, "share": 0.5, "self": False}
+        for name in "ab"
+    ]
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            self.send_response(200)
+            self.end_headers()
+            self.wfile.write(json.dumps({"members": members}).encode())
+
+    monkeypatch.setattr("ringload.peers.RING_MIN_AGE_S", 0)
+    monkeypatch.setattr("ringload.peers.RING_MAX_AGE_S", 3600)
+    monkeypatch.setattr("ringload.peers.LATE_S", -1)
+    with HTTPServer(("127.0.0.1", 0), Handler) as server:
+        Thread(target=server.serve_forever, daemon=True).start()
+        peers = Peers(f"127.0.0.1:{server.server_port}")
+        peers.all()
+        members[0]["slow"] = True
+        before = peers.all()
+        peers.call("GET", "/v1/files")
+        after = peers.all()
+        server.shutdown()
+    assert (before, after) == (["http://a:1", "http://b:1"], ["http://b:1"])

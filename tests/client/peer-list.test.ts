@@ -41,3 +41,13 @@ test('PeerList: stays bounded in a large cluster', (t) => {
   t.is(peers.order()[0], 'http://a:1');
   t.is(parsePeer('h'), 'http://h:19999');
 });
+
+test('peer list: a slow member stays last, also after a response, until the others fail', (t) => {
+  const list = new PeerList(['http://a:1']);
+  list.learn(['a:1', 'b:1'], ['a:1']);
+  list.prefer('http://a:1');
+  t.deepEqual(list.order(), ['http://b:1', 'http://a:1']);
+  list.demote('http://b:1');
+  list.learn(['a:1', 'b:1'], ['a:1']);
+  t.deepEqual(list.order(), ['http://a:1', 'http://b:1']);
+});

@@ -152,6 +152,11 @@ test.serial(
     const [two, one] = [scene.store('two'), scene.store('one')];
     const slowMs = await scene.loadMs('two', { replicaCount: 2 });
     await scene.readMs(slow, two.slice(0, 3));
+    const writesMs = await scene.timed(async () => {
+      for (const name of ['a', 'b', 'c'])
+        await (await reader.services!.order.writes.begin([`${MOUNT}/${name}`], 'write')).end(true);
+    });
+    t.assert(writesMs < STALL_MS, 'its reads have got it no lease that writes would wait for');
     await scene.loadMs('one', { replicaCount: 1 });
     scene.store('all');
     await scene.loadMs('all', { replicaCount: 3 });
