@@ -100,7 +100,7 @@ requires(straceMissing())(
     if (!victim) throw new Error('a cluster has peers');
     await using injection = await inject({
       pid: victim.pid,
-      calls: 'fdatasync,pwrite64,pread64',
+      calls: 'fdatasync,pwrite64,pwritev,pread64',
       how: 'error=EIO',
       files: regionFiles(second),
     });

@@ -50,6 +50,8 @@ export const SILENCE_MAX_MS = 8000;
 /** However many other calls end: the page cache, or the sound half of a RAID, may answer those. */
 export const CALL_MAX_MS = 25_000;
 const SYNC_MAX_MS = 120_000;
+/** An offer costs a wake-up, so a thread mostly passes a slot to its own next call. */
+const CALLS_PER_OFFER = 8;
 /** The first two words count ended calls. */
 const [READS, CHANGES, MAJOR, MINOR, IS_MEMORY, WORD_COUNT] = [0, 1, 2, 3, 4, 5] as const;
 const TMPFS = 0x01021994;
@@ -83,6 +85,7 @@ export class IoQueue {
     { endedCount: 0, silentMs: 0 },
     { endedCount: 0, silentMs: 0 },
   ];
+  #passedCount = 0;
   #awaitsOffer = false;
   #timer: NodeJS.Timeout | undefined;
 
@@ -124,7 +127,7 @@ export class IoQueue {
       this.#timer ??= setInterval(() => this.tick(), TICK_MS).unref();
       if (this.#waiting.size === 0 && this.#start(call, false)) return;
       this.#waiting.add(call);
-      this.#serve(false);
+      if (this.#waiting.size === 1 || this.isHung) this.#serve(false);
     });
   }
 
@@ -197,9 +200,10 @@ export class IoQueue {
   #start(call: Call, hasWaited: boolean): boolean {
     const common = this.#common;
     if (this.#isShut) return false;
+    const depth = this.#depth;
     const commonSlot = common ? common.take(false) : 0;
     if (commonSlot === undefined) return false;
-    const slot = this.#slots.take(hasWaited, this.#depth);
+    const slot = this.#slots.take(hasWaited, depth);
     if (slot === undefined) common?.release(commonSlot);
     else void this.#perform(call, slot, commonSlot);
     return slot !== undefined;
@@ -217,12 +221,22 @@ export class IoQueue {
     }
     this.#running.delete(slot);
     Atomics.add(this.memory.words, directionOf(call), 1);
-    this.#common?.release(commonSlot);
-    this.#slots.release(slot);
+    this.#passOn(slot, commonSlot);
     if (!call.isAbandoned) return;
     const waiters = abandoned.get(call) ?? [];
     abandoned.delete(call);
     for (const waiter of waiters) waiter();
+  }
+
+  #passOn(slot: number, commonSlot: number): void {
+    const [next] = this.#waiting;
+    if (next && !this.isHung && ++this.#passedCount % CALLS_PER_OFFER !== 0) {
+      this.#waiting.delete(next);
+      void this.#perform(next, slot, commonSlot);
+    } else {
+      this.#common?.release(commonSlot);
+      this.#slots.release(slot);
+    }
   }
 
   #abandon(call: Call): void {

@@ -33,9 +33,7 @@ const M_ARENA_MAX = -8;
 /** Starts the pool with the size for a peer, unless a module that Node has preloaded has started it. */
 export function startThreadPool(): void {
   const given = poolSize();
-  const areThreadsCheap =
-    addressSpaceLimit() === Infinity ||
-    cFunction('int mallopt(int, int)')?.(M_ARENA_MAX, ARENA_MAX_COUNT) === 1;
+  const areThreadsCheap = addressSpaceLimit() === Infinity || limitArenas();
   process.env[SIZE] = String(areThreadsCheap ? wantedSize() : Math.max(given, POOL_MIN_COUNT));
   const before = namesIn('/proc/self/task').length;
   stat('/', () => undefined);
@@ -77,6 +75,13 @@ function wantedShares({ coreCount, diskCount }: Host): Shares {
     disks: Math.min(8 * coreCount, 32 * Math.max(2, diskCount), 512),
     stores: Math.min(Math.max(24, 4 * coreCount), 128),
   };
+}
+
+/** @returns whether they are few. The variable takes effect before any call can. */
+function limitArenas(): boolean {
+  const given = Number(process.env['MALLOC_ARENA_MAX']);
+  if (given > 0) return given <= ARENA_MAX_COUNT;
+  return cFunction('int mallopt(int, int)')?.(M_ARENA_MAX, ARENA_MAX_COUNT) === 1;
 }
 
 function poolSize(): number {
