@@ -73,6 +73,11 @@ const OTHER_PROGRAMS = {
     programs: ['model-servers', 'llama-cpp', 'fuse'],
     files: ['llama-cpp'],
   },
+  'llama.cpp at guests, while versions change and the ring fails': {
+    seconds: 120,
+    programs: ['model-servers', 'llama-cpp', 'fuse'],
+    files: ['llama-guests'],
+  },
   'programs that write through a folder': {
     seconds: 120,
     programs: ['folder-programs', 'seaweedfs', 'fuse'],

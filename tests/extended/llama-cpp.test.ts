@@ -3,9 +3,8 @@
  * and the hub, which has a tiny model. `install-llama-cpp.sh` and `install-model-servers.sh` install the
  * programs, in place of the guide's first block.
  */
-import { existsSync } from 'node:fs';
-import { readFile, writeFile } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { hashOf } from '../../src/http/auth/access-list.ts';
 import { Folder, lacks } from '../fuse/folder.ts';
 import { freePort } from '../support/free-port.ts';
@@ -15,13 +14,11 @@ import {
   blocksOf,
   follow,
   NO_LOADERS,
-  PYTHON,
   sectionOf,
   unmountBelow,
 } from './support/model-server-page.ts';
+import { modelSaying, NO_SERVER, PROGRAMS } from './support/llama-server.ts';
 
-const PROGRAMS = resolve('.cache/llama-cpp/bin');
-const NO_SERVER = existsSync(PROGRAMS) ? undefined : 'run tests/extended/install-llama-cpp.sh';
 const ANSWER = 'Hello from the cache';
 const WITHOUT_MOUNT = 'llama.cpp without a FUSE mount';
 const TOKEN = 'rl_of-the-server';
@@ -39,10 +36,7 @@ requires(NO_LOADERS ?? NO_SERVER ?? lacks('curl'))(
   async (t) => {
     t.timeout(600_000);
     await using folder = await Folder.create();
-    const script = resolve('tests/extended/support/tiny-gguf.py');
-    await follow(folder, `'${PYTHON}' '${script}' made.gguf ${ANSWER}`);
-    const model = await readFile(join(folder.scratch, 'made.gguf'));
-    await follow(folder, 'rm made.gguf');
+    const model = await modelSaying(folder, ANSWER);
     await using hub = await TestHub.start();
     hub.commit('ggml-org/gemma-3-1b-it-GGUF', {
       'gemma-3-1b-it-Q4_K_M.gguf': model,
