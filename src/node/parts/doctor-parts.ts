@@ -9,6 +9,7 @@ import { isDiskAilment } from '../../base/ailments.ts';
 import { wrong } from '../../admin/doctor/check.ts';
 import { checkDisks } from '../../admin/doctor/io/disk-checks.ts';
 import { checkExposure, checkLimits, checkSending } from '../../admin/doctor/peer-checks.ts';
+import { checkGuestReach, checkOwnReach } from '../../admin/doctor/guest-checks.ts';
 import { checkMounts } from '../../admin/doctor/mount-checks.ts';
 import { checkLookups } from '../../admin/doctor/read-checks.ts';
 import type { ReadBook } from '../../retention/usage/read-book.ts';
@@ -51,6 +52,7 @@ export function openDoctor({
       wrong('access', text, 'correct or replace the file; the peer reads it within seconds'),
     ),
   ];
+  cluster.calls.guestReach.handle(() => checkOwnReach(cluster));
   return new NodeDoctorService({
     ...cluster,
     cluster: services.cluster,
@@ -70,6 +72,7 @@ export function openDoctor({
             clock,
           }),
       ],
+      ['guests', () => checkGuestReach(cluster)],
       ['limits', () => Promise.resolve(checkLimits())],
       ['sending', () => Promise.resolve([checkSending(whyCopying(local.hot))])],
       [
