@@ -14,6 +14,7 @@ import { forgetRemovedMember, markRemoved, stayIdle } from './removal.ts';
 import { exitPastCalls } from '../base/io/disk-queues.ts';
 
 const REMOVED = 'removed from the cluster';
+const NEW_RING = 'the ring was installed anew: this guest starts again, and joins it';
 const AFTER_REMOVAL =
   'the cluster goes on without this peer, after `cluster remove` or `cluster recover`. To join it again, delete the data directory and start the peer with peer.join';
 /** Time for the last log output after all parts are closed. */
@@ -72,7 +73,7 @@ export async function runNode(
 
 /**
  * Runs a peer until the process shall end, and resolves with the exit code; or until the peer shall start
- * again, and resolves with the cluster to join, or `again` if the peer keeps its own.
+ * again, and resolves with the cluster to join, or `again` if its settings name it.
  */
 async function runPeer(
   options: Omit<NodeOptions, 'metrics' | 'env' | 'recentLog'> & { readonly logger: RootLogger },
@@ -97,7 +98,12 @@ async function runPeer(
       version,
     });
     const removed = node.removed.then(() => REMOVED);
-    const end = await Promise.race([stopped, node.failed, removed, node.strayed]);
+    const newRing = node.newRing.then(() => NEW_RING);
+    const end = await Promise.race([stopped, node.failed, removed, node.strayed, newRing]);
+    if (end === NEW_RING) {
+      logger.warn(NEW_RING, { cluster: await node.newRing });
+      return 'again';
+    }
     if (end instanceof Error) {
       const error = toRingloadError(end);
       logger.error('stopping after a failure', { code: error.code, reason: error.message });

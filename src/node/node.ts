@@ -62,6 +62,8 @@ export interface Node extends AsyncDisposable {
   wasAnnounced(): boolean;
   /** Resolves when this peer shall give up its own cluster, which holds nothing, and join another one. */
   readonly strayed: Promise<Home>;
+  /** Resolves when this guest shall start again, because its ring was installed anew. */
+  readonly newRing: Promise<ClusterId>;
   /** Stops and forgets the cluster. Returns false if the cluster holds something by now, and keeps it. */
   leaveCluster(): Promise<boolean>;
   /**
@@ -245,6 +247,10 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     wasAnnounced: () =>
       state.current.members.get(announcement.id)?.generation === announcement.generation,
     strayed: cluster.second.givenUp,
+    newRing:
+      cluster.guests.newRing?.finally(() =>
+        closer.limit({ ...stopTimesOf(options.loaded), responsesMs: 0 }),
+      ) ?? new Promise(() => undefined),
     leaveCluster: async () => {
       await closer.close();
       if (!holdsNothing(state.current)) return false;

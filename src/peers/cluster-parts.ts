@@ -1,5 +1,5 @@
 /** What a peer has once it is connected to its cluster. */
-import type { PeerId } from '../base/ids.ts';
+import type { ClusterId, PeerId } from '../base/ids.ts';
 import type { ChangesInForce } from '../versions/changes-in-force.ts';
 import type { Announcement } from '../cluster/state/records/member.ts';
 import type { PeerNetwork } from '../cluster/peer-network.ts';
@@ -46,6 +46,8 @@ export interface ClusterParts {
   readonly guests: {
     readonly calls: GuestCalls;
     readonly roll: GuestRoll;
+    /** Present on a guest. Resolves when another cluster has taken the place of this one. */
+    readonly newRing?: Promise<ClusterId>;
     /** Present on a member. */
     readonly host?: GuestHost;
     /** Present on a guest. It is also its `consensus`. */

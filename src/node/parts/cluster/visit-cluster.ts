@@ -15,6 +15,7 @@ import {
 } from '../../../cluster/membership/guests/guest-calls.ts';
 import { GuestRoll } from '../../../cluster/membership/guests/guest-roll.ts';
 import { LogFollower } from '../../../cluster/membership/guests/log-follower.ts';
+import { NewRing } from '../../../cluster/membership/guests/new-ring.ts';
 import { LinkKeeper } from '../../../cluster/membership/link-keeper.ts';
 import { AddressBook } from '../../../cluster/membership/member-search.ts';
 import { linkView, RingView } from '../../../cluster/membership/ring-view.ts';
@@ -66,6 +67,13 @@ export async function visitCluster(options: VisitOptions): Promise<ClusterParts>
   book.tell(members);
   if (saved) note(members);
   const { address, zone, labels = [], capacityBytes } = announcement;
+  const newRing = new NewRing({
+    own: clusterId,
+    join: guestCalls.join,
+    addresses: () => addressesToJoin(options),
+    reachesMember: () => network.links().some(({ connected }) => connected),
+    logger,
+  });
   const follower = new LogFollower({
     voters: saved?.voters ?? [],
     calls: guestCalls,
@@ -74,7 +82,10 @@ export async function visitCluster(options: VisitOptions): Promise<ClusterParts>
     facts: { address, zone, labels, capacityBytes, version, startedAtMs: clock.wallMs() },
     named: () => [...book.told, ...book.leadersBeyond(state.current.members)].map(({ id }) => id),
     search: async () => {
-      const found = await askForWelcome(options, guestCalls).catch(() => undefined);
+      const found = await askForWelcome(options, guestCalls).catch((thrown: unknown) => {
+        if (refusalOf(toRingloadError(thrown)) === 'other_cluster') void newRing.check();
+        return undefined;
+      });
       note(found?.members ?? []);
       keeper.refresh();
     },
@@ -131,7 +142,7 @@ export async function visitCluster(options: VisitOptions): Promise<ClusterParts>
     duplicateId: { found: never(), left: never() },
     stopping: new StoppingPeers({ ...shared, state: readState, self: announcement }),
     homes: new HomeListener(calls),
-    guests: { calls: guestCalls, roll, follower, marks },
+    guests: { calls: guestCalls, roll, follower, marks, newRing: newRing.found },
   };
 }
 
@@ -198,10 +209,14 @@ async function untilWelcome(options: FormOptions, calls: GuestCalls): Promise<We
   }
 }
 
+async function addressesToJoin({ joinAddresses, addressesBehind }: FormOptions): Promise<string[]> {
+  return [...joinAddresses, ...((await addressesBehind?.(joinAddresses)) ?? [])];
+}
+
 /** Asks the addresses in turn, from any of them on. @throws the last error, or a lasting refusal */
 async function askForWelcome(options: FormOptions, calls: GuestCalls): Promise<Welcome> {
-  const { joinAddresses, addressesBehind, local, giveUp } = options;
-  const all = [...joinAddresses, ...((await addressesBehind?.(joinAddresses)) ?? [])];
+  const { local, giveUp } = options;
+  const all = await addressesToJoin(options);
   const start = randomInt(local.random(), all.length);
   const errors: RingloadError[] = [];
   for (const address of [...all.slice(start), ...all.slice(0, start)]) {
