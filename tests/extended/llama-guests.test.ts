@@ -3,6 +3,7 @@
  * and probes are asked all the time. After each event the servers lose their pages, and read the model again.
  */
 import { setTimeout as delay } from 'node:timers/promises';
+import { HUB_INDEX_FILE } from '../../src/stores/hub/kind.ts';
 import { copiedBytesOf, ringload } from '../fault/guest-probes.ts';
 import { Folder } from '../fuse/folder.ts';
 import { Cluster } from '../support/cluster.ts';
@@ -158,7 +159,9 @@ requires(NO_LOADERS ?? NO_SERVER ?? (process.getuid?.() === 0 ? undefined : 'roo
 
     const third = await addGuest();
     await cluster.waitFor(() => probe(third), 'the model at the third guest');
-    t.is(await copiedBytesOf(third), modelBytes);
+    const copiedBytes = await copiedBytesOf(third);
+    const index = await third.api.readFile(`${PATH}/${HUB_INDEX_FILE}`);
+    t.is(copiedBytes, modelBytes + index.length);
     await servers.start(third, await mountAt(third), OLD);
     await after('a third guest');
     t.is(await copiedBytesOf(first), 0);

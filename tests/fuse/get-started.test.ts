@@ -2,12 +2,15 @@
 import { readFile } from 'node:fs/promises';
 import { listFuseMounts, unmountDevice } from '../../src/fuse/kernel/system.ts';
 import { DEFAULT_PROGRAM } from '../support/cluster.ts';
+import { IS_CAMPAIGN } from '../support/depth.ts';
 import { freePort } from '../support/free-port.ts';
 import { requires } from '../support/requires.ts';
 import { Folder, lacks, NO_FUSE } from './folder.ts';
 
 const test = requires(NO_FUSE ?? lacks('curl'));
-const PORTS = ['9000', '19999', '20000', '20001', '29998', '29999', '30000'];
+const PORTS = ['9000', '19999', '20000', '20001', '20002', '29998', '29999', '30000', '30001'];
+/** Only the campaign runs it. */
+const GUEST_SECTION = /^## Put a model on a guest$[^]*?(?=^## )/m;
 
 /** A program and no function, so that `$!` is the peer itself. */
 const PRELUDE = `
@@ -18,7 +21,8 @@ trap 'kill $(jobs -pr) 2> /dev/null || true' EXIT
 
 test('get started: three peers load, serve, and lose one of them', async (t) => {
   t.timeout(180_000);
-  const page = await readFile('docs/get-started.md', 'utf8');
+  const whole = await readFile('docs/get-started.md', 'utf8');
+  const page = IS_CAMPAIGN ? whole : whole.replace(GUEST_SECTION, '');
   const ports = new Map<string, number>();
   for (const port of PORTS) ports.set(port, await freePort());
   const commands = [...page.matchAll(/^```sh\n([^]*?)^```$/gm)]
@@ -40,6 +44,7 @@ test('get started: three peers load, serve, and lose one of them', async (t) => 
     t.regex(output, /^2 copies +100%$/m);
     t.regex(output, /part-0002\.safetensors$/m);
     t.regex(output, /^([0-9a-f]{64}) {2}-\n\1 {2}-$/m);
+    if (IS_CAMPAIGN) t.regex(output, /^([0-9a-f]{64}) {2}-$[^]*guests +1 of 1 ha[^]*^\1 {2}-$/m);
   } finally {
     for (const { mountpoint } of listFuseMounts()) {
       if (mountpoint.startsWith(`${folder.scratch}/`)) unmountDevice(mountpoint, true);
