@@ -11,10 +11,12 @@ import type { ChangesInForce } from '../versions/changes-in-force.ts';
 import type { GuestMark, GuestMarks } from '../versions/loads/guest-marks.ts';
 import type { KeptNames } from './kept-names.ts';
 import type { RingCopies } from './ring-copies.ts';
+import type { CopyProgress } from './copy-progress.ts';
 
 const PARALLEL_COUNT = 16;
 
 export interface GuestCheckOptions {
+  readonly progress: Pick<CopyProgress, 'stepped'>;
   readonly marks: GuestMarks;
   readonly names: KeptNames;
   readonly ring: Pick<RingCopies, 'recordsOf' | 'compareFiles'>;
@@ -34,6 +36,7 @@ export async function checkMark(options: GuestCheckOptions, mark: GuestMark): Pr
         (record) => !record.space && changes.loadMarks.names(mark, record),
       );
       await checkRecords(options, mark, marked);
+      options.progress.stepped();
     }
   }
   marks.end(mark);

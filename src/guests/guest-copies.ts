@@ -16,6 +16,7 @@ import { fillOf, keyOf, type SegmentSlice } from '../read/engine/sources/segment
 import { TURN_MAX_MS, type CopyCalls, type Turn } from './copy-calls.ts';
 import type { RingCopies } from './ring-copies.ts';
 import type { OtherGuests } from './other-guests.ts';
+import type { CopyProgress, Failures } from './copy-progress.ts';
 
 /** From this size on a segment is a unit of its own, and is passed on while it arrives. */
 export const FOLLOW_MIN_BYTES = MIB;
@@ -32,6 +33,7 @@ export interface WantedSegment {
 }
 
 export interface GuestCopiesOptions {
+  readonly progress: Pick<CopyProgress, 'stepped' | 'stall' | 'watch'>;
   readonly calls: Pick<CopyCalls, 'turn' | 'progress'>;
   readonly ring: Pick<RingCopies, 'ownersOf' | 'find'>;
   readonly others: Pick<OtherGuests, 'holdersOf'>;
@@ -47,6 +49,14 @@ export interface GuestCopiesOptions {
   /** The data endpoint of this guest, with `https:` if it has a certificate. */
   readonly endpoint: string;
   readonly zone: string;
+}
+
+interface Route {
+  /** The data endpoints to ask before the ring. */
+  readonly guests: readonly string[];
+  readonly isForReader: boolean;
+  /** Present for a segment that others can follow while it arrives. */
+  readonly onBegun: (() => void) | undefined;
 }
 
 export class GuestCopies {
@@ -92,10 +102,7 @@ export class GuestCopies {
   }
 
   /** Gives way to readers. Resolves with the failure of each segment, or undefined if the cache has it. */
-  inBackground(
-    unit: readonly WantedSegment[],
-    signal: StopSignal,
-  ): Promise<(RingloadError | undefined)[]> {
+  inBackground(unit: readonly WantedSegment[], signal: StopSignal): Promise<Failures> {
     return this.#copy(unit, false, signal);
   }
 
@@ -103,46 +110,59 @@ export class GuestCopies {
     unit: readonly WantedSegment[],
     isForReader: boolean,
     signal: StopSignal,
-  ): Promise<(RingloadError | undefined)[]> {
-    const { loader, others, expires } = this.#options;
+  ): Promise<Failures> {
+    const { progress } = this.#options;
     const [first] = unit;
     if (!first) return [];
     const isLarge = fillOf(first).lengthBytes >= FOLLOW_MIN_BYTES;
     const turn =
       isLarge || !isForReader ? this.#takeTurn(first, unit.length, isForReader) : undefined;
-    let failures: (RingloadError | undefined)[] | undefined;
+    let failures: Failures | undefined;
     try {
       const guests = turn ? await unlessAborted(turn.endpoints, signal) : [];
-      let atGuests: Promise<string[]> | undefined;
-      const load = async (segment: WantedSegment): Promise<Failure> => {
-        const request = {
-          ...fillOf(segment),
-          isRepair: !isForReader,
-          ...(isLarge &&
-            turn && { follows: guests.length > 0, isChained: true, onBegun: turn.begin }),
-        };
-        const from = (endpoints: readonly string[], allowUfs = false): Promise<Failure> => {
-          const peerEndpoints = endpoints.map((each) => this.#usable(each));
-          return loader
-            .load({ ...request, peerEndpoints, allowUfs }, signal)
-            .then(() => undefined, toRingloadError);
-        };
-        const { record, holders } = segment;
-        const mayGoOn = (failure: Failure): boolean =>
-          !!failure && !isOwnFault(failure) && !signal.aborted;
-        let failure = await from([...guests, ...this.#endpointsOf(holders)]);
-        if (holders.length > 0 || (!isForReader && expires(record.path))) return failure;
-        if (mayGoOn(failure)) failure = await from(await (atGuests ??= others.holdersOf(record)));
-        if (isForReader || !mayGoOn(failure)) return failure;
-        return this.#filledAtRing(segment, signal).then(from, (thrown: unknown) => {
-          const error = toRingloadError(thrown);
-          return error.code === 'cache_full' ? from([], true) : error;
-        });
-      };
-      return (failures = await Promise.all(unit.map(load)));
+      if (!isForReader) progress.stepped();
+      const onBegun = isLarge ? () => turn?.begin() : undefined;
+      const watched = { keys: unit.map(keyOf), guests, isSelected: !isForReader };
+      return (failures = await progress.watch(watched, signal, (sources, stop) =>
+        this.#load(unit, { guests: sources, isForReader, onBegun }, stop),
+      ));
     } finally {
       turn?.end(failures?.every((failure) => !failure) === true);
     }
+  }
+
+  #load(
+    unit: readonly WantedSegment[],
+    { guests, isForReader, onBegun }: Route,
+    signal: StopSignal,
+  ): Promise<Failures> {
+    const { loader, others, expires } = this.#options;
+    let atGuests: Promise<string[]> | undefined;
+    const load = async (segment: WantedSegment): Promise<Failure> => {
+      const request = {
+        ...fillOf(segment),
+        isRepair: !isForReader,
+        ...(onBegun && { follows: guests.length > 0, isChained: true, onBegun }),
+      };
+      const from = (endpoints: readonly string[], allowUfs = false): Promise<Failure> => {
+        const peerEndpoints = endpoints.map((each) => this.#usable(each));
+        return loader
+          .load({ ...request, peerEndpoints, allowUfs }, signal)
+          .then(() => undefined, toRingloadError);
+      };
+      const { record, holders } = segment;
+      const mayGoOn = (failure: Failure): boolean =>
+        !!failure && !isOwnFault(failure) && !signal.aborted;
+      let failure = await from([...guests, ...this.#endpointsOf(holders)]);
+      if (holders.length > 0 || (!isForReader && expires(record.path))) return failure;
+      if (mayGoOn(failure)) failure = await from(await (atGuests ??= others.holdersOf(record)));
+      if (isForReader || !mayGoOn(failure)) return failure;
+      return this.#filledAtRing(segment, signal).then(from, (thrown: unknown) => {
+        const error = toRingloadError(thrown);
+        return error.code === 'cache_full' ? from([], true) : error;
+      });
+    };
+    return Promise.all(unit.map(load));
   }
 
   #endpointsOf(peers: readonly PeerId[]): string[] {
@@ -165,9 +185,10 @@ export class GuestCopies {
     return this.#endpointsOf(filler ? [filler] : []);
   }
 
-  /** Undefined: this guest is at the unit already, or no owner can be asked. */
+  /** Undefined: this guest is at the unit already, others would wait for it in vain, or no owner can be asked. */
   #takeTurn(first: WantedSegment, count: number, isForReader: boolean) {
-    const { calls, ring, loader, placement, endpoint, zone } = this.#options;
+    const { calls, ring, loader, placement, endpoint, zone, progress } = this.#options;
+    if (progress.stall !== undefined) return undefined;
     const key = keyOf(first);
     const name = segmentName(key);
     const owner = ring

@@ -12,8 +12,10 @@ import { jobId } from '../base/ids.ts';
 import type { GuestMarks } from '../versions/loads/guest-marks.ts';
 import type { KeptNames } from './kept-names.ts';
 import { isTouchedByLoad } from '../cluster/state/records/loaded-paths.ts';
+import type { CopyProgress } from './copy-progress.ts';
 
 export interface GuestFreesOptions {
+  readonly progress: Pick<CopyProgress, 'stepped'>;
   readonly cache: Pick<SegmentCache, 'segments' | 'drop'>;
   readonly ring: Pick<RingCopies, 'compare' | 'recordsOf'>;
   readonly names: KeptNames;
@@ -41,6 +43,7 @@ export async function carryOutFrees(options: GuestFreesOptions): Promise<void> {
       batch.filter(({ key }) => covers(key.path)),
     );
     await Promise.all(covered.map(({ key }) => cache.drop(key)));
+    options.progress.stepped();
   }
   marks.update({
     lastFree,

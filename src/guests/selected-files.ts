@@ -32,6 +32,7 @@ import type { GuestMarks, ListedRoot } from '../versions/loads/guest-marks.ts';
 import { onRingAmong, type KeptNames } from './kept-names.ts';
 import type { OtherGuests } from './other-guests.ts';
 import type { RingCopies } from './ring-copies.ts';
+import type { CopyProgress } from './copy-progress.ts';
 
 const PAGE_MAX_COUNT = 1000;
 
@@ -47,6 +48,7 @@ export interface Scope {
 }
 
 export interface SelectedFilesOptions {
+  readonly progress: Pick<CopyProgress, 'stepped'>;
   readonly state: { readonly current: ClusterState };
   readonly changes: Pick<ChangesInForce, 'isWrittenSince' | 'isFreed'>;
   readonly labels: readonly string[];
@@ -206,7 +208,8 @@ export class SelectedFiles {
 
   /** A file selects this guest by its record, or is one that a selection follows. */
   async #selectedAmong(records: readonly FileRecord[], { isOfFill }: Scope): Promise<FileRecord[]> {
-    const { labels, state, changes, laterWrites } = this.#options;
+    const { labels, state, changes, laterWrites, progress } = this.#options;
+    progress.stepped();
     const selected: FileRecord[] = [];
     for (const record of records) {
       const { path, space, on = [] } = record;

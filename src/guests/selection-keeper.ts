@@ -30,12 +30,15 @@ import {
   type Scope,
   type SelectedFilesOptions,
 } from './selected-files.ts';
+import type { CopyProgress } from './copy-progress.ts';
 
 const RETRY_MIN_MS = 500;
 const RETRY_MAX_MS = 300_000;
 /** A load hears of missed copies after so many walks. */
 const FILL_ATTEMPT_COUNT = 4;
 const FILL_HOLD_MS = 500;
+/** A guest that was stalled before a load gets so long for that load, whose files it may be able to copy. */
+const FILL_TRIAL_MS = 5000;
 const OUTDATED = new RingloadError('cancelled', 'the selected files have changed');
 
 type FillState =
@@ -44,6 +47,7 @@ type FillState =
 
 export interface SelectionKeeperOptions
   extends SelectionWalkOptions, SelectedFilesOptions, GuestCheckOptions {
+  readonly progress: CopyProgress;
   readonly cache: SelectionWalkOptions['cache'] & GuestFreesOptions['cache'];
   readonly ring: RingCopies;
   readonly changes: GuestCheckOptions['changes'];
@@ -60,6 +64,7 @@ export interface SelectionKeeperOptions
 interface Fill {
   readonly name: string;
   readonly scope: Scope;
+  readonly beganMs: number;
   readonly ended: Promise<void>;
   readonly end: () => void;
   result: FillState;
@@ -82,7 +87,7 @@ export class SelectionKeeper {
   #running: Promise<void> | undefined;
 
   constructor(options: SelectionKeeperOptions) {
-    const { state, marks, fillCall, clock } = options;
+    const { state, marks, fillCall, progress, clock } = options;
     this.#options = options;
     let before = state.current;
     this.#unfollow = state.onChange((next, { isSnapshot }) => {
@@ -92,9 +97,13 @@ export class SelectionKeeper {
     marks.onMark = ({ paths }) => this.#changed(state.current, paths);
     fillCall.handle(async ({ jobId, run, pass, index = 0 }) => {
       const fill = state.lastEntry < index ? undefined : this.#fillOf(jobId, run, pass);
-      if (fill) await within(clock, FILL_HOLD_MS, fill.ended);
-      return fill?.result ?? { state: 'copying' };
+      if (!fill) return { state: 'copying' };
+      await within(clock, FILL_HOLD_MS, fill.ended);
+      const isOverdue = isCopying(fill) && clock.nowMs() - fill.beganMs > FILL_TRIAL_MS;
+      const reason = isOverdue ? progress.stall : undefined;
+      return reason === undefined ? fill.result : { state: 'incomplete', reason };
     });
+    progress.isAwaited = () => [...this.#fills.values()].some(isCopying);
   }
 
   /** That of the last walk, until the one that runs has got further. */
@@ -114,7 +123,8 @@ export class SelectionKeeper {
     const hasWork =
       this.#isWalkDue ||
       [...this.#fills.values()].some(({ result }) => result.state === 'complete');
-    return hasWork && this.#failureCount < FILL_ATTEMPT_COUNT;
+    const isStalled = this.#options.progress.stall !== undefined;
+    return hasWork && !isStalled && this.#failureCount < FILL_ATTEMPT_COUNT;
   }
 
   /** What is wrong with the cache, other than its size. */
@@ -155,7 +165,15 @@ export class SelectionKeeper {
     let end = (): void => undefined;
     const ended = new Promise<void>((resolve) => (end = resolve));
     const scope: Scope = { paths, space: spaceOfPass(job, pass), isOfFill: true };
-    const fill: Fill = { name, scope, ended, end, result: { state: 'copying' }, attemptCount: 0 };
+    const fill: Fill = {
+      name,
+      scope,
+      beganMs: this.#options.clock.nowMs(),
+      ended,
+      end,
+      result: { state: 'copying' },
+      attemptCount: 0,
+    };
     this.#fills.set(jobId, fill);
     this.#walkAgain();
     return fill;
@@ -227,7 +245,7 @@ export class SelectionKeeper {
   }
 
   async #walkAll(signal: StopSignal): Promise<boolean> {
-    const { logger } = this.#options;
+    const { progress, logger } = this.#options;
     const selected = new SelectedFiles(this.#options, signal);
     const fills = [...this.#fills.values()].reverse();
     const scopes = await selected.scopes();
@@ -247,6 +265,8 @@ export class SelectionKeeper {
         .take(selected.pagesOf(scope))
         .then(() => unlisted.get(scope), toRingloadError);
       signal.throwIfAborted();
+      // A member that is silent is no fault of this guest, which may well have all files.
+      if (thrown && !thrown.retryable) walk.obstacle ??= thrown;
       const bytes = walk.tally.missedBytes - missedBytes;
       const missed = `${formatSize(bytes)} were not copied: ${walk.failure?.message ?? 'evicted'}`;
       const failure = thrown?.message ?? (bytes > 0 ? missed : undefined);
@@ -260,12 +280,14 @@ export class SelectionKeeper {
         endFill(fill, keptOutSince(before, walk), failure);
       }
       // These come first, so the next attempt does not wait for older selections.
-      if (fills.some(({ result }) => result.state === 'copying')) return false;
+      if (fills.some(isCopying)) return false;
       for (const scope of scopes) await take(scope);
       walk.releaseEarlier();
     } finally {
       walk.end();
     }
+    if (walk.obstacle) progress.failed(walk.obstacle);
+    else progress.succeeded();
     const { selectedBytes, leftOutBytes, refusedBytes } = (this.#lastWalk = walk).tally;
     if (refusedBytes > 0)
       logger.warn('this guest cannot store selected files', { refusedBytes, reason: walk.fault });
@@ -287,6 +309,10 @@ function keptOutSince(before: WalkTally, { tally, fault = '' }: SelectionWalk): 
     refusedBytes > 0 ? `it cannot store ${formatSize(refusedBytes)}: ${fault}` : [],
     leftOutBytes > 0 ? `it has no room for ${formatSize(leftOutBytes)}` : [],
   ].flat();
+}
+
+function isCopying({ result }: Fill): boolean {
+  return result.state === 'copying';
 }
 
 function endFill(fill: Fill, keptOut: readonly string[], failure: string | undefined): void {

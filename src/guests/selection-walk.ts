@@ -19,6 +19,7 @@ import {
 } from '../cache/segment-cache.ts';
 import { FOLLOW_MIN_BYTES, type GuestCopies, type WantedSegment } from './guest-copies.ts';
 import { KEY_MAX_COUNT, type RingCopies } from './ring-copies.ts';
+import type { CopyProgress } from './copy-progress.ts';
 
 const PARALLEL_COUNT = 4;
 /** Of a unit of small segments. */
@@ -30,6 +31,7 @@ const KEPT = 'guest';
 const EXPIRING = 'guest-walk' as JobId;
 
 export interface SelectionWalkOptions {
+  readonly progress: Pick<CopyProgress, 'failed'>;
   readonly cache: Pick<SegmentCache, 'lease' | 'releaseLease'> & {
     leasesOf(key: SegmentKey): readonly JobId[];
     leaseHolders(): ReadonlySet<JobId>;
@@ -71,6 +73,8 @@ export class SelectionWalk {
   fault: string | undefined;
   /** The last reason for which a copy has failed. */
   failure: RingloadError | undefined;
+  /** The first reason for which a file is missing that the guest should have, and has room for. */
+  obstacle: RingloadError | undefined;
   readonly #options: SelectionWalkOptions;
   readonly #signal: StopSignal;
   readonly #lease: JobId;
@@ -175,6 +179,9 @@ export class SelectionWalk {
       this.#isFull ||= hasNoRoom && !this.#options.hasQuota(segment.key.path);
       if (hasNoRoom) this.#leaveOut(segment.bytes);
       else this.tally.missedBytes += segment.bytes;
+      const hasExpired = failure?.code === 'not_found' && this.#options.expires(segment.key.path);
+      if (failure && !hasNoRoom && !hasExpired && !this.#signal.aborted)
+        this.#options.progress.failed((this.obstacle ??= failure));
     }
   }
 

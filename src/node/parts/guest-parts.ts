@@ -4,6 +4,7 @@ import type { Logger } from '../../base/logger.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import type { RulesInForce } from '../../cluster/state/rule-book.ts';
 import { COPY_CALLS } from '../../guests/copy-calls.ts';
+import { CopyProgress } from '../../guests/copy-progress.ts';
 import { CopyTurns } from '../../guests/copy-turns.ts';
 import { GuestCopies } from '../../guests/guest-copies.ts';
 import { RingCopies } from '../../guests/ring-copies.ts';
@@ -78,7 +79,9 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
   const endpoint = context.usesTls ? dataEndpoint.replace(/^http:/, 'https:') : dataEndpoint;
   const expires = (path: string): boolean => rules.book.effective(path).ttlMs !== undefined;
   const others = new OtherGuests({ ...shared, self: cluster.self, endpoint });
+  const progress = closer.own('progress of copies', openProgress(context));
   const copies = new GuestCopies({
+    progress,
     calls,
     ring,
     loader,
@@ -95,6 +98,7 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     ...shared,
     ring,
     copies,
+    progress,
     others,
     laterWrites,
     labels,
@@ -134,6 +138,16 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     isCopying: () => keeper.isCopying && !context.order.currency.isCutOff,
     start: () => keeper.start(),
   };
+}
+
+function openProgress({ local, cluster }: Context): CopyProgress {
+  const kind = 'guest_stalled';
+  const subject = cluster.announcement.address;
+  const remedy = 'check its disk, and its way to the data ports of the members; it keeps trying';
+  return new CopyProgress({
+    ...local,
+    onVerdict: (text) => local.ailments.report(kind, text ? [{ kind, subject, text, remedy }] : []),
+  });
 }
 
 function roomOf(capacityBytes: number, regionSizeBytes: number): number {

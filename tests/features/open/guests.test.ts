@@ -67,7 +67,7 @@ step(
     t.is((await copiedBytesOf(first)) - before, 3 * SEGMENT_BYTES);
     t.is(stage.origin.sentBytesOf(key), 3 * SEGMENT_BYTES);
     const used = await stage.cluster.waitFor(async () => {
-      const { paths } = (await member(stage).api.json('GET', '/v1/cache/usage')) as Usage;
+      const { paths } = await member(stage).api.json<Usage>('GET', '/v1/cache/usage');
       const row = paths.find(({ path }) => path === files.path);
       return row && row.hitBytes + row.storeBytes >= 9 * SEGMENT_BYTES && row;
     }, 'the reads at the guest in the usage');

@@ -782,6 +782,16 @@ test.serial(
       [undefined, leasedBytes],
     );
 
+    const hung = new Promise<void>((resolve) => (goOn = resolve));
+    cache.reserve = (...asked) => hung.then(() => reserve(...asked));
+    scene.put(4);
+    await scene.load({ on: POOL, ...kind });
+    await scene.pass(500);
+    t.regex((await scene.lackAt(guest)) ?? '', /does not have all/);
+    goOn();
+    await scene.pass(1000);
+    t.is(await scene.lackAt(guest), undefined);
+
     cache.reserve = () => Promise.reject(new Error('it is stuck'));
     scene.put(3);
     await scene.load(kind);
@@ -789,3 +799,43 @@ test.serial(
     t.regex((await scene.lackAt(guest)) ?? '', /does not have all/);
   },
 );
+
+test.serial('guests: one without progress is named and left behind, and recovers', async (t) => {
+  const scene = await open(t);
+  const [stuck, healthy] = [await scene.guest(), await scene.guest()];
+  const { cache } = stuck;
+  const reserve = cache.reserve.bind(cache);
+  let release = (): void => undefined;
+  const released = new Promise<void>((resolve) => (release = resolve));
+  cache.reserveNow = () => undefined;
+  cache.reserve = (...given) => released.then(() => reserve(...given));
+  const named = async () => {
+    await scene.pass(3000);
+    const checks = checkCluster(await scene.settle('a status', scene.ring.admin.view()), new Map());
+    return checks.filter(({ level }) => level === 'wrong').map(({ text }) => text);
+  };
+  for (const maxMs of [25_000, 7000]) {
+    const { state, guests, warning = '', elapsedMs } = await scene.load({ on: POOL });
+    t.like({ state, ...guests }, { state: 'SUCCEEDED', completeCount: 1, incompleteCount: 1 });
+    t.regex(warning, /p3 lacks files: its copies make no progress/);
+    t.true(elapsedMs < maxMs, String(elapsedMs));
+    t.is(await scene.lackAt(healthy), undefined);
+    t.deepEqual(await named(), ['guest p3: its copies make no progress: they wait for its disk']);
+  }
+  release();
+  t.deepEqual([await named(), await scene.lackAt(stuck)], [[], undefined]);
+});
+
+test.serial('guests: one that sends nothing is waited for once', async (t) => {
+  const scene = await open(t);
+  const mute = await scene.guest();
+  for (const path of [ROOT, `${MOUNT}/other`]) {
+    scene.put(1, path);
+    await scene.load({ path, on: POOL });
+  }
+  let askedCount = 0;
+  mute.endpoint!.open = () => new Promise(() => (askedCount += 1));
+  const late = await scene.guest();
+  await scene.pass(6000);
+  t.deepEqual([segmentsAt(late), askedCount], [2 * SEGMENT_COUNT, SEGMENT_COUNT]);
+});

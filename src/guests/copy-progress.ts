@@ -1,0 +1,137 @@
+/**
+ * Judges whether the copies of a guest get on, so that a guest that is stuck holds up nobody.
+ *
+ * - A guest is *stalled* if it has selected files to copy, and has made no progress for a while. Bytes that
+ *   arrive are progress. So are listings and comparisons, unless the guest is stalled, or its last copy has failed.
+ * - Another guest that sends nothing is left for the next source, and is passed over for a while.
+ *
+ * Time is counted in ticks, so a process that stands still blames neither itself nor its sources.
+ */
+import { repeat, type Clock, type Timer } from '../base/clock.ts';
+import { RingloadError } from '../base/errors.ts';
+import { StopController, type StopSignal } from '../base/stop-signal.ts';
+import type { SegmentKey } from '../cache/segment-cache.ts';
+import { SilentPeers } from '../load/fill/peers/silent-peers.ts';
+import type { SegmentLoader } from '../load/fill/segment-loader.ts';
+
+const TICK_MS = 1000;
+const STALL_TICKS = 20;
+/** Shorter than the timeout of a connection, after which a copy would go on without naming the source. */
+const SOURCE_TICKS = 4;
+const PASS_OVER_MS = 60_000;
+const SILENT_SOURCE = new RingloadError('deadline_exceeded', 'another guest sends nothing');
+
+export interface CopyProgressOptions {
+  readonly loader: Pick<SegmentLoader, 'receivedBytesOf' | 'isLoading' | 'waitsForCache'>;
+  /** Called at each tick with {@link CopyProgress.stall}. */
+  readonly onVerdict: (stall: string | undefined) => void;
+  readonly clock: Clock;
+}
+
+export interface WatchedUnit {
+  readonly keys: readonly SegmentKey[];
+  /** The data endpoints of the guests to ask before the ring. */
+  readonly guests: readonly string[];
+  /** False: a reader has asked for it. */
+  readonly isSelected: boolean;
+}
+
+interface Attempt extends WatchedUnit {
+  readonly stop: StopController;
+  /** Grows with the bytes that arrive, and with the segments that end. */
+  reached: number;
+  quietTicks: number;
+}
+
+/** For each segment; undefined if the cache has it. */
+export type Failures = (RingloadError | undefined)[];
+
+export class CopyProgress {
+  /** Whether a load waits for this guest. */
+  isAwaited: () => boolean = () => false;
+  readonly #options: CopyProgressOptions;
+  readonly #attempts = new Set<Attempt>();
+  readonly #sources: SilentPeers;
+  readonly #timer: Timer;
+  #quietTicks = 0;
+  #failure: string | undefined;
+
+  constructor(options: CopyProgressOptions) {
+    this.#options = options;
+    this.#sources = new SilentPeers(options.clock, PASS_OVER_MS);
+    this.#timer = repeat(options.clock, TICK_MS, () => this.#tick());
+  }
+
+  /** Why this guest is stalled, or undefined if it is not. */
+  get stall(): string | undefined {
+    if (this.#quietTicks < STALL_TICKS) return undefined;
+    const wait = this.#options.loader.waitsForCache ? 'its disk' : 'other peers or its disk';
+    return `its copies make no progress: ${this.#failure ?? `they wait for ${wait}`}`;
+  }
+
+  /** A listing, a comparison or the wait for a source has ended. */
+  stepped(): void {
+    if (this.#failure === undefined && this.stall === undefined) this.#quietTicks = 0;
+  }
+
+  failed({ message }: RingloadError): void {
+    this.#failure = message;
+  }
+
+  /** A segment has arrived, or none is missing. */
+  succeeded(): void {
+    this.#quietTicks = 0;
+    this.#failure = undefined;
+  }
+
+  /** Runs `copy`, and runs it again without each guest that stays silent. */
+  async watch(
+    unit: WatchedUnit,
+    signal: StopSignal,
+    copy: (guests: readonly string[], signal: StopSignal) => Promise<Failures>,
+  ): Promise<Failures> {
+    const first = unit.guests.findIndex((guest) => this.#sources.mayAsk(guest));
+    const guests = first < 0 ? [] : unit.guests.slice(first);
+    const stop = new StopController();
+    const abort = (): void => stop.abort(signal.reason);
+    signal.addEventListener('abort', abort);
+    if (signal.aborted) abort();
+    const attempt = { ...unit, guests, stop, reached: 0, quietTicks: 0 };
+    this.#attempts.add(attempt);
+    const failures = await copy(guests, stop).finally(() => {
+      this.#attempts.delete(attempt);
+      signal.removeEventListener('abort', abort);
+    });
+    if (signal.aborted) return failures;
+    const [source, ...further] = guests;
+    if (source !== undefined && stop.aborted) {
+      this.#sources.timedOut(source);
+      return this.watch({ ...unit, guests: further }, signal, copy);
+    }
+    if (source !== undefined) this.#sources.responded(source);
+    if (unit.isSelected && failures.includes(undefined)) this.succeeded();
+    return failures;
+  }
+
+  close(): void {
+    this.#timer.cancel();
+  }
+
+  #tick(): void {
+    const { loader, onVerdict } = this.#options;
+    const isCopying = [...this.#attempts].some(({ isSelected }) => isSelected);
+    const hasWork = isCopying || this.#failure !== undefined || this.isAwaited();
+    this.#quietTicks = hasWork ? this.#quietTicks + 1 : 0;
+    for (const attempt of this.#attempts) {
+      const bytes = attempt.keys.reduce((sum, key) => sum + (loader.receivedBytesOf(key) ?? 0), 0);
+      const reached = bytes + attempt.keys.filter((key) => !loader.isLoading(key)).length;
+      const hasGrown = reached > attempt.reached;
+      if (hasGrown && bytes > 0 && attempt.isSelected) this.#quietTicks = 0;
+      attempt.reached = reached;
+      attempt.quietTicks = hasGrown ? 0 : attempt.quietTicks + 1;
+      if (attempt.quietTicks >= SOURCE_TICKS && attempt.guests.length > 0)
+        attempt.stop.abort(SILENT_SOURCE);
+    }
+    onVerdict(this.stall);
+  }
+}
