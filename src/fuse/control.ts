@@ -16,6 +16,7 @@ import {
   DEVICE_FD,
   LOCKS_FD,
   type FuseSettings,
+  SPARE_FD,
   STATUS_NAME,
   TABLE_FD,
 } from './settings.ts';
@@ -110,7 +111,7 @@ export async function runKeeper(settings: FuseSettings): Promise<void> {
     if (process.connected) process.send?.(message, () => undefined);
   };
   try {
-    await keep(settings, () => report({}), [DEVICE_FD, TABLE_FD, LOCKS_FD]);
+    await keep(settings, () => report({}), [DEVICE_FD, TABLE_FD, LOCKS_FD, SPARE_FD]);
   } catch (thrown) {
     report({ error: toWireError(thrown) });
     throw thrown;

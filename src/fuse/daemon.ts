@@ -15,7 +15,7 @@ import { notifications, OP } from './kernel/protocol.ts';
 import { KeptVersions } from './reading/kept-versions.ts';
 import { Reader } from './reading/reader.ts';
 import { copyThreadMaxCountOf, Counters, type DaemonOrder, type DaemonStatus } from './settings.ts';
-import { DEVICE_FD, LOCKS_FD, STOP_MAX_MS, TABLE_FD } from './settings.ts';
+import { DEVICE_FD, LOCKS_FD, SPARE_FD, STOP_MAX_MS, TABLE_FD } from './settings.ts';
 import { Spool } from './writing/spool.ts';
 import { cloneDevice, listFuseMounts } from './kernel/system.ts';
 import { Tree } from './nodes/tree.ts';
@@ -35,7 +35,8 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   // It may have other paths, and a new stream of changes has all names looked up again.
   const access = followAccess(settings, () => changes.reconnect('the token has changed'));
   const client = new RingloadClient({ peers: origins, timeoutMs: timeoutMs * 0.9, ...access });
-  const table = new NodeTable(TABLE_FD, settings.path, mountedAtMs);
+  const spare = order.hasSpare ? { fd: SPARE_FD, logger } : undefined;
+  const table = new NodeTable(TABLE_FD, settings.path, mountedAtMs, spare);
   let lastError: DaemonStatus['lastError'];
   const onFailure = ({ opcode, nodeId }: FuseRequest, thrown: unknown): void => {
     const operation = Object.entries(OP).find(([, code]) => code === opcode)?.[0] ?? opcode;

@@ -31,10 +31,12 @@ import {
   deviceAt,
   failRequests,
   mountDevice,
+  openInMemory,
   stopBlocking,
   system,
   writeToKernel,
 } from './kernel/system.ts';
+import { holdsTable } from './nodes/table-file.ts';
 import { startWatchdog } from './watchdog.ts';
 
 const ROOT_ATTEMPT_MAX_COUNT = 10;
@@ -63,15 +65,16 @@ export function startRole(role: 'keeper' | 'daemon', stderr: number, ...fds: num
   });
 }
 
-type FuseFds = readonly [deviceFd: number, tableFd: number, locksFd: number];
+type FuseFds = readonly [deviceFd: number, tableFd: number, locksFd: number, spareFd: number];
 
 /**
  * Mounts. The files are made first, since the mount may cover their folder.
  * @throws config_invalid if this host does not allow the mount
  */
 export function openFuseMount(settings: FuseSettings): FuseFds {
-  const [tableFd, locksFd] = [openNameless(settings.stateDir), openNameless(settings.stateDir)];
-  return [mountDevice(settings), tableFd, locksFd];
+  const inMemory = (): number => openInMemory() ?? openNameless(settings.stateDir);
+  const files = [openNameless(settings.stateDir), inMemory(), inMemory()] as const;
+  return [mountDevice(settings), ...files];
 }
 
 /**
@@ -120,6 +123,10 @@ function openNameless(folder: string): number {
     unlinkSync(file);
     return fd;
   } catch (cause) {
+    const { errno = 0 } = cause as NodeJS.ErrnoException;
+    const isFull = [constants.errno.ENOSPC, constants.errno.EDQUOT].includes(-errno);
+    const fd = isFull ? openInMemory() : undefined;
+    if (fd !== undefined) return fd;
     const message = `create the table of nodes: ${(cause as Error).message}; name another directory with --state-dir`;
     throw new RingloadError('config_invalid', message, { cause });
   }
@@ -233,7 +240,10 @@ class Keeper {
   }
 
   #start(onReady: () => void): void {
-    const { settings, kernel, fds, lineFds, logger } = this.#parts;
+    const { settings, kernel, lineFds, logger } = this.#parts;
+    const [deviceFd, tableFd, locksFd, spareFd] = this.#parts.fds;
+    const hasSpare = !holdsTable(spareFd);
+    const fds = [deviceFd, hasSpare ? tableFd : spareFd, locksFd, spareFd];
     const order: DaemonOrder = {
       settings,
       kernel,
@@ -241,6 +251,7 @@ class Keeper {
       mountedAtMs: this.#mountedAtMs,
       restarts: this.#startCount++,
       hasLocks: true,
+      hasSpare,
     };
     const daemon = (this.#daemon = startRole('daemon', this.#stderr, ...fds, ...lineFds));
     let beatCount = 0;

@@ -79,6 +79,8 @@ export interface DaemonOrder {
   readonly restarts: number;
   /** The daemon inherits {@link LOCKS_FD}. A keeper of an older version leaves `flock` to the kernel. */
   readonly hasLocks?: true;
+  /** The daemon may move the table of nodes to {@link SPARE_FD}. */
+  readonly hasSpare?: boolean;
 }
 
 /** Threads of a daemon's pool on a host with so many cores. */
@@ -95,6 +97,7 @@ export function copyThreadMaxCountOf(coreCount: number): number {
 export const DEVICE_FD = 4;
 export const TABLE_FD = 5;
 export const LOCKS_FD = 6;
+export const SPARE_FD = 7;
 
 /** The file in the root of a mount that has its {@link DaemonStatus}. It is not listed. */
 export const STATUS_NAME = '~ringload-status';

@@ -114,10 +114,11 @@ requires(missing)('chart: Kubernetes knows every field, whatever the values', as
   await t.notThrowsAsync(run(VALIDATE, ['--strict', 'deploy/kubernetes/train.yaml']));
 });
 
-requires(missing)('chart: only csi.enabled adds volumes, and only csi.write hostPID', async (t) => {
+requires(missing)('chart: only csi.enabled adds volumes, and only csi.write writes', async (t) => {
   t.notRegex(await rendered(VALUES), /csi|DaemonSet|privileged/i);
   const text = await rendered({ csi: { enabled: true } });
-  t.notRegex(text, /hostPID: |--allow-write/);
+  t.notRegex(text, /--allow-write/);
+  t.is(text.match(/hostPID: true/g)?.length, 1);
   t.is(text.match(/privileged: true/g)?.length, 1);
   t.like(new Manifests(text).find('DaemonSet', /mounter$/), {
     spec: { updateStrategy: { type: 'OnDelete' } },

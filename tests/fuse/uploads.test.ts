@@ -56,7 +56,8 @@ async function kept<T extends AsyncDisposable>(opening: Promise<T>): Promise<T> 
  * Notes the file of each part in `$T/sent`. While `$T/lose` exists, the next response to a change is lost;
  * the script that it holds runs before the connection breaks. That of `$T/delay` runs before the next delete,
  * and until then the peer seems to be of a version that renames nothing. While `$T/overtaken` exists, the next
- * end of an upload is treated as AWS treats it after another write of its key.
+ * end of an upload is treated as AWS treats it after another write of its key. Requests wait while `$T/hold` exists,
+ * if it had their method when they came; `$T/held` then has their URLs.
  */
 function startRelay(target: string): Server {
   // An idle connection that it closes could meet a request, whose part would be sent twice.
@@ -98,7 +99,15 @@ function startRelay(target: string): Server {
       response.resume();
       void second.sh(script).finally(() => outgoing.destroy());
     });
-    const pass = () => incoming.pipe(passed).on('error', () => outgoing.destroy());
+    passed.on('error', () => outgoing.destroy());
+    // The first requests come while the folder is being mounted.
+    const hold = join((folder as Folder | undefined)?.scratch ?? disk.path, 'hold');
+    const isHeld = existsSync(hold) && readFileSync(hold, 'utf8') === method;
+    if (isHeld) writeFileSync(join(folder.scratch, 'held'), decodeURIComponent(url), { flag: 'a' });
+    const pass = (): void => {
+      if (isHeld && existsSync(hold)) setTimeout(pass, 20);
+      else incoming.pipe(passed);
+    };
     const delay = method === 'DELETE' ? join(folder.scratch, 'delay') : '';
     if (existsSync(delay)) {
       const script = readFileSync(delay, 'utf8');
@@ -194,6 +203,63 @@ def overtaken(name, fd, meanwhile):
 write('a', b'old'); overtaken('a', create('a'), lambda: write(N + '/a', b'theirs'))
 fd = os.open('b', os.O_WRONLY | os.O_CREAT | os.O_EXCL)
 overtaken('b', fd, lambda: (write(N + '/b', b'theirs'), os.unlink(N + '/b')))
+`,
+);
+
+const WAITING = `
+import ctypes, json
+def status(): return json.loads(read(os.path.dirname(M) + '/~ringload-status'))
+def failed(): return status()['counters']['failedRequests']
+def hold(method): hold.failed = failed(); write(T + '/held', b''); write(T + '/hold', method)
+def waiting(name, work):
+    pid = start(work); until(lambda: f'{os.path.basename(M)}/{name}'.encode() in read(T + '/held')); return pid
+def kill(pid, how=signal.SIGKILL): os.kill(pid, how); same(wait(pid), -how)
+def go_on(): same(failed(), hold.failed); os.unlink(T + '/hold')
+signal.signal(signal.SIGUSR1, lambda *_: None)
+`;
+
+story(
+  'a reader that waits can be killed, and a signal that it handles fails no call',
+  `${WAITING}
+os.mkdir(S + '/listed')
+for name in 'paged', 'mapped', 'direct', 'patient', 'listed/a': write(f'{S}/{name}', b'bytes')
+paged, mapped, direct = os.open('paged', 0), os.open('mapped', 0), os.open('direct', os.O_DIRECT)
+listed = os.open('listed', 0); hold(b'GET')
+# Python itself would repeat a call after EINTR.
+patient = waiting('patient', lambda: same(ctypes.CDLL(None).access(b'patient', 0), 0))
+for how in signal.SIGUSR1, signal.SIGTSTP, signal.SIGCONT: os.kill(patient, how)
+pids = [waiting(*each) for each in [
+    ('missing', lambda: os.stat('missing')), ('listed', lambda: os.listdir(listed)),
+    ('paged', lambda: os.read(paged, 5)), ('direct', lambda: os.readv(direct, [mmap.mmap(-1, 4096)])),
+    ('mapped', lambda: mmap.mmap(mapped, 0, prot=mmap.PROT_READ)[0]),
+]]
+other = start(lambda: same(os.pread(paged, 5, 0), b'bytes'))
+for pid in pids: kill(pid)
+late = waiting('late', lambda: os.stat('late')); os.kill(late, signal.SIGUSR1); kill(late, signal.SIGTERM)
+go_on(); same((wait(patient), wait(other)), (0, 0))
+`,
+);
+
+story(
+  'a writer that waits can be killed, and its change overtakes no later one',
+  `${WAITING}
+def then(work):
+    write(T + '/hold', b''); pid = start(work)
+    # Time to overtake, if it can.
+    time.sleep(0.5); go_on(); same(wait(pid), 0)
+write('a', b'old'); hold(b'DELETE'); kill(waiting('a', lambda: os.unlink('a')))
+then(lambda: write('a', b'new'))
+def syncs(): fd = create('b'); os.write(fd, b'first'); os.fsync(fd)
+hold(b'PUT'); kill(waiting('b', syncs)); then(lambda: write('b', b'second'))
+write(S + '/c', b'whole'); fd = os.open('c', os.O_RDWR); hold(b'GET')
+kill(waiting('c', lambda: os.write(fd, b'ha'))); threading.Timer(0.5, go_on).start()
+fails(errno.EIO, os.close, fd)
+def logs(): os.write(os.open('log', os.O_WRONLY | os.O_CREAT | os.O_APPEND), b'last words'); die()
+hold(b'PUT'); same(child(logs), -9); same(len(status()['unstored']), 1)
+then(lambda: same(read('log'), b'last words'))
+same([stored(name) for name in ('a', 'b', 'c', 'log')], [b'new', b'second', b'whole', b'last words'])
+os.mkdir('d'); write('d/f', b'1'); hold(b'POST'); kill(waiting('e', lambda: os.rename('d', 'e')))
+then(lambda: same((read('e/f'), os.path.exists('d')), (b'1', False)))
 `,
 );
 

@@ -81,6 +81,33 @@ fails(errno.EIO, os.close, fd); same(try_it(), 0)
   t.like(await python(source, own), { code: 0, stderr: '' }, own.log());
 });
 
+const asRoot = requires(MISSING ?? (process.getuid?.() === 0 ? undefined : 'root'));
+
+asRoot('a full --state-dir fails no read and no lock, also after a restart', async (t) => {
+  await using own = await Folder.create();
+  await own.sh('mkdir "$T/state"; mount -t tmpfs -o size=64k none "$T/state"');
+  const source = `
+import json
+def status(): return json.loads(read(M + '/../~ringload-status'))
+names = [str(count) for count in range(100)]
+S += '/data'; os.mkdir(S)
+for name in names: write(f'{S}/{name}', name.encode())
+os.chdir('data')
+fds = [os.open('0', 0)]; fails(errno.ENOSPC, write, os.environ['T'] + '/state/other', bytes(2**16))
+same(sorted(os.listdir('.')), sorted(names)); fds.append(os.open('99', 0)); fcntl.flock(fds[0], fcntl.LOCK_SH)
+daemon = status()['daemonPid']; os.kill(daemon, signal.SIGKILL); until(lambda: not os.path.exists(f'/proc/{daemon}'))
+write(S + '/new', b'new'); same(read('new'), b'new'); same([os.read(fd, 9) for fd in fds], [b'0', b'99'])
+`;
+  try {
+    const flags = ['--write', '--state-dir', join(own.scratch, 'state')];
+    await own.tryMount(cluster.peers[0]!.restUrl, rootOf('open'), flags, env('admin'));
+    t.like(await python(source, own), { code: 0, stderr: '' });
+    t.regex(own.log(), /the table of nodes is kept in memory/);
+  } finally {
+    await own.sh('umount -l "$T/state"');
+  }
+});
+
 test('open writers get errors when the daemon is killed, and --keep-written loads', async (t) => {
   await using own = await mount('open/own', ['--keep-written'], 'trainer');
   const source = `

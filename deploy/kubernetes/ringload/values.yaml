@@ -87,13 +87,13 @@ loadToken: ''
 
 # Volumes that show a path as a directory in any pod: docs/guide/volume.md.
 csi:
-  # Runs a driver and a privileged mounter on every node.
+  # Runs a driver and a privileged mounter on every node. The mounter sees the processes of the host (hostPID).
   enabled: false
   # What volumes name as `driver`. Each release of one Kubernetes cluster needs its own.
   name: csi.ringload
   # Kubelet's --root-dir.
   kubeletDir: /var/lib/kubelet
-  # Allows writable volumes, and gives the mounter the process ids of the host (hostPID) for them.
+  # Allows writable volumes.
   write: false
   # Volumes read the cache of a peer on their node by themselves. Gives the peers a directory of the host.
   localReads: false

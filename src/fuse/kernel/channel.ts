@@ -3,13 +3,19 @@
  * table, and responds from the same thread. Every request gets exactly one response, EIO at the latest
  * when its deadline has passed.
  *
+ * The kernel lets no program die while the daemon has its request. INTERRUPT does not tell a kill: it names
+ * no signal, comes only for the first one, and not for direct I/O. So the check of the deadlines also asks
+ * `/proc` about each thread that has waited for a while, and ends the requests of those that are being killed.
+ *
  * Most notifications take locks in the kernel that a waiting request may hold. This thread has to stay
  * free to respond to that request, so other threads write them.
  */
 import { writev, writevSync } from 'node:fs';
 import { constants } from 'node:os';
+import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { type ErrorCode, RingloadError } from '../../base/errors.ts';
 import { Notifier } from './notifier.ts';
+import { isBeingKilled } from './processes.ts';
 import {
   IN_HEAD_BYTES,
   notifications,
@@ -29,13 +35,18 @@ export interface FuseRequest {
   /** The kernel's number of the request. */
   readonly unique: bigint;
   readonly nodeId: number;
-  /** The thread that caused it; 0 if that is in another namespace. */
+  /** The thread that caused it; 0 if that is outside the daemon's namespace and those below it. */
   readonly pid: number;
   readonly uid: number;
+  readonly arrivedAtMs: number;
   /** By `performance.now()`. An operation may move it. */
   deadlineMs: number;
   /** Set by an operation that may wait without end. It is called when a signal reaches the program. */
   onInterrupt?: () => void;
+  /** Its program was killed, so the channel has responded. The operation is not stopped. */
+  isKilled: boolean;
+  /** Set by a change. Its failure is then reported although no program waits for it. */
+  onKilled?: () => void;
   /** The bytes are free again when this returns. Only the first response or failure counts. */
   respond(...parts: readonly Uint8Array[]): void;
   /** The same from the thread pool, which copies many responses at a time. Resolves when the bytes are free. */
@@ -91,10 +102,13 @@ const ERRNO_OF: Partial<Record<ErrorCode, number>> = {
 /** Requests in one turn of the event loop, so that sockets get their turn. */
 const TURN_MAX_COUNT = 64;
 const DEADLINE_CHECK_MS = 250;
+const KILLED_MAX_COUNT = 4096;
 
 export class Channel {
   readonly #options: ChannelOptions;
   readonly #pending = new Set<FuseRequest>();
+  /** A killed thread closes its files one by one. Those requests are checked as they arrive. */
+  readonly #killed = new BoundedMap<number, true>(KILLED_MAX_COUNT);
   readonly #notifier: Notifier;
   /** A store may wait for a READ, and that for a peer. Changes must not wait behind it. */
   readonly #storer: Notifier;
@@ -128,6 +142,9 @@ export class Channel {
     });
     setInterval(() => {
       const nowMs = performance.now();
+      this.#endKilled(
+        [...this.#pending].filter((it) => nowMs - it.arrivedAtMs >= DEADLINE_CHECK_MS),
+      );
       for (const request of this.#pending) {
         if (request.deadlineMs > nowMs) continue;
         const message = `no peer has responded within ${timeoutMs} ms: the peers, or the store behind them, do not respond`;
@@ -172,6 +189,23 @@ export class Channel {
     );
   }
 
+  #endKilled(requests: readonly FuseRequest[]): void {
+    for (const pid of new Set(requests.map((request) => request.pid))) {
+      if (isBeingKilled(pid)) this.#killed.set(pid, true);
+      else this.#killed.delete(pid);
+    }
+    for (const request of requests) {
+      // RELEASE is never repeated, and no program waits for it.
+      if (!this.#killed.has(request.pid) || request.opcode === OP.RELEASE) continue;
+      request.isKilled = true;
+      request.onInterrupt?.();
+      request.onKilled?.();
+      // After EINTR the kernel looks the names of a change up again. But after any error of a LOOKUP
+      // except ENOMEM, older kernels drop the name, which may be another program's working directory.
+      request.fail(request.opcode === OP.LOOKUP ? ERRNO.ENOMEM : ERRNO.EINTR);
+    }
+  }
+
   #dispatch(operations: Operations, buffer: Buffer, length: number): void {
     const { counters, timeoutMs, onFailure } = this.#options;
     const opcode = buffer.readUInt32LE(4);
@@ -187,13 +221,16 @@ export class Channel {
       for (const each of this.#pending) if (each.unique === interrupted) each.onInterrupt?.();
       return;
     }
+    const arrivedAtMs = performance.now();
     const request: FuseRequest = {
       opcode,
       unique,
       nodeId: readU64(buffer, 16),
       pid: buffer.readUInt32LE(32),
       uid: buffer.readUInt32LE(24),
-      deadlineMs: performance.now() + timeoutMs,
+      arrivedAtMs,
+      deadlineMs: arrivedAtMs + timeoutMs,
+      isKilled: false,
       respond: (...parts) => {
         if (this.#pending.delete(request)) this.send(...responseOf(unique, parts));
       },
@@ -209,7 +246,8 @@ export class Channel {
     };
     const failed = (thrown: unknown): void => {
       if (thrown instanceof Refusal) request.fail(thrown.errno);
-      if (this.#pending.has(request)) onFailure(request, thrown);
+      else if (this.#pending.has(request) || (request.isKilled && request.onKilled))
+        onFailure(request, thrown);
       request.fail((thrown instanceof RingloadError && ERRNO_OF[thrown.code]) || ERRNO.EIO);
     };
     if (!WITHOUT_RESPONSE.has(opcode)) this.#pending.add(request);
@@ -220,6 +258,7 @@ export class Channel {
     } catch (thrown) {
       failed(thrown);
     }
+    if (this.#killed.has(request.pid) && this.#pending.has(request)) this.#endKilled([request]);
   }
 }
 

@@ -30,6 +30,7 @@ const CONFINED = `AppArmor lets ${HELPER} mount only below your home, /mnt, /med
 const IN_CONTAINER = `a container needs --device ${DEVICE} --cap-add SYS_ADMIN, and under AppArmor --security-opt apparmor=unconfined`;
 const [MS_RDONLY, MS_NOSUID, MS_NODEV, MS_NOATIME] = [1, 2, 4, 1024];
 const [MNT_FORCE, MNT_DETACH, UMOUNT_NOFOLLOW] = [1, 2, 8];
+const MFD_CLOEXEC = 1;
 const O_PATH = 0x200000;
 const [AF_UNIX, SOCK_STREAM, O_NONBLOCK, O_CLOEXEC, F_SETFL] = [1, 1, 0x800, 0x80000, 4];
 const [MSG_DONTWAIT, MSG_CMSG_CLOEXEC] = [0x40, 0x40000000];
@@ -84,6 +85,7 @@ function declare(koffi: Koffi) {
     umount: call('int umount2(const char *, int)'),
     socketpair: call('int socketpair(int, int, int, void *)'),
     pipe: call('int pipe2(void *, int)'),
+    memoryFile: optional('int memfd_create(const char *, unsigned int)'),
     recvmsg: call('long recvmsg(int, void *, int)'),
     address: (bytes: Buffer) => koffi.address(bytes),
     poll: (fd: number, onReadable: () => void) =>
@@ -170,6 +172,12 @@ export function openPair(kind: 'socket' | 'pipe'): [number, number] {
   if (made < 0) throw unfit(`open a ${kind}: ${getSystemErrorName(made)}`);
   const [first = -1, second = -1] = ends;
   return [first, second];
+}
+
+/** A file without a name, in memory. Undefined: the system refuses it. */
+export function openInMemory(): number | undefined {
+  const fd = system().memoryFile('ringload-fuse', MFD_CLOEXEC);
+  return fd < 0 ? undefined : fd;
 }
 
 function runHelper(args: readonly string[], socketFd?: number): void {

@@ -14,13 +14,14 @@
  *
  * The format outlives an upgrade of the daemon. Further fields may be appended to a record.
  */
-import { fstatSync, ftruncateSync, readSync, writeSync } from 'node:fs';
+import { fstatSync, ftruncateSync, readSync } from 'node:fs';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { hashOfText } from '../../base/collections/change-marks.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { Layout } from '../../client/peer-choice.ts';
 import { isLaterTime } from '../../base/model/file-time.ts';
 import { shownName } from './names.ts';
+import { type SpareFile, TableFile } from './table-file.ts';
 import { ROOT_ID, TRANSFER_MAX_BYTES } from '../kernel/protocol.ts';
 
 export interface NodeFacts extends Layout {
@@ -84,7 +85,7 @@ export class NodeTable {
   readonly small = { count: 0, bytes: 0 };
   /** The directories that earlier daemons have marked with {@link setKept}. */
   readonly kept: Node[] = [];
-  readonly #fd: number;
+  readonly #file: TableFile;
   readonly #heads = new Uint32Array(BUCKET_COUNT);
   readonly #cached = new BoundedMap<number, Node>(CACHED_MAX_COUNT);
   readonly #scratch = Buffer.allocUnsafeSlow(RECORD_MAX_BYTES);
@@ -96,8 +97,8 @@ export class NodeTable {
   #unwrittenBytes = 0;
   #fileBytes: number;
 
-  constructor(fd: number, path: string, mtimeMs: number) {
-    this.#fd = fd;
+  constructor(fd: number, path: string, mtimeMs: number, spare?: SpareFile) {
+    this.#file = new TableFile(fd, spare);
     this.root = { ...directoryFacts(ROOT_ID, path, false, mtimeMs), id: ROOT_ID };
     this.#fileBytes = fstatSync(fd).size;
     let end = 0;
@@ -199,15 +200,7 @@ export class NodeTable {
 
   /** @throws data_dir_io */
   flush(): void {
-    try {
-      for (let at = 0; at < this.#unwrittenBytes;) {
-        const length = this.#unwrittenBytes - at;
-        at += writeSync(this.#fd, this.#unwritten, at, length, this.#fileBytes + at);
-      }
-    } catch (cause) {
-      const message = `write the table of nodes in --state-dir: ${(cause as Error).message}`;
-      throw new RingloadError('data_dir_io', message, { cause });
-    }
+    this.#file.write(this.#unwritten.subarray(0, this.#unwrittenBytes), this.#fileBytes);
     this.#fileBytes += this.#unwrittenBytes;
     this.#unwrittenBytes = 0;
   }
@@ -234,7 +227,7 @@ export class NodeTable {
     const end = this.#fileBytes;
     const block = Buffer.allocUnsafeSlow(BLOCK_BYTES);
     for (let place = placeOf(firstId); place < end;) {
-      const filled = readSync(this.#fd, block, 0, Math.min(BLOCK_BYTES, end - place), place);
+      const filled = readSync(this.#file.fd, block, 0, Math.min(BLOCK_BYTES, end - place), place);
       let at = 0;
       while (at + AT.key <= filled) {
         const length = block.readUInt16LE(at);
@@ -257,7 +250,7 @@ export class NodeTable {
   #rewrite(id: number, change: (record: Buffer) => void): void {
     const record = this.#read(id);
     change(record);
-    writeSync(this.#fd, record, 0, AT.key, placeOf(id));
+    this.#file.write(record.subarray(0, AT.key), placeOf(id));
   }
 
   /** Valid until the next call. */
@@ -272,7 +265,7 @@ export class NodeTable {
     const leftBytes = at < 0 ? 0 : this.#scratchBytes - at;
     if (leftBytes >= AT.key && scratch.readUInt16LE(at) <= leftBytes) return scratch.subarray(at);
     const readUpTo = (length: number): number =>
-      readSync(this.#fd, scratch, 0, Math.min(length, this.#fileBytes - place), place);
+      readSync(this.#file.fd, scratch, 0, Math.min(length, this.#fileBytes - place), place);
     [this.#scratchPlace, this.#scratchBytes] = [place, 0];
     const count = readUpTo(READ_BYTES);
     const length = scratch.readUInt16LE(0);

@@ -15,6 +15,7 @@ import type { Node } from '../nodes/node-table.ts';
 import { OP, readU64 } from '../kernel/protocol.ts';
 import { retried } from '../../client/retried.ts';
 import { DRAFT_FIRST_ID, type Drafts, type NewEtag, type Place } from './drafts.ts';
+import { runAfter } from './orphans.ts';
 import type { WritingParts } from './parts.ts';
 
 type Ask = WritingParts['client']['renames']['ask'];
@@ -66,12 +67,7 @@ export class DirectoryRenames {
       const ids = [request.nodeId, ...(request.opcode === OP.RENAME ? [readU64(body, 0)] : [])];
       for (const [source, ended] of this.#open) {
         if (!this.#isIn(source, ids)) continue;
-        const kept = Buffer.from(body);
-        request.deadlineMs = Infinity;
-        return ended.then(() => {
-          request.deadlineMs = performance.now() + this.#parts.settings.timeoutMs;
-          return guarded(request, kept);
-        });
+        return runAfter(ended, guarded, request, body, this.#parts.settings);
       }
       const running = operation(request, body);
       if (!running) return;

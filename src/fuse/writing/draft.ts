@@ -33,7 +33,7 @@ import {
   parentOf,
   processOf,
   type WrittenFile,
-} from './processes.ts';
+} from '../kernel/processes.ts';
 
 export interface DraftParts extends ContentParts {
   /** Of the mount, as `mountinfo` has it. */
@@ -194,8 +194,8 @@ export class Draft implements Attributes {
     return this.#store(() => true);
   }
 
-  /** For a descriptor that goes away. */
-  async close({ handleId, threadId }: Caller): Promise<void> {
+  /** For a descriptor that goes away. @param earlier the calls of killed programs, which take effect first */
+  async close({ handleId, threadId }: Caller, earlier?: Promise<unknown>): Promise<void> {
     const handle = this.#handles.get(handleId);
     if (!handle) return;
     const known = processOf(threadId);
@@ -207,10 +207,28 @@ export class Draft implements Attributes {
     // A shell closes the first descriptor of a redirection before the program has written a byte.
     if (!isLast && this.sizeBytes === 0 && hasAsOutput(threadId, this.#file)) this.#markOutput();
     if (!isLast && own.length < 2) return;
+    const isLeftToParent =
+      own.length === 0 && (!handle.isClosed || holdsForWriting(parentOf(threadId), this.#file));
+    if (earlier) await earlier;
     if (isLast) for (const each of own) each.isClosed = true;
+    await this.#closeFor(closer, fate, { isLast, isLeftToParent });
+  }
+
+  /** For an open whose program was killed before it got the handle. */
+  async closeUnused(handleId: number): Promise<void> {
+    const handle = this.#handles.get(handleId);
+    if (!handle) return;
+    handle.isClosed = true;
+    await this.#closeFor(handle.opener, 'killed', { isLast: true, isLeftToParent: false });
+  }
+
+  async #closeFor(
+    closer: number,
+    fate: Fate,
+    { isLast, isLeftToParent }: { isLast: boolean; isLeftToParent: boolean },
+  ): Promise<void> {
     try {
-      const isInherited = own.length === 0;
-      if (isInherited && (!handle.isClosed || holdsForWriting(parentOf(threadId), this.#file))) {
+      if (isLeftToParent) {
         if (fate === 'killed' && !this.#isOutput && this.#authors.has(closer)) this.#spoil(closer);
       } else if (this.#isOutput || fate === 'running' || fate === 'exited') {
         await this.#storeFor(closer);

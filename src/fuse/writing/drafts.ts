@@ -19,8 +19,8 @@ import type { ReadingParts } from '../operations.ts';
 import type { Entry } from '../nodes/tree.ts';
 import type { RenameStored } from './content.ts';
 import type { DirectoryTimes } from './directory-times.ts';
-import { type Caller, Draft, type DraftOwner, type DraftParts } from './draft.ts';
-import { processOf } from './processes.ts';
+import { Draft, type DraftOwner, type DraftParts } from './draft.ts';
+import { processOf } from '../kernel/processes.ts';
 
 /** Between the ids of the table and those of the status file. */
 export const [DRAFT_FIRST_ID, DRAFT_END_ID] = [2 ** 51, 2 ** 52];
@@ -129,7 +129,7 @@ export class Drafts implements DraftOwner {
     }
     const handleId = ++this.#lastId;
     if (writes(flags)) draft.open(handleId, writerOf(request));
-    return this.#opened(draft, { handleId, threadId: request.pid }, flags);
+    return this.#opened(draft, request, handleId, flags);
   }
 
   async create(request: FuseRequest, place: Place, flags: number) {
@@ -137,7 +137,7 @@ export class Drafts implements DraftOwner {
     const [draft, handleId] = [this.#add(place), ++this.#lastId];
     this.#times.written(place.parentId);
     draft.create(handleId, opener, (flags & O_APPEND) !== 0);
-    await this.#opened(draft, { handleId, threadId: request.pid }, flags);
+    await this.#opened(draft, request, handleId, flags);
     return { draft, handleId };
   }
 
@@ -294,11 +294,16 @@ export class Drafts implements DraftOwner {
     return draft;
   }
 
-  async #opened(draft: Draft, by: Caller, flags: number): Promise<number> {
+  async #opened(draft: Draft, request: FuseRequest, handleId: number, flags: number) {
+    const by = { handleId, threadId: request.pid };
     this.#hold(draft, 1);
     this.endReopen(by.threadId);
     try {
       if ((flags & O_TRUNC) !== 0) await draft.resize(by, 0);
+      if (request.isKilled) {
+        await draft.closeUnused(handleId);
+        throw new Refusal(ERRNO.EINTR);
+      }
     } catch (thrown) {
       await this.release(draft.id, by.handleId);
       throw thrown;

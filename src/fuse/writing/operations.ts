@@ -26,6 +26,7 @@ import { DirectoryTimes } from './directory-times.ts';
 import type { Caller, Draft } from './draft.ts';
 import { DRAFT_END_ID, DRAFT_FIRST_ID, Drafts, writes } from './drafts.ts';
 import { Locks } from './locks.ts';
+import { Orphans } from './orphans.ts';
 import type { WritingParts } from './parts.ts';
 import { WriteCheck } from './write-check.ts';
 import { WrittenFolder } from './written-folder.ts';
@@ -51,7 +52,7 @@ const WRITE_HEAD_BYTES = 40;
 const [F_WRLCK, F_UNLCK] = [1, 2];
 const RELEASE_FLOCK_UNLOCK = 1 << 1;
 /** The operations that use the path of a node of the table. */
-const BY_PATH = (
+const BY_PATH: readonly number[] = (
   ['LOOKUP', 'READDIRPLUS', 'READ', 'CREATE', 'MKDIR', 'RMDIR', 'UNLINK', 'RENAME'] as const
 ).map((name) => OP[name]);
 
@@ -74,6 +75,7 @@ export function startWriting(given: WritingParts, locksFd: number | undefined): 
   };
   const drafts = new Drafts(parts, times);
   const renames = new DirectoryRenames(parts, drafts);
+  const orphans = new Orphans(parts, drafts);
   const locks = locksFd === undefined ? undefined : new Locks(locksFd);
   const folder = new WrittenFolder(parts, { drafts, renames, times, locks });
   const reading = readingOperations({ ...parts, overlay: folder });
@@ -169,7 +171,8 @@ export function startWriting(given: WritingParts, locksFd: number | undefined): 
       request.respond();
     }, done),
     [OP.FLUSH]: ofDraft(async (draft, request, body) => {
-      await draft.close(callerOf(request, body));
+      const earlier = orphans.ended((orphan) => orphan.draft === draft);
+      await draft.close(callerOf(request, body), earlier);
       request.respond();
     }, done),
     [OP.SETLK]: lock,
@@ -188,16 +191,23 @@ export function startWriting(given: WritingParts, locksFd: number | undefined): 
     [OP.MKNOD]: refuse,
     [OP.STATFS]: (request) => request.respond(statfsResponse(spool.maxBytes, spool.usedBytes)),
   };
-  for (const opcode of BY_PATH) {
+  for (const opcode of Object.values(OP)) {
     const operation = operations[opcode];
-    operations[opcode] = operation && renames.guard(operation);
+    if (!operation) continue;
+    operations[opcode] = orphans.guard(
+      BY_PATH.includes(opcode) ? renames.guard(operation) : operation,
+    );
   }
   return {
     operations,
-    unstored: () => drafts.unstored(),
+    unstored: () => [...new Set([...drafts.unstored(), ...orphans.unstored()])],
     dropped: () => drafts.dropped(),
     unclosed: () => drafts.unclosed(),
-    settle: () => drafts.settle().then(() => parts.uploads.settle()),
+    settle: async () => {
+      await orphans.ended(() => true);
+      await drafts.settle();
+      await parts.uploads.settle();
+    },
     stop: async () => {
       await Promise.race([drafts.storeOutput(), delay(STOP_MAX_MS / 2)]);
       await parts.uploads.stop();

@@ -314,11 +314,11 @@ for shell in 'bash', 'sh':
         ('sh -c "echo half; kill -9 \\\\$\\\\$" > a; true', b'half\\n'), ('sh -c "exit 1" > a; true', b''),
         ('sh -c "echo failed >&2; exit 1" 2> a; true', b'failed\\n'), ('exec > a; echo half; kill -9 $$', b'half\\n'),
     ]:
-        write('a', b'old'); subprocess.run([shell, '-c', script], stderr=subprocess.DEVNULL); same(stored('a'), output)
+        write('a', b'old'); subprocess.run([shell, '-c', script], stderr=subprocess.DEVNULL); same((read('a'), stored('a')), (output, output))
 def logs():
     fd = os.open('log', os.O_WRONLY | os.O_CREAT | os.O_APPEND)
     child(lambda: (os.write(fd, b'worker '), die())); os.write(fd, b'end'); die()
-same((child(logs), stored('log')), (-9, b'worker end'))
+same((child(logs), read('log'), stored('log')), (-9, b'worker end', b'worker end'))
 with open('launched', 'w') as f: late = subprocess.Popen(['sh', '-c', 'cat; exit 1'], stdin=subprocess.PIPE, stdout=f)
 late.communicate(b'late'); same(stored('launched'), b'late')
 fd = os.open('full', os.O_WRONLY | os.O_CREAT | os.O_APPEND); os.write(fd, b'fits')

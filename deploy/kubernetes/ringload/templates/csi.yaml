@@ -87,10 +87,8 @@ spec:
       serviceAccountName: {{ $account }}
       {{- else }}
       automountServiceAccountToken: false
-      {{- if $csi.write }}
-      # A mount tells a close from the death of a writer by /proc.
+      # A mount learns from /proc that a waiting program is killed, or that a writer has died.
       hostPID: true
-      {{- end }}
       {{- end }}
       enableServiceLinks: false
       priorityClassName: {{ $priority | quote }}

@@ -6,6 +6,7 @@
  * `/proc` is still there and tells them apart.
  */
 import { constants, readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { constants as system } from 'node:os';
 
 /** `failed`: it exits with a status other than 0. */
 export type Fate = 'running' | 'exited' | 'failed' | 'killed';
@@ -19,6 +20,35 @@ export interface WrittenFile {
 const PF_EXITING = 4;
 /** Fields of `stat`, counted from the one behind the name. */
 const [PARENT_AT, FLAGS_AT, EXIT_CODE_AT] = [1, 6, 49];
+
+const KILL = maskOf('SIGKILL');
+/** Any other signal ends a process that has no handler for it. */
+const HARMLESS =
+  maskOf('SIGCHLD', 'SIGCONT', 'SIGURG', 'SIGWINCH') |
+  maskOf('SIGSTOP', 'SIGTSTP', 'SIGTTIN', 'SIGTTOU');
+
+/** Whether a signal ends the thread before it can see the result of its call. False if that is unknown. */
+export function isBeingKilled(threadId: number): boolean {
+  return orElse(false, () => {
+    // A `/proc` of another namespace has other threads under these ids.
+    if (threadId === 0 || readlinkSync('/proc/self') !== String(process.pid)) return false;
+    const status = readFileSync(`/proc/${threadId}/status`, 'latin1');
+    const field = (name: string): bigint =>
+      BigInt(`0x${new RegExp(`^${name}:\\s*(\\w+)`, 'm').exec(status)?.[1] ?? '0'}`);
+    // A debugger may discard a signal.
+    const isTraced = field('TracerPid') !== 0n;
+    const fatal = isTraced
+      ? KILL
+      : ~(HARMLESS | field('SigBlk') | field('SigIgn') | field('SigCgt'));
+    if (((field('SigPnd') | field('ShdPnd')) & fatal) !== 0n) return true;
+    // A thread without memory is exiting. Reading `stat` of any other one could wait for its `exec`.
+    return field('VmSize') === 0n && fateOf(threadId) === 'killed';
+  });
+}
+
+function maskOf(...names: readonly NodeJS.Signals[]): bigint {
+  return names.reduce((mask, name) => mask | (1n << BigInt(system.signals[name] - 1)), 0n);
+}
 
 /** The id of a thread's process. Undefined: the daemon may not inspect it. */
 export function processOf(threadId: number): number | undefined {
