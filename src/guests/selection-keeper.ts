@@ -132,6 +132,16 @@ export class SelectionKeeper {
     return this.#options.diskFault() ?? this.#lastWalk?.fault;
   }
 
+  /** Whether each selected segment in the cache has a lease. */
+  get hasAllLeases(): boolean {
+    return !this.#isWalkDue && this.#lastWalk?.hasExpiring === false;
+  }
+
+  /** The cache has more room. */
+  grown(): void {
+    if ((this.#walk?.tally.leftOutBytes ?? 0) > 0) this.#walkAgain();
+  }
+
   /** To be called when the cache knows all its segments. */
   start(): void {
     this.#running ??= this.#run();

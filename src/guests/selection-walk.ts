@@ -34,12 +34,13 @@ export interface SelectionWalkOptions {
   readonly progress: Pick<CopyProgress, 'failed'>;
   readonly cache: Pick<SegmentCache, 'lease' | 'releaseLease'> & {
     leasesOf(key: SegmentKey): readonly JobId[];
+    lacks(key: SegmentKey): boolean;
     leaseHolders(): ReadonlySet<JobId>;
   };
   readonly ring: Pick<RingCopies, 'find'>;
   readonly copies: Pick<GuestCopies, 'inBackground'>;
-  /** The most that selected files may take. */
-  readonly roomBytes: () => number;
+  /** The most that selected files may take. A file that is here stays when the disk has less room than configured. */
+  readonly roomBytes: (isHere: boolean) => number;
   readonly regionSizeBytes: number;
   /** Undefined while all cache directories are in service. */
   readonly diskFault: () => string | undefined;
@@ -75,6 +76,8 @@ export class SelectionWalk {
   failure: RingloadError | undefined;
   /** The first reason for which a file is missing that the guest should have, and has room for. */
   obstacle: RingloadError | undefined;
+  /** Some selected segments have no lease after the walk. */
+  hasExpiring = false;
   readonly #options: SelectionWalkOptions;
   readonly #signal: StopSignal;
   readonly #lease: JobId;
@@ -140,7 +143,8 @@ export class SelectionWalk {
       this.#leaveOut(bytes, fault);
       return false;
     }
-    const fits = !this.#isFull && this.#takenBytes + bytes <= roomBytes();
+    const isHere = !segments.some(({ key }) => cache.lacks(key));
+    const fits = (isHere || !this.#isFull) && this.#takenBytes + bytes <= roomBytes(isHere);
     if (fits) this.#takenBytes += bytes;
     else this.#leaveOut(bytes);
     return fits;
@@ -188,7 +192,9 @@ export class SelectionWalk {
   /** False: the segment is not in the cache. */
   #keep({ key, bytes }: Wanted): boolean {
     const { cache, expires } = this.#options;
-    const isKept = cache.lease(key, expires(key.path) ? EXPIRING : this.#lease);
+    const isExpiring = expires(key.path);
+    this.hasExpiring ||= isExpiring;
+    const isKept = cache.lease(key, isExpiring ? EXPIRING : this.#lease);
     if (isKept) this.tally.keptBytes += bytes;
     return isKept;
   }

@@ -191,6 +191,7 @@ requires(missing)('chart: guests share a socket and a Service with the mounters'
   await t.throwsAsync(rendered('--set', 'guests.enabled=true'), { message: /needs guests.disks/ });
   const values = 'csi.enabled=true,secrets.tls=t,guests.enabled=true,guests.disks[0].path=/mnt';
   const text = await rendered('--set', values);
+  t.deepEqual(text.match(/keepFreePercent: \d+/g), ['keepFreePercent: 20']);
   await writeFile(join(folder.path, 'all.yaml'), text);
   await t.notThrowsAsync(run(VALIDATE, ['--strict', join(folder.path, 'all.yaml')]));
   const manifests = new Manifests(text);

@@ -121,7 +121,7 @@ guests:
   #  - { path: /mnt/nvme, size: 2TiB }
   # Keys of the node's labels that become labels of its guest, for `load --on`.
   nodeLabels: []
-  # Override `settings` for the guests.
+  # Override `settings` for the guests. Their `cache.keepFreePercent` is 20 by default.
   settings: {}
   # Empty: those of the peers.
   resources: {}

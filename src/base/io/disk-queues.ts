@@ -34,9 +34,13 @@ export function openDiskQueues(directories: readonly string[]): void {
   process.off('worker', releaseAtExit).on('worker', releaseAtExit);
 }
 
-/** @param path absolute: a cache directory, or a file in it */
+/** @param path absolute: a cache directory, or a path below it */
 export function diskQueueOf(path: string): IoQueue {
-  return disks.get(path) ?? disks.get(path.slice(0, path.lastIndexOf('/'))) ?? elsewhere;
+  for (let end = path.length; end > 0; end = path.lastIndexOf('/', end - 1)) {
+    const queue = disks.get(path.slice(0, end));
+    if (queue) return queue;
+  }
+  return elsewhere;
 }
 
 /** On the main thread. Other threads get its `memory`. */

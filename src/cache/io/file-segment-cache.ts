@@ -13,7 +13,7 @@ import { RingloadError } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
 import { checkKey, type HashKey } from '../index/key-hash.ts';
 import { spaceOf } from '../regions/layout.ts';
-import { quotaFull, RANK_PINNED, type Retention } from '../index/retention.ts';
+import { quotaFull, EVICTABLE, RANK_PINNED, type Retention } from '../index/retention.ts';
 import { LOAD_STEPS, stepsWithin, type EvictionSteps } from '../regions/eviction-steps.ts';
 import type { BeforeEviction } from '../regions/reclaimed-parts.ts';
 import type { ReadPolicy } from '../regions/read-policy.ts';
@@ -57,6 +57,7 @@ import { openSegment, type FileSegmentReader } from './file-segment-reader.ts';
 import { listSegments } from './list-segments.ts';
 import type { AppliedRetention } from './applied-retention.ts';
 import type { CacheDirectory } from './regions/cache-directory.ts';
+import type { ShrinkRequest } from '../regions/region-reclaimer.ts';
 import { moveSegment } from './regions/move-segment.ts';
 import type { SegmentPlan } from '../plan/cache-plan.ts';
 import { FileCacheRoom } from './file-cache-room.ts';
@@ -74,6 +75,12 @@ interface Wiring {
   readonly placeWaitMs: number;
   readonly regionSizeBytes: number;
   readonly hashKey: HashKey;
+}
+
+interface ShareListener {
+  /** False: loaded segments that must stay may lack their lease, so only others are evicted. */
+  readonly hasAllLeases?: () => boolean;
+  readonly onGrown?: () => void;
 }
 
 export class FileSegmentCache implements SegmentCache {
@@ -110,6 +117,25 @@ export class FileSegmentCache implements SegmentCache {
         this.#checkOpen();
       },
     });
+  }
+
+  /** From now on, the directories give room back when their disks lack the free share. */
+  keepSharesFree({ hasAllLeases, onGrown }: ShareListener = {}): void {
+    for (const directory of this.#parts.directories) {
+      const { room } = directory;
+      const request: ShrinkRequest = {
+        ranks: () => EVICTABLE[hasAllLeases?.() === false ? 'sparing' : 'wanted'],
+        borrow: () => room.borrow(),
+        giveBack: (region) => directory.giveBack(region),
+      };
+      if (onGrown) room.onGrown = onGrown;
+      room.shrink = async () => {
+        if (this.#isClosed) return 'busy';
+        this.#wiring.policy.findIdle();
+        // The directory has counted the error.
+        return this.#places.shrink(directory, request).catch(() => 'busy' as const);
+      };
+    }
   }
 
   /** Called for each copy that a read or a move found damaged and that is dropped now. */

@@ -27,6 +27,7 @@ import { SegmentTable } from '../index/segment-table.ts';
 import { CacheDirectory } from './regions/cache-directory.ts';
 import { ChangeSignal } from '../regions/place-finder.ts';
 import { nodeDisk, type Disk } from './regions/disk.ts';
+import type { FreeShare } from './regions/disk-room.ts';
 import { FilePool } from '../../base/limits/file-pool.ts';
 import { FileSegmentCache } from './file-segment-cache.ts';
 import { LateReading } from './late-reading.ts';
@@ -49,6 +50,7 @@ export interface FileSegmentCacheOptions {
     readonly capacityBytes: number;
     /** Bytes of the disk that new regions leave free for others. Default 0. */
     readonly keptFreeBytes?: number;
+    readonly share?: FreeShare | undefined;
   }[];
   /** A multiple of 4096 between 64 KiB and 1 GiB. Default 256 MiB. No segment may be larger. */
   readonly regionSizeBytes?: number;
@@ -104,12 +106,14 @@ export async function openFileSegmentCache(
   const changes = new ChangeSignal();
   const regions: Region[] = [];
   const board = new RegionBoard(regionCount);
-  const directories = options.directories.map(({ path, capacityBytes, keptFreeBytes }, index) => {
+  const directories = options.directories.map((directory, index) => {
+    const { path, capacityBytes, keptFreeBytes, share } = directory;
     const own = newRegions(regions.length, index, { capacityBytes, regionSizeBytes });
     // A large cache has more regions than a call can have arguments.
     for (const region of own) regions.push(region);
     return new CacheDirectory({
       index,
+      share,
       set: new RegionSet(own),
       files: new RegionFiles({ directoryPath: resolve(path), disk, pool, crc32c, keptFreeBytes }),
       table,

@@ -9,7 +9,7 @@ import { RingloadError } from '../../base/errors.ts';
 import { RANK_PINNED } from '../index/retention.ts';
 import type { EvictionSteps } from './eviction-steps.ts';
 import type { MoveSegment, ReclaimedDirectory, ReclaimedParts } from './reclaimed-parts.ts';
-import { RegionReclaimer } from './region-reclaimer.ts';
+import { RegionReclaimer, type NoPlace, type ShrinkRequest } from './region-reclaimer.ts';
 import type { Place } from './region.ts';
 
 export interface PlaceFinderOptions<Directory extends ReclaimedDirectory> {
@@ -147,7 +147,7 @@ export class PlaceFinder<Directory extends ReclaimedDirectory> {
     const pinnedBytes = parts.table.spaceAtRank[RANK_PINNED] ?? 0;
     const capacityBytes = capacityOf(parts);
     const fullDisks = parts.directories.flatMap(({ files, room }) =>
-      room.shortage ? [{ directory: files.directoryPath, ...room.shortage }] : [],
+      room.missing ? [{ directory: files.directoryPath, ...room.missing }] : [],
     );
     const paths = parts.retention.pinnedPaths;
     const others = paths.length > NAMED_MAX_COUNT ? ', …' : '';
@@ -165,6 +165,11 @@ export class PlaceFinder<Directory extends ReclaimedDirectory> {
         `bytes, ${holders} ${leasedBytes} and rules pin ${pinnedBytes}${pinned}; the rest is in use`,
       { details: { lengthBytes, capacityBytes, leasedBytes, pinnedBytes, ...fullDisks[0] } },
     );
+  }
+
+  /** See {@link RegionReclaimer.shrink}. */
+  async shrink({ index }: Directory, request: ShrinkRequest): Promise<NoPlace | undefined> {
+    return this.#places[index]?.shrink(request);
   }
 
   /** See {@link RegionReclaimer.expect}. */

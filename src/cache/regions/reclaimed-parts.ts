@@ -31,7 +31,7 @@ export interface ReclaimedDirectory {
   readonly files: { readonly directoryPath: string };
   readonly room: {
     readonly obstacle: 'busy' | 'full' | undefined;
-    readonly shortage: DiskShortage | undefined;
+    readonly missing: DiskShortage | undefined;
   };
   readonly state: 'ok' | 'failed' | 'returning' | 'closed';
   readonly capacityBytes: number;

@@ -12,9 +12,9 @@
 import type { RingloadError } from '../../base/errors.ts';
 import { spaceOf } from './layout.ts';
 import type { Place, Region } from './region.ts';
-import { paddingOf, type PlaceRequest } from './region-set.ts';
+import { GAIN_MIN_SHARE, paddingOf, type PlaceRequest } from './region-set.ts';
 import { NO_RANKS, RANK_ON_TRIAL, type Ranks } from '../index/retention.ts';
-import type { EvictionStep } from './eviction-steps.ts';
+import { stepsWithin, type EvictionStep } from './eviction-steps.ts';
 import type { EntryId } from '../index/segment-index.ts';
 import type { MoveSegment, ReclaimedDirectory, ReclaimedParts } from './reclaimed-parts.ts';
 
@@ -36,6 +36,21 @@ interface Victim extends Pick<EvictionStep, 'ranks' | 'isHot'> {
 
 /** Called whenever something has to be evicted. */
 type Steps = () => Iterable<EvictionStep>;
+
+/** The bytes of a region that emptying it does not gain. */
+type Cost = (region: Region, movedBytes: number) => number;
+const asMoved: Cost = (_region, movedBytes) => movedBytes;
+/** The same segments may leave the same end of the next region unused, and would be moved for ever. */
+const withTail: Cost = (region, movedBytes) => (movedBytes > 0 ? movedBytes + region.tailSpace : 0);
+
+export interface ShrinkRequest {
+  /** The most that may be evicted at this moment. */
+  readonly ranks: () => Ranks;
+  /** Makes a shelved region free, if the disk has room for it. */
+  readonly borrow: () => void;
+  /** Takes a free region out of the set. */
+  readonly giveBack: (region: Region) => Promise<void>;
+}
 
 export class RegionReclaimer<Directory extends ReclaimedDirectory> {
   readonly #directory: Directory;
@@ -75,14 +90,26 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
    * @throws cache_io
    */
   makePlace(lengthBytes: number, steps: Steps): Promise<Place | NoPlace> {
+    return this.#inTurn(() => this.#makePlace(lengthBytes, steps));
+  }
+
+  /**
+   * Does one step towards a directory with fewer regions. Returns the reason when that is not possible.
+   * @throws cache_io
+   */
+  shrink(request: ShrinkRequest): Promise<NoPlace | undefined> {
+    return this.#inTurn(() => this.#shrink(request));
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
     this.#queueLength++;
-    const place = this.#queue.then(() => this.#makePlace(lengthBytes, steps));
-    this.#queue = place
+    const result = this.#queue.then(work);
+    this.#queue = result
       .catch(() => undefined)
       .finally(() => {
         this.#queueLength--;
       });
-    return place;
+    return result;
   }
 
   /** Whether a segment of this length has a place only after others were evicted. */
@@ -140,6 +167,48 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     return 'busy';
   }
 
+  /** Packs the kept segments of several regions together, in one turn, so that no fill takes the gain. */
+  async #shrink({ ranks, borrow, giveBack }: ShrinkRequest): Promise<NoPlace | undefined> {
+    const directory = this.#directory;
+    const { set } = directory;
+    const { retention, reading, listeners } = this.#parts;
+    for (let round = 0; round <= 1 / GAIN_MIN_SHARE && directory.state === 'ok'; round++) {
+      const hasSurplus = set.freeCount > (set.isFilled ? 1 : 0);
+      const region = hasSurplus ? set.free.findLast((it) => it.isAllocated) : undefined;
+      if (region) return giveBack(region).then(() => undefined);
+      await listeners?.beforeEviction?.();
+      if (!retention.isKnown || !reading.isDone) return 'busy';
+      if (!this.#gainsRegion(ranks())) return set.isDraining ? 'busy' : 'full';
+      if (set.freeCount === 0 && !set.isDraining) borrow();
+      const steps = (): Iterable<EvictionStep> => stepsWithin(ranks())(directory, true);
+      const victim = this.#chooseVictim(this.#requestFor(0), steps, withTail);
+      if (typeof victim === 'string') return victim;
+      const reclaim = () =>
+        this.#reclaim({ region: victim.region, ranks: victim.ranks & ranks() }, 0);
+      set.sealEarly(victim.region);
+      // The open region is filled up before the free one is opened.
+      if (await reclaim()) {
+        if (set.freeCount === 0 || this.#isInterrupted) return 'busy';
+        await directory.openNextRegion();
+        if (await reclaim()) return 'busy';
+      }
+      if (victim.region.state === 'draining') return undefined;
+    }
+    return 'busy';
+  }
+
+  /** Whether evicting all these ranks would make one more region free. */
+  #gainsRegion(ranks: Ranks): boolean {
+    let gain = 0;
+    return this.#directory.set.regions.some((region) => {
+      if (region.state !== 'open' && region.state !== 'sealed') return false;
+      const kept = this.#knownKept(region, ranks) ?? this.#countKept(region, ranks);
+      const share =
+        1 - (region.state === 'open' ? kept : withTail(region, kept)) / region.sizeBytes;
+      return share >= GAIN_MIN_SHARE && (gain += share) >= 1;
+    });
+  }
+
   /** Tries once more to free a region. False while the rules or the index are not known. */
   async #resume(steps: Steps): Promise<boolean> {
     if (!this.#parts.retention.isKnown || !this.#parts.reading.isDone) return false;
@@ -177,19 +246,19 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     return { space: 0, room: set.open?.tailSpace ?? 0, mayTakeOpen: false };
   }
 
-  #findEmptiest(request: PlaceRequest): Region | undefined {
+  #findEmptiest(request: PlaceRequest, cost = asMoved): Region | undefined {
     const { set, table } = this.#directory;
-    return set.chooseEmptiest(request, ({ slot }) => table.liveSpaceOf(slot));
+    return set.chooseEmptiest(request, (region) => cost(region, table.liveSpaceOf(region.slot)));
   }
 
-  #findRetired(request: PlaceRequest): Region | undefined {
+  #findRetired(request: PlaceRequest, cost: Cost): Region | undefined {
     const { set, table } = this.#directory;
     const spaces = [...table.retiredSpace];
     for (let count = 1; count < 2 * spaces.length; count *= 2) {
       const oldest = new Map(spaces.slice(0, count));
       const keptOf = ({ slot }: Region): number =>
         table.liveSpaceOf(slot) - (oldest.get(slot) ?? 0);
-      const region = set.chooseEmptiest(request, keptOf);
+      const region = set.chooseEmptiest(request, (each) => cost(each, keptOf(each)));
       if (region) return region;
     }
     return undefined;
@@ -199,17 +268,17 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
    * Chooses a region that can be emptied without evicting anything, or else one to empty at the
    * earliest possible step.
    */
-  #chooseVictim(request: PlaceRequest, steps: Steps): Victim | NoPlace {
+  #chooseVictim(request: PlaceRequest, steps: Steps, cost = asMoved): Victim | NoPlace {
     let obstacle: NoPlace = 'full';
     // While segments are being assigned to groups, any of them may turn out to be pinned. While the
     // index is being filled, it is not known what a region holds.
     if (!this.#parts.retention.isKnown || !this.#parts.reading.isDone) return 'busy';
-    const emptiest = this.#findEmptiest(request);
+    const emptiest = this.#findEmptiest(request, cost);
     if (emptiest) return { region: emptiest, ranks: NO_RANKS };
-    const retired = this.#findRetired(request);
+    const retired = this.#findRetired(request, cost);
     if (retired) return { region: retired, ranks: 1 << RANK_ON_TRIAL };
     for (const step of steps()) {
-      const choice = this.#chooseAtStep(request, step);
+      const choice = this.#chooseAtStep(request, step, cost);
       if (typeof choice !== 'string') return choice;
       if (choice === 'busy') obstacle = 'busy';
       if (choice === 'busy' && step.waits) break;
@@ -217,24 +286,17 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     return obstacle;
   }
 
-  #chooseAtStep(request: PlaceRequest, step: EvictionStep): Victim | NoPlace {
-    const { set, table } = this.#directory;
+  #chooseAtStep(request: PlaceRequest, step: EvictionStep, cost: Cost): Victim | NoPlace {
+    const { set } = this.#directory;
     const { ranks, isSparing, takes } = step;
-    const count = (region: Region): number => {
-      const bytes = table.keptSpaceOf(region.slot, ranks);
-      region.keptSpace[ranks] = { bytes, atReleaseCount: table.releaseCountOf(region.slot) };
-      return bytes;
-    };
-    const known = (region: Region): number | undefined => {
-      if (takes?.(region) === false) return region.sizeBytes;
-      const kept = region.keptSpace[ranks];
-      return kept?.atReleaseCount === table.releaseCountOf(region.slot) ? kept.bytes : undefined;
-    };
+    const count = (region: Region): number => this.#countKept(region, ranks);
+    const known = (region: Region): number | undefined =>
+      takes?.(region) === false ? region.sizeBytes : this.#knownKept(region, ranks);
     for (;;) {
       const choice = set.chooseVictim({
         ...request,
         isSparing,
-        keptSpaceOf: (region) => known(region) ?? count(region),
+        keptSpaceOf: (region) => cost(region, known(region) ?? count(region)),
       });
       if (choice.kind !== 'victim') return choice.kind;
       // Count again: leases may have been added since the last count. A removed lease has changed
@@ -242,6 +304,20 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
       const before = known(choice.region);
       if (count(choice.region) === before) return { ...step, region: choice.region };
     }
+  }
+
+  #countKept(region: Region, ranks: Ranks): number {
+    const { table } = this.#directory;
+    const bytes = table.keptSpaceOf(region.slot, ranks);
+    region.keptSpace[ranks] = { bytes, atReleaseCount: table.releaseCountOf(region.slot) };
+    return bytes;
+  }
+
+  #knownKept({ keptSpace, slot }: Region, ranks: Ranks): number | undefined {
+    const kept = keptSpace[ranks];
+    return kept?.atReleaseCount === this.#directory.table.releaseCountOf(slot)
+      ? kept.bytes
+      : undefined;
   }
 
   /**

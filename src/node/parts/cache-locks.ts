@@ -15,6 +15,7 @@ import { diskQueueOf, openDiskQueues } from '../../base/io/disk-queues.ts';
 import { smallPoolRemedy } from '../../base/io/thread-pool.ts';
 import type { Logger } from '../../base/logger.ts';
 import { lockLevel, type Level } from '../../cache/io/catalogue/open-level.ts';
+import { makeOwnDirectory, ownDirectoryOf } from '../../cache/io/regions/own-directory.ts';
 import type { Closer } from '../closer.ts';
 
 const RETRY_MS = 1000;
@@ -22,15 +23,19 @@ const RETRY_MS = 1000;
 /** Locks that outlast their peer, since a write may still land. A peer that starts again in this process takes them. */
 const kept = new Map<string, Level>();
 
-/**
- * @returns a function that locks a directory anew, because its disk may have been emptied or replaced
- * @throws data_dir_locked
- */
+interface LockedDirectory {
+  /** The configured directory, or a private one in it. */
+  readonly path: string;
+  /** Locks it anew, because its disk may have been emptied or replaced. */
+  readonly relock: () => Promise<void>;
+}
+
+/** @throws data_dir_locked */
 export async function lockCacheDirectories(
   { paths, dataDir }: { readonly paths: readonly string[]; readonly dataDir: string },
   closer: Closer,
   logger: Logger,
-): Promise<(path: string) => Promise<void>> {
+): Promise<LockedDirectory[]> {
   openDiskQueues(paths);
   await identify(resolve(dataDir));
   const remedy = smallPoolRemedy(paths.length);
@@ -38,11 +43,11 @@ export async function lockCacheDirectories(
     logger.warn('too few threads for file I/O: a disk that hangs may stop others', { remedy });
   const locked = paths.map((path) => lock(resolve(path), closer, logger));
   await Promise.allSettled(locked);
-  const relocks = await Promise.all(locked);
-  return async (path) => relocks[paths.findIndex((each) => resolve(each) === path)]?.();
+  return Promise.all(locked);
 }
 
-async function lock(path: string, closer: Closer, logger: Logger): Promise<() => Promise<void>> {
+async function lock(path: string, closer: Closer, logger: Logger): Promise<LockedDirectory> {
+  let own: string | undefined;
   const queue = diskQueueOf(path);
   let level = kept.get(path);
   kept.delete(path);
@@ -53,8 +58,12 @@ async function lock(path: string, closer: Closer, logger: Logger): Promise<() =>
   const take = async (): Promise<void> => {
     // The directory may not exist yet.
     await identify(path).catch(() => undefined);
+    const found = await ownDirectoryOf(path);
+    // After a hang, the peer has started with the path as it is.
+    own ??= found;
+    await makeOwnDirectory(own);
     for (let count = 0; !level; count++) {
-      level = await lockLevel(path, 'cache directory').catch((thrown: unknown) => {
+      level = await lockLevel(own, 'cache directory').catch((thrown: unknown) => {
         if (!queue.isHung || !isLocked(thrown)) throw thrown;
         if (count === 0)
           logger.warn('waiting for another process to leave a cache directory', { path });
@@ -73,7 +82,7 @@ async function lock(path: string, closer: Closer, logger: Logger): Promise<() =>
     level = undefined;
     await take();
   };
-  return () => queue.run('write', retake).catch(doWithout);
+  return { path: (own ??= path), relock: () => queue.run('write', retake).catch(doWithout) };
 }
 
 async function identify(path: string): Promise<void> {

@@ -108,7 +108,8 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     versionAtStore: versionsAt(stores, clock),
     isPinned: (path) => rules.book.effective(path).pinned === true,
     mounts: () => stores.mounts,
-    roomBytes: () => roomOf(cache.usage().capacityBytes, context.regionSizeBytes),
+    roomBytes: (isHere) =>
+      roomOf(isHere ? cache.configuredBytes : cache.usage().capacityBytes, context.regionSizeBytes),
     regionSizeBytes: context.regionSizeBytes,
     diskFault: () => {
       const failed = cache.usage().directories.find((each) => each.state === 'failed');
@@ -121,6 +122,7 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
   });
   closer.own('selected files', keeper);
   context.order.currency.onChange(() => keeper.retry());
+  cache.keepSharesFree({ hasAllLeases: () => keeper.hasAllLeases, onGrown: () => keeper.grown() });
   cache.onDiskChange(() => keeper.diskChanged());
   follower.usage = () => {
     const { tally, fault } = keeper;

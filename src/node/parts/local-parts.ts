@@ -13,7 +13,8 @@ import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
 import { SharedRecords } from '../../cache/index/shared-records.ts';
 import type { FileSegmentCache } from '../../cache/io/file-segment-cache.ts';
 import { openFileSegmentCache } from '../../cache/io/open-file-segment-cache.ts';
-import { keptFreeBytes } from '../../admin/config/disk-shares.ts';
+import { diskOf, keptFreeBytes } from '../../admin/config/disk-shares.ts';
+import type { FreeShare } from '../../cache/io/regions/disk-room.ts';
 import { unusableRoomOf } from '../../admin/config/small-caches.ts';
 import { openFileLimit } from '../../admin/config/system-limits.ts';
 import { Bandwidth } from '../../load/fill/limits/bandwidth.ts';
@@ -142,18 +143,24 @@ export async function openLocalParts(
   );
   closer.add('catalogue', () => catalog.close());
   const identity = await (config.peer.guest ? guestIdentity : startIdentity)(dataDir);
-  const { directories, regionSizeBytes } = config.cache;
+  const { directories, regionSizeBytes, keepFreePercent } = config.cache;
   const paths = directories.map(({ path }) => path);
-  const relock = await lockCacheDirectories({ paths, dataDir }, closer, logger);
+  const locked = await lockCacheDirectories({ paths, dataDir }, closer, logger);
   for (const { path, capacityBytes } of directories) {
     const unusable = unusableRoomOf(capacityBytes, { ...config.load, regionSizeBytes });
     if (unusable) logger.info('a cache directory holds less than its size', { path, ...unusable });
   }
+  const shareOf = (path: string): FreeShare => ({
+    bytes: async () => Math.ceil(((await diskOf(path)).usableBytes * keepFreePercent) / 100),
+    isSizeOptional: config.peer.guest,
+  });
   const demands = new DemandCount();
   const cache = await openFileSegmentCache({
     directories: await Promise.all(
-      directories.map(async (each) => ({
+      directories.map(async (each, at) => ({
         ...each,
+        path: locked[at]?.path ?? each.path,
+        share: keepFreePercent > 0 ? shareOf(each.path) : undefined,
         keptFreeBytes: await keptFreeBytes(each.path, dataDir).catch(() => 0),
       })),
     ),
@@ -168,7 +175,9 @@ export async function openLocalParts(
     logger,
   });
   closer.add('segment cache', () => cache.close());
-  cache.watchDisks(ailments, relock);
+  cache.watchDisks(ailments, async (path) => locked.find((each) => each.path === path)?.relock());
+  // A guest first has to know its selected files.
+  if (!config.peer.guest) cache.keepSharesFree();
   const control = closer.own('control of requests', openControl(loaded));
   const health = new MountHealth(systemClock);
   const hosts = new InodeLink();

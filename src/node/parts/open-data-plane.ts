@@ -4,6 +4,7 @@ import type { LoadedConfig } from '../../admin/config/load.ts';
 import type { Bandwidth } from '../../load/fill/limits/bandwidth.ts';
 import { planeOf, type DataPlane, type StreamFiller } from '../../load/fill/data-plane.ts';
 import type { DemandCount } from '../../load/fill/limits/demand-count.ts';
+import type { CacheUsage } from '../../cache/segment-cache.ts';
 import { DirectChoice, probeDirectory } from '../../load/fill/io/lanes/direct-choice.ts';
 import { LaneDataPlane } from '../../load/fill/io/lanes/lane-data-plane.ts';
 import { LaneThreads } from '../../load/fill/io/lanes/lane-threads.ts';
@@ -70,7 +71,7 @@ export function openControl(loaded: LoadedConfig): RequestControl {
 /** Creates lanes with streams as their fallback, or streams alone. */
 export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): OpenedDataPlane {
   const { cache, stores, storeThread, peers, descriptors, bandwidth, control, closer } = parts;
-  const direct = measureDirectories(options, closer);
+  const direct = measureDirectories(options, cache.usage().directories, closer);
   const inThread = new ThreadDataPlane({ thread: storeThread, placer: cache, peers, direct });
   const here = new StreamDataPlane({ stores, peers: parts.client, writer: cache });
   const gate = new StreamGate({
@@ -154,14 +155,19 @@ export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): Open
  * Measures direct I/O in each cache directory, in the background. Until the result is known, direct
  * I/O is used.
  */
-function measureDirectories({ loaded, logger }: NodeOptions, closer: Closer): DirectChoice {
-  const { cache, lanes } = loaded.config;
+function measureDirectories(
+  { loaded, logger }: NodeOptions,
+  directories: CacheUsage['directories'],
+  closer: Closer,
+): DirectChoice {
+  const { lanes } = loaded.config;
   const direct = new DirectChoice({
     logger,
     probe: (directory) => probeDirectory(directory, systemClock),
   });
   if (lanes.directIo === 'auto') {
-    const measured = direct.measure(cache.directories.map(({ path }) => path));
+    const working = directories.filter(({ state }) => state === 'ok');
+    const measured = direct.measure(working.map(({ path }) => path));
     closer.add('probe of direct I/O', () => measured);
   }
   return direct;

@@ -297,7 +297,7 @@ test('faults: with every directory out, reads miss and reservations say cache_fu
   await cache.close();
 });
 
-test('faults: the folder is for its owner alone', async (t) => {
+test('faults: the files are for their owner alone, and the folder keeps its mode', async (t) => {
   await using folder = await temporaryFolder();
   const path = join(folder.path, 'cache');
   await mkdir(path, { mode: 0o755 });
@@ -305,7 +305,7 @@ test('faults: the folder is for its owner alone', async (t) => {
   const cache = await openSmallCache(path);
   await storeBytes(cache, keyOf(1), bytesOf(1, 10));
   const { stat, readdir } = await import('node:fs/promises');
-  t.is((await stat(path)).mode & 0o777, 0o700);
+  t.is((await stat(path)).mode & 0o777, 0o755);
   for (const name of await readdir(path)) t.is((await stat(join(path, name))).mode & 0o077, 0);
   await cache.close();
 });

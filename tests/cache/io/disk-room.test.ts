@@ -1,9 +1,12 @@
 /** Cache directories on disks that other programs fill. */
-import { readdir, writeFile } from 'node:fs/promises';
+import { readdirSync, statSync } from 'node:fs';
+import { chmod, mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { jobId } from '../../../src/base/ids.ts';
+import { NO_RETENTION, RANK_MEDIUM, RANK_PINNED } from '../../../src/cache/index/retention.ts';
+import { makeOwnDirectory, ownDirectoryOf } from '../../../src/cache/io/regions/own-directory.ts';
 import { newFaultyDisk, type FaultyDisk } from '../support/faulty-disk.ts';
 import {
   REGION_BYTES,
@@ -172,4 +175,120 @@ test('disk room: regions leave the room that is kept for the data directory', as
   t.is(cache.usage().capacityBytes, 2 * REGION_BYTES);
   t.like(cache.usage().directories[0]?.shortage, { neededBytes: 11 * REGION_BYTES });
   await cache.close();
+});
+
+/** A guest's cache of 16 regions on a disk of 20.5, of which 4 stay free. All counts are of regions. */
+function sharedDisk(path: string) {
+  const clock = new ManualClock();
+  const ownCount = (): number =>
+    readdirSync(path).filter((name) => statSync(join(path, name)).size === REGION_BYTES).length;
+  let checkCount = 0;
+  const world = {
+    othersCount: 0,
+    hasAllLeases: true,
+    ownCount,
+    async open() {
+      const freeBytes = (): Promise<number> => {
+        checkCount++;
+        return Promise.resolve((20.5 - world.othersCount - ownCount()) * REGION_BYTES);
+      };
+      const share = { bytes: () => Promise.resolve(4 * REGION_BYTES), isSizeOptional: true };
+      const directories = [{ path, capacityBytes: 16 * REGION_BYTES, share }];
+      const disk = { ...unsyncedDisk, freeBytes };
+      const cache = await openSmallCache(path, { directories, disk, clock });
+      await cache.setRetention({
+        ...NO_RETENTION,
+        groupsKey: 'pinned',
+        groupPaths: ['pinned'],
+        groupOf: (file) => (file === 'pinned' ? file : ''),
+        policyOf: (group) => ({ rank: group ? RANK_PINNED : RANK_MEDIUM, quotas: [] }),
+      });
+      cache.keepSharesFree({ hasAllLeases: () => world.hasAllLeases });
+      return cache;
+    },
+    /** Resolves when the cache has looked at the disk several times. */
+    async fill(othersCount: number): Promise<void> {
+      [world.othersCount, checkCount] = [othersCount, 0];
+      await eventually(() => {
+        clock.advance(1000);
+        return checkCount > 5;
+      });
+    },
+  };
+  return world;
+}
+
+test('free share: the cache shrinks to what is pinned or leased, and grows again', async (t) => {
+  await using folder = await temporaryFolder();
+  const world = sharedDisk(folder.path);
+  let cache = await world.open();
+  const shortage = () => cache.usage().directories[0]?.shortage;
+  // Three quarters of every region have to stay, and the free region has no file yet.
+  const keys = Array.from({ length: 48 }, (_, at) => keyOf(at, at % 4 < 2 ? 'pinned' : 'other'));
+  for (const key of keys) {
+    const job = key.index % 4 === 2 ? JOB : undefined;
+    await storeBytes(cache, key, bytesOf(key.index, SEGMENT_BYTES), job);
+  }
+  world.hasAllLeases = false;
+  await world.fill(5);
+  t.is(cache.usage().segmentCount, 48, 'any of them may be selected');
+  world.hasAllLeases = true;
+  await world.fill(5);
+  t.deepEqual([world.ownCount(), cache.usage().segmentCount, shortage()], [11, 40, undefined]);
+  await world.fill(9);
+  t.is(world.ownCount(), 10);
+  t.like(shortage(), { freeBytes: 1.5 * REGION_BYTES });
+  await cache.close();
+
+  cache = await world.open();
+  t.is(cache.usage().capacityBytes, 9 * REGION_BYTES);
+  await world.fill(3);
+  t.is(shortage(), undefined);
+  for (let at = 100; at < 130; at++) await storeBytes(cache, keyOf(at), bytesOf(at, SEGMENT_BYTES));
+  t.is(world.ownCount(), 13);
+  for (const key of keys.filter(({ index }) => index % 4 < 3))
+    t.true(sameBytes(await loadBytes(cache, key), bytesOf(key.index, SEGMENT_BYTES)));
+  await cache.close();
+});
+
+test('free share: an open segment stays readable, and then all room goes back', async (t) => {
+  await using folder = await temporaryFolder();
+  const world = sharedDisk(folder.path);
+  const cache = await world.open();
+  for (let at = 0; at < 10; at++) await storeBytes(cache, keyOf(at), bytesOf(at, SEGMENT_BYTES));
+  const reader = await cache.open(keyOf(0));
+  await world.fill(16.25);
+  t.true(sameBytes(await loadBytes(cache, keyOf(0)), bytesOf(0, SEGMENT_BYTES)));
+  reader?.close();
+  await world.fill(16.25);
+  t.is(world.ownCount(), 0);
+  await t.throwsAsync(cache.reserve(keyOf(0), SEGMENT_BYTES), { code: 'cache_full' });
+  await world.fill(0);
+  await storeBytes(cache, keyOf(0), bytesOf(0, SEGMENT_BYTES));
+  await cache.close();
+});
+
+test('scratch disk: a new cache gets a private directory, and an existing one stays', async (t) => {
+  await using folder = await temporaryFolder();
+  const { path } = folder;
+  const own = join(path, `ringload-${process.geteuid!()}`);
+  t.is(await ownDirectoryOf(path), path);
+  await chmod(path, 0o1777);
+  t.is(await ownDirectoryOf(path), own);
+  await symlink('.', own);
+  await t.throwsAsync(makeOwnDirectory(own), { message: /has to be a directory of the user/ });
+  await rm(own);
+  await makeOwnDirectory(own);
+  t.deepEqual(
+    [path, own].map((each) => statSync(each).mode & 0o7777),
+    [0o1777, 0o700],
+  );
+  await chmod(path, 0o700);
+  t.is(await ownDirectoryOf(path), own);
+  await t.throwsAsync(makeOwnDirectory(path), { message: /restart the peer/ });
+  await rm(own, { recursive: true });
+  await chmod(path, 0o2770);
+  await mkdir(join(path, 'lock'));
+  await writeFile(join(path, 'region-00003.idx'), '');
+  t.is(await ownDirectoryOf(path), path);
 });

@@ -31,7 +31,7 @@ export async function ringload(trace: readonly number[]): Promise<Hits & { moved
     ),
   );
   set.adopt([]);
-  const room = { obstacle: undefined, shortage: undefined };
+  const room = { obstacle: undefined, missing: undefined };
   const facts = { index: 0, set, files: { directoryPath: '' }, room, reservedBytes: 0 };
   const directory = new PlannedDirectory({ ...facts, state: 'ok' }, table);
   const hits = Object.assign([] as Hits, { movedCount: 0 });

@@ -64,6 +64,8 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- $directories = append $directories (dict "path" $path "capacityBytes" ($disk.size | default "80%")) -}}
 {{- end -}}
 {{- $_ := set $all.cache "directories" $directories -}}
+{{- /* Kubelet evicts pods when less than 15 % of the disk of its images is free. */ -}}
+{{- $_ := set $all.cache "keepFreePercent" (dig "keepFreePercent" 20 $all.cache) -}}
 {{- $_ := set (unset (unset $all.peer "labels") "zone") "guest" true -}}
 {{- mergeOverwrite $all (deepCopy (.Values.guests.settings | default dict)) | toYaml -}}
 {{- end }}

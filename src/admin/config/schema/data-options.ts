@@ -51,6 +51,13 @@ export const cache = z.strictObject({
     parseItem: parseCacheDirectory,
     formatItem: formatCacheDirectory,
   }),
+  keepFreePercent: integer({
+    description:
+      'Percentage of each cache disk that the cache keeps free for other programs. When their files grow, the cache evicts data and gives the space back. It keeps what is pinned, in a snapshot, or selected for this guest; 0: off.',
+    default: 0,
+    min: 0,
+    max: 90,
+  }),
   regionSizeBytes: bytes({
     description:
       'Size of one cache file. Segments are appended to large cache files, and the space of a cache file is freed as a whole. Each cache directory has to hold two of them. If no directory holds two of the default size, the default is an eighth of the smallest directory, and at least one segment.',

@@ -33,7 +33,7 @@ export async function lockLevel(directoryPath: string, what = 'file catalog'): P
     return lock;
   };
   try {
-    await mkdir(directoryPath, { recursive: true, mode: 0o700 });
+    await mkdir(path, { recursive: true, mode: 0o700 });
     return await open();
   } catch (error) {
     if (isLocked(error)) throw lockedError(directoryPath, error, what);

@@ -21,7 +21,7 @@ import type { SegmentTable } from '../../index/segment-table.ts';
 import { cacheIoError, isDiskFull, isShortOfFiles } from './disk.ts';
 import { DiskHealth, isOfDisk } from './disk-health.ts';
 import { MissedDrops } from './missed-drops.ts';
-import { DiskRoom } from './disk-room.ts';
+import { DiskRoom, type FreeShare } from './disk-room.ts';
 import { GroupCommit, type CommitRest, type CommitTarget } from './group-commit.ts';
 import type { RegionFiles } from './region-files.ts';
 import type { SegmentRecord } from '../../regions/sidecar-format.ts';
@@ -38,6 +38,7 @@ export interface CacheDirectoryParts {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly errorMaxCount: number;
+  readonly share?: FreeShare | undefined;
   readonly crc32c: Crc32c;
   /**
    * Number of fills that readers wait for. Segments that are loaded ahead let those fills go first.
@@ -97,7 +98,7 @@ export class CacheDirectory implements CommitTarget {
       onChange();
       this.onHealth();
     };
-    this.room = new DiskRoom({ set, files, clock, logger, onChange: onRoom });
+    this.room = new DiskRoom({ share: parts.share, set, files, clock, logger, onChange: onRoom });
     this.commits = new GroupCommit(this, demands && { clock, demands });
   }
 
@@ -297,6 +298,18 @@ export class CacheDirectory implements CommitTarget {
       () => false,
     );
     this.#prepared = { region: next, made };
+  }
+
+  /** Shelves a free region, and gives its blocks back to the file system. @throws cache_io */
+  async giveBack(region: Region): Promise<void> {
+    this.set.shelve([region]);
+    this.pin(region);
+    try {
+      if (this.#prepared?.region === region) await this.#wasPrepared(region);
+      await this.attempt(`shrink cache file ${region.id}`, () => this.files.deallocate(region));
+    } finally {
+      this.unpin(region);
+    }
   }
 
   /** Takes an emptied region out of use. It is free again when its last reader has finished. */

@@ -5,11 +5,16 @@
  * Regions for which the disk has no room are shelved. While there are some, or while the disk
  * refuses writes, its free space is looked up regularly, and the cache grows again when there is
  * room.
+ *
+ * With a {@link FreeShare} the free space is always looked up. New regions leave the share free, and when
+ * other files take some of it, regions are emptied and their blocks given back. Only the one free region
+ * may use the share, because without it no region with a kept segment could be emptied.
  */
 import type { Clock, Timer } from '../../../base/clock.ts';
 import type { DiskShortage } from '../../../base/model/disk-shortage.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { Region } from '../../regions/region.ts';
+import type { NoPlace } from '../../regions/region-reclaimer.ts';
 import type { RegionSet } from '../../regions/region-set.ts';
 import type { RegionFiles } from './region-files.ts';
 
@@ -29,7 +34,16 @@ const WRITE_ROOM_BYTES = 1024 * 1024;
 const STREAK_COUNT = 32;
 const STREAK_GAP_MS = 10_000;
 
+/** The part of a disk that stays free for others. */
+export interface FreeShare {
+  /** Asked at each check, because a disk may be replaced or grow. */
+  readonly bytes: () => Promise<number>;
+  /** No ring counts on the configured size, so a smaller cache is no shortage. */
+  readonly isSizeOptional: boolean;
+}
+
 export interface DiskRoomParts {
+  readonly share?: FreeShare | undefined;
   readonly set: RegionSet;
   readonly files: Pick<RegionFiles, 'freeBytes' | 'roomFor'>;
   readonly clock: Clock;
@@ -39,15 +53,23 @@ export interface DiskRoomParts {
 }
 
 export class DiskRoom {
+  /** One step towards fewer regions. Never rejects. */
+  shrink = (): Promise<NoPlace | undefined> => Promise.resolve('busy');
+  /** Called when shelved regions are free again. */
+  onGrown = (): void => undefined;
   readonly #parts: DiskRoomParts;
   readonly #regionSizeBytes: number;
   #freeBytes = 0;
+  #shareBytes = 0;
   #refusesWrites = false;
   #pauseUntilMs = 0;
   #refusalCount = 0;
   #refusedAtMs = 0;
   #isShort = false;
   #isAsking = false;
+  #isShrinking = false;
+  /** The share is not free, and the cache has nothing more to give. */
+  #isStuck = false;
   #isClosed = false;
   #timer: Timer | undefined;
 
@@ -56,14 +78,22 @@ export class DiskRoom {
     this.#regionSizeBytes = parts.set.regions[0]?.sizeBytes ?? 0;
   }
 
-  /** Undefined while the disk has room for the configured capacity. */
+  /** What is {@link missing}, if an operator should know of it. */
   get shortage(): DiskShortage | undefined {
+    const { share, set, clock } = this.#parts;
+    const isRefused = this.#refusesWrites || clock.nowMs() < this.#pauseUntilMs;
+    const isInOrder = share?.isSizeOptional && !isRefused && !this.#isStuck && set.usableCount > 0;
+    return isInOrder ? undefined : this.missing;
+  }
+
+  /** Undefined while the disk has room for the configured capacity. */
+  get missing(): DiskShortage | undefined {
     const { shelvedCount } = this.#parts.set;
-    if (shelvedCount === 0 && !this.#refusesWrites) return undefined;
+    if (shelvedCount === 0 && !this.#refusesWrites && !this.#isStuck) return undefined;
     const missingCount = shelvedCount + withoutFiles(this.#parts.set).length;
     return {
       freeBytes: this.#freeBytes,
-      neededBytes: Math.max(WRITE_ROOM_BYTES, this.#roomFor(missingCount)),
+      neededBytes: Math.max(WRITE_ROOM_BYTES, this.#roomWithShare(missingCount)),
     };
   }
 
@@ -79,16 +109,49 @@ export class DiskRoom {
   /** Adapts the number of regions to the free space of the disk. Never rejects. */
   async fit(): Promise<void> {
     await this.#check();
-    const { set, clock } = this.#parts;
+    if (this.#isShrinking) return;
+    const { set, clock, share } = this.#parts;
     if (clock.nowMs() >= this.#pauseUntilMs) {
       const unallocated = withoutFiles(set);
       let fitCount = 0;
       const maxCount = unallocated.length + set.shelvedCount;
-      while (fitCount < maxCount && this.#roomFor(fitCount + 1) <= this.#freeBytes) fitCount++;
+      while (fitCount < maxCount && this.#roomWithShare(fitCount + 1) <= this.#freeBytes)
+        fitCount++;
+      const hasLastFree = set.isFilled && set.freeCount > 0 && set.freeCount === unallocated.length;
+      if (hasLastFree && this.#roomFor(1) <= this.#freeBytes) fitCount ||= 1;
       set.shelve(unallocated.slice(fitCount));
-      set.unshelve(fitCount - unallocated.length);
+      if (set.unshelve(fitCount - unallocated.length) > 0) this.onGrown();
     }
+    if (share) await this.#freeShare();
     this.#settle();
+  }
+
+  /** Makes a shelved region free although it takes some of the share. */
+  borrow(): void {
+    const isPaused = this.#parts.clock.nowMs() < this.#pauseUntilMs;
+    if (!isPaused && this.#roomFor(1) <= this.#freeBytes) this.#parts.set.unshelve(1);
+  }
+
+  /** The count is fixed beforehand, because a file system may report freed blocks late. */
+  async #freeShare(): Promise<void> {
+    const { set, logger } = this.#parts;
+    const { shelvedCount } = set;
+    const neededCount = Math.ceil((this.#shareBytes - this.#freeBytes) / this.#regionSizeBytes);
+    if (neededCount <= 0) {
+      this.#isStuck = false;
+      return;
+    }
+    // These are given back when their readers have finished.
+    let count = set.regions.filter(({ state }) => state === 'draining').length;
+    let obstacle: NoPlace | undefined;
+    this.#isShrinking = true;
+    while (count++ < neededCount && !obstacle && !this.#isClosed) obstacle = await this.shrink();
+    this.#isShrinking = false;
+    if (obstacle !== 'busy') this.#isStuck = obstacle === 'full';
+    const bytes = (set.shelvedCount - shelvedCount) * this.#regionSizeBytes;
+    if (bytes <= 0) return;
+    this.#freeBytes += bytes;
+    logger.info('gave room back to the disk, for cache.keepFreePercent', { bytes });
   }
 
   /** The disk has no room for the files of this region, which must be free. */
@@ -120,14 +183,20 @@ export class DiskRoom {
   }
 
   async #check(): Promise<void> {
-    // Without a response there is no reason to keep regions back: the disk refuses what does not fit.
-    this.#freeBytes = await this.#parts.files.freeBytes().catch(() => Number.MAX_SAFE_INTEGER);
+    const { files, share } = this.#parts;
+    try {
+      if (share) this.#shareBytes = await share.bytes();
+      this.#freeBytes = await files.freeBytes();
+    } catch {
+      // The disk itself refuses what does not fit. With a share, the cache neither grows nor shrinks.
+      this.#freeBytes = share ? this.#shareBytes : Number.MAX_SAFE_INTEGER;
+    }
     if (this.#freeBytes >= WRITE_ROOM_BYTES) this.#refusesWrites = false;
   }
 
   /** Tells about a change, and plans the next check. */
   #settle(): void {
-    const { logger, clock, onChange } = this.#parts;
+    const { logger, clock, share, onChange } = this.#parts;
     const { shortage } = this;
     if (shortage && !this.#isShort) {
       logger.warn('the disk is too full for the configured size of the cache', { ...shortage });
@@ -138,10 +207,14 @@ export class DiskRoom {
     }
     this.#isShort = shortage !== undefined;
     this.#timer?.cancel();
-    if (shortage && !this.#isClosed) {
+    if ((shortage ?? share) && !this.#isClosed) {
       this.#timer = clock.setTimer(CHECK_INTERVAL_MS, () => void this.fit());
     }
     onChange();
+  }
+
+  #roomWithShare(regionCount: number): number {
+    return this.#roomFor(regionCount) + this.#shareBytes;
   }
 
   #roomFor(regionCount: number): number {

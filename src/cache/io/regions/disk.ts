@@ -4,12 +4,13 @@
  */
 import { spawn, type ChildProcessByStdio } from 'node:child_process';
 import { constants } from 'node:fs';
-import { chmod, mkdir, open, readdir, rm, stat, statfs, truncate } from 'node:fs/promises';
+import { open, readdir, rm, stat, statfs, truncate } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import { retryForDescriptor, isOutOfDescriptors } from '../../../base/limits/descriptors.ts';
 import { RingloadError } from '../../../base/errors.ts';
+import { makeOwnDirectory } from './own-directory.ts';
 import { diskQueueOf } from '../../../base/io/disk-queues.ts';
 import type { IoQueue } from '../../../base/io/io-queue.ts';
 import { QueuedFile } from '../../../base/io/queued-file.ts';
@@ -115,7 +116,7 @@ export interface DiskFile {
 }
 
 export interface Disk {
-  /** Creates the directory if it is missing. Only the user of this process can enter it. */
+  /** Creates the directory if it is missing, for the user of this process alone. */
   prepareDirectory(path: string): Promise<void>;
   /** Names of the files in it. */
   list(path: string): Promise<string[]>;
@@ -150,10 +151,7 @@ const FULL_DISK = [
 
 /** Each of these makes one call at a time, so it needs one slot of a queue. */
 const unqueued: Required<Omit<Disk, 'open'>> = {
-  async prepareDirectory(path) {
-    await mkdir(path, { recursive: true, mode: 0o700 });
-    await chmod(path, 0o700);
-  },
+  prepareDirectory: makeOwnDirectory,
 
   async list(path) {
     const entries = await readdir(path, { withFileTypes: true });

@@ -43,6 +43,7 @@ export async function recoverDirectory(directory: CacheDirectory): Promise<Recov
   await forEachAtOnce(allocated, FILES_AT_ONCE, async (region) => {
     const header = await readHeader(directory, region);
     if (header === 'sound') named.push(region);
+    if (header === 'none') region.isAllocated = await files.hasBlocks(region).catch(() => true);
     if (header === 'damaged') damagedCount++;
   });
   named.sort((left, right) => right.sequence - left.sequence);

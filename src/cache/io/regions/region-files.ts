@@ -170,6 +170,21 @@ export class RegionFiles {
     return (await this.#allocatedSize(region, { create: false })) < region.sizeBytes;
   }
 
+  /** False after {@link deallocate}. */
+  async hasBlocks(region: Region): Promise<boolean> {
+    return (await this.#allocatedSize(region, { create: false })) > 0;
+  }
+
+  /** Empties the files of a free region. Removing them would free nothing while a thread has them open. */
+  async deallocate(region: Region): Promise<void> {
+    region.isAllocated = false;
+    await this.invalidate(region);
+    await this.#pool.with(this.dataPath(region), async (file) => {
+      await file.truncate(0);
+      await file.datasync();
+    });
+  }
+
   async #allocatedSize(region: Region, options: { create: boolean }): Promise<number> {
     const data = await this.#disk.open(this.dataPath(region), options);
     return data.allocatedSize().finally(() => data.close());
