@@ -69,7 +69,7 @@ export function withoutRecords(
 ): Pick<FileFinderOptions, 'admit' | 'partOf' | 'atLoadedCommit'> {
   const { state, changes } = cluster;
   return {
-    admit: (found) => lost.admit(found),
+    admit: (...asked) => lost.admit(...asked),
     partOf: (path) => partOfChanged(cluster, path),
     atLoadedCommit: (path) => atLoadedCommit(state.current, path, changes.numberOf(path)),
   };

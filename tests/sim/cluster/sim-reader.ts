@@ -134,7 +134,7 @@ function openReader(
       statTimeoutMs: config.ufs.listTimeoutMs,
       freshnessOf: (path) => rules.explicitFreshnessOf(path),
       lost,
-      admit: (found) => lost.admit(found),
+      admit: (...asked) => lost.admit(...asked),
       kept: openKeptVersions({ local, cluster, closer, logger: silentLogger }, rules, () => reader),
       changes: cluster.changes,
       missedWrites: order.missedWrites,

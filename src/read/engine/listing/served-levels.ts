@@ -73,17 +73,18 @@ export class ServedLevels {
   }
 
   async of(page: NameLevel, request: BrowseRequest): Promise<NameLevel> {
-    const disputed = new Set<string>();
-    let records = await this.#recordsOf(page, request, disputed);
+    const [disputed, silent] = [new Set<string>(), new Set<PeerId>()];
+    let records = await this.#recordsOf(page, request, { disputed, silent });
     const state = this.#options.loaded?.();
     const isLoading =
       this.#options.guest &&
       state &&
       activeJobsAround(state, directoryIn(request.prefix)).length > 0;
     if (isLoading && page.objects.some(({ path }) => !records.has(path)))
-      records = await this.#recordsOf(page, request, disputed, { asksRing: true });
+      records = await this.#recordsOf(page, request, { disputed, silent }, { asksRing: true });
     const away = await this.#options.othersAway?.(
       page.objects.filter(({ path }) => !records.has(path)),
+      (peer) => silent.has(peer),
     );
     const differing = page.objects.filter((object) => {
       if (disputed.has(object.path)) return true;
@@ -111,13 +112,12 @@ export class ServedLevels {
   async #recordsOf(
     { objects, groups }: NameLevel,
     { prefix, delimiter }: BrowseRequest,
-    disputed: Set<string>,
+    { disputed, silent }: { disputed: Set<string>; silent: Set<PeerId> },
     fields: Pick<LevelScan, 'asksRing'> = {},
   ): Promise<Map<string, FileRecord>> {
     const scan = { ...fields, root: directoryIn(prefix), level: { prefix, delimiter } };
     const limit = objects.length + groups.length + 1;
     const records = new Map<string, FileRecord>();
-    const silent = new Set<PeerId>();
     let next: string | undefined = '';
     for (const path of objects.map((object) => object.path).sort(comparePaths)) {
       while (next !== undefined && comparePaths(next, path) < 0) {

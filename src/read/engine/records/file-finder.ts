@@ -135,7 +135,7 @@ export abstract class FileFinder {
     const mark = this.#options.shared?.marks.now(hashOfText(path));
     const { changes, missedWrites } = this.#options;
     const isCurrent = missedWrites?.isCurrent(path) !== false;
-    const { record, isOwn } = await this.#records.find(path);
+    const { record, isOwn, wasSilent } = await this.#records.find(path);
     if (record && isCorrupt(record)) return this.#otherVersionThan(record);
     const standing = record && this.#records.standingOf(record);
     if (standing === 'changing' || changes?.isChanging(path))
@@ -152,8 +152,8 @@ export abstract class FileFinder {
     if (loaded) return loaded;
     const kept =
       said === 'immutable' && !record ? await this.#keptVersion({ path }, mark) : undefined;
-    const found = kept ?? (await this.#statImmutable(path, record, said === undefined));
-    if (!record && (await this.#options.admit?.(found)))
+    const found = kept ?? (await this.#statImmutable(path, record, said === undefined, wasSilent));
+    if (!record && (await this.#options.admit?.(found, wasSilent)))
       return { ...this.fromStore(found, found.part), hasSwitched: true };
     const isLinked = record !== undefined && missedWrites?.followsWrites(record) === true;
     const isServed = isOwn && !isLinked;
@@ -327,6 +327,7 @@ export abstract class FileFinder {
     path: string,
     record: FileRecord | undefined,
     hasNoRule: boolean,
+    wasSilent?: (peer: PeerId) => boolean,
   ): Promise<FoundFile> {
     if (record) return { ...record, source: 'catalog' };
     const { metadataMaxAgeMs = 0, onLookup, partOf, admit } = this.#options;
@@ -334,7 +335,7 @@ export abstract class FileFinder {
     try {
       return this.fromStore(await this.#heads.get(path, metadataMaxAgeMs, limits), partOf?.(path));
     } catch (thrown) {
-      if (toRingloadError(thrown).code === 'ufs_not_found') await admit?.({ path });
+      if (toRingloadError(thrown).code === 'ufs_not_found') await admit?.({ path }, wasSilent);
       throw thrown;
     }
   }

@@ -28,6 +28,9 @@ import { peersNearFile } from '../../../versions/loads/records-near.ts';
 /** Only the path, if the store has no such file. */
 type StoredFile = Pick<FileRecord, 'path'> & Partial<Pick<FileRecord, 'version' | 'mtimeMs'>>;
 
+/** Whether a search has done without this member. One that is starting has a link, and does not respond. */
+type WasSilent = (peer: PeerId) => boolean;
+
 export interface LostVersionsOptions {
   readonly network: Pick<SegmentNetwork, 'holds'>;
   readonly placement: () => ReadPlacement;
@@ -82,8 +85,8 @@ export class LostVersions {
    * @returns whether that has given up a loaded version
    * @throws as `giveUp`
    */
-  async admit(file: StoredFile): Promise<boolean> {
-    const homes = (await this.othersAway([file])).get(file.path);
+  async admit(file: StoredFile, wasSilent?: WasSilent): Promise<boolean> {
+    const homes = (await this.othersAway([file], wasSilent)).get(file.path);
     if (!homes) return false;
     const holder = homes.find((peer) => this.#options.stateOf(peer) !== 'down');
     if (holder !== undefined) throw silentHolder(file.path, holder);
@@ -92,9 +95,12 @@ export class LostVersions {
   }
 
   /** By path, the members that are away and may have another state of the file than this one of the store. */
-  async othersAway(files: readonly StoredFile[]): Promise<ReadonlyMap<string, readonly PeerId[]>> {
+  async othersAway(
+    files: readonly StoredFile[],
+    wasSilent?: WasSilent,
+  ): Promise<ReadonlyMap<string, readonly PeerId[]>> {
     const { mayBeLoaded, witnessed } = this.#options;
-    const placement = this.#placementWithDown();
+    const placement = this.#placementWithDown(wasSilent);
     const away = new Set<PeerId>();
     const unsure = files.filter(({ path }) => {
       const near = peersNearFile(placement, path).filter((peer) => !placement.isReachable(peer));
@@ -111,15 +117,17 @@ export class LostVersions {
       const record = records.get(file.path);
       const homes = record
         ? record.version !== file.version && [record.heldAt]
-        : this.#homesAwayWithOlder(file);
+        : this.#homesAwayWithOlder(file, placement);
       if (homes) others.set(file.path, homes);
     }
     return others;
   }
 
-  #homesAwayWithOlder({ path, mtimeMs = 0 }: StoredFile): readonly PeerId[] | undefined {
+  #homesAwayWithOlder(
+    { path, mtimeMs = 0 }: StoredFile,
+    placement: ReadPlacement,
+  ): readonly PeerId[] | undefined {
     const { loadOf, hasQuorum } = this.#options;
-    const placement = this.#placementWithDown();
     const load = loadOf(path);
     if (!load || !isLaterTime(mtimeMs, load.proof.submittedMs)) return undefined;
     const homes = homesOf(placement, path, { ...load, replicaCount: load.proof.replicaMinCount });
@@ -127,8 +135,13 @@ export class LostVersions {
     return homes.some(placement.isReachable) || !hasQuorum() ? undefined : homes;
   }
 
-  #placementWithDown(): ReadPlacement {
-    return { ...this.#options.placement(), ownersOf: this.#options.ownersWithDown };
+  #placementWithDown(wasSilent?: WasSilent): ReadPlacement {
+    const { ownersWithDown, stateOf } = this.#options;
+    const placement = this.#options.placement();
+    const isReachable = (peer: PeerId): boolean =>
+      peer === placement.self ||
+      (placement.isReachable(peer) && stateOf(peer) !== 'down' && !wasSilent?.(peer));
+    return { ...placement, ownersOf: ownersWithDown, isReachable };
   }
 
   #remove(change: ChangeDraft): Promise<void> {

@@ -53,6 +53,14 @@ export interface RecordSearchOptions {
   readonly changes?: KnownChanges;
 }
 
+interface SearchResult {
+  readonly record?: FileRecord;
+  /** This peer learns of every change of the record. */
+  readonly isOwn?: true;
+  /** Without a record: whether the search had to do without this member. */
+  readonly wasSilent?: (peer: PeerId) => boolean;
+}
+
 export class RecordSearch {
   readonly #options: RecordSearchOptions;
   readonly #wasAskedOfStore: (path: string) => boolean;
@@ -69,17 +77,17 @@ export class RecordSearch {
     this.#mayBeLoaded = mayBeLoaded;
   }
 
-  /** `isOwn`: this peer learns of every change of the record. */
-  async find(path: string): Promise<{ record?: FileRecord; isOwn?: true }> {
+  async find(path: string): Promise<SearchResult> {
     const { guest } = this.#options;
     const here = await this.#here(path);
     if (here && !this.#isFreed(here) && this.isOwn(here)) return { record: here, isOwn: true };
-    const askHomes = () => this.#atHomes(path, here);
+    const [{ members }, away] = [this.#options.placement(), new Set<PeerId>()];
+    const askHomes = () => this.#atHomes(path, away, here);
     const other = await (guest?.borrow(path, askHomes) ?? askHomes());
     if (other && other === guest?.borrowed(path)) return { record: other, isOwn: true };
     // The peer that had the record in force may have handed it to this one meanwhile.
     const record = other ?? (here?.isDoubted ? await this.#here(path) : here);
-    return record ? { record } : {};
+    return record ? { record } : { wasSilent: (peer) => away.has(peer) || !members.includes(peer) };
   }
 
   /** Only a home that has missed no load: a former home keeps its record but does not learn of later loads. */
@@ -96,12 +104,15 @@ export class RecordSearch {
   }
 
   /** @param here the record of this peer, which may stand in for a slow home */
-  #atHomes(path: string, here?: FileRecord): Promise<FileRecord | undefined> {
+  #atHomes(path: string, away: Set<PeerId>, here?: FileRecord): Promise<FileRecord | undefined> {
     const { network, placement } = this.#options;
     const isFreed = (record: FileRecord): boolean => this.#isFreed(record);
     const isUnlikely = this.#wasAskedOfStore(path);
     const needsSlow = () => (!here || isFreed(here)) && this.#mayBeLoaded(path);
-    return recordAtHomes({ network, placement: placement(), isFreed, isUnlikely, needsSlow }, path);
+    return recordAtHomes(
+      { network, placement: placement(), isFreed, isUnlikely, needsSlow, away },
+      path,
+    );
   }
 
   /** Another home may have the record of a later load. */

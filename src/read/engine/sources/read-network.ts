@@ -50,6 +50,8 @@ interface HomeSearch {
   readonly isUnlikely?: boolean;
   /** Whether slow members have to be asked if no other member knows the file. */
   readonly needsSlow: () => boolean | Promise<boolean>;
+  /** Gets the peers that are unreachable or fail to respond. */
+  readonly away?: Set<PeerId>;
 }
 
 const LABEL_GROUP_MAX_COUNT = 16;
@@ -61,12 +63,12 @@ const LABEL_GROUP_MAX_COUNT = 16;
  * @param name of the record in their catalogues
  */
 export async function recordAtHomes(
-  { network, placement, isFreed, needsSlow, isUnlikely = false }: HomeSearch,
+  { network, placement, isFreed, needsSlow, isUnlikely = false, away = new Set() }: HomeSearch,
   path: string,
   name = path,
 ): Promise<FileRecord | undefined> {
   const near = peersNearFile(placement, path);
-  const away = new Set(near.filter((peer) => !placement.isReachable(peer)));
+  for (const peer of near) if (!placement.isReachable(peer)) away.add(peer);
   const ask = (peer: PeerId): Promise<FileRecord | undefined> =>
     network.recordAt(peer, name).catch(() => void away.add(peer));
   const others = near.filter((peer) => peer !== placement.self && !away.has(peer));

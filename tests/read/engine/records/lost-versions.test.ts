@@ -148,3 +148,9 @@ test('lost versions: a witness shows a delete, and a version with an old time', 
   await fleet.pass(10_000);
   t.is(await seen(), 'ufs_not_found'.repeat(3));
 });
+
+test('lost versions: an owner that has a link and does not respond counts as away', async (t) => {
+  const { home, holder, read } = await open(t);
+  home.catalog.get = () => Promise.reject(new Error('not open yet'));
+  t.is(await read(holder), 'peer_unreachable');
+});
