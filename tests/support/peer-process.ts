@@ -8,6 +8,7 @@ import type { PeerFailpoints } from './peer-failpoints.ts';
 import { sendTokenTo } from './suite-token.ts';
 import { waitFor } from './wait-for.ts';
 import { PATIENCE_SETTINGS } from './timers.ts';
+import { threadPoolVariables } from '../../src/base/io/thread-pool.ts';
 
 /** Where a peer runs, when not on this host's loopback. */
 export interface PeerPlace {
@@ -186,6 +187,7 @@ export class Peer {
       ],
       env: cleanEnvironment({
         ...PATH_SETTINGS,
+        ...(sourceHost !== undefined && threadPoolVariables()),
         RINGLOAD_S3_PORT: String(this.#options.s3Port ?? 0),
         ...env,
         ...(BEFORE_0_4.test(this.program) && UNKNOWN_BEFORE_0_4),

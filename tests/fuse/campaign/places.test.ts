@@ -147,7 +147,7 @@ function localReader(restUrl: string, token?: string, idleMs?: number) {
     read,
     isKept,
     untilKept,
-    [Symbol.asyncDispose]: async () => void (await local.copies.stop()),
+    [Symbol.asyncDispose]: () => local.copies.stop().then(() => undefined),
   };
 }
 
