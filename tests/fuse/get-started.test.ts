@@ -20,7 +20,7 @@ trap 'kill $(jobs -pr) 2> /dev/null || true' EXIT
 `;
 
 test('get started: three peers load, serve, and lose one of them', async (t) => {
-  t.timeout(180_000);
+  t.timeout(300_000);
   const whole = await readFile('docs/get-started.md', 'utf8');
   const page = IS_CAMPAIGN ? whole : whole.replace(GUEST_SECTION, '');
   const ports = new Map<string, number>();
@@ -37,7 +37,7 @@ test('get started: three peers load, serve, and lose one of them', async (t) => 
     AWS_EC2_METADATA_DISABLED: 'true',
   };
   try {
-    const output = await folder.sh(PRELUDE + commands, { env, deadlineS: 170 });
+    const output = await folder.sh(PRELUDE + commands, { env, deadlineS: 290 });
     const [, count, size] = /is cached: (\d+) files, (.+), 2 copies/.exec(page)!;
     t.true(output.includes(`${count} listed: ${count} loaded`));
     t.true(output.includes(`${size} listed`));

@@ -113,7 +113,9 @@ step('guests: writes and renames at any peer are read at once at every other', a
   const [source, path] = [`file://${writable}/old`, `file://${writable}/new`];
   const { version } = (await first.api.placement(source)).record;
   const query = String(new URLSearchParams({ source, path, version, id: randomUUID() }));
-  t.like(await first.api.json('POST', `/v1/writes/rename?${query}`), { isDone: true });
+  // A rename that takes a while responds that it goes on, and the same request gets its outcome.
+  for (let isDone = false; !isDone;)
+    ({ isDone } = await first.api.json<{ isDone: boolean }>('POST', `/v1/writes/rename?${query}`));
   t.deepEqual([await readAll('old'), await readAll('new')], [[404, 404, 404], before]);
 });
 
