@@ -121,9 +121,17 @@ const CORE = [
 ];
 const BESIDE_CORE = ['base/tls', 'base/limits/process-limits.ts', 'stores/dependencies.ts'];
 
-/** What the core gets injected. Only other io imports it, and the folders of `WIRING`. */
+/** What the core gets injected. Only other io imports it, and `WIRING`. */
 const IO = ['**/io', 'stores/*', 'cluster/links'];
-const WIRING = ['node', 'client', 'fuse'];
+/** The files are those that measure the disks of a peer, or start and end its process. */
+const WIRING = [
+  'node',
+  'client',
+  'fuse',
+  'admin/config/disk-shares.ts',
+  'cli/commands/server.ts',
+  'cli/run/services.ts',
+];
 
 /** The io that a folder may use besides its own and that of `base`. */
 const IO_OF = {

@@ -8,7 +8,7 @@ import type { Clock } from '../base/clock.ts';
 import type { Logger } from '../base/logger.ts';
 import type { Random } from '../base/random.ts';
 import { Scope, throwIfCancelled } from './cancel.ts';
-import type { QueueMemory } from '../base/io/io-queue.ts';
+import type { QueueMemory } from '../base/limits/queue-memory.ts';
 
 /** What one peer asks the others about a `file://` mount. */
 export interface InodeQuestion {

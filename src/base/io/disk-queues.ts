@@ -4,10 +4,11 @@
  */
 import { resolve } from 'node:path';
 import { getEnvironmentData, setEnvironmentData, type Worker } from 'node:worker_threads';
-import { IoQueue, queueMemory, type QueueMemory } from './io-queue.ts';
+import { IoQueue, queueMemory } from './io-queue.ts';
 import { IoSlots } from './io-slots.ts';
 import { cFunction } from './libc.ts';
 import { poolShares } from './thread-pool.ts';
+import type { QueueMemory } from '../limits/queue-memory.ts';
 
 const INHERITED = 'ringload: queues of disks';
 const DISK_DEPTH_MAX = 64;

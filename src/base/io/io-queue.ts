@@ -14,6 +14,7 @@
 import { readFileSync } from 'node:fs';
 import { HUNG } from '../errors.ts';
 import { IoSlots } from './io-slots.ts';
+import type { QueueMemory } from '../limits/queue-memory.ts';
 
 /** A `close` runs even after its caller has got an error. A `name` of a store is awaited once it runs. */
 export type CallKind = 'read' | 'write' | 'sync' | 'close' | 'name';
@@ -23,15 +24,6 @@ export interface CallOptions<T> {
   readonly buffers?: readonly Uint8Array[];
   /** Closes a result that arrives after the caller has got an error. */
   readonly discard?: (late: T) => Promise<unknown>;
-}
-
-/** Plain, so that it can be sent to a thread. */
-export interface QueueMemory {
-  readonly name: string;
-  readonly slots: SharedArrayBuffer;
-  readonly words: Int32Array;
-  /** Of a store: the slots of all stores together. A call needs one of these too. */
-  readonly common?: SharedArrayBuffer | undefined;
 }
 
 interface Call {

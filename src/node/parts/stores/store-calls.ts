@@ -11,7 +11,7 @@ import type { CallName, ThreadCalls } from '../../../load/fill/io/store-thread/t
 import type { UfsRequest } from '../../../admin/obs/metrics.ts';
 import type { MountConfig } from '../../../stores/mounts.ts';
 import type { BrowseRequest } from '../../../stores/under-store.ts';
-import type { QueueMemory } from '../../../base/io/io-queue.ts';
+import type { QueueMemory } from '../../../base/limits/queue-memory.ts';
 
 export interface StoreThreadData {
   readonly ufs: UfsConfig;

@@ -36,7 +36,7 @@ export class BatchSender extends Sender {
   protected async next(): Promise<void> {
     const segments = this.#takeSegments();
     const piece = this.take(framesBytes(segments));
-    await this.inTurn(async () => {
+    await this.inTurn(segments.find(Boolean)?.path ?? '', async () => {
       let at = 0;
       const frameOf = (each?: HeldSegment): Buffer => piece.subarray(at, (at += frameBytes(each)));
       await Promise.all(segments.map((segment) => this.#fill(frameOf(segment), segment)));

@@ -21,6 +21,7 @@ import { FileBytes } from './memory-file.ts';
 import { HEAD_ROOM_BYTES, SEND_MAX_BYTES, type SendBuffers } from './send-buffers.ts';
 import type { Turns } from './serving-turns.ts';
 import type { SourceFiles } from './source-files.ts';
+import { diskQueueOf } from '../../../../../base/io/disk-queues.ts';
 
 export interface SenderParts {
   readonly files: SourceFiles;
@@ -125,9 +126,14 @@ export abstract class Sender {
     return buffer.subarray(end - byteCount, end);
   }
 
-  /** Runs `read` when this sender may use the disk. */
-  protected inTurn(read: () => boolean | Promise<boolean>): boolean | Promise<boolean> {
-    return this.#turns ? this.#turns.read(() => !this.#isStopped && read()) : read();
+  /** Runs `read` when this sender may use the disk of that file. */
+  protected inTurn(
+    path: string,
+    read: () => boolean | Promise<boolean>,
+  ): boolean | Promise<boolean> {
+    return this.#turns
+      ? this.#turns.read(() => !this.#isStopped && read(), diskQueueOf(path).memory.name)
+      : read();
   }
 
   /** @param bytes checked; a buffer is part of the memory from {@link take}, or is never changed */

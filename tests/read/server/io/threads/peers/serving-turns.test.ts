@@ -87,6 +87,7 @@ test('serving turns: few reads of copies are under way at once, and readers wait
   const afterFailure = turns.copies.read(readOf('copy after'));
   void turns.readers.read(readOf('reader'));
   t.deepEqual(names(), ['copy 0', 'copy 1', 'reader']);
+  t.true(turns.copies.read(() => true, 'another disk'));
   begun[0]?.end();
   await copies[0];
   await waitFor(() => begun.length === 4, { what: 'the next copy to read', intervalMs: 1 });
