@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { errorFields, invalidArgument, toRingloadError } from '../base/errors.ts';
 import type { Logger } from '../base/logger.ts';
-import { snapshotPlaceOf } from '../base/model/snapshot-path.ts';
+import { snapshotNamed, snapshotPlaceOf } from '../base/model/snapshot-path.ts';
 import { RingloadClient } from '../client/client.ts';
 import { accessOf } from './access.ts';
 import type { Hold, FuseSettings } from './settings.ts';
@@ -28,7 +28,10 @@ export async function takeHold(
     throw invalidArgument(`${path} is in a snapshot: use ${place.livePath} with --snapshot`);
   // A mount that ends late must not release the hold of the next one at its folder.
   const holder = `${hostname()}:${mountpoint.slice(-FOLDER_MAX_LENGTH)} (${randomUUID().slice(0, 8)})`;
-  const snapshot = await client.snapshots.hold({ path, id, holder, lease: LEASE });
+  const { snapshots, stale } = await client.snapshots.list(path);
+  // Without a leader, a renewal takes the hold.
+  const known = stale ? snapshotNamed(snapshots, id) : undefined;
+  const snapshot = known ?? (await client.snapshots.hold({ path, id, holder, lease: LEASE }));
   return {
     ...settings,
     path: snapshot.path + path.slice(snapshot.root.length),

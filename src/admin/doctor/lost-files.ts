@@ -9,6 +9,7 @@ import {
   activeJobsAround,
   isProved,
   loadedPathsOf,
+  mayHaveLost,
   provedLoadOf,
   touches,
   type ProvedRecord,
@@ -55,13 +56,6 @@ export async function checkLostFiles(options: LostFilesOptions): Promise<readonl
     results.push({ ...note(LOADS, text, 'load the path again'), path });
   }
   return results;
-}
-
-function mayHaveLost({ proof: { ring } }: ProvedRecord, state: ClusterState): boolean {
-  if (ring.epoch === state.epoch) return false;
-  const members = [...state.members.values()];
-  const stayed = members.filter((member) => isOnRing(member) && member.raftId < ring.nextRaftId);
-  return stayed.length < ring.size || members.some((member) => member.state === 'down');
 }
 
 /** Whether a later load has taken the place of this one, or clients may have deleted some of its files. */

@@ -17,6 +17,7 @@ import { isWithin } from '../../cluster/state/records/guests.ts';
 import {
   activeJobsAround,
   isProved,
+  mayHaveLost,
   provedLoadOf,
   recordsAround,
   touches,
@@ -36,6 +37,8 @@ import type { UnderStores } from '../../stores/under-store.ts';
 import type { ChangesInForce } from '../../versions/changes-in-force.ts';
 import type { LaterWrites } from '../../read/snapshots/written-files.ts';
 import { unfinishedAmong } from './unfinished-files.ts';
+import type { MissedWrites } from '../../versions/leases/missed-writes.ts';
+import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 
 const PAGE_MAX_COUNT = 1000;
 /** Of the paths that are remembered, and of the files of one of them. */
@@ -43,16 +46,25 @@ const PATH_MAX_COUNT = 100;
 const FILE_MAX_COUNT = 10_000;
 /** Kubernetes gives a probe one second. */
 const PATIENCE_MS = 300;
+const LOOKUP_MAX_COUNT = 16;
+
+export interface GuestReadiness {
+  /** Whether the guest reaches the ring, and is on its way to all selected files. */
+  readonly isCopying: () => boolean;
+  readonly hasAllNames: (path: string) => Promise<boolean>;
+}
 
 export interface PathReadinessOptions {
-  readonly files: Pick<FileService, 'list'>;
+  readonly files: Pick<FileService, 'list' | 'find'>;
+  readonly currency: { readonly isCutOff: boolean };
+  readonly missedWrites: Pick<MissedWrites, 'isCurrent'>;
   readonly cache: Pick<SegmentCache, 'lookup' | 'confirmFiles'>;
   readonly stores: Pick<UnderStores, 'storeOf'>;
   readonly state: () => ClusterState;
   readonly changes: Pick<ChangesInForce, 'keepCurrent' | 'isWrittenSince'>;
   readonly laterWrites: Pick<LaterWrites, 'list'>;
-  /** Whether this guest reaches the ring, and is on its way to all selected files. Absent on a member. */
-  readonly isCopying?: (() => boolean) | undefined;
+  /** Absent on a member. */
+  readonly guest?: GuestReadiness | undefined;
   readonly clock: Clock;
 }
 
@@ -138,7 +150,8 @@ export class PathReadiness {
       const page = await files.list({ root, after, limit: PAGE_MAX_COUNT, check: !wasWhole });
       const silent = page.unanswered?.map((id) => state().members.get(id));
       const member = page.isComplete ? undefined : silent?.find((each) => each && isOnRing(each));
-      const mixture = await this.#mixtureAmong(root, page.files);
+      const mixture =
+        (await this.#mixtureAmong(root, page.files)) ?? (await this.#changeAmong(page.files));
       if (mixture !== undefined) {
         probed.whole = undefined;
         return { lack: mixture };
@@ -164,10 +177,33 @@ export class PathReadiness {
       const lack = `only ${String(count)} of the ${String(loaded.fileCount)} files that job ${loaded.jobId} has loaded are still cached: load ${root} again`;
       return { lack, isUnsure: true };
     }
+    const loss = loaded ? undefined : await this.#lossAt(root, found, probed);
+    if (loss !== undefined) return { lack: `${loss}: load ${root} again`, isUnsure: true };
     if (isSwitching) return {};
     [probed.wasWhole, probed.wholeSnapshots] = [true, shown];
     if (!hasGaps && count === found.length) probed.whole = { files: found, view };
     return {};
+  }
+
+  /** For a path whose files no load has counted by themselves. */
+  async #lossAt(
+    root: string,
+    found: readonly FileRecord[],
+    { wasWhole }: Probed,
+  ): Promise<string | undefined> {
+    const { state: stateNow, guest } = this.#options;
+    const state = stateNow();
+    const load = snapshotSetAt(state, livePathOf(root)) ? undefined : provedLoadOf(state, root);
+    if (!load) return undefined;
+    if (guest && found.some(({ isGuestCopy }) => isGuestCopy)) {
+      const isSure = wasWhole || !mayHaveLost(load, state) || (await guest.hasAllNames(root));
+      return isSure ? undefined : `files of job ${load.jobId} may be lost with a member`;
+    }
+    const lost = state.changes.recent.find(
+      ({ isLoss, path, number }) =>
+        isLoss && isWithin(root, path) && number > (provedLoadOf(state, path)?.number ?? 0),
+    );
+    return lost && `the caches have lost the loaded version of ${lost.path}`;
   }
 
   async #mixtureAmong(root: string, files: readonly FileRecord[]): Promise<string | undefined> {
@@ -181,9 +217,24 @@ export class PathReadiness {
     return file && `${root} is a mixture of two loads: ${file.path} is new, and ${cause}`;
   }
 
+  /** A peer that is cut off serves what a writable store has, which may not be what is cached. */
+  async #changeAmong(records: readonly FileRecord[]): Promise<string | undefined> {
+    const { files, missedWrites, currency } = this.#options;
+    if (!currency.isCutOff) return undefined;
+    const asked = records.filter(
+      ({ path, snapshot }) => !snapshot && !missedWrites.isCurrent(path),
+    );
+    let changed: string | undefined;
+    await forEachAtOnce(asked, LOOKUP_MAX_COUNT, async ({ path, version }) => {
+      const served = await files.find(path).catch(() => undefined);
+      if (served?.version !== version) changed = path;
+    });
+    return changed && `this peer is cut off, and ${changed} has changed in the store`;
+  }
+
   #isSwitching(root: string, { wasWhole, wholeSnapshots }: Probed): boolean {
-    const { state, isCopying } = this.#options;
-    if (!wasWhole || snapshotPlaceOf(root) || isCopying?.() !== true) return false;
+    const { state, guest } = this.#options;
+    if (!wasWhole || snapshotPlaceOf(root) || guest?.isCopying() !== true) return false;
     // On a small disk the next snapshot takes the room of the current one.
     const isNextComing = activeJobsAround(state(), root).some(({ spec }) => spec.snapshot);
     return isNextComing || wholeSnapshots !== this.#snapshotsAt(root);

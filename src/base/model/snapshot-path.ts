@@ -53,3 +53,13 @@ export function asSeenFrom(from: string, path: string): string {
   if (!place || !path.startsWith(`${place.root}/`)) return path;
   return snapshotPathOf(place.root, place.id) + path.slice(place.root.length);
 }
+
+/** @param name `current`, an id, or the number with which an id begins */
+export function snapshotNamed<T extends { readonly id: string; readonly current: boolean }>(
+  all: readonly T[],
+  name: string,
+): T | undefined {
+  return all.find(({ id, current }) =>
+    name === 'current' ? current : id === name || id.startsWith(`${name}-`),
+  );
+}

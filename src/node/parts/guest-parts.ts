@@ -22,6 +22,7 @@ import { OtherGuests, relayOffers } from '../../guests/other-guests.ts';
 import { jobOrderOf } from './caches/repair-parts.ts';
 import { versionsAt } from './caches/version-parts.ts';
 import type { ChangeParts } from './write/change-parts.ts';
+import type { GuestReadiness } from '../../admin/services/path-readiness.ts';
 
 /** Of the cache, at least, for what readers read and for the ends of regions. */
 const SPARE_SHARE = 0.05;
@@ -50,8 +51,7 @@ interface Reading {
 export interface GuestParts {
   readonly reads: Pick<RecordSearchOptions, 'guest' | 'guestNames'>;
   readonly copy: NonNullable<OwnCache['copy']>;
-  /** Whether selected files are on their way from the ring. */
-  readonly isCopying: () => boolean;
+  readonly readiness: GuestReadiness;
   /** Begins to copy what selects the guest. To be called when the cache knows all its segments. */
   readonly start: () => void;
 }
@@ -137,7 +137,10 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
   return {
     reads: { guest: new BorrowedRecords(shared), guestNames: names },
     copy: (slice, signal) => copies.forReader(slice, signal),
-    isCopying: () => keeper.isCopying && !context.order.currency.isCutOff,
+    readiness: {
+      isCopying: () => keeper.isCopying && !context.order.currency.isCutOff,
+      hasAllNames: async (path) => (await names.wholeAt(path)) !== undefined,
+    },
     start: () => keeper.start(),
   };
 }

@@ -29,6 +29,7 @@ import { openGuestParts } from './guest-parts.ts';
 import { jobOrderOf } from './caches/repair-parts.ts';
 import { newestRecord } from '../../versions/record-order.ts';
 import { loadedVersionsOf, openLostVersions, withoutRecords } from './lost-parts.ts';
+import type { GuestReadiness } from '../../admin/services/path-readiness.ts';
 
 /** Time to copy one segment. It is long because readers have priority. */
 const HOT_COPY_TIMEOUT_MS = 60_000;
@@ -49,8 +50,8 @@ export interface ReadParts {
   readonly sources: MainSources;
   readonly served: ServedRecords;
   readonly readBook: ReadBook;
-  /** As `GuestParts` has it. Undefined on a member. */
-  readonly isCopying: (() => boolean) | undefined;
+  /** Undefined on a member. */
+  readonly guest: GuestReadiness | undefined;
   /** Serving threads have read these segments, by the number of their entries in the index. */
   readonly noteReads: (entries: Uint32Array, bytes: number) => void;
 }
@@ -282,7 +283,7 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
     hot.servedHere((key) => (read ??= new Set(entries)).has(cache.entryOf(key)));
   };
   const forThreads = { cache, loader, network: readLink, files, watch, copy: guest?.copy };
-  return { files, sources: forThreads, served, noteReads, readBook, isCopying: guest?.isCopying };
+  return { files, sources: forThreads, served, noteReads, readBook, guest: guest?.readiness };
 }
 
 type ReadCatalog = Pick<FileCatalog, 'get' | 'scan'>;

@@ -168,7 +168,9 @@ export function openServices(context: Context): Services {
     state: readState,
     changes: cluster.changes,
     laterWrites: context.order.laterWrites,
-    isCopying: reads.isCopying,
+    currency: context.order.currency,
+    missedWrites: context.order.missedWrites,
+    guest: reads.guest,
     clock,
   });
   const sync = new StartSync({

@@ -8,7 +8,6 @@
 import { gather, type Call } from '../../base/calls/peer-call.ts';
 import { sleep, type Clock } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
-import { hasSeveralCopies } from '../../base/model/copies.ts';
 import type { Owners } from '../../base/model/placement.ts';
 import {
   isCorrupt,
@@ -113,10 +112,10 @@ export class Witnesses {
   }
 }
 
-/** Records have a number only once all peers know the space. */
+/** Records have a number only once all peers know the space. Selectors may match guests alone. */
 function needsWitness(record: FileRecord): boolean {
   const isLoaded = record.space === undefined && record.loadNumber !== undefined;
-  return isLoaded && !hasSeveralCopies(record) && !record.isDoubted && !isCorrupt(record);
+  return isLoaded && record.replicaCount === 1 && !record.isDoubted && !isCorrupt(record);
 }
 
 function isInForce(changes: WitnessSearch['changes'], witnessed: WitnessedRecord): boolean {

@@ -13,6 +13,9 @@ requires(NO_FUSE)(
     const [peer, second, third] = world.peers;
     await world.put(['data/a'], 'one');
     await load(cluster, world.pathOf('data'), 3);
+    await world.put(['model/a'], 'one');
+    const publish = ['load', world.pathOf('model'), '--snapshot', '--replicas', '3'];
+    t.is((await ringload([...publish, '--peer', peer.restUrl])).code, 0);
     const flags = ['--timeout', SHORT_TIMEOUT];
     await using folder = await Folder.mount(peer.restUrl, world.pathOf('data'), flags);
     const untilStatus = (test: string) => folder.until(`${test} "$M/~ringload-status"`);
@@ -22,6 +25,11 @@ requires(NO_FUSE)(
     const { code, stdout } = await ringload(['fuse', 'status', folder.path]);
     t.is(code, 0);
     t.regex(stdout, /is cut off: files may be out of date/);
+    await using held = await Folder.mount(peer.restUrl, world.pathOf('model'), [
+      '--snapshot',
+      'current',
+    ]);
+    t.is(await held.sh('cat "$M/a"'), 'one');
 
     Object.assign(peer.settings, { RINGLOAD_PEER_WHEN_CUT_OFF: 'refuse' });
     await peer.restart();

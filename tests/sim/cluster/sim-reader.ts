@@ -55,14 +55,16 @@ export function openReading(parts: ReadingParts): Reading {
     ignoresPins: cluster.guests.follower !== undefined,
   });
   closer.add('retention', () => keeper.close());
-  const { reader, isCopying } = openReader(parts, rules);
+  const { reader, guest } = openReader(parts, rules);
   const readiness = new PathReadiness({
     ...local,
     files: reader,
     state: () => state.current,
     changes: cluster.changes,
     laterWrites: parts.snapshots.writes,
-    isCopying,
+    currency: parts.order.currency,
+    missedWrites: parts.order.missedWrites,
+    guest,
   });
   const cache = new NodeCacheService({
     ...{ ...local, ...cluster, readLink, jobOrder: repair.jobOrder, logger: silentLogger, rules },
@@ -143,5 +145,5 @@ function openReader(
   );
   cluster.changes.keepCurrent(reader);
   guest?.start();
-  return { reader, isCopying: guest?.isCopying };
+  return { reader, guest: guest?.readiness };
 }

@@ -839,3 +839,50 @@ test.serial('guests: one that sends nothing is waited for once', async (t) => {
   await scene.pass(6000);
   t.deepEqual([segmentsAt(late), askedCount], [2 * SEGMENT_COUNT, SEGMENT_COUNT]);
 });
+
+test.serial(
+  'guests: a new one is not ready for a part of a load that has lost files',
+  async (t) => {
+    const scene = await open(t);
+    const first = await scene.guest();
+    await scene.load({ path: MOUNT, on: POOL });
+    const { home } = scene;
+    for (const peer of [first, home]) peer.powerOff();
+    scene.world.ufs.delete(FILE);
+    await scene.pass(40_000);
+    const guest = await scene.guest();
+    await scene.pass(3000);
+    t.regex((await scene.lackAt(guest)) ?? '', /may be lost with a member/);
+
+    const member = scene.leader!;
+    await t.throwsAsync(scene.read(member), { code: 'ufs_not_found' });
+    await scene.restart(home);
+    await scene.pass(5000);
+    await t.throwsAsync(scene.read(member), { code: 'ufs_not_found' }, 'the file stays deleted');
+  },
+);
+
+test.serial(
+  'guests: a cut-off one lists a writable store, and its probe sees a change there',
+  async (t) => {
+    const scene = await open(t);
+    const guest = await scene.guest();
+    await scene.takeWrites();
+    await scene.load({ on: POOL });
+    await scene.pass(1000);
+    for (const member of scene.peers.slice(0, 3)) member.powerOff();
+    await scene.pass(6000);
+    t.is(await scene.lackAt(guest), undefined);
+    scene.put(2);
+    t.is(await scene.read(guest), 2);
+    t.regex((await scene.lackAt(guest)) ?? '', /has changed in the store/);
+    scene.world.ufs.isDead = true;
+    const listing = guest.services!.reader.browse({
+      prefix: `${ROOT}/`,
+      delimiter: '/',
+      limit: 10,
+    });
+    t.is(parsedLevel(await scene.settle('a listing', listing)).objects.length, FILE_COUNT);
+    t.deepEqual([await scene.read(guest), await scene.lackAt(guest)], [1, undefined]);
+  },
+);

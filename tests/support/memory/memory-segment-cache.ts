@@ -265,6 +265,8 @@ export class MemorySegmentCache implements SegmentCache {
 
   async confirmFiles(): Promise<void> {}
 
+  keepSharesFree(): void {}
+
   onDiskChange(): void {}
 
   usage(): CacheUsage {

@@ -139,6 +139,17 @@ export function isProved(record: PathRecord): record is ProvedRecord {
   return record.proof !== undefined;
 }
 
+/** Whether members have gone since the load, perhaps with files of it. */
+export function mayHaveLost(
+  { proof: { ring } }: ProvedRecord,
+  state: LoadedState & { readonly epoch: number },
+): boolean {
+  if (ring.epoch === state.epoch) return false;
+  const members = [...state.members.values()];
+  const stayed = members.filter((member) => isOnRing(member) && member.raftId < ring.nextRaftId);
+  return stayed.length < ring.size || members.some((member) => member.state === 'down');
+}
+
 export function takesAllFiles({ filters }: PathRecord): boolean {
   return filters !== undefined && Object.keys(filters).length === 0;
 }

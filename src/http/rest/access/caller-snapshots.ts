@@ -9,6 +9,7 @@ import { isAtOrBelow } from '../../../stores/path.ts';
 import type { SnapshotService, SnapshotStatus } from '../../contract/snapshot-services.ts';
 import { requireAdmin, requirePath, type Use } from './use.ts';
 import type { Attempt } from '../../../write/once/attempt.ts';
+import { snapshotNamed } from '../../../base/model/snapshot-path.ts';
 
 export class CallerSnapshots {
   readonly #snapshots: SnapshotService;
@@ -136,9 +137,7 @@ export class CallerSnapshots {
 
 /** @throws not_found */
 function named(all: readonly SnapshotStatus[], path: string, name: string): SnapshotStatus {
-  const found = all.find(({ id, current }) =>
-    name === 'current' ? current : id === name || id.startsWith(`${name}-`),
-  );
+  const found = snapshotNamed(all, name);
   if (found) return found;
   const known = all.length > 0 ? `: it has ${all.map(({ id }) => id).join(', ')}` : '';
   throw new RingloadError('not_found', `${path} has no snapshot ${quoted(name)}${known}`);

@@ -15,7 +15,7 @@ interface Context {
   /** The reader of files is opened after the parts that use the names. */
   readonly files: () => FileReader;
   readonly compat: Translations | undefined;
-  readonly order: Pick<ChangeParts, 'lease' | 'missedWrites'>;
+  readonly order: Pick<ChangeParts, 'currency' | 'lease' | 'missedWrites'>;
 }
 
 export function openNames(context: Context): KnownNames {
@@ -26,8 +26,10 @@ export function openNames(context: Context): KnownNames {
     const { members, isReachable } = ring.readPlacement();
     return members.filter(isReachable);
   };
-  // A minority may have missed a write that was not ordered, and cannot learn of it.
+  // A minority may have missed a write that was not ordered, and cannot learn of it. A guest lists all
+  // the same once it says that it is cut off, because its clients have no other peer.
   const mayHaveMissedWrites = (path: string): boolean =>
+    !(cluster.guests.follower && order.currency.isCutOff) &&
     (order.missedWrites.arePossible || !reachesMajority(cluster)) &&
     order.lease.mounts.some((mount) => isAtOrBelow(mount, path) || isAtOrBelow(path, mount));
   const names = new KnownNames({
