@@ -267,6 +267,10 @@ export class MemorySegmentCache implements SegmentCache {
 
   keepSharesFree(): void {}
 
+  get configuredBytes(): number {
+    return this.usage().capacityBytes;
+  }
+
   onDiskChange(): void {}
 
   usage(): CacheUsage {

@@ -55,7 +55,7 @@ export interface DiskRoomParts {
 export class DiskRoom {
   /** One step towards fewer regions. Never rejects. */
   shrink = (): Promise<NoPlace | undefined> => Promise.resolve('busy');
-  /** Called when shelved regions are free again. */
+  /** Called when shelved regions are free again, or the disk takes writes again. */
   onGrown = (): void => undefined;
   readonly #parts: DiskRoomParts;
   readonly #regionSizeBytes: number;
@@ -204,6 +204,7 @@ export class DiskRoom {
       logger.info('the disk has room for the configured size of the cache again', {
         freeBytes: this.#freeBytes,
       });
+      this.onGrown();
     }
     this.#isShort = shortage !== undefined;
     this.#timer?.cancel();
