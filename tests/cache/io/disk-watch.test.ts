@@ -1,4 +1,4 @@
-import { readdir, rm } from 'node:fs/promises';
+import { readdir, rm, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { Ailments } from '../../../src/base/ailments.ts';
@@ -35,6 +35,7 @@ async function open(t: ExecutionContext, codeAtStart?: string) {
     new Ailments(silentLogger),
   ];
   disk.devicesOf = async () => [2, 1];
+  disk.stat = (path) => stat(path);
   const first = await openSmallCache(folder.path, { disk });
   for (const file of ALL) await storeBytes(first, key(file), bytesOf(file, BLOCK), JOB);
   await first.close();
@@ -133,6 +134,27 @@ test('disks: a deleted cache file counts for no inventory, and the others stay',
   t.deepEqual(await served(), [0, 4, 5, 6, 7]);
   t.is(kinds(), 'disk_emptied');
   await until(() => kinds() === '');
+});
+
+for (const name of ['region-00000.dat', 'region-00000.idx'])
+  test(`disks: nothing counts as cached in a truncated ${name}`, async (t) => {
+    const { path, cache, kinds, until, served } = await open(t);
+    t.is((await cache.inventory(JOB)).segmentCount, 8);
+    await truncate(join(path, name));
+    await cache.confirmFiles();
+    t.is(kinds(), 'disk_emptied');
+    await until(() => kinds() === '');
+    t.is(cache.usage().segmentCount, 4);
+    t.deepEqual(await served(), [4, 5, 6, 7]);
+  });
+
+test('disks: another file system with the same names is read anew', async (t) => {
+  const { cache, disk, kinds, until, served } = await open(t);
+  disk.stat = async (path) => ({ size: (await stat(path)).size, dev: -1 });
+  await cache.confirmFiles();
+  t.is(kinds(), 'disk_emptied');
+  await until(() => kinds() === '');
+  t.deepEqual(await served(), ALL);
 });
 
 test('disks: after a wipe nothing is written into the deleted files', async (t) => {

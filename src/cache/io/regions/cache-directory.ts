@@ -127,10 +127,12 @@ export class CacheDirectory implements CommitTarget {
     );
   }
 
-  /** Takes the directory out of service if files of it were deleted. Never rejects. */
+  /** Takes the directory out of service if it has lost files. Never rejects. */
   async confirmFiles(): Promise<void> {
     if (this.state !== 'ok') return;
-    await this.attempt('list the files', () => this.files.confirm()).catch(() => undefined);
+    await this.attempt('list the files', () => this.files.confirm(this.set.regions)).catch(
+      () => undefined,
+    );
   }
 
   /**

@@ -122,6 +122,7 @@ export interface Disk {
   list(path: string): Promise<string[]>;
   /** A text that changes with the names in the directory. Undefined: only {@link list} can tell. */
   stampOf?(path: string): Promise<string | undefined>;
+  stat?(path: string): Promise<{ readonly dev: number; readonly size: number }>;
   /** The devices of the path and of the directories above it, as far as they exist. The innermost is first. */
   devicesOf?(path: string): Promise<number[]>;
   remove(path: string): Promise<void>;
@@ -162,6 +163,8 @@ const unqueued: Required<Omit<Disk, 'open'>> = {
     const { dev, ino, ctimeMs } = await stat(path);
     return Date.now() - ctimeMs < TIME_GRAIN_MS ? undefined : [dev, ino, ctimeMs].join();
   },
+
+  stat: (path) => stat(path),
 
   async devicesOf(path) {
     const devices: number[] = [];
@@ -211,6 +214,7 @@ export const nodeDisk: Required<Disk> = {
   prepareDirectory: (path) => diskQueueOf(path).run('write', () => unqueued.prepareDirectory(path)),
   list: (path) => withDescriptor(() => diskQueueOf(path).run('read', () => unqueued.list(path))),
   stampOf: (path) => diskQueueOf(path).run('read', () => unqueued.stampOf(path)),
+  stat: (path) => diskQueueOf(path).run('read', () => unqueued.stat(path)),
   devicesOf: (path) => diskQueueOf(path).run('read', () => unqueued.devicesOf(path)),
   remove: (path) => diskQueueOf(path).run('write', () => unqueued.remove(path)),
   open(path, { create }) {

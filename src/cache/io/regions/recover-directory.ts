@@ -43,7 +43,7 @@ export async function recoverDirectory(directory: CacheDirectory): Promise<Recov
   await forEachAtOnce(allocated, FILES_AT_ONCE, async (region) => {
     const header = await readHeader(directory, region);
     if (header === 'sound') named.push(region);
-    if (header === 'none') region.isAllocated = await files.hasBlocks(region).catch(() => true);
+    if (header !== 'sound') region.isAllocated = await files.hasBlocks(region).catch(() => true);
     if (header === 'damaged') damagedCount++;
   });
   named.sort((left, right) => right.sequence - left.sequence);
@@ -65,7 +65,7 @@ export async function recoverDirectory(directory: CacheDirectory): Promise<Recov
   return { read, unread, damagedCount };
 }
 
-/** Empties the sidecar of a region with a damaged header on the disk, too. */
+/** Empties the sidecar of a region with a damaged header or truncated data on the disk, too. */
 async function readHeader(
   directory: CacheDirectory,
   region: Region,
@@ -82,7 +82,8 @@ async function readHeader(
     if (
       isKnownOrNewer &&
       header.regionId === region.id &&
-      header.regionSizeBytes === region.sizeBytes
+      header.regionSizeBytes === region.sizeBytes &&
+      !(await files.isDataTruncated(region))
     ) {
       region.sequence = header.sequence;
       region.salt = header.salt;

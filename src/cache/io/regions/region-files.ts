@@ -29,6 +29,8 @@ const FILE_NAME = /^region-(\d{5,})\.(dat|idx|sum)$/;
  * the segments, the catalogue and the Raft log.
  */
 const SPARE_SHARE = 1 / 8;
+/** So many regions are measured at a time, in turn: a large disk has thousands. */
+const MEASURED_COUNT = 16;
 
 export class RegionFiles {
   readonly directoryPath: string;
@@ -42,6 +44,9 @@ export class RegionFiles {
   #present = new Set<number>();
   /** Of the directory when it last had all these files. */
   #stamp: string | undefined;
+  /** The device on which these files were found. */
+  #device: number | undefined;
+  #nextMeasured = 0;
   /** The devices on which the directory's disk is mounted. The cache must not fill them in its place. */
   #outerDevices: readonly number[] = [];
   #failedRead:
@@ -83,6 +88,7 @@ export class RegionFiles {
    */
   async prepare(regionCount: number): Promise<ReadonlySet<number>> {
     await this.#disk.prepareDirectory(this.directoryPath);
+    this.#device = (await this.#disk.stat?.(this.directoryPath))?.dev;
     const names = new Set(await this.#disk.list(this.directoryPath));
     const present = new Set<number>();
     for (const name of names) {
@@ -104,8 +110,38 @@ export class RegionFiles {
     return present;
   }
 
-  /** @throws ENOENT if a file of a region was deleted */
-  async confirm(): Promise<void> {
+  /** @throws ENOENT if a file of a region was deleted or truncated, or is on another file system */
+  async confirm(regions: readonly Region[]): Promise<void> {
+    await this.#confirmNames();
+    if (!this.#disk.stat) return;
+    if ((await this.#disk.stat(this.directoryPath)).dev !== this.#device)
+      throw loss('another file system has taken its place');
+    const filled = regions.filter(hasRecords);
+    const from = this.#nextMeasured < filled.length ? this.#nextMeasured : 0;
+    this.#nextMeasured = from + MEASURED_COUNT;
+    await Promise.all(filled.slice(from, this.#nextMeasured).map((each) => this.#measure(each)));
+  }
+
+  /** For a region that has been opened, which gives the data file its full size. */
+  isDataTruncated(region: Region): Promise<boolean> {
+    return this.#isShorter(this.dataPath(region), region.sizeBytes);
+  }
+
+  async #isShorter(path: string, sizeBytes: number): Promise<boolean> {
+    return ((await this.#disk.stat?.(path))?.size ?? sizeBytes) < sizeBytes;
+  }
+
+  async #measure(region: Region): Promise<void> {
+    const [{ sequence, indexTail }, present] = [region, this.#present];
+    const isShort =
+      (await this.isDataTruncated(region)) ||
+      (await this.#isShorter(this.sidecarPath(region), indexTail));
+    // The cache itself truncates the files of a region that it has emptied.
+    const isSame = present === this.#present && region.sequence === sequence && hasRecords(region);
+    if (isShort && isSame) throw loss(`cache file ${region.id} was truncated`);
+  }
+
+  async #confirmNames(): Promise<void> {
     const stamp = await this.#disk.stampOf?.(this.directoryPath);
     if (stamp !== undefined && stamp === this.#stamp) return;
     const present = this.#present;
@@ -113,7 +149,7 @@ export class RegionFiles {
     const names = new Set(await this.#disk.list(this.directoryPath));
     const lost = paths.find((path) => !names.has(basename(path)));
     if (present !== this.#present) return;
-    if (lost) throw Object.assign(new Error(`${basename(lost)} is gone`), { code: 'ENOENT' });
+    if (lost) throw loss(`${basename(lost)} is gone`);
     this.#stamp = stamp;
   }
 
@@ -337,4 +373,12 @@ export class RegionFiles {
       return indexRecord?.kind === 'segment' ? indexRecord : undefined;
     });
   }
+}
+
+function hasRecords({ state, indexTail }: Region): boolean {
+  return (state === 'open' || state === 'sealed') && indexTail > SIDECAR_HEADER_BYTES;
+}
+
+function loss(message: string): Error {
+  return Object.assign(new Error(message), { code: 'ENOENT' });
 }
