@@ -47,6 +47,7 @@ import type { Restored, RestoreOrder, SegmentList } from '../repair/verify/verif
 import { MEMBER_CALLS } from '../cluster/membership/member-calls.ts';
 import type { Rename } from '../cluster/state/records/renames.ts';
 import type { RenameProgress } from '../write/renames/renamer.ts';
+import type { Reload } from '../versions/loads/reloaded-bytes.ts';
 
 type Records = readonly FileRecord[];
 /** The peer may have to read the records of ten million files, or all index files of its cache. */
@@ -77,6 +78,7 @@ export const PEER_CALLS = {
   attributes: call<SegmentKey, ObjectAttributes | undefined>('object.told', 10_000),
   deletedCandidates: call<ScanRequest, Records>('deleted.candidates', WHOLE_CACHE_MS),
   deletedRemove: call<Records>('deleted.remove', WHOLE_CACHE_MS),
+  reloadEnded: call<Reload>('reload.ended', WHOLE_CACHE_MS),
   planTasks: call<{ id: string; batch: task.TaskBatch }, PlannedResponses>('plan.tasks', 30_000),
   /** The peer reads the names of what would be evicted from its disk. */
   planEnd: call<{ id: string }, PlannedOutcome>('plan.end', 60_000),

@@ -23,10 +23,14 @@ import {
   type UpdatedHolders,
 } from '../../versions/loads/other-holders.ts';
 import type { PassNumber } from '../../versions/loads/pass-number.ts';
+import type { Reload } from '../../versions/loads/reloaded-bytes.ts';
+import { readsFormat } from '../../cluster/state/cluster-format.ts';
+import { LOADS_FORMAT } from '../../cluster/state/records/changes.ts';
 
 export interface RemovalLinkOptions extends Omit<OtherHoldersOptions, 'placement'> {
   readonly calls: OtherHoldersOptions['calls'] & {
     readonly deletedCandidates: Call<ScanRequest, readonly FileRecord[]>;
+    readonly reloadEnded: Call<Reload>;
     readonly deletedRemove: Call<readonly FileRecord[]>;
   };
   readonly ring: { readPlacement(): Owners };
@@ -83,6 +87,16 @@ export class RemovalLink implements Caches {
       others,
       number,
     );
+  }
+
+  async dropOutdated(reload: Reload): Promise<readonly PeerId[]> {
+    const { calls, ring, state } = this.#options;
+    const { members, isReachable } = ring.readPlacement();
+    const asked = members.filter((peer) => {
+      const member = state.current.members.get(peer);
+      return isReachable(peer) && member && readsFormat(member, LOADS_FORMAT);
+    });
+    return [...this.unreachable(), ...(await calls.reloadEnded.askAll(asked, reload)).failed];
   }
 
   unreachable(): readonly PeerId[] {

@@ -886,3 +886,28 @@ test.serial(
     t.deepEqual([await scene.read(guest), await scene.lackAt(guest)], [1, undefined]);
   },
 );
+
+test.serial('reload: other bytes of the same version reach former owners and guests', async (t) => {
+  const scene = await open(t);
+  const guest = await scene.guest();
+  const reload = (fill: number) => {
+    for (let at = 0; at < FILE_COUNT; at++)
+      scene.world.ufs.current(`${ROOT}/${at}`)!.bytes.fill(fill);
+    return scene.load({ reload: true, skipIfExists: false });
+  };
+  const members = scene.peers.slice(0, 3);
+  await scene.load({ replicaCount: 3, on: POOL });
+  await reload(1);
+  for (const peer of members) t.is(segmentsAt(peer), SEGMENT_COUNT, 'equal copies stay');
+  await reload(2);
+  for (const peer of [...members, guest]) t.is(await scene.readAll(peer), '222222');
+
+  await scene.load({ replicaCount: 3 });
+  const away = members.find((peer) => peer !== scene.leader)!;
+  await scene.kill(away);
+  await scene.expire(await reload(3));
+  await scene.load();
+  await scene.restart(away);
+  await scene.until('its check', () => scene.ring.cluster.state.current.loadMarks.length === 0);
+  for (const peer of members) t.is(await scene.readAll(peer), '333333');
+});

@@ -32,7 +32,8 @@ export function withLoadMark(
     state.loadMarks,
     (peer, each) => same.has(each) && waitsFor.includes(peer),
   );
-  return { ...next, loadMarks: bounded([...others, mark]) };
+  const reload = spec.reload ? job : [...same].findLast((each) => each.reload)?.reload;
+  return { ...next, loadMarks: bounded([...others, { ...mark, ...(reload && { reload }) }]) };
 }
 
 export function checked(state: ClusterState, command: CommandOf<'changes.removed'>): Applied {
@@ -90,7 +91,9 @@ function merged(one: LoadMark, other: LoadMark): LoadMark {
   const byBucket = groupBy([...one.paths, ...other.paths], (path) => [pathsUpwards(path).at(-1)]);
   const keeps = one.keeps === other.keeps ? one.keeps : 'pinned';
   const waitsFor = [...new Set([...one.waitsFor, ...other.waitsFor])].sort();
-  return { ...newer, paths: [...byBucket.values()].map(commonOf), filters: {}, keeps, waitsFor };
+  const reload = newer.reload ?? one.reload ?? other.reload;
+  const paths = [...byBucket.values()].map(commonOf);
+  return { ...newer, ...(reload && { reload }), paths, filters: {}, keeps, waitsFor };
 }
 
 function commonOf(paths: readonly string[]): string {

@@ -20,6 +20,8 @@ export interface LoadMark {
   readonly filters: LoadFilters;
   /** Which of the files that the store has deleted stay cached. */
   readonly keeps: 'all' | 'pinned' | 'none';
+  /** The newest reload among the passes that the mark stands for. */
+  readonly reload?: JobId;
   readonly waitsFor: readonly PeerId[];
 }
 

@@ -39,6 +39,7 @@ import type { TaskSignals } from '../task-signals.ts';
 import type { Attempts } from './attempts.ts';
 import type { PassNumber } from '../../../versions/loads/pass-number.ts';
 import type { UpdatedHolders } from '../../../versions/loads/other-holders.ts';
+import type { Reload } from '../../../versions/loads/reloaded-bytes.ts';
 
 export interface CachedFile {
   readonly path: string;
@@ -61,6 +62,8 @@ export interface Caches {
   remove(records: readonly FileRecord[], unreached: Set<PeerId>): Promise<void>;
   /** Replaces these records where they are outdated. Never fails, as `files`. */
   update(files: readonly CachedFile[], number: PassNumber | undefined): Promise<UpdatedHolders>;
+  /** Drops the copies that have other bytes than the reload's. @returns the members that have failed to */
+  dropOutdated(reload: Reload): Promise<readonly PeerId[]>;
   unreachable(): readonly PeerId[];
   adminPins(): RuleBook;
 }

@@ -4,7 +4,14 @@ import type { Logger } from '../../../base/logger.ts';
 import { withoutSlow } from '../../../base/model/placement.ts';
 import type { LoadMark } from '../../../cluster/state/records/load-marks.ts';
 import type { ClusterParts } from '../../../peers/cluster-parts.ts';
-import { OwedChanges } from '../../../repair/owed-changes.ts';
+import { COPY_CALLS } from '../../../guests/copy-calls.ts';
+import { DiskNews } from '../../../repair/disk-news.ts';
+import {
+  dropOutdatedBytes,
+  reloadsIn,
+  type ReloadedBytesOptions,
+} from '../../../versions/loads/reloaded-bytes.ts';
+import { OwedChanges, type Debtor } from '../../../repair/owed-changes.ts';
 import { MarkCheck, type MarkCheckOptions } from '../../../versions/loads/mark-check.ts';
 import { RemovalLink, type RemovalLinkOptions } from '../../../write/removals/removal-link.ts';
 import type { Closer } from '../../closer.ts';
@@ -56,9 +63,13 @@ export function openRemovals(
   /** The log has the end of the marks up to this one, although this peer may not have applied that. */
   let ended = -1;
   const debtor = { self, generation: identity.generation, state: () => state.current, clock };
+  const bytes = openReloadedBytes(context, debtor);
   const owed: OwedChanges<LoadMark> = new OwedChanges(debtor, {
     all: () => state.current.loadMarks.filter(({ number }) => number > ended),
     carryOut: async (due) => {
+      const missed = due.flatMap(({ reload: job, paths }) => (job ? { job, paths } : [])).reverse();
+      if (missed.length > 0)
+        await dropOutdatedBytes(bytes, [...reloadsIn(state.current), ...missed], 'later');
       await new MarkCheck(checking, owed.signal).run();
       for (const mark of due.toReversed()) {
         const { job, number } = mark;
@@ -75,4 +86,43 @@ export function openRemovals(
   closer.own('checks after missed loads', owed);
   state.onChange(() => owed.check());
   return caches;
+}
+
+/** Copies are compared at the end of a reload, and whenever a disk may have brought old ones back. */
+function openReloadedBytes(
+  { local, cluster, closer, logger }: Context,
+  debtor: Debtor,
+): ReloadedBytesOptions {
+  const { self, state, ring, calls } = cluster;
+  const { cache, clock } = local;
+  const members = () => ring.repairPlacement().members;
+  const news = new DiskNews({ call: calls.repairDisks, members, clock });
+  closer.own('news of outdated copies', news);
+  const options: ReloadedBytesOptions = {
+    self,
+    cache,
+    sums: cluster.bindCalls(COPY_CALLS).sums,
+    placement: () => ring.readPlacement(),
+    onDropped: () => news.tell(),
+  };
+  calls.reloadEnded.handle((reload) => dropOutdatedBytes(options, [reload], 'now'));
+  let unchecked = [{ waitsFor: [self] }];
+  const owed = new OwedChanges(debtor, {
+    all: () => unchecked,
+    carryOut: async (due) => {
+      await dropOutdatedBytes(options, reloadsIn(state.current), 'later');
+      unchecked = unchecked.filter((each) => !due.includes(each));
+    },
+    onFailure: (thrown) => {
+      logger.info('copies of reloaded files are not compared yet', errorFields(thrown));
+    },
+    retryMs: CHECK_RETRY_MS,
+  });
+  closer.own('comparison of reloaded files', owed);
+  state.onChange(() => owed.check());
+  cache.onDiskChange(() => {
+    unchecked = [{ waitsFor: [self] }];
+    owed.check();
+  });
+  return options;
 }

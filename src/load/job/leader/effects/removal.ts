@@ -32,10 +32,11 @@ export async function removeDeleted(context: EffectContext): Promise<void> {
       logger,
     });
     const kept = await deleted.run((after, limit) => context.lister.next(after, limit));
-    if (kept.unreached.length > 0)
-      await context.options
-        .markMissed?.(directoriesOf(roots, stores), kept.unreached)
-        .catch(context.giveUp);
+    const paths = directoriesOf(roots, stores);
+    const hasFetched = start.spec.reload && !start.spec.metadataOnly;
+    const unchecked = hasFetched ? await caches.dropOutdated({ job: start.ref.jobId, paths }) : [];
+    const missed = [...new Set([...kept.unreached, ...unchecked])];
+    if (missed.length > 0) await context.options.markMissed?.(paths, missed).catch(context.giveUp);
     context.dispatch({ kind: 'removal-ended', kept: start.spec.keepDeleted ? undefined : kept });
   } catch (thrown) {
     listFailed(context, thrown);

@@ -1,0 +1,98 @@
+/**
+ * Drops the copies that a reload has outdated on this member. A store can change a file and keep its version,
+ * and a reload replaces only the copies of the present owners. So any other copy goes if a member near its
+ * place on the ring has other bytes. A needless drop costs a fetch, and never a wrong byte.
+ */
+import { gather, type Call } from '../../base/calls/peer-call.ts';
+import { groupBy } from '../../base/collections/group-by.ts';
+import { RingloadError } from '../../base/errors.ts';
+import type { JobId, PeerId } from '../../base/ids.ts';
+import { peersNear, type Owners } from '../../base/model/placement.ts';
+import type { ResidentSegment, SegmentCache, SegmentKey } from '../../cache/segment-cache.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { reachOf } from '../../cluster/state/records/guests.ts';
+import { RootSet } from '../../cluster/state/root-set.ts';
+
+const BATCH_MAX_COUNT = 1000;
+/** Enough for the owners and their stand-ins. */
+const NEAR_COUNT = 8;
+
+export interface Reload {
+  readonly job: JobId;
+  /** An empty text stands for all mounts. */
+  readonly paths: readonly string[];
+}
+
+export interface ReloadedBytesOptions {
+  readonly self: PeerId;
+  readonly cache: Pick<SegmentCache, 'segments' | 'lookup' | 'drop'>;
+  readonly sums: Call<readonly SegmentKey[], readonly (number | null)[]>;
+  readonly placement: () => Owners;
+  /** Repair may have counted on the copies. */
+  readonly onDropped: () => void;
+}
+
+/** The reloads that have begun and that the state remembers, the newest first. */
+export function reloadsIn({ jobs }: Pick<ClusterState, 'jobs'>): Reload[] {
+  return [...jobs.values()]
+    .filter(({ spec, numbers }) => numbers && spec.reload && !spec.metadataOnly)
+    .sort((a, b) => (b.numbers?.last ?? 0) - (a.numbers?.last ?? 0))
+    .map(({ id, spec }) => ({ job: id, paths: reachOf(spec) }));
+}
+
+/**
+ * @param reloads the newest first. What the newest one of a path has stored stays.
+ * @param when `now`: the reload is ending, so a disk that is out of service must return without these paths
+ * @throws when a member does not respond
+ */
+export async function dropOutdatedBytes(
+  options: ReloadedBytesOptions,
+  reloads: readonly Reload[],
+  when: 'now' | 'later',
+): Promise<void> {
+  if (reloads.length === 0) return;
+  const jobAt = (path: string): JobId | undefined =>
+    reloads.find(({ paths }) => paths.includes('') || RootSet.of(paths).covers(path))?.job;
+  const roots = reloads.flatMap(({ paths }) => paths);
+  const segments = options.cache.segments(
+    roots.includes('') ? undefined : roots,
+    when === 'now' ? (path) => jobAt(path) !== undefined : undefined,
+  );
+  const batch: ResidentSegment[] = [];
+  for await (const segment of segments) {
+    const job = jobAt(segment.key.path);
+    if (job === undefined || job === segment.loadedBy) continue;
+    if (batch.push(segment) === BATCH_MAX_COUNT) await compare(options, batch.splice(0));
+  }
+  await compare(options, batch);
+}
+
+async function compare(
+  options: ReloadedBytesOptions,
+  segments: readonly ResidentSegment[],
+): Promise<void> {
+  const { self, cache, sums, onDropped } = options;
+  const placement = options.placement();
+  const byPeer = groupBy(segments, ({ key: { path, index } }) => {
+    const near = [true, false].flatMap((segmented) =>
+      peersNear(placement, { path, index, segmented }, NEAR_COUNT),
+    );
+    return [...new Set(near)].filter((peer) => peer !== self && placement.isReachable(peer));
+  });
+  const { responses, failed } = await gather([...byPeer.keys()], async (peer) => {
+    const asked = byPeer.get(peer) ?? [];
+    const keys = asked.map(({ key }) => key);
+    const theirs = await sums.ask(peer, keys);
+    return asked.filter(({ crc32c }, at) => crc32c !== (theirs[at] ?? crc32c));
+  });
+  const outdated = [...new Set([...responses.values()].flat())];
+  await Promise.all(
+    outdated.map(async ({ key, crc32c }) => {
+      // A load may have replaced the copy meanwhile.
+      if (((await cache.lookup(key))?.crc32c ?? crc32c) === crc32c) await cache.drop(key);
+    }),
+  );
+  if (outdated.length > 0) onDropped();
+  if (failed.length > 0)
+    throw new RingloadError('peer_unreachable', `no checksums came from ${failed.join(', ')}`);
+}
