@@ -251,9 +251,12 @@ step(
     commit('a newer one');
     for (const { api } of cluster.peers)
       await api.json('POST', '/v1/plan', { path: 'hf://org/shards' });
-    await cluster.peers.at(-1)!.stop();
-    const text = async (target: string) =>
-      (await fetch(`${cluster.peers[0]!.restUrl}/v1/files/${target}`)).text();
+    const index = await cluster.peers[0]!.api.placement('hf://org/shards/.ringload-hub.json');
+    const selves = await Promise.all(cluster.peers.map(({ api }) => api.self()));
+    const ofIndex = cluster.peers.find((_, at) => selves[at]!.id === index.segments[0]!.owners[0])!;
+    const { restUrl } = cluster.peers.find((peer) => peer !== ofIndex)!;
+    await ofIndex.stop();
+    const text = async (target: string) => (await fetch(`${restUrl}/v1/files/${target}`)).text();
     for (const name of names) t.is(await text(`content?path=hf://org/shards/${name}`), 'loaded');
     t.is(
       (await text('children?path=hf://org/shards')).match(/"sizeBytes":6\b/g)?.length,

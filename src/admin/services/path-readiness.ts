@@ -195,15 +195,15 @@ export class PathReadiness {
     const state = stateNow();
     const load = snapshotSetAt(state, livePathOf(root)) ? undefined : provedLoadOf(state, root);
     if (!load) return undefined;
-    if (guest && found.some(({ isGuestCopy }) => isGuestCopy)) {
-      const isSure = wasWhole || !mayHaveLost(load, state) || (await guest.hasAllNames(root));
-      return isSure ? undefined : `files of job ${load.jobId} may be lost with a member`;
-    }
-    const lost = state.changes.recent.find(
+    const lost = state.changes.recent.filter(
       ({ isLoss, path, number }) =>
         isLoss && isWithin(root, path) && number > (provedLoadOf(state, path)?.number ?? 0),
     );
-    return lost && `the caches have lost the loaded version of ${lost.path}`;
+    if (!guest || !found.some(({ isGuestCopy }) => isGuestCopy))
+      return lost[0] && `the caches have lost the loaded version of ${lost[0].path}`;
+    const mayLack = !wasWhole && (lost.length > 0 || mayHaveLost(load, state));
+    if (!mayLack || (await guest.hasAllNames(root))) return undefined;
+    return `files of job ${load.jobId} may be lost with a member`;
   }
 
   async #mixtureAmong(root: string, files: readonly FileRecord[]): Promise<string | undefined> {

@@ -859,6 +859,7 @@ test.serial(
     await scene.restart(home);
     await scene.pass(5000);
     await t.throwsAsync(scene.read(member), { code: 'ufs_not_found' }, 'the file stays deleted');
+    t.regex((await scene.lackAt(guest)) ?? '', /may be lost with a member/);
   },
 );
 

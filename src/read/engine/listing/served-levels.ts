@@ -25,6 +25,7 @@ import type { RecordSearchOptions } from '../records/record-search.ts';
 import type { LeftOut } from '../records/names.ts';
 import { atLoadedCommit } from '../../../versions/loads/loaded-commit.ts';
 import type { LostVersions } from '../records/lost-versions.ts';
+import { isOwnFile } from '../../../stores/table.ts';
 
 const FIND_MAX_COUNT = 16;
 const DIRECTORY_MAX_COUNT = 10_000;
@@ -83,7 +84,7 @@ export class ServedLevels {
     if (isLoading && page.objects.some(({ path }) => !records.has(path)))
       records = await this.#recordsOf(page, request, { disputed, silent }, { asksRing: true });
     const away = await this.#options.othersAway?.(
-      page.objects.filter(({ path }) => !records.has(path)),
+      page.objects.filter(({ path }) => !records.has(path) && !isOwnFile(path)),
       (peer) => silent.has(peer),
     );
     const differing = page.objects.filter((object) => {
