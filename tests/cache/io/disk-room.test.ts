@@ -1,8 +1,9 @@
 /** Cache directories on disks that other programs fill. */
 import { readdirSync, statSync } from 'node:fs';
-import { chmod, mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises';
+import { chmod, chown, mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
+import { requires } from '../../support/requires.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { jobId } from '../../../src/base/ids.ts';
 import { NO_RETENTION, RANK_MEDIUM, RANK_PINNED } from '../../../src/cache/index/retention.ts';
@@ -292,3 +293,14 @@ test('scratch disk: a new cache gets a private directory, and an existing one st
   await writeFile(join(path, 'region-00003.idx'), '');
   t.is(await ownDirectoryOf(path), path);
 });
+
+requires(process.geteuid!() === 0 ? undefined : 'root')(
+  'a scratch disk: files of a third user keep the names of cache files',
+  async (t) => {
+    await using folder = await temporaryFolder();
+    await writeFile(join(folder.path, 'region-00000.dat'), 'theirs');
+    t.is(await ownDirectoryOf(folder.path), folder.path);
+    await chown(join(folder.path, 'region-00000.dat'), 65534, 65534);
+    t.is(await ownDirectoryOf(folder.path), join(folder.path, 'ringload-0'));
+  },
+);

@@ -16,8 +16,11 @@ export async function ownDirectoryOf(path: string): Promise<string> {
   const found = await stat(path).catch(unlessMissing);
   if (!found) return path;
   if (isPrivate(await lstat(own).catch(unlessMissing))) return own;
-  const isShared = (found.mode & (found.uid === USER ? OTHERS_WRITE : OTHERS_USE)) !== 0;
-  return isShared && !(await holdsCache(path, found.uid)) ? own : path;
+  if (await holdsCache(path, found.uid)) return path;
+  const isShared =
+    (found.mode & (found.uid === USER ? OTHERS_WRITE : OTHERS_USE)) !== 0 ||
+    (await hasForeignNames(path, found.uid));
+  return isShared ? own : path;
 }
 
 /** @param path a result of {@link ownDirectoryOf}. @throws Node's errors, and if the place is not the peer's */
@@ -35,6 +38,16 @@ export async function makeOwnDirectory(path: string): Promise<void> {
 
 function isPrivate(found: Stats | undefined): boolean {
   return found?.isDirectory() === true && found.uid === USER;
+}
+
+/** Whether a third user has a file there whose name a cache would take. */
+async function hasForeignNames(path: string, owner: number): Promise<boolean> {
+  const names = await readdir(path).catch((): string[] => []);
+  for (const name of names.filter((each) => /^(lock$|region-\d)/.test(each))) {
+    const found = await lstat(join(path, name)).catch(unlessMissing);
+    if (found && ![USER, owner].includes(found.uid)) return true;
+  }
+  return false;
 }
 
 /** Some file systems show one owner for all their files, and root may continue the owner's cache. */

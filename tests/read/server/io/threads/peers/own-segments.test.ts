@@ -94,11 +94,19 @@ function file({ records }: Stage, range?: FileRange, isHead = false, view = reco
   return formatFileRequest({ path: KEY.path, view, isHead, range });
 }
 
-/** The main thread accepts the token once. */
+/** The main thread accepts the token once, and responds until the data thread has opened the index file. */
 async function startAccepted(t: ExecutionContext): Promise<Stage> {
   const stage = await start(t);
   t.is((await get(stage, segment(0, 1))).status, 200);
   t.is(stage.askedCount, 1);
+  const isServedAlone = async (): Promise<boolean> => {
+    stage.askedCount = 1;
+    await get(stage, segment(0, 1));
+    return stage.askedCount === 1;
+  };
+  await waitFor(isServedAlone, { what: 'the data thread to respond by itself' });
+  await waitFor(() => stage.readCount === 1, { what: 'its read to be told' });
+  stage.readCount = 0;
   return stage;
 }
 
