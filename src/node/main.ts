@@ -12,6 +12,7 @@ import type { NodeOptions } from './node-options.ts';
 import { Reloads } from './reloads.ts';
 import { forgetRemovedMember, markRemoved, stayIdle } from './removal.ts';
 import { exitPastCalls } from '../base/io/disk-queues.ts';
+import { smallPoolRemedy } from '../base/io/thread-pool.ts';
 
 const REMOVED = 'removed from the cluster';
 const NEW_RING = 'the ring was installed anew: this guest starts again, and joins it';
@@ -41,6 +42,9 @@ export async function runNode(
   const { level, format } = loaded.config.log;
   const logger = createLogger({ level, format, secrets: loaded.secrets.values() });
   armFailpoints(failpoints, logger);
+  const remedy = smallPoolRemedy(loaded.config.cache.directories.length);
+  if (remedy)
+    logger.warn('too few threads for file I/O: a disk that hangs may stop others', { remedy });
   const reloads = new Reloads(loaded, reload, logger);
   reloads.add('log level', ['log.level'], ({ config }) => {
     logger.setLevel(config.log.level);

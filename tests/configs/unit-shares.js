@@ -21,6 +21,7 @@ export const FURTHER = [
   'ring/balance',
   'sim/cache/traces',
   'sim/fleet/fleet-sim',
+  'sim/hosts/loads-sim',
   'sim/raft/planted-bugs',
   'stores/s3/storm',
   'support-tests/*',

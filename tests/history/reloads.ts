@@ -102,7 +102,8 @@ export class Reloads {
       await meanwhile?.();
       if (fate !== 'stop') return;
       await scene.sleep(400 * tally.random.next());
-      await this.#ask('a stop', (peer) => scene.steer(peer, id, 'stop'));
+      // The job may have failed meanwhile.
+      await this.#ask('a stop', (peer) => scene.steer(peer, id, 'stop').then(() => true));
     });
     await allow?.();
     if (fate !== 'retry') return;

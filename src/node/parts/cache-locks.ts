@@ -12,7 +12,6 @@ import { resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { toRingloadError } from '../../base/errors.ts';
 import { diskQueueOf, openDiskQueues } from '../../base/io/disk-queues.ts';
-import { smallPoolRemedy } from '../../base/io/thread-pool.ts';
 import type { Logger } from '../../base/logger.ts';
 import { lockLevel, type Level } from '../../cache/io/catalogue/open-level.ts';
 import { makeOwnDirectory, ownDirectoryOf } from '../../cache/io/regions/own-directory.ts';
@@ -38,9 +37,6 @@ export async function lockCacheDirectories(
 ): Promise<LockedDirectory[]> {
   openDiskQueues(paths);
   await identify(resolve(dataDir));
-  const remedy = smallPoolRemedy(paths.length);
-  if (remedy)
-    logger.warn('too few threads for file I/O: a disk that hangs may stop others', { remedy });
   const locked = paths.map((path) => lock(resolve(path), closer, logger));
   await Promise.allSettled(locked);
   return Promise.all(locked);
