@@ -74,8 +74,19 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
         if (haveEnded) process.exit(0);
         exitAtOnce(0);
       });
-  const { writeMaxBytes } = kernel;
-  const channel = new Channel({ fd, writeMaxBytes, timeoutMs, counters, onFailure, onEnd });
+  const coreCount = usableCpuCount();
+  // The request thread and a reader need a core each. Without a further one, threads only add their messages.
+  const spareCount = Math.max(0, coreCount - 2);
+  const channel = new Channel({
+    fd,
+    writeMaxBytes: kernel.writeMaxBytes,
+    timeoutMs,
+    storerMaxCount: Math.max(1, spareCount),
+    counters,
+    logger,
+    onFailure,
+    onEnd,
+  });
   const cluster = (): string | undefined => client.clusterId;
   const waits: MountWaits = new MountWaits({
     settings,
@@ -94,9 +105,6 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     table,
     channel,
   };
-  const coreCount = usableCpuCount();
-  // The request thread and a reader need a core each. Without a further one, threads only add their messages.
-  const spareCount = Math.max(0, coreCount - 2);
   const carrier = new FetchThreads({ maxCount: spareCount, logger });
   const peers = new Peers({ ...shared, ...access, carrier });
   const threads = new CopyThreads({
@@ -166,7 +174,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     ]);
     const { device } =
       listFuseMounts().findLast((each) => each.mountpoint === settings.mountpoint) ?? {};
-    const maxCount = Math.max(1, usableCpuCount() - 1);
+    const maxCount = Math.max(1, coreCount - 1);
     const spoolThreads = new SpoolThreads({ maxCount, ca: access.ca, logger });
     const spool = new Spool(settings.write.spoolDir, settings.write.spoolBytes, spoolThreads);
     const uploads = new Uploads({ ...parts, ...access });

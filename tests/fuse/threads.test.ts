@@ -14,7 +14,8 @@ import { nativeCrc32c } from '../../src/cache/io/checksums/native-crc32c.ts';
 import { Peers } from '../../src/client/peers.ts';
 import { Grants } from '../../src/fuse/grants/grants.ts';
 import { Lending } from '../../src/fuse/grants/lending.ts';
-import { OP, OUT_HEAD_BYTES } from '../../src/fuse/kernel/protocol.ts';
+import { Notifier } from '../../src/fuse/kernel/notifier.ts';
+import { notifications, OP, OUT_HEAD_BYTES } from '../../src/fuse/kernel/protocol.ts';
 import { openPair, stopBlocking, system } from '../../src/fuse/kernel/system.ts';
 import type { Node } from '../../src/fuse/nodes/node-table.ts';
 import type { Piece } from '../../src/fuse/places/copies.ts';
@@ -183,4 +184,28 @@ withFuse('several threads fetch one file, and their end loses nothing', async (t
   });
   dying = [...used];
   await readAll();
+});
+
+withFuse('while one thread stores bytes, another one takes the next messages', async (t) => {
+  const [kernelFd, deviceFd] = openPair('pipe');
+  stopBlocking(kernelFd);
+  const earlierCount = workers.length;
+  const storer = new Notifier(deviceFd, { name: 'storing thread', maxCount: 2, logger });
+  const head = notifications.store(NODE.id, 0, MIB);
+  // The pipe is too small for it.
+  const writes = [storer.write([head], [shared(MIB).fill(CONTENT)])];
+  let hasPassed = false;
+  await until('a second thread', () => {
+    writes.push(storer.write([]).finally(() => (hasPassed = true)));
+    return hasPassed;
+  });
+  const got = Buffer.alloc(head.length + MIB);
+  let length = 0;
+  await until('all bytes', () => {
+    length += Math.max(0, system().read(kernelFd, got.subarray(length), got.length - length));
+    return length === got.length;
+  });
+  t.true(got.equals(Buffer.concat([head, CONTENT.subarray(0, MIB)])));
+  t.deepEqual((await Promise.all(writes)).flat(), [true]);
+  await Promise.all(workers.splice(earlierCount).map((worker) => worker.terminate()));
 });

@@ -1,4 +1,5 @@
 /** The paths that bytes take. Each moves all files of the stores once in a round. */
+import { cp } from 'node:fs/promises';
 import type { Folder } from '../../../tests/fuse/folder.ts';
 import { type Bed, GUEST_LABEL, READ_ALL, WRITE_ALL } from './bed.ts';
 import { MODEL } from './stores.ts';
@@ -19,6 +20,13 @@ export interface DataPath {
 }
 
 const DROP_PAGES = 'for file in "$M"/*; do dd if="$file" iflag=nocache count=0 status=none; done';
+/** A reader for each file takes its pieces of 64 KiB in a drawn order. */
+const READ_SCATTERED = `printf "%s\\0" "$M/$ROUND"/* | xargs -0 -P 8 -n 1 python3 -Sc '
+import os, random, sys
+fd = os.open(sys.argv[1], os.O_RDONLY)
+offsets = list(range(0, os.fstat(fd).st_size, 65536))
+random.Random(1).shuffle(offsets)
+for offset in offsets: os.pread(fd, 65536, offset)'`;
 
 export const DATA_PATHS = {
   write: { title: 'checkpoint through FUSE to file://', open: checkpoint },
@@ -31,6 +39,7 @@ export const DATA_PATHS = {
     open: fuseRead,
   },
   local: { title: 'FUSE from the local peer', open: fuseRead },
+  scattered: { title: 'FUSE, scattered reads', open: scatteredRead },
   s3: { title: 'load from S3', open: (bed) => load(bed, bed.stores.origin.path) },
 } satisfies Record<string, DataPath>;
 
@@ -60,16 +69,38 @@ async function fuseRead(bed: Bed): Promise<Transfer> {
   return inMount(bed, await bed.mount(path), DROP_PAGES, READ_ALL);
 }
 
+/** Each round has new files, because a mount stores less of a file whose pages were dropped. */
+async function scatteredRead(bed: Bed): Promise<Transfer> {
+  const folder = await bed.mount(bed.writable);
+  let round = 0;
+  return {
+    ...(await ofMount(bed, folder)),
+    async reset() {
+      await bed.free(bed.writable);
+      const path = `${bed.writable}/${++round}`;
+      await cp(bed.stores.directory, new URL(path), { recursive: true });
+      await bed.load(path);
+    },
+    move: () => folder.sh(READ_SCATTERED, { env: { ROUND: String(round) }, deadlineS: 600 }),
+  };
+}
+
 async function checkpoint(bed: Bed): Promise<Transfer> {
   return inMount(bed, await bed.mount(bed.writable, ['--write']), 'rm -f "$M"/*', WRITE_ALL);
 }
 
 async function inMount(bed: Bed, folder: Folder, reset: string, move: string): Promise<Transfer> {
+  return {
+    ...(await ofMount(bed, folder)),
+    reset: () => folder.sh(reset),
+    move: () => folder.sh(move, { env: { FROM: bed.stores.directory }, deadlineS: 600 }),
+  };
+}
+
+async function ofMount(bed: Bed, folder: Folder): Promise<Omit<Transfer, 'reset' | 'move'>> {
   const { daemonPid } = await folder.status();
   return {
     pids: { peer: bed.peer.pid, mount: daemonPid },
-    reset: () => folder.sh(reset),
-    move: () => folder.sh(move, { env: { FROM: bed.stores.directory }, deadlineS: 600 }),
     [Symbol.asyncDispose]: () => folder[Symbol.asyncDispose](),
   };
 }

@@ -28,7 +28,8 @@ export interface PoolThread {
 export interface WorkerPoolOptions<Thread> {
   /** For logs and profiles: `store thread`. */
   readonly name: string;
-  readonly file: URL;
+  /** A string is the code itself, which no upgrade can replace. */
+  readonly program: URL | string;
   readonly maxCount: number;
   /**
    * Has to call `start` once.
@@ -38,7 +39,7 @@ export interface WorkerPoolOptions<Thread> {
   readonly resourceLimits?: ResourceLimits;
   /** A thread is busy if it works for this share of its time. Default 0.7. */
   readonly busyShare?: number | undefined;
-  /** Default a minute. */
+  /** Default a minute. `Infinity`: idle threads stay. */
   readonly idleMs?: number | undefined;
   readonly logger: Logger;
 }
@@ -66,6 +67,7 @@ export class WorkerPool<Thread extends PoolThread> {
   readonly #running = new Map<number, Member<Thread>>();
   /** Those that take tasks, the oldest first. */
   #members: readonly Member<Thread>[] = [];
+  #newest: Member<Thread> | undefined;
   #sampledMs = 0;
   #idleTimer: NodeJS.Timeout | undefined;
   #isClosed = false;
@@ -94,11 +96,17 @@ export class WorkerPool<Thread extends PoolThread> {
    */
   pick(isLong = false): Thread {
     this.growIfBusy();
-    let least = this.#members[0] ?? this.#start();
-    for (const member of this.#members)
-      if (member.thread.taskCount < least.thread.taskCount) least = member;
-    least.wasUsed = true;
-    return (isLong && least.thread.taskCount > 0 ? this.grow() : undefined) ?? least.thread;
+    const least = takeLeastBusy(this.#members) ?? this.#start().thread;
+    return (isLong && least.taskCount > 0 ? this.grow() : undefined) ?? least;
+  }
+
+  /**
+   * The same among the threads that have loaded their code, which they tell by a first message. An upgrade may
+   * have replaced that code, so the pool stops growing when a thread does not get so far.
+   */
+  pickLoaded(): Thread {
+    if (this.#newest?.utilization) this.growIfBusy();
+    return takeLeastBusy(this.#members.filter(({ utilization }) => utilization)) ?? this.pick();
   }
 
   /** `pick` calls it. An owner whose threads take their tasks by themselves calls it while they work. */
@@ -140,14 +148,15 @@ export class WorkerPool<Thread extends PoolThread> {
   }
 
   #start(): Member<Thread> {
-    const { name, file, open, idleMs = IDLE_MS, logger } = this.#options;
+    const { name, program, open, idleMs = IDLE_MS, logger } = this.#options;
     if (this.#isClosed) throw new Error(`a ${name} was wanted from a closed pool`);
     const resourceLimits = { ...RESOURCE_LIMITS, ...this.#options.resourceLimits };
     let number = 0;
     while (this.#running.has(number)) number++;
+    const settings = { resourceLimits, name, eval: typeof program === 'string' };
     let worker!: Worker;
     const thread = open(
-      (workerData) => (worker = new Worker(file, { workerData, resourceLimits, name })),
+      (workerData) => (worker = new Worker(program, { ...settings, workerData })),
       number,
     );
     const exit = new Promise((resolve) => worker.once('exit', resolve));
@@ -164,7 +173,8 @@ export class WorkerPool<Thread extends PoolThread> {
     });
     this.#running.set(number, member);
     this.#members = [...this.#members, member];
-    if (this.#members.length > 1)
+    this.#newest = member;
+    if (this.#members.length > 1 && idleMs < Infinity)
       this.#idleTimer ??= setInterval(() => this.#endIdle(), idleMs).unref();
     return member;
   }
@@ -188,4 +198,15 @@ export class WorkerPool<Thread extends PoolThread> {
     clearInterval(this.#idleTimer);
     this.#idleTimer = undefined;
   }
+}
+
+function takeLeastBusy<Thread extends PoolThread>(
+  members: readonly Member<Thread>[],
+): Thread | undefined {
+  let least = members[0];
+  if (!least) return undefined;
+  for (const member of members)
+    if (member.thread.taskCount < least.thread.taskCount) least = member;
+  least.wasUsed = true;
+  return least.thread;
 }

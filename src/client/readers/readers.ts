@@ -75,7 +75,7 @@ export class Readers {
 function openPool() {
   return new WorkerPool({
     name: 'reader',
-    file: new URL(`./reader-thread.${extension}`, import.meta.url),
+    program: new URL(`./reader-thread.${extension}`, import.meta.url),
     maxCount: Infinity,
     open: (start) => ({ worker: start(undefined), taskCount: 1, ended: () => undefined }),
     logger: silentLogger,

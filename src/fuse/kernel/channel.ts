@@ -15,6 +15,7 @@ import type { Wait } from '../../base/waits/wait-meter.ts';
 import { constants } from 'node:os';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { type ErrorCode, RingloadError } from '../../base/errors.ts';
+import type { Logger } from '../../base/logger.ts';
 import { copiedPayload, Intake } from './intake.ts';
 import { Notifier } from './notifier.ts';
 import type { Payload } from './payloads.ts';
@@ -93,7 +94,10 @@ export interface ChannelOptions {
   readonly fd: number;
   readonly writeMaxBytes?: number | undefined;
   readonly timeoutMs: number;
+  /** Of the threads that put bytes into the page cache. */
+  readonly storerMaxCount: number;
   readonly counters: Counters;
+  readonly logger: Logger;
   readonly onFailure: (request: FuseRequest, thrown: unknown) => void;
   /** The file system was unmounted. */
   readonly onEnd: () => void;
@@ -127,9 +131,10 @@ export class Channel {
 
   constructor(options: ChannelOptions) {
     this.#options = options;
-    this.#intake = new Intake(options.fd, options.writeMaxBytes ?? TRANSFER_MAX_BYTES);
-    this.#notifier = new Notifier(options.fd);
-    this.#storer = new Notifier(options.fd);
+    const { fd, storerMaxCount, logger } = options;
+    this.#intake = new Intake(fd, options.writeMaxBytes ?? TRANSFER_MAX_BYTES);
+    this.#notifier = new Notifier(fd, { name: 'notifying thread', maxCount: 1, logger });
+    this.#storer = new Notifier(fd, { name: 'storing thread', maxCount: storerMaxCount, logger });
   }
 
   get pendingCount(): number {
@@ -157,9 +162,7 @@ export class Channel {
 
   /** Resolves when the process may exit. It must then do so at once. */
   async settle(): Promise<void> {
-    await this.#notifier.loaded();
-    await this.#storer.loaded();
-    await this.#notifier.loaded();
+    for (let loading; (loading = this.#notifier.loading ?? this.#storer.loading);) await loading;
   }
 
   /** Further requests wait in the kernel. Those that were read still get their responses. */

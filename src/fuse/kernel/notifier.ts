@@ -1,12 +1,14 @@
 /**
- * A thread that writes notifications. It can wait in the kernel, past any signal, for a lock that a
+ * The threads that write notifications. Each can wait in the kernel, past any signal, for a lock that a
  * request holds, and so outlive its process. The descriptors of that process would then stay open, and
  * its requests would never end. So the thread has a table of descriptors of its own, with a clone of the
  * device and without the sockets and files of the process. See also `watchdog.ts`.
+ *
+ * Such a thread would close the descriptors of its event loop only in its own table, so it never ends.
  */
 import { createRequire } from 'node:module';
-import { Worker } from 'node:worker_threads';
-import { THREAD_CODE_LIMIT } from '../../base/limits/process-limits.ts';
+import type { Worker } from 'node:worker_threads';
+import { type PoolThread, WorkerPool, type WorkerPoolOptions } from '../../base/io/worker-pool.ts';
 import { cloneDevice } from './system.ts';
 
 /**
@@ -41,35 +43,63 @@ parentPort.on('message', ({ heads, bodies }) => {
   parentPort.postMessage(taken);
 });`;
 
-/** Writes messages in their order. Its thread starts with the first ones. */
-export class Notifier {
-  readonly #fd: number;
-  readonly #waiting: ((taken: readonly boolean[]) => void)[] = [];
-  #worker: Worker | undefined;
-  #started: Promise<unknown> = Promise.resolve();
+type Options = Pick<WorkerPoolOptions<never>, 'name' | 'maxCount' | 'logger'>;
 
-  constructor(deviceFd: number) {
-    this.#fd = cloneDevice(deviceFd) ?? deviceFd;
+/** Its first thread starts with the first messages. With a `maxCount` of 1, all messages keep their order. */
+export class Notifier {
+  readonly #pool: WorkerPool<NotifyingThread>;
+
+  constructor(deviceFd: number, options: Options) {
+    const fd = cloneDevice(deviceFd) ?? deviceFd;
+    const koffi = createRequire(import.meta.url).resolve('koffi');
+    this.#pool = new WorkerPool({
+      ...options,
+      program: SOURCE,
+      open: (start) => new NotifyingThread(start({ fd, koffi })),
+      resourceLimits: { maxYoungGenerationSizeMb: 4, codeRangeSizeMb: 16 },
+      idleMs: Infinity,
+    });
+  }
+
+  /** A process that exits while a thread loads `koffi` aborts. Undefined: none does. */
+  get loading(): Promise<void> | undefined {
+    return this.#pool.threads.find(({ loading }) => loading !== undefined)?.loading;
   }
 
   /** @param bodies what follows each head, in shared memory */
   write(heads: readonly Buffer[], bodies: readonly Uint8Array[] = []): Promise<readonly boolean[]> {
-    this.#worker ??= this.#start();
-    this.#worker.postMessage({ heads: Buffer.concat(heads), bodies });
+    return this.#pool.pickLoaded().write(Buffer.concat(heads), bodies);
+  }
+}
+
+class NotifyingThread implements PoolThread {
+  loading: Promise<void> | undefined;
+  readonly #worker: Worker;
+  readonly #waiting: ((taken: readonly boolean[]) => void)[] = [];
+
+  constructor(worker: Worker) {
+    this.#worker = worker;
+    this.loading = new Promise((resolve) => {
+      worker.once('exit', () => resolve());
+      worker.once('message', () => {
+        worker.on('message', (taken: readonly boolean[]) => this.#waiting.shift()?.(taken));
+        this.loading = undefined;
+        resolve();
+      });
+    });
+  }
+
+  get taskCount(): number {
+    return this.#waiting.length;
+  }
+
+  write(heads: Buffer, bodies: readonly Uint8Array[]): Promise<readonly boolean[]> {
+    this.#worker.postMessage({ heads, bodies });
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
-  /** A process that exits while a thread loads `koffi` aborts. This resolves when none does. */
-  async loaded(): Promise<void> {
-    await this.#started;
-  }
-
-  #start(): Worker {
-    this.#started = new Promise((resolve) => this.#waiting.push(resolve));
-    return new Worker(SOURCE, {
-      eval: true,
-      resourceLimits: THREAD_CODE_LIMIT,
-      workerData: { fd: this.#fd, koffi: createRequire(import.meta.url).resolve('koffi') },
-    }).on('message', (taken: readonly boolean[]) => this.#waiting.shift()?.(taken));
+  /** The kernel may have missed a change. That ends the daemon, whose successor has all names looked up again. */
+  ended(): void {
+    if (this.taskCount > 0) throw new Error('a thread has ended with unwritten notifications');
   }
 }

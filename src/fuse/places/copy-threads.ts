@@ -49,7 +49,7 @@ export class CopyThreads extends EventEmitter<{ news: []; unusable: []; ended: [
     this.queue = newCopyQueue({ deviceFd, ...openBell() });
     this.#pool = new WorkerPool({
       name: 'copying thread',
-      file: new URL(`./copy-thread.${extension}`, import.meta.url),
+      program: new URL(`./copy-thread.${extension}`, import.meta.url),
       maxCount: threadMaxCount,
       open: (start, number) => this.#open(start, number),
       resourceLimits: { maxYoungGenerationSizeMb: 4, codeRangeSizeMb: 16 },

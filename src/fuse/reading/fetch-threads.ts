@@ -45,7 +45,7 @@ export class FetchThreads implements Carrier {
     this.#pool = new WorkerPool({
       ...options,
       name: 'fetching thread',
-      file: new URL(`./fetch-thread.${extension}`, import.meta.url),
+      program: new URL(`./fetch-thread.${extension}`, import.meta.url),
       open: (start) => this.#open(start(FETCH_FORMAT)),
       resourceLimits: { maxYoungGenerationSizeMb: 4, codeRangeSizeMb: 16 },
     });
@@ -75,12 +75,10 @@ export class FetchThreads implements Carrier {
     if (byteCount < targets.length * HANDED_MIN_BYTES) return undefined;
     if (!targets.every(({ buffer }) => buffer instanceof SharedArrayBuffer)) return undefined;
     if ((this.#wantedBytes += byteCount) < FIRST_BYTES) return undefined;
-    const mayPick = this.#mayStart && (this.#pool.threads[0] ?? this.#pool.grow());
+    const mayPick = this.#pool.threads[0] ?? (this.#mayStart && this.#pool.grow());
     if (mayPick === undefined) this.#wantedBytes = 0;
-    const picked = mayPick ? this.#pool.pick() : undefined;
-    if (picked?.hasStarted === true) return picked;
-    const started = this.#pool.threads.filter(({ hasStarted }) => hasStarted);
-    return started.sort((a, b) => a.taskCount - b.taskCount)[0];
+    const picked = mayPick ? this.#pool.pickLoaded() : undefined;
+    return picked?.hasStarted === true ? picked : undefined;
   }
 
   #open(worker: Worker): FetchThread {

@@ -24,7 +24,6 @@ type Options = Pick<WorkerPoolOptions<never>, 'maxCount' | 'busyShare' | 'logger
 
 export class SpoolThreads {
   readonly #pool: WorkerPool<SpoolThread>;
-  #newest: SpoolThread | undefined;
   #lastId = 0;
 
   constructor({ ca, ...options }: Options) {
@@ -32,8 +31,8 @@ export class SpoolThreads {
     this.#pool = new WorkerPool({
       ...options,
       name: 'spool thread',
-      file: PROGRAM,
-      open: (start) => (this.#newest = new SpoolThread(start(data))),
+      program: PROGRAM,
+      open: (start) => new SpoolThread(start(data)),
     });
     this.#pool.prepare();
   }
@@ -44,11 +43,7 @@ export class SpoolThreads {
     ...given: Parameters<SpoolTasks[Name]>
   ): Promise<Awaited<ReturnType<SpoolTasks[Name]>>> {
     return new Promise((resolve, reject) => {
-      if (this.#newest?.isLoaded === true) this.#pool.growIfBusy();
-      let least: SpoolThread | undefined;
-      for (const thread of this.#pool.threads)
-        if (thread.isLoaded && thread.taskCount < (least?.taskCount ?? Infinity)) least = thread;
-      (least ?? this.#pool.pick()).run([++this.#lastId, name, ...given], { resolve, reject });
+      this.#pool.pickLoaded().run([++this.#lastId, name, ...given], { resolve, reject });
     });
   }
 
@@ -63,7 +58,6 @@ interface Task {
 }
 
 class SpoolThread implements PoolThread {
-  isLoaded = false;
   readonly #worker: Worker;
   readonly #tasks = new Map<number, Task>();
 
@@ -71,7 +65,6 @@ class SpoolThread implements PoolThread {
     this.#worker = worker.on('message', ([id, result, error]: TaskEnd) => {
       const task = this.#tasks.get(id);
       this.#tasks.delete(id);
-      this.isLoaded = true;
       if (error) task?.reject(fromWireError(error));
       else task?.resolve(result as never);
     });

@@ -23,7 +23,7 @@ interface TestThread {
 function poolOf(t: ExecutionContext, options: Partial<WorkerPoolOptions<TestThread>> = {}) {
   const pool = new WorkerPool<TestThread>({
     name: 'test thread',
-    file: new URL(`data:text/javascript,${encodeURIComponent(PROGRAM)}`),
+    program: new URL(`data:text/javascript,${encodeURIComponent(PROGRAM)}`),
     maxCount: 3,
     logger: silentLogger,
     open(start, number) {

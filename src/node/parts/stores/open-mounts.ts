@@ -62,7 +62,7 @@ export async function openMounts(
   // The main thread has little to do while files are hashed, so no core is left for it.
   const maxCount = Math.max(1, Math.min(coreCount, Math.floor(affordable)));
   const thread = new StoreThreads({
-    file: new URL(`./store-worker.${extension}`, import.meta.url),
+    program: new URL(`./store-worker.${extension}`, import.meta.url),
     maxCount,
     workerData: (number): calls.StoreThreadData => ({
       isFurther: number > 0,

@@ -83,7 +83,7 @@ export class PortThreads<Data extends ThreadOptions> {
     this.loads = new ThreadLoads(maxCount);
     this.#pool = new WorkerPool({
       name,
-      file: thread.file,
+      program: thread.file,
       maxCount,
       busyShare,
       idleMs,

@@ -286,7 +286,7 @@ export class LaneThreads {
     const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
     return new WorkerPool({
       name: `receiving thread for ${lanePool}`,
-      file: new URL(`./lane-worker.${extension}`, import.meta.url),
+      program: new URL(`./lane-worker.${extension}`, import.meta.url),
       maxCount: options.threadCount,
       logger,
       open: (start) => {

@@ -9,7 +9,7 @@ import { CRASH, GO_ON, HOLD, TAKE, THREAD_ID, WAIT } from './trial-worker.ts';
 function threadFor(t: ExecutionContext, idleMs?: number) {
   const seen = { startCount: 0, errors: [] as unknown[] };
   const thread = new StoreThreads({
-    file: new URL('trial-worker.js', import.meta.url),
+    program: new URL('trial-worker.js', import.meta.url),
     maxCount: 3,
     idleMs,
     workerData: () => {
