@@ -105,7 +105,8 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     table,
     channel,
   };
-  const carrier = new FetchThreads({ maxCount: spareCount, logger });
+  const needsRelief = (): boolean => spareCount > 0 && channel.isBehind;
+  const carrier = new FetchThreads({ maxCount: spareCount, needsRelief, logger });
   const peers = new Peers({ ...shared, ...access, carrier });
   const threads = new CopyThreads({
     deviceFd: fd,
@@ -118,7 +119,15 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     (node): boolean => isWatched(node.path) && !tree.refetched.wouldMix(node),
   );
   const lending = new Lending({ ...shared, threads, grants });
-  const local = new LocalPeers({ ...shared, ...access, peers, threads, grants, isWatched });
+  const local = new LocalPeers({
+    ...shared,
+    ...access,
+    peers,
+    threads,
+    grants,
+    isWatched,
+    needsRelief,
+  });
   const tree = new Tree({ ...shared, onListed: (nodes) => local.locator.listed(nodes) });
   const changes = new Changes({ ...shared, tree, local, grants });
   const onReplaced = (path: string): void => changes.report(path);

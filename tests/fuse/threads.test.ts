@@ -5,6 +5,7 @@ import { openSync, writeFileSync, writeSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import type { Worker } from 'node:worker_threads';
 import { silentLogger as logger } from '../../src/base/logger.ts';
 import { STAMP_BYTES } from '../../src/base/net/places.ts';
@@ -134,6 +135,8 @@ withFuse('several threads fetch one file, and their end loses nothing', async (t
     if (request.method === 'POST')
       response.end(Buffer.concat([...['1', '2', '1'].flatMap(frame), FRAMES.end]));
     else if (request.url?.endsWith('gone')) response.writeHead(412, { 'content-length': 0 }).end();
+    else if (request.headers.range === 'bytes=0-99')
+      response.writeHead(206, { 'content-length': 100 }).end(part.subarray(0, 100));
     else {
       response.writeHead(206, { 'content-length': CONTENT.length }).write(part);
       void Promise.all(dying.map((worker) => worker.terminate())).then(() =>
@@ -143,7 +146,13 @@ withFuse('several threads fetch one file, and their end loses nothing', async (t
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   t.teardown(() => server.close().closeAllConnections());
-  const carrier = new FetchThreads({ maxCount: 2, busyShare: 0, logger });
+  let isBehind = false;
+  const carrier = new FetchThreads({
+    maxCount: 2,
+    needsRelief: () => isBehind,
+    busyShare: 0,
+    logger,
+  });
   t.teardown(() => carrier.close());
   const settings = {
     peers: [`http://127.0.0.1:${(server.address() as AddressInfo).port}`],
@@ -182,7 +191,14 @@ withFuse('several threads fetch one file, and their end loses nothing', async (t
   await t.throwsAsync(peers.read({ ...NODE, path: 'gone' }, 0, targets[0]!, Infinity), {
     code: 'ufs_changed',
   });
-  dying = [...used];
+  const all = [...used];
+  for (isBehind of [false, true]) {
+    used.clear();
+    await peers.read(NODE, 0, shared(100), Infinity);
+    await setImmediate();
+    t.is(used.size, Number(isBehind), 'a thread gets a short range only to relieve this one');
+  }
+  dying = all;
   await readAll();
 });
 

@@ -19,14 +19,16 @@ export interface DataPath {
   open(bed: Bed): Promise<Transfer>;
 }
 
+const OVER_NETWORK = { RINGLOAD_CACHE_LOCAL_SOCKET: 'off' };
 const DROP_PAGES = 'for file in "$M"/*; do dd if="$file" iflag=nocache count=0 status=none; done';
 /** A reader for each file takes its pieces of 64 KiB in a drawn order. */
-const READ_SCATTERED = `printf "%s\\0" "$M/$ROUND"/* | xargs -0 -P 8 -n 1 python3 -Sc '
-import os, random, sys
-fd = os.open(sys.argv[1], os.O_RDONLY)
-offsets = list(range(0, os.fstat(fd).st_size, 65536))
+const readScattered = (folder: string, flag: 'O_RDONLY' | 'O_DIRECT'): string => `
+printf "%s\\0" "${folder}"/* | xargs -0 -P 8 -n 1 python3 -Sc '
+import mmap, os, random, sys
+fd, piece = os.open(sys.argv[1], os.${flag}), mmap.mmap(-1, 65536)
+offsets = list(range(0, os.fstat(fd).st_size, len(piece)))
 random.Random(1).shuffle(offsets)
-for offset in offsets: os.pread(fd, 65536, offset)'`;
+for offset in offsets: os.preadv(fd, [piece], offset)'`;
 
 export const DATA_PATHS = {
   write: { title: 'checkpoint through FUSE to file://', open: checkpoint },
@@ -35,11 +37,17 @@ export const DATA_PATHS = {
   file: { title: 'load of file://', open: (bed) => load(bed, `file://${bed.stores.directory}`) },
   remote: {
     title: 'FUSE over the network',
-    env: { RINGLOAD_CACHE_LOCAL_SOCKET: 'off' },
+    env: OVER_NETWORK,
     open: fuseRead,
   },
   local: { title: 'FUSE from the local peer', open: fuseRead },
   scattered: { title: 'FUSE, scattered reads', open: scatteredRead },
+  direct: { title: 'FUSE, scattered direct reads', open: directRead },
+  'direct-remote': {
+    title: 'FUSE, scattered direct reads over the network',
+    env: OVER_NETWORK,
+    open: directRead,
+  },
   s3: { title: 'load from S3', open: (bed) => load(bed, bed.stores.origin.path) },
 } satisfies Record<string, DataPath>;
 
@@ -63,10 +71,14 @@ async function guestCopy(bed: Bed): Promise<Transfer> {
   };
 }
 
-async function fuseRead(bed: Bed): Promise<Transfer> {
+async function fuseRead(bed: Bed, script = READ_ALL): Promise<Transfer> {
   const { path } = bed.stores.origin;
   await bed.load(path);
-  return inMount(bed, await bed.mount(path), DROP_PAGES, READ_ALL);
+  return inMount(bed, await bed.mount(path), DROP_PAGES, script);
+}
+
+function directRead(bed: Bed): Promise<Transfer> {
+  return fuseRead(bed, readScattered('$M', 'O_DIRECT'));
 }
 
 /** Each round has new files, because a mount stores less of a file whose pages were dropped. */
@@ -81,7 +93,7 @@ async function scatteredRead(bed: Bed): Promise<Transfer> {
       await cp(bed.stores.directory, new URL(path), { recursive: true });
       await bed.load(path);
     },
-    move: () => folder.sh(READ_SCATTERED, { env: { ROUND: String(round) }, deadlineS: 600 }),
+    move: () => folder.sh(readScattered(`$M/${round}`, 'O_RDONLY'), { deadlineS: 600 }),
   };
 }
 

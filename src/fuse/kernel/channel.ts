@@ -128,6 +128,7 @@ export class Channel {
   /** Undefined: no further request is served. */
   #operations: Operations | undefined;
   #polling: { close(): void } | undefined;
+  #isBehind = false;
 
   constructor(options: ChannelOptions) {
     this.#options = options;
@@ -139,6 +140,11 @@ export class Channel {
 
   get pendingCount(): number {
     return this.#pending.size;
+  }
+
+  /** The latest request had to wait until this thread was done with the one before it. */
+  get isBehind(): boolean {
+    return this.#isBehind;
   }
 
   serve(operations: Operations): void {
@@ -211,8 +217,10 @@ export class Channel {
   #readTurn(): void {
     for (let count = 0; count < TURN_MAX_COUNT && this.#polling; count++) {
       const length = this.#intake.next();
-      if (length > 0) this.#dispatch(this.#intake.buffer, length, performance.now());
-      else if (length === -ERRNO.ENODEV || length === -ERRNO.ECONNABORTED) {
+      if (length > 0) {
+        this.#isBehind = count > 0;
+        this.#dispatch(this.#intake.buffer, length, performance.now());
+      } else if (length === -ERRNO.ENODEV || length === -ERRNO.ECONNABORTED) {
         this.stopReading();
         this.#options.onEnd();
       }

@@ -14,7 +14,7 @@ import type { RingPeer } from '../../http/contract/services.ts';
 import type { Grants } from '../grants/grants.ts';
 import type { FuseRequest } from '../kernel/channel.ts';
 import { TRANSFER_MAX_BYTES } from '../kernel/protocol.ts';
-import type { Node } from '../nodes/node-table.ts';
+import { isSmallFile, type Node } from '../nodes/node-table.ts';
 import type { Counters } from '../settings.ts';
 import { COPY_LIMITS, KIND } from './copier.ts';
 import { blockBytesOf, Copies, type Piece } from './copies.ts';
@@ -28,6 +28,8 @@ export interface LocalPeersOptions
   readonly threads: CopyThreads;
   readonly grants: Grants;
   readonly counters: Counters;
+  /** Whether the threads also get the short reads of large files. */
+  readonly needsRelief: () => boolean;
 }
 
 interface WantedNode extends WantedFile {
@@ -46,7 +48,7 @@ interface AheadRange {
   readonly onMissing: () => void;
 }
 
-/** Less is copied in less time than it takes to hand it to another thread. */
+/** For less, a reader would wait longer for another thread than for the copy. */
 const HANDED_MIN_BYTES = 128 * 1024;
 const SEEK_GUEST_MS = 5000;
 
@@ -97,7 +99,9 @@ export class LocalPeers {
         } else this.locator.drop(node, pieces);
         resolve(isGood);
       };
-      const isShort = length < HANDED_MIN_BYTES || node.sizeBytes === HANDED_MIN_BYTES;
+      const isShort =
+        (length < HANDED_MIN_BYTES || node.sizeBytes === HANDED_MIN_BYTES) &&
+        (isSmallFile(node) || !this.#options.needsRelief());
       this.copies.run({ kind: KIND.respond, pieces, isShort, unique: request.unique, done });
     });
   }

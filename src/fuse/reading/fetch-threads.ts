@@ -4,8 +4,7 @@
  */
 import type { Worker } from 'node:worker_threads';
 import { fromWireError, RingloadError } from '../../base/errors.ts';
-import { type PoolThread, WorkerPool } from '../../base/io/worker-pool.ts';
-import type { Logger } from '../../base/logger.ts';
+import { type PoolThread, WorkerPool, type WorkerPoolOptions } from '../../base/io/worker-pool.ts';
 import type { WantedFile } from '../../client/batch-body.ts';
 import {
   type Carrier,
@@ -28,6 +27,14 @@ interface Running {
   readonly files: WantedFile[];
 }
 
+interface FetchThreadsOptions extends Pick<
+  WorkerPoolOptions<never>,
+  'maxCount' | 'busyShare' | 'logger'
+> {
+  /** Whether the threads also get the short ranges of large files. */
+  readonly needsRelief: () => boolean;
+}
+
 const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
 /** Of a range, and of the mean file of a batch. */
 const HANDED_MIN_BYTES = 128 * 1024;
@@ -37,11 +44,13 @@ const FIRST_BYTES = 32 * 1024 * 1024;
 export class FetchThreads implements Carrier {
   readonly #own = new Transfers();
   readonly #pool: WorkerPool<FetchThread>;
+  readonly #needsRelief: () => boolean;
   #mayStart = true;
   #wantedBytes = 0;
   #lastId = 0;
 
-  constructor(options: { maxCount: number; logger: Logger; busyShare?: number }) {
+  constructor({ needsRelief, ...options }: FetchThreadsOptions) {
+    this.#needsRelief = needsRelief;
     this.#pool = new WorkerPool({
       ...options,
       name: 'fetching thread',
@@ -52,7 +61,8 @@ export class FetchThreads implements Carrier {
   }
 
   range(transfer: RangeTransfer, target: Buffer): Promise<void> {
-    const thread = isSmallFile(transfer) ? undefined : this.#threadFor([target]);
+    const minBytes = this.#needsRelief() ? 0 : HANDED_MIN_BYTES;
+    const thread = isSmallFile(transfer) ? undefined : this.#threadFor([target], minBytes);
     return (
       thread?.run({ id: ++this.#lastId, transfer, target }, []) ?? this.#own.range(transfer, target)
     );
@@ -70,9 +80,9 @@ export class FetchThreads implements Carrier {
     return this.#pool.close();
   }
 
-  #threadFor(targets: readonly Buffer[]): FetchThread | undefined {
+  #threadFor(targets: readonly Buffer[], minBytes = HANDED_MIN_BYTES): FetchThread | undefined {
     const byteCount = targets.reduce((sum, { length }) => sum + length, 0);
-    if (byteCount < targets.length * HANDED_MIN_BYTES) return undefined;
+    if (byteCount < targets.length * minBytes) return undefined;
     if (!targets.every(({ buffer }) => buffer instanceof SharedArrayBuffer)) return undefined;
     if ((this.#wantedBytes += byteCount) < FIRST_BYTES) return undefined;
     const mayPick = this.#pool.threads[0] ?? (this.#mayStart && this.#pool.grow());

@@ -129,6 +129,7 @@ function localReader(restUrl: string, token?: string, idleMs?: number) {
   const watch = { isOn: true };
   const threads = new CopyThreads({ ...shared, deviceFd: -1, threadMaxCount: 1 });
   const local = new LocalPeers({
+    needsRelief: () => false,
     ...{ ...shared, peers, idleMs, threads, grants: new Grants(threads, () => false) },
     table: { after: () => undefined },
     isWatched: () => watch.isOn,
