@@ -1,11 +1,10 @@
-/** The connections of one thread to peers: it sends requests, and receives their bytes into the caller's memory. */
+/** Sends the requests of one thread to peers, and receives their bytes into the caller's memory. */
 import { errorText, RingloadError } from '../base/errors.ts';
 import type { Endpoint } from '../base/net/endpoint.ts';
-import { ConnectionPool } from '../base/net/io/connection-pool.ts';
-import type { BodyTaker, HttpConnection, HttpResponse } from '../base/net/io/http-connection.ts';
+import type { BodyTaker, HttpResponse } from '../base/net/io/http-connection.ts';
 import { BatchBody, copyInto, type WantedFile } from './batch-body.ts';
 import { problemOf } from './exchange.ts';
-import { CHECK_MS } from './retried.ts';
+import { PeerConnections, type Turn } from './peer-connections.ts';
 
 /** Plain values, which can be posted to a thread. */
 export interface Transfer {
@@ -31,80 +30,36 @@ export interface Carrier {
 
 /** How long a peer may send nothing before the next one is asked. It doubles with each round. */
 export const SILENCE_MS = 3000;
-/** A file of this size mostly arrives in one read with its head. */
-const FIRST_BYTES = 128 * 1024;
 const RECEIVED_BYTES = 512 * 1024;
 
 export class Transfers implements Carrier {
-  readonly #signal: AbortSignal | undefined;
-  readonly #pool = new ConnectionPool({
-    firstBytes: FIRST_BYTES,
-    collectedMaxBytes: FIRST_BYTES,
-    maxCount: 512,
-    idleMaxCount: 64,
-    idleMaxMs: 4000,
-    nowMs: () => performance.now(),
-  });
-  /** The connections in use, and when each has been silent for too long. */
-  readonly #silentAtMs = new Map<HttpConnection, number>();
+  readonly #connections: PeerConnections;
   /** One for all batches: their bytes are copied out as they arrive. */
   readonly #received = Buffer.allocUnsafeSlow(RECEIVED_BYTES);
 
   constructor(signal?: AbortSignal) {
-    this.#signal = signal;
-    const check = (nowMs: number): void => {
-      for (const [connection, atMs] of this.#silentAtMs) {
-        if (atMs < nowMs) connection.close('it does not respond', 'HEADERS_TIMEOUT');
-      }
-      this.#pool.closeIdle();
-    };
-    // The sockets are read first: a stall of this process is not the silence of a peer.
-    const timer = setInterval(() => setImmediate(check, performance.now()), CHECK_MS).unref();
-    signal?.addEventListener('abort', () => {
-      clearInterval(timer);
-      check(Infinity);
-      this.#pool.closeIdle(0);
-    });
+    this.#connections = new PeerConnections(signal);
   }
 
   range(transfer: RangeTransfer, target: Buffer): Promise<void> {
-    return this.#send(transfer, transfer.origin, (connection) =>
-      this.#receiveRange(connection, transfer, target),
+    const { origin, endpoint, silenceMs } = transfer;
+    return this.#connections.run(origin, endpoint, silenceMs, (turn) =>
+      this.#receiveRange(turn, transfer, target),
     );
   }
 
-  batch(transfer: Transfer, files: readonly WantedFile[]): Promise<void> {
+  batch({ origin, endpoint, request }: Transfer, files: readonly WantedFile[]): Promise<void> {
     // After a POST, a peer reads a connection with its slower parser. So ranges have other ones.
-    return this.#send(transfer, `${transfer.origin} batches`, (connection) =>
-      this.#receiveBatch(connection, transfer.request, files),
+    return this.#connections.run(`${origin} batches`, endpoint, SILENCE_MS, (turn) =>
+      this.#receiveBatch(turn, request, files),
     );
   }
 
-  /** Runs an exchange on a connection of the pool with that name. */
-  async #send(
-    { endpoint }: Transfer,
-    name: string,
-    exchange: (connection: HttpConnection) => Promise<void>,
+  #receiveRange(
+    { connection, onSent, heard }: Turn,
+    wanted: RangeTransfer,
+    target: Buffer,
   ): Promise<void> {
-    for (;;) {
-      this.#signal?.throwIfAborted();
-      const connection = this.#pool.takeIdle(name) ?? this.#pool.open(name, endpoint);
-      try {
-        await exchange(connection);
-        return;
-      } catch (thrown) {
-        // The peer may have closed an idle connection just now.
-        const isTimeout = (thrown as { code?: string }).code === 'HEADERS_TIMEOUT';
-        if (isTimeout || !connection.mayBeStale) throw thrown;
-      } finally {
-        this.#silentAtMs.delete(connection);
-        this.#pool.giveBack(connection);
-      }
-    }
-  }
-
-  #receiveRange(connection: HttpConnection, wanted: RangeTransfer, target: Buffer): Promise<void> {
-    const { request, silenceMs } = wanted;
     return new Promise((resolve, reject) => {
       let filledBytes = 0;
       const took = (bytes: Buffer): boolean => {
@@ -114,12 +69,12 @@ export class Transfers implements Carrier {
         }
         if (bytes.buffer !== target.buffer) copyInto(target, filledBytes, bytes);
         filledBytes += bytes.length;
-        this.#silentAtMs.set(connection, performance.now() + silenceMs);
+        heard();
         if (filledBytes === target.length) resolve();
         return true;
       };
-      this.#silentAtMs.set(connection, performance.now() + silenceMs);
-      connection.begin(request, {
+      connection.begin(wanted.request, {
+        onSent,
         streams: ({ status }) => status === 206,
         reject,
         resolve: (response) => {
@@ -140,7 +95,7 @@ export class Transfers implements Carrier {
   }
 
   #receiveBatch(
-    connection: HttpConnection,
+    { connection, onSent, heard }: Turn,
     request: string,
     files: readonly WantedFile[],
   ): Promise<void> {
@@ -153,7 +108,7 @@ export class Transfers implements Carrier {
         }
         const body = new BatchBody(files, bodyBytes);
         const took = (bytes: Buffer): boolean => {
-          this.#silentAtMs.set(connection, performance.now() + SILENCE_MS);
+          heard();
           try {
             body.take(bytes);
           } catch (thrown) {
@@ -166,8 +121,13 @@ export class Transfers implements Carrier {
         connection.flow({ room, took, broke: rejecting(reject) });
         took(rest);
       };
-      this.#silentAtMs.set(connection, performance.now() + SILENCE_MS);
-      connection.begin(request, { takesChunks: true, streams: () => true, reject, resolve: flow });
+      connection.begin(request, {
+        onSent,
+        takesChunks: true,
+        streams: () => true,
+        reject,
+        resolve: flow,
+      });
     });
   }
 }
