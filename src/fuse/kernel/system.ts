@@ -260,7 +260,9 @@ export function abortDevice(mountpoint: string): void {
     const minor = deviceAt(mountpoint)?.split(':')[1] ?? '';
     writeFileSync(`/sys/fs/fuse/connections/${minor}/abort`, '1');
   } catch (thrown) {
-    throw unfit(`end the requests of ${mountpoint}: ${(thrown as Error).message}; try it as root`);
+    throw unfit(
+      `end the requests of ${mountpoint}: ${(thrown as Error).message}; without root that needs fusectl at /sys/fs/fuse/connections: try it as root, or without --force`,
+    );
   }
 }
 

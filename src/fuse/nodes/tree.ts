@@ -103,6 +103,8 @@ export class Tree {
   readonly #pages = new BoundedMap<KeptPage, KeptPage>(KEPT_MAX_COUNT, {
     weightOf: ({ entries }) => Math.max(entries.length, PAGE_COUNT / 8),
   });
+  /** The pages that are under way. The processes of a job list the same directory at the same time. */
+  readonly #asked = new Map<string, { page: Promise<KeptPage>; stamp: Stamp }>();
   /** By the id of the parent and the name. Only for kernels on which they expire by themselves. */
   readonly #directories = new BoundedMap<string, { entry: Entry; stamp: Stamp }>(
     DIRECTORY_MAX_COUNT,
@@ -130,6 +132,7 @@ export class Tree {
   /** For nodes that have got other paths. Listings go on without their pages. */
   dropPages(): void {
     this.#pages.clear();
+    this.#asked.clear();
     this.#directories.clear();
   }
 
@@ -324,33 +327,44 @@ export class Tree {
   }
 
   #fetchPage(directory: Node, after: string | undefined, deadlineMs: number): Promise<KeptPage> {
-    const { client, table, counters } = this.#options;
-    return retried(deadlineMs, this.#options.logger, async () => {
+    const key = `${directory.id}/${after ?? ''}`;
+    return retried(deadlineMs, this.#options.logger, () => {
+      const asked = this.#asked.get(key);
+      if (asked && this.#validMs(directory.path, false, asked.stamp) > 0) return asked.page;
       const stamp = this.stamp();
-      const listed = await client.children({ path: directory.path, after, limit: PAGE_COUNT });
-      const { next, isCached } = listed;
-      const files = await asRead(client, directory.path, listed.files, (path) => this.#stat(path));
-      const paths = new Set(files.map(({ path }) => path));
-      for (const path of listed.directories) {
-        // A file with the name of the directory would be on an earlier page.
-        if (after?.startsWith(path) === true && (await this.#stat(path))) paths.add(path);
-      }
-      const entries = [
-        ...files.map((file) => this.#fileEntry(directory, file, file.loaded !== undefined)),
-        ...listed.directories.map((path) => this.#directoryEntry(directory, path, paths.has(path))),
-      ];
-      if (listed.directories.length > 0) {
-        entries.sort((a, b) => compareKeys(a.node, b.node));
-      }
-      table.flush();
-      for (const entry of entries) this.#remember(entry, stamp);
-      counters.listedPages++;
-      this.#options.onListed?.(entries.map(({ node }) => node));
-      const indexes = new Map(entries.map(({ node }, index) => [node.id, index + 1]));
-      const page = { entries, indexes, stamp, next, isCached, directoryId: directory.id };
-      this.#pages.set(page, page);
+      const page = this.#askForPage(directory, after, stamp).finally(() => {
+        if (this.#asked.get(key)?.page === page) this.#asked.delete(key);
+      });
+      this.#asked.set(key, { page, stamp });
       return page;
     });
+  }
+
+  async #askForPage(directory: Node, after: string | undefined, stamp: Stamp): Promise<KeptPage> {
+    const { client, table, counters } = this.#options;
+    const listed = await client.children({ path: directory.path, after, limit: PAGE_COUNT });
+    const { next, isCached } = listed;
+    const files = await asRead(client, directory.path, listed.files, (path) => this.#stat(path));
+    const paths = new Set(files.map(({ path }) => path));
+    for (const path of listed.directories) {
+      // A file with the name of the directory would be on an earlier page.
+      if (after?.startsWith(path) === true && (await this.#stat(path))) paths.add(path);
+    }
+    const entries = [
+      ...files.map((file) => this.#fileEntry(directory, file, file.loaded !== undefined)),
+      ...listed.directories.map((path) => this.#directoryEntry(directory, path, paths.has(path))),
+    ];
+    if (listed.directories.length > 0) {
+      entries.sort((a, b) => compareKeys(a.node, b.node));
+    }
+    table.flush();
+    for (const entry of entries) this.#remember(entry, stamp);
+    counters.listedPages++;
+    this.#options.onListed?.(entries.map(({ node }) => node));
+    const indexes = new Map(entries.map(({ node }, index) => [node.id, index + 1]));
+    const page = { entries, indexes, stamp, next, isCached, directoryId: directory.id };
+    this.#pages.set(page, page);
+    return page;
   }
 
   async #stat(path: string): Promise<FileRecord | undefined> {

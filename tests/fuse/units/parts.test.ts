@@ -9,6 +9,7 @@ import type { PeerId } from '../../../src/base/ids.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import { BatchBody } from '../../../src/client/batch-body.ts';
 import { directoryFacts, type NodeFacts, NodeTable } from '../../../src/fuse/nodes/node-table.ts';
+import { Tree, type TreeOptions } from '../../../src/fuse/nodes/tree.ts';
 import { ON_SELECTED } from '../../../src/client/peer-choice.ts';
 import { Peers } from '../../../src/client/peers.ts';
 import { readU64, statfsResponse } from '../../../src/fuse/kernel/protocol.ts';
@@ -176,4 +177,28 @@ test('a refusal of fusermount3 names AppArmor where that confines it', (t) => {
   t.regex(helperFailure(denied, true), /denied: AppArmor.*\/mnt.*apparmor.d\/local\/fusermount3$/);
   t.regex(helperFailure(denied, false), /denied: a container needs/);
   t.is(helperFailure('fusermount3: bad mount point\n', true), 'fusermount3: bad mount point');
+});
+
+test('listings at the same time share their request, unless the directory has changed since', async (t) => {
+  await using folder = await tempFolder();
+  const fd = openSync(join(folder.path, 'table'), 'w+');
+  t.teardown(() => closeSync(fd));
+  const table = new NodeTable(fd, 's3://b/d', 5);
+  let count = 0;
+  const children = () => Promise.resolve({ files: [], directories: [`s3://b/d/${++count}`] });
+  const tree = new Tree({
+    settings: { refreshMs: Infinity, timeoutMs: 1000 },
+    kernel: { minor: 40 },
+    table,
+    client: { children } as unknown as TreeOptions['client'],
+    counters: new Counters(),
+    logger: silentLogger,
+  });
+  const list = async () => (await tree.list(table.root, undefined, Infinity)).page.entries[0]?.name;
+  const lists = [list(), list()];
+  tree.changed('s3://b/other');
+  lists.push(list());
+  tree.changed('s3://b/d/new');
+  t.deepEqual(await Promise.all([...lists, list(), list()]), ['1', '1', '1', '2', '2']);
+  t.is(await list(), '3');
 });
