@@ -244,3 +244,17 @@ requires(missing)(
     t.log(JSON.stringify(counts));
   },
 );
+
+requires(missing)('the metadata in a presigned URL reaches the store', async (t) => {
+  const [client, object] = [clients[0]!, { Bucket: store.bucket, Key: 'presigned' }];
+  const { protocol, hostname, host } = new URL(endpoint());
+  const path = `/${object.Bucket}/${object.Key}`;
+  const headers = { host, 'x-amz-meta-by': 'me', 'X-Amz-Content-Sha256': 'UNSIGNED-PAYLOAD' };
+  const signer = (await client.config.signer()) as unknown as {
+    presign(request: object): Promise<{ query: Record<string, string> }>;
+  };
+  const { query } = await signer.presign({ method: 'PUT', protocol, hostname, path, headers });
+  const url = `${endpoint()}${path}?${new URLSearchParams(query).toString()}`;
+  t.is((await fetch(url, { method: 'PUT', body: 'new' })).status, 200);
+  t.deepEqual((await clients[1]!.send(new HeadObjectCommand(object))).Metadata, { by: 'me' });
+});

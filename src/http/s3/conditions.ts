@@ -6,6 +6,11 @@ import { queryValue } from './target.ts';
 type Request = Pick<Call, 'method' | 'target' | 'headers'>;
 
 const CONDITION = /^(?:x-amz-(?!meta-)(?:.*-)?)?if-/i;
+/** A peer does not know who owns a bucket. A read changes nothing, so it is served all the same. */
+const CONDITION_OF_WRITE = new RegExp(
+  `${CONDITION.source}|^x-amz-(?:source-)?expected-bucket-owner$`,
+  'i',
+);
 const OF_ETAG = ['if-match', 'if-none-match'];
 const OF_VERSION = [...OF_ETAG, 'if-modified-since', 'if-unmodified-since'];
 const OF_READ = [...OF_VERSION, 'if-range'];
@@ -13,11 +18,12 @@ const OF_SOURCE = OF_VERSION.map((name) => `x-amz-copy-source-${name}`);
 
 /** @throws S3Error that names the condition */
 export function refuseUnknownConditions(request: Request): void {
-  const { headers, target } = request;
+  const { method, headers, target } = request;
+  const condition = method === 'GET' || method === 'HEAD' ? CONDITION : CONDITION_OF_WRITE;
   // A presigned URL may have a header as a parameter, and none is read from there.
   const unknown =
-    headers.findName((name) => CONDITION.test(name) && !obeyedBy(request).includes(name)) ??
-    target.query.find(([name]) => CONDITION.test(name))?.[0];
+    headers.findName((name) => condition.test(name) && !obeyedBy(request).includes(name)) ??
+    target.query.find(([name]) => condition.test(name))?.[0];
   if (unknown === undefined) return;
   const message = `The condition ${unknown.slice(0, 80)} is not implemented for this request.`;
   throw new S3Error('NotImplemented', message);

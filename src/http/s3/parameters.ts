@@ -7,11 +7,14 @@ import { queryValue, type Target } from './target.ts';
 
 /** Each of these parameters turns a request for an object or a bucket into another operation. */
 const SUB_RESOURCES = new Set([
+  'abac',
   'accelerate',
   'acl',
   'analytics',
+  'annotation',
   'attributes',
   'cors',
+  'default-storage-class',
   'encryption',
   'intelligent-tiering',
   'inventory',
@@ -24,6 +27,7 @@ const SUB_RESOURCES = new Set([
   'notification',
   'object-lock',
   'ownershipControls',
+  'part',
   'policy',
   'policyStatus',
   'publicAccessBlock',
@@ -40,11 +44,21 @@ const SUB_RESOURCES = new Set([
   'website',
 ]);
 
-/** @throws S3Error that names the sub-resource */
-export function refuseSubResources({ query }: Target): void {
-  const asked = query.find(([name]) => SUB_RESOURCES.has(name));
+/**
+ * @param mayDestroy The plain request would replace or delete an object. S3 keeps adding sub-resources, so any
+ * parameter without a value then counts as one, except those with `x-`, which are headers or the client's own.
+ * @throws S3Error that names the sub-resource
+ */
+export function refuseSubResources({ query }: Target, mayDestroy = false): void {
+  const asked = query.find(
+    ([name, value]) =>
+      SUB_RESOURCES.has(name) || (mayDestroy && value === '' && !/^x-/i.test(name)),
+  );
   if (asked) {
-    throw new S3Error('NotImplemented', `The sub-resource ?${asked[0]} is not implemented.`);
+    throw new S3Error(
+      'NotImplemented',
+      `The sub-resource ?${asked[0].slice(0, 80)} is not implemented.`,
+    );
   }
 }
 

@@ -12,6 +12,7 @@ import { copyObject, COPY_SOURCE } from './copy-source.ts';
 import { abortUpload, completeUpload, createUpload, listParts } from './part-uploads.ts';
 import { deleteObject, deleteObjects, putObject } from './single-writes.ts';
 import { refuseAnonymous, writtenPath, type WriteCall, type WriteParts } from './write-call.ts';
+import { headersOf } from './write-fields.ts';
 
 /**
  * Responds to a PUT, POST or DELETE, or to the GET that lists the parts of an upload.
@@ -27,7 +28,14 @@ export async function respondToWrite(
     const [path, principal] = [writtenPath(bucket, call.target.key), principalOf(call.caller)];
     writes.check(directoryOf(path) ?? path, principal);
     refuseAnonymous(call);
-    return await writeObject({ writes, stores, path, principal, ...call });
+    return await writeObject({
+      writes,
+      stores,
+      path,
+      principal,
+      ...call,
+      headers: headersOf(call),
+    });
   } catch (thrown) {
     throw toWriteError(thrown);
   }
@@ -45,7 +53,7 @@ async function writeObject(call: WriteCall): Promise<S3Response | LongResponse> 
     return put(call, { uploadId, partNumber: partNumberFrom(queryValue(target, 'partNumber')) });
   }
   if (method === 'POST' && queryValue(target, 'uploads') !== undefined) return createUpload(call);
-  refuseSubResources(target);
+  refuseSubResources(target, method !== 'POST');
   refuseVersionId(target);
   if (method === 'PUT') return put(call);
   if (method === 'DELETE') return deleteObject(call);

@@ -1,7 +1,8 @@
 /** Reads the options of a write from the header fields of its request. */
-import type { Field, HeaderMap } from '../../../base/http/header-map.ts';
+import { type Field, HeaderMap, SAFE_IN_HEAD } from '../../../base/http/header-map.ts';
 import { flagIn, KEEP_HEADER } from '../../../base/http/write-headers.ts';
 import type { Conditions, CopyOptions } from '../../../write/objects/writes.ts';
+import type { Call } from '../authenticator.ts';
 import { S3Error } from '../s3-error.ts';
 
 const NAMES = new Set([
@@ -23,6 +24,33 @@ const PREFIXES = /^x-amz-(?:meta-|grant-|object-lock-|server-side-encryption)/;
  */
 const REFUSED =
   /^x-amz-(?:(?:copy-source-)?server-side-encryption-customer-.*|write-offset-bytes)$/;
+const FIELD_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
+
+/**
+ * With the options that a presigned URL has as parameters. Its checksums are left out: SDKs put in that of an
+ * empty body. @throws S3Error
+ */
+export function headersOf({ headers, target }: Call): HeaderMap {
+  const moved: Field[] = [];
+  for (const [parameter, text] of target.query) {
+    const [name, value] = [parameter.toLowerCase(), Buffer.from(text).toString('latin1')];
+    const isOption = isAttribute(name) || REFUSED.test(name) || name.endsWith('-directive');
+    if (!isOption || !name.startsWith('x-amz-') || headers.find(name) !== undefined) continue;
+    if (!FIELD_NAME.test(name) || !SAFE_IN_HEAD.test(value))
+      throw new S3Error(
+        'InvalidArgument',
+        `The parameter ${name.slice(0, 80)} is not a valid header.`,
+      );
+    moved.push([name, value]);
+  }
+  if (moved.length === 0) return headers;
+  const own = [...headers.names()].map((name): Field => [name, headers.get(name)]);
+  return new HeaderMap([...own, ...moved]);
+}
+
+function isAttribute(name: string): boolean {
+  return NAMES.has(name) || PREFIXES.test(name);
+}
 
 /** @throws S3Error */
 export function refuseUnsupported(headers: HeaderMap): void {
@@ -33,9 +61,7 @@ export function refuseUnsupported(headers: HeaderMap): void {
 /** The attributes of the new object. @throws S3Error */
 export function attributesOf(headers: HeaderMap): Field[] {
   refuseUnsupported(headers);
-  return [...headers.names()]
-    .filter((name) => NAMES.has(name) || PREFIXES.test(name))
-    .map((name) => [name, headers.get(name)]);
+  return [...headers.names()].filter(isAttribute).map((name) => [name, headers.get(name)]);
 }
 
 export function conditionsOf(headers: HeaderMap): Conditions {

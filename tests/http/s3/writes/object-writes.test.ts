@@ -489,7 +489,7 @@ test('writes: long bodies that share their memory keep their bytes', async (t) =
   for (const [at, body] of bodies.entries()) t.true((await stored(world, `${at}`))?.equals(body));
 });
 
-test('writes: a condition that a request does not obey is refused', async (t) => {
+test('writes: a condition or an operation that is not implemented is refused', async (t) => {
   await using world = await S3World.open({ writable: true });
   await send(world, 'PUT', '/b/a', { body: 'kept', headers: [['x-amz-meta-if-any', '1']] });
   for (const [method, target, name] of [
@@ -502,6 +502,12 @@ test('writes: a condition that a request does not obey is refused', async (t) =>
     ['PUT', '/b/a', 'x-amz-copy-source-if-match'],
     ['PUT', '/b/a?partNumber=1&uploadId=1', 'if-match'],
     ['GET', '/b/a', 'x-amz-if-match-size'],
+    ['DELETE', '/b/a', 'x-amz-expected-bucket-owner'],
+    ['PUT', '/b/a?renameObject=', 'x-amz-rename-source'],
+    ['PUT', '/b/a?ofTomorrow=', 'accept'],
+    ['DELETE', '/b/a?annotation=&annotationName=n', 'accept'],
+    ['GET', '/b/a?annotation=&annotationName=n', 'accept'],
+    ['PUT', '/b/a?x-amz-write-offset-bytes=4', 'accept'],
   ] as const) {
     const reply = await send(world, method, target, { headers: [[name, '1']] });
     t.is(reply.code, 'NotImplemented', `${method} ${target} ${name}`);
@@ -509,4 +515,16 @@ test('writes: a condition that a request does not obey is refused', async (t) =>
   const body = '<Delete><Object><Key>a</Key><Size>9</Size></Object></Delete>';
   t.is((await send(world, 'POST', '/b?delete=', { body })).code, 'NotImplemented');
   t.is(String(await stored(world, 'a')), 'kept');
+});
+
+test('writes: the attributes in a presigned URL are checked like headers', async (t) => {
+  await using world = await S3World.open({ writable: true });
+  const put = (query: string) => send(world, 'PUT', `/b/a?${query}`, { body: 'new' });
+  for (const query of ['x-amz-meta-a=1%0D%0Ab', 'x-amz-meta-a%3Ab=1', 'x-amz-meta-a=%C3%BC'])
+    t.is((await put(query)).code, 'InvalidArgument');
+  t.is(
+    (await put('trace=1&x-amz-checksum-crc32=AAAAAA%3D%3D&x-amz-meta-by=me&x-amz-meta-none='))
+      .status,
+    200,
+  );
 });
