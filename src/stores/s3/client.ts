@@ -27,6 +27,9 @@ const ignore = (): void => undefined;
 /** Without a logger the SDK prints warnings about problems that Ringload reports as errors anyway. */
 const SILENCE = { trace: ignore, debug: ignore, info: ignore, warn: ignore, error: ignore };
 
+/** SSO has not responded to the last renewal of a login, or with an error that passes. */
+let isRenewalDown = false;
+
 interface BucketEndpoint {
   readonly url: URL;
   /** The URL path before `/key`: `/bucket` in path style, else empty. */
@@ -67,7 +70,10 @@ export class SdkClient {
       mount.credentials && !isToken(mount.credentials) && new Secrets(mount, dependencies);
     // Each look-up in the AWS chain takes milliseconds, so the region is kept.
     let region: Promise<string> | undefined;
+    /** For the clients of SSO, which take nothing else from this one. */
+    const clientConfig = {};
     const config = {
+      clientConfig,
       ...(endpoint !== undefined && { endpoint }),
       ...(secrets && { credentials: async () => Promise.resolve(keysIn(secrets)) }),
       region:
@@ -80,6 +86,8 @@ export class SdkClient {
         httpAgent: sockets.http,
         httpsAgent: sockets.https,
         connectionTimeout: limits.connectTimeoutMs,
+        // All clients of a process wait for the same renewal of an SSO login.
+        socketTimeout: limits.requestTimeoutMs,
       },
       // Without this option the SDK reads the files of the AWS configuration once in the life of the
       // process, and keys that a tool writes there later are never used.
@@ -94,6 +102,8 @@ export class SdkClient {
     this.sdk.middlewareStack.remove('httpAuthSchemeMiddleware');
     treatCustomEndpoints(this.sdk, mount);
     sendThroughProxies(this.sdk, sockets.network);
+    watchRenewals(this.sdk);
+    Object.assign(clientConfig, { requestHandler: this.sdk.config.requestHandler });
   }
 
   region(): Promise<string> {
@@ -117,7 +127,7 @@ export class SdkClient {
       });
       const found = this.sdk.config.credentials().finally(() => timer.cancel());
       found.then(resolve, (thrown: unknown) =>
-        reject(credentialsError(thrown, this.mount.path, this.#env)),
+        reject(credentialsError(thrown, this.mount.path, this.#env, isRenewalDown)),
       );
     });
   }
@@ -189,7 +199,7 @@ interface SdkRequest {
   readonly headers: Readonly<Record<string, string>>;
 }
 
-/** Writes the requests to STS in the form that a forwarding proxy needs, and makes errors name the proxy. */
+/** Writes the requests to STS and SSO in the form that a forwarding proxy needs, and makes errors name the proxy. */
 function sendThroughProxies(
   { config: { requestHandler } }: S3Client,
   { proxies }: StoreNetwork,
@@ -207,6 +217,19 @@ function sendThroughProxies(
     } catch (thrown) {
       throw Object.assign(thrown as Error, { proxy: proxy.name });
     }
+  };
+}
+
+/** After any failed renewal the SDK only says that the login has expired, to all clients of the process. */
+function watchRenewals({ config: { requestHandler } }: S3Client): void {
+  const send = requestHandler.handle.bind(requestHandler);
+  requestHandler.handle = async (request, options) => {
+    if (!(request as SdkRequest).path.endsWith('/token')) return send(request, options);
+    isRenewalDown = true;
+    const result = await send(request, options);
+    const { statusCode } = result.response as { statusCode: number };
+    isRenewalDown = statusCode >= 500 || statusCode === 429;
+    return result;
   };
 }
 

@@ -19,10 +19,26 @@ interface Cause {
 const PASSING_AT_STS = /^(?:IDPCommunicationError|InvalidIdentityToken|ExpiredToken|Throttling)/;
 /** The SDK wraps an error of SSO's portal, and keeps only its text. */
 const OF_SSO_PORTAL = /^(\w*(?:Exception|Error|Unknown)): /;
+const SSO_AWAY = 'if this lasts, check that the peer reaches SSO';
+const NO_LOGIN: Cause = {
+  text: 'the SSO login of the AWS profile is missing or has expired',
+  remedy: "run aws sso login as the peer's user, on every peer",
+};
+const NO_RENEWAL: Cause = {
+  text: 'SSO does not renew the login of the AWS profile at the moment',
+  remedy: SSO_AWAY,
+  isPassing: true,
+};
 
-export function credentialsError(thrown: unknown, path: string, env: Environment): RingloadError {
+export function credentialsError(
+  thrown: unknown,
+  path: string,
+  env: Environment,
+  isRenewalDown: boolean,
+): RingloadError {
   if (thrown instanceof RingloadError) return thrown;
-  const cause = causeOf(thrown as Error, env);
+  const found = causeOf(thrown as Error, env);
+  const cause = found === NO_LOGIN && isRenewalDown ? NO_RENEWAL : found;
   if (!cause) {
     const action = `reach STS for the credentials of ${path}`;
     return classifyFailure(thrown, action, { byCode: {}, byStatus: {} }).error;
@@ -55,15 +71,15 @@ function causeOf(error: NodeJS.ErrnoException & ServiceError, env: Environment):
 
 function causeInChain(message: string, env: Environment): Cause {
   const ofPortal = OF_SSO_PORTAL.exec(message)?.[1];
-  if (/sso login/i.test(message) || ofPortal === 'UnauthorizedException') {
-    const remedy = "run aws sso login as the peer's user, on every peer";
-    return { text: 'the SSO login of the AWS profile is missing or has expired', remedy };
-  }
+  if (/sso login/i.test(message) || ofPortal === 'UnauthorizedException') return NO_LOGIN;
   if (ofPortal !== undefined || /\bsso/i.test(message)) {
+    const isPassing = /TooManyRequests|Internal|Error$|Unknown/.test(ofPortal ?? '');
     return {
       text: `SSO gives no credentials for the AWS profile${ofPortal === undefined ? '' : ` (${ofPortal})`}`,
-      remedy: 'check the sso_ settings of the profile, and that its user has that role',
-      isPassing: /TooManyRequests|Internal|Error$|Unknown/.test(ofPortal ?? ''),
+      remedy: isPassing
+        ? SSO_AWAY
+        : 'check the sso_ settings of the profile, and that its user has that role',
+      isPassing,
     };
   }
   if (env['AWS_CONTAINER_CREDENTIALS_FULL_URI'] || env['AWS_CONTAINER_CREDENTIALS_RELATIVE_URI']) {

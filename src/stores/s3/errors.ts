@@ -93,6 +93,9 @@ export function regionIn(head: ResponseHead | undefined, body = ''): string | un
 const DENIED_ACTION = /not authorized to perform:? ((?:s3|kms):[A-Za-z]{1,64})/;
 const DENYING_POLICY =
   /(explicit deny in an?|because no) ((?:identity-based|resource-based|service control|resource control|session|VPC endpoint) policy|permissions boundary)/;
+/** A sentence of short words has no key, token or ARN in it, so every caller may see it. */
+const PLAIN_REASON =
+  /<Code>AccessDenied<\/Code>\s*<Message>((?:[A-Za-z().,'&;-]{1,15} ){3,40}[A-Za-z().]{1,15})</;
 
 /** Source: "Troubleshoot access denied (403 Forbidden) errors" in the user guide of S3. */
 export function remedyIn(body: string): string | undefined {
@@ -101,9 +104,9 @@ export function remedyIn(body: string): string | undefined {
   if (action === undefined) {
     if (/protected by object lock/i.test(body)) return 'wait for the end of its Object Lock';
     const isOfKey = /<Code>KMS\.(?!Throttling)|ciphertext refers to a/.test(body);
-    return isOfKey
-      ? "check that the object's KMS key is enabled, and that the peer may use it"
-      : undefined;
+    if (isOfKey) return "check that the object's KMS key is enabled, and that the peer may use it";
+    const reason = PLAIN_REASON.exec(body)?.[1];
+    return reason && `remove the cause that the store names: "${reason}"`;
   }
   const setting = /the ((?:Block|Ignore|Restrict)Public[A-Za-z]{1,16}) /.exec(body)?.[1];
   if (setting !== undefined)

@@ -10,18 +10,20 @@ import { leftUntouched } from '../../../src/stores/write-outcome.ts';
 import { freePort } from '../../support/free-port.ts';
 import { failureOf, S3Fixture } from '../../support/s3-fixture.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
+import { waitFor } from '../../support/wait-for.ts';
 
 const ROLE = 'arn:aws:iam::111111111111:role/peer';
 const KEYS = `<Response><AssumeRoleWithWebIdentityResult><Credentials><AccessKeyId>id</AccessKeyId>
   <SecretAccessKey>key</SecretAccessKey></Credentials></AssumeRoleWithWebIdentityResult></Response>`;
 
-/** @param refusals of the first requests */
+/** @param refusals of the first requests. One with the status 0 gets no response. */
 async function setUp(t: ExecutionContext, refusals: [status: number, code: string][]) {
   const home = await tempFolder('aws');
   const server = createServer((request, response) => {
     const [status, code = ''] = refusals.shift() ?? [200];
+    if (status === 0) return;
     const error =
-      request.method === 'GET'
+      request.url !== '/'
         ? '{"message":"canary"}'
         : `<ErrorResponse><Error><Code>${code}</Code><Message>canary</Message></Error></ErrorResponse>`;
     response.writeHead(status, { 'x-amzn-errortype': code }).end(status === 200 ? KEYS : error);
@@ -32,7 +34,7 @@ async function setUp(t: ExecutionContext, refusals: [status: number, code: strin
     await home[Symbol.asyncDispose]();
   });
   await writeFile(join(home.path, 'token'), 'canary');
-  const open = (more: Record<string, string> = {}): Promise<S3Fixture> => {
+  const open = (more: Record<string, string> = {}, mount = {}): Promise<S3Fixture> => {
     for (const name of Object.keys(process.env))
       if (name.startsWith('AWS_')) Reflect.deleteProperty(process.env, name);
     const env = {
@@ -45,7 +47,7 @@ async function setUp(t: ExecutionContext, refusals: [status: number, code: strin
       ...more,
     };
     Object.assign(process.env, env);
-    return S3Fixture.open({ key: 1 }, { credentials: undefined }, { env });
+    return S3Fixture.open({ key: 1 }, { credentials: undefined, ...mount }, { env });
   };
   const fails = async (
     code: string,
@@ -120,6 +122,52 @@ test.serial(
   },
 );
 
+test.serial(
+  's3 credentials: a renewal of the SSO login that fails or hangs needs no new login',
+  async (t) => {
+    const { home, open } = await setUp(t, [
+      [500, 'InternalServerException'],
+      [400, 'InvalidGrantException'],
+      [0, ''],
+    ]);
+    const cache = join(home, '.aws/sso/cache');
+    await mkdir(cache, { recursive: true });
+    const login = {
+      accessToken: 'a',
+      refreshToken: 'r',
+      clientId: 'c',
+      clientSecret: 's',
+      expiresAt: '2001-01-01T00:00:00Z',
+    };
+    for (const [name, said] of Object.entries({
+      fails: /does not renew/,
+      ended: /aws sso login/,
+      hangs: /does not renew/,
+    })) {
+      await writeFile(
+        join(home, '.aws/config'),
+        `[profile work]\nsso_session=${name}\nsso_account_id=1\nsso_role_name=r\n[sso-session ${name}]\nsso_start_url=http://127.0.0.1/start\nsso_region=us-east-1\n`,
+      );
+      await writeFile(
+        join(cache, `${createHash('sha1').update(name).digest('hex')}.json`),
+        JSON.stringify(login),
+      );
+      await using fixture = await open(
+        { AWS_PROFILE: 'work' },
+        name === 'hangs' ? { limits: { requestTimeoutMs: 1000 } } : {},
+      );
+      const message = await waitFor(
+        async () => {
+          const error = await failureOf(fixture.stat('key'));
+          return !error.message.includes('did not answer') && error.message;
+        },
+        { what: 'the end of the renewal' },
+      );
+      t.regex(message, said);
+    }
+  },
+);
+
 test.serial('s3 errors: a denial tells its cause, and R2 gets its own region', async (t) => {
   await using fixture = await S3Fixture.open({ key: 1 });
   const object = await fixture.stat('key');
@@ -133,6 +181,8 @@ test.serial('s3 errors: a denial tells its cause, and R2 gets its own region', a
       `${denied} s3:GetObject on resource: canary with an explicit deny in a service control policy`,
       /explicit deny of s3:GetObject from the service control policy$/,
     ],
+    ['Cannot download file, cap (Class B) exceeded.', /cap \(Class B\) exceeded/],
+    ['The key canary/0123 may not do that', /\(HTTP 403[^)]*\)$/],
     ['Access Denied', /AccessDenied \(HTTP 403[^)]*\)$/],
   ] as const) {
     const body = `<Error><Code>AccessDenied</Code><Message>${said}</Message></Error>`;
