@@ -192,6 +192,7 @@ requires(missing)('chart: values override probes, affinity and annotations', asy
 requires(missing)('chart: guests share a socket and a Service with the mounters', async (t) => {
   await using folder = await tempFolder('chart');
   await t.throwsAsync(rendered('--set', 'guests.enabled=true'), { message: /needs guests.disks/ });
+  await t.throwsAsync(rendered('--set', 'extraVolumes[0].name=data'), { message: /the name data/ });
   const values = 'csi.enabled=true,secrets.tls=t,guests.enabled=true,guests.disks[0].path=/mnt';
   const text = await rendered('--set', values);
   await writeFile(join(folder.path, 'all.yaml'), text);

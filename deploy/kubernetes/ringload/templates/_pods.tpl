@@ -146,6 +146,11 @@ to restart after the ConfigMap has changed, as it does with the number of replic
 - name: tls
   secret: { secretName: {{ . }}, defaultMode: 0440 }
 {{- end }}
+{{- range .Values.extraVolumes }}
+{{- if regexMatch "^(data|spool|config|cluster|access|tls|local|setup|node|account|disk-[0-9]+)$" .name }}
+{{- fail (printf "extraVolumes has the name %s, which a volume of the chart has: choose another one" .name) }}
+{{- end }}
+{{- end }}
 {{- with .Values.extraVolumes }}
 {{ toYaml . }}
 {{- end }}
