@@ -87,7 +87,7 @@ export function addressOf(origin: string): string {
 
 function badPeer(text: string): RingloadError {
   return invalidArgument(
-    `'${text}' is not a peer address: it must be host:port with a port from 1 to 65535`,
+    `'${text}' is not a peer address: it must be host:port with a port from 1 to 65535${text.includes('::') ? ', and an IPv6 address in brackets' : ''}`,
   );
 }
 

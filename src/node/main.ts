@@ -84,7 +84,7 @@ async function runPeer(
   stopped: Promise<string>,
 ): Promise<number | Pick<Home, 'addresses'> | 'again'> {
   const { logger, version } = options;
-  const { peer } = options.loaded.config;
+  const { peer, tls } = options.loaded.config;
   const metrics = new Metrics(version);
   metrics.watch({ log: () => logger });
   try {
@@ -92,12 +92,13 @@ async function runPeer(
     const nodeOptions = { ...options, metrics, env: readMountEnv, recentLog };
     await forgetRemovedMember(peer.dataDir);
     await using node = await createNode(nodeOptions);
+    const shown = (url: string): string => (tls.required ? url.replace(/^http:/, 'https:') : url);
     logger.info('ready to serve', {
       peer: node.peerId,
       cluster: node.clusterId,
-      rest: `http://${node.restAddress}`,
+      rest: shown(`http://${node.restAddress}`),
       data: node.dataEndpoint,
-      ...(node.s3Endpoint !== undefined && { s3: node.s3Endpoint }),
+      ...(node.s3Endpoint !== undefined && { s3: shown(node.s3Endpoint) }),
       ...(node.workerAddress !== undefined && { worker: node.workerAddress }),
       version,
     });
