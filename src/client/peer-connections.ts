@@ -1,8 +1,9 @@
 /**
  * Gives each request of a thread a connection to its peer, and ends those that the peer is silent about. Each
- * such end costs the next peer a new connection, so two rules keep a busy peer from getting ever busier:
+ * such end costs the next peer a new connection, so three rules keep a busy peer from getting ever busier:
  *
  * - Only a few connections to a peer are being opened at a time. Further requests take the next free one.
+ * - A handshake goes on when its request has ended, because the peer does that work anyway.
  * - While a peer responds to earlier requests, a request is only waiting for its turn.
  */
 import type { Endpoint } from '../base/net/endpoint.ts';
@@ -13,8 +14,6 @@ import { CHECK_MS } from './retried.ts';
 /** A connection, for one request. */
 export interface Turn {
   readonly connection: HttpConnection;
-  /** For the handler of the response. */
-  readonly onSent: () => void;
   /** To be called when bytes have arrived. */
   readonly heard: () => void;
 }
@@ -34,14 +33,19 @@ interface Line {
   readonly endpoint: Endpoint;
   readonly requests: Set<Request>;
   readonly waiting: Set<Request>;
-  readonly opening: Set<Request>;
+  /** With the time at which each is given up. */
+  readonly opening: Map<HttpConnection, number>;
+  /** Of the waiting requests, how many have not had a connection opened yet. */
+  lackingCount: number;
   /** Of the oldest request that has got on since the last check. */
   heardNumber: number;
 }
 
 /** A file of this size mostly arrives in one read with its head. */
 const FIRST_BYTES = 128 * 1024;
-const OPENING_MAX_COUNT = 16;
+/** A TLS handshake costs a peer as much as dozens of small reads. */
+const OPENING_MAX_COUNT = { plain: 32, tls: 4 };
+const OPENING_MAX_MS = 10_000;
 const SILENT = ['it does not respond', 'HEADERS_TIMEOUT'] as const;
 
 export class PeerConnections {
@@ -92,6 +96,7 @@ export class PeerConnections {
           };
           line.requests.add(request);
           line.waiting.add(request);
+          line.lackingCount++;
           this.#serve(line);
         });
         return;
@@ -101,7 +106,7 @@ export class PeerConnections {
         if (isTimeout || request.connection?.mayBeStale !== true) throw thrown;
       } finally {
         line.requests.delete(request);
-        line.opening.delete(request);
+        line.waiting.delete(request);
         if (request.connection) this.#pool.giveBack(request.connection);
         this.#serve(line);
       }
@@ -114,7 +119,8 @@ export class PeerConnections {
       endpoint,
       requests: new Set(),
       waiting: new Set(),
-      opening: new Set(),
+      opening: new Map(),
+      lackingCount: 0,
       heardNumber: Infinity,
     };
     this.#lines.set(name, line);
@@ -124,25 +130,32 @@ export class PeerConnections {
   #serve(line: Line): void {
     const { name, endpoint, waiting, opening } = line;
     for (const request of waiting) {
-      const idle = this.#pool.takeIdle(name);
-      if (!idle && opening.size >= OPENING_MAX_COUNT) return;
+      const connection = this.#pool.takeIdle(name);
+      if (!connection) break;
       waiting.delete(request);
-      if (!idle) opening.add(request);
-      const heard = (): void =>
-        void (line.heardNumber = Math.min(line.heardNumber, request.number));
-      const onSent = (): void => {
-        if (!opening.delete(request)) return;
-        // Without TLS, the kernel of a peer that hangs still accepts connections.
-        if (endpoint.tls) heard();
-        this.#serve(line);
-      };
-      try {
-        request.connection = idle ?? this.#pool.open(name, endpoint);
-        request.begin({ connection: request.connection, onSent, heard });
-      } catch (thrown) {
-        request.reject(thrown as Error);
-      }
+      request.connection = connection;
+      request.begin({ connection, heard: () => hear(line, request) });
     }
+    const maxCount = OPENING_MAX_COUNT[endpoint.tls ? 'tls' : 'plain'];
+    line.lackingCount = Math.min(line.lackingCount, waiting.size);
+    for (; line.lackingCount > 0 && opening.size < maxCount; line.lackingCount--) this.#open(line);
+  }
+
+  /** The oldest waiting request gets the connection, or its error. */
+  #open(line: Line): void {
+    const { name, endpoint, waiting, opening } = line;
+    const connection = this.#pool.open(name, endpoint);
+    opening.set(connection, performance.now() + OPENING_MAX_MS);
+    connection.whenOpened((failure) => {
+      const [request] = waiting;
+      opening.delete(connection);
+      if (failure?.code === SILENT[1]) line.lackingCount++;
+      else if (failure && request) fail(line, request, failure);
+      // Without TLS, the kernel of a peer that hangs still accepts connections.
+      else if (endpoint.tls && request) hear(line, request);
+      this.#pool.giveBack(connection);
+      this.#serve(line);
+    });
   }
 
   #check(nowMs: number): void {
@@ -150,12 +163,22 @@ export class PeerConnections {
       for (const request of line.requests) {
         if (request.number >= line.heardNumber) request.silentAtMs = nowMs + request.silenceMs;
         if (request.silentAtMs > nowMs) continue;
-        request.connection?.close(...SILENT);
-        if (line.waiting.delete(request)) request.reject(new ConnectionError(...SILENT, 0));
+        if (request.connection) request.connection.close(...SILENT);
+        else fail(line, request, new ConnectionError(...SILENT, 0));
       }
+      for (const [connection, atMs] of line.opening) if (atMs <= nowMs) connection.close(...SILENT);
       line.heardNumber = Infinity;
-      if (line.requests.size === 0) this.#lines.delete(line.name);
+      if (line.requests.size + line.opening.size === 0) this.#lines.delete(line.name);
     }
     this.#pool.closeIdle();
   }
+}
+
+function hear(line: Line, { number }: Request): void {
+  line.heardNumber = Math.min(line.heardNumber, number);
+}
+
+function fail(line: Line, request: Request, error: Error): void {
+  line.waiting.delete(request);
+  request.reject(error);
 }

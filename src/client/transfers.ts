@@ -55,11 +55,7 @@ export class Transfers implements Carrier {
     );
   }
 
-  #receiveRange(
-    { connection, onSent, heard }: Turn,
-    wanted: RangeTransfer,
-    target: Buffer,
-  ): Promise<void> {
+  #receiveRange({ connection, heard }: Turn, wanted: RangeTransfer, target: Buffer): Promise<void> {
     return new Promise((resolve, reject) => {
       let filledBytes = 0;
       const took = (bytes: Buffer): boolean => {
@@ -74,7 +70,6 @@ export class Transfers implements Carrier {
         return true;
       };
       connection.begin(wanted.request, {
-        onSent,
         streams: ({ status }) => status === 206,
         reject,
         resolve: (response) => {
@@ -95,7 +90,7 @@ export class Transfers implements Carrier {
   }
 
   #receiveBatch(
-    { connection, onSent, heard }: Turn,
+    { connection, heard }: Turn,
     request: string,
     files: readonly WantedFile[],
   ): Promise<void> {
@@ -122,7 +117,6 @@ export class Transfers implements Carrier {
         took(rest);
       };
       connection.begin(request, {
-        onSent,
         takesChunks: true,
         streams: () => true,
         reject,

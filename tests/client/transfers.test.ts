@@ -6,6 +6,7 @@ import { type AddressInfo, connect, createServer, type Server } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Endpoint } from '../../src/base/net/endpoint.ts';
 import { Transfers } from '../../src/client/transfers.ts';
+import { freePort } from '../support/free-port.ts';
 
 const SILENT = { code: 'HEADERS_TIMEOUT' };
 const respond = (to?: ServerResponse) => to?.writeHead(206, { 'content-length': 1 }).end('x');
@@ -56,7 +57,7 @@ test('transfers: a peer that is behind with its handshakes gets few further ones
   let count = 0;
   const server = createServer((socket) => (count++, socket.on('error', () => undefined).resume()));
   const read = await readerAt(t, server, { tls: { serverName: 'peer', authorityFiles: [] } });
-  await Promise.all(Array.from({ length: 300 }, () => t.throwsAsync(read(0, 300), SILENT)));
+  await Promise.all(Array.from({ length: 300 }, (_, at) => t.throwsAsync(read(0, 5 * at), SILENT)));
   // The server has accepted all earlier connections when it has closed this one.
   await once(
     connect((server.address() as AddressInfo).port, '127.0.0.1')
@@ -64,5 +65,11 @@ test('transfers: a peer that is behind with its handshakes gets few further ones
       .resume(),
     'close',
   );
-  t.true(count < 100, `${count} connections`);
+  t.true(count < 16, `${count} connections`);
+});
+
+test('transfers: all requests learn that a peer refuses connections', async (t) => {
+  const read = await readerAt(t, createServer(), { port: await freePort() });
+  const refused = () => t.throwsAsync(read(0, Infinity), { code: 'ECONNREFUSED' });
+  await Promise.all(Array.from({ length: 100 }, refused));
 });

@@ -108,6 +108,7 @@ export class HttpConnection {
   #collected: HttpResponse | undefined;
   /** A request that waits for the connection to open. */
   #unsent: string | undefined;
+  #onOpened: ((failure?: ConnectionError) => void) | undefined;
   #requestCount = 0;
   #isConnected = false;
   #isPaused = false;
@@ -132,6 +133,7 @@ export class HttpConnection {
       connected: () => {
         this.#isConnected = true;
         if (this.#unsent !== undefined) this.#send(this.#unsent);
+        this.#onOpened?.();
       },
       closed: (reason, code) => {
         this.close(reason, code);
@@ -163,6 +165,11 @@ export class HttpConnection {
    */
   get mayBeStale(): boolean {
     return this.#requestCount > 1 && this.#usedBytes === ROOM_BYTES;
+  }
+
+  /** For a new connection that gets its first request later. */
+  whenOpened(listener: (failure?: ConnectionError) => void): void {
+    this.#onOpened = listener;
   }
 
   /** As {@link begin}, with a promise. @throws ConnectionError */
@@ -215,6 +222,7 @@ export class HttpConnection {
     this.#isClosed = true;
     this.#socket.destroy();
     this.#onClosed();
+    if (!this.#isConnected) this.#onOpened?.(new ConnectionError(reason, code, 0));
     const bodyBytes = Math.max(0, this.#usedBytes - this.#bodyAt);
     this.#handler?.reject(new ConnectionError(reason, code, bodyBytes));
     this.#handler = undefined;
