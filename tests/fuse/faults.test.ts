@@ -121,6 +121,20 @@ further('without resending, requests of a dead daemon fail, and the rest goes on
   await folder.sh('diff -r "$M/data" "$T/copy"');
 });
 
+further('a program can be killed while a crowd has waited for longer', async (t) => {
+  await using world = await onePeer();
+  const { folder, store, proxy, peer } = world;
+  await folder.tryMount(peer, store.root, ['--timeout', '10m']);
+  proxy.set('down', { silent: true });
+  const said = await folder.sh(`
+    waiting() { until grep -q "\\"pendingRequests\\":$1," "$M/~ringload-status"; do sleep 0.1; done; }
+    for name in $(seq 100); do test -e "$M/$name" & done; waiting 100
+    test -e "$M/last" & waiting 101
+    kill -9 $!; wait $! || echo $?
+    waiting 100; kill -9 $(jobs -p); wait`);
+  t.is(said, '137\n');
+});
+
 further('an upgrade keeps open files, and a program that does not start is EIO', async (t) => {
   await using world = await onePeer();
   const { folder, store, peer } = world;

@@ -114,6 +114,8 @@ const ERRNO_OF: Partial<Record<ErrorCode, number>> = {
 /** Requests in one turn of the event loop, so that sockets get their turn. */
 const TURN_MAX_COUNT = 64;
 const DEADLINE_CHECK_MS = 250;
+/** Threads in one check. Reading `/proc` for a whole crowd would leave no time to serve it. */
+const INSPECTED_MAX_COUNT = 32;
 const KILLED_MAX_COUNT = 4096;
 
 export class Channel {
@@ -154,9 +156,7 @@ export class Channel {
     this.resume();
     setInterval(() => {
       const nowMs = performance.now();
-      this.#endKilled(
-        [...this.#pending].filter((it) => nowMs - it.arrivedAtMs >= DEADLINE_CHECK_MS),
-      );
+      this.#endKilled(this.#nextToInspect(nowMs - DEADLINE_CHECK_MS));
       for (const request of this.#pending) {
         if (request.deadlineMs > nowMs) continue;
         const message = `no peer has responded within ${timeoutMs} ms: the peers, or the store behind them, do not respond`;
@@ -226,6 +226,15 @@ export class Channel {
       }
       if (length <= 0) return;
     }
+  }
+
+  /** The requests that have arrived until then take turns. */
+  #nextToInspect(untilMs: number): FuseRequest[] {
+    const waiting = [...this.#pending].filter(({ arrivedAtMs }) => arrivedAtMs <= untilMs);
+    const pids = [...new Set(waiting.map(({ pid }) => pid))].slice(0, INSPECTED_MAX_COUNT);
+    const next = waiting.filter(({ pid }) => pids.includes(pid));
+    for (const request of next) if (this.#pending.delete(request)) this.#pending.add(request);
+    return next;
   }
 
   #endKilled(requests: readonly FuseRequest[]): void {
