@@ -75,13 +75,12 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
         exitAtOnce(0);
       });
   const coreCount = usableCpuCount();
-  // The request thread and a reader need a core each. Without a further one, threads only add their messages.
-  const spareCount = Math.max(0, coreCount - 2);
   const channel = new Channel({
     fd,
     writeMaxBytes: kernel.writeMaxBytes,
     timeoutMs,
-    storerMaxCount: Math.max(1, spareCount),
+    // They never end, and storing is the smaller part of a read's work.
+    storerMaxCount: Math.ceil(coreCount / 3),
     counters,
     logger,
     onFailure,
@@ -105,6 +104,8 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     table,
     channel,
   };
+  // The request thread and a reader need a core each. Without a further one, threads only add their messages.
+  const spareCount = Math.max(0, coreCount - 2);
   const needsRelief = (): boolean => spareCount > 0 && channel.isBehind;
   const carrier = new FetchThreads({ maxCount: spareCount, needsRelief, logger });
   const peers = new Peers({ ...shared, ...access, carrier });
