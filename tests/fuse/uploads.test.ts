@@ -234,8 +234,10 @@ signal.signal(signal.SIGUSR1, lambda *_: None)
 story(
   'a reader that waits can be killed, and a signal that it handles fails no call',
   `${WAITING}
-os.mkdir(S + '/listed')
+# The report of a mkdir may come late. Its notifications would wait for the first lookup, and all others for them.
+M += '-unreported'; S += '-unreported'; os.makedirs(S + '/listed')
 for name in 'paged', 'mapped', 'direct', 'patient', 'listed/a': write(f'{S}/{name}', b'bytes')
+os.chdir(M)
 paged, mapped, direct = os.open('paged', 0), os.open('mapped', 0), os.open('direct', os.O_DIRECT)
 listed = os.open('listed', 0); hold(b'GET')
 # Python itself would repeat a call after EINTR.
