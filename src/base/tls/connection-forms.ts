@@ -6,7 +6,7 @@ import type { Socket } from 'node:net';
 import { createServer, type Server } from 'node:tls';
 import { BoundedMap } from '../collections/bounded-map.ts';
 import type { ErrorCode } from '../errors.ts';
-import { KEEP_ALIVE_S, sendLastResponse } from '../http/closing.ts';
+import { KEEP_ALIVE_S, sendLastResponse, SILENT_MAX_MS } from '../http/closing.ts';
 import type { TlsPort } from '../tls-files.ts';
 import { type Certificates, certificatesOf, PEER_PROTOCOL } from './certificates.ts';
 
@@ -14,8 +14,6 @@ type Callers = 'clients' | 'peers' | 'clients and peers';
 
 const HANDSHAKE_RECORD = 0x16;
 const HANDSHAKE_MAX_MS = 10_000;
-/** The wait for the first byte of a connection above the limit of a port. */
-const REFUSED_WAIT_MAX_MS = 250;
 
 /** Other peers read the reason from the header, people from the body. */
 const TLS_ONLY = refusal(
@@ -42,6 +40,8 @@ function refusal(
 export class ConnectionForms {
   /** May take a connection away before its handshake. @param bytes the beginning of the handshake */
   takeHandshake: (socket: Socket, bytes: Buffer) => boolean = () => false;
+  /** Ends a silent connection above the limit. Its client is not late, so it must not get 408. */
+  turnAway = (socket: Socket): void => void socket.destroy();
   readonly #port: TlsPort | undefined;
   readonly #callers: Callers;
   readonly #use: (socket: Socket, isRefused: boolean) => void;
@@ -95,14 +95,15 @@ export class ConnectionForms {
       end: (): void => void socket.destroy(),
       timeout: (): void => {
         letGo();
-        sendLastResponse(socket, TIMED_OUT);
+        if (isRefused) this.turnAway(socket);
+        else sendLastResponse(socket, TIMED_OUT);
         socket.resume();
       },
     };
     // For good: without a listener an error would end the process.
     socket.on('error', () => undefined);
     for (const [event, listener] of Object.entries(listeners)) socket.on(event, listener);
-    socket.setTimeout(isRefused ? REFUSED_WAIT_MAX_MS : 1000 * KEEP_ALIVE_S);
+    socket.setTimeout(isRefused ? SILENT_MAX_MS : 1000 * KEEP_ALIVE_S);
   }
 
   #serverOf({ files, isRequired }: TlsPort, isRefused: boolean): Server {

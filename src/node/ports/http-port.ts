@@ -130,6 +130,7 @@ export class HttpPort {
       else handover.watch(socket);
     };
     const forms = new ConnectionForms(tls, use, role === 'rest' ? 'clients and peers' : 'clients');
+    forms.turnAway = turnAway;
     forms.takeHandshake = (socket, bytes) => handover.takeHandshake(socket, bytes);
     server.on('connection', (socket) => {
       silent.enter(socket);
