@@ -421,7 +421,7 @@ test.serial('origin: a load with expired credentials waits until a tool renews t
   });
   const load = await stage.load(data, { replicas: 2 });
   const isSaid = async (): Promise<boolean> =>
-    /refuses the credentials.*ExpiredToken/.test((await load.status()).warning ?? '') &&
+    /credentials do not work.*ExpiredToken/.test((await load.status()).warning ?? '') &&
     /the job waits for new ones.*ExpiredToken/.test(stage.cluster.logs());
   await waitFor(isSaid, {
     what: 'the cause in the status and in the log',

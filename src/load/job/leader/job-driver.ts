@@ -180,7 +180,7 @@ export class JobDriver {
     if (clock.nowMs() - loggedMs < REFUSAL_LOG_INTERVAL_MS) return;
     this.#refusalLoggedMs.set(cause, clock.nowMs());
     const fields = { code: refusal.code, reason: refusal.message };
-    logger.warn('the store refuses the credentials, and the job waits for new ones', fields);
+    logger.warn('the credentials do not work, and the job waits for new ones', fields);
   }
 
   #dispatch(event: RunEvent): void {

@@ -102,7 +102,7 @@ export function storeWaitWarning(waitMs: number): string {
 }
 
 export function refusalWarning({ message }: WireError): string {
-  return `the store refuses the credentials, and the load waits for new ones: ${message}`;
+  return `the credentials do not work, and the load waits for new ones: ${message}`;
 }
 
 /** @param cursor the last file that the counters cover */
