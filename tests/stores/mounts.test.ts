@@ -101,6 +101,7 @@ test('mounts: an address of the hub or of Hadoop leads to the path that works', 
     ['https://huggingface.co/datasets/org/name/tree/main', /write hf:\/\/datasets\/org\/name, /],
     ['https://huggingface.co.test/org', /mount add https:\/\/huggingface.co.test'$/],
     ['hdfs://node:8020/data', /write webhdfs:\/\/ .* 9870/],
+    ['webhdfs://[::1]:9870/data', /has an IPv6 address, but needs a host name/],
   ] as const) {
     t.throws(() => new MountTable([]).storeOf(path), { message });
   }

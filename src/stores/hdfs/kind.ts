@@ -30,6 +30,7 @@ export const HDFS: StoreKind<HdfsSettings> = {
   schemes: ['webhdfs', 'swebhdfs'],
   form: 'webhdfs://namenode[:port][/directory]',
   pathFault: ({ authority, key }) => {
+    if (authority.startsWith('[')) return 'has an IPv6 address, but needs a host name';
     if (!AUTHORITY.test(authority) || Number(authority.split(':')[1]) > 65_535) {
       return 'needs host[:port] of a name node, or the name of a service, after the scheme';
     }
