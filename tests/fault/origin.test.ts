@@ -434,7 +434,7 @@ test.serial('origin: a load with expired credentials waits until a tool renews t
   await expectLoaded(t, load);
 });
 
-inCampaign('origin: a source of credentials that died is what the job names', async (t) => {
+inCampaign('origin: a job names a source of credentials that died, and waits for it', async (t) => {
   const data = stage.addFiles({ count: 4, below: SIGNED });
   credentials.mood = 'dead';
   credentials.rotate();
@@ -442,12 +442,14 @@ inCampaign('origin: a source of credentials that died is what the job names', as
     when: ({ headers }) => !headers.authorization?.includes(`=${credentials.keyId}/`),
     action: { kind: 'status', status: 400, code: 'ExpiredToken' },
   });
-  const [peer] = stage.cluster.peers as [Peer];
-  const error = await t.throwsAsync(peer.api.submit({ path: data.path }));
-  t.regex(error.message, /ufs_credentials/);
-  t.false(/canarysecret|token-ASIA/.test(error.message + stage.cluster.logs()));
-  credentials.mood = 'well';
   const load = await stage.load(data);
+  const told = async () => JSON.stringify(await load.status());
+  await stage.cluster.waitFor(
+    async () => (await told()).includes("the container's endpoint gives no credentials"),
+    'the source in the status',
+  );
+  t.notRegex((await told()) + stage.cluster.logs(), /canarysecret|token-ASIA|store refuses/);
+  credentials.mood = 'well';
   await load.succeeds();
   stage.calm();
   await expectLoaded(t, load);
