@@ -5,7 +5,7 @@
 import type { IncomingMessage, ServerOptions, ServerResponse } from 'node:http';
 import { randomUUID } from 'node:crypto';
 import type { Duplex } from 'node:stream';
-import { KEEP_ALIVE_S, sendLastResponse, type UnreadClient } from '../base/http/closing.ts';
+import { KEEP_ALIVE_OPTIONS, sendLastResponse, type UnreadClient } from '../base/http/closing.ts';
 import type { PortRules } from '../read/read-plan.ts';
 import type { PortRole } from './rest/context.ts';
 import {
@@ -21,7 +21,7 @@ import { JSON_TYPE } from './rest/reply.ts';
 export const SERVER_OPTIONS = {
   headersTimeout: 10_000,
   requestTimeout: 30_000,
-  keepAliveTimeout: 1000 * KEEP_ALIVE_S,
+  ...KEEP_ALIVE_OPTIONS,
   maxHeaderSize: 16 * 1024,
 } as const satisfies ServerOptions;
 

@@ -6,6 +6,18 @@
  */
 export const KEEP_ALIVE_S = 65;
 
+/**
+ * A connection stays open longer than its client was told. The client counts from the moment when it has
+ * read the response, and on a busy host that is many seconds after it was sent.
+ */
+export const KEPT_OPEN_MS = 1000 * (KEEP_ALIVE_S + 30);
+
+/** The same for `node:http`. Node 20 does not know the buffer, and adds one second. */
+export const KEEP_ALIVE_OPTIONS = {
+  keepAliveTimeout: 1000 * KEEP_ALIVE_S,
+  keepAliveTimeoutBuffer: KEPT_OPEN_MS - 1000 * KEEP_ALIVE_S,
+} as const;
+
 // What a port that closes needs to let its responses finish: who makes progress, and how long to wait.
 
 /** A client that accepts no bytes for this time is disconnected. */

@@ -12,7 +12,7 @@ import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { DescriptorGate, descriptorOf } from '../../../../../base/limits/descriptors.ts';
 import {
-  KEEP_ALIVE_S,
+  KEEP_ALIVE_OPTIONS,
   sendLastResponse,
   SilentClients,
   SocketProgress,
@@ -153,7 +153,7 @@ export class ClientPorts {
       requestTimeout: 0,
       // Node checks every 30 s, and until then a timeout has no effect.
       connectionsCheckingInterval: Math.min(CHECK_MAX_MS, Math.ceil(headersTimeoutMs / 4)),
-      keepAliveTimeout: 1000 * KEEP_ALIVE_S,
+      ...KEEP_ALIVE_OPTIONS,
       maxHeaderSize: rules.headMaxBytes,
       noDelay: true,
     });

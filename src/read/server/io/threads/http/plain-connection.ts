@@ -14,7 +14,7 @@ import {
 import { type PlainRequest, PLAIN_HEAD_MAX_BYTES, readPlainRequest } from './plain-request.ts';
 import { PlainResponse, type ResponseOutlet } from './plain-response.ts';
 import { takeReads } from './socket-reads.ts';
-import { KEEP_ALIVE_S } from '../../../../../base/http/closing.ts';
+import { KEPT_OPEN_MS } from '../../../../../base/http/closing.ts';
 
 export interface ConnectionUses {
   readonly headersTimeoutMs: number;
@@ -101,7 +101,7 @@ export class PlainConnection implements ResponseOutlet {
     const waitedMs = this.#checkedMs - this.#sinceMs;
     this.#checkedMs = nowMs;
     if (!this.#bytes) {
-      if (waitedMs > 1000 * KEEP_ALIVE_S) this.#socket.destroy();
+      if (waitedMs > KEPT_OPEN_MS) this.#socket.destroy();
     } else if (waitedMs > this.#uses.headersTimeoutMs) {
       this.#socket.end(this.#uses.timedOut ?? TIMED_OUT, () => this.#socket.destroy());
     }

@@ -302,7 +302,7 @@ test('plain connections: a request that waits unread while the thread stalls is 
     once(server, 'connection') as Promise<[Socket]>,
     once(client, 'connect'),
   ]);
-  const lateMs = 1000 * KEEP_ALIVE_S + 1;
+  const lateMs = 2 * 1000 * KEEP_ALIVE_S;
   let nowMs = 0;
   const connection = new PlainConnection(
     socket,
@@ -323,6 +323,9 @@ test('plain connections: a request that waits unread while the thread stalls is 
   connection.check((nowMs += lateMs));
   t.regex(String(await once(client, 'data')), /^HTTP\/1.1 204/);
 
+  connection.check((nowMs += 1000 * (KEEP_ALIVE_S + 20)));
+  connection.check(nowMs);
+  t.false(socket.destroyed, 'a client that has read its response 20 s late still counts on it');
   connection.check((nowMs += lateMs));
   t.false(socket.destroyed);
   connection.check(nowMs);
