@@ -1,10 +1,12 @@
 /** Links between peers with TLS and without. */
+import { once } from 'node:events';
+import { createServer, type AddressInfo, type Socket } from 'node:net';
 import test, { type ExecutionContext } from 'ava';
 import type { TlsFiles } from '../../../src/base/tls-files.ts';
 import type { RefusalReason } from '../../../src/cluster/refusal.ts';
 import { CertificateFiles } from '../../support/certificate-files.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
-import { allLinked, mesh, SECRET, SocketWorld, type StartSpec } from './support/world.ts';
+import { allLinked, idOf, mesh, SECRET, SocketWorld, type StartSpec } from './support/world.ts';
 
 type Given = Omit<StartSpec, 'name'>;
 
@@ -62,5 +64,25 @@ test('tls: where it is required, peers without it or with a foreign certificate 
       { tls: { files: trusting, isRequired: true } },
       'certificate_required',
     );
+  });
+});
+
+test('tls: a dial that is given up in its handshake is not repeated without TLS', async (t) => {
+  await inWorld(t, async (world, files) => {
+    const hanging = createServer().listen(0, '127.0.0.1');
+    t.teardown(() => hanging.close());
+    await once(hanging, 'listening');
+    const address = `127.0.0.1:${(hanging.address() as AddressInfo).port}`;
+    const peer = await world.start({ name: 'a', tls: { files, isRequired: false } });
+    peer.network.setPeers([{ id: idOf('b'), address }]);
+    const [first] = (await once(hanging, 'connection')) as [Socket];
+    await once(first, 'data');
+    let laterCount = 0;
+    hanging.on('connection', (socket) => {
+      laterCount++;
+      socket.destroy();
+    });
+    await peer.stop();
+    t.is(laterCount, 0);
   });
 });

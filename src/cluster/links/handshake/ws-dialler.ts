@@ -133,7 +133,8 @@ class DialAttempt implements Dial {
       socket.terminate();
     });
     socket.on('error', (error) => {
-      if (this.#socket === socket) this.#failed(error);
+      // A socket that this side has ended reports an error too.
+      if (this.#socket === socket && !this.#settled) this.#failed(error);
     });
     socket.once('open', () => {
       if (welcomed) this.#opened(socket, welcomed, transcript);
