@@ -156,10 +156,11 @@ export class RescueRound {
   /**
    * The files whose record is here, and those of which only segments are. The note of such segments may be
    * of a version that changed during the load, and must not replace the right one on another peer.
+   *
+   * Notes come first. The rounds of other peers bring records meanwhile, and a note with a record is skipped.
    */
   async *#filesIn(space: string): AsyncGenerator<readonly FileRecord[]> {
     const { catalog, network } = this.#options;
-    yield* pagesOf(catalog, space);
     for await (const page of pagesOf(catalog, partsSpaceOf(space))) {
       const noted = page.map((record): FileRecord => ({ ...record, space }));
       const here = await catalog.getAll(noted.map(nameOf));
@@ -174,6 +175,7 @@ export class RescueRound {
       });
       yield [...files];
     }
+    yield* pagesOf(catalog, space);
   }
 
   async #saveSegments(space: string, batch: readonly Held[], tally: Tally): Promise<void> {

@@ -1,0 +1,53 @@
+import test from 'ava';
+import { peerId } from '../../src/base/ids.ts';
+import { silentLogger } from '../../src/base/logger.ts';
+import { StopController } from '../../src/base/stop-signal.ts';
+import { partsSpaceOf } from '../../src/cache/file-catalog.ts';
+import { RescueRound } from '../../src/repair/snapshots/rescue-round.ts';
+import { MemoryFileCatalog } from '../support/memory/memory-file-catalog.ts';
+import { recordOf, RepairWorld } from './support/world.ts';
+
+test('rescue: a file whose record arrives in the middle of a round is not passed over', async (t) => {
+  const world = new RepairWorld(['a', 'b']);
+  world.close();
+  const [self, space, signal] = [peerId('a'), '@1', new StopController()];
+  const record = recordOf('/set/file', { space });
+  for (const arrivesAfter of [1, 2, 3]) {
+    const catalog = new MemoryFileCatalog();
+    await catalog.putAll([{ ...record, space: partsSpaceOf(space) }]);
+    const scan = catalog.scan.bind(catalog);
+    let scanCount = 0;
+    catalog.scan = async (request) => {
+      const page = await scan(request);
+      if (++scanCount === arrivesAfter) await catalog.putAll([record]);
+      return page;
+    };
+    const copied: number[] = [];
+    const round = new RescueRound(
+      {
+        self,
+        catalog,
+        snapshots: () => [],
+        placement: () => world.placementOf(self),
+        isAway: () => false,
+        isStopping: () => false,
+        release: async (_space, findSpare) => void (await findSpare()),
+        network: {
+          holds: (_peer, keys) => Promise.resolve(keys.map(() => true)),
+          keep: (_peer, files) => Promise.resolve(files.map(() => copied)),
+          copy: (_peer, orders) => {
+            copied.push(...orders.map(({ index }) => index));
+            return Promise.resolve(orders.map(() => 'held'));
+          },
+          handOver: () => Promise.resolve([]),
+          records: () => Promise.resolve([]),
+        },
+        clock: world.clock,
+        logger: silentLogger,
+      },
+      { signal, copying: signal },
+    );
+    await round.run([{ root: '/set', id: '1', space, fileCount: 1 }]);
+    t.deepEqual(copied, [0, 1, 2], `after scan ${arrivesAfter}`);
+  }
+});
