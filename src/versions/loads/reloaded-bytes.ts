@@ -32,10 +32,12 @@ export interface ReloadedBytesOptions {
   readonly onDropped: () => void;
 }
 
-/** The reloads that have begun and that the state remembers, the newest first. */
-export function reloadsIn({ jobs }: Pick<ClusterState, 'jobs'>): Reload[] {
+/** The reloads with a pass after that change number that the state remembers, the newest first. */
+export function reloadsIn({ jobs }: Pick<ClusterState, 'jobs'>, after = -1): Reload[] {
   return [...jobs.values()]
-    .filter(({ spec, numbers }) => numbers && spec.reload && !spec.metadataOnly)
+    .filter(
+      ({ spec, numbers }) => numbers && numbers.last > after && spec.reload && !spec.metadataOnly,
+    )
     .sort((a, b) => (b.numbers?.last ?? 0) - (a.numbers?.last ?? 0))
     .map(({ id, spec }) => ({ job: id, paths: reachOf(spec) }));
 }

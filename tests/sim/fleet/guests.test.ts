@@ -40,6 +40,19 @@ class Scene extends Fleet {
     return this.serving(this.addGuest(labels));
   }
 
+  /** A guest follows the first member that it reaches, which may be the leader. */
+  async guestOfFollower(): Promise<FleetPeer> {
+    const guest = this.addGuest(POOL);
+    this.cutOff = {
+      address: guest.address,
+      but: this.peers.find((it) => it !== this.leader)!.address,
+    };
+    await this.serving(guest);
+    this.cutOff = undefined;
+    await this.pass(5000);
+    return guest;
+  }
+
   async serving(guest: FleetPeer): Promise<FleetPeer> {
     await this.until('the guest serves', () => guest.services !== undefined);
     return guest;
@@ -376,7 +389,8 @@ for (const kind of [{}, { snapshot: true, keepSnapshots: 1 }] as const) {
     t.regex((await scene.lackAt(guest)) ?? '', /does not respond|only on/);
     for (const member of scene.peers.slice(0, 3)) member.start([]);
     await scene.until('the ring', () => !isCutOff(guest));
-    await scene.pass(10_000);
+    // Its pauses have grown with each attempt that met only some of the members.
+    await scene.pass(40_000);
     t.deepEqual([await scene.readAll(guest), await guest.catalog.count()], ['111111', FILE_COUNT]);
   });
 
@@ -524,7 +538,7 @@ test.serial('guests: a free waits for a silent one only if it has a lease', asyn
 
 test.serial('guests: a free waits for those of an earlier process of a member', async (t) => {
   const scene = await open(t);
-  const guest = await scene.guest();
+  const guest = await scene.guestOfFollower();
   await scene.load();
   await scene.withLease(guest);
   const host = scene.hostOf(guest);
@@ -543,7 +557,7 @@ test.serial('guests: a load waits for those of a member that has died', async (t
   // With so short a wait for the member, the load would end before the lease does.
   const liveness = { ...CONFIG.liveness, suspectAfterMs: 700 };
   const scene = await open(t, { ...CONFIG, liveness });
-  const guest = await scene.guest();
+  const guest = await scene.guestOfFollower();
   await scene.load({ replicaCount: 2 });
   await scene.withLease(guest);
   scene.isolated = guest.address;
@@ -578,7 +592,7 @@ test.serial('guests: a member that has missed a load gives them no old version',
 
 test.serial('guests: one that returns takes no word of a member that is behind', async (t) => {
   const scene = await open(t);
-  const guest = await scene.guest();
+  const guest = await scene.guestOfFollower();
   await scene.load({ replicaCount: 3 });
   t.is(await scene.read(guest), 1);
   const host = scene.hostOf(guest);
@@ -914,5 +928,10 @@ test.serial('reload: other bytes of the same version reach former owners and gue
   await scene.load();
   await scene.restart(away);
   await scene.until('its check', () => scene.ring.cluster.state.current.loadMarks.length === 0);
+  const sums = new Set<number>();
+  for (const { cache } of members)
+    for await (const { lengthBytes, crc32c } of cache.segments())
+      if (lengthBytes === 1024) sums.add(crc32c);
+  t.is(sums.size, 1, 'no segment has the old bytes');
   for (const peer of members) t.is(await scene.readAll(peer), '333333');
 });

@@ -68,8 +68,9 @@ export function openRemovals(
     all: () => state.current.loadMarks.filter(({ number }) => number > ended),
     carryOut: async (due) => {
       const missed = due.flatMap(({ reload: job, paths }) => (job ? { job, paths } : [])).reverse();
-      if (missed.length > 0)
-        await dropOutdatedBytes(bytes, [...reloadsIn(state.current), ...missed], 'later');
+      // The state may still remember an older reload, whose bytes must not count as the newest.
+      const newer = reloadsIn(state.current, Math.max(...due.map(({ number }) => number)));
+      if (missed.length > 0) await dropOutdatedBytes(bytes, [...newer, ...missed], 'later');
       await new MarkCheck(checking, owed.signal).run();
       for (const mark of due.toReversed()) {
         const { job, number } = mark;
