@@ -31,7 +31,9 @@ test('rescue: a file whose record arrives in the middle of a round is not passed
         placement: () => world.placementOf(self),
         isAway: () => false,
         isStopping: () => false,
-        release: async (_space, findSpare) => void (await findSpare()),
+        release: async (_space, findSpare) => {
+          await findSpare();
+        },
         network: {
           holds: (_peer, keys) => Promise.resolve(keys.map(() => true)),
           keep: (_peer, files) => Promise.resolve(files.map(() => copied)),
