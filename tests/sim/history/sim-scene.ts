@@ -90,6 +90,10 @@ export class SimScene extends SimCluster implements Scene {
   async addGuests(count: number): Promise<void> {
     for (; this.guestCount < count; this.guestCount++) this.#hosts.push(this.addGuest([LABEL]));
     await this.calm();
+    // A new cluster gets its voters one by one, and two do not survive a fault.
+    const voterCount = () => this.leader()?.services?.cluster.consensus.status().voters.length ?? 0;
+    if (voterCount() < this.peerCount)
+      await this.#waitFor(() => voterCount() >= this.peerCount, 'all voters');
   }
 
   put(peer: number, key: string, bytes: Buffer, sending?: Sending): Promise<void> {
