@@ -105,6 +105,8 @@ export const PEER_CALLS = {
   records: call<readonly string[], Records>('catalog.getAll', 5000),
   /** Records that the caller alone owns, for its witness. */
   witness: call<Records>('catalog.witness', 5000),
+  /** New versions with fewer copies, for a peer that was a home of the old ones. */
+  narrowed: call<Records>('catalog.narrowed', 5000),
   /** The record of a file that was read through, which its first home makes if there is none. */
   keptVersion: call<VersionRequest, FileRecord | undefined>('catalog.readThrough', 5000),
   versionsReplaced: call<ReplacedReport>('versions.replaced', 2000),

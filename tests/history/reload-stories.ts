@@ -130,11 +130,30 @@ export const RELOAD_STORIES = {
     await it.strike('kill');
     await watch(it);
   },
-  'overwritten files are evicted in part': async (it) => {
-    await it.load({ copies: 1 });
-    await it.evict();
+  'an owner dies after a load with fewer copies, and after a stopped one': async (it) => {
+    await it.load({ copies: 2 });
+    await it.scene.sleep(3_000);
     it.change({ written: 1 });
-    await it.readInRanges();
+    await it.load({ copies: 1 });
+    const owner = await it.strike('kill');
+    // The former owners cache the bytes, and their repair backs off.
+    await it.readEverywhere();
+    await it.scene.sleep(4_000);
+    await it.bringBack(owner);
+    it.change({ written: 1 });
+    await it.load({ copies: 1, fate: 'stop', meanwhile: () => it.scene.sleep(200) });
+    await it.readEverywhere();
+    await it.strike('kill', owner);
+    await watch(it);
+  },
+  'overwritten files are evicted in part': async (it) => {
+    // One drawn eviction may leave no file with only its beginning.
+    for (let count = 0; count < 2; count++) {
+      await it.load({ copies: 1 });
+      await it.evict();
+      it.change({ written: 1 });
+      await it.readInRanges();
+    }
     await watch(it);
   },
   'the only holder of overwritten files goes and returns': async (it) => {

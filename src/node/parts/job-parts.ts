@@ -42,7 +42,7 @@ import { spaceOfPass } from '../../cluster/state/records/snapshot-record.ts';
 import { isSpace } from '../../read/snapshots/spaces.ts';
 import type { ChangeParts } from './write/change-parts.ts';
 import { openRemovals } from './write/removal-parts.ts';
-import { updateFormerHomes } from '../../versions/loads/other-holders.ts';
+import { FormerHomes } from '../../versions/loads/former-homes.ts';
 
 interface Context {
   readonly local: Pick<
@@ -222,6 +222,13 @@ function openExecutor(
   deadVersions: DeadVersions,
 ): Executor {
   const { state, consensus, endpointOf, changes } = cluster;
+  const formerHomes = new FormerHomes({
+    self: cluster.self,
+    call: cluster.calls.narrowed,
+    catalog: local.catalog,
+    store: repair.storeRecords,
+    placement: () => withoutSlow(cluster.ring.readPlacement()),
+  });
   const executor = new Executor({
     ...local,
     leader: link,
@@ -237,8 +244,7 @@ function openExecutor(
     ...(mayTrustCaches && { mayTrustCaches }),
     versionAtStore: versionsAt(local.stores, local.clock),
     onChanged: (records) => repair.witnesses.tell(records),
-    onNarrowed: (records) =>
-      updateFormerHomes(cluster.calls, withoutSlow(cluster.ring.readPlacement()), records),
+    onNarrowed: (records) => formerHomes.tell(records),
     recordAt: (peer, path) => cluster.calls.record.ask(peer, { path }),
     logger,
     limits: limits.owner,

@@ -10,7 +10,6 @@ import { isSameContent, type FileRecord } from '../../cache/file-catalog.ts';
 import { newestRecord, type JobOrder } from '../record-order.ts';
 import { isContested, outranking, type PassNumber } from './pass-number.ts';
 import { recordsNear, type RecordAt } from './records-near.ts';
-import { homesOf } from '../../base/model/copies.ts';
 
 type Records = readonly FileRecord[];
 
@@ -65,26 +64,6 @@ export async function updateOtherHolders(
   if (near.failed.length === 0) return { missed: failed, unlisted };
   // The silent peer may have the only record of the pass.
   return { missed: [...failed, ...others.map(({ peer }) => peer)], unlisted: new Set() };
-}
-
-/** A record that has replaced other content which had more homes. */
-export interface Narrowed {
-  readonly old: FileRecord;
-  readonly record: FileRecord;
-}
-
-/** By their old records, the further homes would serve the old versions until the pass ends. Never rejects. */
-export async function updateFormerHomes(
-  calls: OtherHoldersOptions['calls'],
-  placement: Owners,
-  narrowed: readonly Narrowed[],
-): Promise<void> {
-  const offers = narrowed.flatMap(({ old, record }) => {
-    const homes = homesOf(placement, record.path, record);
-    const former = homesOf(placement, old.path, old).filter((peer) => !homes.includes(peer));
-    return former.filter((peer) => placement.isReachable(peer)).map((peer) => ({ peer, record }));
-  });
-  await offer(calls, offers);
 }
 
 /** @returns the peers that have failed to take theirs */

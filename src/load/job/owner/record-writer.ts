@@ -18,7 +18,7 @@ import {
 } from '../../../cache/file-catalog.ts';
 import { isContested } from '../../../versions/loads/pass-number.ts';
 import { firstNumberOf, withFirstNumber } from '../../../versions/record-order.ts';
-import type { Narrowed } from '../../../versions/loads/other-holders.ts';
+import type { Narrowed } from '../../../versions/loads/former-homes.ts';
 
 /** Records that tasks want to store, and the pass that holds them. */
 interface Waiting {

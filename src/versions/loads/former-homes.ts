@@ -1,0 +1,69 @@
+/**
+ * Removes the record of a file from the members that a load with fewer copies does not make its homes.
+ *
+ * They would serve the old version until the pass ends. They must not keep the new record either: it does not
+ * name them, so a later load that is stopped would leave it in place.
+ */
+import { gather, type Call } from '../../base/calls/peer-call.ts';
+import { groupBy } from '../../base/collections/group-by.ts';
+import type { PeerId } from '../../base/ids.ts';
+import { homesOf } from '../../base/model/copies.ts';
+import type { Owners } from '../../base/model/placement.ts';
+import { nameOf, type FileCatalog, type FileRecord } from '../../cache/file-catalog.ts';
+import type { OfferOutcome } from '../record-order.ts';
+
+type Records = readonly FileRecord[];
+
+/** A record that has replaced other content which had more homes. */
+export interface Narrowed {
+  readonly old: FileRecord;
+  readonly record: FileRecord;
+}
+
+export interface FormerHomesOptions {
+  readonly self: PeerId;
+  readonly call: Call<Records>;
+  readonly catalog: Pick<FileCatalog, 'deleteAll'>;
+  /** As `storeOffered`, which also releases the segments of the old versions. */
+  readonly store: (records: Records) => Promise<OfferOutcome>;
+  readonly placement: () => Owners;
+}
+
+export class FormerHomes {
+  readonly #options: FormerHomesOptions;
+
+  constructor(options: FormerHomesOptions) {
+    this.#options = options;
+    options.call.handle((records) => this.#forget(records));
+  }
+
+  /** Never rejects. */
+  async tell(narrowed: readonly Narrowed[]): Promise<void> {
+    const { call } = this.#options;
+    const placement = this.#options.placement();
+    const byPeer = groupBy(narrowed, ({ old, record }) => {
+      const homes = homesOf(placement, record.path, record);
+      const former = homesOf(placement, old.path, old).filter((peer) => !homes.includes(peer));
+      return former.filter((peer) => placement.isReachable(peer));
+    });
+    await gather([...byPeer.keys()], (peer) =>
+      call.ask(
+        peer,
+        (byPeer.get(peer) ?? []).map(({ record }) => record),
+      ),
+    );
+  }
+
+  /** A record stays if this peer may stand in for one of its homes. */
+  async #forget(records: Records): Promise<void> {
+    const { self, catalog, store } = this.#options;
+    const { taken } = await store(records);
+    const placement = this.#options.placement();
+    const isOther = (home: PeerId): boolean => home !== self && placement.isReachable(home);
+    // The record of a snapshot is never outdated.
+    const surplus = taken.filter(
+      (it) => !it.space && homesOf(placement, it.path, it).every(isOther),
+    );
+    if (surplus.length > 0) await catalog.deleteAll(surplus.map(nameOf));
+  }
+}
