@@ -73,7 +73,8 @@ export class SimWeather {
     else if (isDoubled) this.#world.count('net.doubled');
     if (isResent) this.#world.count('net.resent');
     this.#world.note(from, to.charCodeAt(to.length - 1));
-    return { copies: isCut || isLost ? 0 : isDoubled ? 2 : 1, delayMs, mayOvertake };
+    const copies = isCut || isLost ? 0 : isDoubled ? 2 : 1;
+    return { copies, delayMs, mayOvertake, isSentAgain: isCut };
   }
 
   #add(map: Map<string, number>, from: string, to: string, by: number): void {

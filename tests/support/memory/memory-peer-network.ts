@@ -3,7 +3,7 @@
  * production, with the caller's clock and random numbers. Packets may be late, lost, repeated or
  * reordered, and any direction between two peers may be cut.
  *
- * Not modelled: secrets, and TCP retransmission; a lost frame stays lost.
+ * Secrets are not modelled. A lost frame stays lost, unless its fate says that it is sent again.
  */
 import type { Clock } from '../../../src/base/clock.ts';
 import { RingloadError } from '../../../src/base/errors.ts';
@@ -14,7 +14,7 @@ import type { PeerCounters } from '../../../src/cluster/links/counters.ts';
 import { resolvePeerLimits } from '../../../src/cluster/links/limits.ts';
 import type { PeerLimits } from '../../../src/cluster/links/limits.ts';
 import { createWirePair } from './memory-wire.ts';
-import type { Carrier } from './memory-wire.ts';
+import type { Carrier, Parcel } from './memory-wire.ts';
 import { PeerLinks } from '../../../src/cluster/links/peer-links.ts';
 import type { PeerLinksOptions } from '../../../src/cluster/links/peer-links.ts';
 import { refusedError } from '../../../src/cluster/refusal.ts';
@@ -54,6 +54,8 @@ export interface PacketFate {
   readonly delayMs: number;
   /** Whether the packet may overtake earlier ones of its wire. Default: no. */
   readonly mayOvertake?: boolean;
+  /** A lost frame goes ahead of the next one that arrives on its wire, since TCP leaves no gap. */
+  readonly isSentAgain?: boolean;
 }
 
 export type MemoryPeerNetworkOptions = Omit<PeerNetworkOptions, 'secrets' | 'clock' | 'random'> & {
@@ -238,14 +240,17 @@ export class MemoryPeerHub {
   }
 
   #carrier(lane: Lane, from: Endpoint, to: Endpoint): Carrier {
+    const unsent: Parcel[] = [];
     return (parcel) => {
-      const { copies, delayMs } = this.#fate(lane, from);
+      const { copies, delayMs, isSentAgain } = this.#fate(lane, from);
+      if (isSentAgain) unsent.push(parcel);
+      const earlier = copies > 0 ? unsent.splice(0) : [];
       this.#clock.setTimer(delayMs, () => {
         parcel.leave();
         if (!this.#isUp(to)) return;
-        for (let copy = 0; copy < copies; copy++) {
+        for (const each of [...earlier, ...Array<Parcel>(copies).fill(parcel)]) {
           to.deliver(() => {
-            parcel.arrive();
+            each.arrive();
           });
         }
       });
@@ -263,12 +268,18 @@ export class MemoryPeerHub {
   /**
    * Draws the same number of random values in every case, so that simulation runs stay comparable.
    */
-  #fate(lane: Lane, from: Endpoint | undefined): { copies: number; delayMs: number } {
+  #fate(lane: Lane, from: Endpoint | undefined): PacketFate {
     const isGone = from !== undefined && !this.#isUp(from);
     if (this.#drawFate) {
-      const { copies, delayMs, mayOvertake } = this.#drawFate(lane.from, lane.to);
+      const {
+        copies,
+        delayMs,
+        mayOvertake,
+        isSentAgain = false,
+      } = this.#drawFate(lane.from, lane.to);
       return {
         copies: isGone ? 0 : copies,
+        isSentAgain,
         delayMs: mayOvertake ? delayMs : lane.inOrder(this.#clock.nowMs(), delayMs),
       };
     }
