@@ -70,8 +70,12 @@ export class Clients {
    */
   async writeEach(peer: number): Promise<void> {
     const keys = [LOADED, SCHEDULED, VERSIONED, LOADED].map((name, at) => keysIn(name)[at]!);
-    for (const key of keys) await this.#write(peer, key).catch(() => undefined);
-    await this.#rename(peer, keysIn(LOADED)[8]!, keysIn(VERSIONED)[9]!).catch(() => undefined);
+    const rename = () => this.#rename(peer, keysIn(LOADED)[8]!, keysIn(VERSIONED)[9]!);
+    for (const change of [...keys.map((key) => () => this.#write(peer, key)), rename]) {
+      await change().catch(() => undefined);
+      // The drawn listing may go to the peer that is cut off.
+      this.#list(peer, VERSIONED).catch(() => undefined);
+    }
   }
 
   get openCount(): number {

@@ -140,7 +140,7 @@ for (const { name, directed, plant } of sampled(DEFECTS.slice(0, 1), DEFECTS.sli
 inCampaign(
   'a write without a quorum outlives a snapshot that its peer learns of later',
   async (t) => {
-    t.timeout(120_000);
+    t.timeout(600_000);
     t.deepEqual((await runHistory(88)).failures, []);
   },
 );

@@ -42,6 +42,14 @@ function plantLiveBytes(): () => void {
   return () => undos.forEach((undo) => undo());
 }
 
+function plantNoWitness(): () => void {
+  const undos = [
+    replaced(Witnesses.prototype, 'tell', () => () => undefined)(),
+    replaced(Witnesses.prototype, 'repair', () => () => Promise.resolve())(),
+  ];
+  return () => undos.forEach((undo) => undo());
+}
+
 const DEFECTS: readonly Defect[] = [
   {
     name: 'a missed load puts no record in doubt',
@@ -122,7 +130,7 @@ const DEFECTS: readonly Defect[] = [
     name: 'no witness knows the version of a file whose metadata owner is away',
     stories: ['the only holder of overwritten files goes and returns'],
     breaks: 'no way back',
-    plant: replaced(Witnesses.prototype, 'tell', () => () => undefined),
+    plant: plantNoWitness,
   },
   {
     name: "a cut-off peer serves the store's version below a snapshot",
