@@ -12,6 +12,7 @@ import type { Coordinator } from '../../src/load/job/leader/coordinator.ts';
 import type { Executor } from '../../src/load/job/owner/executor.ts';
 import type { ResultFrame, TaskBatch } from '../../src/load/job/protocol.ts';
 import { ownerLink as openOwnerLink } from '../../src/load/job/owner-link.ts';
+import { EMPTY_STATE } from '../../src/cluster/state/cluster-state.ts';
 import { ReadLink } from '../../src/read/engine/sources/read-link.ts';
 import {
   allLinked,
@@ -133,6 +134,7 @@ function readLink(
   };
   const silentPeers = newMutes();
   const link = new ReadLink({
+    state: { current: EMPTY_STATE },
     calls: peer.calls,
     network: peer.network,
     clock: { nowMs: () => 0 },

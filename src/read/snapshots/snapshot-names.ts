@@ -5,10 +5,12 @@
  * proves that while fewer members are silent than there are copies, and none has come, gone or started
  * again. Otherwise the sums of the members prove it (`snapshot-sums.ts`), once for each set of them. Only
  * if they cannot, the records are counted.
+ *
+ * A member that has removed the snapshot counts as silent. A cut-off peer does not know of that removal.
  */
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import type { Clock } from '../../base/clock.ts';
-import { RingloadError } from '../../base/errors.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { nameOf, type FileCatalog, type FileRecord } from '../../cache/file-catalog.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
@@ -50,10 +52,6 @@ export class SnapshotNames {
   readonly #proofs = new BoundedMap<string, Promise<number | undefined>>(PROOF_MAX_COUNT);
   #proofCount = 0;
   readonly #silentUntilMs = new Map<PeerId, number>();
-  readonly #leftOut: LeftOut = {
-    has: (peer) => this.#options.clock.nowMs() < (this.#silentUntilMs.get(peer) ?? -Infinity),
-    add: (peer) => this.#silentUntilMs.set(peer, this.#options.clock.nowMs() + LEFT_OUT_MS),
-  };
 
   constructor(options: SnapshotNamesOptions) {
     this.#options = options;
@@ -184,13 +182,23 @@ export class SnapshotNames {
     request: LevelScan,
     without: readonly PeerId[] = [],
   ): Promise<FilePage> {
+    const { clock } = this.#options;
+    const lacking = new Set(without);
     const leftOut: LeftOut = {
-      ...this.#leftOut,
-      has: (peer) => without.includes(peer) || this.#leftOut.has(peer),
+      has: (peer) =>
+        lacking.has(peer) || clock.nowMs() < (this.#silentUntilMs.get(peer) ?? -Infinity),
+      add: (peer, thrown) => {
+        if (toRingloadError(thrown).code === 'snapshot_lost') lacking.add(peer);
+        else this.#silentUntilMs.set(peer, clock.nowMs() + LEFT_OUT_MS);
+      },
     };
     for (let attempt = 1; ; attempt++) {
       try {
-        return await listFiles(this.#options, scanIn(space, request), leftOut);
+        return await listFiles(
+          this.#options,
+          { ...scanIn(space, request), wholeSpace: space },
+          leftOut,
+        );
       } catch (thrown) {
         if (attempt === ATTEMPT_MAX_COUNT) throw thrown;
       }

@@ -208,8 +208,13 @@ export class SnapshotReader extends FileReader {
   }
 
   /** Another peer may know sooner that the snapshot is gone, and have deleted its records. */
+  readonly #failCaughtUp = async (thrown: unknown): Promise<never> => {
+    await this.#parts.currency.catchUp(this.#knowsSteps);
+    throw thrown;
+  };
+
   async #listNames(snapshot: SnapshotRecord, request: LevelScan): Promise<Run<FileRecord>> {
-    const run = await this.#parts.names.list(snapshot, request);
+    const run = await this.#parts.names.list(snapshot, request).catch(this.#failCaughtUp);
     await this.#parts.currency.catchUp(this.#knowsSteps);
     return { ...run, items: run.items.map((record) => shown(record, snapshot)) };
   }
@@ -223,7 +228,7 @@ export class SnapshotReader extends FileReader {
   }
 
   async #find(path: string): Promise<MarkedFile> {
-    const { state, names, writes, currency } = this.#parts;
+    const { state, names, writes } = this.#parts;
     const { stores, shared, onFound } = this.#options;
     stores.storeOf(path);
     const place = snapshotPlaceOf(path);
@@ -233,11 +238,11 @@ export class SnapshotReader extends FileReader {
     if (!snapshot || (!place && set && (await writes.has(snapshot, path)))) {
       return super.find(path);
     }
-    const record = await names.get(snapshot, place?.livePath ?? path);
+    const record = await names.get(snapshot, place?.livePath ?? path).catch(this.#failCaughtUp);
     const kept = record && shown(record, snapshot);
     if (!kept) {
-      await currency.catchUp(this.#knowsSteps);
-      throw new RingloadError('ufs_not_found', `snapshot ${snapshot.id} has no file ${path}`);
+      const message = `snapshot ${snapshot.id} has no file ${path}`;
+      return this.#failCaughtUp(new RingloadError('ufs_not_found', message));
     }
     const found: MarkedFile = {
       ...kept,

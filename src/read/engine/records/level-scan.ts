@@ -26,6 +26,8 @@ export interface LevelScan extends ScanRequest {
   readonly level?: Level | undefined;
   /** A guest also wants the new names of running loads, which only the ring has. */
   readonly asksRing?: true;
+  /** The scan fails with `snapshot_lost` at a member that may have deleted records of this space. */
+  readonly wholeSpace?: string;
 }
 
 /** One read has so many records for each that the last read has kept. So large groups get small reads. */

@@ -28,7 +28,7 @@ export interface ListParts {
 export interface LeftOut {
   has(peer: PeerId): boolean;
   /** The member has not responded. The page fails, when all members have responded or failed. */
-  add(peer: PeerId): void;
+  add(peer: PeerId, thrown: unknown): void;
 }
 
 /**
@@ -51,7 +51,7 @@ export async function listFiles(
   const unanswered = members.filter((peer) => whole?.unanswered.includes(peer) ?? !asks(peer));
   const scanAt = (peer: PeerId): Promise<readonly FileRecord[]> =>
     network.listAt(peer, request).catch((thrown: unknown) => {
-      leftOut?.add(peer);
+      leftOut?.add(peer, thrown);
       throw thrown;
     });
   const hasFailures = unanswered.some(placement.isReachable);

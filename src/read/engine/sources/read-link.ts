@@ -4,6 +4,7 @@ import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { FileCatalog, FileRecord } from '../../../cache/file-catalog.ts';
 import type { SegmentKey, SegmentCache } from '../../../cache/segment-cache.ts';
+import { isDeadSpace, type SnapshotState } from '../../../cluster/state/records/snapshot-record.ts';
 import type { SilentPeers } from '../../../load/fill/peers/silent-peers.ts';
 import type { BodyWatch, PeerSegments } from '../../../load/fill/peers/peer-segments.ts';
 import { beginPiece, type Piece } from '../../../load/fill/pieces.ts';
@@ -28,6 +29,7 @@ export interface ReadLinkOptions {
     readonly holds: Call<readonly SegmentKey[], readonly boolean[]>;
     readonly isLoading: Call<SegmentKey, boolean>;
   };
+  readonly state: { readonly current: SnapshotState };
   readonly catalog: FileCatalog;
   readonly cache: SegmentCache;
   readonly loader: Pick<SegmentLoader, 'isLoading'>;
@@ -90,9 +92,7 @@ export class ReadLink implements ReadNetwork, EndpointWatch {
         silentPeers.responded(endpoint);
     });
     calls.record.handle(({ path }) => catalog.get(path));
-    calls.scan.handle((request) =>
-      scanLevel(catalog, { ...request, limit: Math.min(SCAN_MAX_COUNT, request.limit) }),
-    );
+    calls.scan.handle((request) => scanHere(options, request));
     calls.isLoading.handle((key) => loader.isLoading(key));
     calls.holds.handle(async (keys) => {
       const found = await Promise.all(keys.map((key) => cache.lookup(key)));
@@ -141,4 +141,15 @@ export class ReadLink implements ReadNetwork, EndpointWatch {
   onResponse(endpoint: string): void {
     this.#options.silentPeers.responded(endpoint);
   }
+}
+
+/** @throws snapshot_lost */
+async function scanHere(
+  { catalog, state }: ReadLinkOptions,
+  { wholeSpace, ...request }: LevelScan,
+): Promise<readonly FileRecord[]> {
+  const limit = Math.min(SCAN_MAX_COUNT, request.limit);
+  const records = await scanLevel(catalog, { ...request, limit });
+  if (wholeSpace === undefined || !isDeadSpace(state.current, wholeSpace)) return records;
+  throw new RingloadError('snapshot_lost', 'the snapshot was removed');
 }
