@@ -2,6 +2,7 @@
 import test from 'ava';
 import { MIB } from '../../../src/base/units.ts';
 import type { ClusterHistory } from '../../../src/http/contract/services.ts';
+import { WITHOUT_LANES } from '../../support/peer-process.ts';
 import { expectBytes } from '../expect.ts';
 import { member, ringload, untilHas } from '../guest-probes.ts';
 import { Stage } from '../stage.ts';
@@ -25,7 +26,9 @@ test('guests: a mute one is passed over, and one without a source is named', asy
   const load = await ringload(member(stage), 'load', next.path, '--on', 'pool=a');
   t.is(load.code, 0, load.text);
   const named = new RegExp(`${guest.advertisedAddress}.*: its copies make no progress`);
-  t.regex(load.text, named);
+  // Without lanes, the copies have failed before they count as stalled.
+  const failed = new RegExp(`${guest.advertisedAddress} lacks files: .* did not answer`);
+  t.regex(load.text, WITHOUT_LANES ? failed : named);
   await cluster.waitFor(async () => (await member(stage).api.cluster()).ailments, 'the ailment');
   for (const words of [['cluster', 'status'], ['doctor']])
     t.regex((await ringload(member(stage), ...words)).text, named);
