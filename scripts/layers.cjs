@@ -27,16 +27,15 @@ const IMPORTS = {
   repair: ['cache', 'stores', 'versions', 'types:load'],
   retention: ['cache', 'stores', 'cluster/state', 'versions', 'types:read/engine', 'repair'],
   write: ['cache', 'stores', 'cluster/state', 'versions', 'load', 'read', 'repair'],
-  guests: ['cache', 'stores', 'cluster/state', 'versions', 'load/fill', 'read', 'types:write'],
+  guests: ['cache', 'stores', 'cluster/state', 'versions', 'load/fill', 'read'],
   peers: [
     'raft',
-    'stores',
     'cluster',
     'versions',
     ...['cache', 'load', 'read', 'repair', 'retention', 'write'].map((folder) => `types:${folder}`),
   ],
   compat: ['cache', 'stores', 'cluster', 'versions', 'read', 'write', 'peers', 'types:repair'],
-  http: ['cache', 'stores', 'cluster/state', 'versions', ...JOB_FORMS, 'read', 'write', ...REPORTS],
+  http: ['cache', 'stores', 'cluster/state', ...JOB_FORMS, 'read', 'write', ...REPORTS],
   admin: [
     'types:cache',
     'stores',
