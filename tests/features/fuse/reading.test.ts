@@ -382,14 +382,14 @@ print(old[:1])
 open(os.environ['T'] + '/open', 'w')
 while os.stat(path).st_size == len(old): time.sleep(0.02)
 print(set(mapped()[:]), old[:1], flush=True)
-print(old[-1:])`;
+print(set(old[:]))`;
   const mapping = set.folder.sh('ulimit -c 0; python3 -c "$SOURCE" || kill -l $?', {
     env: { SOURCE },
   });
   await set.folder.until('test -e "$T/open"');
   await set.put('model', Buffer.alloc(3 * MiB, 'b'));
   await load(cluster, set.root);
-  t.is(await mapping, "b'a'\n{98} b'a'\nBUS\n");
+  t.is(await mapping, "b'a'\n{98} b'a'\n{97}\n");
 });
 
 further('with peers that report no changes, names are trusted for --refresh', async (t) => {
