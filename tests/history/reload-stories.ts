@@ -62,6 +62,15 @@ export const RELOAD_STORIES = {
       await it.bringBack(absent);
     }
   },
+  'a member is cut off in its reads of overwritten files': async (it) => {
+    await it.load({ copies: 2 });
+    await it.scene.sleep(1_100);
+    it.change({ written: 1 });
+    await it.readEverywhere();
+    await it.strike('cut');
+    await it.readEverywhere();
+    await it.readEverywhere();
+  },
   'deleted files are written again during a load': async (it) => {
     await it.load({ copies: 1 });
     it.change({ deleted: 1 });
@@ -195,8 +204,7 @@ export async function playDrawnReloads(it: Reloads): Promise<void> {
 }
 
 function drawStep(it: Reloads): Promise<unknown> {
-  const { scene, away, present } = it;
-  const hasQuorum = 2 * present.length > scene.peerCount;
+  const { scene, away, hasQuorum } = it;
   const standing = readersOf(scene).filter((peer) => !away.includes(peer));
   const strike = () => it.strike(it.pick(FAULTS), it.pick(standing));
   const weighted: [weight: number, step: () => Promise<unknown>][] = [

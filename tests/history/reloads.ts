@@ -43,7 +43,10 @@ export class Reloads {
   readonly #checker: LoadChecker;
   readonly #contents: Contents;
   readonly #readers: LoadReaders;
-  readonly #away = new Map<number, { readonly fault: PeerFault; readonly undo: Undo }>();
+  readonly #away = new Map<
+    number,
+    { readonly fault: PeerFault; readonly undo: Undo; readonly tookQuorum: boolean }
+  >();
   /** Every loaded file has to be readable while fewer members than this are away. */
   #sureCopies = 0;
   /** Since the last whole load, a member may have missed one that did not succeed. */
@@ -76,6 +79,12 @@ export class Reloads {
   get present(): number[] {
     const { scene } = this;
     return readersOf(scene).filter((peer) => peer < scene.peerCount && !this.#away.has(peer));
+  }
+
+  /** A member that went earlier may have lost its vote, so only the last one surely brings the quorum back. */
+  get hasQuorum(): boolean {
+    const hasMajority = 2 * this.present.length > this.scene.peerCount;
+    return hasMajority && ![...this.#away.values()].some(({ tookQuorum }) => tookQuorum);
   }
 
   pick<T>(choices: readonly T[]): T {
@@ -125,7 +134,8 @@ export class Reloads {
   async strike(fault: PeerFault, peer = this.pick(this.present)): Promise<number> {
     this.#note(`faults.${fault}`, `of peer ${peer}`);
     this.#faultCount++;
-    this.#away.set(peer, { fault, undo: await this.scene.strike(fault, peer) });
+    const tookQuorum = 2 * this.present.filter((it) => it !== peer).length <= this.scene.peerCount;
+    this.#away.set(peer, { fault, tookQuorum, undo: await this.scene.strike(fault, peer) });
     return peer;
   }
 

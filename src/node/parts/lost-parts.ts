@@ -25,7 +25,7 @@ interface Context {
   readonly local: Pick<LocalParts, 'clock'>;
   readonly cluster: ClusterParts;
   readonly readLink: ReadLink;
-  readonly order: Pick<ChangeParts, 'writes'>;
+  readonly order: Pick<ChangeParts, 'writes' | 'currency'>;
   readonly logger: Logger;
 }
 
@@ -49,6 +49,7 @@ export function openLostVersions({
       const load = provedLoadOf(state.current, path);
       return load && changes.numberOf(path) <= load.number ? load : undefined;
     },
+    currency: order.currency,
     hasQuorum: () =>
       cluster.guests.follower ? cluster.leader() !== undefined : reachesMajority(cluster),
     order: async (change) => {

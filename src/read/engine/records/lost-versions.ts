@@ -22,6 +22,7 @@ import type { SegmentNetwork } from '../sources/read-network.ts';
 import { ownersAndNext } from '../sources/source-ways.ts';
 import { isLaterTime } from '../../../base/model/file-time.ts';
 import type { ProvedRecord } from '../../../cluster/state/records/loaded-paths.ts';
+import type { Currency } from '../../../versions/leases/currency.ts';
 import type { WitnessedRecord } from '../../../versions/loads/witnesses.ts';
 import { peersNearFile } from '../../../versions/loads/records-near.ts';
 
@@ -46,6 +47,7 @@ export interface LostVersionsOptions {
     paths: readonly string[],
   ) => Promise<ReadonlyMap<string, WitnessedRecord>>;
   readonly hasQuorum: () => boolean;
+  readonly currency: Pick<Currency, 'serve'>;
   /** Resolves when this peer and all current ones have applied the change. False: no leader has taken it. */
   readonly order: (change: ChangeDraft) => Promise<boolean>;
   readonly logger: Logger;
@@ -99,7 +101,7 @@ export class LostVersions {
     files: readonly StoredFile[],
     wasSilent?: WasSilent,
   ): Promise<ReadonlyMap<string, readonly PeerId[]>> {
-    const { mayBeLoaded, witnessed } = this.#options;
+    const { mayBeLoaded, witnessed, currency } = this.#options;
     const placement = this.#placementWithDown(wasSilent);
     const away = new Set<PeerId>();
     const unsure = files.filter(({ path }) => {
@@ -113,6 +115,8 @@ export class LostVersions {
       away,
       unsure.map(({ path }) => path),
     );
+    // It may be this peer that is cut off, since the read began. The response then has to say so.
+    await currency.serve(() => Promise.resolve());
     for (const file of unsure) {
       const record = records.get(file.path);
       const homes = record
