@@ -54,6 +54,8 @@ export class Reloads {
   #faultCount = 0;
   #outageCount = 0;
   #changedAtMs = 0;
+  /** When the last whole load began. */
+  #loadedAtMs = 0;
 
   constructor(scene: Scene, tally: Tally) {
     this.scene = scene;
@@ -157,6 +159,8 @@ export class Reloads {
         (await scene.unreachedCount(each)) <= scene.peerCount - members.length;
       await until(scene, `the links of peer ${each}`, isLinked);
     }
+    // A read gives up a version whose copies are all away, if the store has another one.
+    if (!this.#hasCopy() && this.#changedAtMs > this.#loadedAtMs) this.#sureCopies = 0;
     this.#away.delete(peer);
     if (this.#away.size === 0) await scene.calm();
   }
@@ -188,7 +192,7 @@ export class Reloads {
   /** Reads every file at every peer that runs. */
   async readEverywhere(): Promise<void> {
     const { scene, tally, present } = this;
-    const hasCopy = scene.peerCount - present.length < this.#sureCopies;
+    const hasCopy = this.#hasCopy();
     const read = async (peer: number, key: string): Promise<void> => {
       const got = await this.#readers.read(peer, key);
       if (!hasCopy || !present.includes(peer) || !this.#checker.isLoaded(key)) return;
@@ -259,6 +263,7 @@ export class Reloads {
   ): Promise<string> {
     const { scene } = this;
     const [faultCount, outageCount] = [this.#faultCount, this.#outageCount];
+    const beganMs = scene.nowMs();
     const wasWhole = this.#away.size === 0;
     const end = this.#checker.load(KEYS.filter((key) => key.startsWith(`${directory}/`)));
     const job = await this.#ask('a load to be accepted', begin);
@@ -276,7 +281,7 @@ export class Reloads {
       const sure = wasCalm ? copies : 1;
       const isAll = state === 'SUCCEEDED' && directory === OUTER;
       this.#isUnfinishedMissed ||= state !== 'SUCCEEDED' && !wasCalm;
-      if (isAll) this.#isUnfinishedMissed = false;
+      if (isAll) [this.#isUnfinishedMissed, this.#loadedAtMs] = [false, beganMs];
       this.#sureCopies = isAll ? sure : Math.min(sure, this.#sureCopies);
     });
     await Promise.all([judging, meanwhile?.(job), this.#readUntil(() => isOver)]);
@@ -295,6 +300,10 @@ export class Reloads {
     }
     const isPaused = (peer: number): boolean => this.#away.get(peer)?.fault === 'pause';
     await until(this.scene, 'the reads to end', async () => [...open.values()].every(isPaused));
+  }
+
+  #hasCopy(): boolean {
+    return this.scene.peerCount - this.present.length < this.#sureCopies;
   }
 
   #running(): number[] {
