@@ -165,6 +165,13 @@ export const RELOAD_STORIES = {
     }
     await watch(it);
   },
+  'deleted files are evicted in part': async (it) => {
+    await it.load({ copies: 1 });
+    await it.evict();
+    it.change({ deleted: 1 });
+    for (let count = 0; count < 2; count++) await it.readEverywhere();
+    await it.readInRanges();
+  },
   'the only holder of overwritten files goes and returns': async (it) => {
     // The unchanged files keep their second copy.
     await it.load({ copies: 2 });

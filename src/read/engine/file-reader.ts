@@ -36,8 +36,7 @@ import type { LostVersions } from './records/lost-versions.ts';
 export interface FileReaderOptions extends FileFinderOptions, RangeWatch, ListerParts {
   readonly catalog: Pick<FileCatalog, 'get' | 'scan'>;
   readonly sources: SegmentSources;
-  readonly lost: Pick<LostVersions, 'giveUp'> &
-    Partial<Pick<LostVersions, 'othersAway' | 'hasOwnerAway'>>;
+  readonly lost: Pick<LostVersions, 'giveUp'> & Partial<Pick<LostVersions, 'othersAway'>>;
   /** Absent: this thread reads from `stores`. */
   readonly openStoreRange?: OpenStoreRange | undefined;
   /** Holds back what would show half a rename of a directory. */
@@ -175,11 +174,9 @@ export class FileReader extends FileFinder implements FileService {
 
   /** The store has no such file. A reader may learn that only if no member brings the file back. */
   async #explainAbsence({ file, index, error }: Loss): Promise<WireError> {
-    const { lost } = this.#options;
-    if (lost.hasOwnerAway?.(file, index) !== true) return error;
     const kept = await this.keptRecordOf(file.path).catch(() => undefined);
     if (kept?.source !== 'catalog' || kept.version !== file.version) return error;
-    return lost.giveUp(kept, index).then(() => error, toWireError);
+    return this.#options.lost.giveUp(kept, index).then(() => error, toWireError);
   }
 
   /** Whether the bytes have to come from the store, by the rule of the path. */

@@ -1,5 +1,5 @@
 /**
- * Gives up a loaded version of which a segment is in no cache, while the store has another version.
+ * Gives up a loaded version of which a segment is in no cache, while the store has another version or none.
  *
  * That is a removal in the log of changes, so the file changes at all peers at once, and never back. It
  * waits for a member that may have the segment and is not down yet: a restart changes no file.
@@ -71,15 +71,6 @@ export class LostVersions {
     const holder = await this.#possibleHolder(record, index);
     if (holder !== undefined) throw silentHolder(path, holder);
     await this.#remove({ kind: 'removal', path, version });
-  }
-
-  /** Whether a member that is down or silent may have the segment. */
-  hasOwnerAway(record: FileRecord, index: number): boolean {
-    const placement = this.#placementWithDown();
-    return (
-      isInPart(record, index) &&
-      !ownersAndNext({ record, index }, placement).every(placement.isReachable)
-    );
   }
 
   /**
