@@ -191,7 +191,7 @@ export class Reloads {
 
   /** Reads every file at every peer that runs. */
   async readEverywhere(): Promise<void> {
-    const { scene, tally, present } = this;
+    const { tally, present } = this;
     const hasCopy = this.#hasCopy();
     const read = async (peer: number, key: string): Promise<void> => {
       const got = await this.#readers.read(peer, key);
