@@ -7,7 +7,7 @@ import type { AuditEntry } from '../base/model/audit.ts';
 import type { Ailment } from '../base/ailments.ts';
 import type { DiskShortage } from '../base/model/disk-shortage.ts';
 import type { SnapshotRisk } from '../base/model/snapshot-risk.ts';
-import type { PeerId } from '../base/ids.ts';
+import type { JobId, PeerId } from '../base/ids.ts';
 import type { ObjectAttributes } from '../base/model/object-attributes.ts';
 import {
   call,
@@ -47,6 +47,7 @@ import type { Restored } from '../repair/verify/verify-network.ts';
 import { MEMBER_CALLS } from '../cluster/membership/member-calls.ts';
 import type { Rename } from '../cluster/state/records/renames.ts';
 import type { RenameProgress } from '../write/renames/renamer.ts';
+import type { Untold } from '../versions/loads/run-news.ts';
 import type { Reload } from '../versions/loads/reloaded-bytes.ts';
 import type { LostFiles } from '../base/model/lost-files.ts';
 
@@ -80,6 +81,8 @@ export const PEER_CALLS = {
   deletedCandidates: call<ScanRequest, Records>('deleted.candidates', WHOLE_CACHE_MS),
   deletedRemove: call<Records>('deleted.remove', WHOLE_CACHE_MS),
   reloadEnded: call<Reload>('reload.ended', WHOLE_CACHE_MS),
+  /** The owner may first have to give up a silent peer. */
+  runUnfinished: call<JobId, Untold>('run.unfinished', 8000),
   planTasks: call<{ id: string; batch: task.TaskBatch }, PlannedResponses>('plan.tasks', 30_000),
   /** The peer reads the names of what would be evicted from its disk. */
   planEnd: call<{ id: string }, PlannedOutcome>('plan.end', 60_000),

@@ -24,6 +24,36 @@ async function missLoad(it: Reloads, change: Parameters<Reloads['change']>[0]): 
   return absent;
 }
 
+/** Overwrites all files, loads them with one copy, and stops that load. */
+function stopLoad(it: Reloads, event?: () => Promise<void>): Promise<void> {
+  it.change({ written: 1 });
+  return it.load({ copies: 1, fate: 'stop', meanwhile: () => it.scene.sleep(500).then(event) });
+}
+
+/** Readers turn to the other holders before repair has reached these. */
+async function loseOwner(it: Reloads, owner: number): Promise<void> {
+  await it.readEverywhere();
+  await it.strike('kill', owner);
+  await it.readEverywhere();
+}
+
+/** @returns the member that is cut off after a load with two copies */
+async function cutAfterLoad(it: Reloads): Promise<number> {
+  await it.load({ copies: 2 });
+  const absent = await it.strike('cut');
+  await it.scene.sleep(4_000);
+  return absent;
+}
+
+async function missStoppedLoad(it: Reloads, event?: () => Promise<void>): Promise<void> {
+  const absent = await cutAfterLoad(it);
+  await stopLoad(it, event);
+  const owner = it.pick(it.present);
+  await it.readEverywhere();
+  await it.bringBack(absent);
+  await loseOwner(it, owner);
+}
+
 export const RELOAD_STORIES = {
   'a member misses a resumed load': async (it) => {
     await it.load({ copies: 2, fate: 'stop' });
@@ -129,6 +159,29 @@ export const RELOAD_STORIES = {
     await it.bringBack(absent);
     await it.list(absent);
     await watch(it);
+  },
+  'a member misses a stopped load with fewer copies, and an owner dies': (it) =>
+    missStoppedLoad(it),
+  'a member that was down returns during a load that is stopped': async (it) => {
+    await it.load({ copies: 2 });
+    const absent = await it.strike('kill');
+    await it.scene.sleep(15_000);
+    await stopLoad(it, () => it.bringBack(absent));
+    await loseOwner(it, it.pick(it.present.filter((peer) => peer !== absent)));
+  },
+  'a member misses a load that the next leader stops': (it) =>
+    missStoppedLoad(it, async () => {
+      await it.bringBack(await it.strike('kill', await it.scene.leadingPeer()));
+    }),
+  'a stand-in still has its records when the next load is stopped': async (it) => {
+    const absent = await cutAfterLoad(it);
+    it.change({ written: 1 });
+    await it.load({ copies: 2 });
+    // The repair of the stand-ins backs off.
+    await it.scene.sleep(4_000);
+    await it.bringBack(absent);
+    await stopLoad(it);
+    await loseOwner(it, absent);
   },
   'a load with fewer copies is stopped': async (it) => {
     await it.load({ copies: 2 });

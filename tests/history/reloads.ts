@@ -49,8 +49,6 @@ export class Reloads {
   >();
   /** Every loaded file has to be readable while fewer members than this are away. */
   #sureCopies = 0;
-  /** Since the last whole load, a member may have missed one that did not succeed. */
-  #isUnfinishedMissed = false;
   #faultCount = 0;
   #outageCount = 0;
   #changedAtMs = 0;
@@ -280,8 +278,7 @@ export class Reloads {
       const wasCalm = wasWhole && faultCount === this.#faultCount;
       const sure = wasCalm ? copies : 1;
       const isAll = state === 'SUCCEEDED' && directory === OUTER;
-      this.#isUnfinishedMissed ||= state !== 'SUCCEEDED' && !wasCalm;
-      if (isAll) [this.#isUnfinishedMissed, this.#loadedAtMs] = [false, beganMs];
+      if (isAll) this.#loadedAtMs = beganMs;
       this.#sureCopies = isAll ? sure : Math.min(sure, this.#sureCopies);
     });
     await Promise.all([judging, meanwhile?.(job), this.#readUntil(() => isOver)]);
@@ -321,10 +318,9 @@ export class Reloads {
     this.#changedAtMs = this.scene.nowMs();
   }
 
-  /** An unfinished load proves nothing, and two members that are away may be an owner and its witness. */
+  /** Two members that are away may be an owner and its witness. */
   #isProvisional(): boolean {
-    const awayCount = this.scene.peerCount - this.present.length;
-    return awayCount >= (this.#isUnfinishedMissed ? 1 : 2);
+    return this.scene.peerCount - this.present.length >= 2;
   }
 
   #outwaitLookups(): Promise<void> {

@@ -109,6 +109,8 @@ type Change =
       readonly term: Term;
       readonly paths: readonly string[];
       readonly missed: readonly PeerId[];
+      /** The run stops or fails next. Only guests read this, and it changes no state. */
+      readonly isUnfinished?: true;
     }
   | {
       readonly kind: 'job.checkpoint';

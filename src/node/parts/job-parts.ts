@@ -43,6 +43,8 @@ import { isSpace } from '../../read/snapshots/spaces.ts';
 import type { ChangeParts } from './write/change-parts.ts';
 import { openRemovals } from './write/removal-parts.ts';
 import { FormerHomes } from '../../versions/loads/former-homes.ts';
+import { RunNews } from '../../versions/loads/run-news.ts';
+import { UnfinishedRuns } from '../../versions/loads/unfinished-runs.ts';
 
 interface Context {
   readonly local: Pick<
@@ -229,6 +231,7 @@ function openExecutor(
     store: repair.storeRecords,
     placement: () => withoutSlow(cluster.ring.readPlacement()),
   });
+  const news = openRunNews({ local, cluster, repair });
   const executor = new Executor({
     ...local,
     leader: link,
@@ -245,6 +248,7 @@ function openExecutor(
     versionAtStore: versionsAt(local.stores, local.clock),
     onChanged: (records) => repair.witnesses.tell(records),
     onNarrowed: (records) => formerHomes.tell(records),
+    onNew: (records) => news.note(records),
     recordAt: (peer, path) => cluster.calls.record.ask(peer, { path }),
     logger,
     limits: limits.owner,
@@ -294,6 +298,29 @@ function openExecutor(
   });
   closer.add('executor', () => executor.close());
   return executor;
+}
+
+/** Opens the owner's and the leader's part in runs that stop or fail. */
+function openRunNews({
+  local,
+  cluster,
+  repair,
+}: Pick<Context, 'local' | 'cluster' | 'repair'>): RunNews {
+  const { calls, ring, proposer } = cluster;
+  const { stores, clock } = local;
+  const view = {
+    state: () => cluster.state.current,
+    placement: () => withoutSlow(ring.readPlacement()),
+  };
+  const versionAtStore = versionsAt(stores, clock);
+  const news = new RunNews({ ...view, calls, jobOrder: repair.jobOrder, versionAtStore });
+  calls.runUnfinished.handle((job) => news.flush(job));
+  cluster.state.onChange(() => news.sweep());
+  const commit = (command: Command) => proposer.commitAsLeader(command);
+  proposer.preparers.push(
+    new UnfinishedRuns({ ...view, call: calls.runUnfinished, commit, clock }),
+  );
+  return news;
 }
 
 /** Calls `onChange` when a member comes or goes while a job is active. */

@@ -93,7 +93,7 @@ export class GuestMarks {
       before = next;
     });
     state.onCommand((command) => {
-      if (command.kind !== 'job.missed') return;
+      if (command.kind !== 'job.missed' || command.isUnfinished) return;
       const spec = state.current.jobs.get(command.jobId)?.spec;
       this.#marked.add(command.jobId);
       this.#add({ cause: 'pass', paths: command.paths, ...(spec ? rulesOfMark(spec) : ANY_FILE) });

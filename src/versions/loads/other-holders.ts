@@ -52,18 +52,39 @@ export async function updateOtherHolders(
       ({ record }) => (record.loadNumber ?? 0) < (number?.own ?? Infinity),
     );
     if (isEarlier && all.length === unheld.length) unlisted.add(path);
-    const record = await inForce(
-      options,
-      all.flatMap((it) => (it.record.isDoubted ? [] : it.record)),
-      number,
-    );
-    for (const { peer, record: own } of all)
-      if (record && !isSameContent(own, record)) offers.push({ peer, record });
+    offers.push(...(await offersAmong(options, all, number)));
   }
   const failed = await offer(calls, offers);
   if (near.failed.length === 0) return { missed: failed, unlisted };
   // The silent peer may have the only record of the pass.
   return { missed: [...failed, ...others.map(({ peer }) => peer)], unlisted: new Set() };
+}
+
+/** Makes the reachable peers near these files agree. Never rejects. @returns the peers that have failed */
+export async function updateNear(
+  options: OtherHoldersOptions,
+  paths: readonly string[],
+  number: PassNumber,
+): Promise<readonly PeerId[]> {
+  const { calls, placement } = options;
+  const { found, failed } = await recordsNear(calls.records, placement, paths);
+  const offers: RecordAt[] = [];
+  for (const all of groupBy(found, ({ record }) => [record.path]).values())
+    offers.push(...(await offersAmong(options, all, number)));
+  return [...failed, ...(await offer(calls, offers))];
+}
+
+/** The record in force of one file, for each peer that has other content. */
+async function offersAmong(
+  options: OtherHoldersOptions,
+  all: readonly RecordAt[],
+  number: PassNumber | undefined,
+): Promise<RecordAt[]> {
+  const holding = all.flatMap((it) => (it.record.isDoubted ? [] : it.record));
+  const record = await inForce(options, holding, number);
+  return all.flatMap(({ peer, record: own }) =>
+    record && !isSameContent(own, record) ? { peer, record } : [],
+  );
 }
 
 /** @returns the peers that have failed to take theirs */

@@ -17,6 +17,8 @@ import { Witnesses } from '../../../src/versions/loads/witnesses.ts';
 import { ChangesInForce } from '../../../src/versions/changes-in-force.ts';
 import { GuestMarks } from '../../../src/versions/loads/guest-marks.ts';
 import { KeptNames } from '../../../src/guests/kept-names.ts';
+import { RunNews } from '../../../src/versions/loads/run-news.ts';
+import { UnfinishedRuns } from '../../../src/versions/loads/unfinished-runs.ts';
 
 const SEEDS = seeds(sampleOf(3));
 
@@ -59,6 +61,18 @@ const DEFECTS: readonly Defect[] = [
     ],
     breaks: 'a load stays true',
     plant: replaced(MarkTable.prototype, 'over', () => () => []),
+  },
+  {
+    name: 'a stopped load leaves no mark',
+    stories: ['a member misses a stopped load with fewer copies, and an owner dies'],
+    breaks: 'no way back',
+    plant: replaced(UnfinishedRuns.prototype, 'prepare', () => () => undefined),
+  },
+  {
+    name: 'the versions of a stopped load stay with their owners',
+    stories: ['a stand-in still has its records when the next load is stopped'],
+    breaks: 'no way back',
+    plant: replaced(RunNews.prototype, 'note', () => () => Promise.resolve()),
   },
   {
     name: 'a peer serves without showing that it is current',
@@ -156,7 +170,16 @@ const DEFECTS: readonly Defect[] = [
   },
 ];
 
-for (const story of STORIES.filter((name) => name !== DRAWN_RELOADS)) {
+/** Only the campaign plays these. */
+const VARIANTS: readonly Story[] = [
+  'a member misses a load that is stopped',
+  'a member that was down returns during a load that is stopped',
+  'a member misses a load that the next leader stops',
+  'a load with fewer copies is stopped',
+];
+const MAIN_STORIES = STORIES.filter((name) => name !== DRAWN_RELOADS && !VARIANTS.includes(name));
+
+for (const story of sampled(MAIN_STORIES, VARIANTS)) {
   test.serial(`stories: all promises hold when ${story}`, async (t) => {
     t.timeout(600_000);
     for (const seed of SEEDS)

@@ -53,8 +53,8 @@ export interface ProposerOptions {
 }
 
 export class Proposer {
-  /** Runs on the leader before each command, and may commit another one first. */
-  prepare: (command: Command) => Promise<void> | undefined = () => undefined;
+  /** They run on the leader before each command, and may commit another one first. */
+  readonly preparers: { prepare(command: Command): Promise<void> | undefined }[] = [];
   /** Whether a guest runs the previous release. */
   hasOldGuests: () => Promise<boolean> = () => Promise.resolve(false);
   readonly #options: ProposerOptions;
@@ -163,8 +163,10 @@ export class Proposer {
     const wanted = formatWantedBy(command);
     if (state().format < wanted && (await this.isReadByAll(wanted)))
       await this.#useFormat(wanted, deadlineMs);
-    const preparing = this.prepare(command);
-    if (preparing) await preparing;
+    for (const preparer of this.preparers) {
+      const preparing = preparer.prepare(command);
+      if (preparing) await preparing;
+    }
     if (command.kind === 'cache.freed') return this.#appendFreed(command, deadlineMs);
     const result = await this.#append(command, deadlineMs);
     if (areZonesDue(state())) void this.#placeByZone();

@@ -35,6 +35,8 @@ export class RecordWriter {
   onChanged: ((records: readonly FileRecord[]) => void) | undefined;
   /** `put` resolves only after this. Never rejects. */
   onNarrowed: ((records: readonly Narrowed[]) => Promise<unknown>) | undefined;
+  /** Gets the records whose content is new here. As `onNarrowed`. */
+  onNew: ((records: readonly FileRecord[]) => Promise<unknown>) | undefined;
   readonly #catalog: FileCatalog;
   #waiting: Waiting[] = [];
   #writing = false;
@@ -89,6 +91,7 @@ export class RecordWriter {
     const stored: FileRecord[] = [];
     const narrowed: Narrowed[] = [];
     const news: FileRecord[] = [];
+    const brought: FileRecord[] = [];
     for (const { records, reload, holder, overlapsFrom } of group) {
       records.forEach((wanted) => {
         const before = written.get(nameOf(wanted)) ?? known[stored.length];
@@ -102,13 +105,16 @@ export class RecordWriter {
         written.set(nameOf(wanted), record);
         stored.push(record);
         if (found !== before || before.loadNumber === undefined) news.push(record);
-        if (before && !isSameContent(before, record) && withCopiesOf(record, before) !== record)
+        const isBrought = !before || !isSameContent(before, record);
+        if (isBrought) brought.push(record);
+        if (before && isBrought && withCopiesOf(record, before) !== record)
           narrowed.push({ old: before, record });
         held.push({ holder, record, isNew: record !== before });
       });
     }
     await this.#catalog.hold(held);
     this.onChanged?.(news);
+    if (brought.length > 0) await this.onNew?.(brought);
     if (narrowed.length > 0) await this.onNarrowed?.(narrowed);
     return stored;
   }

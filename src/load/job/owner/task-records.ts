@@ -17,6 +17,7 @@ export interface TaskRecordsOptions extends OldVersionsOptions {
   readonly catalog: FileCatalog;
   readonly onChanged?: RecordWriter['onChanged'];
   readonly onNarrowed?: RecordWriter['onNarrowed'];
+  readonly onNew?: RecordWriter['onNew'];
   /** Decides between passes that overlap. Undefined: the file does not exist. Absent: no pass has a number. */
   readonly versionAtStore?: (path: string) => Promise<string | undefined>;
   /**
@@ -39,6 +40,7 @@ export class TaskRecords {
     this.writer = new RecordWriter(options.catalog);
     this.writer.onChanged = options.onChanged;
     this.writer.onNarrowed = options.onNarrowed;
+    this.writer.onNew = options.onNew;
     this.old = new OldVersions(options);
   }
 

@@ -247,7 +247,7 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
   });
   closer.own('guests', host);
   const roll = closer.own('roll of guests', new GuestRoll(ofGuests));
-  proposer.prepare = (command) => roll.prepare(command);
+  proposer.preparers.push(roll);
   proposer.hasOldGuests = () => roll.hasOldGuests();
   return {
     self,

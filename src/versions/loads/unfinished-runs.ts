@@ -1,0 +1,85 @@
+/**
+ * What the leader does before it commits the stop or the failure of a run: the owners spread their new versions
+ * (`run-news.ts`), and the members that miss this get the mark that a successful pass leaves.
+ *
+ * A run that fails without having loaded anything leaves no mark. Mostly the store is away then, and a member
+ * could not confirm its files.
+ */
+import { gather, type Call } from '../../base/calls/peer-call.ts';
+import { within, type Clock } from '../../base/clock.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import type { JobId } from '../../base/ids.ts';
+import type { Owners } from '../../base/model/placement.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import type { Command } from '../../cluster/state/commands.ts';
+import { isActiveState, rootsOf, type JobRecord } from '../../cluster/state/records/job-record.ts';
+import { fewPathsAbove } from '../../cluster/state/records/loaded-paths.ts';
+import type { Untold } from './run-news.ts';
+
+export interface UnfinishedRunsOptions {
+  readonly call: Call<JobId, Untold>;
+  readonly state: () => ClusterState;
+  readonly placement: () => Owners;
+  /** @throws unless this peer leads */
+  readonly commit: (command: Command) => Promise<void>;
+  readonly clock: Clock;
+}
+
+/** Less than the peer that proposes a stop waits before its next attempt, so only one attempt is committed. */
+const ATTEMPT_MAX_MS = 2000;
+
+export class UnfinishedRuns {
+  readonly #options: UnfinishedRunsOptions;
+  readonly #marking = new Map<JobId, Promise<void>>();
+
+  constructor(options: UnfinishedRunsOptions) {
+    this.#options = options;
+  }
+
+  /** Resolves when the command may be committed. @throws an error after which it is proposed again */
+  prepare(command: Command): Promise<void> | undefined {
+    const isStop = command.kind === 'job.stop';
+    if (!isStop && (command.kind !== 'job.finish' || command.state !== 'FAILED')) return undefined;
+    const { state, clock } = this.#options;
+    const job = state().jobs.get(command.jobId);
+    if (!job?.numbers || !isActiveState(job.state)) return undefined;
+    const mayHaveLoaded = isStop || (command.checkpoint.counters['loadedFiles'] ?? 0) > 0;
+    const marking =
+      this.#marking.get(job.id) ??
+      this.#mark(job, mayHaveLoaded).finally(() => this.#marking.delete(job.id));
+    this.#marking.set(job.id, marking);
+    if (!isStop) return marking;
+    const marked = marking.then(() => true);
+    return within(clock, ATTEMPT_MAX_MS, marked).then((isMarked) => {
+      if (!isMarked)
+        throw new RingloadError('deadline_exceeded', `the stop of ${job.id} waits for a member`);
+    });
+  }
+
+  async #mark({ id: jobId, run, spec }: JobRecord, mayHaveLoaded: boolean): Promise<void> {
+    const { call, state, placement, commit } = this.#options;
+    const { members, isReachable } = placement();
+    const { responses } = await gather(members.filter(isReachable), (peer) =>
+      call.askTogether(peer, jobId).catch((thrown: unknown): Untold => {
+        if (toRingloadError(thrown).code !== 'method_not_allowed') throw thrown;
+        return { peers: [], within: [] };
+      }),
+    );
+    const reports = [...responses.values()];
+    const replaced = reports.flatMap((report) => report.within);
+    // The state does not say where the lines of an index file lie.
+    const isIndexed = spec.index !== undefined;
+    if (replaced.length === 0 && (isIndexed || !mayHaveLoaded)) return;
+    const paths = isIndexed ? fewPathsAbove(replaced) : rootsOf(spec);
+    const silent = members.filter((peer) => !responses.has(peer));
+    const missed = [...new Set([...silent, ...reports.flatMap(({ peers }) => peers)])];
+    const term = state().jobs.get(jobId)?.term;
+    if (missed.length === 0 || term === undefined) return;
+    try {
+      await commit({ kind: 'job.missed', jobId, run, term, paths, missed, isUnfinished: true });
+    } catch (thrown) {
+      // The run has ended meanwhile.
+      if (toRingloadError(thrown).code !== 'stale_term') throw thrown;
+    }
+  }
+}
