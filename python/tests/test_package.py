@@ -206,7 +206,6 @@ def test_the_rest_of_a_broken_answer_comes_from_another_peer(expected: Expected)
         found = ringload.read_many([PATHS[1], PATHS[2], PATHS[3]], peer=peers)
         assert [request[:21] for request in requests] == [b"POST /v1/files/batch "]
         assert b"\r\nIdempotency-Key: " in requests[0]
-        assert b"\r\nX-Ringload-Timeout-Ms: 120000\r\n" in requests[0]
     assert found == [whole, expected("small/0/0002"), expected("small/0/0003")]
 
 

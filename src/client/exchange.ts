@@ -13,7 +13,6 @@ import type { Agent as HttpsAgent } from 'node:https';
 import type { Readable } from 'node:stream';
 import { urlToHttpOptions } from 'node:url';
 import { type ErrorCode, type ErrorDetails, isErrorCode, RingloadError } from '../base/errors.ts';
-import { TIMEOUT_HEADER } from '../base/http/write-headers.ts';
 import { addressOf } from './peer-list.ts';
 import { CLUSTER_HEADER } from '../base/http/cluster-header.ts';
 
@@ -133,8 +132,6 @@ export class Exchanger {
     const headers = this.headersOf(request);
     if (request.stream) headers['content-length'] = String(request.stream.sizeBytes);
     if (request.body !== undefined) headers['content-type'] = 'application/json';
-    if (request.method !== 'GET' && request.method !== 'HEAD')
-      headers[TIMEOUT_HEADER] = String(Math.ceil(limits.headersTimeoutMs));
     const url = new URL(origin);
     const https = url.protocol === 'https:' ? await import('node:https') : undefined;
     if (https)

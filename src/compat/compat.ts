@@ -10,9 +10,7 @@ import { CHANGES_FORMAT, type ChangeDraft } from '../cluster/state/records/chang
 import type { LaterWrites } from '../read/snapshots/written-files.ts';
 import { inSteps } from '../write/changes/change-groups.ts';
 import type { ChangeQueue } from '../write/changes/change-queue.ts';
-import { OLD_CALLS } from './old-calls.ts';
-import { groupOf } from './old-log.ts';
-import { OldNotes, type WriteNote } from './old-notes.ts';
+import { NOTE_CALLS, OldNotes, type WriteNote } from './old-notes.ts';
 import { StoredMarks, type StoredMarksOptions } from './stored-marks.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import { rootsOf } from '../cluster/state/records/job-record.ts';
@@ -42,11 +40,7 @@ export class Compat {
   constructor(options: CompatOptions) {
     const { cluster, files } = options;
     this.#options = options;
-    const old = cluster.bindCalls(OLD_CALLS);
-    old.changesOrder.handle((group) =>
-      cluster.calls.changesAdd.ask(cluster.self, groupOf(cluster.state.current, group)),
-    );
-    this.#notes = new OldNotes(old.writeNotes, files.notes);
+    this.#notes = new OldNotes(cluster.bindCalls(NOTE_CALLS).notes, files.notes);
     this.#followFrees();
   }
 

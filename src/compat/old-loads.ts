@@ -1,7 +1,7 @@
 /**
  * Loads up to cluster format 7, whose passes have no numbers. The list of jobs orders their records, and
- * `changes.owed` names the jobs that members have missed. Peers of 0.4.0 keep that state, so this version
- * keeps it too, and derives its marks of loads from it.
+ * `changes.owed` names the jobs that members have missed. A stored log may have such loads, so this version
+ * keeps that state, and derives its marks of loads from it.
  */
 import type { JobId, PeerId } from '../base/ids.ts';
 import { withNumber } from '../cluster/state/apply/apply-change.ts';

@@ -1,7 +1,7 @@
 /**
  * The cluster state up to format 6, and its commands.
  *
- * A stored log was numbered by the rules of 0.3.0, and peers of 0.4.0 follow them until the cluster uses
+ * A stored log was numbered by the rules of 0.3.0, and all later peers follow them until the cluster uses
  * format 7. So until then frees count by themselves, steps and owed removals take no number, and a mount
  * that has taken a write goes on needing leases.
  */
@@ -28,7 +28,7 @@ import {
 import { owedOf, withMarksAfter, withMarksOfOwed, withOwedAfter } from './old-loads.ts';
 
 /** A group of changes in format 6. */
-export interface OldGroup extends Omit<ChangeGroup, 'closed' | 'changes'> {
+interface OldGroup extends Omit<ChangeGroup, 'closed' | 'changes'> {
   readonly written: readonly string[];
   readonly removed: readonly string[];
   /** Directories below which any file may have changed. */
@@ -57,7 +57,7 @@ export function hasStoredMarks({ format, changes }: ClusterState): boolean {
 }
 
 /** An intent that an old group leaves out has ended. */
-export function groupOf({ changes: log }: ClusterState, old: OldGroup): ChangeGroup {
+function groupOf({ changes: log }: ClusterState, old: OldGroup): ChangeGroup {
   const { writer, generation, sequence, begun, open, mounts, written, removed, trees } = old;
   const known = log.writers.find(({ id }) => id === writer)?.intents ?? [];
   const closed = known.map(({ id }) => id).filter((id) => !open.includes(id));

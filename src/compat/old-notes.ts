@@ -4,10 +4,12 @@
  * incomplete there. No log has these writes, so peers ask each other for their notes.
  */
 import type { PeerId } from '../base/ids.ts';
-import type { Call } from '../base/calls/peer-call.ts';
+import { call, type Call } from '../base/calls/peer-call.ts';
 import { isAtOrBelow } from '../stores/path.ts';
 
 export type WriteNote = readonly [path: string, loadCreatedAtMs: number];
+
+export const NOTE_CALLS = { notes: call<null, readonly WriteNote[]>('write.notes', 3000) };
 
 export class OldNotes {
   readonly #ask: Call<null, readonly WriteNote[]>;

@@ -9,11 +9,8 @@ import { COMPAT } from '../compat/io/open-compat.ts';
 import type { LaterWrites } from '../read/snapshots/written-files.ts';
 import type { ChangeQueue } from '../write/changes/change-queue.ts';
 import type { OpenedLocalParts } from './parts/local-parts.ts';
-import type { JobId, PeerId } from '../base/ids.ts';
+import type { JobId } from '../base/ids.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
-import type { Clock } from '../base/clock.ts';
-import type { CallBinder } from '../base/calls/peer-call.ts';
-import type { PeerCalls } from '../peers/peer-calls.ts';
 
 /** What the log of changes and the cached names leave to `src/compat/compat.ts`, which explains each. */
 export interface Translations {
@@ -33,12 +30,6 @@ interface EarlierReleases {
   readonly rules: StateRules;
   /** Orders the jobs whose passes have no numbers, from 0 on. */
   readonly jobPositions: (jobs: ClusterState['jobs']) => (job: JobId) => number | undefined;
-  readonly hostOldGuests: (
-    cluster: ClusterParts,
-    catchUp: () => Promise<boolean>,
-    clock: Clock,
-  ) => void;
-  readonly withOldCopies: (self: PeerId, calls: PeerCalls, bind: CallBinder) => PeerCalls;
   readonly open: (dataDir: string, parts: Parts) => Translations;
 }
 

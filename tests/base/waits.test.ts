@@ -168,7 +168,6 @@ const SCENES: Record<string, readonly [Scene, cause: string, RegExp]> = {
     /8% of the time, or more/,
   ],
   'a peer that hangs': [{ member: 'silent' }, 'peer', /member does not respond/],
-  'an older peer': [{ member: 'old' }, 'unknown', /upgraded/],
   'a peer that has left': [{ guest: asking('gone') }, 'unknown', /no figures of gone/],
   'no reads': [{ mount: activityOf([]) }, 'idle', /no reads/],
 };
@@ -203,7 +202,7 @@ test('waits: the bytes of a mount have the origins of those of its peer, where f
     entry('remote', 0, { amount: 3 }),
     entry('miss', 0, { amount: 2 }),
   ]);
-  t.like(rowOf(...stationsOf({ mount, guest: 'old' })).figures, {
+  t.like(rowOf(...stationsOf({ mount, guest: 'silent' })).figures, {
     bytesPerSecond: 100,
     from: { host: 0, peer: 0, store: 0 },
   });

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { PREVIOUS, unpack } from '../released/releases.ts';
+import { releasesFrom, unpack } from '../released/releases.ts';
 import { requires } from '../support/requires.ts';
 import { sharedByTests } from '../support/shared.ts';
 import { type TempFolder, tempFolder } from '../support/temp-folder.ts';
@@ -31,7 +31,8 @@ sharedByTests(
   async () => {
     if (missing !== undefined) return;
     folder = await tempFolder('installs');
-    unpack(PREVIOUS, [CHART], folder.path);
+    // The guests of the chart 0.4.0 have another account, which they keep through all upgrades.
+    unpack(releasesFrom('d181bcc')[0]!, [CHART], folder.path);
     plane = await ControlPlane.start(folder.path);
     operator = await Operator.at(plane, folder.path);
   },

@@ -19,6 +19,7 @@ export type ReleasedExports = [
       signal?: AbortSignal;
       onNotice?: (text: string) => void;
       explainsTimeouts?: boolean;
+      connectionMaxCount?: number;
     },
     ringload.ClientOptions,
     Required<ringload.ClientOptions>
@@ -37,8 +38,11 @@ export type ReleasedExports = [
       fullDisks?: readonly unknown[];
       openRest?: readonly unknown[];
       snapshotsAtRisk?: readonly unknown[];
+      losses?: readonly unknown[];
+      lossesUncounted?: boolean;
       differences?: readonly unknown[];
       troubles?: readonly unknown[];
+      ailments?: readonly unknown[];
       leaderId?: string;
       placement?: string;
     },
@@ -57,11 +61,14 @@ export type ReleasedExports = [
       limit_exceeded: object;
       payload_too_large: object;
       range_not_satisfiable: object;
+      other_cluster: object;
+      key_reused: object;
       overloaded: object;
       partially_failed: object;
       internal: object;
       not_leader: object;
       no_leader: object;
+      peer_paused: object;
       stale_term: object;
       stale_epoch: object;
       peer_unreachable: object;
@@ -114,13 +121,17 @@ export type ReleasedExports = [
       segmented: boolean;
       part?: number;
       loadedBy?: string;
+      loadNumber?: number;
+      firstNumber?: number;
       afterFree?: number;
       afterChange?: number;
       isDoubted?: boolean;
+      isGuestCopy?: boolean;
       attributes?: readonly unknown[];
       comparison?: string;
       space?: string;
       snapshot?: string;
+      ifMissing?: object;
       replicaCount: number;
       on?: readonly unknown[];
     },
@@ -139,13 +150,17 @@ export type ReleasedExports = [
       segmented: boolean;
       part?: number;
       loadedBy?: string;
+      loadNumber?: number;
+      firstNumber?: number;
       afterFree?: number;
       afterChange?: number;
       isDoubted?: boolean;
+      isGuestCopy?: boolean;
       attributes?: readonly unknown[];
       comparison?: string;
       space?: string;
       snapshot?: string;
+      ifMissing?: object;
       replicaCount: number;
       on?: readonly unknown[];
     },
@@ -164,6 +179,8 @@ export type ReleasedExports = [
       warning?: string;
       storeWaitMs?: number;
       bottleneck?: string;
+      limitingSettings?: readonly unknown[];
+      stalledMs?: number;
       caveats?: readonly unknown[];
       failure?: object;
       createdAtMs: number;
@@ -206,6 +223,7 @@ export type ReleasedExports = [
       self: boolean;
       labels?: readonly unknown[];
       reachable?: boolean;
+      slow?: boolean;
       version?: string;
       startedAtMs?: number;
       capacityBytes?: number;
@@ -219,18 +237,36 @@ export type ReleasedExports = [
   >,
   Gives<
     {
+      jobId: string;
+      state: string;
+      paths: readonly unknown[];
+      fileCount: number;
+      bytes: number;
+      isWhole: boolean;
+      replicaCount: number;
+      on?: readonly unknown[];
+    },
+    ringload.PathLoad,
+    Required<ringload.PathLoad>
+  >,
+  Gives<
+    {
       schedules: object;
       snapshots: object;
       setup: object;
       recovery: object;
+      bench: object;
       renames: object;
+      readers: object;
       mounts: object;
+      clusterId: string | undefined;
       checkWrite: (...values: never) => unknown;
       submit: (...values: never) => unknown;
       plan: (...values: never) => unknown;
       job: (...values: never) => unknown;
       jobOf: (...values: never) => unknown;
       jobs: (...values: never) => unknown;
+      loadsOf: (...values: never) => unknown;
       stop: (...values: never) => unknown;
       retry: (...values: never) => unknown;
       verify: (...values: never) => unknown;

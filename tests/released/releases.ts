@@ -47,6 +47,11 @@ export const RELEASES: readonly Release[] = [
     commit: 'd181bcccdca601b4e531c516cba0db5c6747fead',
     version: '0.4.0',
   },
+  // Cluster state 8, the catalogue's space `$`, the state and the catalogue of a guest.
+  {
+    commit: '7d370f48f8ce39d65a5ef7c52c90c2d110df9197',
+    version: '0.5.0',
+  },
 ];
 
 /** The only release whose peers run in one cluster with those of this build. */

@@ -11,7 +11,7 @@ import { GONE, sizeAt, writableMounts, write } from './writes.ts';
 
 const test = requires(missingFor(PREVIOUS));
 
-test('rolling upgrade: with a secret no read, reload or write fails, at members and at a guest, and a peer can go back until the first load after the upgrade', async (t) => {
+test('rolling upgrade: with a secret no read, reload or write fails, at members and at a guest, and both can go back', async (t) => {
   t.timeout(900_000);
   const released = releasedProgram(PREVIOUS);
   const env = {
@@ -52,7 +52,6 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
   };
   const [first, second, third] = peers as [Peer, Peer, Peer];
 
-  // The versions meet in format 1. The first write takes them to format 7, as a guest would.
   await upgradeUnderLoad(first, DEFAULT_PROGRAM);
   await writeEverywhere();
 
@@ -63,10 +62,10 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
   for (const [peer, program] of [
     [second, DEFAULT_PROGRAM],
     [third, DEFAULT_PROGRAM],
-    // Only the guest has kept the cluster in format 7.
-    [second, released],
-    [second, DEFAULT_PROGRAM],
     [guest, DEFAULT_PROGRAM],
+    // The release opens what a cluster without it has stored.
+    [second, released],
+    [guest, released],
   ] as const) {
     if (peer === guest) await replace(t, guest, program);
     else await upgradeUnderLoad(peer, program);
@@ -88,11 +87,4 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
   await reader.expectUnhurt(t);
   t.is((await currentView(stage)).members.length, 3);
   t.notRegex(stage.cluster.logs(), /too old|protocol_version/);
-
-  // The first load without a peer of the release has begun format 8.
-  await second.stop(60_000);
-  second.program = released;
-  await second.start();
-  t.not((await stage.cluster.waitFor(() => second.exit, 'the release to refuse the data')).code, 0);
-  t.regex(second.logs(), /the cluster uses format 8/);
 });

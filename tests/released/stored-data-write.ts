@@ -21,9 +21,9 @@ await using folder = await tempFolder('stored');
 const written = await onStoredData('write', program, folder.path);
 execFileSync('tar', ['-czf', files.archive, '-C', folder.path, '.']);
 const responses = await onStoredData('read', program, folder.path);
-const { guest, readThrough = {} } = responses;
+const { guest, guestAlone = {}, readThrough = {} } = responses;
 if (guest?.copiedBytes !== 0) throw new Error('the guest has not kept its cache');
-const served = [responses.files, readThrough, guest.files];
+const served = [responses.files, readThrough, guest.files, guestAlone];
 for (const [path, digests] of served.flatMap((each) => Object.entries(each))) {
   if (digests.some((digest) => digest !== written[path]))
     throw new Error(`${path} is not as stored`);

@@ -66,6 +66,12 @@ export interface Answers {
   readonly readThrough?: Answers['files'];
   /** From 0.4.0 on. */
   readonly guest?: GuestOutcome;
+  /** From 0.5.0 on: what the guest serves while no member runs. */
+  readonly guestAlone?: Answers['files'];
+  /** From 0.5.0 on: the records of a loaded path. */
+  readonly loads?: unknown;
+  /** From 0.5.0 on: the response to a repeat of a stored request. */
+  readonly repeated?: { readonly jobId: string };
 }
 
 /** What a guest does on the cache that it has kept. */
@@ -232,6 +238,10 @@ async function write(): Promise<Written> {
     await setRule({ path: `${ROOT}/failed`, priority: 'low', quota: '1GiB' });
     await setRule({ path: `${ROOT}/elsewhere`, freshness: 'always', ttl: '7d' });
 
+    // Files with one copy have a second record, in the space `$` of another member.
+    for (let number = 0; number < 6; number++) put(`single/${number}`, 1_000);
+    await ends(first, (await submitWithKey(first)).jobId, 'SUCCEEDED');
+
     await setRule({ path: `${ROOT}/immutable`, freshness: 'immutable' });
     for (const [key, size] of Object.entries({ ...FOR_GUEST, ...READ_THROUGH })) put(key, size);
     const selected = await first.api.submit({ path: `${ROOT}/for-guest`, on: GUEST_LABEL });
@@ -289,7 +299,12 @@ async function write(): Promise<Written> {
     // One peer is away, so that its data still has what is let go of: it hears of it when it is back.
     put('freed/file', 20_000);
     await load(first, 'freed', 'SUCCEEDED', PEER_COUNT);
+    put('missed/file', 1_000);
+    await load(first, 'missed', 'SUCCEEDED', PEER_COUNT);
     await last.stop();
+    // This load leaves a mark for it in the cluster state.
+    put('missed/file', 1_500);
+    await load(first, 'missed', 'SUCCEEDED');
     await free(first, `${ROOT}/freed`);
     await remove('mounted/unsent/goes');
     // Without a quorum only the journal of the writing peer has this one.
@@ -361,6 +376,14 @@ async function load(
   await ends(peer, jobId, state);
 }
 
+async function submitWithKey({ restUrl }: Peer): Promise<{ jobId: string }> {
+  const body = JSON.stringify({ path: `${ROOT}/single`, replicas: 1 });
+  const headers = { ...HEADERS, 'content-type': 'application/json', 'idempotency-key': 'stored' };
+  const response = await fetch(`${restUrl}/v1/jobs`, { method: 'POST', headers, body });
+  if (!response.ok) throw new Error(`the submit answered ${await response.text()}`);
+  return (await response.json()) as { jobId: string };
+}
+
 async function ends(peer: Peer, jobId: string, state: string): Promise<void> {
   let seen = '';
   const isThere = async (): Promise<boolean> =>
@@ -380,6 +403,7 @@ async function free(peer: Peer, path: string): Promise<void> {
 async function read(): Promise<Answers> {
   const peers = peersOf(NO_STORE);
   const found = await summaryTimes();
+  const guestAlone = existsSync(join(GUEST_DATA, 'guest-state.json')) && (await readAtLoneGuest());
   try {
     for (const peer of peers) await peer.start();
     for (const peer of peers) await peer.waitReady(DEADLINE_MS);
@@ -399,6 +423,11 @@ async function read(): Promise<Answers> {
       ...(existsSync(RUN_CACHE) && {
         snapshots: await peers[0]!.api.json('GET', `/v1/snapshots?path=${SNAPSHOTS}`),
         run: await runJob(),
+      }),
+      ...(guestAlone && {
+        guestAlone,
+        loads: await peers[0]!.api.json('GET', `/v1/loads?path=${ROOT}/single`),
+        repeated: await submitWithKey(peers[1]!),
       }),
     };
   } finally {
@@ -433,6 +462,24 @@ async function untilFilled(guest: Peer): Promise<void> {
   });
 }
 
+function selectedAt(guest: Peer): Promise<Answers['files']> {
+  return digestsAt(
+    [guest],
+    Object.keys(FOR_GUEST).map((key) => `${ROOT}/${key}`),
+  );
+}
+
+async function readAtLoneGuest(): Promise<Answers['files']> {
+  const guest = peerOf(PEER_COUNT, NO_STORE);
+  try {
+    await guest.start();
+    await untilFilled(guest);
+    return await selectedAt(guest);
+  } finally {
+    await guest.stop();
+  }
+}
+
 async function readAtGuest(): Promise<GuestOutcome> {
   const guest = peerOf(PEER_COUNT, NO_STORE);
   const sumOf = async (series: string): Promise<number> =>
@@ -452,10 +499,7 @@ async function readAtGuest(): Promise<GuestOutcome> {
     await untilFilled(guest);
     // Only the selection in the cluster state makes it keep them.
     await untilCounted('guest_selected_bytes{state="kept"}');
-    const files = await digestsAt(
-      [guest],
-      Object.keys(FOR_GUEST).map((key) => `${ROOT}/${key}`),
-    );
+    const files = await selectedAt(guest);
     await untilCounted('read_bytes_total');
     return {
       files,
@@ -510,10 +554,7 @@ async function setupOf(peer: Peer): Promise<NonNullable<Answers['setup']>> {
   return { schedules, applied: JSON.parse(applied), listings };
 }
 
-type Settled = Omit<
-  Answers,
-  'summaries' | 'access' | 'setup' | 'snapshots' | 'run' | 'readThrough' | 'guest'
->;
+type Settled = Omit<Answers, 'summaries'>;
 
 /** When all members are up and have put their copies in order, and answers no longer change. */
 async function settledAnswers(peers: readonly Peer[]): Promise<Settled> {

@@ -154,8 +154,6 @@ class Peers:
         sent = {**self._headers, **(headers or {})}
         if method not in ("GET", "HEAD"):
             sent.setdefault("Idempotency-Key", str(uuid.uuid4()))
-            # Only peers of 0.4.0 read it, which know no keys.
-            sent["X-Ringload-Timeout-Ms"] = str(round(READ_TIMEOUT_S * 1000))
         if data is not None:
             sent["Content-Type"] = "application/json"
         failure: RingloadError | None = None

@@ -7,7 +7,6 @@ import { call, type BoundCalls } from '../../base/calls/peer-call.ts';
 import type { Clock } from '../../base/clock.ts';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { SharedResults } from '../../base/collections/shared-results.ts';
-import { toRingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { entriesOf, sumOf, type Activity } from '../../base/waits/activity.ts';
 import type { PathState, Station, Surroundings } from '../../base/waits/cause.ts';
@@ -49,8 +48,6 @@ export interface ReaderServiceOptions {
   /** Those that follow this member. */
   readonly guests: () => readonly Addressed[];
   readonly silentGuests: (sinceMs: number) => readonly string[];
-  /** Those of the whole cluster. */
-  readonly allGuests: () => Promise<readonly Addressed[]>;
   readonly stateOf: (path: string) => PathState;
   readonly troubles: () => Pick<Told, 'failingStores' | 'leftOutBytes'>;
   readonly clock: Clock;
@@ -152,14 +149,9 @@ export class NodeReaderService implements ReaderService {
     });
   }
 
-  async #askMembers(span: Span): Promise<Told[]> {
-    const { calls, members, allGuests } = this.#options;
-    const told = await askEach(members(), 'member', (id) => calls.ofMember.askTogether(id, span));
-    if (!told.some(({ kind, activity }) => kind === 'member' && activity === 'old')) return told;
-    // An older member does not ask its guests.
-    const names = new Set(told.map(({ name }) => name));
-    const others = (await allGuests()).filter(({ address }) => !names.has(address));
-    return [...told, ...others.map((guest) => toldOf(guest, 'guest', 'old'))];
+  #askMembers(span: Span): Promise<Told[]> {
+    const { calls, members } = this.#options;
+    return askEach(members(), 'member', (id) => calls.ofMember.askTogether(id, span));
   }
 
   #around(stations: readonly Told[], viewer: Principal): Surroundings {
@@ -181,12 +173,7 @@ async function askEach(
   kind: Station['kind'],
   ask: (id: PeerId) => Promise<readonly Told[]>,
 ): Promise<Told[]> {
-  const responses = peers.map((peer) =>
-    ask(peer.id).catch((thrown: unknown) => {
-      const isOld = toRingloadError(thrown).code === 'method_not_allowed';
-      return [toldOf(peer, kind, isOld ? 'old' : 'silent')];
-    }),
-  );
+  const responses = peers.map((peer) => ask(peer.id).catch(() => [toldOf(peer, kind, 'silent')]));
   return (await Promise.all(responses)).flat();
 }
 

@@ -14,8 +14,6 @@ export const INHERIT_HEADER = 'x-ringload-inherit';
 export const ANY_ETAG_HEADER = 'x-ringload-any-etag';
 /** Of a request for a change that the log decides: the same text in all its attempts. */
 export const KEY_HEADER = 'Idempotency-Key';
-/** The milliseconds after which a client stops waiting for a change. Only peers of 0.4.0 read it. */
-export const TIMEOUT_HEADER = 'x-ringload-timeout-ms';
 /** Of a response. `true`: the store has the write, but the log of changes does not have it yet. */
 export const UNORDERED_HEADER = 'x-ringload-unordered';
 

@@ -20,8 +20,8 @@ export interface Station {
   readonly kind: 'fuse' | 'guest' | 'member';
   /** `host:/directory`, or the address of a peer. */
   readonly name: string;
-  /** `silent`: it has not responded. `old`: its release, or that of its upstream member, does not measure waits. */
-  readonly activity: Activity | 'silent' | 'old';
+  /** `silent`: it has not responded. */
+  readonly activity: Activity | 'silent';
   /** Of a guest: the bytes of its selected files that it has no room for. */
   readonly leftOutBytes?: number | undefined;
 }
@@ -61,7 +61,7 @@ export function waitShareOf({ waitMs, spanMs }: Activity): number {
 export function judge(station: Station, around: Surroundings): { cause: Cause; sentence: string } {
   const { kind, name, activity } = station;
   if (typeof activity === 'string')
-    return { cause: 'unknown', sentence: `${name} ${lackOf(activity)}.` };
+    return { cause: 'unknown', sentence: `${name} does not respond.` };
   const [read] = entriesOf(activity, 'read');
   if (!read && entriesOf(activity, 'hit').length === 0)
     return { cause: 'idle', sentence: `${name} ${around.isPast ? 'had' : 'has'} no reads.` };
@@ -128,8 +128,7 @@ function peerReason(
   const { kind, name, activity, leftOutBytes } = around.peerAt(asked.subject) ?? {};
   if (kind === undefined || name === undefined || activity === undefined)
     return unknown(`there are no figures of ${asked.subject || 'its peers'}`, asked);
-  if (activity === 'silent') return ['peer', `${name} ${lackOf(activity)}. Run: ringload doctor`];
-  if (activity === 'old') return unknown(`${name} ${lackOf(activity)}`, asked);
+  if (activity === 'silent') return ['peer', `${name} does not respond. Run: ringload doctor`];
   const leastMs = (EXPLAINING_SHARE * asked.waitMs * activity.spanMs) / reader.activity.spanMs;
   // A FUSE mount is a client of its peer. A peer only asks for what the other one has.
   const reads = reader.kind === 'fuse' ? entriesOf(activity, 'read', asked.directory) : [];
@@ -204,10 +203,6 @@ function cpuReason(name: string): Reason {
 
 function unknown(known: string, entry: Entry): Reason {
   return ['unknown', `the cause is not known; ${known}. ${command('bench', entry)}`];
-}
-
-function lackOf(activity: 'silent' | 'old'): string {
-  return activity === 'old' ? 'reports no waits until the cluster is upgraded' : 'does not respond';
 }
 
 function cpuShareOf({ cpuMs, spanMs }: Activity): number {

@@ -12,7 +12,6 @@ import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { CpuSample } from '../../base/stall-watch.ts';
 import type { ClusterState } from '../state/cluster-state.ts';
-import { LOADS_FORMAT } from '../state/records/changes.ts';
 import { isSlow, type Member, type Slowness } from '../state/records/member.ts';
 import { holdersNameOf } from '../state/sole-records.ts';
 import type { Proposer } from './consensus/proposer.ts';
@@ -24,7 +23,7 @@ export interface SlowMembersOptions {
   readonly calls: Pick<MemberCalls, 'cpuWanted' | 'cpuReport'>;
   readonly state: () => ClusterState;
   readonly leader: () => PeerId | undefined;
-  readonly proposer: Pick<Proposer, 'commitAsLeader' | 'isReadByAll'>;
+  readonly proposer: Pick<Proposer, 'commitAsLeader'>;
   /** Whether this peer's repair has nothing left to do under the current ring. */
   readonly isRepaired: () => boolean;
   readonly peerPatienceMs: number;
@@ -139,9 +138,8 @@ export class SlowMembers {
   }
 
   async #commit({ id, generation }: Member, slow: Slowness | undefined): Promise<void> {
-    const { state, proposer } = this.#options;
-    if (state().format >= LOADS_FORMAT || (await proposer.isReadByAll(LOADS_FORMAT)))
-      await proposer.commitAsLeader({ kind: 'member.slow', id, generation, ...(slow && { slow }) });
+    const { proposer } = this.#options;
+    await proposer.commitAsLeader({ kind: 'member.slow', id, generation, ...(slow && { slow }) });
   }
 }
 

@@ -34,7 +34,7 @@ export const FIRST_FORMAT = 1;
 export const CLUSTER_FORMAT = 8;
 
 /** The oldest release that runs in one cluster with this version, and the newest format that it reads. */
-export const PREVIOUS_RELEASE = { version: '0.4.0', format: 7 } as const;
+export const PREVIOUS_RELEASE = { version: '0.5.0', format: 8 } as const;
 
 /** The first format with labels of members, and with copies on selected peers. */
 export const COPIES_FORMAT = 5;

@@ -3,14 +3,10 @@ import { Compat, type CompatOptions } from '../compat.ts';
 import { OLD_RULES } from '../old-log.ts';
 import { openOldFiles } from './old-files.ts';
 import { jobPositions } from '../old-loads.ts';
-import { hostOldGuests } from '../old-guests.ts';
-import { withOldCopies } from '../old-copies.ts';
 
 export const COMPAT = {
   rules: OLD_RULES,
   jobPositions,
-  hostOldGuests,
-  withOldCopies,
   open: (dataDir: string, parts: Omit<CompatOptions, 'files'>): Compat =>
     new Compat({ ...parts, files: openOldFiles(dataDir, parts.logger) }),
 };

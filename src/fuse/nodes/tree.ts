@@ -32,7 +32,6 @@ import { retried } from '../../client/retried.ts';
 import { MINOR } from '../kernel/protocol.ts';
 import type { Counters, KernelFacts, FuseSettings } from '../settings.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
-import { asRead } from './earlier-pages.ts';
 import { Refetched } from './refetched.ts';
 
 export interface TreeOptions {
@@ -343,8 +342,7 @@ export class Tree {
   async #askForPage(directory: Node, after: string | undefined, stamp: Stamp): Promise<KeptPage> {
     const { client, table, counters } = this.#options;
     const listed = await client.children({ path: directory.path, after, limit: PAGE_COUNT });
-    const { next, isCached } = listed;
-    const files = await asRead(client, directory.path, listed.files, (path) => this.#stat(path));
+    const { files, next, isCached } = listed;
     const paths = new Set(files.map(({ path }) => path));
     for (const path of listed.directories) {
       // A file with the name of the directory would be on an earlier page.

@@ -113,8 +113,6 @@ export interface TaskOptions extends Copies {
    * Absent: no fetch is followed.
    */
   readonly followMinBytes?: number;
-  /** Only owners of 0.4.0 read it: without it they never report {@link TaskResult.isReplacing}. */
-  readonly switchesRecords?: true;
   /** No loaded data may be evicted for these segments. */
   readonly isSparing?: true;
   /** A second owner gets a spare copy, although the load has one. */

@@ -10,7 +10,7 @@ import { pollUntil, type Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
-import { DRIFT_MAX_SHARE, GRANT_MS, onNewMounts } from './lease-grants.ts';
+import { DRIFT_MAX_SHARE, GRANT_MS } from './lease-grants.ts';
 import type { Grant, ReadLease } from './read-lease.ts';
 
 /** How long a guest's request waits for the lease of its host. */
@@ -21,7 +21,7 @@ export interface GuestLeasesOptions {
   readonly host: {
     unknownUntilMs: number;
     noteLease(guest: PeerId, forMs: number): void;
-    untilHoldersKnow(allUntilMs: number): Promise<void>;
+    untilHoldersKnow(): Promise<void>;
   };
   /** Whether the cluster has ever had a guest. */
   readonly mayHaveGuests: () => boolean;
@@ -33,9 +33,7 @@ export interface GuestLeasesOptions {
 export function shareLease(options: GuestLeasesOptions): void {
   const { call, host, mayHaveGuests, lease, changes, clock } = options;
   host.unknownUntilMs = clock.nowMs() + GRANT_MS;
-  let allUntilMs = -Infinity;
-  onNewMounts(changes, () => (allUntilMs = clock.nowMs() + GRANT_MS));
-  lease.afterApplied = () => (mayHaveGuests() ? host.untilHoldersKnow(allUntilMs) : undefined);
+  lease.afterApplied = () => (mayHaveGuests() ? host.untilHoldersKnow() : undefined);
   call.handle(async (_, guest) => {
     lease.want();
     await pollUntil(clock, WAIT_MS, () => lease.leftMs > 0);

@@ -73,7 +73,6 @@ export class LeaseGrants {
       ledTerm = term;
       grantToAll();
     });
-    onNewMounts(changes, grantToAll);
     calls.changesLease.handle(async (_, from) => {
       if (options.isSlow(from))
         throw new RingloadError('overloaded', 'a slow member gets no lease');
@@ -135,14 +134,4 @@ export class LeaseGrants {
       await sleep(clock, Math.min(RETRY_MS, Math.ceil(leftMs())));
     }
   }
-}
-
-/** A peer of 0.4.0 whose own settings refuse writes on a mount serves it without a lease until the first write. */
-export function onNewMounts(changes: ChangesInForce, listener: () => void): void {
-  let { mounts } = changes.log;
-  changes.onChange(() => {
-    if (mounts === changes.log.mounts) return;
-    if (changes.log.mounts.some((mount) => !mounts.includes(mount))) listener();
-    ({ mounts } = changes.log);
-  });
 }

@@ -24,8 +24,6 @@ import {
 } from '../../versions/loads/other-holders.ts';
 import type { PassNumber } from '../../versions/loads/pass-number.ts';
 import type { Reload } from '../../versions/loads/reloaded-bytes.ts';
-import { readsFormat } from '../../cluster/state/cluster-format.ts';
-import { LOADS_FORMAT } from '../../cluster/state/records/changes.ts';
 
 export interface RemovalLinkOptions extends Omit<OtherHoldersOptions, 'placement'> {
   readonly calls: OtherHoldersOptions['calls'] & {
@@ -90,12 +88,9 @@ export class RemovalLink implements Caches {
   }
 
   async dropOutdated(reload: Reload): Promise<readonly PeerId[]> {
-    const { calls, ring, state } = this.#options;
+    const { calls, ring } = this.#options;
     const { members, isReachable } = ring.readPlacement();
-    const asked = members.filter((peer) => {
-      const member = state.current.members.get(peer);
-      return isReachable(peer) && member && readsFormat(member, LOADS_FORMAT);
-    });
+    const asked = members.filter(isReachable);
     return [...this.unreachable(), ...(await calls.reloadEnded.askAll(asked, reload)).failed];
   }
 

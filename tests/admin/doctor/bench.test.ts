@@ -170,10 +170,7 @@ test('bench: a host that hangs and one of an earlier release are named, and dela
   const { clock, world, handlers, run } = open(5);
   handlers.delete('h1 bench.hold');
   const { rows, failures } = await clock.until(run(0, undefined, () => void world.hung.add('h3')));
-  t.regex(
-    failures.join('\n'),
-    /^h1: its release has no bench.*\nh3: store: not done within \d+ ms$/,
-  );
+  t.regex(failures.join('\n'), /^h1: it is starting\nh3: store: not done within \d+ ms$/);
   t.deepEqual(
     rows
       .at(-1)

@@ -32,7 +32,7 @@ function clusterOf(
       request: (to, type, payload) => {
         asked.push(to);
         if (to === 'hung') throw new RingloadError('deadline_exceeded', 'late');
-        if (to === 'old') throw new RingloadError('method_not_allowed', 'unknown');
+        if (to === 'starting') throw new RingloadError('method_not_allowed', 'unknown');
         return handlers.get(`${to} ${type}`)!(peerId(name), payload);
       },
     };
@@ -45,7 +45,6 @@ function clusterOf(
       book: { recent: activity, total: activity },
       members: () => members.map(addressed),
       guests: () => (name === 'a' ? guests.map(addressed) : []),
-      allGuests: () => Promise.resolve([...guests, 'of-old'].map(addressed)),
       stateOf: () => 'not-loaded',
       clock,
     });
@@ -64,17 +63,17 @@ test('readers: among 500 guests the one that waits comes first, and two viewers 
   t.is(lines[22], '12:00:00  0 FUSE mounts, 500 guests, 2 members: 1 waiting; 485 not shown');
 });
 
-test('readers: with silent or older peers, it is not said that nobody waits', async (t) => {
+test('readers: with silent or starting peers, it is not said that nobody waits', async (t) => {
   t.regex((await clusterOf(['a', 'b'], []).a.view(ANYONE)).sentence, /^Nobody waits/);
   t.regex(
     (await clusterOf(['a', 'host'], []).a.view(ANYONE)).sentence,
     /vanished does not respond/,
   );
-  const { sentence, readers } = await clusterOf(['a', 'hung', 'old'], []).a.view(ANYONE);
+  const { sentence, readers } = await clusterOf(['a', 'hung', 'starting'], []).a.view(ANYONE);
   t.regex(sentence, /^It is not known/);
   t.deepEqual(
     readers.flatMap(({ name, figures }) => (figures ? [] : name)),
-    ['old', 'hung', 'of-old'],
+    ['hung', 'starting'],
   );
 });
 

@@ -64,8 +64,9 @@ requires(OLD.map(missingFor).find(Boolean))(
 
     // One member skips a release. It refuses each of the others, and these go on.
     await startAs(early, DEFAULT_PROGRAM);
-    for (const at of OLD.keys()) {
-      const said = `peer ${cluster.peers[at]!.advertisedAddress} runs a release before 0.4.0, which is too old`;
+    for (const [at, { version }] of OLD.entries()) {
+      const told = version < '0.4.0' ? 'a release before 0.4.0' : version;
+      const said = `peer ${cluster.peers[at]!.advertisedAddress} runs ${told}, which is too old`;
       await early.waitForLog(new RegExp(`${said}.*${ADVICE}`));
     }
     await cluster.waitFor(

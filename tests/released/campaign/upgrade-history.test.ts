@@ -26,7 +26,7 @@ requires(missingFor(PREVIOUS))(
 );
 
 requires(missingFor(PREVIOUS))(
-  `rolling upgrade: loads stay true while the store changes, also for a member that misses the first one in the new format (seed ${SEED})`,
+  `rolling upgrade: loads stay true while the store changes, also for a member that misses two of them before its upgrade (seed ${SEED})`,
   async (t) => {
     t.timeout(600_000);
     await using scene = await ProcessScene.open('steady', {
@@ -44,7 +44,7 @@ requires(missingFor(PREVIOUS))(
       await reload();
       await reloads.strike('stop', peer.index);
       if (peer === scene.cluster.peers.at(-1)) {
-        // The first load waits until the member is down, which lets the second switch the format.
+        // The first load waits until the member is down, and the second begins without it.
         await reload();
         await reload();
       }

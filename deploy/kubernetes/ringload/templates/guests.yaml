@@ -172,8 +172,8 @@ spec:
             - |
               {{- include "ringload.guestSettings" . | include "ringload.listen" | nindent 14 }}
               {{- if not (hasKey (include "ringload.guestSettings" . | fromYaml).cache "keepFreePercent") }}
-              # Kubelet evicts pods when less than 15 % of its disk is free. An image of 0.4 refuses this setting.
-              case $(ringload --version) in 0.4.*) ;; *) export RINGLOAD_CACHE_KEEP_FREE_PERCENT="${RINGLOAD_CACHE_KEEP_FREE_PERCENT:-20}";; esac
+              # Kubelet evicts pods when less than 15 % of its disk is free.
+              export RINGLOAD_CACHE_KEEP_FREE_PERCENT="${RINGLOAD_CACHE_KEEP_FREE_PERCENT:-20}"
               {{- end }}
               {{- if .Values.secrets.tls }}
               # A certificate cannot name the addresses of all pods, but it can name their domain.

@@ -76,11 +76,8 @@ export class BenchRun {
         this.#peers.add(peer);
         return { address: peer.address, ...facts };
       }
-      const isOld = facts.code === 'method_not_allowed';
-      this.#failures.add(
-        isOld ? 'its release has no bench, or it is starting' : 'it does not respond',
-        peer,
-      );
+      const isStarting = facts.code === 'method_not_allowed';
+      this.#failures.add(isStarting ? 'it is starting' : 'it does not respond', peer);
       return [];
     });
     const { plan, listers } = await this.#list(hosts);

@@ -16,6 +16,7 @@ import {
   formatNeededBy,
   formatWantedBy,
   membersHolding,
+  PREVIOUS_RELEASE,
   startsOf,
 } from '../../state/cluster-format.ts';
 import type { ClusterState } from '../../state/cluster-state.ts';
@@ -161,7 +162,7 @@ export class Proposer {
       await this.#useFormat(SHARES_FORMAT, deadlineMs);
     }
     const wanted = formatWantedBy(command);
-    if (state().format < wanted && (await this.isReadByAll(wanted)))
+    if (state().format < wanted && (await this.#isReadByAll(wanted)))
       await this.#useFormat(wanted, deadlineMs);
     for (const preparer of this.preparers) {
       const preparing = preparer.prepare(command);
@@ -173,7 +174,8 @@ export class Proposer {
     return result;
   }
 
-  async isReadByAll(format: number): Promise<boolean> {
+  async #isReadByAll(format: number): Promise<boolean> {
+    if (format <= PREVIOUS_RELEASE.format) return true;
     const isHeld = (): boolean => membersHolding(this.#options.state(), format).length > 0;
     return !isHeld() && !(await this.hasOldGuests()) && !isHeld();
   }

@@ -60,8 +60,6 @@ interface Guest {
 export class GuestHost {
   /** Until then the guests of this peer's last process may have leases. */
   unknownUntilMs = -Infinity;
-  /** Resolves with further fields of the response, for guests of an earlier release. */
-  beforeNews: ((request: FollowRequest, guest: PeerId) => Promise<object>) | undefined;
   readonly #options: GuestHostOptions;
   readonly #tail: LogTail;
   /** By address: when a guest was forgotten that had not said that it leaves. */
@@ -109,14 +107,11 @@ export class GuestHost {
     this.#keep(id, guest);
   }
 
-  /**
-   * Resolves when each guest has applied what this member has, or its lease has ended.
-   * @param allUntilMs until then every guest counts as a holder
-   */
-  async untilHoldersKnow(allUntilMs = -Infinity): Promise<void> {
+  /** Resolves when each guest has applied what this member has, or its lease has ended. */
+  async untilHoldersKnow(): Promise<void> {
     const { state, clock } = this.#options;
     if (!state.current.guests) return;
-    await this.#untilApplied(allUntilMs);
+    await this.#untilApplied();
     const unknownMs = Math.ceil(this.unknownUntilMs - clock.nowMs());
     if (unknownMs > 0) await sleep(clock, unknownMs);
   }
@@ -166,13 +161,12 @@ export class GuestHost {
     Object.assign(guest, { facts, index });
     this.#keep(id, guest);
     wakeAll(guest.waiting);
-    const further = await this.beforeNews?.(request, id);
     if (known && mayHold && index >= this.#index) await nextWake(clock, HOLD_MS, this.#held);
     const tail = this.#tail.after(index);
     const { term, voters, leaderId } = consensus.status();
     const end = tail?.hasMore ? tail.entries?.at(-1)?.[0] : undefined;
     const news = { term, voters, hasMore: true, ...tail, index: end ?? this.#index };
-    return { ...news, ...(hearsLeader() && { leaderId }), ...further };
+    return { ...news, ...(hearsLeader() && { leaderId }) };
   }
 
   #keep(id: PeerId, guest: Guest): void {
@@ -194,11 +188,11 @@ export class GuestHost {
   }
 
   /** A lease that a guest gets after the call does not count, since it comes with these entries */
-  async #untilApplied(allUntilMs: number): Promise<void> {
+  async #untilApplied(): Promise<void> {
     const { clock } = this.#options;
     const { last } = this.#tail;
     const wait = async ([id, guest]: readonly [PeerId, Guest]): Promise<void> => {
-      const untilMs = Math.max(allUntilMs, guest.leaseUntilMs);
+      const untilMs = guest.leaseUntilMs;
       while (guest.index < last && this.#guests.get(id) === guest) {
         const leftMs = untilMs - clock.nowMs();
         if (leftMs <= 0) return;

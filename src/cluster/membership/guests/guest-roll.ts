@@ -54,8 +54,6 @@ export interface GuestRollOptions {
 export class GuestRoll {
   /** Labels that guests may have, by the settings of this peer. */
   declared: readonly string[] = [];
-  /** A further wait of a load, for guests of an earlier release. */
-  afterFirstRound: ((silent: readonly PeerId[], signal: StopSignal) => Promise<void>) | undefined;
   readonly #options: GuestRollOptions;
   #silentTicks = new Map<PeerId, number>();
   #timer: Timer | undefined;
@@ -157,7 +155,6 @@ export class GuestRoll {
       const awaited = open.slice(0, NAMED_MAX_COUNT).map(({ address }) => address);
       onTally({ awaited, ...tallyOf(guests, fills) });
       const { responses, failed } = await calls.load.askAll(this.#hosts(), round);
-      if (open === guests) await this.afterFirstRound?.(failed, signal);
       const told = new Map([...responses.values()].flat().map((fill) => [fill.id, fill]));
       const isAnyUnheard = failed.length > 0 || [...state.current.members.values()].some(isSlow);
       const absentMaxMs = isAnyUnheard ? ABSENT_MS.unanswered : ABSENT_MS.answered;

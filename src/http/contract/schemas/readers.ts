@@ -19,7 +19,7 @@ export const reader = named('Reader', {
         'bytes a second, by their origin, as far as that is known',
       ),
     }),
-    'absent if the peer does not respond, or is too old',
+    'absent if the peer does not respond',
   ),
   cause: described(text, CAUSES.join(', ')),
   sentence: described(text, 'the cause and the remedy, for people'),

@@ -88,7 +88,6 @@ export function openReaders(
       [...state.current.members.values()].filter((it) => !['down', 'left'].includes(it.state)),
     guests: () => guests.host?.list() ?? [],
     silentGuests: (sinceMs) => guests.host?.silentSince(sinceMs) ?? [],
-    allGuests: () => guests.roll.list(),
     stateOf,
     troubles: () => ({
       failingStores: local.health

@@ -24,7 +24,6 @@ import { EARLIER_RELEASES } from '../../earlier-releases.ts';
 import { addressesBehind } from '../../../cluster/membership/io/join-names.ts';
 import { visitCluster } from './visit-cluster.ts';
 import { openStateFile } from '../../../guests/io/state-file.ts';
-import { catchUp } from '../../../admin/services/catch-up.ts';
 import { hostAndPort } from '../../../base/text/host-port.ts';
 
 type Context = NodeOptions & {
@@ -79,8 +78,6 @@ export async function openClusterParts(context: Context): Promise<OpenedCluster>
     stateFile: openStateFile(dataDir, context.logger),
     state,
   });
-  const { clock } = context.local;
-  EARLIER_RELEASES?.hostOldGuests(parts, () => catchUp({ ...parts, clock }), clock);
   const { roll } = parts.guests;
   roll.declared = config.cluster.guestLabels;
   context.reloads.add('labels of guests', ['cluster.guestLabels'], (next) => {

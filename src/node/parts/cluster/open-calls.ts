@@ -6,7 +6,6 @@ import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import { PEER_CALLS } from '../../../peers/peer-calls.ts';
 import { ChangesInForce } from '../../../versions/changes-in-force.ts';
 import { judgedCalls } from '../../../versions/loads/judged-calls.ts';
-import { EARLIER_RELEASES } from '../../earlier-releases.ts';
 
 export function openCalls(
   self: PeerId,
@@ -14,7 +13,6 @@ export function openCalls(
   bindCalls: CallBinder,
 ): Pick<ClusterParts, 'calls' | 'changes'> {
   const changes = new ChangesInForce(self, state, compileFilters);
-  const bound = bindCalls(PEER_CALLS);
-  const calls = EARLIER_RELEASES?.withOldCopies(self, bound, bindCalls) ?? bound;
+  const calls = bindCalls(PEER_CALLS);
   return { changes, calls: { ...calls, ...judgedCalls(self, calls, changes) } };
 }
