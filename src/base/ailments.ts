@@ -11,6 +11,7 @@ type AilmentKind =
   | 'disk_hangs'
   | 'disk_full'
   | 'disk_emptied'
+  | 'disk_oversize'
   | 'store_hangs'
   | 'member_slow'
   | 'guest_stalled';

@@ -30,6 +30,7 @@ import { openLocalParts } from './parts/local-parts.ts';
 import { openMountParts } from './parts/stores/mount-parts.ts';
 import { forgetCluster } from '../cluster/membership/io/identity.ts';
 import type { NodeOptions } from './node-options.ts';
+import { isBack } from '../admin/services/start-sync.ts';
 import { ReadLink } from '../read/engine/sources/read-link.ts';
 import { openOnceParts } from './parts/write/once-parts.ts';
 import { openRenameParts } from './parts/write/rename-parts.ts';
@@ -231,7 +232,16 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   closer.add('bandwidth leases', () => leases.close());
   const { follower } = cluster.guests;
   void local.cache.readRest().then(() => {
-    if (!follower) releaseEndedJobLeases(local.cache, state.current);
+    if (follower) return;
+    releaseEndedJobLeases(local.cache, state.current);
+    // The stored state lacks the pins that were made while this member was away.
+    const shrinkIfBack = (): void => {
+      if (!isBack(state.current, announcement)) return;
+      unsubscribe();
+      local.cache.disks.allowShrinking();
+    };
+    const unsubscribe = state.onChange(shrinkIfBack);
+    shrinkIfBack();
   });
   const announcer = new Announcer({ ...cluster, clock: local.clock, logger });
   announcer.start();

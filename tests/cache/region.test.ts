@@ -70,7 +70,7 @@ test('regions: a set of 50 TB on a small disk is shelved and copied', (t) => {
   const { set, regions } = newSet(200_000);
   set.shelve(regions.slice(10));
   const copy = set.copy();
-  t.deepEqual([copy.free.length, copy.shelvedCount], [10, 199_990]);
+  t.deepEqual([copy.free.length, copy.lackingCount], [10, 199_990]);
 });
 
 const choose = (set: RegionSet, leased: (region: Region) => number, space = 1000) =>

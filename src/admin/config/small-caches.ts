@@ -15,7 +15,7 @@ export function regionSizeFor(capacityBytes: number): number {
 
 /**
  * The sizes that the directories have room for. A size that is set stays, and
- * so does a default that fits any directory, because a directory is emptied when its regions change size.
+ * so does a default that fits any directory, because a change of the size evicts all that is not protected.
  */
 export function sizesOfSmallCache(
   { cache, load }: Pick<ParsedConfig, 'cache' | 'load'>,
@@ -46,7 +46,7 @@ export function unusableRoomOf(
   const usableBytes = (Math.floor(capacityBytes / regionSizeBytes) - 1) * regionSizeBytes;
   if (usableBytes >= USABLE_MIN_SHARE * capacityBytes) return undefined;
   const smallerBytes = regionSizeFor(capacityBytes);
-  const setting = `, or set --cache-region-size-bytes ${smallerBytes / MIB}MiB, which empties the cache once`;
+  const setting = `, or set --cache-region-size-bytes ${smallerBytes / MIB}MiB, which once evicts all that is not pinned or in a snapshot`;
   return {
     reason: `it holds ${formatSize(usableBytes)} of its ${formatSize(capacityBytes)}, because it consists of whole cache files of ${formatSize(regionSizeBytes)}, and one stays free`,
     remedy: `make it larger${smallerBytes >= segmentSizeBytes ? setting : ''}`,

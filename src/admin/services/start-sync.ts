@@ -30,6 +30,15 @@ export interface StartSyncOptions {
   readonly patienceMs: number;
 }
 
+/** Whether the member has applied all that was decided before its start. */
+export function isBack(
+  { members }: ClusterState,
+  { id, generation }: StartSyncOptions['announcement'],
+): boolean {
+  const own = members.get(id);
+  return (own?.state === 'up' || own?.state === 'draining') && own.generation === generation;
+}
+
 export class StartSync {
   readonly #options: StartSyncOptions;
   /** When a probe last found a leader, or a reason to distrust the revision; at first, the start. */
@@ -50,9 +59,7 @@ export class StartSync {
   #lag(): string | undefined {
     const { announcement, state, leader, network, clock, patienceMs, revision } = this.#options;
     const { members } = state();
-    const own = members.get(announcement.id);
-    const isHeard = own?.state === 'up' || own?.state === 'draining';
-    if (isHeard && own.generation === announcement.generation) return undefined;
+    if (isBack(state(), announcement)) return undefined;
     const isLed = leader() !== undefined;
     const isLinked = [...members.keys()].some((id) => network.linkTo(id)?.connected === true);
     if (isLed || !(isLinked || revision.isProven())) {

@@ -1,4 +1,4 @@
-/** Looks after the disks of a cache: watches their health, and keeps their free share free. */
+/** Looks after the disks of a cache: watches their health, and keeps the cache within its room. */
 import type { Ailments } from '../../base/ailments.ts';
 import type { Clock } from '../../base/clock.ts';
 import { EVICTABLE } from '../index/retention.ts';
@@ -32,8 +32,11 @@ export class DiskCare {
     this.#options = options;
   }
 
-  /** From now on, the directories give room back when their disks lack the free share. */
-  keepSharesFree({ hasAllLeases, onGrown }: ShareListener = {}): void {
+  /**
+   * From now on, directories shrink that exceed their size, or whose disks lack the free share. Call it
+   * when the peer knows what is protected.
+   */
+  allowShrinking({ hasAllLeases, onGrown }: ShareListener = {}): void {
     const { parts, places, policy } = this.#options;
     for (const directory of parts.directories) {
       const { room } = directory;
@@ -43,11 +46,11 @@ export class DiskCare {
         giveBack: (region) => directory.giveBack(region),
       };
       if (onGrown) room.onGrown = onGrown;
-      room.shrink = async () => {
+      room.shrink = async (misfit) => {
         if (this.#isClosed) return 'busy';
         policy.findIdle();
         // The directory has counted the error.
-        return places.shrink(directory, request).catch(() => 'busy' as const);
+        return places.shrink(directory, request, misfit).catch(() => 'busy' as const);
       };
     }
   }

@@ -70,8 +70,12 @@ export class DiskWatch {
 
   #report(): void {
     const { directory, ailments, onChange } = this.#options;
-    const ailment = directory.health.ailment(directory.room.shortage);
-    ailments.report(directory.files.directoryPath, ailment ? [ailment] : []);
+    const { health, room, files } = directory;
+    const found = [health.ailment(room.shortage), health.oversize(room.keptExcessBytes)];
+    ailments.report(
+      files.directoryPath,
+      found.flatMap((each) => each ?? []),
+    );
     if (this.#isOut === (directory.state !== 'ok')) return;
     this.#isOut = !this.#isOut;
     onChange();

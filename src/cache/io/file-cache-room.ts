@@ -144,10 +144,10 @@ export class FileCacheRoom {
     }
     const sets = directories.filter(({ state }) => state === 'ok').map(({ set }) => set);
     const usable = sets
-      .flatMap((set) => set.regions)
+      .flatMap((set) => set.regions.filter((region) => !set.misfits.has(region)))
       .filter(({ state }) => state !== 'shelved' && state !== 'abandoned');
     return {
-      regionSizeBytes: regions[0]?.sizeBytes ?? 0,
+      regionSizeBytes: directories[0]?.set.regionSizeBytes ?? 0,
       regions: usable.flatMap(({ slot }) => bySlot[slot] ?? []),
       // One is for moves, and one makes up for regions that end up filled in part.
       freeRegionCount: 2 * sets.length,

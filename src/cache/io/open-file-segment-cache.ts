@@ -33,7 +33,7 @@ import { FileSegmentCache } from './file-segment-cache.ts';
 import { LateReading } from './late-reading.ts';
 import { LeaseRecords } from './regions/lease-records.ts';
 import { nativeCrc32c } from './checksums/native-crc32c.ts';
-import { RegionFiles } from './regions/region-files.ts';
+import { RegionFiles, type LastRegion } from './regions/region-files.ts';
 import { AppliedRetention } from './applied-retention.ts';
 import type { CacheParts } from './cache-parts.ts';
 
@@ -95,7 +95,7 @@ export async function openFileSegmentCache(
   options: FileSegmentCacheOptions,
 ): Promise<FileSegmentCache> {
   const regionSizeBytes = options.regionSizeBytes ?? REGION_SIZE_DEFAULT_BYTES;
-  const regionCount = checkOptions(options, regionSizeBytes);
+  checkOptions(options, regionSizeBytes);
   const disk = options.disk ?? nodeDisk;
   const crc32c = options.crc32c ?? nativeCrc32c;
   const pool = new FilePool(
@@ -107,17 +107,46 @@ export async function openFileSegmentCache(
   const policy = new ReadPolicy(table, options.clock, options.idleMs ?? IDLE_DEFAULT_MS);
   const changes = new ChangeSignal();
   const regions: Region[] = [];
-  const board = new RegionBoard(regionCount);
-  const directories = options.directories.map((directory, index) => {
-    const { path, capacityBytes, keptFreeBytes, share } = directory;
-    const own = newRegions(regions.length, index, { capacityBytes, regionSizeBytes });
+  const found = await Promise.all(
+    options.directories.map(async ({ path, capacityBytes, keptFreeBytes, share }) => {
+      const files = new RegionFiles({
+        directoryPath: resolve(path),
+        disk,
+        pool,
+        crc32c,
+        keptFreeBytes,
+      });
+      const configuredCount = Math.floor(capacityBytes / regionSizeBytes);
+      // The recovery meets the error again.
+      const last = await files.lastFilled().catch(() => undefined);
+      const length = slotCountOf(configuredCount, regionSizeBytes, last);
+      return { path, share, files, configuredCount, length };
+    }),
+  );
+  const slotCount = found.reduce((sum, { length }) => sum + length, 0);
+  if (!(slotCount <= REGION_SLOT_MAX))
+    throw invalid(
+      `the cache has ${slotCount} cache files: at most ${REGION_SLOT_MAX} are possible`,
+    );
+  const board = new RegionBoard(slotCount);
+  const directories = found.map(({ path, share, files, configuredCount, length }, index) => {
+    const own = Array.from(
+      { length },
+      (_, id) =>
+        new Region({
+          slot: regions.length + id,
+          directoryIndex: index,
+          id,
+          sizeBytes: regionSizeBytes,
+        }),
+    );
     // A large cache has more regions than a call can have arguments.
     for (const region of own) regions.push(region);
     return new CacheDirectory({
       index,
       share,
-      set: new RegionSet(own),
-      files: new RegionFiles({ directoryPath: resolve(path), disk, pool, crc32c, keptFreeBytes }),
+      set: new RegionSet(own, configuredCount),
+      files,
       table,
       board,
       clock: options.clock,
@@ -169,21 +198,18 @@ export async function openFileSegmentCache(
   });
 }
 
-function newRegions(
-  firstSlot: number,
-  directoryIndex: number,
-  size: { capacityBytes: number; regionSizeBytes: number },
-): Region[] {
-  const count = Math.floor(size.capacityBytes / size.regionSizeBytes);
-  return Array.from(
-    { length: count },
-    (_, id) =>
-      new Region({ slot: firstSlot + id, directoryIndex, id, sizeBytes: size.regionSizeBytes }),
-  );
+/** Every region on the disk gets a slot, and so do those into which its segments may have to move. */
+function slotCountOf(
+  configuredCount: number,
+  sizeBytes: number,
+  last: LastRegion | undefined,
+): number {
+  if (!last) return configuredCount;
+  const spareCount = last.sizeBytes === sizeBytes ? REGION_COUNT_MIN : configuredCount;
+  return Math.max(configuredCount, last.id + 1 + spareCount);
 }
 
-/** @returns the number of regions of all directories */
-function checkOptions(options: FileSegmentCacheOptions, regionSizeBytes: number): number {
+function checkOptions(options: FileSegmentCacheOptions, regionSizeBytes: number): void {
   const isRegionSize =
     Number.isSafeInteger(regionSizeBytes) &&
     regionSizeBytes >= REGION_SIZE_MIN_BYTES &&
@@ -199,7 +225,6 @@ function checkOptions(options: FileSegmentCacheOptions, regionSizeBytes: number)
   const paths = new Set(options.directories.map(({ path }) => resolve(path)));
   if (paths.size < options.directories.length)
     throw invalid('two cache directories have the same path');
-  let regionCount = 0;
   for (const { path, capacityBytes } of options.directories) {
     const count = Math.floor(capacityBytes / regionSizeBytes);
     if (!(count >= REGION_COUNT_MIN)) {
@@ -208,14 +233,7 @@ function checkOptions(options: FileSegmentCacheOptions, regionSizeBytes: number)
           `${REGION_COUNT_MIN} cache files of ${regionSizeBytes} bytes are needed`,
       );
     }
-    regionCount += count;
   }
-  if (!(regionCount <= REGION_SLOT_MAX)) {
-    throw invalid(
-      `the cache has ${regionCount} cache files: at most ${REGION_SLOT_MAX} are possible`,
-    );
-  }
-  return regionCount;
 }
 
 function invalid(message: string): RingloadError {

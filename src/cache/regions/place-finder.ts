@@ -10,7 +10,7 @@ import { RANK_PINNED } from '../index/retention.ts';
 import type { EvictionSteps } from './eviction-steps.ts';
 import type { MoveSegment, ReclaimedDirectory, ReclaimedParts } from './reclaimed-parts.ts';
 import { RegionReclaimer, type NoPlace, type ShrinkRequest } from './region-reclaimer.ts';
-import type { Place } from './region.ts';
+import type { Place, Region } from './region.ts';
 
 export interface PlaceFinderOptions<Directory extends ReclaimedDirectory> {
   readonly parts: ReclaimedParts<Directory>;
@@ -174,8 +174,12 @@ export class PlaceFinder<Directory extends ReclaimedDirectory> {
   }
 
   /** See {@link RegionReclaimer.shrink}. */
-  async shrink({ index }: Directory, request: ShrinkRequest): Promise<NoPlace | undefined> {
-    return this.#places[index]?.shrink(request);
+  async shrink(
+    { index }: Directory,
+    request: ShrinkRequest,
+    misfit?: Region,
+  ): Promise<NoPlace | undefined> {
+    return this.#places[index]?.shrink(request, misfit);
   }
 
   /** See {@link RegionReclaimer.expect}. */

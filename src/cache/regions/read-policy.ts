@@ -142,7 +142,7 @@ export class ReadPolicy {
     // Readers may not have fetched yet what is in the newest region.
     if (!isPressed) yield { ...spare, takes: (region) => region !== set.open, waits: true };
     yield { ...spare, waits: !isPressed };
-    const neededCount = 1 + Math.floor(this.#spareBytes(set) / regionBytesOf(set));
+    const neededCount = 1 + Math.floor(this.#spareBytes(set) / set.regionSizeBytes);
     if (neededCount > (this.#neededCounts.get(set) ?? 0)) this.#neededCounts.set(set, neededCount);
     yield stable;
   }
@@ -154,14 +154,15 @@ export class ReadPolicy {
       Math.round(set.usableCount * WINDOW_SHARE),
       this.#neededCounts.get(set) ?? 0,
     );
-    return count * regionBytesOf(set);
+    return count * set.regionSizeBytes;
   }
 
   /** The room in the regions that misses may overwrite, without the region that stays free. */
   #spareBytes(set: RegionSet): number {
-    let sum = -regionBytesOf(set);
+    let sum = -set.regionSizeBytes;
     for (const region of set.regions) {
-      if (region.state === 'shelved' || region.state === 'abandoned') continue;
+      if (region.state === 'shelved' || region.state === 'abandoned' || set.misfits.has(region))
+        continue;
       const kept = this.#keptBytes(region) + (this.#coming[region.slot] ?? 0);
       if (kept <= region.sizeBytes / 2 || region === set.open) sum += region.sizeBytes - kept;
     }
@@ -237,8 +238,4 @@ export class ReadPolicy {
     });
     return ids;
   }
-}
-
-function regionBytesOf({ regions }: RegionSet): number {
-  return regions[0]?.sizeBytes ?? 0;
 }

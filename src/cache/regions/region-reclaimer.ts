@@ -7,8 +7,8 @@
  * not evict (`eviction-steps.ts`).
  *
  * Known limit: a fill can get `cache_full` although some data could be evicted. The peer must have been
- * killed while it emptied a region, readers must have used every candidate at its one attempt after the
- * restart, and a load must then lease segments in all regions.
+ * killed while it emptied a region, its disk must lack room for another one, readers must have used every
+ * candidate at its one attempt after the restart, and a load must then lease segments in all regions.
  *
  * Invariant: a leased or pinned segment is never evicted, and a moved segment is durable in its new
  * place before its old region is reset.
@@ -98,11 +98,14 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
   }
 
   /**
-   * Does one step towards a directory with fewer regions. Returns the reason when that is not possible.
+   * Does one step towards a directory with fewer regions, or without this misfit. Returns the reason when
+   * that is not possible.
    * @throws cache_io
    */
-  shrink(request: ShrinkRequest): Promise<NoPlace | undefined> {
-    return this.#inTurn(() => this.#shrink(request));
+  shrink(request: ShrinkRequest, misfit?: Region): Promise<NoPlace | undefined> {
+    return this.#inTurn(() =>
+      misfit ? this.#emptyMisfit(misfit, request) : this.#shrink(request),
+    );
   }
 
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
@@ -210,10 +213,36 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     return 'busy';
   }
 
+  /** Its kept segments get their places as those of a load do, and may need several regions. */
+  async #emptyMisfit(region: Region, { ranks }: ShrinkRequest): Promise<NoPlace | undefined> {
+    const directory = this.#directory;
+    const { set, table } = directory;
+    const { retention, reading } = this.#parts;
+    while (directory.state === 'ok' && retention.isKnown && reading.isDone) {
+      if (region.state !== 'sealed' || region.pinCount > 0) break;
+      const ids = table.index.takeRegion(region.slot);
+      table.putBack(ids);
+      const length = ids
+        .filter((id) => table.index.isLive(id) && table.isKept(id, ranks()))
+        .reduce((max, id) => Math.max(max, table.index.lengthOf(id), 1), 0);
+      if (length > set.regionSizeBytes) return 'full';
+      if (length > 0) {
+        const place = await this.#makePlace(length, () => stepsWithin(ranks())(directory, true));
+        if (typeof place === 'string') return place;
+        place.region.giveBack(place.offset, length);
+        directory.unpin(place.region);
+      }
+      if (!(await this.#reclaim({ region, ranks: ranks() }, 0))) return undefined;
+    }
+    return 'busy';
+  }
+
   /** Whether evicting all these ranks would make one more region free. */
   #gainsRegion(ranks: Ranks): boolean {
     let gain = 0;
-    return this.#directory.set.regions.some((region) => {
+    const { regions, misfits } = this.#directory.set;
+    return regions.some((region) => {
+      if (misfits.has(region)) return false;
       if (region.state !== 'open' && region.state !== 'sealed') return false;
       const kept = this.#knownKept(region, ranks) ?? this.#countKept(region, ranks);
       const share =
@@ -252,7 +281,7 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
   #requestFor(space: number): PlaceRequest {
     const { set } = this.#directory;
     if (set.freeCount > 0) {
-      return { space, room: set.regions[0]?.sizeBytes ?? 0, mayTakeOpen: true };
+      return { space, room: set.regionSizeBytes, mayTakeOpen: true };
     }
     // There is no free region to move segments into. This happens after a crash, with an abandoned
     // region, or with a slow reader.
@@ -386,7 +415,7 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     isHot: (id: EntryId) => boolean,
   ): Promise<void> {
     const { table, set } = this.#directory;
-    const half = (set.regions[0]?.sizeBytes ?? 0) / 2;
+    const half = set.regionSizeBytes / 2;
     const used = room - (set.open?.tailSpace ?? 0);
     let budget = Math.min(half, room) - Math.max(0, used) - paddingOf(1);
     const hot = [...remaining].filter((id) => {

@@ -7,6 +7,9 @@
  * One region always stays free, to move segments into. A region is opened only when another one is
  * free or can be emptied. So the segments that must be kept can always be moved before their region
  * is used again.
+ *
+ * After a change of the settings, more regions may be in use than are configured, and some may be
+ * *misfits*, which have another size. Those are only read until they are emptied, and add no capacity.
  */
 import { invariant } from '../../base/invariant.ts';
 import { LARGE_ALIGNMENT_BYTES } from './layout.ts';
@@ -58,6 +61,9 @@ export function paddingOf(movedSpace: number): number {
 
 export class RegionSet {
   readonly regions: readonly Region[];
+  readonly regionSizeBytes: number;
+  readonly configuredCount: number;
+  #misfits = new Set<Region>();
   #free: Region[] = [];
   readonly #shelved: Region[] = [];
   /** Oldest first. */
@@ -66,8 +72,14 @@ export class RegionSet {
   #sequence = 0;
   #abandonedCount = 0;
 
-  constructor(regions: readonly Region[]) {
+  constructor(
+    regions: readonly Region[],
+    configuredCount = regions.length,
+    regionSizeBytes = regions[0]?.sizeBytes ?? 0,
+  ) {
     this.regions = regions;
+    this.configuredCount = configuredCount;
+    this.regionSizeBytes = regionSizeBytes;
   }
 
   get open(): Region | undefined {
@@ -83,18 +95,25 @@ export class RegionSet {
   get free(): readonly Region[] {
     return [...this.#free];
   }
-  /** Regions for whose files the disk has no room. */
-  get shelvedCount(): number {
-    return this.#shelved.length;
+  get misfits(): ReadonlySet<Region> {
+    return this.#misfits;
+  }
+  /** Regions in use beyond the configured number. Negative if fewer are in use. */
+  get excessCount(): number {
+    return this.usableCount + this.#abandonedCount - this.configuredCount;
+  }
+  /** Regions of the configured size of the cache for whose files the disk has no room. */
+  get lackingCount(): number {
+    return Math.min(this.#shelved.length, Math.max(0, -this.excessCount));
   }
   /** Regions that hold segments or can take some. */
   get usableCount(): number {
-    return this.regions.length - this.#abandonedCount - this.#shelved.length;
+    return this.regions.length - this.#abandonedCount - this.#shelved.length - this.#misfits.size;
   }
   /** Bytes that the usable regions can hold, except for the one that stays free. */
   get capacityBytes(): number {
-    const { usableCount } = this;
-    return Math.max(usableCount - 1, Math.min(usableCount, 1)) * (this.regions[0]?.sizeBytes ?? 0);
+    const usableCount = Math.min(this.usableCount, this.configuredCount);
+    return Math.max(usableCount - 1, Math.min(usableCount, 1)) * this.regionSizeBytes;
   }
   /** Whether some region may hold segments. */
   get isFilled(): boolean {
@@ -112,7 +131,8 @@ export class RegionSet {
     const copies = new Map(this.regions.map((region) => [region, region.copy()]));
     const copiesOf = (regions: readonly Region[]): Region[] =>
       regions.flatMap((region) => copies.get(region) ?? []);
-    const set = new RegionSet([...copies.values()]);
+    const set = new RegionSet([...copies.values()], this.configuredCount, this.regionSizeBytes);
+    set.#misfits = new Set(copiesOf([...this.#misfits]));
     set.#free = copiesOf(this.#free);
     for (const region of copiesOf(this.#shelved)) set.#shelved.push(region);
     for (const region of copiesOf(this.#sealed)) set.#sealed.push(region);
@@ -140,6 +160,7 @@ export class RegionSet {
     }
     for (const list of [this.#free, this.#shelved, this.#sealed]) list.length = 0;
     this.#open = undefined;
+    this.#misfits.clear();
     this.#abandonedCount = 0;
   }
 
@@ -147,13 +168,16 @@ export class RegionSet {
   adopt(filled: Region[]): void {
     filled.sort((left, right) => left.sequence - right.sequence);
     this.#sequence = Math.max(this.#sequence, filled.at(-1)?.sequence ?? 0);
-    const newest = filled.pop();
+    const newest = filled.at(-1)?.sizeBytes === this.regionSizeBytes ? filled.pop() : undefined;
     for (const region of filled) this.#seal(region);
     if (newest) {
       newest.state = 'open';
       this.#open = newest;
     }
-    for (const region of this.regions) if (region.state === 'free') this.#free.push(region);
+    for (const region of this.regions.filter(({ state }) => state === 'free')) {
+      region.sizeBytes = this.regionSizeBytes;
+      this.#free.push(region);
+    }
   }
 
   /** Seals the region being filled, if any, and returns the free one to fill next. */
@@ -240,9 +264,9 @@ export class RegionSet {
     this.#free = this.#free.filter(({ state }) => state !== 'shelved');
   }
 
-  /** Makes up to `maxCount` shelved regions free again. Returns their number. */
+  /** Makes up to `maxCount` shelved regions free again, those with the lowest ids. Returns their number. */
   unshelve(maxCount: number): number {
-    const regions = this.#shelved.splice(0, maxCount);
+    const regions = this.#shelved.sort((left, right) => left.id - right.id).splice(0, maxCount);
     for (const region of regions) {
       region.state = 'free';
       this.#free.push(region);
@@ -256,23 +280,27 @@ export class RegionSet {
     region.state = 'draining';
   }
 
-  /** Makes a drained region free after it was reset. */
+  /** Makes a drained region free after it was reset. A misfit has lost its blocks by then. */
   release(region: Region): void {
     invariant(region.state === 'draining', `region ${region.id} was drained before its release`);
     region.state = 'free';
+    region.sizeBytes = this.regionSizeBytes;
     this.#free.push(region);
+    if (this.#misfits.delete(region) && this.excessCount > 0) this.shelve([region]);
   }
 
   /** Takes a region out of use until the next start. */
   abandon(region: Region): void {
     this.#forget(region);
+    this.#misfits.delete(region);
     region.state = 'abandoned';
     this.#abandonedCount++;
   }
 
   #seal(region: Region): void {
     region.state = 'sealed';
-    this.#sealed.push(region);
+    if (region.sizeBytes === this.regionSizeBytes) this.#sealed.push(region);
+    else this.#misfits.add(region);
   }
 
   #forget(region: Region): void {

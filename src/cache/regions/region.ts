@@ -11,7 +11,7 @@ import { placeAfter, spaceOf } from './layout.ts';
 /**
  * `free`: empty; `open`: being filled; `sealed`: full; `draining`: emptied, but still read;
  * `abandoned`: a sync failed, so the region is only read until the next start; `shelved`: empty, and
- * the disk has no room for its files.
+ * the disk or the configured size has no room for its files.
  */
 export type RegionState = 'free' | 'open' | 'sealed' | 'draining' | 'abandoned' | 'shelved';
 
@@ -38,7 +38,8 @@ export class Region {
   readonly directoryIndex: number;
   /** Number of the region in its directory, which is also in the names of its files. */
   readonly id: number;
-  readonly sizeBytes: number;
+  /** That of its set, unless the region is a misfit. */
+  sizeBytes: number;
   state: RegionState = 'free';
   /** Position in the order in which the directory's regions were filled. */
   sequence = 0;

@@ -130,7 +130,7 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
   });
   closer.own('selected files', keeper);
   context.order.currency.onChange(() => keeper.retry());
-  cache.disks.keepSharesFree({
+  cache.disks.allowShrinking({
     hasAllLeases: () => keeper.hasAllLeases,
     onGrown: () => keeper.grown(),
   });

@@ -189,8 +189,6 @@ export async function openLocalParts(
   });
   closer.add('segment cache', () => cache.close());
   cache.disks.watch(ailments, async (path) => locked.find((each) => each.path === path)?.relock());
-  // A guest first has to know its selected files.
-  if (!config.peer.guest) cache.disks.keepSharesFree();
   const control = closer.own('control of requests', openControl(loaded));
   const health = new MountHealth(systemClock);
   const hosts = new InodeLink();

@@ -204,7 +204,7 @@ function sharedDisk(path: string) {
         groupOf: (file) => (file === 'pinned' ? file : ''),
         policyOf: (group) => ({ rank: group ? RANK_PINNED : RANK_MEDIUM, quotas: [] }),
       });
-      cache.disks.keepSharesFree({ hasAllLeases: () => world.hasAllLeases });
+      cache.disks.allowShrinking({ hasAllLeases: () => world.hasAllLeases });
       return cache;
     },
     /** Resolves when the cache has looked at the disk several times. */

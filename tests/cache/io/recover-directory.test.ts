@@ -1,4 +1,3 @@
-import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import test from 'ava';
@@ -150,40 +149,4 @@ test('recovery: copies in two directories count once, and stay dropped', async (
   for (const job of [jobA, jobB]) t.is((await second.inventory(job)).segmentCount, 2);
   t.is(await second.lookup(keyOf(3)), undefined);
   await second.close();
-});
-
-test('recovery: a smaller capacity removes the regions beyond it', async (t) => {
-  await using folder = await temporaryFolder();
-  await during(folder.path, async (cache) => {
-    for (let index = 0; index < 12; index++) {
-      await storeBytes(cache, keyOf(index), bytesOf(index, BLOCK));
-    }
-  });
-  await during(
-    folder.path,
-    async (cache) => {
-      t.is(cache.usage().capacityBytes, REGION_BYTES);
-      await storeBytes(cache, keyOf(50), bytesOf(50, BLOCK));
-      t.true(sameBytes(await loadBytes(cache, keyOf(50)), bytesOf(50, BLOCK)));
-      for await (const { key } of cache.segments()) {
-        t.true(sameBytes(await loadBytes(cache, key), bytesOf(key.index, BLOCK)));
-      }
-    },
-    2,
-  );
-  const names = await readdir(folder.path);
-  t.deepEqual(
-    names.filter((name) => !/^region-0000[01]\.(dat|idx|sum)$/.test(name)),
-    [],
-  );
-});
-
-test('recovery: another region size starts empty instead of failing', async (t) => {
-  await using folder = await temporaryFolder();
-  await during(folder.path, (cache) => storeBytes(cache, keyOf(0), bytesOf(0, BLOCK)));
-  const cache = await openSmallCache(folder.path, { regionSizeBytes: REGION_BYTES / 2 });
-  t.is(cache.usage().segmentCount, 0);
-  await storeBytes(cache, keyOf(1), bytesOf(1, BLOCK));
-  t.true(sameBytes(await loadBytes(cache, keyOf(1)), bytesOf(1, BLOCK)));
-  await cache.close();
 });

@@ -265,7 +265,7 @@ export class MemorySegmentCache implements SegmentCache {
 
   async confirmFiles(): Promise<void> {}
 
-  readonly disks = { keepSharesFree: (): void => undefined, onChange: (): void => undefined };
+  readonly disks = { allowShrinking: (): void => undefined, onChange: (): void => undefined };
 
   get configuredBytes(): number {
     return this.usage().capacityBytes;

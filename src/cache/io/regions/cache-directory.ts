@@ -104,8 +104,7 @@ export class CacheDirectory implements CommitTarget {
 
   /** The capacity when the disk has room for all regions. */
   get configuredBytes(): number {
-    const { regions } = this.set;
-    return (regions.length - 1) * (regions[0]?.sizeBytes ?? 0);
+    return (this.set.configuredCount - 1) * this.set.regionSizeBytes;
   }
 
   /**
@@ -417,7 +416,11 @@ export class CacheDirectory implements CommitTarget {
 
   async #reset(region: Region): Promise<void> {
     try {
-      await this.attempt(`reset cache file ${region.id}`, () => this.files.invalidate(region));
+      await this.attempt(`reset cache file ${region.id}`, () =>
+        this.set.misfits.has(region)
+          ? this.files.deallocate(region)
+          : this.files.invalidate(region),
+      );
     } catch {
       this.abandon(region);
       return;

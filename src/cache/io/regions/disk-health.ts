@@ -7,6 +7,7 @@ import type { Ailment } from '../../../base/ailments.ts';
 import { backoff, type Clock } from '../../../base/clock.ts';
 import { HUNG, type RingloadError } from '../../../base/errors.ts';
 import { shortageText, type DiskShortage } from '../../../base/model/disk-shortage.ts';
+import { formatSize } from '../../../base/units.ts';
 import { isDiskFull, isShortOfFiles } from './disk.ts';
 
 /** The directory fails when `errorMaxCount` errors occur within this time. */
@@ -75,6 +76,17 @@ export class DiskHealth {
   recovered(): void {
     this.#endedMs = this.#clock.nowMs();
     this.#errorTimesMs = [];
+  }
+
+  oversize(excessBytes: number): Ailment | undefined {
+    if (excessBytes === 0 || this.fault) return undefined;
+    return {
+      kind: 'disk_oversize',
+      subject: this.#path,
+      text: `the cache directory ${this.#path} keeps ${formatSize(excessBytes)} of cache files beyond its settings, because their data is protected from eviction`,
+      remedy:
+        'unpin or free paths, remove snapshots, or raise cache.directories or cache.regionSizeBytes again',
+    };
   }
 
   /** Undefined: the disk works. */

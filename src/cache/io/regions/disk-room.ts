@@ -9,6 +9,9 @@
  * With a {@link FreeShare} the free space is always looked up. New regions leave the share free, and when
  * other files take some of it, regions are emptied and their blocks given back. Only the one free region
  * may use the share, because without it no region with a kept segment could be emptied.
+ *
+ * A directory that has more regions than are configured, or misfits, shrinks in the same way. What may not
+ * be evicted stays, so a kill at any moment leaves a directory that the next start shrinks further.
  */
 import type { Clock, Timer } from '../../../base/clock.ts';
 import type { DiskShortage } from '../../../base/model/disk-shortage.ts';
@@ -33,6 +36,8 @@ const WRITE_ROOM_BYTES = 1024 * 1024;
  */
 const STREAK_COUNT = 32;
 const STREAK_GAP_MS = 10_000;
+/** So many misfits that had to stay are tried again at each check, in turn. */
+const RETRIED_COUNT = 16;
 
 /** The part of a disk that stays free for others. */
 export interface FreeShare {
@@ -53,8 +58,8 @@ export interface DiskRoomParts {
 }
 
 export class DiskRoom {
-  /** One step towards fewer regions. Never rejects. */
-  shrink = (): Promise<NoPlace | undefined> => Promise.resolve('busy');
+  /** One step towards fewer regions, or the emptying of a misfit. Never rejects. */
+  shrink: (misfit?: Region) => Promise<NoPlace | undefined> = () => Promise.resolve('busy');
   /** Called when shelved regions are free again, or the disk takes writes again. */
   onGrown = (): void => undefined;
   readonly #parts: DiskRoomParts;
@@ -70,12 +75,26 @@ export class DiskRoom {
   #isShrinking = false;
   /** The share is not free, and the cache has nothing more to give. */
   #isStuck = false;
+  /** The same for the configured size. */
+  #keepsExcess = false;
+  #nextMisfit = 0;
   #isClosed = false;
   #timer: Timer | undefined;
 
   constructor(parts: DiskRoomParts) {
     this.#parts = parts;
-    this.#regionSizeBytes = parts.set.regions[0]?.sizeBytes ?? 0;
+    this.#regionSizeBytes = parts.set.regionSizeBytes;
+  }
+
+  /** Bytes of the regions beyond the settings, if protected data keeps them. */
+  get keptExcessBytes(): number {
+    return this.#keepsExcess ? this.#excessBytes : 0;
+  }
+
+  get #excessBytes(): number {
+    const { excessCount, misfits } = this.#parts.set;
+    const bytes = Math.max(0, excessCount) * this.#regionSizeBytes;
+    return [...misfits].reduce((sum, { sizeBytes }) => sum + sizeBytes, bytes);
   }
 
   /** What is {@link missing}, if an operator should know of it. */
@@ -88,9 +107,9 @@ export class DiskRoom {
 
   /** Undefined while the disk has room for the configured capacity. */
   get missing(): DiskShortage | undefined {
-    const { shelvedCount } = this.#parts.set;
-    if (shelvedCount === 0 && !this.#refusesWrites && !this.#isStuck) return undefined;
-    const missingCount = shelvedCount + withoutFiles(this.#parts.set).length;
+    const { lackingCount } = this.#parts.set;
+    if (lackingCount === 0 && !this.#refusesWrites && !this.#isStuck) return undefined;
+    const missingCount = lackingCount + withoutFiles(this.#parts.set).length;
     return {
       freeBytes: this.#freeBytes,
       neededBytes: Math.max(WRITE_ROOM_BYTES, this.#roomWithShare(missingCount)),
@@ -110,11 +129,11 @@ export class DiskRoom {
   async fit(): Promise<void> {
     await this.#check();
     if (this.#isShrinking) return;
-    const { set, clock, share } = this.#parts;
+    const { set, clock } = this.#parts;
     if (clock.nowMs() >= this.#pauseUntilMs) {
       const unallocated = withoutFiles(set);
       let fitCount = 0;
-      const maxCount = unallocated.length + set.shelvedCount;
+      const maxCount = unallocated.length - set.excessCount;
       while (fitCount < maxCount && this.#roomWithShare(fitCount + 1) <= this.#freeBytes)
         fitCount++;
       const hasLastFree = set.isFilled && set.freeCount > 0 && set.freeCount === unallocated.length;
@@ -122,7 +141,9 @@ export class DiskRoom {
       set.shelve(unallocated.slice(fitCount));
       if (set.unshelve(fitCount - unallocated.length) > 0) this.onGrown();
     }
-    if (share) await this.#freeShare();
+    this.#isShrinking = true;
+    await this.#giveRoomBack();
+    this.#isShrinking = false;
     this.#settle();
   }
 
@@ -133,25 +154,40 @@ export class DiskRoom {
   }
 
   /** The count is fixed beforehand, because a file system may report freed blocks late. */
-  async #freeShare(): Promise<void> {
+  async #giveRoomBack(): Promise<void> {
     const { set, logger } = this.#parts;
-    const { shelvedCount } = set;
-    const neededCount = Math.ceil((this.#shareBytes - this.#freeBytes) / this.#regionSizeBytes);
-    if (neededCount <= 0) {
-      this.#isStuck = false;
+    const { excessCount } = set;
+    const shareCount = Math.ceil((this.#shareBytes - this.#freeBytes) / this.#regionSizeBytes);
+    const misfitCount = set.misfits.size;
+    const obstacles = new Set<NoPlace | undefined>();
+    for (const misfit of this.#nextMisfits()) obstacles.add(await this.shrink(misfit));
+    if (set.misfits.size < misfitCount) {
+      // The disk has to be measured again.
+      this.#keepsExcess = false;
       return;
     }
     // These are given back when their readers have finished.
     let count = set.regions.filter(({ state }) => state === 'draining').length;
     let obstacle: NoPlace | undefined;
-    this.#isShrinking = true;
-    while (count++ < neededCount && !obstacle && !this.#isClosed) obstacle = await this.shrink();
-    this.#isShrinking = false;
+    while (count++ < Math.max(shareCount, excessCount) && !obstacle && !this.#isClosed)
+      obstacle = await this.shrink();
+    const givenCount = Math.max(0, excessCount - set.excessCount);
     if (obstacle !== 'busy') this.#isStuck = obstacle === 'full';
-    const bytes = (set.shelvedCount - shelvedCount) * this.#regionSizeBytes;
-    if (bytes <= 0) return;
+    this.#isStuck &&= givenCount < shareCount;
+    this.#keepsExcess =
+      obstacles.add(obstacle).has('full') || (this.#keepsExcess && obstacles.has('busy'));
+    if (givenCount === 0) return;
+    const bytes = givenCount * this.#regionSizeBytes;
     this.#freeBytes += bytes;
-    logger.info('gave room back to the disk, for cache.keepFreePercent', { bytes });
+    const setting = shareCount > excessCount ? 'keepFreePercent' : 'directories';
+    logger.info(`gave room back to the disk, for cache.${setting}`, { bytes });
+  }
+
+  #nextMisfits(): Region[] {
+    const all = [...this.#parts.set.misfits];
+    const from = this.#nextMisfit < all.length ? this.#nextMisfit : 0;
+    this.#nextMisfit = from + RETRIED_COUNT;
+    return this.#keepsExcess ? all.slice(from, this.#nextMisfit) : all;
   }
 
   /** The disk has no room for the files of this region, which must be free. */
@@ -208,7 +244,7 @@ export class DiskRoom {
     }
     this.#isShort = shortage !== undefined;
     this.#timer?.cancel();
-    if ((shortage ?? share) && !this.#isClosed) {
+    if ((shortage ?? share ?? this.#excessBytes > 0) && !this.#isClosed) {
       this.#timer = clock.setTimer(CHECK_INTERVAL_MS, () => void this.fit());
     }
     onChange();

@@ -82,9 +82,9 @@ async function readHeader(
     if (
       isKnownOrNewer &&
       header.regionId === region.id &&
-      header.regionSizeBytes === region.sizeBytes &&
-      !(await files.isDataTruncated(region))
+      !(await files.isDataTruncated({ id: region.id, sizeBytes: header.regionSizeBytes }))
     ) {
+      region.sizeBytes = header.regionSizeBytes;
       region.sequence = header.sequence;
       region.salt = header.salt;
       return 'sound';

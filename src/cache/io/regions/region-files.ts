@@ -15,6 +15,7 @@ import {
   RECORD_READ_BYTES,
   SIDECAR_HEADER_BYTES,
   claimedLength,
+  decodeHeader,
   decodeRecord,
   encodeHeader,
   type SegmentRecord,
@@ -31,6 +32,12 @@ const FILE_NAME = /^region-(\d{5,})\.(dat|idx|sum)$/;
 const SPARE_SHARE = 1 / 8;
 /** So many regions are measured at a time, in turn: a large disk has thousands. */
 const MEASURED_COUNT = 16;
+
+export interface LastRegion {
+  readonly id: number;
+  /** Absent: its header cannot be read. */
+  readonly sizeBytes?: number;
+}
 
 export class RegionFiles {
   readonly directoryPath: string;
@@ -82,14 +89,40 @@ export class RegionFiles {
     return sidecarPathOf(this.directoryPath, region.id);
   }
 
+  /** The region with the highest id that may have segments, whatever the settings were. */
+  async lastFilled(): Promise<LastRegion | undefined> {
+    return this.#lastFilled(await this.#disk.list(this.directoryPath), 0);
+  }
+
+  async #lastFilled(names: Iterable<string>, minId: number): Promise<LastRegion | undefined> {
+    const ids = [...names]
+      .filter((name) => name.endsWith('.idx'))
+      .map((name) => Number(FILE_NAME.exec(name)?.[1]));
+    for (const id of ids.filter((each) => each >= minId).sort((left, right) => right - left)) {
+      const bytes = new Uint8Array(SIDECAR_HEADER_BYTES);
+      try {
+        // Not through the pool, which would keep a file open that is then removed.
+        const file = await this.#disk.open(this.sidecarPath({ id }), { create: false });
+        await file.read(bytes, 0).finally(() => file.close());
+      } catch {
+        return { id };
+      }
+      const header = decodeHeader(bytes, this.#crc32c);
+      if (header?.regionId === id) return { id, sizeBytes: header.regionSizeBytes };
+    }
+    return undefined;
+  }
+
   /**
-   * Creates the directory and removes files of regions that do not exist, and files without the
+   * Creates the directory and removes empty regions beyond `regionCount`, and files without the
    * other one of their region. Returns the numbers of the regions that have both files.
    */
   async prepare(regionCount: number): Promise<ReadonlySet<number>> {
     await this.#disk.prepareDirectory(this.directoryPath);
     this.#device = (await this.#disk.stat?.(this.directoryPath))?.dev;
     const names = new Set(await this.#disk.list(this.directoryPath));
+    if (await this.#lastFilled(names, regionCount))
+      throw new Error('it has a larger cache than at the start: restart the peer');
     const present = new Set<number>();
     for (const name of names) {
       const match = FILE_NAME.exec(name);
@@ -123,7 +156,7 @@ export class RegionFiles {
   }
 
   /** For a region that has been opened, which gives the data file its full size. */
-  isDataTruncated(region: Region): Promise<boolean> {
+  isDataTruncated(region: Pick<Region, 'id' | 'sizeBytes'>): Promise<boolean> {
     return this.#isShorter(this.dataPath(region), region.sizeBytes);
   }
 
