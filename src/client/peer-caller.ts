@@ -46,6 +46,8 @@ export interface ClientOptions {
   /** Origins of the peers to ask, at least one. */
   readonly peers: readonly string[];
   readonly token?: Token;
+  /** The cluster to keep to. Default: that of the first response. */
+  readonly clusterId?: string | undefined;
   /** Authorities for `https:` origins, in PEM form. Default: those of Node. */
   readonly ca?: string | undefined;
   /** Longest time for one call, over all peers and rounds. */
@@ -77,6 +79,7 @@ export class PeerCaller {
 
   constructor(options: ClientOptions) {
     this.#options = options;
+    if (options.clusterId !== undefined) this.#cluster = { id: options.clusterId };
     this.#peers = new PeerList(options.peers);
     this.#exchanger = new Exchanger({
       ...options,

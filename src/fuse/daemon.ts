@@ -45,6 +45,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   const client = new RingloadClient({
     peers: origins,
     timeoutMs: timeoutMs * 0.9,
+    clusterId: order.known?.id,
     connectionMaxCount: CONNECTION_MAX_COUNT,
     ...access,
   });
@@ -192,7 +193,10 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     writing = startWriting({ ...parts, peers: local, spool, uploads, device }, locksFd);
   }
 
-  await Promise.race([changes.follow(), new Promise((go) => setTimeout(go, RULES_WAIT_MS))]);
+  await Promise.race([
+    changes.follow(order.known?.ring),
+    new Promise((go) => setTimeout(go, RULES_WAIT_MS)),
+  ]);
   if (restarts > 0 && kernel.resends) channel.send(notifications.resend());
   channel.serve(writing?.operations ?? readingOperations(parts));
   let isStopping = false;
@@ -208,8 +212,12 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   };
   process.on('SIGTERM', stop).on('message', stop);
   if (restarts > 0) void renewal?.renew();
+  let told = order.known?.ring;
   const beat = (): void => {
-    if (process.connected) process.send?.('serving', () => undefined);
+    const { ring } = changes;
+    const known: DaemonOrder['known'] = ring && ring !== told ? { id: cluster(), ring } : undefined;
+    told = ring;
+    if (process.connected) process.send?.(known ?? 'serving', () => undefined);
   };
   beat();
   setInterval(beat, HEARTBEAT_MS);

@@ -171,6 +171,7 @@ class Keeper {
   readonly #mountedAtMs = Date.now();
   readonly #stderr: number;
   #daemon: ChildProcess | undefined;
+  #known: DaemonOrder['known'];
   #startCount = 0;
   /** Daemons in a row that have ended before their second heartbeat. */
   #failedCount = 0;
@@ -258,6 +259,7 @@ class Keeper {
       restarts: this.#startCount++,
       hasLocks: true,
       hasSpare,
+      known: this.#known,
     };
     const daemon = (this.#daemon = startRole('daemon', this.#stderr, ...fds, ...lineFds));
     let beatCount = 0;
@@ -266,7 +268,8 @@ class Keeper {
     daemon.on('error', (thrown) => {
       logger.error('the daemon does not start', errorFields(thrown));
     });
-    daemon.on('message', () => {
+    daemon.on('message', (beat: 'serving' | DaemonOrder['known']) => {
+      if (beat !== 'serving') this.#known = beat;
       const isFirst = this.#servedAtMs === undefined;
       // A daemon that a request crashes at once does not count as serving.
       if (isFirst || ++beatCount > 1) {

@@ -1,4 +1,5 @@
 /** What a mount is told and what it reports. Plain values: they pass between its processes. */
+import type { RingPeer } from '../http/contract/services.ts';
 import type { PeerStatus } from '../client/peer-choice.ts';
 
 export interface FuseSettings {
@@ -83,6 +84,14 @@ export interface DaemonOrder {
   readonly hasLocks?: true;
   /** The daemon may move the table of nodes to {@link SPARE_FD}. */
   readonly hasSpare?: boolean;
+  /** The last that an earlier daemon has told the keeper. */
+  readonly known?: KnownCluster | undefined;
+}
+
+/** What a daemon has learnt of its cluster. The peers of `--peer` may all be gone when its successor starts. */
+export interface KnownCluster {
+  readonly id: string | undefined;
+  readonly ring: readonly RingPeer[];
 }
 
 /** Threads of a daemon's pool on a host with so many cores. */

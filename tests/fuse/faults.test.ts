@@ -92,8 +92,18 @@ async function onePeer() {
 
 withFuse('readers go on across kill -9 of the daemon, with requests under way', async (t) => {
   await using world = await onePeer();
-  const { folder, store, proxy, peer } = world;
-  await folder.tryMount(peer, store.root);
+  const { folder, store, cluster, proxy, peer } = world;
+  {
+    // Each new daemon has only the address that the first one has learnt.
+    const { restPort: port } = cluster.peers[0]!;
+    await using _named = await TcpProxy.start({
+      host: '127.0.1.2',
+      port,
+      target: { host: '127.0.0.1', port },
+    });
+    await folder.tryMount(peer.replace('127.0.1.1', '127.0.1.2'), store.root);
+    await folder.until(`grep -F '"127.0.1.1:' "$M/~ringload-status"`);
+  }
   const readers = await startReaders(folder);
   for (let count = 0; count < 3; count++) {
     proxy.set('down', { silent: true });

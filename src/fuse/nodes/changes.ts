@@ -56,6 +56,8 @@ export class Changes {
   isConnected = false;
   /** Whether the peer that last reported changes was cut off. */
   isCutOff = false;
+  /** The members, as they were last reported. */
+  ring: FileChanges['ring'];
   /** Hears of each change before the kernel does. */
   onChanged: ((path: string) => void) | undefined;
   readonly #options: ChangesOptions;
@@ -84,8 +86,12 @@ export class Changes {
     return this.isConnected && performance.now() - this.#heardAtMs < LATE_MS;
   }
 
-  /** Follows the changes for ever. Resolves when the first attempt has brought the rules, or failed. */
-  follow(): Promise<void> {
+  /**
+   * Follows the changes for ever. Resolves when the first attempt has brought the rules, or failed.
+   * @param ring members that may be asked beside the named peers
+   */
+  follow(ring?: FileChanges['ring']): Promise<void> {
+    if (ring) this.#take({ ring });
     return new Promise((resolve) => {
       void (async () => {
         for (;;) {
@@ -187,6 +193,7 @@ export class Changes {
     const { client, local, tree, counters } = this.#options;
     this.isCutOff = isCutOff === true;
     if (ring) {
+      this.ring = ring;
       local.setMembers(ring, guest);
       client.learnAddresses(
         ring.map(({ address }) => address),
