@@ -39,6 +39,14 @@ export interface LoadedVersions {
   }): AsyncIterable<string> | Iterable<string>;
 }
 
+/** A directory of a `file://` store that has no entries. */
+export interface EmptyDirectory {
+  readonly path: string;
+  /** In the file system, without links. */
+  readonly location: string;
+  readonly mtimeMs: number;
+}
+
 export type StoreFunction<Input, Result> = (input: Input, signal?: AbortSignal) => Promise<Result>;
 
 /** What the instances of one store in the store threads share, so that its limits hold for all together. */
@@ -65,6 +73,8 @@ export interface UnderStoreDependencies {
   readonly hosts?: OtherHosts;
   /** Whether the caches have a file at or below the path. Absent: they have none. */
   readonly isCached?: (path: string) => Promise<boolean>;
+  /** Whether a file system that belongs there is not mounted. Absent: all are. */
+  readonly isUnmounted?: (directory: EmptyDirectory) => Promise<boolean>;
   /** Only on the main thread. Absent: nothing is loaded. */
   readonly loaded?: LoadedVersions;
   /**

@@ -1,10 +1,11 @@
 /** Mounting and unmounting, and the system calls for `/dev/fuse` that Node lacks (through `koffi`). */
 import { spawnSync } from 'node:child_process';
-import { closeSync, existsSync, openSync, readFileSync, writeFileSync, writevSync } from 'node:fs';
+import { closeSync, existsSync, openSync, writeFileSync, writevSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { constants } from 'node:os';
 import { getSystemErrorName } from 'node:util';
 import { RingloadError } from '../../base/errors.ts';
+import { listMounts } from '../../base/io/mount-table.ts';
 import {
   modeOf,
   REQUEST_MAX_BYTES,
@@ -313,21 +314,7 @@ export interface FuseMountEntry {
 
 /** The mounts of Ringload that this process sees, in the order in which they were made. */
 export function listFuseMounts(): FuseMountEntry[] {
-  if (process.platform !== 'linux') return [];
-  const plain = (text = ''): string =>
-    text.replace(/\\([0-7]{3})/g, (_all, octal: string) => String.fromCharCode(parseInt(octal, 8)));
-  return readFileSync('/proc/self/mountinfo', 'utf8')
-    .split('\n')
-    .flatMap((line) => {
-      const [head = '', tail = ''] = line.split(' - ');
-      const [, , device = '', root, mountpoint, options = ''] = head.split(' ');
-      const [type, path] = tail.split(' ');
-      if (type !== TYPE) return [];
-      const readOnly = options.split(',').includes('ro');
-      return [
-        { mountpoint: plain(mountpoint), path: plain(path), device, root: plain(root), readOnly },
-      ];
-    });
+  return listMounts().flatMap(({ type, ...entry }) => (type === TYPE ? entry : []));
 }
 
 /** Of the topmost mount at a folder. */

@@ -66,6 +66,7 @@ import { shortTimers, type ShortTimers } from '../../base/short-timers.ts';
 import { StoreReach } from '../../stores/reach.ts';
 import type { LoadedVersions } from '../../stores/dependencies.ts';
 import { lockCacheDirectories } from './cache-locks.ts';
+import { MountPoints } from '../../admin/mounts/io/mount-points.ts';
 import { watchHungStores } from '../../admin/mounts/io/hung-stores.ts';
 import { usableCpuCount } from '../../base/limits/process-limits.ts';
 import { processorTimes } from '../../base/io/thread-times.ts';
@@ -197,12 +198,14 @@ export async function openLocalParts(
     isInSnapshot: () => Promise.resolve(false),
     commitsOf: () => [],
   };
+  const mountPoints = new MountPoints((path) => caches.have(path), systemClock.wallMs());
   const bandwidth = new Bandwidth(systemClock, ufsLimitBps(config.ufs));
   const tls = tlsOf(config);
   const peerLimits = { tls: tls?.files, ...peerTimeouts(config.liveness.downAfterMs) };
   const { mounted: stores, storeThreads } = await openMounts(options, closer, health, {
     hosts,
     isCached: (path) => caches.have(path),
+    isUnmounted: (directory) => mountPoints.isUnmounted(directory),
     loaded: caches,
     descriptors,
     bandwidth,
@@ -227,7 +230,7 @@ export async function openLocalParts(
     'probes of stores',
     new StoreReach({ stores, clock: systemClock, timers }),
   );
-  const hungStores = watchHungStores(stores, ailments, systemClock);
+  const hungStores = watchHungStores(stores, ailments, systemClock, () => mountPoints.look());
   closer.add('watch of hung stores', () => hungStores.cancel());
   health.onAnswer = (mount) => reach.noteAnswer(mount);
   const limits = { descriptors, bandwidth, control, timers };

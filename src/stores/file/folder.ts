@@ -10,8 +10,9 @@
  */
 import { readlinkSync, type BigIntStats } from 'node:fs';
 import { posix } from 'node:path';
-import { RingloadError } from '../../base/errors.ts';
+import { HUNG, RingloadError } from '../../base/errors.ts';
 import type { Scope } from '../cancel.ts';
+import type { EmptyDirectory, UnderStoreDependencies } from '../dependencies.ts';
 import { isAtOrBelow, parsePath } from '../path.ts';
 import { classed } from './versions.ts';
 import { keyOfName, latin1, nameOfKey, textOf } from './names.ts';
@@ -44,10 +45,16 @@ const LINK_MAX_COUNT = 40;
 export class MountedFolder {
   readonly fs: FileSystem;
   readonly #mountPath: string;
+  readonly #isUnmounted: UnderStoreDependencies['isUnmounted'];
   /** The location of the mount, if its path had no links at the last look. */
   #plainMount: string | undefined;
 
-  constructor(mountPath: string, fs: FileSystem) {
+  constructor(
+    mountPath: string,
+    fs: FileSystem,
+    isUnmounted: UnderStoreDependencies['isUnmounted'],
+  ) {
+    this.#isUnmounted = isUnmounted;
     this.fs = fs;
     this.#mountPath = mountPath;
   }
@@ -120,16 +127,52 @@ export class MountedFolder {
     const mount = await this.findMount(scope);
     const below = this.nameBelow(path);
     if (below === undefined) return false;
-    let location = mount + below;
-    const exists = (): Promise<unknown> => scope.race(this.fs.lstat(location)).catch(unlessMissing);
-    while (location !== mount && !(await exists())) {
-      location = location.slice(0, location.lastIndexOf('/'));
-    }
+    const { location } = await this.#nearest(mount, below, scope);
     try {
       return !(await scope.race(isEmpty(this.fs, location)));
     } catch (thrown) {
       // A file has taken the place of a directory.
       return (thrown as NodeJS.ErrnoException).code === 'ENOTDIR';
+    }
+  }
+
+  /**
+   * As {@link findMount}, for every step of a write of this path.
+   * @throws ufs_unavailable also if the write would land below a file system that is not mounted
+   */
+  async findMountToWrite(path: string, scope: Scope): Promise<string> {
+    const mount = await this.findMount(scope);
+    if (!this.#isUnmounted) return mount;
+    // The write itself meets an error again, and refuses links.
+    const directory = await this.#emptyAbove(path, mount, scope).catch(unlessOfSystem);
+    if (!directory || !(await scope.race(this.#isUnmounted(directory)))) return mount;
+    const message = `cannot ${scope.action}: ${directory.path} is empty, and its file system seems not to be mounted: mount it, or create any file there if the directory is meant to be empty`;
+    throw new RingloadError('ufs_unavailable', message, { details: { cause: 'ENOENT' } });
+  }
+
+  async #emptyAbove(
+    path: string,
+    mount: string,
+    scope: Scope,
+  ): Promise<EmptyDirectory | undefined> {
+    const { location, stats } = await this.#nearest(mount, this.nameBelow(path) ?? '', scope);
+    if (!stats?.isDirectory() || !(await scope.race(isEmpty(this.fs, location)))) return undefined;
+    return {
+      path: this.pathOf({ location, mount }),
+      location: textOf(location),
+      mtimeMs: Number(stats.mtimeMs),
+    };
+  }
+
+  /** What exists of a name, and is nearest to it. */
+  async #nearest(
+    mount: string,
+    below: string,
+    scope: Scope,
+  ): Promise<{ location: string; stats: BigIntStats | undefined }> {
+    for (let location = mount + below; ; location = location.slice(0, location.lastIndexOf('/'))) {
+      const stats = await scope.race(this.fs.lstat(location)).catch(unlessMissing);
+      if (stats ?? location === mount) return { location, stats };
     }
   }
 
@@ -300,4 +343,10 @@ function unlessUnreadable(thrown: unknown): undefined {
     return undefined;
   }
   throw thrown;
+}
+
+/** For `catch`: undefined for an error of the file system. */
+function unlessOfSystem(thrown: unknown): undefined {
+  if (thrown instanceof RingloadError || (thrown as NodeJS.ErrnoException).code === HUNG)
+    throw thrown;
 }

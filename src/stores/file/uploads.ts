@@ -229,7 +229,7 @@ export class FileUploads implements UploadWriter {
   async #locate({ path, uploadId }: UploadTarget, scope: Scope): Promise<Upload> {
     const { folder } = this.#files;
     const hash = createHash('sha256').update(JSON.stringify([uploadId, folder.nameBelow(path)]));
-    const mount = await folder.findMount(scope);
+    const mount = await folder.findMountToWrite(path, scope);
     return { mount, directory: `${mount}/${UPLOADS}/${UNFINISHED_PREFIX}${hash.digest('hex')}` };
   }
 

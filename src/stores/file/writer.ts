@@ -239,7 +239,7 @@ export class FileWriter implements StoreWriter {
     if (below.includes(`/${UNFINISHED_PREFIX}`)) {
       throw refused(`cannot write ${path}: the prefix ${UNFINISHED_PREFIX} is reserved`);
     }
-    const mount = await this.#folder.findMount(scope);
+    const mount = await this.#folder.findMountToWrite(path, scope);
     return { mount, directory: mount + below.slice(0, slash), name };
   }
 

@@ -10,11 +10,20 @@ import type { UnderStores } from '../../../stores/under-store.ts';
 const LOOK_MS = 1000;
 const LOOKS_PER_PROBE = 10;
 
-export function watchHungStores(stores: UnderStores, ailments: Ailments, clock: Clock): Timer {
+/** @param onProbe is called with each round of those calls */
+export function watchHungStores(
+  stores: UnderStores,
+  ailments: Ailments,
+  clock: Clock,
+  onProbe: () => void,
+): Timer {
   let lookCount = 0;
   return repeat(clock, LOOK_MS, () => {
     const mounts = stores.mounts.filter((mount) => kindOf(mount)?.isDirectory);
-    if (++lookCount % LOOKS_PER_PROBE === 0) mounts.forEach(probe);
+    if (++lookCount % LOOKS_PER_PROBE === 0 && mounts.length > 0) {
+      mounts.forEach(probe);
+      onProbe();
+    }
     const hung = mounts.filter((mount) => storeQueueOf(mount).isHung);
     ailments.report(
       'stores',

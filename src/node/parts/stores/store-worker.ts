@@ -113,6 +113,7 @@ async function open(mount: MountConfig): Promise<UnderStore> {
       ? await main.call(calls.QUEUE, mount.path).result
       : undefined,
     isCached: (path) => main.call(calls.IS_CACHED, path).result,
+    isUnmounted: (directory) => main.call(calls.IS_UNMOUNTED, directory).result,
     onThrottled: () => {
       main.notify(calls.THROTTLED, mount.path);
     },

@@ -1,0 +1,75 @@
+/** Writes into a directory whose file system is not mounted. */
+import { execFileSync } from 'node:child_process';
+import { mkdir, readdir, rm, utimes, writeFile } from 'node:fs/promises';
+import test, { type ExecutionContext } from 'ava';
+import { MountPoints } from '../../../src/admin/mounts/io/mount-points.ts';
+import { FileUnderStore } from '../../../src/stores/file/file-under-store.ts';
+import { leftUntouched } from '../../../src/stores/write-outcome.ts';
+import { requires } from '../../support/requires.ts';
+import { tempFolder } from '../../support/temp-folder.ts';
+import { ufsDependencies } from '../../support/ufs-dependencies.ts';
+
+const never = new AbortController().signal;
+const CONTENT = { body: Uint8Array.of(1), sizeBytes: 1, fields: [] };
+const STARTED_AT_MS = 5000;
+const REFUSAL = { code: 'ufs_unavailable', message: /nfs is empty, and its file system seems not/ };
+
+function writerOf(t: ExecutionContext, directory: string, cached = '') {
+  const points = new MountPoints((path) => Promise.resolve(path === cached), STARTED_AT_MS);
+  const store = new FileUnderStore(
+    { path: `file://${directory}`, writes: 'through' },
+    { ...ufsDependencies(), isUnmounted: (empty) => points.isUnmounted(empty) },
+  );
+  t.teardown(() => store.close());
+  return store.writer!;
+}
+
+for (const isTop of [true, false]) {
+  test(`unmounted: no kind of write lands in ${isTop ? 'the top' : 'a directory'} of a store`, async (t) => {
+    await using folder = await tempFolder('unmounted');
+    const [point, root] = [`${folder.path}/nfs`, `file://${folder.path}/nfs`];
+    await Promise.all([mkdir(point), mkdir(`${folder.path}/other`)]);
+    const writer = writerOf(t, isTop ? point : folder.path, root);
+    const { uploads } = writer;
+    const path = `${root}/deep/file`;
+    const upload = { ...CONTENT, path, uploadId: await uploads.create(path, [], never) };
+    const { fields } = await uploads.putPart({ ...upload, partNumber: 1 }, never);
+    await rm(point, { recursive: true });
+    await mkdir(point);
+    await utimes(point, 1, 1);
+    const writes: (() => Promise<unknown>)[] = [
+      () => writer.put({ ...CONTENT, path }, never),
+      () => writer.put({ ...CONTENT, path: `${root}/made/`, sizeBytes: 0 }, never),
+      () => writer.delete(path, never),
+      () => writer.delete(isTop ? `${root}/deep/` : `${root}/`, never),
+      () =>
+        writer.renameDirectory(isTop ? `${root}/a` : `file://${folder.path}/other`, path, never),
+      () => uploads.create(path, [], never),
+      () => uploads.putPart({ ...upload, partNumber: 2 }, never),
+      () => uploads.complete({ ...upload, parts: [{ partNumber: 1, etag: fields[0]![1] }] }, never),
+    ];
+    for (const write of writes) t.true(leftUntouched(await t.throwsAsync(write, REFUSAL)));
+    t.deepEqual(await readdir(point), []);
+
+    // Its files were deleted while the peer ran.
+    await writeFile(`${point}/last`, '');
+    await rm(`${point}/last`);
+    await writer.put({ ...CONTENT, path }, never);
+  });
+}
+
+requires(process.geteuid!() === 0 ? undefined : 'root')(
+  'unmounted: a file system that was seen is missed without any cached file',
+  async (t) => {
+    await using folder = await tempFolder('unmounted');
+    const point = `${folder.path}/ä nfs`;
+    const request = { ...CONTENT, path: `file://${point}/file` };
+    await mkdir(point);
+    await utimes(point, 1, 1);
+    execFileSync('mount', ['-t', 'tmpfs', 'none', point]);
+    const writer = writerOf(t, folder.path);
+    await writer.put(request, never).finally(() => execFileSync('umount', ['-l', point]));
+    await t.throwsAsync(writer.put(request, never), REFUSAL);
+    await t.notThrowsAsync(writerOf(t, folder.path).put(request, never), 'any empty directory');
+  },
+);
