@@ -9,6 +9,7 @@ import type { GuestRecords } from '../read/engine/records/record-search.ts';
 import type { ChangesInForce } from '../versions/changes-in-force.ts';
 import type { GuestMarks } from '../versions/loads/guest-marks.ts';
 import type { KeptNames } from './kept-names.ts';
+import { isInForce } from '../versions/decide.ts';
 
 /** The memory of the serving threads holds more. */
 const RECORD_MAX_COUNT = 100_000;
@@ -32,7 +33,7 @@ export class BorrowedRecords implements GuestRecords {
 
   borrowed(path: string): FileRecord | undefined {
     const record = this.#records.use(path);
-    return record && this.#options.changes.standingOf(record) === 'holds' ? record : undefined;
+    return record && isInForce(record, this.#options.changes) ? record : undefined;
   }
 
   async borrow(

@@ -14,6 +14,7 @@ import { selectionsOf, touches } from '../cluster/state/records/loaded-paths.ts'
 import type { ChangesInForce } from '../versions/changes-in-force.ts';
 import type { CopyCalls, Offer, OfferRequest } from './copy-calls.ts';
 import type { KeptNames } from './kept-names.ts';
+import { isInForce } from '../versions/decide.ts';
 
 /** Of the guests that one member asks, and of those that a guest uses. */
 const GUEST_MAX_COUNT = 4;
@@ -125,7 +126,7 @@ export class OtherGuests {
     const records = page.filter(
       (record) =>
         names.isChecked(record) &&
-        changes.standingOf(record) === 'holds' &&
+        isInForce(record, changes) &&
         [...segmentKeysOf(record)].every(
           (key) => !isInPart(record, key.index) || !cache.lacks(key),
         ),

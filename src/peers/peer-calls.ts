@@ -193,6 +193,8 @@ export const PEER_CALLS = {
   doctor: call<'light' | null, DoctorReport>('doctor.checks', 7500),
   /** From a member to its guest: the first member that the guest cannot reach. */
   guestReach: call<null, DoctorReport['checks'][number] | undefined>('doctor.guestReach', 5000),
+  /** From a member to its guest: the paths with mixed listings. True: a light run. */
+  guestListings: call<boolean, DoctorReport['checks']>('doctor.guestListings', 5000),
   history: call<{ count: number }, PeerHistory>('history.view', 2000),
   audit: call<null, readonly AuditEntry[]>('audit.entries', 2000),
   supportFiles: call<null, readonly { name: string; text: string }[]>('support.report', 8000),

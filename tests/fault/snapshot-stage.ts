@@ -9,7 +9,7 @@ import { Stage, type StageOptions } from './stage.ts';
 import { sendChange } from '../support/living-client.ts';
 
 /** Its keys at the S3 port are relative to the directory. */
-const BUCKET = 'dir';
+export const BUCKET = 'dir';
 
 export class SnapshotStage implements AsyncDisposable {
   readonly stage: Stage;

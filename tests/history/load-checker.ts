@@ -56,17 +56,14 @@ export class LoadChecker {
     };
   }
 
-  /** Call it before the request is sent, and its result with the response. A provisional one binds nobody. */
-  read(
-    peer: number,
-    key: string,
-  ): (value: Value, isCutOff: boolean, isProvisional?: boolean) => void {
+  /** Call it before the request is sent, and its result with the response. One that says it is unsure binds nobody. */
+  read(peer: number, key: string): (value: Value, isCutOff: boolean, isUnsure?: boolean) => void {
     const { states, served, isLoaded } = this.#file(key);
     const isMember = peer < this.#memberCount;
     const proved = states.promisedAt(peer);
     const seen = Math.max(served.get(peer) ?? 0, isMember ? (served.get('members') ?? 0) : 0);
     const endedCount = this.#endedCount;
-    return (value, isCutOff, isProvisional = false) => {
+    return (value, isCutOff, isUnsure = false) => {
       const find = (from: number): number => states.find(from, (state) => state === value);
       const holds = (promise: string, from: number): boolean => {
         const message = () =>
@@ -75,7 +72,7 @@ export class LoadChecker {
         return find(from) >= 0;
       };
       if (!holds('one version', 0) || isCutOff || !holds('a load stays true', proved)) return;
-      if (!holds('no way back', seen) || isProvisional || this.#begunCount > endedCount) return;
+      if (!holds('no way back', seen) || isUnsure || this.#begunCount > endedCount) return;
       const position = find(Math.max(proved, seen));
       for (const bound of isMember && isLoaded ? ([peer, 'members'] as const) : [peer])
         served.set(bound, Math.max(served.get(bound) ?? 0, position));

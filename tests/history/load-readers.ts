@@ -10,8 +10,6 @@ interface LoadReadersOptions {
   readonly tally: Tally;
   readonly checker: LoadChecker;
   readonly contents: Contents;
-  /** Whether a read may get a state only for as long as some members are away. */
-  readonly isProvisional: () => boolean;
 }
 
 type Got = Served & { readonly value: Value };
@@ -33,8 +31,9 @@ export class LoadReaders {
     try {
       const served = await scene.read(peer, key);
       const value = contents.valueIn(served.bytes);
-      check(value, served.isCutOff, this.#options.isProvisional());
+      check(value, served.isCutOff, served.isUnsure);
       tally.count(served.isCutOff ? 'reads.cutOff' : 'reads');
+      if (served.isUnsure && checker.isLoaded(key)) tally.count('reads.unsure');
       return { ...served, value };
     } catch (error) {
       tally.count('reads.failed');
@@ -101,7 +100,7 @@ export class LoadReaders {
         const served = await scene.read(peer, key, { offset, length: 4 });
         if (!served.bytes) break;
         const value = Buffer.from(served.bytes).readUInt32BE();
-        check(value, served.isCutOff, this.#options.isProvisional());
+        check(value, served.isCutOff, served.isUnsure);
         tally.count('ranges');
         return { ...served, value };
       } catch (error) {

@@ -29,6 +29,7 @@ import type { RenameProgress } from '../../src/write/renames/renamer.ts';
 
 const SEGMENT_BYTES = 64 * KIB;
 const REQUEST_MAX_MS = 30_000;
+const UNSURE = 'x-ringload-unsure';
 const CUT_OFF = 'x-ringload-cut-off';
 const LABEL = 'pool=a';
 /** With a read-only store, the first peer's cache is so small that it alone evicts. */
@@ -134,7 +135,7 @@ export class ProcessScene implements Scene, AsyncDisposable {
     };
     const { body, headers } = await this.#ask(peer, `/${this.#prefix}${key}`, init);
     const stamp = stampOf(headers.get('etag'), headers.get('last-modified'));
-    return { bytes: body, stamp, isCutOff: headers.has(CUT_OFF) };
+    return { bytes: body, stamp, isCutOff: headers.has(CUT_OFF), isUnsure: headers.has(UNSURE) };
   }
 
   isRepeated(error: unknown): boolean {
@@ -154,7 +155,12 @@ export class ProcessScene implements Scene, AsyncDisposable {
         stamp: stampOf(field('ETag'), field('LastModified')),
       });
     }
-    return { files, isCutOff: headers.has(CUT_OFF) };
+    return {
+      files,
+      isCutOff: headers.has(CUT_OFF),
+      isUnsure: headers.has(UNSURE),
+      isMixed: headers.has('x-ringload-mixed'),
+    };
   }
 
   store(key: string, bytes: Buffer | undefined, age?: 'older' | 'newer'): void {

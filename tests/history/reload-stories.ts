@@ -235,6 +235,8 @@ export const RELOAD_STORIES = {
     const absent = await it.strike('kill');
     await it.readInRanges();
     await watch(it);
+    const count = it.tally.counts['reads.unsure'] ?? 0;
+    it.tally.verdict('one absence leaves no doubt', count === 0, () => `${count} reads are unsure`);
     await it.bringBack(absent);
     await watch(it);
   },

@@ -65,7 +65,6 @@ export class Reloads {
       tally,
       checker,
       contents,
-      isProvisional: () => this.#isProvisional(),
     });
     this.change({ written: 1 });
   }
@@ -316,11 +315,6 @@ export class Reloads {
     this.scene.store(key, bytes, age);
     this.#checker.of(key).add(value);
     this.#changedAtMs = this.scene.nowMs();
-  }
-
-  /** Two members that are away may be an owner and its witness. */
-  #isProvisional(): boolean {
-    return this.scene.peerCount - this.present.length >= 2;
   }
 
   #outwaitLookups(): Promise<void> {

@@ -13,6 +13,8 @@ export interface Served {
   readonly stamp: string;
   /** The response says that its peer is cut off. */
   readonly isCutOff: boolean;
+  /** The response says that members which may have a loaded version do not respond. */
+  readonly isUnsure: boolean;
 }
 
 export interface Listed {
@@ -20,7 +22,9 @@ export interface Listed {
   readonly stamp: string;
 }
 
-export interface Listing extends Pick<Served, 'isCutOff'> {
+export interface Listing extends Pick<Served, 'isCutOff' | 'isUnsure'> {
+  /** The response says that it may mix two states of the directory. */
+  readonly isMixed: boolean;
   /** By their keys. */
   readonly files: ReadonlyMap<string, Listed>;
 }

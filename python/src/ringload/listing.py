@@ -23,6 +23,13 @@ LAST = "\U0010ffff"
 ABOVE_MOUNTS = frozenset({"path_not_mounted", "invalid_argument"})
 #: How a peer refuses to stat a path that may still be a directory.
 NO_FILE = ABOVE_MOUNTS | {"not_found", "ufs_not_found", "forbidden", "ufs_forbidden"}
+#: The warning for each field with which a peer marks a listing.
+CAVEATS = {
+    "isMixed": "the listing may mix loaded files with a later state of the store: "
+    "load the path again, or give it a snapshot or a freshness",
+    "isUnsure": "some versions are those of the store, "
+    "because members that may have loaded ones do not respond",
+}
 
 
 def file_info(peers: Peers, path: str) -> Info:
@@ -56,7 +63,7 @@ def children(peers: Peers, path: str) -> list[Info]:
     if path == "":
         return _toward(_mounts_at(peers, path), path)
     try:
-        return [each for page in _pages(peers, path) for each in _entries(page)]
+        return _listed(peers, path)
     except RingloadError as error:
         mounts = _mounts_at(peers, path) if error.code in ABOVE_MOUNTS else []
         if not mounts or path in mounts:
@@ -71,7 +78,7 @@ def descendants(peers: Peers, path: str) -> list[Info] | None:
     paths of the principal, or the peer is of a release without recursive listings.
     """
     try:
-        return [each for page in _pages(peers, path, recursive="true") for each in _entries(page)]
+        return _listed(peers, path, recursive="true")
     except RingloadError as error:
         if error.code in ABOVE_MOUNTS or error.code == "forbidden":
             return None
@@ -125,6 +132,17 @@ def _file(file: dict[str, Any]) -> Info:
         "version": file.get("version"),
         "mtime": file["mtimeMs"] / 1000,
     }
+
+
+def _listed(peers: Peers, path: str, **query: object) -> list[Info]:
+    entries: list[Info] = []
+    marks: set[str] = set()
+    for page in _pages(peers, path, **query):
+        entries += _entries(page)
+        marks.update(mark for mark in CAVEATS if page.get(mark))
+    for mark in sorted(marks):
+        warnings.warn(f"{full_path(path)}: {CAVEATS[mark]}", RuntimeWarning, stacklevel=3)
+    return entries
 
 
 def _entries(page: dict[str, Any]) -> list[Info]:

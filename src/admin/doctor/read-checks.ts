@@ -1,9 +1,11 @@
-/** Checks that reads of cached bytes do not wait for the under store. */
+/** Checks what readers get: that cached bytes do not wait for the under store, and that listings are of one state. */
 import { groupBy } from '../../base/collections/group-by.ts';
 import { LOOKUP_REMEDY, lookupCostOf } from '../../http/contract/lookup-cost.ts';
 import type { CheckResult } from '../../http/contract/services.ts';
 import { NO_READS, sumOfReads, type ReadBook } from '../../retention/usage/read-book.ts';
-import { note } from './check.ts';
+import { note, wrong } from './check.ts';
+import type { MixedListings } from '../../read/engine/listing/mixed-listings.ts';
+import { shellWord } from '../../base/text/shell-word.ts';
 
 const SHOWN_MAX_COUNT = 10;
 
@@ -18,4 +20,25 @@ export function checkLookups(book: Pick<ReadBook, 'all' | 'lookups'>): readonly 
       : { ...note('reads', `${text} on one peer`, LOOKUP_REMEDY), path };
   });
   return notes.slice(0, SHOWN_MAX_COUNT);
+}
+
+/** The console makes light runs all the time, and a search may list millions of files. */
+const LIGHT_AGE_MS = 3_600_000;
+
+export async function checkListings(
+  listings: MixedListings,
+  isLight: boolean,
+): Promise<readonly CheckResult[]> {
+  return (await listings.find(isLight ? LIGHT_AGE_MS : 0)).map(({ path, dropped }) => {
+    const text = `listings of ${path} can mix its loaded files with a later state of the store`;
+    const word = shellWord(path);
+    const remedy = `load it again (ringload load ${word}), keep one state (ringload load ${word} --snapshot), or follow the store (ringload cache rule ${word} --freshness always)`;
+    if (dropped)
+      return { ...wrong('listings', `${text}, which has dropped ${dropped}`, remedy), path };
+    const rest =
+      dropped === null
+        ? 'no dropped file was seen, so it may be a sound append'
+        : 'the search for dropped files has not ended';
+    return { ...note('listings', `${text}; ${rest}`, remedy), path };
+  });
 }

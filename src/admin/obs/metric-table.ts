@@ -310,6 +310,14 @@ export const METRIC_TABLE = {
     type: 'counter',
     help: 'Pages of listings (S3 and REST) that were made from the caches, because the store did not answer.',
   },
+  mixed_listings_total: {
+    type: 'counter',
+    help: 'Pages of listings that may mix loaded files with a later state of their directory. `doctor` names the paths.',
+  },
+  unsure_responses_total: {
+    type: 'counter',
+    help: 'Lookups and pages of listings that got the state of the store, while members that may have another loaded version did not respond.',
+  },
   reads_without_lease_total: {
     type: 'counter',
     help: 'Lookups of files in writable stores while this peer could not be sure that it knew all writes.',
@@ -378,6 +386,8 @@ export const COUNTED = [
   'load_bytes_total',
   'load_batches_refused_total',
   's3_cached_listings_total',
+  'mixed_listings_total',
+  'unsure_responses_total',
   'reads_without_lease_total',
   'writes_unordered_total',
   'changes_refused_after_pause_total',

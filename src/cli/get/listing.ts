@@ -26,16 +26,18 @@ export interface ListingNotes {
   readonly silent: Set<string>;
   /** Called with a file that belongs to the directory, or may, and is not listed. */
   readonly onMissing: (path: string, reason: string) => void;
+  /** Called for each page that may mix loaded files with a later state of the store. */
+  readonly onMixed: () => void;
 }
 
 /**
- * The store's listing of the directory, or an error. Without the store, the names of the last load are
+ * The directory as readers get it, or an error. Without the store, the names of the last load are
  * given, and the directory itself counts as missing. A cached file comes with its record.
  */
 export async function* allFiles(
   client: RingloadClient,
   root: string,
-  { gaps, onMissing }: ListingNotes,
+  { gaps, onMissing, onMixed }: ListingNotes,
 ): AsyncGenerator<ListedFile> {
   const records = cachedFiles(client, root);
   let record = (await records.next()).value;
@@ -46,14 +48,13 @@ export async function* allFiles(
       record = (await records.next()).value;
     }
   };
-  for await (const file of storeFiles(client, root, gaps, onMissing)) {
+  for await (const file of storeFiles(client, root, gaps, onMissing, onMixed)) {
     await passUnlisted(file.path);
     if (record?.path !== file.path) {
       yield file;
       continue;
     }
-    // Its rule of freshness decides between two versions.
-    yield record.version === file.version ? record : await client.stat(file.path).catch(() => file);
+    yield record.version === file.version ? record : file;
     record = (await records.next()).value;
   }
   await passUnlisted();
@@ -113,18 +114,27 @@ async function unfinishedLoadOf(
   }
 }
 
-/** @param onUnlisted is called if only the caches give a page; all of the directory is a gap then */
+/**
+ * @param onUnlisted is called if only the caches give a page; all of the directory is a gap then
+ * @param onMixed absent: only the store's own names are wanted
+ */
 async function* storeFiles(
   client: RingloadClient,
   path: string,
   gaps: Gaps,
   onUnlisted: ListingNotes['onMissing'],
+  onMixed?: ListingNotes['onMixed'],
 ): AsyncGenerator<ListedFile> {
   let failure: RingloadError | undefined;
   const read = async (after?: string): Promise<ChildrenPage> => {
     const request = { path, after, limit: PAGE_SIZE, recursive: true } as const;
     try {
-      if (!failure) return await client.children({ ...request, check: true });
+      const shown =
+        onMixed && !failure ? await client.children(request).catch(() => undefined) : undefined;
+      if (shown && !shown.isCached) return shown;
+      // This waits for a slow store, and its response ends the outage at the peer.
+      const stored = failure ? undefined : await client.children({ ...request, check: true });
+      if (stored && !onMixed) return stored;
     } catch (thrown) {
       failure = toRingloadError(thrown);
       if (failure.code === 'cancelled') throw thrown;
@@ -133,12 +143,13 @@ async function* storeFiles(
     if (!page.isCached) return page;
     onUnlisted(
       path,
-      `the store cannot be listed, and may have changed since the last load: ${failure.message}`,
+      `the store cannot be listed, and may have changed since the last load: ${failure?.message ?? 'it responds only at times'}`,
     );
     return { ...page, gaps: [{ path, reason: 'the store cannot be listed' }] };
   };
   for await (const page of pagesOf(read)) {
     gaps.add(page.gaps);
+    if (page.isMixed) onMixed?.();
     yield* page.files;
   }
 }

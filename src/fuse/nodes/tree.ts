@@ -26,6 +26,7 @@ import { ON_SELECTED } from '../../client/peer-choice.ts';
 import { RuleBook } from '../../cluster/state/rule-book.ts';
 import type { ChildrenPage } from '../../http/contract/services.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
+import { CaveatLog } from './caveat-log.ts';
 import { isAlias } from './names.ts';
 import { directoryFacts, nameOf, type Node, type NodeTable } from './node-table.ts';
 import { retried } from '../../client/retried.ts';
@@ -109,11 +110,13 @@ export class Tree {
     DIRECTORY_MAX_COUNT,
   );
   readonly #changes: string[] = [];
+  readonly #caveats: CaveatLog;
   readonly #isKernelOld: boolean;
   #changeCount = 0;
 
   constructor(options: TreeOptions) {
     this.#options = options;
+    this.#caveats = new CaveatLog(options.logger);
     this.refetched = new Refetched(options.table);
     this.#isKernelOld = options.kernel.minor < MINOR.EXPIRE_ONLY;
   }
@@ -249,6 +252,7 @@ export class Tree {
     let failure: RingloadError | undefined;
     try {
       const { source, ...file } = await client.stat(path);
+      this.#caveats.note(parent.path, file);
       return this.#fileEntry(parent, file, source === 'catalog', file);
     } catch (thrown) {
       // A token may not ask for a file above its paths, and the store may be away: both leave a directory.
@@ -358,6 +362,7 @@ export class Tree {
     table.flush();
     for (const entry of entries) this.#remember(entry, stamp);
     counters.listedPages++;
+    this.#caveats.note(directory.path, listed);
     this.#options.onListed?.(entries.map(({ node }) => node));
     const indexes = new Map(entries.map(({ node }, index) => [node.id, index + 1]));
     const page = { entries, indexes, stamp, next, isCached, directoryId: directory.id };

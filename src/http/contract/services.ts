@@ -131,6 +131,8 @@ export interface ClusterService {
 }
 
 export interface FileStat extends FileRecord {
+  /** Members that may have another loaded version do not respond. */
+  readonly isUnsure?: true;
   /** Whether the record comes from a catalogue of the cluster or from the under store. */
   readonly source: 'catalog' | 'ufs';
 }

@@ -6,7 +6,12 @@
  */
 import { toRingloadError } from '../../base/errors.ts';
 import type { Field } from '../../base/http/header-map.ts';
-import type { LevelRequest, NameLevel } from '../../read/engine/door.ts';
+import {
+  caveatsOf,
+  type Caveats,
+  type LevelRequest,
+  type NameLevel,
+} from '../../read/engine/door.ts';
 import { cursorOf, type PermittedNames } from '../../read/engine/permitted-files.ts';
 import { entityTagOf } from '../contract/conditions.ts';
 import { isOwnFile, kindOf } from '../../stores/table.ts';
@@ -19,6 +24,7 @@ import { S3Error } from './s3-error.ts';
 import { queryValue, type Target } from './target.ts';
 import { listingXml, type ListedObject, type Owner } from '../contract/s3-xml.ts';
 import { asSeenFrom } from '../../base/model/snapshot-path.ts';
+import { UNSURE_FIELD } from '../../base/http/unsure.ts';
 
 /** The part of the keys that a page should contain. */
 interface Ask {
@@ -34,7 +40,7 @@ interface Page {
   readonly objects: BrowsedObject[];
   readonly groups: string[];
   isTruncated: boolean;
-  isCached: boolean;
+  caveats: Caveats;
   /** The last key or group. */
   last?: string;
 }
@@ -43,8 +49,11 @@ type Names = Pick<PermittedNames, 'browse'>;
 
 const PAGE_MAX_KEYS = 1_000;
 export const OWNER: Owner = { id: 'ringload', displayName: 'ringload' };
-/** Of a listing that was made from the caches, because the store is unreachable. */
-const FROM_CACHE: Field = ['x-ringload-listing', 'cached'];
+const CAVEAT_FIELDS: readonly (readonly [keyof Caveats, Field])[] = [
+  ['isCached', ['x-ringload-listing', 'cached']],
+  ['isMixed', ['x-ringload-mixed', 'true']],
+  ['isUnsure', UNSURE_FIELD],
+];
 
 /** @param bucket as the caller sees it. @throws S3Error, ufs_* */
 export async function listObjects(
@@ -61,7 +70,7 @@ export async function listObjects(
   const { after, echoed } = startOf(target, apiVersion);
   const withOwner = apiVersion === 1 || queryValue(target, 'fetch-owner') === 'true';
   const ask = { prefix, delimiter, after, limit, withOwner };
-  const page: Page = { objects: [], groups: [], isTruncated: false, isCached: false };
+  const page: Page = { objects: [], groups: [], isTruncated: false, caveats: {} };
   for (const mount of limit > 0 ? bucket.mounts : []) {
     await addFrom(names, mount, ask, page);
     if (page.isTruncated) break;
@@ -84,7 +93,8 @@ export async function listObjects(
     ...(isTruncated && last !== undefined && { next: apiVersion === 2 ? tokenOf(last) : last }),
   });
   const response = xmlResponse(200, xml);
-  return page.isCached ? { ...response, headers: [...response.headers, FROM_CACHE] } : response;
+  const fields = CAVEAT_FIELDS.filter(([name]) => page.caveats[name]).map(([, field]) => field);
+  return { ...response, headers: [...response.headers, ...fields] };
 }
 
 /** Adds the keys of one mount to the page. If the page is full, only checks whether more follow. */
@@ -109,7 +119,7 @@ async function addFrom(names: Names, mount: BucketMount, ask: Ask, page: Page): 
     limit: group === undefined ? Math.max(1, left) : 1,
     withOwner: ask.withOwner,
   });
-  page.isCached ||= found.isCached === true;
+  page.caveats = { ...page.caveats, ...caveatsOf(found) };
   const count = found.objects.length + found.groups.length;
   if (count > 0 && left === 0) page.isTruncated = true;
   else if (group !== undefined) {

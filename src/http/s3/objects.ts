@@ -14,7 +14,7 @@ import { linesOfFields, type Field, type HeaderMap } from '../../base/http/heade
 import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { DescribedFile, FileRecord } from '../../cache/file-catalog.ts';
 import type { FileResponse, StoreFacts } from '../../read/engine/door.ts';
-import type { FoundFile } from '../../read/engine/records/file-finder.ts';
+import type { FoundFile } from '../../read/engine/records/store-lookups.ts';
 import type { FixedFields } from '../../read/read-plan.ts';
 import { S3Error } from './s3-error.ts';
 

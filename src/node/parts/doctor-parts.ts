@@ -9,19 +9,25 @@ import { isDiskAilment } from '../../base/ailments.ts';
 import { wrong } from '../../admin/doctor/check.ts';
 import { checkDisks } from '../../admin/doctor/io/disk-checks.ts';
 import { checkExposure, checkLimits, checkSending } from '../../admin/doctor/peer-checks.ts';
-import { checkGuestReach, checkOwnReach } from '../../admin/doctor/guest-checks.ts';
+import {
+  checkGuestListings,
+  checkGuestReach,
+  checkOwnReach,
+} from '../../admin/doctor/guest-checks.ts';
 import { checkMounts } from '../../admin/doctor/mount-checks.ts';
-import { checkLookups } from '../../admin/doctor/read-checks.ts';
+import { checkListings, checkLookups } from '../../admin/doctor/read-checks.ts';
 import type { ReadBook } from '../../retention/usage/read-book.ts';
 import { NodeDoctorService } from '../../admin/doctor/doctor-service.ts';
 import type { NodeScheduleService } from '../../admin/services/schedule-service.ts';
 import { whyCopying } from './hot-memories.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
+import type { MixedListings } from '../../read/engine/listing/mixed-listings.ts';
 
 interface Context extends Wiring {
   /** Of the access file and the certificate. */
   readonly troubles: () => readonly string[];
   readonly readBook: ReadBook;
+  readonly listings: MixedListings;
   readonly services: {
     readonly cluster: ClusterService;
     readonly health: HealthService;
@@ -36,6 +42,7 @@ export function openDoctor({
   access,
   troubles,
   readBook,
+  listings,
   services,
 }: Context): DoctorService {
   const { clock, cache, stores, health, mounted } = local;
@@ -53,6 +60,7 @@ export function openDoctor({
     ),
   ];
   cluster.calls.guestReach.handle(() => checkOwnReach(cluster));
+  cluster.calls.guestListings.handle((isLight) => checkListings(listings, isLight));
   return new NodeDoctorService({
     ...cluster,
     cluster: services.cluster,
@@ -88,6 +96,8 @@ export function openDoctor({
           }),
       ],
       ['reads', () => Promise.resolve(checkLookups(readBook))],
+      ['listings', (isLight) => checkListings(listings, isLight)],
+      ['listings', (isLight) => checkGuestListings(cluster, isLight)],
       ['access', () => Promise.resolve(checkExposure(loaded))],
     ],
   });

@@ -2,7 +2,6 @@
 import { catchUp } from '../../admin/services/catch-up.ts';
 import type { Logger } from '../../base/logger.ts';
 import {
-  isTouchedByLoad,
   loadedPathsOf,
   provedLoadOf,
   recordsAround,
@@ -19,7 +18,7 @@ import type { LocalParts } from './local-parts.ts';
 import type { ChangeParts } from './write/change-parts.ts';
 import { atLoadedCommit } from '../../versions/loads/loaded-commit.ts';
 import type { FileFinderOptions } from '../../read/engine/records/file-finder.ts';
-import { witnessedAt } from '../../versions/loads/witnesses.ts';
+import { AbsentRecords } from '../../read/engine/records/absent-records.ts';
 
 interface Context {
   readonly local: Pick<LocalParts, 'clock'>;
@@ -29,29 +28,32 @@ interface Context {
   readonly logger: Logger;
 }
 
-export function openLostVersions({
+/** What the finder needs for files whose bytes or records the members that respond do not have. */
+export function openLostParts({
   local,
   cluster,
   readLink,
   order,
   logger,
-}: Context): LostVersions {
-  const { ring, state, changes } = cluster;
+}: Context): Pick<FileFinderOptions, 'lost' | 'absent' | 'partOf' | 'atLoadedCommit'> {
+  const { ring, state, changes, calls } = cluster;
   const placement = () => ring.readPlacement();
-  return new LostVersions({
+  const hasQuorum = (): boolean =>
+    cluster.guests.follower ? cluster.leader() !== undefined : reachesMajority(cluster);
+  const absent = new AbsentRecords({
+    calls,
+    state,
+    changes,
+    placement,
+    hasQuorum,
+    ownersWithDown: (segment, count) => ring.ownersWithDown(segment, count),
+    currency: order.currency,
+  });
+  const lost = new LostVersions({
     network: readLink,
     placement,
-    mayBeLoaded: (path) => isTouchedByLoad(state.current, path),
-    witnessed: (...asked) => witnessedAt({ ...cluster, placement }, ...asked),
     stateOf: (member) => state.current.members.get(member)?.state,
-    ownersWithDown: (segment, count) => ring.ownersWithDown(segment, count),
-    loadOf: (path) => {
-      const load = provedLoadOf(state.current, path);
-      return load && changes.numberOf(path) <= load.number ? load : undefined;
-    },
-    currency: order.currency,
-    hasQuorum: () =>
-      cluster.guests.follower ? cluster.leader() !== undefined : reachesMajority(cluster),
+    hasQuorum,
     order: async (change) => {
       const { last } = changes.log;
       const isApplied = (): boolean => changes.numberOf(change.path) > last;
@@ -61,16 +63,9 @@ export function openLostVersions({
     },
     logger,
   });
-}
-
-/** What the records of loaded paths say about a file that has no record of its own. */
-export function withoutRecords(
-  cluster: ClusterParts,
-  lost: LostVersions,
-): Pick<FileFinderOptions, 'admit' | 'partOf' | 'atLoadedCommit'> {
-  const { state, changes } = cluster;
   return {
-    admit: (...asked) => lost.admit(...asked),
+    lost,
+    absent,
     partOf: (path) => partOfChanged(cluster, path),
     atLoadedCommit: (path) => atLoadedCommit(state.current, path, changes.numberOf(path)),
   };

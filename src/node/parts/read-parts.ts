@@ -30,7 +30,7 @@ import { openReadBook } from './caches/usage-parts.ts';
 import { openGuestParts } from './guest-parts.ts';
 import { jobOrderOf } from './caches/repair-parts.ts';
 import { newestRecord } from '../../versions/record-order.ts';
-import { loadedVersionsOf, openLostVersions, withoutRecords } from './lost-parts.ts';
+import { loadedVersionsOf, openLostParts } from './lost-parts.ts';
 import type { GuestReadiness } from '../../admin/services/path-readiness.ts';
 
 /** Time to copy one segment. It is long because readers have priority. */
@@ -223,7 +223,6 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
   });
   const { load, ufs } = loaded.config;
   const jobOrder = jobOrderOf(() => cluster.state.current);
-  const lost = openLostVersions(context);
   const kept = openKeptVersions(context, rules, () => files);
   const files: SnapshotReader = new SnapshotReader(
     {
@@ -255,8 +254,9 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
       freshnessOf: (path) => rules.explicitFreshnessOf(path),
       metadataMaxAgeMs: ufs.metadataMaxAgeMs,
       kept,
-      ...withoutRecords(cluster, lost),
-      lost,
+      ...openLostParts(context),
+      onUnsure: () => metrics.count('unsure_responses_total', {}),
+      onMixed: () => metrics.count('mixed_listings_total', {}),
       onLookup: (path) => readBook.countLookup(path),
       shared: local.shared,
       clock: local.clock,

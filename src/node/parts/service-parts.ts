@@ -274,6 +274,7 @@ export function openServices(context: Context): Services {
     doctor: openDoctor({
       ...context,
       readBook: reads.readBook,
+      listings: files.mixedListings,
       services: { cluster: clusterService, health, schedules },
     }),
     bench: openBench(context, files, parts.isSkipped),

@@ -13,7 +13,7 @@ import {
 } from '../../read/server/io/client-server.ts';
 import type { ThreadResponse } from '../../read/read-plan.ts';
 import { relayRanges } from '../../load/fill/io/store-thread/thread-ranges.ts';
-import type { FileReader } from '../../read/engine/file-reader.ts';
+import type { SnapshotReader } from '../../read/snapshots/snapshot-reader.ts';
 import type { ServedRecords } from '../../read/engine/records/served-records.ts';
 import { Authenticator } from '../../http/s3/authenticator.ts';
 import { newRequestId, refusalResponse } from '../../http/s3/message.ts';
@@ -46,7 +46,7 @@ const DEFAULT_REGION = 'us-east-1';
 const AFFORDABLE_MIN_COUNT = 8;
 
 interface Context extends Wiring {
-  readonly files: FileReader;
+  readonly files: SnapshotReader;
   readonly sources: MainSources;
   readonly served: ServedRecords;
   readonly noteReads: (entries: Uint32Array, bytes: number) => void;

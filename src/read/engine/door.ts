@@ -154,10 +154,26 @@ export type Layout = Pick<FileRecord, 'segmentSizeBytes' | 'segmented' | 'replic
 /** A loaded file has these fields of its record. */
 export type ShownObject = BrowsedObject & Partial<Layout> & Pick<FileRecord, 'loadedBy'>;
 
-export interface NameLevel extends BrowsePage {
-  readonly objects: readonly ShownObject[];
-  /** The page was made from the caches, because the store is unreachable. */
+/** What a client has to know of a page of names. */
+export interface Caveats {
+  /** The store is unreachable. The page has the names of the last load, and proves nothing about the store. */
   readonly isCached?: true;
+  /** The listing may be neither the loaded directory nor the store's: see `listing/rewrites.ts`. */
+  readonly isMixed?: true;
+  /** Members that may have other loaded versions of some files do not respond. */
+  readonly isUnsure?: true;
+}
+
+export function caveatsOf({ isCached, isMixed, isUnsure }: Caveats): Caveats {
+  return {
+    ...(isCached && { isCached }),
+    ...(isMixed && { isMixed }),
+    ...(isUnsure && { isUnsure }),
+  };
+}
+
+export interface NameLevel extends BrowsePage, Caveats {
+  readonly objects: readonly ShownObject[];
 }
 
 export function parsedLevel(page: NameLevel | string): NameLevel {

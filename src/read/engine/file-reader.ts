@@ -31,12 +31,13 @@ import { listFiles, type LeftOut } from './records/names.ts';
 import type { SegmentSources } from './sources/segment-sources.ts';
 import type { UfsObject } from '../../stores/under-store.ts';
 import { Lister, type ListerParts } from './listing/lister.ts';
-import type { LostVersions } from './records/lost-versions.ts';
+import { decide } from '../../versions/decide.ts';
+import type { MixedListings } from './listing/mixed-listings.ts';
+import { uncachedAmong } from './listing/cached-files.ts';
 
 export interface FileReaderOptions extends FileFinderOptions, RangeWatch, ListerParts {
   readonly catalog: Pick<FileCatalog, 'get' | 'scan'>;
   readonly sources: SegmentSources;
-  readonly lost: Pick<LostVersions, 'giveUp'> & Partial<Pick<LostVersions, 'othersAway'>>;
   /** Absent: this thread reads from `stores`. */
   readonly openStoreRange?: OpenStoreRange | undefined;
   /** Holds back what would show half a rename of a directory. */
@@ -65,7 +66,8 @@ export class FileReader extends FileFinder implements FileService {
       reach: this.reach,
       list: (...asked) => listFiles(options, ...asked),
       find: (path) => super.find(path),
-      othersAway: options.lost.othersAway?.bind(options.lost),
+      decisionOf: (...facts) => this.decisionOf(...facts),
+      uncachedAmong: (records) => uncachedAmong(options.network, options.placement(), records),
       maxAgeMs: options.metadataMaxAgeMs ?? 0,
       mayRemember: (prefix) =>
         this.mayTrustCaches(prefix) &&
@@ -79,6 +81,10 @@ export class FileReader extends FileFinder implements FileService {
       reads: options.shared?.reads,
       explainLoss: (loss) => this.explainLoss(loss),
     });
+  }
+
+  get mixedListings(): MixedListings {
+    return this.#lister.mixed;
   }
 
   browse(request: LevelRequest): ReturnType<FileService['browse']> {
@@ -181,7 +187,8 @@ export class FileReader extends FileFinder implements FileService {
 
   /** Whether the bytes have to come from the store, by the rule of the path. */
   skipsCaches({ path, snapshot, ifMissing }: FileRecord): boolean {
-    return !snapshot && !ifMissing && this.#options.freshnessOf?.(path) === 'skip';
+    const freshness = this.#options.freshnessOf?.(path);
+    return !ifMissing && decide({ freshness, ...(snapshot && { snapshot: 'shown' }) }) === 'bypass';
   }
 
   /** A serving thread has read `count` ranges of a segment from another peer by itself. */

@@ -6,7 +6,7 @@
  */
 import { ByteRoom } from '../../base/limits/byte-room.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
-import type { FileRecord } from '../../cache/file-catalog.ts';
+import type { FoundFile } from './records/store-lookups.ts';
 import type { WantedPart } from './door.ts';
 
 /** A file, or a part of it. */
@@ -17,7 +17,7 @@ export interface WantedRange {
 
 /** The bytes of one {@link WantedRange}, which belong to one version of the file. */
 export interface GatheredRange {
-  readonly record: Pick<FileRecord, 'version' | 'mtimeMs'>;
+  readonly record: Pick<FoundFile, 'version' | 'mtimeMs' | 'isUnsure'>;
   /** Bytes of the range. */
   readonly length: number;
   /** Exactly `length` bytes. Only a long range can fail here, while it is read. */

@@ -13,7 +13,7 @@ import type { FileRecord } from '../../cache/file-catalog.ts';
 import { isOwnFile } from '../../stores/table.ts';
 import { keptPage } from '../../stores/browse.ts';
 import { comparePaths, isAmong } from '../../stores/path.ts';
-import type { ListingGap, UfsObject } from '../../stores/under-store.ts';
+import type { BrowseRequest, ListingGap, UfsObject } from '../../stores/under-store.ts';
 import type {
   FilePage,
   FilePlacement,
@@ -30,7 +30,7 @@ import type {
 import type { MarkedFile } from './records/file-finder.ts';
 import { livePathOf } from '../../base/model/snapshot-path.ts';
 import { withMarkerAttributes } from './records/markers.ts';
-import { parsedLevel } from './door.ts';
+import { caveatsOf, parsedLevel, type Caveats } from './door.ts';
 
 export interface ChildrenRequest extends Pick<LevelRequest, 'after' | 'limit' | 'needsStore'> {
   readonly path: string;
@@ -45,7 +45,7 @@ interface ChildFile extends Pick<UfsObject, 'path' | 'sizeBytes' | 'mtimeMs' | '
   readonly loaded?: Layout;
 }
 
-export interface ChildrenPage {
+export interface ChildrenPage extends Caveats {
   readonly directories: readonly string[];
   readonly files: readonly ChildFile[];
   /** The page has that object, so the directory exists even if it is empty. */
@@ -54,8 +54,6 @@ export interface ChildrenPage {
   readonly mtimeMs?: number;
   /** Only of a recursive listing: where it may lack files. */
   readonly gaps?: readonly ListingGap[];
-  /** The page has the names of the last load, and proves nothing about the store. */
-  readonly isCached?: true;
   /** Absent on the last page. */
   readonly next?: string;
 }
@@ -164,7 +162,7 @@ export class PermittedNames {
       ...(marker && { hasMarker: true }),
       ...(mtimeMs !== undefined && { mtimeMs }),
       ...(page.gaps && { gaps: page.gaps }),
-      ...(page.isCached && { isCached: true }),
+      ...caveatsOf(page),
       ...(!page.done && { next: cursorOf(page) }),
     };
   }
@@ -195,6 +193,19 @@ export function isWhole({ unanswered, isComplete }: FilePage): boolean {
 export function cursorOf({ cursor, objects, groups }: NameLevel): string {
   const [object, group] = [objects.at(-1)?.path ?? '', groups.at(-1) ?? ''];
   return cursor ?? (comparePaths(object, group) < 0 ? group : object);
+}
+
+/** False if the page shows that its store lists in an order of its own. */
+export function isInOrder(
+  { objects, groups, cursor }: NameLevel,
+  { after = '' }: BrowseRequest,
+): boolean {
+  const ascends = (paths: readonly string[]): boolean =>
+    paths.every((path, at) => comparePaths(paths[at - 1] ?? '', path) <= 0);
+  const end = cursor === undefined ? [] : [cursor];
+  return (
+    ascends([after, ...objects.map(({ path }) => path), ...end]) && ascends([...groups, ...end])
+  );
 }
 
 export class PermittedFiles extends PermittedNames implements FileService {

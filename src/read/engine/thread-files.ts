@@ -37,6 +37,7 @@ import {
   takesOtherVersion,
   versionGone,
   type FileRequest,
+  type FileResponse,
   type FoundResponder,
   type MainThreadFiles,
 } from './door.ts';
@@ -51,6 +52,7 @@ import {
   type ServedFile,
   type Within,
 } from './served-file.ts';
+import { isUnsureError, UNSURE_FIELD } from '../../base/http/unsure.ts';
 
 export interface ThreadFilesOptions extends FirstTryOptions {
   /** Finds the record with which every read of the file is served. */
@@ -167,12 +169,14 @@ export class ThreadFiles {
     const { main, ranges } = this.#options;
     const { path } = request;
     if (failure) return plannedHead(door.refuse(withoutInternals(failure)));
+    let isUnsure = false;
     try {
       const { found, skipsCaches } = given
         ? { found: given, skipsCaches: await main.skipsCaches(given) }
         : await findFor(request, main);
       if (found.hasSwitched && request.isBareRange) throw versionGone(path);
-      const response = await door.respondFound(found, main);
+      isUnsure = found.isUnsure === true;
+      const response = marked(await door.respondFound(found, main), isUnsure);
       const { range } = response;
       if (!range || range.length === 0) return plannedHead(response);
       const sources = this.#sources[skipsCaches ? 'none' : 'local'];
@@ -180,7 +184,7 @@ export class ThreadFiles {
       if (ranges.lostByteIn(found, range) === undefined) body.first = body.next(0);
       return { ...plannedHead(response), body };
     } catch (thrown) {
-      return plannedHead(door.refuse(thrown));
+      return plannedHead(marked(door.refuse(thrown), isUnsure || isUnsureError(thrown)));
     }
   }
 
@@ -238,6 +242,10 @@ export class ThreadFiles {
       onSent: () => this.countHit(reader, record.path, held.id, length),
     };
   }
+}
+
+function marked(response: FileResponse, isUnsure: boolean): FileResponse {
+  return isUnsure ? { ...response, headers: [...response.headers, UNSURE_FIELD] } : response;
 }
 
 /** @throws forbidden, and as `find` does */

@@ -4,7 +4,7 @@ import type { NameLevel } from '../engine/door.ts';
 import type { LevelScan } from '../engine/records/level-scan.ts';
 import { cursorOf } from '../engine/permitted-files.ts';
 import { browseByList, isWithinLimit } from '../../stores/browse.ts';
-import { comparePaths, isAmong } from '../../stores/path.ts';
+import { isAmong } from '../../stores/path.ts';
 import type { BrowseRequest } from '../../stores/under-store.ts';
 import { filledRun, type Named, type Run } from './runs.ts';
 import { RingloadError } from '../../base/errors.ts';
@@ -60,19 +60,6 @@ export function storeRunOf(page: NameLevel, roots: readonly string[]): LevelRun 
     items: items.filter(({ path }) => !isAmong(roots, path)),
     end: skipped === undefined ? end : `${skipped}/\u{10ffff}`,
   };
-}
-
-/** False if the page shows that its store lists in an order of its own. */
-export function isInOrder(
-  { objects, groups, cursor }: NameLevel,
-  { after = '' }: BrowseRequest,
-): boolean {
-  const ascends = (paths: readonly string[]): boolean =>
-    paths.every((path, at) => comparePaths(paths[at - 1] ?? '', path) <= 0);
-  const end = cursor === undefined ? [] : [cursor];
-  return (
-    ascends([after, ...objects.map(({ path }) => path), ...end]) && ascends([...groups, ...end])
-  );
 }
 
 /**

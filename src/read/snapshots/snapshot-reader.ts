@@ -32,20 +32,20 @@ import {
   type SnapshotSet,
   type SnapshotState,
 } from '../../cluster/state/records/snapshot-record.ts';
-import { parsedLevel, type FilePage, type LevelRequest, type NameLevel } from '../engine/door.ts';
+import {
+  caveatsOf,
+  parsedLevel,
+  type Caveats,
+  type FilePage,
+  type LevelRequest,
+  type NameLevel,
+} from '../engine/door.ts';
 import type { MarkedFile } from '../engine/records/file-finder.ts';
 import type { LevelScan } from '../engine/records/level-scan.ts';
 import { FileReader, type FileReaderOptions } from '../engine/file-reader.ts';
 import { comparePaths, isAmong, isAtOrBelow } from '../../stores/path.ts';
 import type { ListingGap } from '../../stores/under-store.ts';
-import {
-  isInOrder,
-  withOwnOrder,
-  levelOf,
-  levelRunOf,
-  storeRunOf,
-  type LevelRun,
-} from './levels.ts';
+import { withOwnOrder, levelOf, levelRunOf, storeRunOf, type LevelRun } from './levels.ts';
 import { filledRun, mergeRuns, type Run } from './runs.ts';
 import type { SnapshotNames } from './snapshot-names.ts';
 import { PAGE_MAX_COUNT, WrittenFiles, type LaterWrites } from './written-files.ts';
@@ -53,6 +53,8 @@ import { pagesOf } from '../../stores/browse.ts';
 import { withTimeout } from '../../base/clock.ts';
 import { cutOffError, type Currency } from '../../versions/leases/currency.ts';
 import type { Loss } from '../engine/range-reader.ts';
+import { decide, type Decision, type FileFacts } from '../../versions/decide.ts';
+import { isInOrder } from '../engine/permitted-files.ts';
 
 export interface SnapshotParts {
   readonly state: () => SnapshotState;
@@ -97,9 +99,20 @@ export class SnapshotReader extends FileReader {
     });
   }
 
-  override isServed(record: FileRecord): boolean {
-    const isPlain = !record.space && !snapshotSetAt(this.#parts.state(), record.path);
-    return isPlain && super.isServed(record);
+  /** Only `find` tells the written files below a root from the others. */
+  override decisionOf(path: string, record?: FileRecord, more?: FileFacts): Decision {
+    const isCovered = snapshotSetAt(this.#parts.state(), path) !== undefined;
+    return super.decisionOf(path, record, isCovered ? { snapshot: 'shown', ...more } : more);
+  }
+
+  /** The own path in the snapshot from which a copy takes the file. Undefined: it takes the store's version. */
+  async snapshotPathOfCopy(path: string): Promise<string | undefined> {
+    const { state, currency } = this.#parts;
+    if (snapshotPlaceOf(path)) return path;
+    await currency.catchUp();
+    const set = snapshotSetAt(state(), path);
+    const snapshot = set && (await this.#steadily(path, () => this.#snapshotOf(path, true)));
+    return snapshot && asSeenFrom(snapshotPathOf(set.root, snapshot.id), path);
   }
 
   override async explainLoss(loss: Loss): Promise<WireError> {
@@ -227,17 +240,23 @@ export class SnapshotReader extends FileReader {
     throw new RingloadError('snapshot_lost', `snapshot ${place.id} of ${place.root} was removed`);
   }
 
+  /** The snapshot that decides about a file below a root. */
+  async #snapshotOf(path: string, isCopied = false): Promise<SnapshotRecord | undefined> {
+    const { state, writes } = this.#parts;
+    const set = snapshotSetAt(state(), path);
+    const current = set && currentOf(set);
+    const snapshot = current && ((await writes.has(current, path)) ? 'overwritten' : 'shown');
+    return decide({ snapshot, isCopied }) === 'snapshot' ? current : undefined;
+  }
+
   async #find(path: string): Promise<MarkedFile> {
-    const { state, names, writes } = this.#parts;
+    const { names } = this.#parts;
     const { stores, shared, onFound } = this.#options;
     stores.storeOf(path);
     const place = snapshotPlaceOf(path);
     const mark = shared?.marks.now(hashOfText(path));
-    const set = snapshotSetAt(state(), path);
-    const snapshot = place ? this.#snapshotAt(place) : set && currentOf(set);
-    if (!snapshot || (!place && set && (await writes.has(snapshot, path)))) {
-      return super.find(path);
-    }
+    const snapshot = place ? this.#snapshotAt(place) : await this.#snapshotOf(path);
+    if (!snapshot) return super.find(path);
     const record = await names.get(snapshot, place?.livePath ?? path).catch(this.#failCaughtUp);
     const kept = record && shown(record, snapshot);
     if (!kept) {
@@ -313,7 +332,7 @@ export class SnapshotReader extends FileReader {
         const page = await (renames?.browse({ prefix: `${root}/`, delimiter: '', limit }, list) ??
           list());
         if (page.hasOwnOrder) return undefined;
-        const items = page.objects.map((object) => this.fromStore(object));
+        const items = page.objects.map((object) => this.store.fileOf(object));
         return { items, end: page.done ? undefined : page.cursor };
       },
     });
@@ -361,17 +380,17 @@ export class SnapshotReader extends FileReader {
     const roots = sets.map(({ root }) => root);
     const inStore = this.#writtenInStore();
     const gaps: ListingGap[] = [];
-    let cached: Pick<NameLevel, 'isCached'> | undefined;
+    let caveats: Caveats = {};
     for (let next = request; ;) {
       const page = isAmong(roots, directory) ? NOTHING : parsedLevel(await super.browse(next));
       if (!isInOrder(page, next)) return withOwnOrder(page, next, roots);
       gaps.push(...(page.gaps ?? []).filter(({ path }) => !isAmong(roots, path)));
-      if (page.isCached) cached = { isCached: true };
+      caveats = { ...caveats, ...caveatsOf(page) };
       const runs = sets.map((set) => levelRunOf((scan) => this.#liveRun(set, scan, inStore), next));
       const ids = sets.map((set) => idsOf(set, next));
       const run = mergeRuns([storeRunOf(page, roots), ...(await Promise.all(runs)), ...ids], limit);
       if (run.items.length > 0 || run.end === undefined)
-        return { ...levelOf(run), ...(gaps.length > 0 && { gaps }), ...cached };
+        return { ...levelOf(run), ...(gaps.length > 0 && { gaps }), ...caveats };
       next = { ...request, after: run.end };
     }
   }

@@ -53,9 +53,14 @@ export async function witnessedAt(
   const names = paths.map((path) => nameOf({ path, space }));
   const { responses } = await gather([...asked], (peer) => calls.records.ask(peer, names));
   const records = ([...responses.values()].flat() as WitnessedRecord[])
-    .filter((record) => owners.has(record.heldAt) && isInForce(changes, record))
+    .filter((record) => owners.has(record.heldAt) && isStillHeld(changes, record))
     .sort((a, b) => (a.loadNumber ?? 0) - (b.loadNumber ?? 0));
   return new Map(records.map((record) => [record.path, record]));
+}
+
+/** The witness of a member while all are reachable. */
+export function witnessOf({ members }: Pick<Owners, 'members'>, owner: PeerId): PeerId | undefined {
+  return candidatesOf({ members, isReachable: () => true }, owner)[0];
 }
 
 export class Witnesses {
@@ -85,7 +90,7 @@ export class Witnesses {
       (owner) => isMember(owner) && candidatesOf(placement(), owner).includes(self),
     );
     const useless = witnessed.filter(
-      (it) => !owners.includes(it.heldAt) || !isInForce(changes, it),
+      (it) => !owners.includes(it.heldAt) || !isStillHeld(changes, it),
     );
     if (useless.length > 0) await catalog.deleteAll(useless.map(nameOf));
     const own = page.filter(needsWitness);
@@ -118,7 +123,7 @@ function needsWitness(record: FileRecord): boolean {
   return isLoaded && record.replicaCount === 1 && !record.isDoubted && !isCorrupt(record);
 }
 
-function isInForce(changes: WitnessSearch['changes'], witnessed: WitnessedRecord): boolean {
+function isStillHeld(changes: WitnessSearch['changes'], witnessed: WitnessedRecord): boolean {
   const { space: _, heldAt, ...record } = witnessed;
   return !(
     changes.doubts(record) ||

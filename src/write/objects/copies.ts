@@ -1,10 +1,10 @@
 /**
  * Copies of an object, or of a range of it into a part.
  *
- * The source is the object that the under store has now, not a cached version. Rights are checked once, and
- * the copy is then bound to the version that passed. Within one mount the store copies if it can. Otherwise
- * the bytes are read from one store and written to the other, past the caches. For the own path of a
- * snapshot, the read engine stands in for the store: see `io/thread-snapshots.ts`.
+ * The source is the file that a snapshot shows, and elsewhere the object that the under store has now. Rights
+ * are checked once, and the copy is then bound to the version that passed. Within one mount the store copies if
+ * it can. Otherwise the bytes are read from one store and written to the other, past the caches. For the own
+ * path of a snapshot, the read engine stands in for the store: see `io/thread-snapshots.ts`.
  */
 import type { Clock } from '../../base/clock.ts';
 import { invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
@@ -41,9 +41,32 @@ interface CopyWays {
   fromBody(read: () => Pick<PutRequest, 'body' | 'sizeBytes'>): Promise<WriteResponse>;
 }
 
+export interface SourceParts {
+  readonly stores: UnderStores;
+  readonly clock: Clock;
+  /** As `SnapshotReader` has it. Absent: there are no snapshots. */
+  readonly snapshotPathOfCopy?: (path: string) => Promise<string | undefined>;
+}
+
 /** @throws as a read does, so that no client takes the error for one of the target */
 export async function findSource(
-  { stores, clock }: { readonly stores: UnderStores; readonly clock: Clock },
+  parts: SourceParts,
+  path: string,
+  principal: Principal,
+  signal: AbortSignal,
+): Promise<UfsObject> {
+  requirePath(principal, path);
+  const shownAt = (await parts.snapshotPathOfCopy?.(path)) ?? path;
+  const shown = await findObject(parts, shownAt, principal, signal);
+  if (shownAt === path) return shown;
+  // A store that still has this version copies it by itself, and knows its tags.
+  const stored = await findObject(parts, path, principal, signal).catch(() => undefined);
+  return stored?.version === shown.version ? stored : shown;
+}
+
+/** The object as its store has it. @throws as {@link findSource} */
+export async function findObject(
+  { stores, clock }: SourceParts,
   path: string,
   principal: Principal,
   signal: AbortSignal,

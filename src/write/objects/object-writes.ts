@@ -6,7 +6,6 @@
  * Small bodies are read into memory; larger ones are streamed to the under store. The store cannot
  * complete an object whose body differs from what the client declared: see `payload.ts`.
  */
-import type { Clock } from '../../base/clock.ts';
 import { RingloadError, toRingloadError, toWireError, type WireError } from '../../base/errors.ts';
 import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import { MIB } from '../../base/units.ts';
@@ -21,10 +20,19 @@ import type {
   WriteResponse,
 } from '../../stores/store-writer.ts';
 import { kindOf } from '../../stores/table.ts';
-import type { UfsObject, UnderStores } from '../../stores/under-store.ts';
+import type { UfsObject } from '../../stores/under-store.ts';
 import { leftUntouched } from '../../stores/write-outcome.ts';
 import type { WriteNotice, WriteOrder } from '../changes/write-order.ts';
-import { copyBytes, findSource, keptOf, metadataOf, objectWays, partWays } from './copies.ts';
+import {
+  copyBytes,
+  findObject,
+  findSource,
+  type SourceParts,
+  keptOf,
+  metadataOf,
+  objectWays,
+  partWays,
+} from './copies.ts';
 import { checkObjectChecksum, checkParts } from './object-checksum.ts';
 import { Payload, type PayloadTools } from './payload.ts';
 import { refusal } from './refusals.ts';
@@ -44,12 +52,10 @@ export interface WriteNotices {
 }
 export type NoticeKind = Parameters<WriteOrder['begin']>[1];
 
-export interface ObjectWritesOptions extends PayloadTools {
+export interface ObjectWritesOptions extends PayloadTools, SourceParts {
   /** Absent: no bytes are kept. */
   readonly keeper?: WriteKeeper;
-  readonly stores: UnderStores;
   readonly notices: WriteNotices;
-  readonly clock: Clock;
 }
 
 /**
@@ -258,7 +264,11 @@ export class ObjectWrites implements W.Writes {
     const own = attributeFields(options.attributes);
     const inherits = options.inherits === true && stores.storeOf(path).propertiesOf !== undefined;
     try {
-      const like = options.like ?? (inherits ? await this.findSource(path, options) : undefined);
+      const like =
+        options.like ??
+        (inherits
+          ? await findObject(this.#options, path, options.principal, NEVER_ABORTS)
+          : undefined);
       if (like) {
         const kept = keptOf(stores.storeOf(like.path), like, path, NEVER_ABORTS);
         await kept.properties();

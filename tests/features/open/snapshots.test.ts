@@ -3,7 +3,7 @@ import { rm } from 'node:fs/promises';
 import test from 'ava';
 import type { ScheduleStatus } from '../../../src/http/contract/setup-services.ts';
 import { sha256 } from '../../support/faulty-origin.ts';
-import { numbered } from '../../fault/snapshot-stage.ts';
+import { BUCKET, numbered } from '../../fault/snapshot-stage.ts';
 import { SEGMENT_BYTES } from '../../fault/stage.ts';
 import { world } from './cluster.ts';
 
@@ -235,3 +235,23 @@ test.serial(
     await peer.api.json('POST', '/v1/snapshots/remove', { path: root, all: true });
   },
 );
+
+test.serial('snapshots: a copy has the bytes that a read gets', async (t) => {
+  const [peer] = world.peers;
+  await world.put(
+    ['same', 'changed', 'gone', 'written'].map((name) => `copied/${name}`),
+    'one',
+  );
+  await world.publish(world.pathOf('copied'));
+  await world.put(['copied/changed', 'copied/new'], 'unpublished');
+  await rm(world.fileOf('copied/gone'));
+  await world.write(peer, 'copied/written', 'two');
+  const expected = { same: 'one', changed: 'one', gone: 'one', written: 'two', new: 404 };
+  for (const [name, text] of Object.entries(expected)) {
+    const headers = { 'x-amz-copy-source': `/${BUCKET}/copied/${name}` };
+    await (
+      await fetch(`${peer.s3Url}/${BUCKET}/backup/${name}`, { method: 'PUT', headers })
+    ).text();
+    t.deepEqual(await world.readAll([`copied/${name}`, `backup/${name}`]), [text], name);
+  }
+});

@@ -134,7 +134,10 @@ export class KnownObjectsWorld implements AsyncDisposable {
     this.reader = new FileReader({
       ...options,
       ...{ catalog, sources, shared, segmentSizeBytes: SEGMENT, statTimeoutMs: 60_000 },
-      lost: { giveUp: ({ path }) => catalog.delete(path) },
+      lost: {
+        giveUpRecord: () => Promise.reject(new Error('no member is absent')),
+        giveUp: ({ path }) => catalog.delete(path),
+      },
       onFound: (found, learned) => {
         this.served.found(found, learned);
       },

@@ -103,6 +103,7 @@ export class ReadWorld {
     this.reader = new FileReader({
       catalog: me.catalog,
       lost: {
+        giveUpRecord: () => Promise.reject(new Error('no member is absent')),
         giveUp: async ({ path }) => {
           for (const { catalog } of this.peers.values()) await catalog.delete(path);
         },

@@ -19,7 +19,7 @@ import { SnapshotReader, type SnapshotParts } from '../../../src/read/snapshots/
 import type { SimChanges } from './sim-changes.ts';
 import { type SimConfig, REGION_BYTES } from './sim-config.ts';
 import { openGuestParts } from '../../../src/node/parts/guest-parts.ts';
-import { openLostVersions } from '../../../src/node/parts/lost-parts.ts';
+import { openLostParts } from '../../../src/node/parts/lost-parts.ts';
 import { openNames } from '../../../src/node/parts/caches/name-parts.ts';
 
 export interface ReadingParts {
@@ -111,7 +111,7 @@ function openReader(
     cache: { ...ownCacheOf(cache, loader), copy: guest?.copy },
     logger: silentLogger,
   });
-  const lost = openLostVersions({ local, cluster, readLink: network, order, logger: silentLogger });
+  const lost = openLostParts({ local, cluster, readLink: network, order, logger: silentLogger });
   const reader: FileReader = new SnapshotReader(
     {
       catalog: drainAwareCatalog({
@@ -136,8 +136,7 @@ function openReader(
       segmentSizeBytes: config.load.segmentSizeBytes,
       statTimeoutMs: config.ufs.listTimeoutMs,
       freshnessOf: (path) => rules.explicitFreshnessOf(path),
-      lost,
-      admit: (...asked) => lost.admit(...asked),
+      ...lost,
       kept: openKeptVersions({ local, cluster, closer, logger: silentLogger }, rules, () => reader),
       changes: cluster.changes,
       missedWrites: order.missedWrites,

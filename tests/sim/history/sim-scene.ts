@@ -30,6 +30,7 @@ import type { Services, SimPeer } from '../cluster/sim-peer.ts';
 import { MOUNT } from '../cluster/sim-ufs.ts';
 import { Chance } from '../raft/chance.ts';
 import type { NameLevel } from '../../../src/read/engine/door.ts';
+import { isUnsureError } from '../../../src/base/http/unsure.ts';
 
 const GROUND = { electionTicks: 10, regionCount: 24, ufsLatencyMs: 20, steps: [] };
 const SNAPSHOT = { snapshot: true, keepSnapshots: 4, owner: '' } as const;
@@ -124,14 +125,18 @@ export class SimScene extends SimCluster implements Scene {
     return this.#ask(peer, async ({ reader, order }) => {
       const wasCutOff = order.currency.watch();
       const request = { prefix: `${pathOf(directory)}/`, delimiter: '', limit: 1000 };
-      const { objects } = (await reader.browse(request)) as NameLevel;
+      const {
+        objects,
+        isUnsure = false,
+        isMixed = false,
+      } = (await reader.browse(request)) as NameLevel;
       const files = new Map(
         objects.map((each) => [
           keyOf(each.path),
           { sizeBytes: each.sizeBytes, stamp: stampOf(each) },
         ]),
       );
-      return { files, isCutOff: wasCutOff() };
+      return { files, isCutOff: wasCutOff(), isUnsure, isMixed };
     });
   }
 
@@ -140,12 +145,19 @@ export class SimScene extends SimCluster implements Scene {
       const wasCutOff = order.currency.watch();
       const opened = await readRange(reader, pathOf(key), range).catch((thrown: unknown) => {
         if (toRingloadError(thrown).code !== 'ufs_not_found') throw thrown;
+        return isUnsureError(thrown);
       });
       const isCutOff = wasCutOff();
-      if (!opened) return { bytes: undefined, stamp: '', isCutOff };
+      if (typeof opened === 'boolean')
+        return { bytes: undefined, stamp: '', isCutOff, isUnsure: opened };
       const chunks: Uint8Array[] = [];
       for await (const chunk of opened.body) chunks.push(chunk.slice());
-      return { bytes: Buffer.concat(chunks), stamp: stampOf(opened.record), isCutOff };
+      return {
+        bytes: Buffer.concat(chunks),
+        stamp: stampOf(opened.record),
+        isCutOff,
+        isUnsure: 'isUnsure' in opened.record,
+      };
     });
   }
 

@@ -1,7 +1,7 @@
 /** The stories of reloads and of undone changes hold, and find each of these defects with every seed. */
 import test from 'ava';
 import { ServedLevels } from '../../../src/read/engine/listing/served-levels.ts';
-import { LostVersions } from '../../../src/read/engine/records/lost-versions.ts';
+import { AbsentRecords } from '../../../src/read/engine/records/absent-records.ts';
 import { RangeReader } from '../../../src/read/engine/range-reader.ts';
 import { Currency } from '../../../src/versions/leases/currency.ts';
 import { MarkTable } from '../../../src/versions/loads/mark-table.ts';
@@ -138,12 +138,12 @@ const DEFECTS: readonly Defect[] = [
     name: "the store's version is served only while the metadata owner is away",
     stories: ['the only holder of overwritten files goes and returns'],
     breaks: 'no way back',
-    plant: replaced(LostVersions.prototype, 'admit', () => () => Promise.resolve(false)),
+    plant: replaced(AbsentRecords.prototype, 'of', () => () => Promise.resolve(new Map())),
   },
   {
     name: 'no witness knows the version of a file whose metadata owner is away',
     stories: ['the only holder of overwritten files goes and returns'],
-    breaks: 'no way back',
+    breaks: 'one absence leaves no doubt',
     plant: plantNoWitness,
   },
   {

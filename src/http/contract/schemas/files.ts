@@ -20,6 +20,11 @@ import {
   type Schema,
 } from './json-schema.ts';
 
+const isUnsure = optional(
+  flag,
+  'members that may have another loaded version than that of the store do not respond',
+);
+
 const record = {
   path,
   sizeBytes: count,
@@ -59,7 +64,11 @@ const record = {
 };
 const fileRecord = named('FileRecord', record);
 
-export const fileStat = named('FileStat', { ...record, source: choice(['catalog', 'ufs']) });
+export const fileStat = named('FileStat', {
+  ...record,
+  source: choice(['catalog', 'ufs']),
+  isUnsure,
+});
 
 export const placeOffer = named('PlaceOffer', {
   socket: text,
@@ -110,6 +119,11 @@ export const children = named('Children', {
     flag,
     'the store is unreachable: the page has the names of the last load and of later writes, and an absence is no deletion',
   ),
+  isMixed: optional(
+    flag,
+    'the store has changed the directory since its load, and the listing may mix both states',
+  ),
+  isUnsure,
   next: optional(text),
 });
 

@@ -51,8 +51,10 @@ async function* packEntries(
         continue;
       }
       const { length, record, chunks } = result;
-      const { version, mtimeMs } = record;
-      yield* packer.add(format.head({ name, length, version, mtimeMs }));
+      const { version, mtimeMs, isUnsure } = record;
+      yield* packer.add(
+        format.head({ name, length, version, mtimeMs, ...(isUnsure && { isUnsure }) }),
+      );
       let leftBytes = length;
       for await (const chunk of chunks) {
         leftBytes -= chunk.length;

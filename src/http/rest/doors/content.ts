@@ -84,7 +84,10 @@ export function prefersMinimal(headers: ContentRequest['headers']): boolean {
 }
 
 /** The metadata of a file without its optional fields. */
-export function minimalStat(record: FileRecord, source: FileStat['source']): FileStat {
+export function minimalStat(
+  record: FileRecord & { readonly isUnsure?: true },
+  source: FileStat['source'],
+): FileStat {
   const { path, sizeBytes, version, mtimeMs, segmentSizeBytes, segmented } = record;
   return {
     path,
@@ -95,5 +98,6 @@ export function minimalStat(record: FileRecord, source: FileStat['source']): Fil
     segmented,
     ...copiesOf(record),
     source,
+    ...(record.isUnsure && { isUnsure: true }),
   };
 }

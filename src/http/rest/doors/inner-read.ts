@@ -12,6 +12,7 @@ import { rangeOf, type FileRequest, type FileResponse } from '../../../read/engi
 import type { GatheredRange, WantedRange } from '../../../read/engine/gatherer.ts';
 import type { MarkedFile } from '../../../read/engine/records/file-finder.ts';
 import type { FileRead, InnerRequest } from '../../../read/read-plan.ts';
+import { UNSURE_FIELD } from '../../../base/http/unsure.ts';
 
 export interface InnerEngine {
   readonly readOf: (request: FileRequest) => FileRead;
@@ -32,7 +33,7 @@ export async function readInner(
 ): Promise<GatheredRange> {
   const last = part?.length === undefined ? {} : { last: part.offset + part.length - 1 };
   const range = part && ({ kind: 'from', first: part.offset, ...last } as const);
-  // The one header field of an inner response has its facts, or its error.
+  // The first header field of an inner response has its facts, or its error.
   const respond = (record: FileRecord): FileResponse => {
     if (given && given.version !== record.version) {
       throw new RingloadError('ufs_changed', `${path} has changed while it was read`);
@@ -65,5 +66,6 @@ export async function readInner(
   if (text === undefined) throw new RingloadError('cancelled', 'the request has ended');
   if (status !== 200) throw fromWireError(JSON.parse(text) as WireError);
   const [length, version, mtimeMs] = JSON.parse(text) as [number, string, number];
-  return { record: { version, mtimeMs }, length, chunks };
+  const isUnsure = headers.includes(UNSURE_FIELD[0]);
+  return { record: { version, mtimeMs, ...(isUnsure && { isUnsure }) }, length, chunks };
 }

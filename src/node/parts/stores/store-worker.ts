@@ -21,7 +21,7 @@ import { lowerPriority, NICENESS } from '../../../load/fill/io/thread-priority.t
 import { limitStores } from '../../../load/fill/limits/limited-stores.ts';
 import { newRunningSum } from '../../../write/objects/io/running-sums.ts';
 import { keeperOver } from '../../../write/objects/io/thread-keeper.ts';
-import { withSnapshotReads } from '../../../write/objects/io/thread-snapshots.ts';
+import { PATH_OF_COPY, withSnapshotReads } from '../../../write/objects/io/thread-snapshots.ts';
 import { handleWrites } from '../../../write/objects/io/thread-writes.ts';
 import { ObjectWrites } from '../../../write/objects/object-writes.ts';
 import { handleByteWork } from '../../../write/renames/io/thread-work.ts';
@@ -93,7 +93,8 @@ handleWrites(main, async (notices) => {
   const stores = await whenOpen(withSnapshots);
   const keeper = keeperOver(main, data.segmentSizeBytes);
   const tools = { newSum: newRunningSum, unframe: unframeChunks };
-  return new ObjectWrites({ stores, notices, keeper, clock, ...tools });
+  const snapshotPathOfCopy = (path: string) => main.call(PATH_OF_COPY, path).result;
+  return new ObjectWrites({ stores, snapshotPathOfCopy, notices, keeper, clock, ...tools });
 });
 
 async function whenOpen(stores: UnderStores): Promise<UnderStores> {

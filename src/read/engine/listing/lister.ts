@@ -11,24 +11,31 @@ import { kindOf } from '../../../stores/table.ts';
 import type { BrowseRequest, UfsObject } from '../../../stores/under-store.ts';
 import { parsedLevel, type LevelRequest, type NameLevel } from '../door.ts';
 import type { KnownNames } from './known-names.ts';
-import { ServedLevels, type ServedLevelsOptions } from './served-levels.ts';
+import { ServedLevels, type ServedLevel, type ServedLevelsOptions } from './served-levels.ts';
 import { Walks, type WalksOptions } from './walks.ts';
+import { MixedListings } from './mixed-listings.ts';
+import { StoreChanges, type Scope } from './store-changes.ts';
 
 /** Pages of stores that are requested at once; others wait. Each costs about 1 MB of memory. */
 const BROWSE_MAX_COUNT = 16;
 
-export interface ListerParts extends Pick<WalksOptions, 'loaded'> {
+export interface ListerParts extends Pick<ServedLevelsOptions, 'loaded'> {
+  /** A client gets a page with this caveat. */
+  readonly onMixed?: () => void;
+  readonly onUnsure?: () => void;
   /** Absent: a listing fails while its store is away. */
   readonly names?: Pick<KnownNames, 'browse' | 'lacks' | 'ifKnown'>;
   /** The page of the mount's store as JSON, from another thread. Undefined: this thread has to ask. */
   readonly inThread?: (mount: string, request: BrowseRequest) => Promise<string> | undefined;
 }
 
-interface ListerOptions extends ListerParts, ServedLevelsOptions, Omit<WalksOptions, 'browse'> {
+interface ListerOptions
+  extends ListerParts, ServedLevelsOptions, Omit<WalksOptions, 'browse' | 'loaded'> {
   readonly reach: StoreReach;
 }
 
 export class Lister {
+  readonly mixed: MixedListings;
   readonly #options: ListerOptions;
   readonly #limit: WorkLimit;
   readonly #served: ServedLevels;
@@ -37,11 +44,14 @@ export class Lister {
   constructor(options: ListerOptions) {
     this.#options = options;
     this.#limit = new WorkLimit(options.clock, { runningMaxCount: BROWSE_MAX_COUNT });
-    this.#served = new ServedLevels(options);
-    this.#walks = new Walks({
-      ...options,
-      browse: (mount, request) => browseStore(options.stores.storeOf(mount), request),
-    });
+    const browse: WalksOptions['browse'] = (mount, request) =>
+      browseStore(options.stores.storeOf(mount), request);
+    const changes = new StoreChanges({ ...options, browse });
+    const mixedAt = async (listing: Scope & BrowseRequest): Promise<string | undefined> =>
+      (await this.#served.of(await browse(listing.mount, listing), listing)).mixedAt;
+    this.#served = new ServedLevels(options, changes);
+    this.mixed = new MixedListings({ ...options, mixedAt }, changes);
+    this.#walks = new Walks({ ...options, browse });
   }
 
   /** A text is the page as JSON. @throws path_not_mounted, ufs_* */
@@ -64,10 +74,21 @@ export class Lister {
         async () => (await this.#walks.browse(mount, request)) ?? ask(),
         async () => names?.browse(request),
       );
-      const isFinal = typeof page !== 'string' && (page.isCached ?? page.objects.length === 0);
+      const isFinal =
+        typeof page !== 'string' &&
+        (page.isCached ?? (page.objects.length === 0 && !this.#served.mayHaveDropped(directory)));
       if (isFinal || !(await this.#served.mayHaveLoaded(directory))) return page;
-      return this.#served.of(parsedLevel(page), request);
+      const listing = { ...request, mount };
+      return this.#noted(await this.#served.of(parsedLevel(page), listing), listing);
     }, by);
+  }
+
+  #noted({ mixedAt, ...level }: ServedLevel, listing: Scope & BrowseRequest): NameLevel {
+    if (level.isUnsure) this.#options.onUnsure?.();
+    if (mixedAt === undefined) return level;
+    this.mixed.note(listing, mixedAt);
+    this.#options.onMixed?.();
+    return level;
   }
 
   mayBeLoaded(path: string): Promise<boolean> {

@@ -3,7 +3,8 @@
  * took the store's size for the loaded bytes would read a part of the file, and notice nothing.
  *
  * The catalogues only tell which files differ from the store, or between members. What a read of such a file
- * gets is decided where it is decided for the read.
+ * gets is decided where it is decided for the read. `rewrites.ts` says whether the page also gets the loaded
+ * files that the store has dropped.
  */
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { toRingloadError, type ErrorCode } from '../../../base/errors.ts';
@@ -13,47 +14,56 @@ import type { FileRecord } from '../../../cache/file-catalog.ts';
 import {
   activeJobsAround,
   isTouchedByLoad,
-  type LoadedState,
+  provedLoadOf,
 } from '../../../cluster/state/records/loaded-paths.ts';
 import { pathsUpwards } from '../../../cluster/state/rule-book.ts';
-import { directoryIn } from '../../../stores/browse.ts';
-import { comparePaths, lastOf } from '../../../stores/path.ts';
+import { directoryIn, groupOf } from '../../../stores/browse.ts';
+import { comparePaths } from '../../../stores/path.ts';
 import type { BrowsedObject, BrowseRequest } from '../../../stores/under-store.ts';
-import type { FilePage, NameLevel, ShownObject } from '../door.ts';
-import { justBefore, type LevelScan } from '../records/level-scan.ts';
+import type { NameLevel, ShownObject } from '../door.ts';
 import type { RecordSearchOptions } from '../records/record-search.ts';
-import type { LeftOut } from '../records/names.ts';
 import { atLoadedCommit } from '../../../versions/loads/loaded-commit.ts';
-import type { LostVersions } from '../records/lost-versions.ts';
 import { isOwnFile } from '../../../stores/table.ts';
+import type { AbsentRecords } from '../records/absent-records.ts';
+import type { FoundFile } from '../records/store-lookups.ts';
+import { listWithoutSilent, type ListRecords, type PageRecords } from './page-records.ts';
+import { Rewrites, type RewritesOptions } from './rewrites.ts';
+import { hasSameBytes, type Scope, type StoreChanges } from './store-changes.ts';
+import type { Decision, FileFacts } from '../../../versions/decide.ts';
+import { isInOrder } from '../permitted-files.ts';
 
 const FIND_MAX_COUNT = 16;
 const DIRECTORY_MAX_COUNT = 10_000;
 /** A read gets no version at all, so the store's stays in the listing. */
 const UNREADABLE: readonly ErrorCode[] = ['ufs_not_found', 'ufs_corrupt', 'ufs_forbidden'];
 
-export interface ServedLevelsOptions extends Pick<RecordSearchOptions, 'guest'> {
-  /** Absent: any file may be loaded. */
-  readonly loaded?: () => LoadedState;
-  /** The records of the whole cluster that hold. */
-  readonly list: (
-    request: LevelScan,
-    leftOut: LeftOut,
-    disputed?: Set<string>,
-  ) => Promise<FilePage>;
+export interface ServedLevelsOptions extends RewritesOptions, Pick<RecordSearchOptions, 'guest'> {
+  readonly list: ListRecords;
   /** Absent: all members are reachable. */
-  readonly othersAway?: LostVersions['othersAway'] | undefined;
-  /** As for a read. */
-  readonly find: (path: string) => Promise<FileRecord>;
+  readonly absent?: Pick<AbsentRecords, 'of'>;
+  /** Both as `FileFinder` has them. */
+  readonly find: (path: string) => Promise<FoundFile>;
+  readonly decisionOf: (path: string, record?: FileRecord, more?: FileFacts) => Decision;
+  /** As `cached-files.ts` has it. */
+  readonly uncachedAmong: (records: readonly FileRecord[]) => Promise<ReadonlySet<string>>;
+}
+
+export interface ServedLevel extends NameLevel {
+  /** With `isMixed`: a file that the store has replaced or dropped. */
+  readonly mixedAt?: string;
 }
 
 export class ServedLevels {
   readonly #options: ServedLevelsOptions;
+  readonly #changes: StoreChanges;
+  readonly #rewrites: Rewrites;
   /** By directory, whether it had any records. Later loads need not update it: the state has their paths. */
   readonly #hadRecords = new BoundedMap<string, boolean>(DIRECTORY_MAX_COUNT);
 
-  constructor(options: ServedLevelsOptions) {
+  constructor(options: ServedLevelsOptions, changes: StoreChanges) {
     this.#options = options;
+    this.#changes = changes;
+    this.#rewrites = new Rewrites(options, changes);
   }
 
   /** The state lacks the paths that earlier releases have loaded, so the members are asked once for those. */
@@ -64,7 +74,11 @@ export class ServedLevels {
     for (const root of pathsUpwards(directory).reverse()) {
       let hadRecords = this.#hadRecords.use(root);
       if (hadRecords === undefined) {
-        const { files, next, unanswered } = await this.#list({ root, limit: 1 }, silent);
+        const { files, next, unanswered } = await listWithoutSilent(
+          this.#options.list,
+          { root, limit: 1 },
+          silent,
+        );
         hadRecords = files.length > 0 || next !== undefined;
         if (hadRecords || !unanswered) this.#hadRecords.set(root, hadRecords);
       }
@@ -73,90 +87,119 @@ export class ServedLevels {
     return true;
   }
 
-  async of(page: NameLevel, request: BrowseRequest): Promise<NameLevel> {
-    const [disputed, silent] = [new Set<string>(), new Set<PeerId>()];
-    let records = await this.#recordsOf(page, request, { disputed, silent });
+  /** Whether {@link of} may change a page without objects. */
+  mayHaveDropped(directory: string): boolean {
     const state = this.#options.loaded?.();
+    return state !== undefined && provedLoadOf(state, directory) !== undefined;
+  }
+
+  async of(page: NameLevel, request: Scope & BrowseRequest): Promise<ServedLevel> {
+    const { loaded, guest } = this.#options;
+    let found = await this.#changes.recordsOf(page, request);
     const isLoading =
-      this.#options.guest &&
-      state &&
-      activeJobsAround(state, directoryIn(request.prefix)).length > 0;
-    if (isLoading && page.objects.some(({ path }) => !records.has(path)))
-      records = await this.#recordsOf(page, request, { disputed, silent }, { asksRing: true });
-    const away = await this.#options.othersAway?.(
+      guest && loaded && activeJobsAround(loaded(), directoryIn(request.prefix)).length > 0;
+    if (isLoading && page.objects.some(({ path }) => !found.records.has(path)))
+      found = await this.#changes.recordsOf(page, request, { asksRing: true });
+    const level = await this.#asRead(page, found);
+    const [changed] = [...this.#changes.replacedIn(page, found), ...found.dropped.values()];
+    if (!changed) return level;
+    const { showsDropped, isMixed } = await this.#rewrites.judge(page, found, request);
+    const shown = showsDropped ? await this.#withDropped(level, found, request) : level;
+    return isMixed || shown.isMixed ? { ...shown, isMixed: true, mixedAt: changed.path } : shown;
+  }
+
+  /** Leaves in `records` those with which the objects are read. */
+  async #asRead(page: NameLevel, { records, disputed, silent }: PageRecords): Promise<NameLevel> {
+    const { loaded, guest, absent, decisionOf } = this.#options;
+    const others = await absent?.of(
       page.objects.filter(({ path }) => !records.has(path) && !isOwnFile(path)),
       (peer) => silent.has(peer),
     );
+    const marked = new Set<string>();
+    for (const [path, { away }] of others ?? [])
+      if (decisionOf(path, undefined, { away }) === 'mark') marked.add(path);
     const differing = page.objects.filter((object) => {
-      if (disputed.has(object.path)) return true;
-      const borrowed = this.#options.guest?.borrowed(object.path);
-      const record = records.get(object.path) ?? borrowed;
+      const { path } = object;
+      if (disputed.has(path)) return true;
+      const borrowed = guest?.borrowed(path);
+      const record = records.get(path) ?? borrowed;
       if (borrowed && borrowed.version !== record?.version) return true;
-      if (!record) return (state && atLoadedCommit(state, object.path)) ?? away?.has(object.path);
-      return !(hasSameBytes(record, object) && record.mtimeMs === object.mtimeMs);
+      if (record) return !(hasSameBytes(record, object) && record.mtimeMs === object.mtimeMs);
+      const away = others?.get(path)?.away ?? 'unknown';
+      return away !== 'unknown' || (loaded && atLoadedCommit(loaded(), path));
     });
-    await forEachAtOnce(differing, FIND_MAX_COUNT, async ({ path }) => {
-      try {
-        records.set(path, await this.#options.find(path));
-      } catch (thrown) {
-        if (!UNREADABLE.includes(toRingloadError(thrown).code)) throw thrown;
-        records.delete(path);
-      }
-    });
+    const read = await this.#findAll(differing);
+    for (const { path } of differing) {
+      const file = read.get(path);
+      if (file?.source === 'catalog') records.set(path, file);
+      else records.delete(path);
+      if (file?.isUnsure) marked.add(path);
+      else marked.delete(path);
+    }
     const objects = page.objects.map((object) => {
-      const record = records.get(object.path);
+      const record = read.get(object.path) ?? records.get(object.path);
       return record ? shownAs(record, object) : object;
     });
-    return { ...page, objects };
+    return { ...page, objects, ...(marked.size > 0 && { isUnsure: true }) };
   }
 
-  async #recordsOf(
-    { objects, groups }: NameLevel,
-    { prefix, delimiter }: BrowseRequest,
-    { disputed, silent }: { disputed: Set<string>; silent: Set<PeerId> },
-    fields: Pick<LevelScan, 'asksRing'> = {},
-  ): Promise<Map<string, FileRecord>> {
-    const scan = { ...fields, root: directoryIn(prefix), level: { prefix, delimiter } };
-    const limit = objects.length + groups.length + 1;
-    const records = new Map<string, FileRecord>();
-    let next: string | undefined = '';
-    for (const path of objects.map((object) => object.path).sort(comparePaths)) {
-      while (next !== undefined && comparePaths(next, path) < 0) {
-        const after = lastOf(next, justBefore(path));
-        const page = await this.#list({ ...scan, after, limit }, silent, disputed);
-        for (const record of page.files) records.set(record.path, record);
-        ({ next } = page);
-      }
-    }
-    return records;
+  /** The page is mixed if it has to do without one of the files. */
+  async #withDropped(
+    level: NameLevel,
+    { dropped }: PageRecords,
+    request: BrowseRequest,
+  ): Promise<NameLevel> {
+    if (dropped.size === 0) return level;
+    const stored = [...level.objects.map(({ path }) => path), ...level.groups];
+    const names = [...stored, ...dropped.keys()].sort(comparePaths);
+    const end = names.length > request.limit ? names[request.limit - 1] : undefined;
+    // A store with an order of its own cannot go on behind one of these names.
+    if (end !== undefined && (level.hasOwnOrder || !isInOrder(level, request)))
+      return { ...level, isMixed: true };
+    const fits = (name: string): boolean => comparePaths(name, end ?? name) <= 0;
+    const isGroup = (name: string): boolean => groupOf(name, request) !== undefined;
+    const files = [...dropped].flatMap(([name, file]) =>
+      fits(name) && !isGroup(name) ? file : [],
+    );
+    const read = [...(await this.#findAll(files)).values()];
+    const uncached = await this.#options.uncachedAmong(read);
+    const readable = read.filter(({ path, source }) => source === 'catalog' && !uncached.has(path));
+    const objects = [...level.objects, ...readable.map((file) => shownAs(file))];
+    const groups = [...level.groups, ...[...dropped.keys()].filter(isGroup)];
+    return {
+      ...level,
+      objects: objects
+        .filter(({ path }) => fits(path))
+        .sort((a, b) => comparePaths(a.path, b.path)),
+      groups: groups.filter(fits).sort(comparePaths),
+      ...(end !== undefined && { done: false, cursor: end }),
+      ...(readable.length < files.length && { isMixed: true }),
+    };
   }
 
-  /** Does without the members that fail, as a read does. */
-  async #list(request: LevelScan, silent: Set<PeerId>, disputed?: Set<string>): Promise<FilePage> {
-    for (;;) {
-      const { size } = silent;
+  /** By path, the files of which a read gets a version. */
+  async #findAll(files: readonly { readonly path: string }[]): Promise<Map<string, FoundFile>> {
+    const found = new Map<string, FoundFile>();
+    await forEachAtOnce(files, FIND_MAX_COUNT, async ({ path }) => {
       try {
-        return await this.#options.list(request, silent, disputed);
+        found.set(path, await this.#options.find(path));
       } catch (thrown) {
-        if (silent.size === size) throw thrown;
+        if (!UNREADABLE.includes(toRingloadError(thrown).code)) throw thrown;
       }
-    }
+    });
+    return found;
   }
-}
-
-function hasSameBytes(record: FileRecord, object: BrowsedObject): boolean {
-  return record.version === object.version && record.sizeBytes === object.sizeBytes;
 }
 
 /** What else the store says of the object, such as its checksum, is only true of the store's version. */
-function shownAs(record: FileRecord, object: BrowsedObject): ShownObject {
+function shownAs(record: FileRecord, object?: BrowsedObject): ShownObject {
   const { path, sizeBytes, version, mtimeMs, loadedBy } = record;
   const { segmentSizeBytes, segmented, replicaCount, on } = record;
   return {
     path,
     sizeBytes,
     version,
-    ...(hasSameBytes(record, object) && object),
+    ...(object && hasSameBytes(record, object) && object),
     mtimeMs,
     ...(loadedBy && { loadedBy, segmentSizeBytes, segmented, replicaCount, ...(on && { on }) }),
   };

@@ -1,14 +1,8 @@
 /**
  * Finds files of the whole cluster on any peer: their size, version and attributes.
  *
- * A loaded file is served as it was loaded, without the under store and without a quorum. A file that
- * was never loaded is looked up in the under store, and only once if it is `immutable`
- * (`read-through.ts`). A path with a freshness rule is looked up as often
- * as the rule says. It is not served when the under store cannot be asked, so the promised bound on
- * its age holds. A version that a load has marked as corrupt is refused.
- *
- * A record counts only if the store confirms it while its file is written, when a change has overtaken
- * it, and while this peer may have missed a write. `record-search.ts` chooses among the records of several peers.
+ * It gathers the facts of a file, and does what `versions/decide.ts` says. `record-search.ts` chooses among
+ * the records of several peers, and `absent-records.ts` tells of those that do not respond.
  *
  * The finder keeps no metadata itself: see `head-cache.ts` for the two memories.
  */
@@ -17,26 +11,28 @@ import { withTimeout, type Clock } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { ObjectAttributes } from '../../../base/model/object-attributes.ts';
-import { withPart } from '../../../base/model/part.ts';
 import type { Freshness } from '../../../base/model/path-rule.ts';
-import {
-  isCorrupt,
-  withLinkTarget,
-  withTimeOf,
-  type FileRecord,
-  type ScanRequest,
-} from '../../../cache/file-catalog.ts';
+import type { FileRecord, ScanRequest } from '../../../cache/file-catalog.ts';
 import type { SharedRecords } from '../../../cache/index/shared-records.ts';
 import { livePathOf } from '../../../base/model/snapshot-path.ts';
 import { comparePaths, isAtOrBelow } from '../../../stores/path.ts';
 import type { ObjectPart, UfsObject, UnderStores } from '../../../stores/under-store.ts';
-import { checkValidatorKept } from '../../../stores/validators.ts';
 import type { MissedWrites } from '../../../versions/leases/missed-writes.ts';
 import { HeadCache } from './head-cache.ts';
 import type { ReadThroughRecords, VersionRequest } from './read-through.ts';
-import { RecordSearch, type RecordSearchOptions } from './record-search.ts';
+import { RecordSearch, type RecordSearchOptions, type SearchResult } from './record-search.ts';
 import { StoreReach } from '../../../stores/reach.ts';
-import type { LostVersions } from './lost-versions.ts';
+import { silentHolder, type LostVersions } from './lost-versions.ts';
+import {
+  decide,
+  isInForce,
+  recordFactOf,
+  type Decision,
+  type FileFacts,
+} from '../../../versions/decide.ts';
+import { asUnsure } from '../../../base/http/unsure.ts';
+import type { AbsentRecords } from './absent-records.ts';
+import { asAbsence, StoreLookups, type FoundFile } from './store-lookups.ts';
 
 export interface KeptVersions {
   readonly records: Pick<ReadThroughRecords, 'find' | 'scan' | 'tidy'>;
@@ -67,7 +63,10 @@ export interface FileFinderOptions extends RecordSearchOptions {
   /** The store was asked for a file that was never loaded and has no rule of freshness. */
   readonly onLookup?: (path: string) => void;
   /** Absent: all homes are reachable. */
-  readonly admit?: LostVersions['admit'];
+  readonly absent?: Pick<AbsentRecords, 'of'>;
+  readonly lost: Pick<LostVersions, 'giveUp' | 'giveUpRecord'>;
+  /** A file or a page was served with the decision `mark`. */
+  readonly onUnsure?: () => void;
   /** Where a store with commits has the loaded version of a file. */
   readonly atLoadedCommit?: (path: string) => string | undefined;
   /** The part that a load with `fit` has chosen, for a file whose record a change has taken since. */
@@ -76,12 +75,6 @@ export interface FileFinderOptions extends RecordSearchOptions {
   readonly shared?: SharedRecords;
   /** Absent: this peer knows of all changes. */
   readonly missedWrites?: Pick<MissedWrites, 'isCurrent' | 'fromStore' | 'followsWrites'>;
-}
-
-export interface FoundFile extends FileRecord {
-  /** Present when the under store was asked now or a short time ago. */
-  readonly attributes?: ObjectAttributes;
-  readonly source: 'catalog' | 'ufs';
 }
 
 export interface MarkedFile extends FoundFile {
@@ -94,11 +87,18 @@ export interface MarkedFile extends FoundFile {
   readonly hasSwitched?: true;
 }
 
+interface Lookup extends SearchResult {
+  readonly path: string;
+  readonly facts: FileFacts;
+  readonly mark: Mark | undefined;
+}
+
 export abstract class FileFinder {
   readonly #options: FileFinderOptions;
   readonly #heads: HeadCache;
   readonly #records: RecordSearch;
   protected readonly reach: StoreReach;
+  protected readonly store: StoreLookups;
 
   constructor(options: FileFinderOptions) {
     this.#options = options;
@@ -112,6 +112,7 @@ export abstract class FileFinder {
         this.#heads.peek(path) !== undefined,
       ),
     );
+    this.store = new StoreLookups(this.#heads, options.segmentSizeBytes);
     this.#records = new RecordSearch(
       options,
       (path) => this.#heads.peek(path) !== undefined,
@@ -129,46 +130,96 @@ export abstract class FileFinder {
   async find(path: string): Promise<MarkedFile> {
     // First: a path outside the mounts is refused, even if it is cached.
     this.#options.stores.storeOf(path);
-    const said = this.#options.freshnessOf?.(path);
-    if (said === 'skip') return this.fromStore(await this.#heads.get(path, 0));
     // Before the search, so that every later change raises the mark.
     const mark = this.#options.shared?.marks.now(hashOfText(path));
-    const { changes, missedWrites } = this.#options;
-    const isCurrent = missedWrites?.isCurrent(path) !== false;
-    const { record, isOwn, wasSilent } = await this.#records.find(path);
-    if (record && isCorrupt(record)) return this.#otherVersionThan(record);
-    const standing = record && this.#records.standingOf(record);
-    if (standing === 'changing' || changes?.isChanging(path))
-      return this.#validate(path, record, 0);
-    if (!isCurrent) {
-      const found = await missedWrites.fromStore(path, () => this.#validate(path, record, 0));
-      if (found) return found;
+    const ofPath = this.#factsOf(path);
+    const search = decide(ofPath) === 'bypass' ? {} : await this.#records.find(path);
+    const facts = { ...ofPath, record: this.#recordFactOf(path, search.record) };
+    return this.#carryOut({ ...search, path, facts, mark });
+  }
+
+  /** What a read does if this is the best record of the file. */
+  decisionOf(path: string, record?: FileRecord, more?: FileFacts): Decision {
+    return decide({ ...this.#factsOf(path), record: this.#recordFactOf(path, record), ...more });
+  }
+
+  #factsOf(path: string): FileFacts {
+    const { freshnessOf, missedWrites } = this.#options;
+    return {
+      freshness: freshnessOf?.(path),
+      mayLackWrites: missedWrites?.isCurrent(path) === false,
+    };
+  }
+
+  #recordFactOf(path: string, record: FileRecord | undefined): FileFacts['record'] {
+    const { changes } = this.#options;
+    const fact = record && recordFactOf(record, changes);
+    return fact ?? (changes?.isChanging(path) ? 'changing' : undefined);
+  }
+
+  async #carryOut(lookup: Lookup): Promise<MarkedFile> {
+    const { missedWrites, metadataMaxAgeMs = 0, atLoadedCommit } = this.#options;
+    const { path, facts, record, isOwn, mark } = lookup;
+    const decision = decide(facts);
+    const confirm = (maxAgeMs = 0) => this.store.confirm(path, record, maxAgeMs);
+    if (decision === 'serve' && record)
+      return this.#withMark({ ...record, source: 'catalog' }, isOwn && mark);
+    if (decision === 'avoid' && record) return this.store.avoid(record);
+    if (decision === 'bypass' || decision === 'confirm now') return confirm();
+    if (decision === 'revalidate' && typeof facts.freshness === 'object')
+      return confirm(facts.freshness.revalidateAfterMs);
+    if (decision === 'try to confirm') {
+      const found = await missedWrites?.fromStore(path, () => confirm());
+      return found ?? this.#carryOut({ ...lookup, facts: { ...facts, mayLackWrites: false } });
     }
-    if (typeof said === 'object') return this.#validate(path, record, said.revalidateAfterMs);
-    if (standing === 'doubted')
-      return this.#validate(path, record, this.#options.metadataMaxAgeMs ?? 0);
-    const atCommit = record ? undefined : this.#options.atLoadedCommit?.(path);
-    const loaded = atCommit && (await this.#asAt(atCommit, path));
-    if (loaded) return loaded;
-    const kept =
-      said === 'immutable' && !record ? await this.#keptVersion({ path }, mark) : undefined;
-    const found = kept ?? (await this.#statImmutable(path, record, said === undefined, wasSilent));
-    if (!record && (await this.#options.admit?.(found, wasSilent)))
-      return { ...this.fromStore(found, found.part), hasSwitched: true };
-    const isLinked = record !== undefined && missedWrites?.followsWrites(record) === true;
-    const isServed = isOwn && !isLinked;
-    return mark && isServed ? { ...found, mark } : found;
+    if (decision === 'confirm') return this.#besideAbsent(lookup, confirm(metadataMaxAgeMs));
+    const atCommit = atLoadedCommit?.(path);
+    const loaded = atCommit === undefined ? undefined : await this.#asAt(atCommit, path);
+    return loaded ?? this.#besideAbsent(lookup, this.#lookUp(lookup, decision === 'remember'));
+  }
+
+  async #lookUp({ path, mark }: Lookup, isRemembered: boolean): Promise<MarkedFile> {
+    const { metadataMaxAgeMs = 0, onLookup, partOf } = this.#options;
+    const kept = isRemembered && (await this.#keptVersion({ path }, mark));
+    if (kept) return kept;
+    const limits = { onAsked: isRemembered ? undefined : onLookup };
+    return this.store.fileOf(await this.#heads.get(path, metadataMaxAgeMs, limits), partOf?.(path));
+  }
+
+  /** Decides again, with what the members that do not respond may have in place of the store's state. */
+  async #besideAbsent(
+    { path, facts, wasSilent }: Lookup,
+    asked: Promise<MarkedFile>,
+  ): Promise<MarkedFile> {
+    const { absent, lost, onUnsure } = this.#options;
+    const stored = await asked.catch(asAbsence);
+    const isMissing = stored instanceof RingloadError;
+    const other = (await absent?.of([isMissing ? { path } : stored], wasSilent))?.get(path);
+    const decision = decide({ ...facts, away: other?.away });
+    if (decision === 'refuse') throw silentHolder(path, other?.holder);
+    if (decision === 'switch') await lost.giveUpRecord(path);
+    if (decision === 'mark') onUnsure?.();
+    if (isMissing) throw decision === 'mark' ? asUnsure(stored) : stored;
+    if (!other) return stored;
+    const { mark: _, ...file } = stored;
+    return decision === 'mark' ? { ...file, isUnsure: true } : { ...file, hasSwitched: true };
+  }
+
+  /** A change makes the threads forget its own path only, and no link that leads there. */
+  #withMark(found: FoundFile, mark: Mark | undefined): MarkedFile {
+    return mark && !this.#options.missedWrites?.followsWrites(found) ? { ...found, mark } : found;
   }
 
   /** For a peer that has found no record of a loaded file. Undefined: it has to ask the store itself. */
   async keptVersionFor(request: VersionRequest): Promise<FileRecord | undefined> {
     const { path } = request;
-    const { freshnessOf, placement, shared } = this.#options;
-    if (freshnessOf?.(path) !== 'immutable' || this.#firstHomeOf(path) !== placement().self)
-      return undefined;
+    const { freshnessOf, placement, shared, absent } = this.#options;
+    const isRemembered = decide({ freshness: freshnessOf?.(path) }) === 'remember';
+    if (!isRemembered || this.#firstHomeOf(path) !== placement().self) return undefined;
     const mark = shared?.marks.now(hashOfText(path));
     const record = await this.#keptHere(request);
-    if (record) this.onKept(this.#asReadThrough(record, mark));
+    if (record && !(await absent?.of([record]))?.has(path))
+      this.onKept(this.#asReadThrough(record, mark));
     return record;
   }
 
@@ -218,7 +269,7 @@ export abstract class FileFinder {
   /** The record that `stat` finds, or the mark for which it refuses the file. */
   protected async recordOrMark(path: string): Promise<FileRecord> {
     try {
-      const { source: _, ...record } = await this.stat(path);
+      const { source: _, isUnsure: _unsure, ...record } = await this.stat(path);
       return record;
     } catch (thrown) {
       const isRefused = toRingloadError(thrown).code === 'ufs_corrupt';
@@ -230,8 +281,7 @@ export abstract class FileFinder {
 
   /** Whether the rules for a path let cached files be served without asking the store. */
   mayTrustCaches(path: string): boolean {
-    const said = this.#options.freshnessOf?.(path);
-    return said === undefined || said === 'immutable';
+    return decide({ record: 'holds', freshness: this.#options.freshnessOf?.(path) }) === 'serve';
   }
 
   /**
@@ -242,11 +292,10 @@ export abstract class FileFinder {
     const { missedWrites, stores } = this.#options;
     const { path } = record;
     if (!stores.mounts.some((mount) => isAtOrBelow(mount, path))) return false;
-    if (!this.mayTrustCaches(path) || isCorrupt(record)) return false;
-    // A change makes the threads forget its own path only.
-    if (missedWrites?.followsWrites(record)) return false;
-    if (this.#records.standingOf(record) !== 'holds') return false;
-    return this.#records.isOwn(record);
+    if (record.space !== undefined || missedWrites?.followsWrites(record)) return false;
+    // The threads look at the lease themselves.
+    const decision = this.decisionOf(path, record, { mayLackWrites: false });
+    return decision === 'serve' && this.#records.isOwn(record);
   }
 
   /** In no order: the first files whose versions this peer keeps, and all that it has lately looked up. */
@@ -254,7 +303,7 @@ export abstract class FileFinder {
     const { root, after = '' } = request;
     const recent = this.#heads.below(root).filter(({ path }) => comparePaths(path, after) > 0);
     const kept = (await this.#options.kept?.records.scan(request)) ?? [];
-    return [...kept, ...recent.map((object) => this.fromStore(object))];
+    return [...kept, ...recent.map((object) => this.store.fileOf(object))];
   }
 
   /** The file was written or deleted: the remembered version is no longer valid. */
@@ -279,7 +328,7 @@ export abstract class FileFinder {
     if (home === undefined || !placement.isReachable(home)) return undefined;
     // Also "not found" may be older than a write that this peer knows.
     const record = await this.#options.kept?.askHome(home, request).catch(() => undefined);
-    return record && this.#records.standingOf(record) === 'holds'
+    return record && isInForce(record, this.#options.changes)
       ? this.#asReadThrough(record)
       : undefined;
   }
@@ -290,7 +339,7 @@ export abstract class FileFinder {
     if (!kept || (await catalog.get(path))) return undefined;
     return kept.records.find(request, async () => {
       if (request.lost !== undefined) this.forget(path);
-      const { source: _, ...record } = this.fromStore(
+      const { source: _, ...record } = this.store.fileOf(
         await this.#heads.get(path, metadataMaxAgeMs),
       );
       return record;
@@ -301,8 +350,7 @@ export abstract class FileFinder {
     { afterChange: _change, afterFree: _free, ...record }: FileRecord,
     mark?: Mark,
   ): MarkedFile {
-    const isServed = this.#options.missedWrites?.followsWrites(record) !== true;
-    return { ...record, source: 'ufs', ...(mark && isServed && { mark }) };
+    return this.#withMark({ ...record, source: 'ufs' }, mark);
   }
 
   #firstHomeOf(path: string): PeerId | undefined {
@@ -312,94 +360,23 @@ export abstract class FileFinder {
   /** The file in the version that another path of its store has. Undefined if there is none. */
   async #asAt(other: string, path: string): Promise<FoundFile | undefined> {
     const { stores, clock, statTimeoutMs } = this.#options;
-    try {
-      const object = await withTimeout(clock, statTimeoutMs, (signal) =>
-        stores.storeOf(path).stat(other, signal),
-      );
-      return this.fromStore({ ...object, path });
-    } catch (thrown) {
-      if (toRingloadError(thrown).code === 'ufs_not_found') return undefined;
-      throw thrown;
-    }
-  }
-
-  async #statImmutable(
-    path: string,
-    record: FileRecord | undefined,
-    hasNoRule: boolean,
-    wasSilent?: (peer: PeerId) => boolean,
-  ): Promise<FoundFile> {
-    if (record) return { ...record, source: 'catalog' };
-    const { metadataMaxAgeMs = 0, onLookup, partOf, admit } = this.#options;
-    const limits = { onAsked: hasNoRule ? onLookup : undefined };
-    try {
-      return this.fromStore(await this.#heads.get(path, metadataMaxAgeMs, limits), partOf?.(path));
-    } catch (thrown) {
-      if (toRingloadError(thrown).code === 'ufs_not_found') await admit?.({ path }, wasSilent);
-      throw thrown;
-    }
-  }
-
-  /** @throws ufs_corrupt unless the store has replaced or deleted the marked version */
-  async #otherVersionThan({ path, version, part }: FileRecord): Promise<FoundFile> {
-    const object = await this.#heads.get(path, 0).catch((thrown: unknown) => {
-      if (toRingloadError(thrown).code === 'ufs_not_found') throw thrown;
-    });
-    if (object && object.version !== version) return this.fromStore(object, part);
-    const message = `${path} did not match the checksum of its store when it was loaded: load it again when the store has the right bytes`;
-    throw new RingloadError('ufs_corrupt', message, { details: { final: true } });
-  }
-
-  async #validate(
-    path: string,
-    record: FileRecord | undefined,
-    maxAgeMs: number,
-  ): Promise<FoundFile> {
-    const object = await this.#heads.get(path, maxAgeMs, { loadedVersion: record?.version });
-    if (record?.version === object.version && record.sizeBytes === object.sizeBytes)
-      return {
-        ...withLinkTarget(withTimeOf(record, object), object.linkTarget),
-        ...attributesIn(object),
-        source: 'catalog',
-      };
-    checkValidatorKept(path, record?.version, object.version);
-    return this.fromStore(object, record?.part);
-  }
-
-  /** @param part of the version that was loaded: a changed file keeps its place in it */
-  protected fromStore(found: UfsObject, part?: number): FoundFile {
-    const { path, sizeBytes, version, mtimeMs } = found;
-    const { segmentSizeBytes } = this.#options;
-    const object = { path, sizeBytes, version, mtimeMs, ...attributesIn(found) };
-    const file: FoundFile = {
-      ...object,
-      segmentSizeBytes,
-      segmented: true,
-      replicaCount: 1,
-      source: 'ufs',
-    };
-    return withLinkTarget(withPart(file, part), found.linkTarget);
+    const object = await withTimeout(clock, statTimeoutMs, (signal) =>
+      stores.storeOf(path).stat(other, signal),
+    ).catch(asAbsence);
+    return object instanceof RingloadError ? undefined : this.store.fileOf({ ...object, path });
   }
 
   /** The version on which the cluster keeps a file, whatever the store has. Undefined: it follows the store. */
   protected async keptRecordOf(path: string): Promise<FoundFile | undefined> {
     if (!this.mayTrustCaches(path)) return undefined;
     const { record } = await this.#records.find(path);
-    if (record)
-      return this.#records.standingOf(record) === 'holds'
-        ? { ...record, source: 'catalog' }
-        : undefined;
-    return this.#options.freshnessOf?.(path) === 'immutable'
-      ? this.#keptVersion({ path })
-      : undefined;
+    const decision = this.decisionOf(path, record, { mayLackWrites: false, snapshot: undefined });
+    if (decision === 'serve' && record) return { ...record, source: 'catalog' };
+    return decision === 'remember' ? this.#keptVersion({ path }) : undefined;
   }
 
   /** Makes the first home of a file that was read through ask the store again. It decides for all peers. */
   protected async dropKeptVersion({ path, version }: FileRecord): Promise<void> {
     await this.#keptVersion({ path, lost: version });
   }
-}
-
-function attributesIn({ attributes }: UfsObject): Pick<FoundFile, 'attributes'> {
-  return attributes === undefined ? {} : { attributes };
 }

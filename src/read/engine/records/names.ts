@@ -1,6 +1,6 @@
 /** Pages of the records of the whole cluster, merged from the catalogues of the members. */
 import type { PeerId } from '../../../base/ids.ts';
-import { isCorrupt, type FileCatalog, type FileRecord } from '../../../cache/file-catalog.ts';
+import type { FileCatalog, FileRecord } from '../../../cache/file-catalog.ts';
 import { comparePaths } from '../../../stores/path.ts';
 import type { FilePage } from '../door.ts';
 import type { ReadNetwork } from '../sources/read-network.ts';
@@ -9,6 +9,7 @@ import { LevelFilter, scanLevel, type LevelScan } from './level-scan.ts';
 import type { Standing } from '../../../cluster/state/records/changes.ts';
 import { isSameCopies } from '../../../base/model/copies.ts';
 import type { GuestNames } from './record-search.ts';
+import { isInForce } from '../../../versions/decide.ts';
 
 /** Most files of one page. A peer sends no more than these, so a larger page would have gaps. */
 const LIST_MAX_COUNT = 1000;
@@ -64,7 +65,7 @@ export async function listFiles(
   const pages = await Promise.all(scans);
   const byPath = new Map<string, FileRecord>();
   for (const record of pages.flat()) {
-    if ((changes?.standingOf(record) ?? 'holds') !== 'holds' || isCorrupt(record)) continue;
+    if (!isInForce(record, changes)) continue;
     const known = byPath.get(record.path);
     if (known && guestNames?.isChecked(known)) continue;
     const differs = known !== undefined && known.version !== record.version;

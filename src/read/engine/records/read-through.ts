@@ -20,6 +20,7 @@ import {
 } from '../../../cache/file-catalog.ts';
 import { segmentKeyOf, type SegmentCache } from '../../../cache/segment-cache.ts';
 import type { Standing } from '../../../cluster/state/records/changes.ts';
+import { isInForce } from '../../../versions/decide.ts';
 
 /** What a reader asks of the home of a file. */
 export interface VersionRequest {
@@ -110,7 +111,7 @@ export class ReadThroughRecords {
   }
 
   #holds(record: FileRecord): boolean {
-    return this.#options.changes.standingOf(record) === 'holds';
+    return isInForce(record, this.#options.changes);
   }
 
   /** Other peers may have segments of a longer file, so its record stays. */

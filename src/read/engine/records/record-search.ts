@@ -2,11 +2,12 @@
  * Finds the record of a loaded file: in this peer's catalogue if the peer is a home of the file, and otherwise
  * at its homes. A doubted record counts only if no other peer near the file has one that holds.
  */
-import { isCorrupt, type FileCatalog, type FileRecord } from '../../../cache/file-catalog.ts';
+import type { FileCatalog, FileRecord } from '../../../cache/file-catalog.ts';
 import type { Standing } from '../../../cluster/state/records/changes.ts';
 import { isHome, recordAtHomes, type ReadNetwork } from '../sources/read-network.ts';
 import type { ReadPlacement } from '../../../base/model/placement.ts';
 import type { PeerId } from '../../../base/ids.ts';
+import { recordFactOf, type FileFacts } from '../../../versions/decide.ts';
 
 export interface KnownChanges {
   /** The paths of all writes that are under way. */
@@ -53,11 +54,11 @@ export interface RecordSearchOptions {
   readonly changes?: KnownChanges;
 }
 
-interface SearchResult {
-  readonly record?: FileRecord;
+export interface SearchResult {
+  readonly record?: FileRecord | undefined;
   /** This peer learns of every change of the record. */
   readonly isOwn?: true;
-  /** Without a record: whether the search had to do without this member. */
+  /** Whether the search had to do without this member. */
   readonly wasSilent?: (peer: PeerId) => boolean;
 }
 
@@ -87,7 +88,7 @@ export class RecordSearch {
     if (other && other === guest?.borrowed(path)) return { record: other, isOwn: true };
     // The peer that had the record in force may have handed it to this one meanwhile.
     const record = other ?? (here?.isDoubted ? await this.#here(path) : here);
-    return record ? { record } : { wasSilent: (peer) => away.has(peer) || !members.includes(peer) };
+    return { record, wasSilent: (peer) => away.has(peer) || !members.includes(peer) };
   }
 
   /** Only a home that has missed no load: a former home keeps its record but does not learn of later loads. */
@@ -99,8 +100,8 @@ export class RecordSearch {
     return isHome(placement, record, self) && this.#options.changes?.isBehind?.(record) !== true;
   }
 
-  standingOf(record: FileRecord): Standing {
-    return this.#options.changes?.standingOf(record) ?? 'holds';
+  #factOf(record: FileRecord): FileFacts['record'] {
+    return recordFactOf(record, this.#options.changes);
   }
 
   /** @param here the record of this peer, which may stand in for a slow home */
@@ -117,12 +118,12 @@ export class RecordSearch {
 
   /** Another home may have the record of a later load. */
   #isFreed(record: FileRecord): boolean {
-    const standing = this.standingOf(record);
-    return standing === 'freed' || (standing === 'doubted' && !isCorrupt(record));
+    const fact = this.#factOf(record);
+    return fact === undefined || fact === 'doubted';
   }
 
   async #here(path: string): Promise<FileRecord | undefined> {
     const stored = await this.#options.catalog.get(path);
-    return stored && this.standingOf(stored) !== 'freed' ? stored : undefined;
+    return stored && this.#factOf(stored) ? stored : undefined;
   }
 }

@@ -11,11 +11,12 @@ import type { CallName, ThreadCalls } from '../../../load/fill/io/store-thread/t
 import { SegmentClient, type SegmentClientOptions } from '../../../load/fill/io/segment-client.ts';
 import type { SegmentRequest } from '../../../load/fill/peers/segment-request.ts';
 import { exactly } from '../../../load/fill/pieces.ts';
-import type { FileReader } from '../../../read/engine/file-reader.ts';
+import type { SnapshotReader } from '../../../read/snapshots/snapshot-reader.ts';
 import { keyOf, slicesOf } from '../../../read/engine/sources/segment-slice.ts';
 import type { UfsObject, UnderStores } from '../../../stores/under-store.ts';
 import { overriding } from '../../../stores/wrap-stores.ts';
 
+export const PATH_OF_COPY: CallName<string, string | undefined> = 'snapshot-path-of-copy';
 const STAT: CallName<string, UfsObject> = 'snapshot-stat';
 /** A file of a snapshot never changes, so its path names its version. */
 type FileRange = ByteRange & { readonly path: string };
@@ -39,9 +40,10 @@ interface Holders {
 /** The half of the main thread. */
 export function handleSnapshotReads(
   thread: ThreadCalls,
-  files: Pick<FileReader, 'find' | 'open' | 'placement'>,
+  files: Pick<SnapshotReader, 'snapshotPathOfCopy' | 'find' | 'open' | 'placement'>,
   { endpointsOf, token }: Holders,
 ): void {
+  thread.handle(PATH_OF_COPY, (path) => files.snapshotPathOfCopy(path));
   thread.handle(LOCATE, async ({ path, offset, length }) => {
     const file = await files.find(path);
     const wanted = [

@@ -22,6 +22,7 @@ import { overriding } from '../../../../src/stores/wrap-stores.ts';
 import { ChangesInForce } from '../../../../src/versions/changes-in-force.ts';
 import { ManualClock } from '../../../support/memory/manual-clock.ts';
 import { MemoryUnderStore } from '../../../support/memory/memory-under-store.ts';
+import { decide } from '../../../../src/versions/decide.ts';
 
 export const ROOT = 's3://bucket/set';
 export const FILE = { sizeBytes: 7, version: 'written', mtimeMs: 1 };
@@ -47,6 +48,9 @@ export class ListingStage {
       afterChange: 0,
       submittedMs: 0,
       addedCount: 0,
+      removedCount: 0,
+      replicaMinCount: 1,
+      ring: { epoch: EMPTY_STATE.epoch },
       leftOut: filtered.map((name) => this.put(name)),
     };
     const load = { paths: [ROOT], jobId: JOB, fileCount: loaded.length, proof };
@@ -72,7 +76,10 @@ export class ListingStage {
       ...{ stores, clock, list, names: this.known, maxAgeMs: 1000 },
       reach: new StoreReach({ stores, clock }),
       loaded: () => this.current,
-      find: (path) => Promise.resolve(this.records.find((record) => record.path === path)!),
+      find: (path) =>
+        Promise.resolve({ ...this.records.find((it) => it.path === path)!, source: 'catalog' }),
+      decisionOf: (_path, record) => decide({ record: record && 'holds' }),
+      uncachedAmong: () => Promise.resolve(new Set()),
       mayRemember: () => true,
     });
   }

@@ -3,7 +3,7 @@ import test, { type ExecutionContext } from 'ava';
 import { toRingloadError } from '../../../../src/base/errors.ts';
 import { segmentKeyOf } from '../../../../src/cache/segment-cache.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../../../src/load/job/spec/spec.ts';
-import type { WantedPart } from '../../../../src/read/engine/door.ts';
+import { parsedLevel, type WantedPart } from '../../../../src/read/engine/door.ts';
 import { MOUNT } from '../../../sim/cluster/sim-ufs.ts';
 import type { FleetPeer } from '../../../sim/fleet/fleet-peer.ts';
 import { Fleet } from '../../../sim/fleet/fleet.ts';
@@ -153,4 +153,43 @@ test('lost versions: an owner that has a link and does not respond counts as awa
   const { home, holder, read } = await open(t);
   home.catalog.get = () => Promise.reject(new Error('not open yet'));
   t.is(await read(holder), 'peer_unreachable');
+});
+
+test('lost versions: added files are listed and read without their owner, and say so', async (t) => {
+  const { fleet, home, holder } = await open(t);
+  const { reader, cluster } = home.services!;
+  const paths = Array.from({ length: 30 }, (_, at) => `${ROOT}/new${at}`);
+  const isAway = (path: string) =>
+    cluster.ring.readPlacement().ownersOf({ path, index: 0, segmented: true }, 1)[0] === holder.id;
+  const missing = paths.findLast(isAway)!;
+  const added = paths.filter((path) => path !== missing);
+  for (const path of added)
+    fleet.world.ufs.put(path, Buffer.alloc(1), home.life!.clock.wallMs() + 1000);
+  holder.powerOff();
+  await fleet.pass(8000);
+  const listing = reader.browse({ prefix: `${ROOT}/new`, delimiter: '/', limit: 100 });
+  const { objects, isUnsure } = parsedLevel(await fleet.settle('a listing', listing));
+  t.deepEqual([objects.length, isUnsure], [added.length, true]);
+  const found = await fleet.settle('lookups', Promise.all(added.map((path) => reader.stat(path))));
+  t.deepEqual(
+    found.map((file) => file.isUnsure === true),
+    added.map(isAway),
+  );
+  const error = await t.throwsAsync(fleet.settle('a lookup', reader.stat(missing)));
+  t.like(error, { code: 'ufs_not_found', details: { isUnsure: true } });
+});
+
+test('lost versions: without both owners, an older version and a delete are unsure', async (t) => {
+  const { fleet } = await open(t, { replicaCount: 2 });
+  const placement = fleet.leader!.services!.cluster.ring.readPlacement();
+  const homes = placement.ownersOf({ path: PATH, index: 0, segmented: true }, 2);
+  const { reader } = fleet.peers.find(({ id }) => !homes.includes(id))!.services!;
+  for (const peer of fleet.peers.filter(({ id }) => homes.includes(id)))
+    peer.catalog.get = () => Promise.reject(new Error('not open yet'));
+  const stat = () => fleet.settle('a lookup', reader.stat(PATH));
+  await t.throwsAsync(stat, { code: 'peer_unreachable' });
+  fleet.world.ufs.put(PATH, Buffer.alloc(1), 1);
+  t.like(await stat(), { sizeBytes: 1, isUnsure: true });
+  fleet.world.ufs.delete(PATH);
+  t.like(await t.throwsAsync(stat), { code: 'ufs_not_found', details: { isUnsure: true } });
 });

@@ -1,0 +1,162 @@
+/**
+ * What a listing shows of a loaded directory that was rewritten in the store. It has the store's names, while
+ * loaded files keep their bytes. {@link judgeListing} keeps that from being a table that never existed.
+ *
+ * The verdict is of the whole listing, so that its pages agree at any peer. A page that differs from the
+ * loaded files and is not the only one therefore has the store listed from the beginning, up to a limit.
+ */
+import type { Clock } from '../../../base/clock.ts';
+import { SharedResults } from '../../../base/collections/shared-results.ts';
+import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
+import {
+  isProved,
+  mayHaveLost,
+  provedLoadOf,
+  recordsAround,
+} from '../../../cluster/state/records/loaded-paths.ts';
+import { directoryIn } from '../../../stores/browse.ts';
+import type { BrowsePage, BrowseRequest } from '../../../stores/under-store.ts';
+import { isWholeListing, type PageRecords } from './page-records.ts';
+import {
+  hasDroppedGroup,
+  sumOf,
+  type Changes,
+  type Scope,
+  type StoreChanges,
+} from './store-changes.ts';
+import { toRingloadError } from '../../../base/errors.ts';
+
+/** Of the store, with 1,000 names each. */
+const PAGE_MAX_COUNT = 10;
+const LISTING_MAX_COUNT = 1000;
+
+interface ListingFacts {
+  /** It shows a loaded version that the store has replaced. */
+  readonly hasReplaced: boolean;
+  /** A guest keeps all of the loaded files. */
+  readonly isAtGuest: boolean;
+  /** Whether it has names or versions from after the load of the replaced and dropped files. */
+  readonly gained: 'none' | 'some' | 'unknown';
+  /** Dropped files may have lost their records. */
+  readonly mayLackFiles: boolean;
+}
+
+export interface ListingVerdict {
+  readonly showsDropped: boolean;
+  readonly isMixed: boolean;
+}
+
+const AS_STORED: ListingVerdict = { showsDropped: false, isMixed: false };
+
+function judgeListing(facts: ListingFacts): ListingVerdict {
+  const { hasReplaced, gained } = facts;
+  if (!hasReplaced && !facts.isAtGuest) return AS_STORED;
+  if (gained === 'none') return { showsDropped: true, isMixed: facts.mayLackFiles };
+  return { showsDropped: false, isMixed: hasReplaced || gained === 'unknown' };
+}
+
+export interface RewritesOptions {
+  readonly loaded?: () => ClusterState;
+  /** For which a listing of the store is used again. */
+  readonly maxAgeMs: number;
+  readonly clock: Clock;
+}
+
+export class Rewrites {
+  readonly #options: RewritesOptions;
+  readonly #changes: StoreChanges;
+  readonly #listings: SharedResults<Changes>;
+
+  constructor(options: RewritesOptions, changes: StoreChanges) {
+    this.#options = options;
+    this.#changes = changes;
+    this.#listings = new SharedResults(options.clock, LISTING_MAX_COUNT);
+  }
+
+  /** For a page with replaced or dropped files. If the store refuses a further page, nobody can tell. */
+  judge(
+    page: BrowsePage,
+    found: PageRecords,
+    request: Scope & BrowseRequest,
+  ): Promise<ListingVerdict> {
+    return this.#judge(page, found, request).catch((thrown: unknown) => {
+      if (!toRingloadError(thrown).code.startsWith('ufs_')) throw thrown;
+      return { showsDropped: false, isMixed: true };
+    });
+  }
+
+  async #judge(
+    page: BrowsePage,
+    found: PageRecords,
+    request: Scope & BrowseRequest,
+  ): Promise<ListingVerdict> {
+    const { mount, prefix, delimiter, linksWithin } = request;
+    const scope = { mount, prefix, delimiter, ...(linksWithin && { linksWithin }) };
+    const own = this.#changes.ofPage(page, found, request);
+    const isEnough =
+      isWholeListing(page, request) || own.isPartial || (own.hasAdded && own.replaced);
+    const all = isEnough ? own : sumOf(await this.#listed(scope), { ...own, recordCount: 0 });
+    const verdict = await this.#verdictOf(scope, all);
+    if (verdict.showsDropped || verdict.isMixed || !hasDroppedGroup(found)) return verdict;
+    // A reader that walks level by level would get the replaced files below without this directory.
+    const below = await this.#listed({ ...scope, delimiter: '' });
+    return { showsDropped: false, isMixed: below.replaced !== undefined };
+  }
+
+  async #verdictOf(scope: Scope, changes: Changes): Promise<ListingVerdict> {
+    const state = this.#options.loaded?.();
+    const directory = directoryIn(scope.prefix);
+    const parent = directoryIn(directory);
+    // A dropped directory has its files exactly if the directory above shows it.
+    if (changes.isEmpty && scope.prefix.endsWith('/') && state && provedLoadOf(state, parent)) {
+      const above = { ...scope, prefix: `${parent}/`, delimiter: '/' };
+      const verdict = await this.#verdictOf(above, await this.#listed(above));
+      if (verdict.showsDropped) return verdict;
+    }
+    const load = state && provedLoadOf(state, directory);
+    const isCounted = load?.paths.length === 1 && scope.prefix === `${load.paths[0]}/`;
+    const surplus = isCounted
+      ? changes.recordCount - load.fileCount + load.proof.removedCount
+      : NaN;
+    const seenBy = Math.max(changes.seenBy, load && surplus === 0 ? load.number : 0);
+    const hasGained = changes.broughtBy > seenBy || (await this.#changes.hasGained(scope, changes));
+    return judgeListing({
+      hasReplaced: changes.replaced !== undefined,
+      isAtGuest: changes.isAtGuest,
+      gained: hasGained ? 'some' : changes.isPartial ? 'unknown' : 'none',
+      mayLackFiles: Number.isNaN(surplus)
+        ? !!state && showsLoss(state, scope, changes)
+        : surplus < 0,
+    });
+  }
+
+  /** A listing that is too long is not tried again until the next load. */
+  #listed(scope: Scope): Promise<Changes> {
+    const { loaded, maxAgeMs } = this.#options;
+    const loads = loaded ? recordsAround(loaded(), directoryIn(scope.prefix)) : [];
+    const key = JSON.stringify([scope, loads.at(-1)?.number]);
+    const keptMs = this.#listings.peek(key)?.isPartial ? Infinity : maxAgeMs;
+    return this.#listings.get(key, keptMs, () =>
+      this.#changes.ofListing(scope, (_, pageCount) => pageCount === PAGE_MAX_COUNT),
+    );
+  }
+}
+
+/** Whether anything has happened since the loads that can take records. */
+function showsLoss(state: ClusterState, { prefix }: Scope, changes: Changes): boolean {
+  const loads = recordsAround(state, directoryIn(prefix));
+  const covering = provedLoadOf(state, directoryIn(prefix));
+  const proved = covering ? [covering] : loads.filter(isProved);
+  if (proved.some(({ proof }) => proof.lastFree > 0)) return true;
+  // A guest keeps what the ring has lost.
+  if (changes.isAtGuest && changes.silentCount === 0) return false;
+  const copyCounts = proved.length > 0 ? proved.map(({ proof }) => proof.replicaMinCount) : [1];
+  return (
+    changes.silentCount >= Math.min(...copyCounts) ||
+    proved.some((load) => mayHaveLost(load, state)) ||
+    state.changes.recent.some(
+      ({ kind, path, number }) =>
+        kind === 'removal' && number > changes.seenBy && path.startsWith(prefix),
+    )
+  );
+}

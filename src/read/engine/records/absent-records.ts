@@ -1,0 +1,140 @@
+/**
+ * Finds out what the members that do not respond have of a file, when no other member has a record in force.
+ *
+ * A witness tells the loaded version. Without its word the version is unknown if all homes are away, or as many
+ * members as the file has copies and at least two, because stand-ins and former homes have records too. If no
+ * witness could be asked, a file that is newer than its load counts as changed.
+ */
+import type { PeerId } from '../../../base/ids.ts';
+import { homesOf } from '../../../base/model/copies.ts';
+import { isLaterTime } from '../../../base/model/file-time.ts';
+import type { Owners, ReadPlacement } from '../../../base/model/placement.ts';
+import type { FileRecord } from '../../../cache/file-catalog.ts';
+import { isWithin } from '../../../cluster/state/records/guests.ts';
+import {
+  activeJobsAround,
+  isTouchedByLoad,
+  provedLoadOf,
+  recordsAround,
+  type LoadedState,
+} from '../../../cluster/state/records/loaded-paths.ts';
+import type { ChangesInForce } from '../../../versions/changes-in-force.ts';
+import type { Away } from '../../../versions/decide.ts';
+import type { Currency } from '../../../versions/leases/currency.ts';
+import { peersNearFile } from '../../../versions/loads/records-near.ts';
+import { witnessedAt, witnessOf, type WitnessSearch } from '../../../versions/loads/witnesses.ts';
+
+/** Only the path, if the store has no such file. */
+type StoredFile = Pick<FileRecord, 'path'> & Partial<Pick<FileRecord, 'version' | 'mtimeMs'>>;
+
+/** Whether a search has done without this member. One that is starting has a link, and does not respond. */
+export type WasSilent = (peer: PeerId) => boolean;
+
+export interface AbsentRecord {
+  readonly away: Away;
+  /** With `other`: the member that is not down yet. */
+  readonly holder?: PeerId;
+}
+
+export interface AbsentRecordsOptions extends Pick<WitnessSearch, 'calls'> {
+  readonly placement: () => ReadPlacement;
+  /** The owners if no member were down. */
+  readonly ownersWithDown: Owners['ownersOf'];
+  readonly state: { readonly current: LoadedState };
+  readonly changes: ChangesInForce;
+  readonly hasQuorum: () => boolean;
+  readonly currency: Pick<Currency, 'serve'>;
+}
+
+export class AbsentRecords {
+  readonly #options: AbsentRecordsOptions;
+
+  constructor(options: AbsentRecordsOptions) {
+    this.#options = options;
+  }
+
+  /** By path. It lacks the files for which no absent member contradicts the store. */
+  async of(
+    files: readonly StoredFile[],
+    wasSilent?: WasSilent,
+  ): Promise<ReadonlyMap<string, AbsentRecord>> {
+    const { state, changes, currency } = this.#options;
+    const placement = this.#placementWithDown(wasSilent);
+    const away = new Set<PeerId>();
+    const open = files.filter(({ path }) => {
+      const near = peersNearFile(placement, path).filter((peer) => !placement.isReachable(peer));
+      for (const peer of near) away.add(peer);
+      return near.length > 0 && isTouchedByLoad(state.current, path) && !changes.isUnordered(path);
+    });
+    const absent = new Map<string, AbsentRecord>();
+    if (open.length === 0) return absent;
+    const paths = open.map(({ path }) => path);
+    const witnessed = await witnessedAt(this.#options, away, paths);
+    // It may be this peer that is cut off, since the read began. The response then has to say so.
+    await currency.serve(() => Promise.resolve());
+    for (const file of open) {
+      const record = witnessed.get(file.path);
+      const holders = record
+        ? record.version !== file.version && [record.heldAt]
+        : this.#homesWithOlder(file, placement);
+      if (holders) {
+        const holder = holders.find((peer) => !this.#isDown(peer));
+        absent.set(file.path, holder ? { away: 'other', holder } : { away: 'lost' });
+      } else if (!record && this.#mayBeAway(file.path, placement))
+        absent.set(file.path, { away: 'unknown' });
+    }
+    return absent;
+  }
+
+  #homesWithOlder(
+    { path, mtimeMs = 0 }: StoredFile,
+    placement: ReadPlacement,
+  ): readonly PeerId[] | undefined {
+    const { state, changes, hasQuorum } = this.#options;
+    const load = provedLoadOf(state.current, path);
+    if (!load || changes.numberOf(path) > load.number) return undefined;
+    // Without a quorum no home is ever found down, and a file that is merely new would stay unreadable.
+    if (!isLaterTime(mtimeMs, load.proof.submittedMs) || !hasQuorum()) return undefined;
+    const homes = homesOf(placement, path, { ...load, replicaCount: load.proof.replicaMinCount });
+    const hasWitness = load.number > 0 && homes.length === 1;
+    const witnesses = hasWitness ? homes.flatMap((home) => witnessOf(placement, home) ?? []) : [];
+    return [...homes, ...witnesses].some(placement.isReachable) ? undefined : homes;
+  }
+
+  /** Whether all members with a record in force may be away. */
+  #mayBeAway(path: string, placement: ReadPlacement): boolean {
+    const { state, changes } = this.#options;
+    const loads = recordsAround(state.current, path);
+    const isLoading = activeJobsAround(state.current, path).length > 0;
+    const newest = isLoading ? Infinity : Math.max(...loads.map(({ number }) => number));
+    if (changes.numberOf(path) > newest) return false;
+    const hasMissedLoad = (peer: PeerId): boolean =>
+      changes.loadMarks
+        .of(peer)
+        .some(
+          ({ number, paths, filters }) =>
+            number >= newest &&
+            Object.keys(filters).length === 0 &&
+            paths.some((root) => isWithin(root, path)),
+        );
+    const near = peersNearFile(placement, path).filter((peer) => !hasMissedLoad(peer));
+    const counts = isLoading ? [1] : loads.map(({ proof }) => proof?.replicaMinCount ?? 1);
+    const copyCount = Math.min(...counts);
+    const awayCount = near.filter((peer) => !placement.isReachable(peer)).length;
+    return (
+      awayCount >= Math.max(2, copyCount) || !near.slice(0, copyCount).some(placement.isReachable)
+    );
+  }
+
+  #isDown(peer: PeerId): boolean {
+    return this.#options.state.current.members.get(peer)?.state === 'down';
+  }
+
+  #placementWithDown(wasSilent?: WasSilent): ReadPlacement {
+    const placement = this.#options.placement();
+    const isReachable = (peer: PeerId): boolean =>
+      peer === placement.self ||
+      (placement.isReachable(peer) && !this.#isDown(peer) && !wasSilent?.(peer));
+    return { ...placement, ownersOf: this.#options.ownersWithDown, isReachable };
+  }
+}

@@ -1,0 +1,78 @@
+/** The ways in which `file-finder.ts` asks the store for a file. `head-cache.ts` remembers the responses. */
+import { RingloadError, toRingloadError } from '../../../base/errors.ts';
+import type { ObjectAttributes } from '../../../base/model/object-attributes.ts';
+import { withPart } from '../../../base/model/part.ts';
+import { withLinkTarget, withTimeOf, type FileRecord } from '../../../cache/file-catalog.ts';
+import type { UfsObject } from '../../../stores/under-store.ts';
+import { checkValidatorKept } from '../../../stores/validators.ts';
+import type { HeadCache } from './head-cache.ts';
+
+export interface FoundFile extends FileRecord {
+  /** Present when the under store was asked now or a short time ago. */
+  readonly attributes?: ObjectAttributes;
+  readonly source: 'catalog' | 'ufs';
+  /** Members that may have another loaded version do not respond. */
+  readonly isUnsure?: true;
+}
+
+export class StoreLookups {
+  readonly #heads: HeadCache;
+  readonly #segmentSizeBytes: number;
+
+  constructor(heads: HeadCache, segmentSizeBytes: number) {
+    this.#heads = heads;
+    this.#segmentSizeBytes = segmentSizeBytes;
+  }
+
+  /** The record if the store has its version, and otherwise the store's file. */
+  async confirm(
+    path: string,
+    record: FileRecord | undefined,
+    maxAgeMs: number,
+  ): Promise<FoundFile> {
+    const object = await this.#heads.get(path, maxAgeMs, { loadedVersion: record?.version });
+    if (record?.version === object.version && record.sizeBytes === object.sizeBytes)
+      return {
+        ...withLinkTarget(withTimeOf(record, object), object.linkTarget),
+        ...attributesIn(object),
+        source: 'catalog',
+      };
+    checkValidatorKept(path, record?.version, object.version);
+    return this.fileOf(object, record?.part);
+  }
+
+  /** @throws ufs_corrupt unless the store has replaced or deleted the corrupt version */
+  async avoid({ path, version, part }: FileRecord): Promise<FoundFile> {
+    const object = await this.#heads.get(path, 0).catch((thrown: unknown) => {
+      if (toRingloadError(thrown).code === 'ufs_not_found') throw thrown;
+    });
+    if (object && object.version !== version) return this.fileOf(object, part);
+    const message = `${path} did not match the checksum of its store when it was loaded: load it again when the store has the right bytes`;
+    throw new RingloadError('ufs_corrupt', message, { details: { final: true } });
+  }
+
+  /** @param part of the version that was loaded: a changed file keeps its place in it */
+  fileOf(found: UfsObject, part?: number): FoundFile {
+    const { path, sizeBytes, version, mtimeMs } = found;
+    const object = { path, sizeBytes, version, mtimeMs, ...attributesIn(found) };
+    const file: FoundFile = {
+      ...object,
+      segmentSizeBytes: this.#segmentSizeBytes,
+      segmented: true,
+      replicaCount: 1,
+      source: 'ufs',
+    };
+    return withLinkTarget(withPart(file, part), found.linkTarget);
+  }
+}
+
+/** Turns "not found" into a result. @throws any other error */
+export function asAbsence(thrown: unknown): RingloadError {
+  const error = toRingloadError(thrown);
+  if (error.code === 'ufs_not_found') return error;
+  throw thrown;
+}
+
+function attributesIn({ attributes }: UfsObject): Pick<FoundFile, 'attributes'> {
+  return attributes === undefined ? {} : { attributes };
+}
