@@ -1,15 +1,12 @@
 /** What the peers of the ring have of segments and records, as a guest asks them for it. */
-import type { Call } from '../base/calls/peer-call.ts';
 import { groupBy } from '../base/collections/group-by.ts';
 import type { PeerId } from '../base/ids.ts';
 import { ownersOfCopies, type Copies } from '../base/model/copies.ts';
-import { peersNear, withoutSlow, type Owners } from '../base/model/placement.ts';
+import { peersNear } from '../base/model/placement.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import { segmentKeysOf, type SegmentCache, type SegmentKey } from '../cache/segment-cache.ts';
 import type { CopyCalls } from './copy-calls.ts';
-import type { ChangesInForce } from '../versions/changes-in-force.ts';
-import { peersNearFile, recordsNear } from '../versions/loads/records-near.ts';
-import { newestRecord, type JobOrder } from '../versions/record-order.ts';
+import { recordsInForce, type RingSearch } from '../versions/loads/records-near.ts';
 
 /** Of one request. */
 export const KEY_MAX_COUNT = 1000;
@@ -30,13 +27,8 @@ export interface RingCopy {
   isUnsure: boolean;
 }
 
-export interface RingCopiesOptions {
-  readonly calls: Pick<CopyCalls, 'sums'> & {
-    readonly records: Call<readonly string[], readonly FileRecord[]>;
-  };
-  readonly placement: () => Owners;
-  readonly changes: Pick<ChangesInForce, 'doubts' | 'isFreed'>;
-  readonly jobOrder: JobOrder;
+export interface RingCopiesOptions extends RingSearch {
+  readonly calls: Pick<CopyCalls, 'sums'> & RingSearch['calls'];
   readonly cache: Pick<SegmentCache, 'lookup' | 'lacks' | 'drop'>;
 }
 
@@ -115,31 +107,7 @@ export class RingCopies {
       await this.compare(cached.slice(at, at + KEY_MAX_COUNT));
   }
 
-  /** The records in force, by path. Null for a file without one whose first home has not responded. */
-  async recordsOf(paths: readonly string[]): Promise<Map<string, FileRecord | null | undefined>> {
-    const { calls, changes, jobOrder } = this.#options;
-    const placement = this.#options.placement();
-    const quick = await recordsNear(calls.records, withoutSlow(placement), paths);
-    const known = new Set(
-      quick.found.flatMap(({ record }) =>
-        changes.doubts(record) || changes.isFreed(record) ? [] : record.path,
-      ),
-    );
-    const needsSlow = (path: string): boolean =>
-      !known.has(path) && peersNearFile(placement, path).some((peer) => placement.isSlow?.(peer));
-    const { found, heard } = paths.some(needsSlow)
-      ? await recordsNear(calls.records, placement, paths)
-      : quick;
-    const byPath = groupBy(
-      found.map(({ record }) => record),
-      (record) => (changes.doubts(record) || changes.isFreed(record) ? [] : [record.path]),
-    );
-    return new Map(
-      paths.map((path) => {
-        const [home] = peersNearFile(placement, path);
-        const record = newestRecord(byPath.get(path) ?? [], jobOrder);
-        return [path, record ?? (home && heard.has(home) ? undefined : null)];
-      }),
-    );
+  recordsOf(paths: readonly string[]): ReturnType<typeof recordsInForce> {
+    return recordsInForce(this.#options, paths);
   }
 }

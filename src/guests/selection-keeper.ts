@@ -22,8 +22,11 @@ import type { RingCopies } from './ring-copies.ts';
 import { SelectionWalk, type SelectionWalkOptions, type WalkTally } from './selection-walk.ts';
 import { touches } from '../cluster/state/records/loaded-paths.ts';
 import { spaceOfPass } from '../cluster/state/records/snapshot-record.ts';
-import type { FollowedState } from '../versions/loads/guest-marks.ts';
-import { checkMark, type GuestCheckOptions } from './guest-check.ts';
+import type { FollowedState, GuestMark, GuestMarks } from '../versions/loads/guest-marks.ts';
+import { isCorrupt } from '../cache/file-catalog.ts';
+import type { ChangesInForce } from '../versions/changes-in-force.ts';
+import type { RecordChecker } from '../versions/checks/record-checker.ts';
+import type { KeptNames } from './kept-names.ts';
 import {
   SelectedFiles,
   selectionsFor,
@@ -45,12 +48,14 @@ type FillState =
   | { readonly state: 'copying' | 'complete' }
   | { readonly state: 'incomplete'; readonly reason: string };
 
-export interface SelectionKeeperOptions
-  extends SelectionWalkOptions, SelectedFilesOptions, GuestCheckOptions {
+export interface SelectionKeeperOptions extends SelectionWalkOptions, SelectedFilesOptions {
+  readonly checker: RecordChecker;
+  readonly marks: GuestMarks;
+  readonly names: KeptNames;
   readonly progress: CopyProgress;
   readonly cache: SelectionWalkOptions['cache'] & GuestFreesOptions['cache'];
   readonly ring: RingCopies;
-  readonly changes: GuestCheckOptions['changes'];
+  readonly changes: ChangesInForce;
   readonly state: FollowedState & { readonly lastEntry: number };
   readonly fillCall: Pick<
     Call<{ jobId: JobId; run: number; pass: number; index?: number }, FillState>,
@@ -236,7 +241,7 @@ export class SelectionKeeper {
     await names.dropRemovedSnapshots();
     const failures: unknown[] = [];
     for (const mark of marks.progress.marks.filter((each) => !marks.isOpen(each)))
-      await checkMark(this.#options, mark).catch((thrown: unknown) => failures.push(thrown));
+      await this.#check(mark).catch((thrown: unknown) => failures.push(thrown));
     const isChecked = failures.length === 0;
     signal.throwIfAborted();
     if (!isChecked)
@@ -252,6 +257,27 @@ export class SelectionKeeper {
       if (isSure) marks.update({ hasUnknownBytes: false });
     }
     return isChecked && !this.#isWalkDue && !marks.progress.hasUnknownBytes;
+  }
+
+  /** Ends the mark. @throws when a member or the store fails */
+  async #check(mark: GuestMark): Promise<void> {
+    const { checker, marks, names, changes, ring, progress } = this.#options;
+    await checker.run({
+      cause: mark.cause,
+      roots: mark.paths,
+      marksOver: () => [mark],
+      async *pagesBelow(root) {
+        for await (const page of names.below(root))
+          yield page.filter((record) => !record.space && changes.loadMarks.names(mark, record));
+      },
+      async settle({ taken, going }, isHeldUp) {
+        const sound = taken.filter((record) => !isCorrupt(record));
+        await ring.compareFiles(sound);
+        await Promise.all([names.keep(sound), names.drop([...going, ...taken.filter(isCorrupt)])]);
+        if (!isHeldUp) progress.stepped();
+      },
+    });
+    marks.end(mark);
   }
 
   async #walkAll(signal: StopSignal): Promise<boolean> {

@@ -1,6 +1,6 @@
 /** The bucket changes and is loaded again, among three peers with real consensus and repair, on virtual time. */
 import test, { type ExecutionContext } from 'ava';
-import type { RingloadError } from '../../src/base/errors.ts';
+import { RingloadError } from '../../src/base/errors.ts';
 import type { JobId } from '../../src/base/ids.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../../src/load/job/spec/spec.ts';
 import type { ListPage } from '../../src/stores/under-store.ts';
@@ -212,3 +212,31 @@ for (const late of ['lower', 'higher']) {
     },
   );
 }
+
+test.serial(
+  'reload: a load that fails in its listing leaves a mark once it has loaded files',
+  async (t) => {
+    const story = await Story.open(t);
+    const { fleet, third } = story;
+    await story.load({ replicaCount: 3 });
+    third.powerOff();
+    await fleet.pass(6000);
+    story.change();
+    for (const pageCount of [0, 1]) {
+      let refuse = (_error: Error): void => undefined;
+      let leftCount = pageCount;
+      const jobCount = story.state.jobs.size;
+      story.aroundPage = async (_root, list) => {
+        if (story.state.jobs.size === jobCount) return list();
+        if (leftCount-- === 0) return new Promise((_, reject) => (refuse = reject));
+        return { ...(await list()), done: false, cursor: PATHS[9]! };
+      };
+      const id = await story.submit();
+      await fleet.pass(2000);
+      refuse(new RingloadError('ufs_forbidden', 'the listing is refused'));
+      await fleet.until('the failure', () => story.state.jobs.get(id)?.state === 'FAILED');
+      const marked = story.state.loadMarks.flatMap(({ waitsFor }) => waitsFor);
+      t.deepEqual(marked, pageCount > 0 ? [third.id] : []);
+    }
+  },
+);

@@ -22,7 +22,6 @@ import type { LocalParts } from './local-parts.ts';
 import { BorrowedRecords } from '../../guests/borrowed-records.ts';
 import { OtherGuests, relayOffers } from '../../guests/other-guests.ts';
 import { jobOrderOf } from './caches/repair-parts.ts';
-import { versionsAt } from './caches/version-parts.ts';
 import type { ChangeParts } from './write/change-parts.ts';
 import type { GuestReadiness } from '../../admin/services/path-readiness.ts';
 
@@ -33,7 +32,10 @@ const SPARE_REGION_COUNT = 2;
 interface Context {
   readonly local: Pick<LocalParts, 'clock' | 'cache' | 'loader' | 'copier' | 'stores' | 'ailments'>;
   readonly cluster: ClusterParts;
-  readonly order: Pick<ChangeParts, 'catalog' | 'guestNames' | 'laterWrites' | 'currency'>;
+  readonly order: Pick<
+    ChangeParts,
+    'checker' | 'catalog' | 'guestNames' | 'laterWrites' | 'currency'
+  >;
   readonly readLink: ReadLink;
   readonly regionSizeBytes: number;
   /** Whether this peer has a certificate. */
@@ -113,8 +115,7 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     compileFilters,
     fillCall: guests.calls.fill,
     listRecords: (request) => files().listRecords(request),
-    versionAtStore: versionsAt(stores, clock),
-    isPinned: (path) => rules.book.effective(path).pinned === true,
+    checker: context.order.checker,
     mounts: () => stores.mounts,
     roomBytes: (isHere) =>
       roomOf(isHere ? cache.configuredBytes : cache.usage().capacityBytes, context.regionSizeBytes),

@@ -55,7 +55,7 @@ export class MarkTable {
   }
 
   /** Whether the pass takes a file with this name, size and time. */
-  takes(mark: LoadMark, file: Parameters<Filter>[0]): boolean {
+  takes(mark: Pick<LoadMark, 'filters'>, file: Parameters<Filter>[0]): boolean {
     return this.#filtersOf(mark).all(file);
   }
 

@@ -2,8 +2,10 @@
 import { gather, type Call } from '../../base/calls/peer-call.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
 import type { PeerId } from '../../base/ids.ts';
-import { peersNear, type Owners } from '../../base/model/placement.ts';
+import { peersNear, withoutSlow, type Owners } from '../../base/model/placement.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
+import type { ChangesInForce } from '../changes-in-force.ts';
+import { newestRecord, type JobOrder } from '../record-order.ts';
 
 /** Peers that are asked for a record: enough for the usual number of copies and former owners. */
 const NEAR_COUNT = 5;
@@ -41,4 +43,43 @@ export async function recordsNear(
     records.map((record) => ({ peer, record })),
   );
   return { found, heard: new Set(responses.keys()), failed };
+}
+
+export interface RingSearch {
+  /** As `judgedCalls` gives them. */
+  readonly calls: { readonly records: Call<readonly string[], readonly FileRecord[]> };
+  readonly placement: () => Owners;
+  readonly changes: Pick<ChangesInForce, 'doubts' | 'isFreed'>;
+  readonly jobOrder: JobOrder;
+}
+
+/** The records in force, by path. Null for a file without one whose first home has not responded. */
+export async function recordsInForce(
+  search: RingSearch,
+  paths: readonly string[],
+): Promise<Map<string, FileRecord | null | undefined>> {
+  const { calls, changes, jobOrder } = search;
+  const placement = search.placement();
+  const quick = await recordsNear(calls.records, withoutSlow(placement), paths);
+  const known = new Set(
+    quick.found.flatMap(({ record }) =>
+      changes.doubts(record) || changes.isFreed(record) ? [] : record.path,
+    ),
+  );
+  const needsSlow = (path: string): boolean =>
+    !known.has(path) && peersNearFile(placement, path).some((peer) => placement.isSlow?.(peer));
+  const { found, heard } = paths.some(needsSlow)
+    ? await recordsNear(calls.records, placement, paths)
+    : quick;
+  const byPath = groupBy(
+    found.map(({ record }) => record),
+    (record) => (changes.doubts(record) || changes.isFreed(record) ? [] : [record.path]),
+  );
+  return new Map(
+    paths.map((path) => {
+      const [home] = peersNearFile(placement, path);
+      const record = newestRecord(byPath.get(path) ?? [], jobOrder);
+      return [path, record ?? (home && heard.has(home) ? undefined : null)];
+    }),
+  );
 }

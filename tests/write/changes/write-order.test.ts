@@ -263,7 +263,8 @@ test.serial(
     await story.compactLog();
     await story.start(other);
     await story.untilCurrent();
-    t.like(await other.catalog.get(C), { isDoubted: true });
+    t.like(await other.catalog.get(A), { isDoubted: true });
+    t.like(await other.catalog.get(C), { path: C, isDoubted: undefined }, 'its peers confirm it');
     t.is(await story.read(other, A), 'ufs_unavailable');
     ufs.weather.unavailable = 0;
     await story.expectTruth(t, A, B, C);

@@ -17,7 +17,7 @@
  * Memory is bounded: one batch of candidates, and one page of each catalogue.
  *
  * A removal is a change in the log, so repair does not bring the record back. A member that was not
- * reached makes up for it later (`versions/loads/mark-check.ts`). After a change of leader,
+ * reached makes up for it later (`versions/checks/behind-records.ts`). After a change of leader,
  * `removedFiles` may lack some files.
  */
 import { type RingloadError, toRingloadError } from '../../../base/errors.ts';

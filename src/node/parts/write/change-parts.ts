@@ -14,7 +14,9 @@ import type { ChangeFiles } from '../../../write/changes/io/change-files.ts';
 import { LeaderLine } from '../../../versions/leases/leader-line.ts';
 import { LeaseGrants } from '../../../versions/leases/lease-grants.ts';
 import { ReadLease, type ReadLeaseOptions } from '../../../versions/leases/read-lease.ts';
-import { RecordChecks } from '../../../versions/record-checks.ts';
+import { FlaggedRecords } from '../../../versions/checks/flagged-records.ts';
+import { RecordChecker } from '../../../versions/checks/record-checker.ts';
+import { jobOrderOf } from '../caches/repair-parts.ts';
 import { RecordSweep } from '../../../versions/record-sweep.ts';
 import { SnapshotWrites } from '../../../write/changes/snapshot-writes.ts';
 import { openSteps, type StepParts } from '../../../write/changes/steps.ts';
@@ -64,6 +66,7 @@ interface Context {
 export interface ChangeParts {
   /** All other parts have to use it in place of the catalogue that was given. */
   readonly catalog: SweptCatalog;
+  readonly checker: RecordChecker;
   /** Undefined on a member. */
   readonly guestNames: KeptNames | undefined;
   readonly lease: ReadLease;
@@ -114,7 +117,11 @@ export function openChangeParts(context: Context): ChangeParts {
       metrics.count('reads_without_lease_total', { source });
     },
   });
-  closer.own('checks of records', new RecordChecks(parts));
+  const placement = () => ring.readPlacement();
+  const jobOrder = jobOrderOf(() => state.current);
+  const checker = new RecordChecker({ ...parts, stores, placement, jobOrder });
+  closer.own('checks of records', checker);
+  closer.own('flagged records', new FlaggedRecords({ ...parts, checker }));
   closer.own('sweep of records', new RecordSweep({ ...parts, ...files.swept }));
   const { queue, writes } = openWrites(context, parts, { lease, currency });
   const steps = openSteps({
@@ -129,6 +136,7 @@ export function openChangeParts(context: Context): ChangeParts {
   const { marks } = cluster.guests;
   return {
     catalog,
+    checker,
     guestNames: marks && new KeptNames({ catalog, marks, state }),
     lease,
     currency,

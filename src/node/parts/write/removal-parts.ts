@@ -12,7 +12,10 @@ import {
   type ReloadedBytesOptions,
 } from '../../../versions/loads/reloaded-bytes.ts';
 import { OwedChanges, type Debtor } from '../../../repair/owed-changes.ts';
-import { MarkCheck, type MarkCheckOptions } from '../../../versions/loads/mark-check.ts';
+import {
+  behindRecords,
+  type BehindRecordsOptions,
+} from '../../../versions/checks/behind-records.ts';
 import { RemovalLink, type RemovalLinkOptions } from '../../../write/removals/removal-link.ts';
 import type { Closer } from '../../closer.ts';
 import type { RepairParts } from '../caches/repair-parts.ts';
@@ -26,7 +29,7 @@ interface Context {
   readonly local: Pick<LocalParts, 'clock' | 'identity' | 'cache' | 'catalog' | 'stores'>;
   readonly cluster: ClusterParts;
   readonly repair: Pick<RepairParts, 'jobOrder' | 'storeRecords'>;
-  readonly order: Pick<ChangeParts, 'writes' | 'catalog'>;
+  readonly order: Pick<ChangeParts, 'writes' | 'catalog' | 'checker'>;
   readonly closer: Closer;
   readonly logger: Logger;
 }
@@ -48,15 +51,12 @@ export function openRemovals(
     jobOrder: repair.jobOrder,
     versionAtStore: versionsAt(stores, clock),
   });
-  const checking: MarkCheckOptions = {
+  const checking: BehindRecordsOptions = {
     ...cluster,
     catalog: order.catalog,
     take: repair.storeRecords,
     remove: (records) => caches.remove(records, new Set()),
-    isPinned: (path) => caches.adminPins().effective(path).pinned === true,
-    placement: () => ring.readPlacement(),
     stores,
-    clock,
   };
   const isOpen = ({ number }: LoadMark): boolean =>
     changes.loadMarks.of(self).some((mark) => mark.number === number);
@@ -64,14 +64,14 @@ export function openRemovals(
   let ended = -1;
   const debtor = { self, generation: identity.generation, state: () => state.current, clock };
   const bytes = openReloadedBytes(context, debtor);
-  const owed: OwedChanges<LoadMark> = new OwedChanges(debtor, {
+  const owed = new OwedChanges(debtor, {
     all: () => state.current.loadMarks.filter(({ number }) => number > ended),
     carryOut: async (due) => {
       const missed = due.flatMap(({ reload: job, paths }) => (job ? { job, paths } : [])).reverse();
       // The state may still remember an older reload, whose bytes must not count as the newest.
       const newer = reloadsIn(state.current, Math.max(...due.map(({ number }) => number)));
       if (missed.length > 0) await dropOutdatedBytes(bytes, [...newer, ...missed], 'later');
-      await new MarkCheck(checking, owed.signal).run();
+      await order.checker.run(behindRecords(checking, changes.loadMarks));
       for (const mark of due.toReversed()) {
         const { job, number } = mark;
         if (isOpen(mark))

@@ -1,32 +1,30 @@
 /**
- * Compares the records that are flagged as doubted with the store, in the background. A record whose
- * version the store still has counts again. Any other is deleted, when no running load counts on it.
+ * Hands the records that a change has flagged as doubted to the checker, in the background. A record whose
+ * version is confirmed counts again. Any other is deleted, when no running load counts on it.
  */
-import { sleep, type Clock } from '../base/clock.ts';
-import type { ChangesInForce } from './changes-in-force.ts';
-import type { SweptCatalog } from './swept-catalog.ts';
-import { nameOf, withTimeOf } from '../cache/file-catalog.ts';
-import type { UfsObject } from '../stores/under-store.ts';
+import { sleep, type Clock } from '../../base/clock.ts';
+import { nameOf, withTimeOf } from '../../cache/file-catalog.ts';
+import type { ChangesInForce } from '../changes-in-force.ts';
+import type { SweptCatalog } from '../swept-catalog.ts';
+import type { Findings, RecordChecker } from './record-checker.ts';
 
 /** Beyond so many paths, a walk through the catalogue finds the others. */
 const WAITING_MAX_COUNT = 10_000;
 const BATCH_MAX_COUNT = 256;
-const PARALLEL_COUNT = 8;
 const PAUSE_MS = 20;
 const RETRY_MS = 2000;
 
-export interface RecordChecksOptions {
+export interface FlaggedRecordsOptions {
   readonly catalog: SweptCatalog;
   readonly changes: ChangesInForce;
-  /** Undefined: the file does not exist. @throws when the store does not respond */
-  readonly objectAtStore: (path: string) => Promise<UfsObject | undefined>;
+  readonly checker: RecordChecker;
   /** Whether a running job may load the file. */
   readonly isInUse: (path: string) => boolean;
   readonly clock: Clock;
 }
 
-export class RecordChecks {
-  readonly #options: RecordChecksOptions;
+export class FlaggedRecords {
+  readonly #options: FlaggedRecordsOptions;
   readonly #closed = new AbortController();
   readonly #waiting = new Set<string>();
   /** Paths whose records are outdated, and wait for the end of a load. */
@@ -36,7 +34,7 @@ export class RecordChecks {
   #walk: { readonly after?: string } | undefined;
   #isRunning = false;
 
-  constructor(options: RecordChecksOptions) {
+  constructor(options: FlaggedRecordsOptions) {
     this.#options = options;
     options.catalog.onDoubted = (path) => {
       if (this.#outdated.has(path) || this.#waiting.has(path)) return;
@@ -79,43 +77,51 @@ export class RecordChecks {
     return true;
   }
 
-  /** False if the store has responded for none. */
+  /** False if all records have to wait. */
   async #checkBatch(): Promise<boolean> {
-    const { catalog, changes, objectAtStore, isInUse } = this.#options;
+    const { catalog, changes, checker } = this.#options;
     const paths = [...this.#waiting].slice(0, BATCH_MAX_COUNT);
-    // Before the store is asked, as a load does it.
+    // Before anybody is asked, as a load does it.
     const afterChange = changes.log.last;
     await catalog.settled();
     const doubted = (await catalog.getAll(paths)).flatMap((each) =>
       each?.isDoubted && !changes.isFreed(each) ? each : [],
     );
-    const versions = new Map<string, UfsObject | undefined>();
-    const failed: string[] = [];
-    const left = doubted.values();
-    const work = async (): Promise<void> => {
-      for (const { path } of left) {
-        if (failed.length >= PARALLEL_COUNT || this.#closed.signal.aborted) failed.push(path);
-        else
-          await objectAtStore(path).then(
-            (v) => versions.set(path, v),
-            () => failed.push(path),
-          );
-      }
+    let hasSettled = doubted.length === 0;
+    const settle = async ({ taken, staying, going }: Findings): Promise<void> => {
+      const found = new Map(staying);
+      for (const other of taken) found.set(other.path, other);
+      for (const { path } of going) found.set(path, undefined);
+      // What has to wait goes to the end, and what is flagged again from here on is noted again.
+      for (const path of paths) this.#waiting.delete(path);
+      for (const { path } of doubted) if (!found.has(path)) this.#waiting.add(path);
+      if (found.size === 0) return;
+      await this.#revise(found, afterChange);
+      hasSettled = true;
     };
-    await Promise.all(Array.from({ length: PARALLEL_COUNT }, work));
-    // What has failed goes to the end, and what is flagged again from here on is noted again.
-    for (const path of paths) this.#waiting.delete(path);
-    for (const path of failed) this.#waiting.add(path);
-    if (versions.size === 0 || this.#closed.signal.aborted) return failed.length === 0;
-    await catalog.revise([...versions.keys()], (record) => {
+    await checker
+      .run({
+        cause: 'change',
+        roots: [''],
+        pagesBelow: () => [doubted],
+        marksOver: () => [],
+        settle,
+      })
+      .catch(() => undefined);
+    return hasSettled;
+  }
+
+  /** @param found the version in force of each file */
+  #revise(found: Findings['staying'], afterChange: number): Promise<void> {
+    const { catalog, isInUse } = this.#options;
+    return catalog.revise([...found.keys()], (record) => {
       const { path, version } = record;
-      const object = versions.get(path);
+      const object = found.get(path);
       if (object?.version === version) return { ...withTimeOf(record, object), afterChange };
       if (!isInUse(path)) return undefined;
       this.#waiting.delete(path);
       this.#outdated.add(path);
       return record;
     });
-    return true;
   }
 }

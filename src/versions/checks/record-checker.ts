@@ -1,0 +1,162 @@
+/**
+ * Checks the records that this peer doubts: at the other peers first, which needs no store, and the remaining
+ * ones at the store. It loads nothing. `fate.ts` has the rule, and each caller stores the results.
+ */
+import { withTimeout, type Clock } from '../../base/clock.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import { isGuestId, type PeerId } from '../../base/ids.ts';
+import { forEachAtOnce } from '../../base/limits/work-limit.ts';
+import type { FileRecord } from '../../cache/file-catalog.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import type { LoadMark } from '../../cluster/state/records/load-marks.ts';
+import { provedLoadOf } from '../../cluster/state/records/loaded-paths.ts';
+import { adminPinsOf, type RuleBook } from '../../cluster/state/rule-book.ts';
+import { Absences } from '../../stores/absence.ts';
+import { isAtOrBelow } from '../../stores/path.ts';
+import type { UfsObject, UnderStores } from '../../stores/under-store.ts';
+import type { ChangesInForce } from '../changes-in-force.ts';
+import { recordsInForce, type RingSearch } from '../loads/records-near.ts';
+import { fateByPeers, fateByStore, type Cause, type Facts, type Stored } from './fate.ts';
+
+type Records = readonly FileRecord[];
+
+export interface RecordCheckerOptions extends RingSearch {
+  readonly self: PeerId;
+  readonly changes: ChangesInForce;
+  readonly state: { readonly current: ClusterState };
+  readonly stores: UnderStores;
+  /** Undefined: the file does not exist. @throws when the store does not respond */
+  readonly objectAtStore: (path: string) => Promise<UfsObject | undefined>;
+  readonly clock: Clock;
+}
+
+export interface Findings {
+  /** The records of other peers that replace the own ones. */
+  readonly taken: FileRecord[];
+  /** By path, with what the store has said of the file. */
+  readonly staying: Map<string, UfsObject | undefined>;
+  readonly going: FileRecord[];
+}
+
+export interface Check {
+  readonly cause: Cause;
+  /** An empty text stands for all mounts. */
+  readonly roots: Iterable<string>;
+  /** The records to check. */
+  readonly pagesBelow: (root: string) => AsyncIterable<Records> | Iterable<Records>;
+  readonly marksOver: (record: FileRecord) => readonly Pick<LoadMark, 'filters' | 'keeps'>[];
+  /** Gets the findings of each page. They lack the records that have to wait. */
+  readonly settle: (findings: Findings, isHeldUp: boolean) => Promise<void>;
+}
+
+/** Why records of a check have to wait. */
+interface Obstacles {
+  first?: RingloadError;
+  storeFailureCount: number;
+}
+
+/** After as many failures, a check goes on without the store. */
+const PARALLEL_COUNT = 16;
+const LOOKUP_TIMEOUT_MS = 20_000;
+
+export class RecordChecker {
+  readonly #options: RecordCheckerOptions;
+  readonly #closed = new AbortController();
+
+  constructor(options: RecordCheckerOptions) {
+    this.#options = options;
+  }
+
+  close(): void {
+    this.#closed.abort(new RingloadError('cancelled', 'this peer is shutting down'));
+  }
+
+  /** Settles all that can be settled. @throws why the other records have to wait */
+  async run(check: Check): Promise<void> {
+    const obstacles: Obstacles = { storeFailureCount: 0 };
+    const roots = new Set(check.roots);
+    for (const root of roots.has('') ? [''] : roots) {
+      for await (const page of check.pagesBelow(root)) {
+        const findings = await this.#find(check, root, page, obstacles);
+        this.#closed.signal.throwIfAborted();
+        await check.settle(findings, obstacles.first !== undefined);
+      }
+    }
+    if (obstacles.first) throw obstacles.first;
+  }
+
+  async #find(check: Check, root: string, page: Records, obstacles: Obstacles): Promise<Findings> {
+    const findings: Findings = { taken: [], staying: new Map(), going: [] };
+    if (page.length === 0) return findings;
+    const paths = page.map(({ path }) => path);
+    const atPeers = await recordsInForce(this.#options, paths);
+    const lookUp = this.#lookUpFor(check.cause, root);
+    const askStore = async (path: string): Promise<Stored | undefined> => {
+      if (obstacles.storeFailureCount >= PARALLEL_COUNT || this.#closed.signal.aborted) return;
+      return lookUp(path).catch((thrown: unknown) => {
+        obstacles.first ??= toRingloadError(thrown);
+        obstacles.storeFailureCount++;
+        return undefined;
+      });
+    };
+    const pins = adminPinsOf(this.#options.state.current.rules.values());
+    await forEachAtOnce(page, PARALLEL_COUNT, async (record) => {
+      const { path } = record;
+      const other = atPeers.get(path);
+      const facts = { ...this.#factsOf(check, record, pins), other };
+      const byPeers = fateByPeers(facts);
+      const stored = byPeers ? undefined : await askStore(path);
+      const fate = stored ? fateByStore(facts, stored) : byPeers;
+      if (fate === 'replaced' && other) findings.taken.push(other);
+      if (fate === 'stays')
+        findings.staying.set(path, typeof stored === 'object' ? stored : undefined);
+      if (fate === 'goes') findings.going.push(record);
+      if (fate === 'waits')
+        obstacles.first ??= new RingloadError(
+          'peer_unreachable',
+          `no metadata owner of ${path} responds`,
+        );
+    });
+    return findings;
+  }
+
+  #factsOf({ cause, marksOver }: Check, record: FileRecord, pins: RuleBook): Omit<Facts, 'other'> {
+    const { self, changes, state } = this.#options;
+    const { path, afterFree = 0 } = record;
+    return {
+      record,
+      cause,
+      isGuest: isGuestId(self),
+      isOvertaken: changes.isOvertaken(record),
+      isPinned: () => pins.effective(path).pinned === true,
+      isStillLoaded: () =>
+        (provedLoadOf(state.current, path)?.proof.lastFree ?? Infinity) <= afterFree,
+      passesOver: (file) => marksOver(record).filter((mark) => changes.loadMarks.takes(mark, file)),
+    };
+  }
+
+  /** Asks the store as a read does after a change, and otherwise as the missed load would have. */
+  #lookUpFor(cause: Cause, root: string): (path: string) => Promise<Stored> {
+    const { objectAtStore, stores, clock } = this.#options;
+    if (cause === 'change') return async (path) => (await objectAtStore(path)) ?? 'absent';
+    const objects = new Map<string, UfsObject>();
+    const absences = new Absences(async (request) => {
+      const page = await withTimeout(clock, LOOKUP_TIMEOUT_MS, (signal) =>
+        stores.storeOf(request.root).list(request, signal),
+      );
+      for (const object of page.objects) objects.set(object.path, object);
+      return page;
+    });
+    return async (path) => {
+      const top = root || stores.mounts.find((mount) => isAtOrBelow(mount, path));
+      try {
+        const evidence = top ? await absences.evidenceOf(path, top) : 'unproved';
+        return evidence === 'present' ? (objects.get(path) ?? 'unproved') : evidence;
+      } catch (thrown) {
+        const { code, retryable } = toRingloadError(thrown);
+        if (retryable || code === 'ufs_credentials') throw thrown;
+        return 'refused';
+      }
+    };
+  }
+}
