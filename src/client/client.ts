@@ -2,6 +2,7 @@
  * The client of a cluster: typed calls of the REST API, sent to any peer that responds
  * (`peer-caller.ts`). A change that is sent twice happens once.
  */
+import type { HungPeers } from '../base/calls/hung-peers.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import * as readers from '../http/contract/schemas/readers.ts';
 import type { JobId, PeerId } from '../base/ids.ts';
@@ -376,6 +377,11 @@ export class RingloadClient implements AsyncDisposable {
   /** Opens the stream of `FileChanges` of a directory at the best peer. */
   async openChanges(path: string): Promise<PeerReply> {
     return this.#caller.openBody(call('GET /v1/files/changes', {}, { path: `${path}/` }));
+  }
+
+  /** Lets reads leave the peers that hang. */
+  avoid(hung: HungPeers<string>): void {
+    this.#caller.hung = hung;
   }
 
   /** Adds members, by their `host:port`, to the peers that may be asked. The `slow` ones are asked last. */

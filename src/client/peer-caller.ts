@@ -7,6 +7,7 @@
  * The first response tells the cluster. Peers of other clusters are passed over, as long as it exists.
  */
 import { setTimeout as delay } from 'node:timers/promises';
+import type { HungPeers } from '../base/calls/hung-peers.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import { cluster } from '../http/contract/schemas/cluster.ts';
 import type { Schema } from '../http/contract/schemas/json-schema.ts';
@@ -71,6 +72,8 @@ export interface CallOptions {
 }
 
 export class PeerCaller {
+  /** By origin. Undefined: only the time of an attempt ends the wait for a peer. */
+  hung: HungPeers<string> | undefined;
   readonly #options: ClientOptions;
   readonly #peers: PeerList;
   readonly #exchanger: Exchanger;
@@ -97,8 +100,7 @@ export class PeerCaller {
   /** Returns the response of the best peer; its body is not read yet. */
   async openBody(given: PeerRequest): Promise<PeerReply> {
     const request = withKey(given);
-    const { signal } = this.#options;
-    return this.#failOver({}, (origin, headersTimeoutMs) => {
+    return this.#failOver(request, {}, (origin, headersTimeoutMs, signal) => {
       const limits = { headersTimeoutMs, bodyTimeoutMs: BODY_TIMEOUT_MS, signal };
       return this.#exchanger.send(origin, request, limits);
     });
@@ -108,8 +110,8 @@ export class PeerCaller {
   async call<T>(given: PeerRequest, schema: Schema<T>, options: CallOptions = {}): Promise<T> {
     const { signal = this.#options.signal } = options;
     const request = withKey(given);
-    const sent = this.#failOver(options, async (origin, attemptMs) => {
-      const response = await this.#withDeadline(attemptMs, signal, (limited) =>
+    const sent = this.#failOver(request, options, async (origin, attemptMs, stop) => {
+      const response = await this.#withDeadline(attemptMs, stop, (limited) =>
         this.#json(origin, request, attemptMs, limited),
       );
       try {
@@ -145,19 +147,24 @@ export class PeerCaller {
   }
 
   async #failOver<T>(
+    { method }: PeerRequest,
     options: CallOptions,
-    attempt: (origin: string, timeoutMs: number) => Promise<T>,
+    attempt: (origin: string, timeoutMs: number, signal: AbortSignal | undefined) => Promise<T>,
   ): Promise<T> {
     const { timeoutMs = this.#options.timeoutMs, signal = this.#options.signal } = options;
     const deadlineMs = performance.now() + timeoutMs;
     const failures = new Map<string, RingloadError>();
     for (let round = 1; ; round++) {
       const asked = this.#cluster?.isGone ? undefined : this.#cluster;
+      for (const origin of this.#peers.order())
+        if (this.hung?.isHung(origin)) this.#peers.demote(origin);
       for (const origin of this.#peers.order()) {
         const remainingMs = deadlineMs - performance.now();
         if (remainingMs <= 0) break;
         try {
-          const value = await attempt(origin, this.#attemptMs(remainingMs) + (options.waitMs ?? 0));
+          const attemptMs = this.#attemptMs(remainingMs) + (options.waitMs ?? 0);
+          const send = (stop = signal): Promise<T> => attempt(origin, attemptMs, stop);
+          const value = await (method === 'GET' ? this.#untilHung(origin, signal, send) : send());
           this.#peers.prefer(origin);
           return value;
         } catch (thrown) {
@@ -183,6 +190,24 @@ export class PeerCaller {
       if (round === 1 && hasResponse) await this.#learnFromAny();
       await pause(waitMs, signal);
     }
+  }
+
+  /** Ends a read if its peer hangs, and another one does not. */
+  #untilHung<T>(
+    origin: string,
+    signal: AbortSignal | undefined,
+    send: (stop?: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    const { hung } = this;
+    if (!hung) return send();
+    const left = new AbortController();
+    const watch = hung.watch(origin, () => {
+      if (this.#peers.order().some((other) => !hung.isHung(other)))
+        left.abort(new RingloadError('deadline_exceeded', `${addressOf(origin)} does not respond`));
+    });
+    return send(signal ? AbortSignal.any([signal, left.signal]) : left.signal).finally(() =>
+      watch.cancel(),
+    );
   }
 
   /**

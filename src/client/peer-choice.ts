@@ -1,11 +1,14 @@
 /**
  * Which peer is asked for a segment: an owner, first one on this host, then one in the zone of a peer on this
  * host. Any peer serves any range, so after the owners come the peers on this host, the named ones, and all
- * others. A guest on this host comes before all of them, since it keeps what is read. A peer that fails is asked last until it responds to a probe.
+ * others. A guest on this host comes before all of them, since it keeps what is read. A peer that fails or
+ * hangs is asked last until it responds to a probe (`hung-peers.ts`).
  */
 import { isIP } from 'node:net';
 import { hostname as hostName, networkInterfaces } from 'node:os';
-import { setTimeout as delay } from 'node:timers/promises';
+import { HungPeers } from '../base/calls/hung-peers.ts';
+import type { Timer } from '../base/clock.ts';
+import { DEFAULT_PATIENCE_MS } from '../base/short-timers.ts';
 import { errorFields, type RingloadError } from '../base/errors.ts';
 import type { Epoch } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
@@ -66,13 +69,12 @@ export interface Peer {
   isSuspect: boolean;
   /** Known while owners are spread over zones. */
   zone?: string | undefined;
-  isReachable: boolean;
   fetchedBytes: number;
 }
 
-const PROBE_MS = 2000;
-
 export class PeerChoice {
+  /** By origin. */
+  readonly hung: HungPeers<string>;
   readonly #options: PeerChoiceOptions;
   readonly #exchanger: Exchanger;
   /** By origin: the named peers, then the members. */
@@ -85,6 +87,12 @@ export class PeerChoice {
   constructor(options: PeerChoiceOptions) {
     this.#options = options;
     this.#exchanger = new Exchanger(options);
+    this.hung = new HungPeers({
+      clock: { setTimer },
+      patienceMs: DEFAULT_PATIENCE_MS,
+      probe: (origin) => this.#probe(origin),
+    });
+    options.signal?.addEventListener('abort', () => this.hung.close());
     this.setMembers([]);
   }
 
@@ -134,7 +142,7 @@ export class PeerChoice {
     return [...this.#peers.values()].map((peer) => ({
       address: addressOf(peer.origin),
       isLocal: peer.isLocal,
-      isReachable: isUsable(peer),
+      isReachable: this.#isUsable(peer),
       fetchedBytes: peer.fetchedBytes,
     }));
   }
@@ -147,15 +155,17 @@ export class PeerChoice {
     const ids = this.#ring?.ownersOf(key, isOnSelected ? 1 : Math.max(1, replicaCount)) ?? [];
     // A peer on this host is taken to be selected. If it is not, it reads from one that is.
     const local = isOnSelected ? this.local : [];
-    const owners = [...local, ...ids.flatMap((id) => this.#members.get(id) ?? [])].filter(isUsable);
+    const owners = [...local, ...ids.flatMap((id) => this.#members.get(id) ?? [])].filter(
+      this.#isUsable,
+    );
     const near = owners.filter(({ zone }) => zone === this.#zone);
     const preferred = near.length > 0 ? near : owners;
-    const guest = this.#guest?.isLocal && isUsable(this.#guest) ? this.#guest : undefined;
+    const guest = this.#guest?.isLocal && this.#isUsable(this.#guest) ? this.#guest : undefined;
     const best =
       guest ?? preferred.find(isLocal) ?? preferred[Math.floor(Math.random() * preferred.length)];
     if (best) yield best;
     const all = [...this.#peers.values()];
-    const usable = all.filter(isUsable);
+    const usable = all.filter(this.#isUsable);
     for (const peer of new Set([
       ...near,
       ...owners,
@@ -175,27 +185,28 @@ export class PeerChoice {
   /** The peer has failed. @returns the error for it */
   noted(peer: Peer, thrown: unknown): RingloadError {
     const error = transportError(peer.origin, thrown);
-    if (peer.isReachable && ('systemCode' in error.details || error.code === 'other_cluster')) {
-      peer.isReachable = false;
+    if (
+      !this.hung.isHung(peer.origin) &&
+      ('systemCode' in error.details || error.code === 'other_cluster')
+    ) {
+      this.hung.failed(peer.origin);
       this.#options.logger.warn('a peer is unreachable: others are asked', errorFields(error));
-      void this.#probe(peer);
     }
     return error;
   }
 
-  async #probe(peer: Peer): Promise<void> {
+  async #probe(origin: string): Promise<void> {
+    if (!this.#peers.has(origin)) return;
     const { signal } = this.#options;
-    const limits = { headersTimeoutMs: PROBE_MS, bodyTimeoutMs: PROBE_MS, signal };
-    while (!peer.isReachable && this.#peers.get(peer.origin) === peer) {
-      await delay(PROBE_MS, undefined, { signal }).catch(() => undefined);
-      if (signal?.aborted === true) return;
-      const probe = { method: 'GET', target: '/livez' } as const;
-      peer.isReachable = await this.#exchanger.sendForJson(peer.origin, probe, limits).then(
-        () => true,
-        () => false,
-      );
-    }
+    const limits = {
+      headersTimeoutMs: DEFAULT_PATIENCE_MS,
+      bodyTimeoutMs: DEFAULT_PATIENCE_MS,
+      signal,
+    };
+    await this.#exchanger.sendForJson(origin, { method: 'GET', target: '/livez' }, limits);
   }
+
+  readonly #isUsable = (peer: Peer): boolean => !peer.isSuspect && !this.hung.isHung(peer.origin);
 
   #newPeer(origin: string): Peer {
     const { settings } = this.#options;
@@ -213,14 +224,14 @@ export class PeerChoice {
       host: addressOf(origin),
       isLocal: ['localhost', hostName(), ...own.map((each) => each.address)].includes(address),
       isSuspect: false,
-      isReachable: true,
       fetchedBytes: 0,
     };
   }
 }
 
-function isUsable(peer: Peer): boolean {
-  return peer.isReachable && !peer.isSuspect;
+function setTimer(delayMs: number, callback: () => void): Timer {
+  const timer = setTimeout(callback, delayMs).unref();
+  return { cancel: () => clearTimeout(timer) };
 }
 
 function isLocal(peer: Peer): boolean {

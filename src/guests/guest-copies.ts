@@ -3,6 +3,7 @@
  * guests or from the ring (`copy-turns.ts`). What the ring lacks of a selected file comes from a guest that
  * has it (`other-guests.ts`), and otherwise from the store. The ring reads that for all guests, if it has room.
  */
+import { HANGS, type HungPeers } from '../base/calls/hung-peers.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import { withoutSlow, type Owners } from '../base/model/placement.ts';
@@ -40,6 +41,7 @@ export interface GuestCopiesOptions {
   readonly expires: (path: string) => boolean;
   readonly loader: Pick<SegmentLoader, 'isLoading'>;
   readonly copier: Pick<Copier, 'load'>;
+  readonly hung: HungPeers<PeerId>;
   readonly placement: () => Pick<Owners, 'isReachable' | 'isSlow'>;
   readonly endpointOf: (peer: PeerId) => string | undefined;
   /** The best source first. */
@@ -192,13 +194,14 @@ export class GuestCopies {
 
   /** Undefined: this guest is at the unit already, others would wait for it in vain, or no owner can be asked. */
   #takeTurn(first: WantedSegment, count: number, isForReader: boolean) {
-    const { calls, ring, loader, placement, endpoint, zone, progress } = this.#options;
+    const { calls, ring, loader, placement, endpoint, zone, progress, hung } = this.#options;
     if (progress.stall !== undefined) return undefined;
     const key = keyOf(first);
     const name = segmentName(key);
     const owner = ring
       .ownersOf({ key, record: first.record })
-      .find(withoutSlow(placement()).isReachable);
+      .filter(withoutSlow(placement()).isReachable)
+      .find((peer) => !hung.isHung(peer));
     if (owner === undefined || this.#inTurn.has(name) || loader.isLoading(key)) return undefined;
     this.#inTurn.add(name);
     const waitMs = isForReader ? READER_TURN_MS : TURN_MAX_MS;
@@ -215,7 +218,9 @@ export class GuestCopies {
       if (turn) calls.progress.send(owner, { name: turn.name, stage });
     };
     return {
-      endpoints: asked.then((turn) => turn?.endpoints ?? []),
+      endpoints: hung
+        .unlessHung(owner, asked)
+        .then((turn) => (turn && turn !== HANGS ? turn.endpoints : [])),
       begin: () => void tell('begun'),
       end: (isWhole: boolean) =>
         void tell(isWhole ? 'whole' : 'failed').then(() => this.#inTurn.delete(name)),

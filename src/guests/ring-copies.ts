@@ -1,4 +1,5 @@
 /** What the peers of the ring have of segments and records, as a guest asks them for it. */
+import type { HungPeers } from '../base/calls/hung-peers.ts';
 import { groupBy } from '../base/collections/group-by.ts';
 import type { PeerId } from '../base/ids.ts';
 import { ownersOfCopies, type Copies } from '../base/model/copies.ts';
@@ -29,6 +30,7 @@ export interface RingCopy {
 
 export interface RingCopiesOptions extends RingSearch {
   readonly calls: Pick<CopyCalls, 'sums'> & RingSearch['calls'];
+  readonly hung: HungPeers<PeerId>;
   readonly cache: Pick<SegmentCache, 'lookup' | 'lacks' | 'drop'>;
 }
 
@@ -46,7 +48,10 @@ export class RingCopies {
     return owners.slice(0, record.replicaCount + FURTHER_COUNT);
   }
 
-  /** Asks the owners, and other members for what these lack. Slow members come last. Never rejects. */
+  /**
+   * Asks the owners, and other members for what these lack. Those that hang or are slow are waited for only
+   * if no other has a segment. Never rejects.
+   */
   async find(segments: readonly Placed[]): Promise<RingCopy[]> {
     const placement = this.#options.placement();
     const all = segments.map((segment) => {
@@ -62,8 +67,14 @@ export class RingCopies {
         if (sum !== undefined && sum === (copy.crc32c ??= sum)) copy.holders.push(peer);
       }
     };
+    const responses: Promise<void>[] = [];
+    const askAwake = (request: readonly [PeerId, typeof all]): Promise<unknown> => {
+      const response = ask(request);
+      responses.push(response);
+      return this.#options.hung.unlessHung(request[0], response);
+    };
     const isQuick = (peer: PeerId): boolean => !placement.isSlow?.(peer);
-    await Promise.all([...groupBy(all, ({ owners }) => owners.filter(isQuick))].map(ask));
+    await Promise.all([...groupBy(all, ({ owners }) => owners.filter(isQuick))].map(askAwake));
     const lacking = all.filter(({ copy }) => copy.crc32c === undefined);
     const others = groupBy(lacking, ({ key: { path, index }, record, owners }) => {
       const place = { path, index, segmented: record.segmented };
@@ -73,7 +84,8 @@ export class RingCopies {
         : peersNear(placement, place, 1 + FURTHER_COUNT);
       return peers.filter((peer) => !owners.includes(peer) && placement.isReachable(peer));
     });
-    await Promise.all([...others].filter(([peer]) => isQuick(peer)).map(ask));
+    await Promise.all([...others].filter(([peer]) => isQuick(peer)).map(askAwake));
+    if (lacking.some(({ copy }) => copy.crc32c === undefined)) await Promise.all(responses);
     const left = lacking.filter(({ copy, record }) => copy.crc32c === undefined && record.loadedBy);
     const slow = left.length > 0 ? placement.members.filter((peer) => !isQuick(peer)) : [];
     await Promise.all(slow.map((peer) => ask([peer, left])));

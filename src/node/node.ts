@@ -31,7 +31,7 @@ import { openMountParts } from './parts/stores/mount-parts.ts';
 import { forgetCluster } from '../cluster/membership/io/identity.ts';
 import type { NodeOptions } from './node-options.ts';
 import { isBack } from '../admin/services/start-sync.ts';
-import { ReadLink } from '../read/engine/sources/read-link.ts';
+import { openReadLink } from './parts/open-read-link.ts';
 import { openOnceParts } from './parts/write/once-parts.ts';
 import { openRenameParts } from './parts/write/rename-parts.ts';
 import { openRepairParts } from './parts/caches/repair-parts.ts';
@@ -113,7 +113,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   const wiring: Wiring = { ...base, local, cluster };
   watchDataDir(wiring);
   const names = openNames({ ...wiring, files: () => files, compat, order });
-  const readLink = new ReadLink({ ...local, ...cluster });
+  const readLink = openReadLink(local, cluster, closer);
   local.loader.drainingEndpoints = () =>
     cluster.ring.drainingPeers().flatMap((peer) => cluster.endpointOf(peer) ?? []);
   local.loader.onCopied = (endpoint, bytes) => {

@@ -134,6 +134,7 @@ function readLink(
   };
   const silentPeers = newMutes();
   const link = new ReadLink({
+    hung: undefined as never,
     state: { current: EMPTY_STATE },
     calls: peer.calls,
     network: peer.network,

@@ -87,7 +87,7 @@ export class Fill implements StoppableCommand {
    * @throws the error of the last peer, if the under store may not be read
    */
   chooseSource(findTwin: () => Promise<Twin | undefined> | undefined): Promise<void> | undefined {
-    const peer = this.#route?.next();
+    const peer = this.#route?.next(() => this.signal.abort(MOVED));
     if (peer) {
       this.#use(peer);
       return undefined;
@@ -105,12 +105,14 @@ export class Fill implements StoppableCommand {
 
   succeeded(result: FillResult): void {
     this.result = result;
+    this.#route?.endWatch();
     this.#route?.succeeded();
     this.#route = undefined;
   }
 
   /** A step has failed. @returns whether another source is to be chosen */
   failed(error: RingloadError): boolean {
+    this.#route?.endWatch();
     if (this.#isStopped || !this.#source) return false;
     this.#source = undefined;
     const isMoved = this.signal.aborted;

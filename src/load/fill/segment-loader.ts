@@ -15,7 +15,7 @@ import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import { inOneTurn } from '../../base/threads/in-groups.ts';
 import { segmentName, type SegmentKey, type SegmentCache } from '../../cache/segment-cache.ts';
 import type { Bandwidth } from './limits/bandwidth.ts';
-import { CopyRoute, isUnreached } from './peers/copy-route.ts';
+import { CopyRoute, isUnreached, type SourceMembers } from './peers/copy-route.ts';
 import type { DataPlane } from './data-plane.ts';
 import type { DemandCount } from './limits/demand-count.ts';
 import type { SilentPeers } from './peers/silent-peers.ts';
@@ -81,6 +81,8 @@ export class SegmentLoader {
   drainingEndpoints: () => readonly string[] = () => [];
   /** Whether the cluster suspects the peer at this endpoint. The copies of loads do not ask it. */
   isSuspect: (endpoint: string) => boolean = () => false;
+  /** Undefined until this peer is in a cluster. */
+  members: SourceMembers | undefined;
   /** Called with the bytes that a copy has received, also if it has failed. */
   onCopied: (endpoint: string, bytes: number) => void = () => undefined;
   readonly #options: SegmentLoaderOptions;
@@ -240,7 +242,12 @@ export class SegmentLoader {
     const isSuspect = request.job === undefined ? isNobody : this.isSuspect;
     const route =
       endpoints.length > 0
-        ? new CopyRoute(request, endpoints, silentPeers, isSuspect, logger)
+        ? new CopyRoute(request, endpoints, {
+            members: this.members,
+            silentPeers,
+            isSuspect,
+            logger,
+          })
         : undefined;
     const fill = new SharedFill(waiter, route);
     this.#fills.set(fill.name, fill);

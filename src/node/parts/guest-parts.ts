@@ -77,7 +77,8 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
   }
   const placement = () => cluster.ring.readPlacement();
   const shared = { calls, state, changes, placement, cache, catalog, names, marks };
-  const ring = new RingCopies({ ...shared, jobOrder: jobOrderOf(() => state.current) });
+  const { hung } = readLink;
+  const ring = new RingCopies({ ...shared, hung, jobOrder: jobOrderOf(() => state.current) });
   readLink.onRecord = (record) => ring.compareFiles([record]).catch(() => undefined);
   const { dataEndpoint, zone, labels = [] } = announcement;
   const { rules, files } = reading;
@@ -86,6 +87,7 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
   const others = new OtherGuests({ ...shared, self: cluster.self, endpoint });
   const progress = closer.own('progress of copies', openProgress(context));
   const copies = new GuestCopies({
+    hung,
     progress,
     calls,
     ring,

@@ -28,7 +28,7 @@ import { NodeScheduleService } from '../../../src/admin/services/schedule-servic
 import { NodeSnapshotService } from '../../../src/admin/services/snapshot-service.ts';
 import type { LocalParts } from '../../../src/node/parts/local-parts.ts';
 import { openSegment } from '../../../src/node/parts/open-segment.ts';
-import { ReadLink } from '../../../src/read/engine/sources/read-link.ts';
+import { openReadLink } from '../../../src/node/parts/open-read-link.ts';
 import { openRepairParts, type RepairParts } from '../../../src/node/parts/caches/repair-parts.ts';
 import type { MemoryPeerHub } from '../../support/memory/memory-peer-network.ts';
 import { WalLogStorage } from '../../../src/raft/log/wal-log-storage.ts';
@@ -307,7 +307,7 @@ export class SimPeer {
       closer,
     });
     const local = { ...opened, catalog: order.catalog };
-    const readLink = new ReadLink({ ...local, ...cluster });
+    const readLink = openReadLink(local, cluster, closer);
     loader.drainingEndpoints = () =>
       cluster.ring.drainingPeers().flatMap((peer) => cluster.endpointOf(peer) ?? []);
     const snapshots = openSnapshotParts({ local, cluster, readLink, order });

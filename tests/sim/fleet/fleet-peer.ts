@@ -18,7 +18,7 @@ import { planeOf } from '../../../src/load/fill/data-plane.ts';
 import { Copier } from '../../../src/load/fill/copier.ts';
 import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
 import { SilentPeers } from '../../../src/load/fill/peers/silent-peers.ts';
-import { ReadLink } from '../../../src/read/engine/sources/read-link.ts';
+import { openReadLink } from '../../../src/node/parts/open-read-link.ts';
 import { Announcer } from '../../../src/cluster/membership/announcer.ts';
 import type { ClusterParts } from '../../../src/peers/cluster-parts.ts';
 import type { Identity } from '../../../src/cluster/membership/membership.ts';
@@ -173,7 +173,7 @@ export class FleetPeer {
     });
     const local = { ...opened, catalog: order.catalog };
     const { state, calls } = cluster;
-    const readLink = new ReadLink({ ...local, ...cluster });
+    const readLink = openReadLink(local, cluster, closer);
     const { suspectAfterMs } = this.#around.config.liveness;
     const repair = openRepairParts({ local, cluster, readLink, suspectAfterMs, closer, logger });
     const reading = openReading({

@@ -204,3 +204,35 @@ test.serial('slow members: nobody is left out when all are slow, or for one paus
   t.deepEqual([...seen, ...scene.slowIds], []);
   t.is(scene.leader()?.id, leader.id);
 });
+
+test.serial(
+  'hung members: lookups and copies leave one, unless only it has the file',
+  async (t) => {
+    using scene = await formed(3);
+    const [two, one] = [scene.store('two'), scene.store('one')];
+    await scene.loadMs('two', { replicaCount: 2 });
+    await scene.loadMs('one', { replicaCount: 1 });
+    const guest = scene.addGuest();
+    await scene.advance(3000);
+    const { host } = guest.services!.cluster.guests.follower!;
+    const { life } = scene.followers.find(({ id }) => id !== host)!.running!;
+    const [atGuest, atMember] = [guest.services!.reader, scene.leader()!.services!.reader];
+    const read = async ({ path, bytes }: Version): Promise<void> => {
+      const chunks: Uint8Array[] = [];
+      for await (const chunk of (await readRange(atGuest, path)).body) chunks.push(chunk.slice());
+      t.true(Buffer.concat(chunks).equals(bytes));
+    };
+    // Of these the guest lacks only the bytes.
+    await scene.timed(() => Promise.all(two.slice(6).map(({ path }) => atGuest.stat(path))));
+    // A reader that did without the member would get these versions.
+    scene.store('one');
+    life.pause();
+    scene.world.time.after(2900, () => life.resume());
+    const sole = Promise.all(one.map(read));
+    const ms = await scene.timed(() =>
+      Promise.all(two.flatMap((file) => [read(file), atMember.stat(file.path)])),
+    );
+    t.true(ms > 2000 && ms < 2900, `${ms} ms`);
+    await scene.finish(sole, 'reads of the only copy');
+  },
+);

@@ -1,11 +1,15 @@
 /**
  * The sources of one copy, and the way from one to the next: they are asked in their order, except
- * those that did not respond in time a moment ago, or that the cluster suspects.
+ * those that did not respond in time a moment ago, or that the cluster suspects. A member that hangs
+ * (`hung-peers.ts`) is left for another source, and is asked last.
  *
  * A copy in a chain keeps its whole blocks when its source fails or is replaced, and asks the next
  * source for the rest. Its own followers notice only a pause. The checksum of the segment, which the
  * last source sends, covers the bytes of all sources.
  */
+import type { HungPeers } from '../../../base/calls/hung-peers.ts';
+import type { Timer } from '../../../base/clock.ts';
+import type { PeerId } from '../../../base/ids.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../../cache/segment-cache.ts';
@@ -14,6 +18,19 @@ import type { KeptBlocks } from '../fill-trail.ts';
 import type { LoadRequest } from '../load-request.ts';
 import type { SilentPeers } from './silent-peers.ts';
 
+export interface SourceMembers {
+  readonly hung: HungPeers<PeerId>;
+  /** Undefined for the data endpoint of a guest. */
+  readonly memberAt: (endpoint: string) => PeerId | undefined;
+}
+
+interface RouteOptions {
+  readonly members: SourceMembers | undefined;
+  readonly silentPeers: SilentPeers;
+  readonly isSuspect: (endpoint: string) => boolean;
+  readonly logger: Logger;
+}
+
 export class CopyRoute {
   /** Of a copy in a chain. */
   readonly kept: KeptBlocks | undefined;
@@ -21,6 +38,8 @@ export class CopyRoute {
   readonly #silentPeers: SilentPeers;
   readonly #isSuspect: (endpoint: string) => boolean;
   readonly #logger: Logger;
+  readonly #members: SourceMembers | undefined;
+  #watch: Timer | undefined;
   #endpoints: readonly string[];
   #follows: boolean;
   /** The peer that is being asked. */
@@ -31,10 +50,9 @@ export class CopyRoute {
   constructor(
     request: LoadRequest,
     endpoints: readonly string[],
-    silentPeers: SilentPeers,
-    isSuspect: (endpoint: string) => boolean,
-    logger: Logger,
+    { members, silentPeers, isSuspect, logger }: RouteOptions,
   ) {
+    this.#members = members;
     this.#request = request;
     this.#silentPeers = silentPeers;
     this.#isSuspect = isSuspect;
@@ -69,14 +87,15 @@ export class CopyRoute {
 
   /**
    * The peer to ask now. Undefined: all have failed, and the under store is to be read.
+   * @param onLeft is called if that peer hangs, and another one is left
    * @throws the error of a peer, if the under store may not be read
    */
-  next(): FillSource | undefined {
+  next(onLeft: () => void): FillSource | undefined {
     const { key, lengthBytes, allowUfs, waitForPeers } = this.#request;
-    for (let [endpoint] = this.#endpoints; endpoint !== undefined; [endpoint] = this.#endpoints) {
-      this.#endpoints = this.#endpoints.slice(1);
+    for (let endpoint = this.#take(); endpoint !== undefined; endpoint = this.#take()) {
       if (!this.#isSuspect(endpoint) && this.#silentPeers.mayAsk(endpoint)) {
         this.#current = endpoint;
+        this.#watchSource(endpoint, onLeft);
         const source = { kind: 'peer', endpoint, key, lengthBytes } as const;
         return this.#follows ? { ...source, follows: true } : source;
       }
@@ -88,8 +107,15 @@ export class CopyRoute {
     return undefined;
   }
 
+  endWatch(): void {
+    this.#watch?.cancel();
+  }
+
   succeeded(): void {
-    if (this.#current !== undefined) this.#silentPeers.responded(this.#current);
+    if (this.#current === undefined) return;
+    this.#silentPeers.responded(this.#current);
+    const member = this.#members?.memberAt(this.#current);
+    if (member) this.#members?.hung.responded(member);
   }
 
   failed(error: RingloadError): void {
@@ -103,6 +129,31 @@ export class CopyRoute {
     // A followed peer may only be waiting for its own source.
     else if (code === 'deadline_exceeded' && !this.#follows) this.#silentPeers.timedOut(endpoint);
     this.#logger.debug('copy failed, trying the next source', { code });
+  }
+
+  #take(): string | undefined {
+    const position = Math.max(0, this.#firstAwake());
+    const endpoint = this.#endpoints[position];
+    this.#endpoints = this.#endpoints.toSpliced(position, 1);
+    return endpoint;
+  }
+
+  #firstAwake(): number {
+    return this.#endpoints.findIndex((endpoint) => {
+      const member = this.#members?.memberAt(endpoint);
+      return !member || !this.#members?.hung.isHung(member);
+    });
+  }
+
+  #watchSource(endpoint: string, onLeft: () => void): void {
+    const member = this.#endpoints.length > 0 && this.#members?.memberAt(endpoint);
+    if (!member) return;
+    this.#watch = this.#members?.hung.watch(member, () => {
+      if (this.#current !== endpoint || this.#firstAwake() < 0) return;
+      this.#current = undefined;
+      this.#endpoints = [...new Set([...this.#endpoints, endpoint])];
+      onLeft();
+    });
   }
 }
 

@@ -1,4 +1,5 @@
 /** Reads from other peers: metadata over peer links, segment bytes from data endpoints. */
+import type { HungPeers } from '../../../base/calls/hung-peers.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
@@ -23,6 +24,7 @@ export interface ReadLinkOptions {
     linkTo(peer: PeerId): { readonly lastHeardMs?: number | undefined } | undefined;
   };
   readonly clock: Pick<Clock, 'nowMs'>;
+  readonly hung: HungPeers<PeerId>;
   readonly calls: {
     readonly record: Call<{ path: string }, FileRecord | undefined>;
     readonly scan: Call<LevelScan, readonly FileRecord[]>;
@@ -74,6 +76,7 @@ export function segmentOpener(
 
 export class ReadLink implements ReadNetwork, EndpointWatch {
   readonly openSegment: SegmentNetwork['openSegment'];
+  readonly hung: HungPeers<PeerId>;
   /** Each record of another peer waits for it. */
   onRecord: ((record: FileRecord) => Promise<void>) | undefined;
   readonly #options: ReadLinkOptions;
@@ -81,6 +84,7 @@ export class ReadLink implements ReadNetwork, EndpointWatch {
   constructor(options: ReadLinkOptions) {
     const { network, calls, catalog, cache, loader, silentPeers, endpointOf } = options;
     this.#options = options;
+    this.hung = options.hung;
     this.openSegment = segmentOpener(endpointOf, this, async (...asked) => {
       const { lengthBytes, body } = await options.client.open(...asked);
       return beginPiece(lengthBytes, body);

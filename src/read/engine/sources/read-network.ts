@@ -1,4 +1,5 @@
 /** How readers reach the other peers. The node implements it over links and data endpoints. */
+import { HANGS, type HungPeers } from '../../../base/calls/hung-peers.ts';
 import { homesOf } from '../../../base/model/copies.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { ReadPlacement } from '../../../base/model/placement.ts';
@@ -11,6 +12,8 @@ import type { LevelScan } from '../records/level-scan.ts';
 import { peersNearFile } from '../../../versions/loads/records-near.ts';
 
 export interface ReadNetwork extends SegmentNetwork {
+  /** Absent: every peer is waited for. */
+  readonly hung?: HungPeers<PeerId>;
   /** The record of a file at one of its homes. @throws peer_unreachable, deadline_exceeded */
   recordAt(peer: PeerId, path: string): Promise<FileRecord | undefined>;
   listAt(peer: PeerId, request: LevelScan): Promise<readonly FileRecord[]>;
@@ -40,7 +43,7 @@ export interface SegmentNetwork {
 }
 
 interface HomeSearch {
-  readonly network: Pick<ReadNetwork, 'recordAt'>;
+  readonly network: Pick<ReadNetwork, 'recordAt' | 'hung'>;
   readonly placement: ReadPlacement;
   readonly isFreed: (record: FileRecord) => boolean;
   /**
@@ -59,7 +62,8 @@ const LABEL_GROUP_MAX_COUNT = 16;
 /**
  * The record from the first reachable other home that knows the file. Only the record names the labels of
  * further homes, so without the first home one peer of each set of labels is asked too. Slow members are asked
- * last, and only for a record that they alone may have.
+ * last, and only for a record that they alone may have. A peer that hangs is waited for unless another home
+ * has the record, because a former home may have an outdated one.
  * @param name of the record in their catalogues
  */
 export async function recordAtHomes(
@@ -76,23 +80,44 @@ export async function recordAtHomes(
   const reachable = others.filter((peer) => !slow.includes(peer));
   const responses = isUnlikely ? reachable.map(ask) : [];
   const firstCount = reachable.length;
+  const late: Promise<FileRecord | undefined>[] = [];
   for (const [position, peer] of reachable.entries()) {
-    const found = await (responses[position] ?? ask(peer));
-    if (found && !isFreed(found)) return found;
+    const response = responses[position] ?? ask(peer);
+    const found = await (network.hung?.unlessHung(peer, response) ?? response);
+    if (found === HANGS) {
+      late.push(response);
+      continue;
+    }
+    if (found && !isFreed(found))
+      return late.length === 0 || isHome(placement, found, peer)
+        ? found
+        : ((await firstOf(late, isFreed)) ?? found);
     // A later peer may hand its record to this one, and delete it, before it is asked.
     if (found?.isDoubted && position < firstCount) reachable.push(peer);
   }
-  const isSure = away.size === 0 && reachable.length === firstCount;
+  const lateFound = await firstOf(late, isFreed);
+  if (lateFound) return lateFound;
+  const isSure = away.size + late.length === 0 && reachable.length === firstCount;
   const needed = slow.filter((peer) => !(isSure && placement.isDispensable?.(peer, path, near)));
-  for (const response of needed.length > 0 && (await needsSlow()) ? needed.map(ask) : []) {
-    const found = await response;
-    if (found && !isFreed(found)) return found;
-  }
+  const slowFound =
+    needed.length > 0 && (await needsSlow()) && (await firstOf(needed.map(ask), isFreed));
+  if (slowFound) return slowFound;
   if (!near[0] || !away.has(near[0])) return undefined;
   const isNew = (peer: PeerId): boolean => !near.includes(peer) && placement.isReachable(peer);
   const labelled = (placement.labelGroups?.() ?? []).flatMap((group) => group.find(isNew) ?? []);
   const records = await Promise.all(labelled.slice(0, LABEL_GROUP_MAX_COUNT).map(ask));
   return records.find((record) => record && !isFreed(record));
+}
+
+async function firstOf(
+  responses: readonly Promise<FileRecord | undefined>[],
+  isFreed: HomeSearch['isFreed'],
+): Promise<FileRecord | undefined> {
+  for (const response of responses) {
+    const found = await response;
+    if (found && !isFreed(found)) return found;
+  }
+  return undefined;
 }
 
 /** Whether `peer` is a home of the file. Homes learn of every change of its record. */
