@@ -175,8 +175,8 @@ const OWN: readonly BadInput[] = [
   },
   {
     words: ['job', 'status', 'a\u001b[31mb'],
-    exitCode: 2,
-    says: "'a\\x1b[31mb' is neither the id or alias of a job nor a path such as s3://bucket/key",
+    exitCode: 3,
+    says: "no job has the id or alias 'a\\x1b[31mb'",
   },
   {
     words: ['cat', 's3://b/done/a.txt', '--range', '9-3'],

@@ -156,14 +156,14 @@ test.serial('load: several paths are one job, told and stopped by the same words
   await using peer = await TestPeer.start(world);
   const run = (...words: string[]) => runInside([...words, '--peer', peer.address]);
   const paths = ['s3://b/q/', 's3://b/p', 's3://b/p/below'];
-  const first = await run('load', ...paths, '-d', '--priority', 'HIGH', '--alias', 'mine');
+  const first = await run('load', ...paths, '-d', '--priority', 'HIGH', '--alias', 'my/run 1');
   t.is(first.stdout, `${jobNumber(1)}\n`, first.stderr);
   const several = { path: 's3://b/p', paths: ['s3://b/p', 's3://b/q'] };
-  t.like(world.submitted[0], { ...several, priority: 'high', alias: 'mine' });
+  t.like(world.submitted[0], { ...several, priority: 'high', alias: 'my/run 1' });
   const told = await run('job', 'load', 's3://b/q', 's3://b/p', '--progress');
   t.true(told.stdout.startsWith("Progress for loading path 's3://b/p,s3://b/q':\n"), told.stdout);
   t.is((await run('job', 'load', 's3://b/p', '--stop')).exitCode, 1);
-  t.is((await run('job', 'status', 'mine')).exitCode, 0);
+  t.is((await run('job', 'status', 'my/run 1')).exitCode, 0);
   t.is((await run('job', 'load', 's3://b/p', 's3://b/q', '--stop')).exitCode, 0);
   t.deepEqual(world.stopped, [jobNumber(1)]);
 });

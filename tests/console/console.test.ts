@@ -253,6 +253,24 @@ declare('console: errors say what is wrong and what helps', async (t) => {
   await page.getByText('done', { exact: true }).waitFor();
 });
 
+further('console: a stopped load goes on with its own filters and copies', async (t) => {
+  const { path } = stage.addFiles({ count: 3 });
+  const letGo = stage.holdReadsAfter(0);
+  const { api } = stage.cluster.peers[0]!;
+  const page = await enter(api.url);
+  await goTo(page, 'Loads');
+  await page.getByRole('link', { name: 'New load' }).click();
+  await page.getByLabel('Path').fill(path);
+  await page.getByText('2', { exact: true }).click();
+  await page.getByText('Only some files').click();
+  await page.getByLabel('Without names like').fill('*.tmp, *.{a,b}');
+  for (const name of ['Start the load', 'Stop', 'Go on with it'])
+    await page.getByRole('button', { name }).click();
+  letGo();
+  await page.getByText('done', { exact: true }).waitFor();
+  t.like(await api.newestJobOf(path), { spec: { replicaCount: 2, exclude: ['*.tmp', '*.{a,b}'] } });
+});
+
 further('console: an answer that breaks off is reported', async (t) => {
   await using dying = createServer((_request, response) => {
     response.write('{', () => response.socket?.end());

@@ -17,7 +17,8 @@ import { TroubleList } from '../parts/trouble-list.tsx';
 import { useCell } from '../state/cell.ts';
 import { link } from '../state/book.ts';
 import { active, cluster, faults, readers } from '../state/polled.ts';
-import { isAtOrBelow, presence, shareThere } from '../state/presence.ts';
+import { isAtOrBelow } from '../../src/stores/path.ts';
+import { presence, shareThere } from '../state/presence.ts';
 import { rates } from '../state/rates.ts';
 import { isLeading, troublesOf, type Trouble } from '../words/troubles.ts';
 

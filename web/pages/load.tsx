@@ -122,7 +122,8 @@ function Buttons({
       onDone();
     });
   };
-  const canRetry = !isActive(state) && counters.failedFiles > 0;
+  const canRetry = state === 'STOPPED' || state === 'FAILED';
+  const hasFailedFiles = state === 'FAILED' && counters.failedFiles > 0;
   return (
     <>
       <div class="buttons">
@@ -146,12 +147,12 @@ function Buttons({
               post('retry');
             }}
           >
-            <Icon name="again" /> Load the failed files again
+            <Icon name="again" /> {hasFailedFiles ? 'Load the failed files again' : 'Go on with it'}
           </button>
         )}
         {!isActive(state) && (
           <a class="button" href={to('loads/new', { path: spec.path })}>
-            <Icon name="load" /> {state === 'STOPPED' ? 'Go on with it' : 'Load again'}
+            <Icon name="load" /> Load again
           </a>
         )}
         <a class="button" href={to('data', { path: spec.path })}>

@@ -188,11 +188,9 @@ function Copies({ value, onInput }: Choice): JSX.Element {
 
 function requestOf(wish: Wish): object {
   const { path, replicas, priority } = wish;
+  // A comma within braces or brackets, or after a backslash, belongs to its glob.
   const globs = (text: string): readonly string[] =>
-    text
-      .split(/[\s,]+/)
-      .map((glob) => glob.trim())
-      .filter((glob) => glob !== '');
+    text.match(/(?:\\.|\{[^}]*\}|\[[^\]]*\]|[^\s,])+/g) ?? [];
   const include = globs(wish.include);
   const exclude = globs(wish.exclude);
   return {

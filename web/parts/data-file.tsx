@@ -6,6 +6,7 @@ import { explainFile, type CachedExtent } from '../../src/cli/text/explain.ts';
 import { formatCopies, formatSize, plural } from '../../src/cli/text/format.ts';
 import type { ClusterView, FilePlacement } from '../../src/http/contract/services.ts';
 import type { JobStatus } from '../../src/load/job/report/job-status.ts';
+import type { PathLoad } from '../../src/load/job/report/path-load.ts';
 import { sentenceOf } from '../words/sentence.ts';
 import { query } from '../state/api.ts';
 import { useAnswer } from '../state/use-answer.ts';
@@ -43,14 +44,15 @@ function Explained({ path }: { readonly path: string }): JSX.Element {
   const placement = useAnswer<FilePlacement>(`v1/files/placement${query({ path })}`);
   const cluster = useAnswer<ClusterView>('v1/cluster').value;
   const jobs = useAnswer<{ readonly jobs: readonly JobStatus[] }>('v1/jobs');
+  const loads = useAnswer<{ readonly loads: readonly PathLoad[] }>(`v1/loads${query({ path })}`);
   const rules = useAnswer<{ readonly rules: readonly RuleAnswer[] }>(
     `v1/cache/rules${query({ path })}`,
   ).value;
   const isAbsent = placement.error?.status === 404;
   if (placement.error && !isAbsent) return <Problem error={placement.error} />;
-  if ((!placement.value && !isAbsent) || !cluster || !rules || !(jobs.value ?? jobs.error))
-    return <Waiting />;
-  const known = { cluster, rules: rules.rules, jobs: jobs.value?.jobs ?? [] };
+  const isPending = [jobs, loads].some(({ value, error }) => !value && !error);
+  if ((!placement.value && !isAbsent) || !cluster || !rules || isPending) return <Waiting />;
+  const known = { cluster, rules: rules.rules, jobs: jobs.value?.jobs ?? [], ...loads.value };
   const { cached, reasons, segmentCount } = explainFile(path, placement.value, known);
   const [words, weight] = VERDICTS[cached];
   const record = placement.value?.record;

@@ -4,7 +4,8 @@ import { useState } from 'preact/hooks';
 import { formatPercent, formatSize, plural } from '../../src/cli/text/format.ts';
 import type { ClusterView, MemberView } from '../../src/http/contract/services.ts';
 import { shortNames } from '../words/names.ts';
-import { isLeading, standingOf, type Standing } from '../words/troubles.ts';
+import { standingOf } from '../../src/base/model/quorum.ts';
+import { isLeading, type Standing } from '../words/troubles.ts';
 import { useCell } from '../state/cell.ts';
 import { recent } from '../state/history.ts';
 import { hueOf } from './hue.ts';
@@ -29,7 +30,7 @@ export function Members({ view, inflow, chosen, onChoose }: RingProps): JSX.Elem
   const [showsAll, showAll] = useState(false);
   const names = shortNames(members.map(({ address }) => address));
   const isCrowd = members.length > SHOWN_MAX_COUNT;
-  const isCalm = (member: MemberView): number => Number(standingOf(member, view) === 'up');
+  const isCalm = (member: MemberView): number => Number(standingOf(member) === 'up');
   const shown =
     isCrowd && !showsAll
       ? members.toSorted((a, b) => isCalm(a) - isCalm(b)).slice(0, SHOWN_MAX_COUNT)
@@ -92,7 +93,7 @@ function Row({
 }): JSX.Element {
   const { id, address, share, zone, labels = [] } = member;
   const { peers = [], stepMs = 1 } = useCell(recent).value ?? {};
-  const standing = standingOf(member, view);
+  const standing = standingOf(member);
   const told = peers.find(({ peerId }) => peerId === id);
   return (
     <li

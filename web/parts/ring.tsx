@@ -5,7 +5,8 @@
 import type { JSX } from 'preact';
 import type { ClusterView, MemberView } from '../../src/http/contract/services.ts';
 import { formatPercent, formatSize } from '../../src/cli/text/format.ts';
-import { isLeading, standingOf, type Standing } from '../words/troubles.ts';
+import { standingOf } from '../../src/base/model/quorum.ts';
+import { isLeading, type Standing } from '../words/troubles.ts';
 import { hueOf } from './hue.ts';
 
 const RADIUS = 150;
@@ -97,7 +98,7 @@ function arcsOf(view: ClusterView): readonly Arc[] {
     const end = WIDTH / 2 / RADIUS;
     const isRound = to - from > 6 * end;
     const gap = owners.length > 1 ? (isRound ? end + GAP / 2 : Math.min(GAP, to - from) / 4) : 0;
-    const arc = { member, standing: standingOf(member, view), from: from + gap, to: to - gap };
+    const arc = { member, standing: standingOf(member), from: from + gap, to: to - gap };
     from = to;
     return { ...arc, isRound };
   });

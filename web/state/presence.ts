@@ -3,6 +3,7 @@
  * asked. One path after the other, so that a page that stays open costs little.
  */
 import type { CheckEvent, CheckReport } from '../../src/retention/cache-report.ts';
+import { isAtOrBelow } from '../../src/stores/path.ts';
 import { askLines, query, Refusal } from './api.ts';
 import { book, onEvent, type BookJob } from './book.ts';
 import { Cell } from './cell.ts';
@@ -99,10 +100,6 @@ class Presence extends Cell<readonly LoadedPath[]> {
 }
 
 export const presence = new Presence();
-
-export function isAtOrBelow(root: string, path: string): boolean {
-  return path === root || path.startsWith(`${root}/`);
-}
 
 /** A path below one that was loaded later is part of that one. */
 function newestByPath(jobs: readonly BookJob[]): readonly (readonly [string, BookJob])[] {

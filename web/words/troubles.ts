@@ -23,12 +23,6 @@ export interface Trouble {
 /** How a member stands, seen from the peer that answers. */
 export type Standing = MemberView['state'] | 'unreachable';
 
-/** Without a quorum nobody judges who is up, so only the links of the peer that answers count. */
-export function standingOf(member: MemberView, view: ClusterView): Standing {
-  const isLost = view.stale && member.reachable === false && member.state !== 'down';
-  return isLost ? 'unreachable' : member.state;
-}
-
 /** What the first page shows beside the members. */
 export interface Work {
   /** What the probes of `doctor` have found. */
@@ -236,7 +230,6 @@ function sum(numbers: readonly number[]): number {
 
 /** A peer remembers a leader that has died until it hears of another one. */
 export function isLeading(member: MemberView, view: ClusterView): boolean {
-  const isThere =
-    member.reachable !== false && ['up', 'draining'].includes(standingOf(member, view));
+  const isThere = member.reachable !== false && ['up', 'draining'].includes(member.state);
   return member.role === 'leader' && !view.stale && isThere;
 }

@@ -62,7 +62,7 @@ def rollback(
 ) -> Snapshot:
     """Makes another snapshot the current one, and returns it. The schedule of the path pauses.
 
-    :param id: an id, or the number that it begins with; default: the one before the current one
+    :param id: an id, or the number that it begins with; default: the one that readers had before
     """
     peers = Peers.of(peer, token, ca_file)
     return Snapshot(peers.call("POST", "/v1/snapshots/rollback", body=_naming(path, id)))

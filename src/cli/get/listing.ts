@@ -6,6 +6,7 @@ import type { ChildrenPage, FileChanges } from '../../http/contract/services.ts'
 import type { RingloadClient } from '../../client/client.ts';
 import { discard, linesOf } from '../../client/exchange.ts';
 import { ON_SELECTED, type PlacedFile } from '../../client/peer-choice.ts';
+import { ifNotFound } from '../../client/responses.ts';
 import type { Evidence, Gaps } from '../../stores/absence.ts';
 import { pagesOf } from '../../stores/browse.ts';
 import type { ListingGap } from '../../stores/under-store.ts';
@@ -105,7 +106,7 @@ async function unfinishedLoadOf(
   path: string,
 ): Promise<Pick<JobStatus, 'state'> | undefined> {
   try {
-    const [job] = await client.jobs({ path });
+    const job = await client.jobOf({ path }).catch(ifNotFound);
     const newest = job ?? (await client.loadsOf(path)).find(({ paths }) => paths.includes(path));
     return newest?.state === 'SUCCEEDED' ? undefined : newest;
   } catch (thrown) {

@@ -8,6 +8,7 @@ import { isInPart } from '../../base/model/part.ts';
 import { isCorrupt } from '../../cache/file-catalog.ts';
 import type { ClusterView, FilePlacement, SegmentPlacement } from '../../http/contract/services.ts';
 import { isActive, type JobStatus } from '../../load/job/report/job-status.ts';
+import { isAtOrBelow } from '../../stores/path.ts';
 import type { RuleAnswer } from '../../client/responses.ts';
 import {
   formatCopies,
@@ -264,7 +265,7 @@ function jobReasons(
  */
 function mayCover({ path: root, paths = [root], index }: JobStatus['spec'], path: string): boolean {
   if (index !== undefined) return false;
-  return paths.some((each) => path === each || path.startsWith(`${each}/`));
+  return paths.some((each) => isAtOrBelow(each, path));
 }
 
 function jobOutcome(job: Pick<JobStatus, 'state' | 'endedAtMs' | 'failure'>): string {

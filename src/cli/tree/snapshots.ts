@@ -28,7 +28,10 @@ export const snapshot: CommandSpec = {
       name: 'rollback',
       summary: 'switch a path to another of its snapshots, and pause its schedule',
       examples: [
-        { line: 'snapshot rollback s3://bucket/data', does: 'to the one before the current one' },
+        {
+          line: 'snapshot rollback s3://bucket/data',
+          does: 'to the one that readers were on before',
+        },
         {
           line: 'snapshot rollback s3://bucket/data 7',
           does: 'to the one whose id begins with 7-',

@@ -15,8 +15,8 @@ import type { FreeRecord } from './records/frees.ts';
 import {
   isMeant,
   isSameLoad,
+  meantAmong,
   type JobRef,
-  isActiveState,
   type JobRecord,
   type RecordedSpec,
 } from './records/job-record.ts';
@@ -105,7 +105,7 @@ export function newestJobOf(
   return newestWhere(state, (job) => isSameLoad(job.spec, spec));
 }
 
-/** The job that the reference names: of several the active one, else the one created last. */
+/** The job that the reference names. */
 export function jobOf(state: ClusterState, ref: JobRef): JobRecord | undefined {
   if ('id' in ref) return state.jobs.get(ref.id);
   return newestWhere(state, ({ spec }) => isMeant(ref, spec));
@@ -115,14 +115,7 @@ function newestWhere(
   state: ClusterState,
   matches: (job: JobRecord) => boolean,
 ): JobRecord | undefined {
-  let newest: JobRecord | undefined;
-  for (const job of state.jobs.values()) {
-    if (!matches(job)) continue;
-    // Why not simply the newest: a retry may have started an older job again.
-    if (isActiveState(job.state)) return job;
-    newest = job;
-  }
-  return newest;
+  return meantAmong([...state.jobs.values()].filter(matches));
 }
 
 /** Whether the job is one of the last two of a schedule. These take no room in the history of jobs. */

@@ -188,7 +188,7 @@ test.serial(
         'SUCCEEDED',
       );
     };
-    const rollBack = () => peer.api.json('POST', '/v1/snapshots/rollback', { path: root });
+    const rollBack = () => world.run(['snapshot', 'rollback', root]);
     await world.put(['back/set.txt', 'back/z'], 'plain');
     await publish(['a'], 'good');
     await publish(['a', 'b'], 'bad');

@@ -46,9 +46,7 @@ export async function runSnapshotRollback(
 ): Promise<number> {
   const path = input.argument(0);
   const client = await context.connect();
-  // By its id: below cluster format 8, a repeated request would go back twice.
-  const { snapshots } = await client.snapshots.list(path);
-  const id = input.args[1] ?? snapshots[snapshots.findIndex(({ current }) => current) - 1]?.id;
+  const id = input.args[1];
   const snapshot = await client.snapshots.rollBack({ path, ...(id !== undefined && { id }) });
   const schedules = await client.schedules.list();
   const isPaused = schedules.some(({ spec, paused }) => paused && spec.path === snapshot.root);

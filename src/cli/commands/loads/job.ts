@@ -4,12 +4,8 @@
  */
 import { invalidArgument, RingloadError } from '../../../base/errors.ts';
 import { isUuid } from '../../../base/ids.ts';
-import {
-  isActive,
-  JOB_STATES,
-  type JobState,
-  type JobStatus,
-} from '../../../load/job/report/job-status.ts';
+import { meantAmong } from '../../../cluster/state/records/job-record.ts';
+import { JOB_STATES, type JobState, type JobStatus } from '../../../load/job/report/job-status.ts';
 import type {
   CopySums,
   Difference,
@@ -113,28 +109,19 @@ export async function runJobVerify(context: CliContext, input: CommandInput): Pr
 
 /** @param name id, alias or path of a job. @throws not_found */
 export async function findJob(client: RingloadClient, name: string): Promise<JobStatus> {
-  if (isUuid(name)) return client.job(name);
-  const isAlias = ALIAS.test(name);
-  if (!isAlias && !name.includes('/')) {
-    throw invalidArgument(
-      `'${name}' is neither the id or alias of a job nor a path such as s3://bucket/key`,
-    );
-  }
+  if (isUuid(name.toLowerCase())) return client.job(name);
+  const mayBePath = name.includes('/');
   const path = withoutSlash(name);
-  for (const filter of isAlias ? [{ alias: name }] : [{ path }, { index: path }]) {
-    const jobs = await client.jobs(filter);
-    const job = jobs.find((candidate) => isActive(candidate.state)) ?? jobs[0];
+  for (const filter of [...(mayBePath ? [{ path }, { index: path }] : []), { alias: name }]) {
+    const job = meantAmong((await client.jobs(filter)).toReversed());
     // A list leaves out the failed files and the peers.
     if (job) return client.job(job.id);
   }
   throw new RingloadError(
     'not_found',
-    isAlias ? `no job has the id or alias '${name}'` : `there is no load job for '${path}'`,
+    mayBePath ? `there is no load job for '${path}'` : `no job has the id or alias '${name}'`,
   );
 }
-
-/** Text that can be an alias; other text is treated as an id or a path. */
-const ALIAS = /^[A-Za-z0-9][\w.-]*$/;
 
 function stateOf(text: string | undefined): JobState | undefined {
   const upper = text?.toUpperCase();

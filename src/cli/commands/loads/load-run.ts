@@ -11,7 +11,8 @@ import {
 } from '../../../base/errors.ts';
 import { formatExactDuration } from '../../../base/units.ts';
 import type { ScheduleStatus } from '../../../http/contract/setup-services.ts';
-import { isActive, type JobStatus } from '../../../load/job/report/job-status.ts';
+import { JOB_LIMITS } from '../../../load/job/spec/spec.ts';
+import type { JobStatus } from '../../../load/job/report/job-status.ts';
 import {
   jsonReport,
   longReport,
@@ -131,17 +132,14 @@ async function submitAfterWait(
   }
 }
 
-/** How long the listing of a plan may take. The peers allow no more. */
-const PLAN_MAX_MS = 5 * 60_000;
-const PLAN_MIN_MS = 100;
-
 /** @returns 1 when the load does not fit */
 async function printPlan(
   context: CliContext,
   client: RingloadClient,
-  { submit: load, waitMaxMs = PLAN_MAX_MS }: LoadRequest,
+  { submit: load, waitMaxMs = Infinity }: LoadRequest,
 ): Promise<number> {
-  const withinMs = Math.min(PLAN_MAX_MS, Math.max(PLAN_MIN_MS, Math.floor(waitMaxMs)));
+  const { planMinMs, planMaxMs } = JOB_LIMITS;
+  const withinMs = Math.min(planMaxMs, Math.max(planMinMs, Math.floor(waitMaxMs)));
   const plan = await client.plan(load, withinMs, context.interrupt());
   await context.print(plan, () => planReportLines(plan));
   if (!plan.fits && context.terminal.quiet) {
@@ -219,11 +217,10 @@ async function stop(
   client: RingloadClient,
   request: LoadRequest,
 ): Promise<number> {
-  const newest = await client.jobOf(request.source).catch(ifNotFound);
-  const running = newest && isActive(newest.state) ? newest : undefined;
-  const stopped = running !== undefined && (await client.stop(running.id));
+  const job = await client.jobOf(request.source).catch(ifNotFound);
+  const stopped = job !== undefined && (await client.stop(job.id));
   const path = printable(request.path);
-  await context.print({ path: request.path, stopped, jobId: running?.id }, () => [
+  await context.print({ path: request.path, stopped, ...(stopped && { jobId: job.id }) }, () => [
     stopped
       ? `Load '${path}' is successfully stopped.`
       : `Cannot find load job for path ${path}, it might have already been stopped or finished`,

@@ -43,7 +43,7 @@ const id = described(text, 'the id of a snapshot, the number that it begins with
 
 export const rollbackRequest = named('SnapshotRollback', {
   path,
-  id: optional(id, 'default: the snapshot before the current one'),
+  id: optional(id, 'default: the snapshot that readers were on before'),
 });
 
 export const removeRequest = named('SnapshotRemove', {

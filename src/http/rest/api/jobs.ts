@@ -7,6 +7,7 @@ import { isMeant, refText, type JobRef } from '../../../cluster/state/records/jo
 import { isActive, JOB_STATES, type JobState } from '../../../load/job/report/job-status.ts';
 import { jobPathOf, quoted } from '../../../load/job/spec/canonical-path.ts';
 import { parseJobSpec } from '../../../load/job/spec/parse-spec.ts';
+import { JOB_LIMITS } from '../../../load/job/spec/spec.ts';
 import { loadRefOf } from '../../alluxio/load-request.ts';
 import type { HttpContext, HttpDeps } from '../context.ts';
 import { Query } from '../query.ts';
@@ -19,7 +20,6 @@ import type { JsonObject } from '../../contract/strict-json.ts';
 const WAIT_MAX_MS = 5 * 60_000;
 /** Many proxies and clients give up after a minute without a response. */
 const WITHIN_DEFAULT_MS = 30_000;
-const WITHIN_MIN_MS = 100;
 
 const id = z.string().transform(idOf).describe('a UUID');
 const duration = z.string().transform((text) => parseDurationMs(text));
@@ -148,7 +148,7 @@ export const JOB_ROUTES = [
     input: {
       within: duration
         .refine(
-          (ms) => ms >= WITHIN_MIN_MS && ms <= WAIT_MAX_MS,
+          (ms) => ms >= JOB_LIMITS.planMinMs && ms <= JOB_LIMITS.planMaxMs,
           'must be a duration from 100ms to 5m',
         )
         .default(WITHIN_DEFAULT_MS)

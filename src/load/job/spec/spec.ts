@@ -120,6 +120,9 @@ export const JOB_LIMITS = {
   segmentSizeMaxBytes: 1024 * 1024 * 1024,
   batchMaxSize: 10_000,
   keptSnapshotMaxCount: 100,
+  /** Of the listing of a plan. Proxies often cut a connection that is silent for longer. */
+  planMaxMs: 5 * 60_000,
+  planMinMs: 100,
 } as const;
 
 /** Every field of a request with its spellings, the preferred one first. */
