@@ -31,6 +31,8 @@ export interface OtherHosts {
 /** What the cluster has loaded, for a store that can still give versions which it has replaced. */
 export interface LoadedVersions {
   isInSnapshot(path: string, version: string): Promise<boolean>;
+  /** Whether a load has put the file on this version, and no rule or change lets it follow the store. */
+  staysOn(path: string, version: string): Promise<boolean>;
   /** The commits at which a file of the repository `root` may have been loaded, the likeliest first. */
   commitsOf(file: {
     readonly path: string;

@@ -13,6 +13,8 @@ import type { ObjectSum } from './object-sums.ts';
 export interface RangeRequest {
   readonly path: string;
   readonly version: string;
+  /** The caller wants a loaded version even if it was overwritten. Loads and copies have to notice that instead. */
+  readonly mayBeReplaced?: boolean;
   /** The id under which the bucket keeps that version. Only the store sets it: see `kit/version-ids.ts`. */
   readonly versionId?: string;
   /** Size of the whole object as listed. A response with another size is refused. */

@@ -174,9 +174,9 @@ const OWN: readonly BadInput[] = [
     says: "--job-state must be one of WAITING, RUNNING, VERIFYING, SUCCEEDED, FAILED, STOPPED, ALL, not 'RUNING' (did you mean RUNNING?)",
   },
   {
-    words: ['job', 'status', 'a\u001b[31mb'],
-    exitCode: 3,
-    says: "no job has the id or alias 'a\\x1b[31mb'",
+    words: ['job', 'list', '--job-type', 'a\u001b[31mb'],
+    exitCode: 2,
+    says: "--job-type must be LOAD or ALL, not 'a\\x1b[31mb'",
   },
   {
     words: ['cat', 's3://b/done/a.txt', '--range', '9-3'],

@@ -144,6 +144,11 @@ export class RulesInForce {
   explicitFreshnessOf(path: string): Freshness | undefined {
     return this.book.effective(path).freshness;
   }
+
+  /** Whether a rule lets the bytes of the file expire. */
+  expires(path: string): boolean {
+    return this.book.effective(path).ttlMs !== undefined;
+  }
 }
 
 function ruleOfMount({ path, freshness }: RuledMount): PathRule[] {

@@ -140,11 +140,12 @@ export class Fill implements StoppableCommand {
   }
 }
 
-function storeSourceOf({ key, lengthBytes, fileSizeBytes }: LoadRequest): FillSource {
+function storeSourceOf({ key, lengthBytes, fileSizeBytes, job }: LoadRequest): FillSource {
   const { path, version, index, segmentSizeBytes } = key;
   const offset = index * segmentSizeBytes;
+  const mayBeReplaced = job === undefined;
   return {
     kind: 'ufs',
-    range: { path, version, sizeBytes: fileSizeBytes, offset, length: lengthBytes },
+    range: { path, version, sizeBytes: fileSizeBytes, offset, length: lengthBytes, mayBeReplaced },
   };
 }

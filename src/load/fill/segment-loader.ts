@@ -327,8 +327,12 @@ function noHolder({ index, path }: SegmentKey): RingloadError {
   return new RingloadError('not_found', `no peer holds segment ${String(index)} of ${path}`);
 }
 
-/** Whether a fill of its own may succeed: it may have more sources, or a load may evict what a read may not. */
+/**
+ * Whether a fill of its own may succeed: it may have more sources, a load may evict what a read may not, and
+ * a read may take a replaced version.
+ */
 function mayDoBetter(own: LoadRequest, failed: LoadRequest, error: RingloadError): boolean {
   if (error.code === 'cache_full') return admissionOf(own) !== admissionOf(failed);
+  if (error.code === 'ufs_changed') return own.job === undefined && failed.job !== undefined;
   return error.code === 'not_found' || error.code === 'segment_corrupt' || isUnreached(error);
 }

@@ -83,7 +83,7 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
   const { dataEndpoint, zone, labels = [] } = announcement;
   const { rules, files } = reading;
   const endpoint = context.usesTls ? dataEndpoint.replace(/^http:/, 'https:') : dataEndpoint;
-  const expires = (path: string): boolean => rules.book.effective(path).ttlMs !== undefined;
+  const expires = (path: string): boolean => rules.expires(path);
   const others = new OtherGuests({ ...shared, self: cluster.self, endpoint });
   const progress = closer.own('progress of copies', openProgress(context));
   const copies = new GuestCopies({

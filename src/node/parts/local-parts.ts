@@ -196,6 +196,7 @@ export async function openLocalParts(
   const caches: OpenedLocalParts['caches'] = {
     have: () => Promise.resolve(false),
     isInSnapshot: () => Promise.resolve(false),
+    staysOn: () => Promise.resolve(false),
     commitsOf: () => [],
   };
   const mountPoints = new MountPoints((path) => caches.have(path), systemClock.wallMs());

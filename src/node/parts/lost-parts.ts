@@ -12,6 +12,7 @@ import { LostVersions } from '../../read/engine/records/lost-versions.ts';
 import type { FileReader } from '../../read/engine/file-reader.ts';
 import type { ReadLink } from '../../read/engine/sources/read-link.ts';
 import type { SnapshotParts } from '../../read/snapshots/snapshot-reader.ts';
+import type { RulesInForce } from '../../cluster/state/rule-book.ts';
 import type { LoadedVersions } from '../../stores/dependencies.ts';
 import { reachesMajority } from './cluster/quorum.ts';
 import type { LocalParts } from './local-parts.ts';
@@ -82,7 +83,8 @@ function partOfChanged({ state, changes }: ClusterParts, path: string): number |
 export function loadedVersionsOf(
   { state }: ClusterParts,
   { names }: SnapshotParts,
-  files: Pick<FileReader, 'listRecords'>,
+  files: Pick<FileReader, 'listRecords' | 'keptRecordOf'>,
+  rules: RulesInForce,
 ): LoadedVersions {
   async function* inSnapshots(path: string): AsyncGenerator<string> {
     for (const snapshot of snapshotSetAt(state.current, path)?.snapshots.toReversed() ?? []) {
@@ -95,6 +97,10 @@ export function loadedVersionsOf(
     isInSnapshot: async (path, version) => {
       for await (const each of inSnapshots(path)) if (each === version) return true;
       return false;
+    },
+    staysOn: async (path, version) => {
+      const kept = rules.expires(path) ? undefined : await files.keptRecordOf(path);
+      return kept?.loadedBy !== undefined && kept.version === version;
     },
     async *commitsOf({ path, root, indexPath }) {
       yield* recordsAround(state.current, path)

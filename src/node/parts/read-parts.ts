@@ -274,7 +274,7 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
     lease.want();
     served.stored(records.map((record) => catalog.judged(record)));
   };
-  Object.assign(local.caches, loadedVersionsOf(cluster, context.snapshots, files));
+  Object.assign(local.caches, loadedVersionsOf(cluster, context.snapshots, files, rules));
   changes.keepCurrent(files);
   shareCurrency(context);
   followChanges(context, served, (root) => void kept.records.tidy(root));

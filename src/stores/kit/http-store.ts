@@ -4,7 +4,8 @@
  * comparison of checksums, and the waits that the store announces.
  */
 import type { Clock } from '../../base/clock.ts';
-import { RingloadError } from '../../base/errors.ts';
+import { errorFields, RingloadError, toRingloadError } from '../../base/errors.ts';
+import type { Logger } from '../../base/logger.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { Scope, throwIfCancelled } from '../cancel.ts';
 import { UFS_DEFAULT_LIMITS, type MountConfig, type UfsLimits } from '../mounts.ts';
@@ -29,7 +30,7 @@ import { bodyOf, isRedirectHead, StoreClient } from './requests/store-client.ts'
 import type { SendOptions, StoreResponse } from './requests/store-client.ts';
 import { isPageText, WEB_PAGE } from './web-pages.ts';
 import { canSendAgain, KeptBodies, sendAgain } from './writing/kept-bodies.ts';
-import type { FindVersionId } from './version-ids.ts';
+import { mayPass, type FindVersionId } from './version-ids.ts';
 
 /** A page of 5,000 long names fits. */
 const DOCUMENT_MAX_BYTES = 64 * 1024 * 1024;
@@ -74,6 +75,7 @@ export abstract class HttpStore implements UnderStore {
   /** Absent if the store has no ids of versions. */
   protected findVersionId?: FindVersionId;
   readonly #closing = new AbortController();
+  readonly #logger: Logger;
   readonly #lanes: LaneReads;
   readonly #isCompared: boolean;
 
@@ -83,6 +85,7 @@ export abstract class HttpStore implements UnderStore {
     this.limits = limits;
     this.mount = mount;
     this.clock = clock;
+    this.#logger = dependencies.logger;
     this.#isCompared = mount.responseChecksums !== 'ignore';
     this.client = new StoreClient(protocol, limits, dependencies, this.#isCompared);
     this.calls = new StoreCalls(this.client, { clock, limits, closing: this.closing });
@@ -287,12 +290,24 @@ export abstract class HttpStore implements UnderStore {
   /** The range by the id of its version, after the store has refused it. @throws if that cannot help */
   async #byId(thrown: unknown, range: RangeRequest, signal: StopSignal): Promise<RangeRequest> {
     const { path, version } = range;
+    if (range.versionId !== undefined) {
+      // The credentials may allow only the listing, or the version may be archived or expired.
+      if (mayPass(thrown) || toRingloadError(thrown).details['status'] === undefined) throw thrown;
+      this.#logger.warn('cannot read a file by its version id', { path, ...errorFields(thrown) });
+      throw new RingloadError(
+        'ufs_changed',
+        `the store does not give the version ${version} of ${path}`,
+        { cause: thrown },
+      );
+    }
     const code = thrown instanceof RingloadError ? thrown.code : undefined;
-    const isGone = code === 'ufs_changed' || code === 'ufs_not_found';
-    const search =
-      isGone && range.versionId === undefined ? this.findVersionId?.({ path, version }) : undefined;
+    if (code !== 'ufs_changed' && code !== 'ufs_not_found') throw thrown;
+    const refusal = await this.#rethrow(thrown, range).catch(toRingloadError);
+    const mayBeLoaded = range.mayBeReplaced === true && refusal.code === 'ufs_changed';
+    const search = this.findVersionId?.({ path, version, mayBeLoaded });
     const versionId = search && (await new Scope(`read ${path}`, [signal]).last(search));
-    return versionId === undefined ? this.#rethrow(thrown, range) : { ...range, versionId };
+    if (versionId === undefined) throw refusal;
+    return { ...range, versionId };
   }
 
   /** Tells a replaced object from a deleted one, where the store's refusal does not. */

@@ -1,7 +1,11 @@
 /**
  * Finds the id under which a bucket with versioning keeps a replaced or deleted version of an object. The
- * bucket is asked only after it has refused a version that a snapshot has, so other reads and loads need
- * neither further requests nor further rights. The request by id still has the condition on the ETag.
+ * bucket is asked only after it has refused a version that a snapshot has, or the version on which an
+ * overwritten loaded file stays. So other reads and loads need neither further requests nor further rights.
+ * The request by id still has the condition on the ETag.
+ *
+ * A bucket that has shown no versions for many files in a row is searched only now and then, except for
+ * snapshots. One file proves nothing: it may be older than the versioning, or outside the granted prefixes.
  */
 import { SharedResults } from '../../base/collections/shared-results.ts';
 import { errorFields, toRingloadError } from '../../base/errors.ts';
@@ -13,6 +17,10 @@ import { TokenChain, type StorePage } from './listing-order.ts';
 /** So long the segments of a file share one listing of its versions. */
 const ID_KEPT_MS = 60_000;
 const ID_MAX_COUNT = 4096;
+/** After so many searches without any version id, there is only one in each `ID_KEPT_MS`. */
+const BARREN_MAX_COUNT = 16;
+/** The id of an object that S3 has stored without versioning. */
+const NO_ID = 'null';
 
 type FileVersion = Pick<UfsObject, 'path' | 'version'>;
 
@@ -22,8 +30,13 @@ export type ListedVersion = FileVersion & { readonly id: string | undefined };
 /** A page of the versions of all objects whose paths begin with this one, in the order of paths. */
 type ListVersions = (path: string, token: string | undefined) => Promise<StorePage<ListedVersion>>;
 
-/** Undefined: no snapshot has the version, or the bucket does not give it. @throws ufs_* that may pass */
-export type FindVersionId = StoreFunction<FileVersion, string | undefined>;
+interface RefusedVersion extends FileVersion {
+  /** False: only a snapshot is a reason to search. */
+  readonly mayBeLoaded: boolean;
+}
+
+/** Undefined: the cluster does not keep the version, or the bucket does not give it. @throws ufs_* that may pass */
+export type FindVersionId = StoreFunction<RefusedVersion, string | undefined>;
 
 export function versionIdFinder(
   dependencies: UnderStoreDependencies,
@@ -31,32 +44,51 @@ export function versionIdFinder(
 ): FindVersionId {
   const { clock, logger, loaded } = dependencies;
   const ids = new SharedResults<string | undefined>(clock, ID_MAX_COUNT);
-  return onMainThread(dependencies, 'version-id', async ({ path, version }: FileVersion) => {
-    if (!(await loaded?.isInSnapshot(path, version))) return undefined;
-    return ids.get(`${version}\0${path}`, ID_KEPT_MS, () =>
-      search(list, { path, version }).catch((thrown: unknown) => {
-        const { code } = toRingloadError(thrown);
-        if ((code === 'ufs_unavailable' || code === 'ufs_throttled') && !isUnable(thrown))
-          throw thrown;
-        logger.warn('cannot list the versions of a file of a snapshot', {
-          path,
-          ...errorFields(thrown),
-        });
-        return undefined;
-      }),
-    );
+  let [barrenCount, searchedMs] = [0, -Infinity];
+  const isWorthSearching = (): boolean =>
+    barrenCount < BARREN_MAX_COUNT || clock.nowMs() - searchedMs >= ID_KEPT_MS;
+  const find = async (file: FileVersion): Promise<string | undefined> => {
+    const found = await search(list, file).catch((thrown: unknown) => {
+      if (mayPass(thrown)) throw thrown;
+      logger.warn('cannot list the versions of a file', {
+        path: file.path,
+        ...errorFields(thrown),
+      });
+      return undefined;
+    });
+    searchedMs = clock.nowMs();
+    barrenCount = found?.hasVersions ? 0 : barrenCount + 1;
+    return found?.id;
+  };
+  return onMainThread(dependencies, 'version-id', async (file: RefusedVersion) => {
+    const { path, version, mayBeLoaded } = file;
+    const isWanted =
+      (await loaded?.isInSnapshot(path, version)) === true ||
+      (mayBeLoaded && isWorthSearching() && (await loaded?.staysOn(path, version)));
+    return isWanted ? ids.get(`${version}\0${path}`, ID_KEPT_MS, () => find(file)) : undefined;
   });
+}
+
+/** Whether the failure says nothing about the versions that the store gives. */
+export function mayPass(thrown: unknown): boolean {
+  const { code } = toRingloadError(thrown);
+  return (
+    ['ufs_unavailable', 'ufs_throttled', 'overloaded', 'cancelled'].includes(code) &&
+    !isUnable(thrown)
+  );
 }
 
 async function search(
   list: ListVersions,
   { path, version }: FileVersion,
-): Promise<string | undefined> {
-  for (let chain = new TokenChain(); ;) {
+): Promise<{ readonly id: string | undefined; readonly hasVersions: boolean }> {
+  for (let chain = new TokenChain(), hasVersions = false; ;) {
     const page = await list(path, chain.token);
+    hasVersions ||= page.entries.some(({ id = NO_ID }) => id !== NO_ID);
     const own = page.entries.filter((entry) => entry.path === path);
     const id = own.find((entry) => entry.version === version && entry.id !== undefined)?.id;
-    if (id !== undefined || page.isLast || own.length < page.entries.length) return id;
+    if (id !== undefined || page.isLast || own.length < page.entries.length)
+      return { id, hasVersions };
     chain = chain.follow(path, page);
   }
 }

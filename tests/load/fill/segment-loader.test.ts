@@ -70,6 +70,21 @@ test('segment loader: a load that joins the fill of a reader makes room that the
   t.like(await load, { filled: true, own: true });
 });
 
+test('segment loader: a load notices a replaced version, and a reader that has joined it still gets that version', async (t) => {
+  const { loader, plane } = parts();
+  const gate = new Gate();
+  plane.before = async (source) => {
+    await gate.opened;
+    if (source.kind === 'ufs' && !source.range.mayBeReplaced) throw fault('ufs_changed');
+  };
+  const load = loader.load(requestOf({ job: jobId('job') }), fresh());
+  const read = loader.load(requestOf(), fresh());
+  await settle();
+  gate.open();
+  await t.throwsAsync(load, { code: 'ufs_changed' });
+  t.like(await read, { filled: true, own: true });
+});
+
 test('segment loader: a fill that ends between look-up and start is not repeated', async (t) => {
   const { loader, plane, cache } = parts();
   const lookup = cache.lookup.bind(cache);

@@ -289,6 +289,7 @@ test('hub: what a branch has replaced or deleted is read at the loaded commit, w
   const commit = hub.commit('org/model', FILES);
   const loaded = {
     isInSnapshot: () => Promise.resolve(false),
+    staysOn: () => Promise.resolve(false),
     commitsOf: () => ['0'.repeat(40), commit],
   };
   const store = new HubUnderStore(

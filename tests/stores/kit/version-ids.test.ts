@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
-import test from 'ava';
+import test, { type ExecutionContext } from 'ava';
 import { openUnderStore } from '../../../src/stores/kit/open-stores.ts';
-import { ufsDependencies } from '../../support/ufs-dependencies.ts';
+import { systemClock, ufsDependencies } from '../../support/ufs-dependencies.ts';
 
 const ID = '2026-01-01T00:00:00.1+/Z';
 
@@ -14,6 +14,9 @@ const KINDS = [
     mount: 's3://bucket',
     suffix: '',
     idName: 'versionId',
+    deletedStatus: 404,
+    archivedStatus: 403,
+    plain: '<Version><Key>g</Key><VersionId>null</VersionId><ETag>"new"</ETag></Version>',
     markerName: 'version-id-marker',
     entry: (key: string, etag: string, id: string) =>
       `<Version><Key>${key}</Key><VersionId>${id}</VersionId><ETag>"${etag}"</ETag></Version>`,
@@ -24,6 +27,9 @@ const KINDS = [
     mount: 'az://account/container',
     suffix: '-1',
     idName: 'versionid',
+    deletedStatus: 412,
+    archivedStatus: 409,
+    plain: '<Blob><Name>g</Name><Properties><Etag>new</Etag></Properties></Blob>',
     markerName: 'marker',
     entry: (key: string, etag: string, id: string) =>
       `<Blob><Name>${key}</Name><VersionId>${id}</VersionId><Properties><Etag>${etag}</Etag></Properties></Blob>`,
@@ -32,51 +38,96 @@ const KINDS = [
   },
 ];
 
-for (const { mount, suffix, idName, markerName, entry, page } of KINDS) {
-  test(`version ids: ${mount} is searched once, and only for what a snapshot has`, async (t) => {
-    let [listCount, listStatus, isInSnapshot] = [0, 200, false];
-    const server = createServer(({ url = '', method }, response) => {
-      const query = new URL(url, 'http://store').searchParams;
-      if (query.has('prefix')) {
-        listCount++;
-        const later = page(entry('f', 'old', ID) + entry('f2', 'foreign', ID), 'third');
-        response
-          .writeHead(listStatus)
-          .end(
-            query.get(markerName) === 'second'
-              ? later
-              : page(entry('f', 'new', 'newest'), 'second'),
-          );
-      } else if (method === 'HEAD')
-        response.writeHead(200, { etag: '"new"', 'content-length': 3 }).end();
-      else if (query.get(idName) === ID)
-        response.writeHead(200, { etag: '"old"', 'content-length': 3 }).end('old');
-      else response.writeHead(412).end();
-    }).listen(0, '127.0.0.1');
-    await once(server, 'listening');
-    const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-    const loaded = { isInSnapshot: () => Promise.resolve(isInSnapshot), commitsOf: () => [] };
-    const store = await openUnderStore(
-      { path: mount, endpoint, credentials: { kind: 'anonymous' }, limits: { retryMaxCount: 0 } },
-      { ...ufsDependencies(), loaded },
-    );
-    t.teardown(async () => {
-      await store.close();
-      server.close();
-    });
-    const range = { path: `${mount}/f`, sizeBytes: 3, offset: 0, length: 3 };
-    const read = (etag: string) =>
-      text(store.readRange({ ...range, version: etag + suffix }, new AbortController().signal));
+const CHANGED = { code: 'ufs_changed' };
 
-    await t.throwsAsync(read('old'), { code: 'ufs_changed' });
-    t.is(listCount, 0);
-    isInSnapshot = true;
-    t.deepEqual([await read('old'), await read('old'), listCount], ['old', 'old', 2]);
-    await t.throwsAsync(read('foreign'), { code: 'ufs_changed' });
-    t.is(listCount, 4, 'the search ends at the next key');
-    for (listStatus of [403, 501])
-      await t.throwsAsync(read(`v${listStatus}`), { code: 'ufs_changed' });
-    listStatus = 500;
+/** A store whose file `f` has the versions `old` and `new`. The test changes the returned facts. */
+async function openBucket(t: ExecutionContext, kind: (typeof KINDS)[number]) {
+  const { mount, suffix, idName, markerName, entry, page, plain, deletedStatus } = kind;
+  const facts = {
+    ...{ listCount: 0, listStatus: 200, byIdStatus: 200, nowMs: 0 },
+    ...{ isInSnapshot: false, isLoaded: false, isDeleted: false, hasVersions: true },
+  };
+  const server = createServer(({ url = '', method }, response) => {
+    const query = new URL(url, 'http://store').searchParams;
+    if (query.has('prefix')) {
+      facts.listCount++;
+      const first = page(facts.hasVersions ? entry('f', 'new', 'newest') : plain, 'second');
+      const later = page(entry('f', 'old', ID) + entry('f2', 'foreign', ID), 'third');
+      response.writeHead(facts.listStatus).end(query.get(markerName) === 'second' ? later : first);
+    } else if (method === 'HEAD')
+      response.writeHead(facts.isDeleted ? 404 : 200, { etag: '"new"', 'content-length': 3 }).end();
+    else if (query.get(idName) === ID)
+      response.writeHead(facts.byIdStatus, { etag: '"old"', 'content-length': 3 }).end('old');
+    else response.writeHead(facts.isDeleted ? deletedStatus : 412).end();
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const loaded = {
+    isInSnapshot: () => Promise.resolve(facts.isInSnapshot),
+    staysOn: () => Promise.resolve(facts.isLoaded),
+    commitsOf: () => [],
+  };
+  const store = await openUnderStore(
+    { path: mount, endpoint, credentials: { kind: 'anonymous' }, limits: { retryMaxCount: 0 } },
+    { ...ufsDependencies({}, { ...systemClock, nowMs: () => facts.nowMs }), loaded },
+  );
+  t.teardown(async () => {
+    await store.close();
+    server.close();
+  });
+  const range = { path: `${mount}/f`, sizeBytes: 3, offset: 0, length: 3 };
+  const { signal } = new AbortController();
+  const read = (etag: string, mayBeReplaced = true): Promise<string> =>
+    text(store.readRange({ ...range, version: etag + suffix, mayBeReplaced }, signal));
+  return { facts, read };
+}
+
+for (const kind of KINDS) {
+  test(`version ids: ${kind.mount} is searched once for what a snapshot has`, async (t) => {
+    const { facts, read } = await openBucket(t, kind);
+    await t.throwsAsync(read('old'), CHANGED);
+    t.is(facts.listCount, 0);
+    facts.isInSnapshot = true;
+    t.deepEqual([await read('old'), await read('old', false), facts.listCount], ['old', 'old', 2]);
+    await t.throwsAsync(read('foreign'), CHANGED);
+    t.is(facts.listCount, 4, 'the search ends at the next key');
+    for (facts.listStatus of [400, 403, 501])
+      await t.throwsAsync(read(`v${facts.listStatus}`), CHANGED);
+    facts.listStatus = 500;
     await t.throwsAsync(read('other'), { code: 'ufs_unavailable' });
+    facts.isDeleted = true;
+    t.is(await read('old'), 'old');
+  });
+
+  test(`version ids: ${kind.mount} gives readers a loaded version, unless it is deleted or refused`, async (t) => {
+    const { facts, read } = await openBucket(t, kind);
+    facts.isLoaded = true;
+    t.is(await read('old'), 'old');
+    await t.throwsAsync(read('old', false), CHANGED);
+    for (facts.byIdStatus of [400, 403, 404, kind.archivedStatus, 501])
+      await t.throwsAsync(read('old'), CHANGED);
+    facts.byIdStatus = 500;
+    await t.throwsAsync(read('old'), { code: 'ufs_unavailable' });
+    facts.isDeleted = true;
+    await t.throwsAsync(read('old'), { code: 'ufs_not_found' });
+  });
+
+  test(`version ids: ${kind.mount} is hardly searched while it shows no versions`, async (t) => {
+    for (const barren of [{ hasVersions: false }, { listStatus: 403 }]) {
+      const { facts, read } = await openBucket(t, kind);
+      Object.assign(facts, barren, { isLoaded: true });
+      for (let at = 0; at < 20; at++) await t.throwsAsync(read(`v${at}`), CHANGED);
+      t.is(facts.listCount, 16);
+      facts.isInSnapshot = true;
+      await t.throwsAsync(read('of-snapshot'), CHANGED);
+      t.is(facts.listCount, 17);
+      Object.assign(facts, {
+        isInSnapshot: false,
+        hasVersions: true,
+        listStatus: 200,
+        nowMs: 60_000,
+      });
+      t.deepEqual([await read('old'), await read('old')], ['old', 'old']);
+    }
   });
 }

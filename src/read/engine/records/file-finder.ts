@@ -367,7 +367,7 @@ export abstract class FileFinder {
   }
 
   /** The version on which the cluster keeps a file, whatever the store has. Undefined: it follows the store. */
-  protected async keptRecordOf(path: string): Promise<FoundFile | undefined> {
+  async keptRecordOf(path: string): Promise<FoundFile | undefined> {
     if (!this.mayTrustCaches(path)) return undefined;
     const { record } = await this.#records.find(path);
     const decision = this.decisionOf(path, record, { mayLackWrites: false, snapshot: undefined });
