@@ -6,6 +6,7 @@
  */
 import { RingloadError, toWireError, type ErrorCode } from '../../base/errors.ts';
 import { epoch, type ClusterId, type Epoch, type JobId, type PeerId } from '../../base/ids.ts';
+import { meantAmong } from '../../base/model/meant-job.ts';
 import type { PathRule } from '../../base/model/path-rule.ts';
 import type { PlacementKind } from '../../base/model/placement.ts';
 import { LOADS_FORMAT, NO_CHANGES, type ChangeLog } from './records/changes.ts';
@@ -15,7 +16,7 @@ import type { FreeRecord } from './records/frees.ts';
 import {
   isMeant,
   isSameLoad,
-  meantAmong,
+  isActiveState,
   type JobRef,
   type JobRecord,
   type RecordedSpec,
@@ -115,7 +116,7 @@ function newestWhere(
   state: ClusterState,
   matches: (job: JobRecord) => boolean,
 ): JobRecord | undefined {
-  return meantAmong([...state.jobs.values()].filter(matches));
+  return meantAmong([...state.jobs.values()].filter(matches), isActiveState);
 }
 
 /** Whether the job is one of the last two of a schedule. These take no room in the history of jobs. */

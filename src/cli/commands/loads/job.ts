@@ -4,8 +4,13 @@
  */
 import { invalidArgument, RingloadError } from '../../../base/errors.ts';
 import { isUuid } from '../../../base/ids.ts';
-import { meantAmong } from '../../../cluster/state/records/job-record.ts';
-import { JOB_STATES, type JobState, type JobStatus } from '../../../load/job/report/job-status.ts';
+import { meantAmong } from '../../../base/model/meant-job.ts';
+import {
+  isActive,
+  JOB_STATES,
+  type JobState,
+  type JobStatus,
+} from '../../../load/job/report/job-status.ts';
 import type {
   CopySums,
   Difference,
@@ -113,7 +118,7 @@ export async function findJob(client: RingloadClient, name: string): Promise<Job
   const mayBePath = name.includes('/');
   const path = withoutSlash(name);
   for (const filter of [...(mayBePath ? [{ path }, { index: path }] : []), { alias: name }]) {
-    const job = meantAmong((await client.jobs(filter)).toReversed());
+    const job = meantAmong((await client.jobs(filter)).toReversed(), isActive);
     // A list leaves out the failed files and the peers.
     if (job) return client.job(job.id);
   }

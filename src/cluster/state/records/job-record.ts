@@ -332,16 +332,6 @@ export function isMeant(ref: Exclude<JobRef, { readonly id: JobId }>, spec: Reco
   return paths !== undefined && isSameList(ref.paths, paths);
 }
 
-/**
- * Of the jobs with one name, the active one, because a retry may have started an older job again. Else the newest.
- * @param jobs the oldest first
- */
-export function meantAmong<Job extends Pick<JobRecord, 'state'>>(
-  jobs: readonly Job[],
-): Job | undefined {
-  return jobs.find(({ state }) => isActiveState(state)) ?? jobs.at(-1);
-}
-
 function isSameList(left: readonly string[], right: readonly string[]): boolean {
   return left.length === right.length && left.every((path, at) => path === right[at]);
 }
