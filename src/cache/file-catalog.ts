@@ -153,7 +153,18 @@ export interface ScanRequest {
   readonly heldBy?: JobId;
 }
 
+/** A repair can lose records, and so bring back those that they had replaced. */
+export interface CatalogRepairs {
+  /** Grows with each repair, and stays above 0 across restarts until {@link markChecked}. */
+  readonly uncheckedCount: number;
+  /** Called before the repaired catalogue is read. */
+  onRepair: () => void;
+  markChecked(): void;
+}
+
 export interface FileCatalog {
+  /** Absent: it is never repaired. */
+  readonly repairs?: CatalogRepairs;
   /** Grows when records are found to be lost, or may be, while it is open. Absent: none can. */
   readonly damageCount?: number | undefined;
   /** Sets the listener for the records that a change has deleted, or replaced by other content. */

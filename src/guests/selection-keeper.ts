@@ -10,7 +10,7 @@ import { StopController, type StopSignal } from '../base/stop-signal.ts';
 import type { Call } from '../base/calls/peer-call.ts';
 import { backoff, within, type Clock } from '../base/clock.ts';
 import { errorFields, RingloadError, toRingloadError } from '../base/errors.ts';
-import type { JobId } from '../base/ids.ts';
+import type { JobId, PeerId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
 import { formatSize } from '../base/units.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
@@ -22,10 +22,11 @@ import type { RingCopies } from './ring-copies.ts';
 import { SelectionWalk, type SelectionWalkOptions, type WalkTally } from './selection-walk.ts';
 import { touches } from '../cluster/state/records/loaded-paths.ts';
 import { spaceOfPass } from '../cluster/state/records/snapshot-record.ts';
-import type { FollowedState, GuestMark, GuestMarks } from '../versions/loads/guest-marks.ts';
+import type { FollowedState, GuestMarks } from '../versions/loads/guest-marks.ts';
 import { isCorrupt } from '../cache/file-catalog.ts';
 import type { ChangesInForce } from '../versions/changes-in-force.ts';
-import type { RecordChecker } from '../versions/checks/record-checker.ts';
+import type { Check, RecordChecker } from '../versions/checks/record-checker.ts';
+import type { RepairedCatalog } from '../versions/checks/repaired-catalog.ts';
 import type { KeptNames } from './kept-names.ts';
 import {
   SelectedFiles,
@@ -49,6 +50,8 @@ type FillState =
   | { readonly state: 'incomplete'; readonly reason: string };
 
 export interface SelectionKeeperOptions extends SelectionWalkOptions, SelectedFilesOptions {
+  readonly self: PeerId;
+  readonly repaired: RepairedCatalog;
   readonly checker: RecordChecker;
   readonly marks: GuestMarks;
   readonly names: KeptNames;
@@ -100,6 +103,7 @@ export class SelectionKeeper {
       before = next;
     });
     marks.onMark = ({ paths }) => this.#changed(state.current, paths);
+    options.repaired.onDue(() => this.#walkAgain());
     fillCall.handle(async ({ jobId, run, pass, index = 0 }) => {
       const fill = state.lastEntry < index ? undefined : this.#fillOf(jobId, run, pass);
       if (!fill) return { state: 'copying' };
@@ -239,9 +243,7 @@ export class SelectionKeeper {
     const { marks, names, logger } = this.#options;
     await carryOutFrees(this.#options);
     await names.dropRemovedSnapshots();
-    const failures: unknown[] = [];
-    for (const mark of marks.progress.marks.filter((each) => !marks.isOpen(each)))
-      await this.#check(mark).catch((thrown: unknown) => failures.push(thrown));
+    const failures = await this.#checkMarks();
     const isChecked = failures.length === 0;
     signal.throwIfAborted();
     if (!isChecked)
@@ -259,16 +261,38 @@ export class SelectionKeeper {
     return isChecked && !this.#isWalkDue && !marks.progress.hasUnknownBytes;
   }
 
-  /** Ends the mark. @throws when a member or the store fails */
-  async #check(mark: GuestMark): Promise<void> {
-    const { checker, marks, names, changes, ring, progress } = this.#options;
-    await checker.run({
-      cause: mark.cause,
-      roots: mark.paths,
-      marksOver: () => [mark],
+  /** Ends the marks that can be checked. @returns why the others stay */
+  async #checkMarks(): Promise<unknown[]> {
+    const { self, marks, changes, repaired } = this.#options;
+    const failures: unknown[] = [];
+    const fail = (thrown: unknown): number => failures.push(thrown);
+    for (const mark of marks.progress.marks.filter((each) => !marks.isOpen(each))) {
+      const over: Check['marksOver'] = (record) =>
+        changes.loadMarks.names(mark, record) ? [mark] : [];
+      await this.#check(mark.cause, mark.paths, over).then(() => marks.end(mark), fail);
+    }
+    const checking = repaired.check((table) => {
+      const roots = table.marks.flatMap(({ paths }) => paths);
+      return this.#check('pass', roots, (record) => table.over(self, record));
+    });
+    await checking.catch(fail);
+    return failures;
+  }
+
+  /** @throws when a member or the store fails */
+  #check(
+    cause: Check['cause'],
+    roots: readonly string[],
+    marksOver: Check['marksOver'],
+  ): Promise<void> {
+    const { checker, names, ring, progress } = this.#options;
+    return checker.run({
+      cause,
+      roots,
+      marksOver,
       async *pagesBelow(root) {
         for await (const page of names.below(root))
-          yield page.filter((record) => !record.space && changes.loadMarks.names(mark, record));
+          yield page.filter((record) => !record.space && marksOver(record).length > 0);
       },
       async settle({ taken, going }, isHeldUp) {
         const sound = taken.filter((record) => !isCorrupt(record));
@@ -277,7 +301,6 @@ export class SelectionKeeper {
         if (!isHeldUp) progress.stepped();
       },
     });
-    marks.end(mark);
   }
 
   async #walkAll(signal: StopSignal): Promise<boolean> {

@@ -60,8 +60,8 @@ export interface Unordered {
 
 export class ChangesInForce {
   unordered: Unordered = { changed: new Map(), open: new Set() };
-  /** See `loads/guest-marks.ts`. */
-  isBehindAtGuest: (record: FileRecord) => boolean = () => false;
+  /** By the marks that only this peer has: see `loads/guest-marks.ts` and `checks/repaired-catalog.ts`. */
+  readonly ownDoubts: ((record: FileRecord) => boolean)[] = [];
   readonly #self: PeerId;
   readonly #source: Source;
   readonly #listeners = new Set<(news: ChangeNotice) => void>();
@@ -106,7 +106,7 @@ export class ChangesInForce {
 
   /** Whether a load that this peer has missed puts its own record in doubt. */
   isBehind(record: FileRecord): boolean {
-    return this.loadMarks.isBehind(this.#self, record) || this.isBehindAtGuest(record);
+    return this.loadMarks.isBehind(this.#self, record) || this.ownDoubts.some((it) => it(record));
   }
 
   /** A record that is in force after these marks, with a number that says so. Doubt from a write stays. */

@@ -42,18 +42,11 @@ export class RecordSweep {
   #running: Promise<void> | undefined;
 
   constructor(options: RecordSweepOptions) {
-    const { catalog, changes, save, logger } = options;
+    const { catalog, changes } = options;
     this.#options = options;
     const { last } = changes.log;
     // After a power cut the log may be applied less far than before, and would let old records in.
-    if (catalog.swept > last) {
-      catalog.swept = last;
-      catalog
-        .alone(() => save(last))
-        .catch((thrown: unknown) => {
-          logger.warn('the number of swept changes is not stored', errorFields(thrown));
-        });
-    }
+    if (catalog.swept > last) this.#goBackTo(last);
     this.#saved = catalog.swept;
     this.#take(changes.since(catalog.swept));
     changes.onChange((news) => {
@@ -61,9 +54,26 @@ export class RecordSweep {
     });
   }
 
+  /** The catalogue may have records again that were swept. */
+  restart(): void {
+    this.#waiting.length = 0;
+    this.#goBackTo(0);
+    this.#take(this.#options.changes.since(0));
+  }
+
   async close(): Promise<void> {
     this.#closed.abort();
     await this.#running;
+  }
+
+  #goBackTo(number: number): void {
+    const { catalog, save, logger } = this.#options;
+    this.#saved = catalog.swept = number;
+    catalog
+      .alone(() => save(number))
+      .catch((thrown: unknown) => {
+        logger.warn('the number of swept changes is not stored', errorFields(thrown));
+      });
   }
 
   #take({ files, marks }: LaterChanges): void {
@@ -82,6 +92,8 @@ export class RecordSweep {
         await catalog.settled();
         await this.#sweepFiles(taken.flatMap(({ files }) => files));
         await this.#sweepMarks(taken.flatMap(({ marks }) => marks));
+        const isRestarted = this.#waiting[0] !== taken[0];
+        if (isRestarted) continue;
         catalog.swept = taken.at(-1)?.last ?? catalog.swept;
         this.#waiting.splice(0, taken.length);
         if (catalog.swept - this.#saved < UNSAVED_MAX_COUNT) continue;

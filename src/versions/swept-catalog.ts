@@ -114,7 +114,7 @@ export class SweptCatalog implements FileCatalog {
       return { ...record, isDoubted: true };
     if (!changes.doubts(record)) return record;
     if (record.isDoubted ?? changes.doubtsTarget(record)) this.#report(record);
-    else if (changes.numberOf(record.path, record.isGuestCopy) <= swept)
+    else if (changes.numberOf(record.path, record.isGuestCopy) <= Math.min(swept, this.swept))
       return { ...record, afterChange: swept };
     return { ...record, isDoubted: true };
   }

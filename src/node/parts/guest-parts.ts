@@ -34,7 +34,7 @@ interface Context {
   readonly cluster: ClusterParts;
   readonly order: Pick<
     ChangeParts,
-    'checker' | 'catalog' | 'guestNames' | 'laterWrites' | 'currency'
+    'checker' | 'repaired' | 'catalog' | 'guestNames' | 'laterWrites' | 'currency'
   >;
   readonly readLink: ReadLink;
   readonly regionSizeBytes: number;
@@ -117,7 +117,9 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     compileFilters,
     fillCall: guests.calls.fill,
     listRecords: (request) => files().listRecords(request),
+    self: cluster.self,
     checker: context.order.checker,
+    repaired: context.order.repaired,
     mounts: () => stores.mounts,
     roomBytes: (isHere) =>
       roomOf(isHere ? cache.configuredBytes : cache.usage().capacityBytes, context.regionSizeBytes),

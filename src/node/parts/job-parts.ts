@@ -79,7 +79,7 @@ interface Context {
   readonly isPublished?: (path: string) => Promise<boolean>;
   /** Absent: the job of a schedule lists all of the store for a snapshot. */
   readonly snapshotFiles?: SnapshotFiles;
-  readonly order: Pick<ChangeParts, 'writes' | 'steps' | 'catalog' | 'checker'>;
+  readonly order: Pick<ChangeParts, 'writes' | 'steps' | 'catalog' | 'checker' | 'repaired'>;
   /** Absent: the peers are not asked for their room. */
   readonly rooms?: Rooms;
   readonly config: Pick<RingloadConfig, 'liveness' | 'raft' | 'load'>;

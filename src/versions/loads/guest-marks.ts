@@ -26,6 +26,7 @@ import {
   type PathRecord,
 } from '../../cluster/state/records/loaded-paths.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
+import { scopeOfRun } from './mark-table.ts';
 
 /** Of one cause. More are merged. */
 const MARK_MAX_COUNT = 128;
@@ -83,7 +84,7 @@ export class GuestMarks {
       lastFree: before.lastFree,
       hasUnknownBytes: true,
     };
-    changes.isBehindAtGuest = (record) => this.over(record).some(({ cause }) => cause !== 'run');
+    changes.ownDoubts.push((record) => this.over(record).some(({ cause }) => cause !== 'run'));
     this.#markUnnumbered();
     state.onChange((next, { isSnapshot }) => {
       if (isSnapshot) this.#markGap(before);
@@ -161,9 +162,7 @@ export class GuestMarks {
       [run.jobId, run.number, run.state, run.fileCount].join();
     const known = new Set(loadedPathsOf(before).map(keyOf));
     for (const run of loadedPathsOf(state).filter((each) => !known.has(keyOf(each)))) {
-      const spec = run.isScattered ? undefined : state.jobs.get(run.jobId)?.spec;
-      const rules = spec ? rulesOfMark(spec) : { ...ANY_FILE, filters: run.filters ?? {} };
-      this.#add({ cause: run.state === 'SUCCEEDED' ? 'pass' : 'run', paths: run.paths, ...rules });
+      this.#add({ cause: run.state === 'SUCCEEDED' ? 'pass' : 'run', ...scopeOfRun(state, run) });
     }
     this.#marked.clear();
     for (const job of [...state.jobs.values()].filter(isActive)) this.#add(markOf(job, 'run'));

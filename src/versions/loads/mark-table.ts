@@ -6,7 +6,12 @@
 import { groupBy } from '../../base/collections/group-by.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
-import type { LoadFilters, LoadMark } from '../../cluster/state/records/load-marks.ts';
+import type { LoadedState, PathRecord } from '../../cluster/state/records/loaded-paths.ts';
+import {
+  rulesOfMark,
+  type LoadFilters,
+  type LoadMark,
+} from '../../cluster/state/records/load-marks.ts';
 import { RootSet } from '../../cluster/state/root-set.ts';
 
 type Filter = (file: Pick<FileRecord, 'path' | 'sizeBytes' | 'mtimeMs'>) => boolean;
@@ -24,6 +29,11 @@ export class MarkTable {
     this.marks = marks;
     this.#byPeer = groupBy(marks, ({ waitsFor }) => waitsFor);
     this.#compile = compile;
+  }
+
+  /** A table of other marks. */
+  with(marks: readonly LoadMark[]): MarkTable {
+    return new MarkTable(marks, this.#compile);
   }
 
   /** The marks that wait for the member, by number. */
@@ -76,6 +86,16 @@ export class MarkTable {
     }
     return known;
   }
+}
+
+/** What a mark says of a run that has ended, whose job may be forgotten. */
+export function scopeOfRun(
+  { jobs }: LoadedState,
+  run: PathRecord,
+): Pick<LoadMark, 'paths' | 'filters' | 'keeps'> {
+  const { paths, filters = {} } = run;
+  const spec = run.isScattered ? undefined : jobs.get(run.jobId)?.spec;
+  return { paths, ...(spec ? rulesOfMark(spec) : { filters, keeps: 'pinned' }) };
 }
 
 function isOver({ paths }: Pick<LoadMark, 'paths'>, path: string): boolean {

@@ -6,11 +6,43 @@ import type {
   HeldRecord,
   RecordInventory,
 } from '../../../src/cache/file-catalog.ts';
+import { nameOf } from '../../../src/cache/file-catalog.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
 import type { Chance } from '../raft/chance.ts';
 import type { Life } from './life.ts';
 
-export class DurableCatalog extends MemoryFileCatalog {}
+const ALL = { root: '', limit: Infinity };
+
+export class DurableCatalog extends MemoryFileCatalog {
+  readonly repairs = {
+    uncheckedCount: 0,
+    onRepair: (): void => undefined,
+    markChecked(): void {
+      this.uncheckedCount = 0;
+    },
+  };
+  #older: Promise<readonly FileRecord[]> = Promise.resolve([]);
+
+  /** What is written from here on lies in a newer table. */
+  beginTable(): void {
+    this.#older = this.scan(ALL);
+  }
+
+  /**
+   * As LevelDB is opened without a damaged table. The newest one uncovers what it had replaced or deleted. A
+   * compacted one had all entries of a range of names.
+   */
+  async loseTable(table: 'newest' | 'compacted', chance: Chance): Promise<void> {
+    this.onReplaced(() => undefined);
+    this.repairs.uncheckedCount++;
+    const names = (await this.scan(ALL)).map(nameOf);
+    const from = table === 'newest' ? 0 : chance.whole(0, names.length >> 1);
+    await this.deleteAll(
+      table === 'newest' ? names : names.slice(from, from + 1 + (names.length >> 1)),
+    );
+    if (table === 'newest') await this.putAll(await this.#older);
+  }
+}
 
 /** One life's way to it: a batch takes a while to become durable, and then is so as a whole. */
 export class SimCatalog implements FileCatalog {
@@ -23,6 +55,10 @@ export class SimCatalog implements FileCatalog {
     this.#durable = durable;
     this.#life = life;
     this.#chance = chance;
+  }
+
+  get repairs(): DurableCatalog['repairs'] {
+    return this.#durable.repairs;
   }
 
   onReplaced(listener: (records: readonly FileRecord[]) => void): void {

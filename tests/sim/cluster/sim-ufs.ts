@@ -94,10 +94,10 @@ export class SimUfs {
     return { ...FAIR_WEATHER, latencyMaxMs: this.#latencyMs };
   }
 
-  put(path: string, bytes: Uint8Array, mtimeMs?: number): Version {
+  put(path: string, bytes: Uint8Array, mtimeMs?: number, etag?: string): Version {
     const atMs = this.#world.time.nowMs;
     this.#end(path);
-    const object = this.#now.put(path, bytes, mtimeMs);
+    const object = this.#now.put(path, bytes, mtimeMs, etag);
     const version = { ...object, bytes, sinceMs: atMs, untilMs: Infinity };
     const known = this.versions.get(path);
     if (known) known.push(version);

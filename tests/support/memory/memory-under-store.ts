@@ -60,8 +60,12 @@ export class MemoryUnderStore implements UnderStore {
   }
 
   /** Stores `bytes` (not copied: do not change them) as a new version. */
-  put(path: string, bytes: Uint8Array, mtimeMs = 0): UfsObject {
-    const version = `v${++this.#versionCount}`;
+  put(
+    path: string,
+    bytes: Uint8Array,
+    mtimeMs = 0,
+    version = `v${++this.#versionCount}`,
+  ): UfsObject {
     const object = { path, sizeBytes: bytes.length, version, mtimeMs, bytes };
     const index = this.#indexAtOrAfter(path);
     this.#objects.splice(index, this.#objects[index]?.path === path ? 1 : 0, object);

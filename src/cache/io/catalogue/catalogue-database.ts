@@ -4,6 +4,7 @@ import type { Logger } from '../../../base/logger.ts';
 import { cacheIoError } from '../regions/disk.ts';
 import { COUNT_KEY, openDatabase } from './catalogue-format.ts';
 import { isCorruption, lockLevel, writeBatch, type Level, type Operation } from './open-level.ts';
+import { RepairNote } from './repair-note.ts';
 
 const REPAIR_INTERVAL_MS = 1_000;
 
@@ -11,6 +12,7 @@ interface Parts {
   readonly directoryPath: string;
   readonly logger: Logger;
   readonly lock: Level;
+  readonly note: RepairNote;
 }
 
 interface Opened {
@@ -41,8 +43,9 @@ export class CatalogueDatabase {
   static async open(directoryPath: string, logger: Logger): Promise<CatalogueDatabase> {
     const lock = await lockLevel(directoryPath);
     try {
-      const opened = await openDatabase(directoryPath, logger);
-      return new CatalogueDatabase({ directoryPath, logger, lock }, opened);
+      const note = new RepairNote(directoryPath);
+      const opened = await openDatabase(directoryPath, logger, note);
+      return new CatalogueDatabase({ directoryPath, logger, lock, note }, opened);
     } catch (error) {
       await lock.close();
       throw error;
@@ -52,6 +55,10 @@ export class CatalogueDatabase {
   /** Another one after each repair, so it is only for use inside {@link attempt}. */
   get level(): Level {
     return this.#opened.level;
+  }
+
+  get repairs(): RepairNote {
+    return this.#parts.note;
   }
 
   get count(): number {
@@ -125,13 +132,13 @@ export class CatalogueDatabase {
   /** Closes the database and opens it again. Repairs it if it is damaged. */
   #repair(): Promise<void> {
     this.#repairing ??= (async () => {
-      const { directoryPath, logger } = this.#parts;
+      const { directoryPath, logger, note } = this.#parts;
       const { reason } = this.#repaired;
       logger.warn('reopening the file catalogue after an error', { reason });
       this.#repaired.atMs = performance.now();
       this.onRepair();
       await this.level.close();
-      this.#opened = await openDatabase(directoryPath, logger);
+      this.#opened = await openDatabase(directoryPath, logger, note);
       this.#mustRepair = false;
     })()
       .catch((error: unknown) => {

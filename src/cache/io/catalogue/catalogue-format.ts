@@ -12,6 +12,7 @@ import { hexOfWord } from '../../digest.ts';
 import { endOfPrefix, withHolder, type FileRecord, type HeldRecord } from '../../file-catalog.ts';
 import { cacheIoError } from '../regions/disk.ts';
 import { openLevel, type Level } from './open-level.ts';
+import type { RepairNote } from './repair-note.ts';
 
 /** In front of the path in the key of a file. */
 export const FILE = 'f';
@@ -63,8 +64,9 @@ export function recordOf(entry: Entry): FileRecord {
 export async function openDatabase(
   directoryPath: string,
   logger: Logger,
+  note: RepairNote,
 ): Promise<{ level: Level; count: number }> {
-  const { level, isRepaired } = await openLevel(directoryPath, logger);
+  const { level, isRepaired } = await openLevel(directoryPath, logger, note);
   try {
     await checkFormat(level, directoryPath);
     if (isRepaired) return { level, count: await recount(level) };

@@ -16,6 +16,7 @@ import {
   endOfPrefix,
   isSameContent,
   nameOf,
+  type CatalogRepairs,
   type FileCatalog,
   type FileRecord,
   type HeldRecord,
@@ -69,6 +70,7 @@ export interface CatalogListeners {
 
 export class LevelFileCatalog implements FileCatalog {
   damageCount = 0;
+  readonly repairs: CatalogRepairs;
   #onReplaced: (records: readonly FileRecord[]) => void = () => undefined;
   readonly #database: CatalogueDatabase;
   readonly #logger: Logger;
@@ -82,6 +84,7 @@ export class LevelFileCatalog implements FileCatalog {
 
   private constructor(database: CatalogueDatabase, logger: Logger, listeners?: CatalogListeners) {
     this.#database = database;
+    this.repairs = database.repairs;
     this.#logger = logger;
     this.#listeners = listeners;
     database.onRepair = () => {

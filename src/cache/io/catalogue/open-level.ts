@@ -10,6 +10,7 @@ import { RingloadError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { cacheIoError } from '../regions/disk.ts';
 import { damageOfTable } from './level-table-check.ts';
+import type { RepairNote } from './repair-note.ts';
 
 export type Level = ClassicLevel;
 
@@ -52,8 +53,9 @@ export async function lockLevel(directoryPath: string, what = 'file catalog'): P
 export async function openLevel(
   directoryPath: string,
   logger: Logger,
+  note: RepairNote,
 ): Promise<{ readonly level: Level; readonly isRepaired: boolean }> {
-  let reason = await setDamagedTablesAside(directoryPath, logger);
+  let reason = await setDamagedTablesAside(directoryPath, logger, note);
   // Create this object only after the check of the tables. `new ClassicLevel` starts to open the
   // database by itself, and LevelDB then deletes and replaces tables. If that happened during the
   // check, a table that the check has listed could be gone when it is read, and the peer would not
@@ -72,6 +74,7 @@ export async function openLevel(
   }
   logger.warn('repairing the file catalogue: files it lost count as not loaded', { reason });
   try {
+    await note.write();
     await ClassicLevel.repair(directoryPath);
     const repaired = newLevel(directoryPath);
     await repaired.open();
@@ -93,6 +96,7 @@ function newLevel(directoryPath: string): Level {
 async function setDamagedTablesAside(
   directoryPath: string,
   logger: Logger,
+  note: RepairNote,
 ): Promise<string | undefined> {
   let reason: string | undefined;
   try {
@@ -103,6 +107,7 @@ async function setDamagedTablesAside(
       if (damage === undefined) continue;
       reason = `${file}: ${damage}`;
       logger.error('a table of the file catalogue is damaged', { file, reason: damage });
+      await note.write();
       await mkdir(join(directoryPath, LOST_FOLDER), { recursive: true });
       await rename(file, join(directoryPath, LOST_FOLDER, name));
     }

@@ -16,6 +16,7 @@ import { LeaseGrants } from '../../../versions/leases/lease-grants.ts';
 import { ReadLease, type ReadLeaseOptions } from '../../../versions/leases/read-lease.ts';
 import { FlaggedRecords } from '../../../versions/checks/flagged-records.ts';
 import { RecordChecker } from '../../../versions/checks/record-checker.ts';
+import { RepairedCatalog } from '../../../versions/checks/repaired-catalog.ts';
 import { jobOrderOf } from '../caches/repair-parts.ts';
 import { RecordSweep } from '../../../versions/record-sweep.ts';
 import { SnapshotWrites } from '../../../write/changes/snapshot-writes.ts';
@@ -67,6 +68,7 @@ export interface ChangeParts {
   /** All other parts have to use it in place of the catalogue that was given. */
   readonly catalog: SweptCatalog;
   readonly checker: RecordChecker;
+  readonly repaired: RepairedCatalog;
   /** Undefined on a member. */
   readonly guestNames: KeptNames | undefined;
   readonly lease: ReadLease;
@@ -122,7 +124,7 @@ export function openChangeParts(context: Context): ChangeParts {
   const checker = new RecordChecker({ ...parts, stores, placement, jobOrder });
   closer.own('checks of records', checker);
   closer.own('flagged records', new FlaggedRecords({ ...parts, checker }));
-  closer.own('sweep of records', new RecordSweep({ ...parts, ...files.swept }));
+  const sweep = closer.own('sweep of records', new RecordSweep({ ...parts, ...files.swept }));
   const { queue, writes } = openWrites(context, parts, { lease, currency });
   const steps = openSteps({
     state: () => state.current,
@@ -137,6 +139,7 @@ export function openChangeParts(context: Context): ChangeParts {
   return {
     catalog,
     checker,
+    repaired: new RepairedCatalog({ ...cluster, repairs: local.catalog.repairs, sweep }),
     guestNames: marks && new KeptNames({ catalog, marks, state }),
     lease,
     currency,

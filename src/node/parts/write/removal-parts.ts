@@ -29,7 +29,7 @@ interface Context {
   readonly local: Pick<LocalParts, 'clock' | 'identity' | 'cache' | 'catalog' | 'stores'>;
   readonly cluster: ClusterParts;
   readonly repair: Pick<RepairParts, 'jobOrder' | 'storeRecords'>;
-  readonly order: Pick<ChangeParts, 'writes' | 'catalog' | 'checker'>;
+  readonly order: Pick<ChangeParts, 'writes' | 'catalog' | 'checker' | 'repaired'>;
   readonly closer: Closer;
   readonly logger: Logger;
 }
@@ -86,7 +86,26 @@ export function openRemovals(
   });
   closer.own('checks after missed loads', owed);
   state.onChange(() => owed.check());
+  if (!cluster.guests.follower) checkAfterRepair(context, debtor, checking);
   return caches;
+}
+
+function checkAfterRepair(
+  { cluster, order: { checker, repaired }, closer, logger }: Context,
+  debtor: Debtor,
+  checking: BehindRecordsOptions,
+): void {
+  const owed = new OwedChanges(debtor, {
+    all: () => (repaired.isDue ? [{ waitsFor: [cluster.self] }] : []),
+    carryOut: () => repaired.check((marks) => checker.run(behindRecords(checking, marks))),
+    onFailure: (thrown) => {
+      logger.warn('the files of the repaired catalogue are not checked yet', errorFields(thrown));
+    },
+    retryMs: CHECK_RETRY_MS,
+  });
+  closer.own('check of the repaired catalogue', owed);
+  cluster.state.onChange(() => owed.check());
+  repaired.onDue(() => owed.check());
 }
 
 /** Copies are compared at the end of a reload, and whenever a disk may have brought old ones back. */

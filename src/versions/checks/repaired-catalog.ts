@@ -1,0 +1,73 @@
+/**
+ * A catalogue that has lost a table shows the records that this table had replaced or deleted. Its peer therefore
+ * counts as having missed every change and every load: it sweeps the changes again, and doubts each record that is
+ * older than a load of its file. Only the peer itself knows these marks, and hands such records out as doubted.
+ */
+import type { PeerId } from '../../base/ids.ts';
+import type { CatalogRepairs } from '../../cache/file-catalog.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
+import type { ChangesInForce } from '../changes-in-force.ts';
+import { scopeOfRun, type MarkTable } from '../loads/mark-table.ts';
+import type { RecordSweep } from '../record-sweep.ts';
+
+export interface RepairedCatalogOptions {
+  readonly self: PeerId;
+  readonly repairs: CatalogRepairs | undefined;
+  readonly state: { readonly current: ClusterState };
+  readonly changes: ChangesInForce;
+  readonly sweep: Pick<RecordSweep, 'restart'>;
+}
+
+export class RepairedCatalog {
+  readonly #options: RepairedCatalogOptions;
+  #known: { readonly runs: unknown; readonly marks: MarkTable } | undefined;
+
+  constructor(options: RepairedCatalogOptions) {
+    const { self, repairs, changes, sweep } = options;
+    this.#options = options;
+    if (!repairs) return;
+    changes.ownDoubts.push((record) => this.isDue && this.#marks().isBehind(self, record));
+    repairs.onRepair = () => {
+      sweep.restart();
+      changes.notice({ roots: [''] });
+    };
+    if (this.isDue) sweep.restart();
+  }
+
+  get isDue(): boolean {
+    return (this.#options.repairs?.uncheckedCount ?? 0) > 0;
+  }
+
+  /** The listener hears of a repair while the peer runs. */
+  onDue(listener: () => void): void {
+    this.#options.changes.onChange(({ roots }) => {
+      if (this.isDue && roots.includes('')) listener();
+    });
+  }
+
+  /** Ends the doubt. @param run checks the records that are behind these marks */
+  async check(run: (marks: MarkTable) => Promise<void>): Promise<void> {
+    const { repairs } = this.#options;
+    while (repairs && this.isDue) {
+      const count = repairs.uncheckedCount;
+      await run(this.#marks());
+      if (count === repairs.uncheckedCount) repairs.markChecked();
+    }
+  }
+
+  #marks(): MarkTable {
+    const { self, state, changes } = this.#options;
+    const runs = loadedPathsOf(state.current);
+    if (this.#known?.runs === runs) return this.#known.marks;
+    const marks = runs.map((run) => {
+      const { number, jobId: job } = run;
+      return { ...scopeOfRun(state.current, run), number, pass: number, job, waitsFor: [self] };
+    });
+    this.#known = {
+      runs,
+      marks: changes.loadMarks.with(marks.sort((a, b) => a.number - b.number)),
+    };
+    return this.#known.marks;
+  }
+}
