@@ -26,6 +26,11 @@ export class Timeline {
     return this.#states.at(-1)!;
   }
 
+  /** The content before the current state, if there was one. */
+  get former(): Value | undefined {
+    return this.#states.findLast((state) => state !== ABSENT && state !== this.current);
+  }
+
   add(value: Value): void {
     this.#states.push(value);
   }

@@ -9,6 +9,7 @@
  */
 import { nameOf, Timeline, type Verdict } from './checker.ts';
 import { ABSENT, type Value } from './contents.ts';
+import type { DirectoryEntry } from './directory-checker.ts';
 
 /** `succeeded blind`: the store was away for a while, so the load may have kept deleted files. */
 export type LoadEnd = 'succeeded' | 'succeeded blind' | 'unfinished';
@@ -20,6 +21,7 @@ interface File {
   readonly served: Map<number | 'members', number>;
   /** The last load has SUCCEEDED, and the store had the file all through it. */
   isLoaded: boolean;
+  seen: Pick<DirectoryEntry, 'loaded' | 'load'>;
 }
 
 export class LoadChecker {
@@ -42,6 +44,11 @@ export class LoadChecker {
     return this.#file(key).isLoaded;
   }
 
+  statesOf(key: string): Omit<DirectoryEntry, 'got' | 'isReadable'> {
+    const { states, seen } = this.#file(key);
+    return { key, stored: states.current, ...seen };
+  }
+
   /** Call it before the load is submitted, resumed or retried, and its result when the job has ended. */
   load(keys: readonly string[]): (end: LoadEnd) => void {
     const begun = keys.map((key) => [this.#file(key), this.of(key).position] as const);
@@ -51,6 +58,8 @@ export class LoadChecker {
       for (const [file, position] of begun) {
         const wasAbsent = file.states.find(position, (state) => state === ABSENT) >= 0;
         file.isLoaded = end !== 'unfinished' && !wasAbsent;
+        const isKnown = end === 'succeeded' && position === file.states.position;
+        file.seen = { loaded: isKnown ? file.states.current : undefined, load: this.#endedCount };
         if (file.isLoaded || end === 'succeeded') file.states.promise(position);
       }
     };
@@ -84,6 +93,7 @@ export class LoadChecker {
       states: new Timeline(),
       served: new Map(),
       isLoaded: false,
+      seen: { loaded: undefined, load: 0 },
     };
     this.#files.set(key, file);
     return file;

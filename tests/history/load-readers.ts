@@ -1,6 +1,7 @@
 /** Clients that read loaded files whole and in ranges, and hold listings against reads. */
 import { nameOf } from './checker.ts';
 import { ABSENT, type Contents, type Value } from './contents.ts';
+import { judgeDirectory, type DirectoryEntry } from './directory-checker.ts';
 import type { LoadChecker } from './load-checker.ts';
 import type { Scene, Served } from './scene.ts';
 import type { Tally } from './tally.ts';
@@ -89,6 +90,39 @@ export class LoadReaders {
       const message = () => `peer ${peer} lists ${key} as ${shown}, and serves it as ${read}`;
       tally.verdict('listed as read', shown === read, message);
     }
+  }
+
+  /**
+   * Lists, and then reads. A program is warned by an error, by a response with a caveat, and by another ETag than
+   * the listed one. Nobody may load or change the files meanwhile.
+   */
+  async readDirectory(
+    peer: number,
+    directory: string,
+    keys: readonly string[],
+    isUndisturbed: boolean,
+  ): Promise<void> {
+    const { scene, tally, checker } = this.#options;
+    const warned = (): void => {
+      tally.count('directories.warned');
+      tally.verdict('a directory is readable', !isUndisturbed, () => `not at peer ${peer}`);
+    };
+    const listing = await scene.list(peer, directory).catch(() => undefined);
+    if (!listing || listing.isCutOff || listing.isUnsure) return warned();
+    const entries: DirectoryEntry[] = [];
+    const results = await Promise.all(keys.map((key) => this.read(peer, key)));
+    for (const [at, result] of results.entries()) {
+      const listed = listing.files.get(keys[at]!);
+      const read =
+        result instanceof Error || result.isCutOff || result.isUnsure ? undefined : result;
+      if (listed && listed.stamp !== read?.stamp) return warned();
+      const got = listed ? read!.value : ABSENT;
+      entries.push({ ...checker.statesOf(keys[at]!), got, isReadable: read?.bytes !== undefined });
+    }
+    const [isMixed, isAtGuest] = [listing.isMixed, peer >= scene.peerCount];
+    const isOld = entries.some(({ got, stored }) => got !== stored);
+    tally.count(`directories.${isMixed ? 'mixed' : isOld ? 'loaded' : 'stored'}`);
+    judgeDirectory({ peer, entries, isMixed, isUndisturbed, isAtGuest }, tally.verdict);
   }
 
   /** Undefined: the program gets an error. */

@@ -6,7 +6,7 @@
 import { parseArgs } from 'node:util';
 import { DEFAULT_PROGRAM } from '../support/cluster.ts';
 import { ProcessScene } from './process-scene.ts';
-import { playDrawnReloads } from './reload-stories.ts';
+import { playDrawnReloads } from './drawn-reloads.ts';
 import { Reloads } from './reloads.ts';
 import { drawGuestRound, drawHostRound, drawRound, Rounds } from './rounds.ts';
 import { DRAWN_RELOADS, DRAWN_WRITES, matching, needsWrites, play } from './stories.ts';

@@ -1,5 +1,5 @@
 /** Three real peers behind fault proxies, and their store. Clients use the S3 port. */
-import { readdir, rm } from 'node:fs/promises';
+import { readdir, rm, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { KIB, MIB } from '../../src/base/units.ts';
@@ -19,10 +19,13 @@ import type {
   Scene,
   Sending,
   Served,
+  Table,
   Undo,
 } from './scene.ts';
 import type { ByteRange } from '../../src/base/http/byte-range.ts';
 import type { JobState, JobStatus } from '../../src/load/job/report/job-status.ts';
+import { catalogFolder } from '../../src/node/data-dir.ts';
+import { LevelFileCatalog } from '../../src/cache/io/catalogue/level-file-catalog.ts';
 import { PeerAnswerError } from '../support/peer-api.ts';
 import type { FilePlacement } from '../../src/read/engine/door.ts';
 import type { RenameProgress } from '../../src/write/renames/renamer.ts';
@@ -280,6 +283,15 @@ export class ProcessScene implements Scene, AsyncDisposable {
       this.#cut.delete(peer);
       this.#partition();
     };
+  }
+
+  async damageCatalogue(peer: number, table: Table): Promise<void> {
+    const folder = catalogFolder(this.#hosts[peer]!.dataDir, peer >= this.peerCount);
+    // LevelDB makes a table of its log when it opens.
+    await (await LevelFileCatalog.open(folder)).close();
+    const names = (await readdir(folder)).filter((name) => name.endsWith('.ldb')).sort();
+    for (const name of table === 'newest' ? names.slice(-1) : names)
+      await truncate(join(folder, name), 60);
   }
 
   async endHost(how: HostEnd, index: number): Promise<void> {

@@ -1,11 +1,7 @@
-/** Histories of a read-only store that changes directly: drawn ones, and one for each known way to go wrong. */
-import { INNER, OUTER, type Load, type Reloads } from './reloads.ts';
-import { readersOf } from './scene.ts';
+/** Histories of a read-only store that changes directly: one for each known way to go wrong. */
+import { INNER, type Reloads, type Rewrite } from './reloads.ts';
 
 type Story = (it: Reloads) => Promise<void>;
-
-const FAULTS = ['kill', 'pause', 'cut'] as const;
-const STEP_COUNT = 14;
 
 /** Reads while repair works. */
 async function watch(it: Reloads): Promise<void> {
@@ -240,6 +236,37 @@ export const RELOAD_STORIES = {
     await it.bringBack(absent);
     await watch(it);
   },
+  'a table is pruned, rebuilt, compacted and appended to': async (it) => {
+    await it.scene.addGuests(1);
+    for (const kind of ['pruning', 'rebuild', 'compaction', 'append'] satisfies Rewrite[]) {
+      await it.load({ copies: 1 });
+      it.rewrite(kind);
+      await it.readDirectory();
+    }
+  },
+  'a version returns, and a member has only seen the one in between': async (it) => {
+    await it.load({ copies: 2 });
+    it.change({ written: 1 });
+    await it.load({ copies: 2 });
+    const absent = await it.strike('kill');
+    it.revert(1);
+    await it.load({ copies: 2 });
+    await it.bringBack(absent);
+    await watch(it);
+  },
+  'damaged catalogues bring back old records': async (it) => {
+    await it.scene.addGuests(1);
+    for (const peer of [it.scene.peerCount, it.pick(it.present)]) {
+      await it.load({ copies: 1 });
+      // A real catalogue begins a new table with each start.
+      await it.bringBack(await it.strike('stop', peer));
+      it.change({ written: 0.7, deleted: 0.3 });
+      await it.load({ copies: 1 });
+      await it.damage('newest', peer);
+      await it.scene.sleep(2_000);
+      await it.readEverywhere();
+    }
+  },
   'the last member restarts without the store': async (it) => {
     await it.load({ copies: it.scene.peerCount });
     await it.withoutStore(async () => {
@@ -250,61 +277,3 @@ export const RELOAD_STORIES = {
     });
   },
 } satisfies Record<string, Story>;
-
-/** Drawn steps, and then the end of all faults. */
-export async function playDrawnReloads(it: Reloads): Promise<void> {
-  await it.load({ copies: it.pick([1, 2]) });
-  for (let count = 0; count < STEP_COUNT; count++) {
-    await drawStep(it);
-    const lot = it.tally.random.next();
-    if (lot < 0.4) await it.readInRanges();
-    if (lot > 0.2 && lot < 0.6) await it.list();
-    // Reads can mend what a step has left behind, so some steps have none.
-    if (lot < 0.8) await it.readEverywhere();
-  }
-  await it.settle();
-}
-
-function drawStep(it: Reloads): Promise<unknown> {
-  const { scene, away, hasQuorum } = it;
-  const standing = readersOf(scene).filter((peer) => !away.includes(peer));
-  const strike = () => it.strike(it.pick(FAULTS), it.pick(standing));
-  const weighted: [weight: number, step: () => Promise<unknown>][] = [
-    [hasQuorum ? 12 : 0, () => reload(it)],
-    [hasQuorum ? (away.length === 0 ? 10 : 3) : 0, strike],
-    [6 * away.length, () => it.bringBack(it.pick(away))],
-    [3, () => scene.sleep(1_100).then(() => change(it))],
-    [3, () => scene.sleep(10_000 * it.tally.random.next())],
-    [2, () => it.withoutStore(() => it.readEverywhere().then(() => it.list()))],
-    [away.length === 0 ? 3 : 0, () => it.evict()],
-    [hasQuorum && away.length > 0 ? 1 : 0, () => it.expire()],
-  ];
-  return it.pick(weighted.flatMap(([length, step]) => Array.from({ length }, () => step)))();
-}
-
-function change(it: Reloads): void {
-  it.change({ written: it.pick([0.2, 0.7]), deleted: it.pick([0, 0.1, 0.3]) });
-}
-
-function reload(it: Reloads): Promise<void> {
-  const { scene, away, present } = it;
-  const [directory, copies] = [it.pick([OUTER, OUTER, INNER]), it.pick([1, 2])];
-  const events: (() => unknown)[] = [
-    () => change(it),
-    () => it.withoutStore(() => scene.sleep(500)),
-    () => {
-      change(it);
-      return it.load({ directory: directory === OUTER ? INNER : OUTER, copies });
-    },
-  ];
-  if (2 * (present.length - 1) > scene.peerCount) events.push(() => it.strike(it.pick(FAULTS)));
-  if (away.length > 0) events.push(() => it.bringBack(it.pick(away)));
-  const meanwhile = async (): Promise<void> => {
-    await scene.sleep(400 * it.tally.random.next());
-    await it.pick(events)();
-  };
-  const fates: Load['fate'][] = ['stop', 'stop', 'fail', 'retry'];
-  const fate = it.tally.random.next() < 0.35 ? it.pick(fates) : undefined;
-  change(it);
-  return it.load({ directory, copies, fate, meanwhile: it.pick([meanwhile, undefined]) });
-}

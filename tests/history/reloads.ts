@@ -1,7 +1,7 @@
 /** The steps of the story "the bucket changes, and is loaded again". `reload-stories.ts` puts them in order. */
 import { randomInt } from '../../src/base/random.ts';
 import { isActiveState } from '../../src/cluster/state/records/job-record.ts';
-import { Contents } from './contents.ts';
+import { ABSENT, Contents } from './contents.ts';
 import { LoadChecker } from './load-checker.ts';
 import { LoadReaders } from './load-readers.ts';
 import {
@@ -11,6 +11,7 @@ import {
   type PeerFault,
   type Scene,
   type Served,
+  type Table,
   type Undo,
 } from './scene.ts';
 import type { Tally } from './tally.ts';
@@ -26,6 +27,17 @@ const KEYS = [
 const LOOKUP_AGE_MS = 1_200;
 const EVENT_MAX_MS = 10_000;
 const READ_PAUSE_MS = 40;
+
+/** What each kind does to the files of a table. */
+export const REWRITES = {
+  compaction: ['replace', 'drop'],
+  append: ['add'],
+  rebuild: ['replace', 'add', 'drop'],
+  pruning: ['drop'],
+} satisfies Record<string, ('replace' | 'add' | 'drop')[]>;
+export type Rewrite = keyof typeof REWRITES;
+
+const keysBelow = (directory: string) => KEYS.filter((key) => key.startsWith(`${directory}/`));
 
 export interface Load {
   /** Default {@link OUTER}. */
@@ -49,6 +61,8 @@ export class Reloads {
   >();
   /** Every loaded file has to be readable while fewer members than this are away. */
   #sureCopies = 0;
+  /** Of faults, evictions and loads: now, and when the last load began that nothing has disturbed. */
+  readonly #eventCounts = { now: 0, atCalmLoad: -1 };
   #faultCount = 0;
   #outageCount = 0;
   #changedAtMs = 0;
@@ -80,6 +94,11 @@ export class Reloads {
     return readersOf(scene).filter((peer) => peer < scene.peerCount && !this.#away.has(peer));
   }
 
+  /** The peers that take requests. */
+  get running(): number[] {
+    return readersOf(this.scene).filter((peer) => (this.#away.get(peer)?.fault ?? 'cut') === 'cut');
+  }
+
   /** A member that went earlier may have lost its vote, so only the last one surely brings the quorum back. */
   get hasQuorum(): boolean {
     const hasMajority = 2 * this.present.length > this.scene.peerCount;
@@ -97,6 +116,32 @@ export class Reloads {
       const lot = this.tally.random.next();
       if (lot < written) this.#store(key, this.#contents.bytesOf(this.#contents.next()));
       else if (lot < written + deleted && key !== LASTING) this.#store(key, undefined);
+    }
+  }
+
+  /** Rewrites a directory directly in the store. It can add only files that were deleted. */
+  rewrite(kind: Rewrite, directory = OUTER): void {
+    this.#note(`rewrites.${kind}`, directory);
+    const does = new Set<string>(REWRITES[kind]);
+    for (const key of keysBelow(directory)) {
+      const isThere = this.#checker.of(key).current !== ABSENT;
+      const drawn = key === LASTING ? 'replace' : this.pick(['replace', 'drop']);
+      const action = isThere ? drawn : 'add';
+      if (does.has(action))
+        this.#store(
+          key,
+          action === 'drop' ? undefined : this.#contents.bytesOf(this.#contents.next()),
+        );
+    }
+  }
+
+  /** The store goes back to the former version of this share of the files. */
+  revert(share: number): void {
+    this.#note('reverts');
+    for (const key of KEYS) {
+      const { former } = this.#checker.of(key);
+      if (former && this.tally.random.next() < share)
+        this.#store(key, this.#contents.bytesOf(former));
     }
   }
 
@@ -133,6 +178,7 @@ export class Reloads {
   async strike(fault: PeerFault, peer = this.pick(this.present)): Promise<number> {
     this.#note(`faults.${fault}`, `of peer ${peer}`);
     this.#faultCount++;
+    this.#eventCounts.now++;
     const tookQuorum = 2 * this.present.filter((it) => it !== peer).length <= this.scene.peerCount;
     this.#away.set(peer, { fault, tookQuorum, undo: await this.scene.strike(fault, peer) });
     return peer;
@@ -162,8 +208,18 @@ export class Reloads {
     if (this.#away.size === 0) await scene.calm();
   }
 
+  /** The peer is killed, and starts without a table of its catalogue. */
+  async damage(table: Table, peer = this.pick(this.present)): Promise<void> {
+    await this.strike('kill', peer);
+    this.#note(`damages.${table}`, `of peer ${peer}`);
+    await this.scene.damageCatalogue(peer, table);
+    await this.bringBack(peer);
+    if (peer < this.scene.peerCount) this.#sureCopies--;
+  }
+
   async evict(): Promise<void> {
     this.#note('evictions');
+    this.#eventCounts.now++;
     this.#sureCopies = 0;
     await this.scene.evict(OUTER);
   }
@@ -180,6 +236,7 @@ export class Reloads {
   async withoutStore(step: () => Promise<void>): Promise<void> {
     this.#note('faults.store');
     this.#outageCount++;
+    this.#eventCounts.now++;
     const undo = await this.scene.takeStoreAway();
     await step();
     await undo();
@@ -196,7 +253,7 @@ export class Reloads {
       const message = () => `peer ${peer} fails for ${key}: ${(got as Error).message}`;
       tally.verdict('loaded stays readable', !(got instanceof Error), message);
     };
-    await Promise.all(this.#running().flatMap((peer) => KEYS.map((key) => read(peer, key))));
+    await Promise.all(this.running.flatMap((peer) => KEYS.map((key) => read(peer, key))));
   }
 
   /**
@@ -232,9 +289,17 @@ export class Reloads {
     await Promise.all(KEYS.map((key) => this.#readers.readInRanges(this.pick(this.present), key)));
   }
 
-  async list(peer = this.pick(this.#running())): Promise<void> {
+  async list(peer = this.pick(this.running)): Promise<void> {
     await this.#outwaitLookups();
     await this.#readers.list(peer, OUTER, KEYS);
+  }
+
+  /** Lists the directory and reads what is listed, at one peer after the other. */
+  async readDirectory(directory = OUTER, peers = this.running): Promise<void> {
+    await this.#outwaitLookups();
+    const { now, atCalmLoad } = this.#eventCounts;
+    for (const peer of peers)
+      await this.#readers.readDirectory(peer, directory, keysBelow(directory), now === atCalmLoad);
   }
 
   /** Ends the faults and loads. Every peer then serves what the store has, and none stays cut off. */
@@ -260,9 +325,10 @@ export class Reloads {
   ): Promise<string> {
     const { scene } = this;
     const [faultCount, outageCount] = [this.#faultCount, this.#outageCount];
+    const eventCount = ++this.#eventCounts.now;
     const beganMs = scene.nowMs();
     const wasWhole = this.#away.size === 0;
-    const end = this.#checker.load(KEYS.filter((key) => key.startsWith(`${directory}/`)));
+    const end = this.#checker.load(keysBelow(directory));
     const job = await this.#ask('a load to be accepted', begin);
     let isOver = false;
     const ending = this.#ask(`the end of ${job}`, async (peer) => {
@@ -277,6 +343,7 @@ export class Reloads {
       const wasCalm = wasWhole && faultCount === this.#faultCount;
       const sure = wasCalm ? copies : 1;
       const isAll = state === 'SUCCEEDED' && directory === OUTER;
+      if (isAll && wasWhole) this.#eventCounts.atCalmLoad = eventCount;
       if (isAll) this.#loadedAtMs = beganMs;
       this.#sureCopies = isAll ? sure : Math.min(sure, this.#sureCopies);
     });
@@ -287,7 +354,7 @@ export class Reloads {
   async #readUntil(isOver: () => boolean): Promise<void> {
     const open = new Map<Promise<unknown>, number>();
     while (!isOver()) {
-      const peer = this.pick(this.#running());
+      const peer = this.pick(this.running);
       const read: Promise<unknown> = this.#readers
         .read(peer, this.pick(KEYS))
         .then(() => open.delete(read));
@@ -300,10 +367,6 @@ export class Reloads {
 
   #hasCopy(): boolean {
     return this.scene.peerCount - this.present.length < this.#sureCopies;
-  }
-
-  #running(): number[] {
-    return readersOf(this.scene).filter((peer) => (this.#away.get(peer)?.fault ?? 'cut') === 'cut');
   }
 
   #ask<T>(what: string, request: (peer: number) => Promise<T | false>): Promise<T> {

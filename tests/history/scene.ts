@@ -4,6 +4,8 @@ import type { JobState } from '../../src/load/job/report/job-status.ts';
 
 export type PeerFault = 'kill' | 'pause' | 'cut' | 'stop';
 export type HostEnd = 'kill' | 'stop';
+/** Of a catalogue. The newest one covers older records, and a compacted one has the only ones of its files. */
+export type Table = 'newest' | 'compacted';
 export type Undo = () => void | Promise<void>;
 
 export interface Served {
@@ -74,7 +76,10 @@ export interface Scene {
   publish(directory: string, copies: number): Promise<string>;
   rollBack(peer: number, directory: string, id: string, sending?: Sending): Promise<void>;
 
-  /** Changes the store itself. @param age `older`: the version has an earlier time than all before it */
+  /**
+   * Changes the store itself. In the simulator, bytes that the file has had before get their old ETag, as on S3.
+   * @param age `older`: the version has an earlier time than all before it
+   */
   store(key: string, bytes: Buffer | undefined, age?: 'older' | 'newer'): void;
   /** The listener hears of each change at the moment when the store makes it. */
   onStored(listener: (key: string, bytes: Uint8Array | undefined) => void): void;
@@ -93,6 +98,8 @@ export interface Scene {
   strike(fault: PeerFault, peer: number): Undo | Promise<Undo>;
   /** The caches lose a part of the directory's segments, and keep the metadata. */
   evict(directory: string): Promise<void>;
+  /** The peer has been killed, and finds the damage when it starts. */
+  damageCatalogue(peer: number, table: Table): Promise<void>;
   /** The host goes for good, with its disk. */
   endHost(how: HostEnd, peer: number): Promise<void>;
   /** Resolves when a new host is up. The result gives it the number of a peer whose host has ended. */

@@ -1,5 +1,6 @@
 /** The histories of reloads and of undone changes by their names, for the simulator and for real processes. */
-import { playDrawnReloads, RELOAD_STORIES } from './reload-stories.ts';
+import { playDrawnReloads } from './drawn-reloads.ts';
+import { RELOAD_STORIES } from './reload-stories.ts';
 import { Reloads } from './reloads.ts';
 import type { Scene } from './scene.ts';
 import type { Tally } from './tally.ts';

@@ -16,6 +16,7 @@ import type {
   Scene,
   Sending,
   Served,
+  Table,
   Undo,
 } from '../../history/scene.ts';
 import type { ByteRange } from '../../../src/base/http/byte-range.ts';
@@ -166,6 +167,7 @@ export class SimScene extends SimCluster implements Scene {
   }
 
   submit(peer: number, load: LoadRequest, sending?: Sending): Promise<string> {
+    for (const { catalog } of this.#hosts) catalog.beginTable();
     return this.#change(
       peer,
       sending,
@@ -212,7 +214,10 @@ export class SimScene extends SimCluster implements Scene {
     const { ufs } = this.world;
     if (!bytes) ufs.delete(pathOf(key));
     const mtimeMs = age && WALL_ORIGIN_MS + (age === 'older' ? -1 : 1) * Math.round(this.nowMs());
-    const version = bytes && ufs.put(pathOf(key), bytes, mtimeMs).version;
+    const isSame = (other: { bytes: Uint8Array }) =>
+      !!bytes && Buffer.compare(other.bytes, bytes) === 0;
+    const former = age && ufs.versions.get(pathOf(key))?.find(isSame);
+    const version = bytes && ufs.put(pathOf(key), bytes, mtimeMs, former?.version).version;
     this.world.say(`the store has ${key} as ${version ?? 'absent'}`);
     this.#listener(key, bytes);
   }
@@ -300,6 +305,10 @@ export class SimScene extends SimCluster implements Scene {
     const peer = this.#hosts[index]!;
     this.#doomed.add(peer.running!.life);
     return () => restart(peer);
+  }
+
+  damageCatalogue(peer: number, table: Table): Promise<void> {
+    return this.#hosts[peer]!.catalog.loseTable(table, this.#chance);
   }
 
   async endHost(how: HostEnd, index: number): Promise<void> {
