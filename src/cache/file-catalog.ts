@@ -159,7 +159,9 @@ export interface CatalogRepairs {
   readonly uncheckedCount: number;
   /** Called before the repaired catalogue is read. */
   onRepair: () => void;
-  markChecked(): void;
+  /** The last pass of which a checked repair may have lost records; 0 if there is none. */
+  readonly lostUpTo: number;
+  markChecked(lostUpTo: number): Promise<void>;
 }
 
 export interface FileCatalog {

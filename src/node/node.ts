@@ -153,7 +153,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     rooms,
     names,
     readers: {
-      forget: (path) => files.forget(path),
+      forget: (path, removed) => files.forget(path, removed),
       readThroughBelow: (request) => files.readThroughBelow(request),
     },
     mayTrustCaches: (path) => files.mayTrustCaches(path),

@@ -106,6 +106,8 @@ export const PEER_CALLS = {
   record: call<{ path: string }, FileRecord | undefined>('catalog.get', 5000),
   /** Those of the files that the peer has a record of. */
   records: call<readonly string[], Records>('catalog.getAll', 5000),
+  /** As `RepairedCatalog` has it. */
+  lostUpTo: call<null, number>('catalog.lostUpTo', 5000),
   /** Records that the caller alone owns, for its witness. */
   witness: call<Records>('catalog.witness', 5000),
   /** New versions with fewer copies, for a peer that was a home of the old ones. */

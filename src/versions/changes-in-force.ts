@@ -236,10 +236,13 @@ export class ChangesInForce {
   }
 
   /** Makes `memory` forget each file and directory that changes from now on. */
-  keepCurrent(memory: { forget(path: string): void; forgetBelow(root: string): void }): void {
+  keepCurrent(memory: {
+    forget(path: string, removed?: string): void;
+    forgetBelow(root: string): void;
+  }): void {
     this.onChange(({ files, unsure, marks, roots }) => {
       for (const path of unsure) memory.forget(path);
-      for (const { path } of files) memory.forget(path);
+      for (const { path, version } of files) memory.forget(path, version);
       for (const path of [...marks.map((mark) => mark.path), ...roots]) memory.forgetBelow(path);
     });
   }

@@ -50,7 +50,9 @@ export function mergeRecords(
     const part = Math.max(known.part ?? WHOLE_PART, offered.part ?? WHOLE_PART);
     const both = withPart(withCopiesOf(wider, other), part);
     const reported = withLinkTarget(withAttributesOf(both, other), linkTarget);
-    return withNumbersOf(reported, other);
+    // The store has had this version twice.
+    const { mtimeMs } = other;
+    return withNumbersOf(mtimeMs > reported.mtimeMs ? { ...reported, mtimeMs } : reported, other);
   }
   return compareAge(known, offered, orderOf) < 0 ? offered : known;
 }
@@ -146,6 +148,7 @@ export async function storeOffered(
       !isSameContent(merged, offered) ||
       !isSameCopies(merged, offered) ||
       isCorrupt(merged) !== isCorrupt(offered) ||
+      merged.mtimeMs !== offered.mtimeMs ||
       merged.part !== offered.part ||
       merged.afterFree !== offered.afterFree;
     if (isStale) kept.push(merged);

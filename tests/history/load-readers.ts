@@ -103,19 +103,20 @@ export class LoadReaders {
     isUndisturbed: boolean,
   ): Promise<void> {
     const { scene, tally, checker } = this.#options;
-    const warned = (): void => {
+    const warned = async (why: string): Promise<void> => {
       tally.count('directories.warned');
-      tally.verdict('a directory is readable', !isUndisturbed, () => `not at peer ${peer}`);
+      tally.verdict('a directory is readable', !isUndisturbed, () => `peer ${peer} ${why}`);
     };
     const listing = await scene.list(peer, directory).catch(() => undefined);
-    if (!listing || listing.isCutOff || listing.isUnsure) return warned();
+    if (!listing || listing.isCutOff || listing.isUnsure) return warned('has no sure listing');
     const entries: DirectoryEntry[] = [];
     const results = await Promise.all(keys.map((key) => this.read(peer, key)));
     for (const [at, result] of results.entries()) {
       const listed = listing.files.get(keys[at]!);
       const read =
         result instanceof Error || result.isCutOff || result.isUnsure ? undefined : result;
-      if (listed && listed.stamp !== read?.stamp) return warned();
+      if (listed && listed.stamp !== read?.stamp)
+        return warned(`lists ${keys[at]} as ${listed.stamp}, and serves ${read?.stamp}`);
       const got = listed ? read!.value : ABSENT;
       entries.push({ ...checker.statesOf(keys[at]!), got, isReadable: read?.bytes !== undefined });
     }

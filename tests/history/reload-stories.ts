@@ -267,6 +267,22 @@ export const RELOAD_STORIES = {
       await it.readEverywhere();
     }
   },
+  'a catalogue loses records while their other owner is away': async (it) => {
+    await it.load({ copies: 2 });
+    it.change({ written: 1 });
+    const absent = await it.strike('kill');
+    await it.damage('newest');
+    await it.readEverywhere();
+    await it.bringBack(absent);
+    await watch(it);
+  },
+  'a member misses deletes, and returns when the files are back': async (it) => {
+    const absent = await missLoad(it, { deleted: 1 });
+    it.change({ written: 1 });
+    await it.bringBack(absent);
+    await it.scene.sleep(500);
+    await it.withoutStore(() => it.readEverywhere());
+  },
   'the last member restarts without the store': async (it) => {
     await it.load({ copies: it.scene.peerCount });
     await it.withoutStore(async () => {

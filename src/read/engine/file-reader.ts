@@ -104,8 +104,8 @@ export class FileReader extends FileFinder implements FileService {
     return this.#lister.mayBeLoaded(path);
   }
 
-  override forget(path: string): void {
-    super.forget(path);
+  override forget(path: string, removed?: string): void {
+    super.forget(path, removed);
     this.#lister.forget(path);
   }
 

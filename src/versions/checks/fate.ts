@@ -9,9 +9,13 @@
  * | the cause is `run` | stays |
  * | the cause is `frees` | stays if its path is still loaded |
  * | the store has its version, or cannot prove that the file is absent | stays |
- * | the cause is `change`, or the store will never confirm it | goes |
+ * | the cause is `change` | goes |
+ * | a member checks a mark, and a peer near the file is silent but not down | waits |
+ * | the store will never confirm it | goes |
  * | the store has another version | goes if the filters of a missed pass take that |
  * | the store has deleted the file | goes unless each missed pass would have kept it |
+ *
+ * A member removes a record through the log, which would also take the loaded version from that silent peer.
  */
 import { isSameContent, type FileRecord } from '../../cache/file-catalog.ts';
 import type { LoadMark } from '../../cluster/state/records/load-marks.ts';
@@ -27,6 +31,7 @@ export interface Facts {
   readonly cause: Cause;
   /** The record in force at the peers. Null: there is none, and the first metadata owner has not responded. */
   readonly other: FileRecord | null | undefined;
+  readonly hasSilentPeer: boolean;
   readonly isGuest: boolean;
   readonly isOvertaken: boolean;
   readonly isPinned: () => boolean;
@@ -47,10 +52,13 @@ export function fateByPeers(facts: Facts): Fate | undefined {
   return cause === 'run' || facts.isStillLoaded() ? 'stays' : 'goes';
 }
 
-export function fateByStore({ record, cause, passesOver, isPinned }: Facts, stored: Stored): Fate {
+export function fateByStore(facts: Facts, stored: Stored): Fate {
+  const { record, cause, passesOver, isPinned } = facts;
   if (stored === 'unproved') return 'stays';
   if (typeof stored === 'object' && stored.version === record.version) return 'stays';
-  if (cause === 'change' || stored === 'refused') return 'goes';
+  if (cause === 'change') return 'goes';
+  if (facts.hasSilentPeer && !facts.isGuest) return 'waits';
+  if (stored === 'refused') return 'goes';
   if (stored !== 'absent') return passesOver(stored).length > 0 ? 'goes' : 'stays';
   const isKept = passesOver(record).every(
     ({ keeps }) => keeps === 'all' || (keeps === 'pinned' && isPinned()),

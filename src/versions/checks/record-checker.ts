@@ -89,7 +89,8 @@ export class RecordChecker {
     const findings: Findings = { taken: [], staying: new Map(), going: [] };
     if (page.length === 0) return findings;
     const paths = page.map(({ path }) => path);
-    const atPeers = await recordsInForce(this.#options, paths);
+    const unheard = new Set<string>();
+    const atPeers = await recordsInForce(this.#options, paths, unheard);
     const lookUp = this.#lookUpFor(check.cause, root);
     const askStore = async (path: string): Promise<Stored | undefined> => {
       if (obstacles.storeFailureCount >= PARALLEL_COUNT || this.#closed.signal.aborted) return;
@@ -103,7 +104,11 @@ export class RecordChecker {
     await forEachAtOnce(page, PARALLEL_COUNT, async (record) => {
       const { path } = record;
       const other = atPeers.get(path);
-      const facts = { ...this.#factsOf(check, record, pins), other };
+      const facts = {
+        ...this.#factsOf(check, record, pins),
+        other,
+        hasSilentPeer: unheard.has(path),
+      };
       const byPeers = fateByPeers(facts);
       const stored = byPeers ? undefined : await askStore(path);
       const fate = stored ? fateByStore(facts, stored) : byPeers;
@@ -114,13 +119,17 @@ export class RecordChecker {
       if (fate === 'waits')
         obstacles.first ??= new RingloadError(
           'peer_unreachable',
-          `no metadata owner of ${path} responds`,
+          `a member that may have the metadata of ${path} does not respond`,
         );
     });
     return findings;
   }
 
-  #factsOf({ cause, marksOver }: Check, record: FileRecord, pins: RuleBook): Omit<Facts, 'other'> {
+  #factsOf(
+    { cause, marksOver }: Check,
+    record: FileRecord,
+    pins: RuleBook,
+  ): Omit<Facts, 'other' | 'hasSilentPeer'> {
     const { self, changes, state } = this.#options;
     const { path, afterFree = 0 } = record;
     return {

@@ -2,6 +2,8 @@
  * A catalogue that has lost a table shows the records that this table had replaced or deleted. Its peer therefore
  * counts as having missed every change and every load: it sweeps the changes again, and doubts each record that is
  * older than a load of its file. Only the peer itself knows these marks, and hands such records out as doubted.
+ *
+ * That such a peer has no record of a file proves nothing until the file is loaded again, so readers ask for that.
  */
 import type { PeerId } from '../../base/ids.ts';
 import type { CatalogRepairs } from '../../cache/file-catalog.ts';
@@ -22,6 +24,8 @@ export interface RepairedCatalogOptions {
 export class RepairedCatalog {
   readonly #options: RepairedCatalogOptions;
   #known: { readonly runs: unknown; readonly marks: MarkTable } | undefined;
+  /** Of the runs that had ended when the check began. A later verdict counts the records that are left. */
+  #lastPass: number | undefined;
 
   constructor(options: RepairedCatalogOptions) {
     const { self, repairs, changes, sweep } = options;
@@ -29,6 +33,7 @@ export class RepairedCatalog {
     if (!repairs) return;
     changes.ownDoubts.push((record) => this.isDue && this.#marks().isBehind(self, record));
     repairs.onRepair = () => {
+      this.#lastPass = undefined;
       sweep.restart();
       changes.notice({ roots: [''] });
     };
@@ -37,6 +42,13 @@ export class RepairedCatalog {
 
   get isDue(): boolean {
     return (this.#options.repairs?.uncheckedCount ?? 0) > 0;
+  }
+
+  /** This peer may have lost records of the passes up to this number. */
+  get lostUpTo(): number {
+    return this.isDue
+      ? (this.#lastPass ?? Number.MAX_SAFE_INTEGER)
+      : (this.#options.repairs?.lostUpTo ?? 0);
   }
 
   /** The listener hears of a repair while the peer runs. */
@@ -51,8 +63,10 @@ export class RepairedCatalog {
     const { repairs } = this.#options;
     while (repairs && this.isDue) {
       const count = repairs.uncheckedCount;
-      await run(this.#marks());
-      if (count === repairs.uncheckedCount) repairs.markChecked();
+      const table = this.#marks();
+      const lastPass = (this.#lastPass ??= table.marks.at(-1)?.number ?? 0);
+      await run(table);
+      if (count === repairs.uncheckedCount) await repairs.markChecked(lastPass);
     }
   }
 

@@ -53,10 +53,14 @@ export interface RingSearch {
   readonly jobOrder: JobOrder;
 }
 
-/** The records in force, by path. Null for a file without one whose first home has not responded. */
+/**
+ * The records in force, by path. Null for a file without one whose first home has not responded.
+ * @param unheard gets the paths near which any peer has not responded
+ */
 export async function recordsInForce(
   search: RingSearch,
   paths: readonly string[],
+  unheard?: Set<string>,
 ): Promise<Map<string, FileRecord | null | undefined>> {
   const { calls, changes, jobOrder } = search;
   const placement = search.placement();
@@ -77,7 +81,9 @@ export async function recordsInForce(
   );
   return new Map(
     paths.map((path) => {
-      const [home] = peersNearFile(placement, path);
+      const near = peersNearFile(placement, path);
+      const [home] = near;
+      if (!near.every((peer) => heard.has(peer))) unheard?.add(path);
       const record = newestRecord(byPath.get(path) ?? [], jobOrder);
       return [path, record ?? (home && heard.has(home) ? undefined : null)];
     }),

@@ -125,7 +125,7 @@ export class RemovalLink implements Caches {
     );
     await catalog.deleteAll(same.map(nameOf));
     for (const record of records) {
-      readers.forget(record.path);
+      readers.forget(record.path, record.version);
       for (const key of segmentKeysOf(record)) await cache.retire(key);
     }
   }

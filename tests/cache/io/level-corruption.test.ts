@@ -115,3 +115,23 @@ test('level catalog: every corruption of a table is found before it is opened', 
   // The footer is padded: bytes that nobody reads.
   t.true(tally.count('harmless') <= 40, `${tally.count('harmless')} were not found`);
 });
+
+test('level catalog: a repair that brings back an old record is remembered across starts', async (t) => {
+  await using folder = await temporaryFolder();
+  const inOneStart = async (work?: (catalog: LevelFileCatalog) => Promise<unknown>) => {
+    const catalog = await LevelFileCatalog.open(folder.path);
+    const { uncheckedCount, lostUpTo } = catalog.repairs;
+    await work?.(catalog);
+    const record = await catalog.get('s3://bucket/f');
+    await catalog.close();
+    return [record?.version, uncheckedCount > 0, lostUpTo];
+  };
+  for (const version of ['old', 'new'])
+    await inOneStart((catalog) => catalog.putAll([recordOf('s3://bucket/f', version)]));
+  t.deepEqual(await inOneStart(), ['new', false, 0]);
+  const tables = (await readdir(folder.path)).filter((name) => name.endsWith('.ldb')).sort();
+  await writeFile(join(folder.path, tables.at(-1)!), Buffer.alloc(100));
+  t.deepEqual(await inOneStart(), ['old', true, 0]);
+  t.deepEqual(await inOneStart(({ repairs }) => repairs.markChecked(7)), ['old', true, 0]);
+  t.deepEqual(await inOneStart(), ['old', false, 7]);
+});

@@ -17,8 +17,9 @@ export class DurableCatalog extends MemoryFileCatalog {
   readonly repairs = {
     uncheckedCount: 0,
     onRepair: (): void => undefined,
-    markChecked(): void {
-      this.uncheckedCount = 0;
+    lostUpTo: 0,
+    async markChecked(number: number): Promise<void> {
+      [this.uncheckedCount, this.lostUpTo] = [0, number];
     },
   };
   #older: Promise<readonly FileRecord[]> = Promise.resolve([]);
@@ -36,11 +37,11 @@ export class DurableCatalog extends MemoryFileCatalog {
     this.onReplaced(() => undefined);
     this.repairs.uncheckedCount++;
     const names = (await this.scan(ALL)).map(nameOf);
-    const from = table === 'newest' ? 0 : chance.whole(0, names.length >> 1);
-    await this.deleteAll(
-      table === 'newest' ? names : names.slice(from, from + 1 + (names.length >> 1)),
-    );
-    if (table === 'newest') await this.putAll(await this.#older);
+    const older = await this.#older;
+    if (table === 'newest') return this.deleteAll(names).then(() => this.putAll(older));
+    const lost = names.splice(chance.whole(0, names.length >> 1), 1 + (names.length >> 1));
+    this.#older = Promise.resolve(older.filter((record) => !lost.includes(nameOf(record))));
+    await this.deleteAll(lost);
   }
 }
 

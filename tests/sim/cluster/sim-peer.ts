@@ -317,7 +317,7 @@ export class SimPeer {
       ...{ local, cluster, repair, closer, logger },
       order,
       readers: {
-        forget: (path) => running.services?.reader.forget(path),
+        forget: (path, removed) => running.services?.reader.forget(path, removed),
         readThroughBelow: async (request) =>
           (await running.services?.reader.readThroughBelow(request)) ?? [],
       },

@@ -2,6 +2,7 @@
 import test from 'ava';
 import { ServedLevels } from '../../../src/read/engine/listing/served-levels.ts';
 import { AbsentRecords } from '../../../src/read/engine/records/absent-records.ts';
+import type { NameLevel } from '../../../src/read/engine/door.ts';
 import { RangeReader } from '../../../src/read/engine/range-reader.ts';
 import { Currency } from '../../../src/versions/leases/currency.ts';
 import { MarkTable } from '../../../src/versions/loads/mark-table.ts';
@@ -17,6 +18,8 @@ import { Witnesses } from '../../../src/versions/loads/witnesses.ts';
 import { ChangesInForce } from '../../../src/versions/changes-in-force.ts';
 import { GuestMarks } from '../../../src/versions/loads/guest-marks.ts';
 import { KeptNames } from '../../../src/guests/kept-names.ts';
+import { Rewrites, type ListingVerdict } from '../../../src/read/engine/listing/rewrites.ts';
+import { DurableCatalog } from '../cluster/sim-catalog.ts';
 import { RunNews } from '../../../src/versions/loads/run-news.ts';
 import { UnfinishedRuns } from '../../../src/versions/loads/unfinished-runs.ts';
 
@@ -52,6 +55,80 @@ function plantNoWitness(): () => void {
   return () => undos.forEach((undo) => undo());
 }
 
+const TABLE: Story = 'a table is pruned, rebuilt, compacted and appended to';
+
+/** @param alter gets the right verdict, and whether the listing has a guest's records */
+function plantVerdict(
+  alter: (right: ListingVerdict, isAtGuest: boolean) => Partial<ListingVerdict>,
+): Defect['plant'] {
+  return replaced(Rewrites.prototype, 'judge', (original) => {
+    return async function (this: Rewrites, page, found, request) {
+      const right = await original.call(this, page, found, request);
+      return {
+        ...right,
+        ...alter(
+          right,
+          [...found.records.values()].some((it) => it.isGuestCopy),
+        ),
+      };
+    };
+  });
+}
+
+function plantListing(
+  alter: (objects: NameLevel['objects']) => NameLevel['objects'],
+): Defect['plant'] {
+  return replaced(ServedLevels.prototype, 'of', (original) => {
+    return async function (this: ServedLevels, page, request) {
+      const level = await original.call(this, page, request);
+      return { ...level, objects: alter(level.objects) };
+    };
+  });
+}
+
+const DIRECTORY_DEFECTS: readonly Omit<Defect, 'stories'>[] = [
+  {
+    name: 'a compacted table lacks its dropped files',
+    breaks: 'replaced files come with the dropped ones',
+    plant: plantVerdict((_, isAtGuest) => (isAtGuest ? {} : { showsDropped: false })),
+  },
+  {
+    name: "a ready guest lists the store's names",
+    breaks: 'a ready guest lists its copy',
+    plant: plantVerdict(() => ({ showsDropped: false })),
+  },
+  {
+    name: 'a rebuilt table has its dropped files',
+    breaks: 'no dropped file beside an added one',
+    plant: plantVerdict(() => ({ showsDropped: true })),
+  },
+  {
+    name: 'no listing is mixed',
+    breaks: 'a mix is marked',
+    plant: plantVerdict(() => ({ isMixed: false })),
+  },
+  {
+    name: 'each changed listing is mixed',
+    breaks: 'only a mix is marked',
+    plant: plantVerdict(() => ({ isMixed: true })),
+  },
+  {
+    name: 'a listing lacks its first file',
+    breaks: 'a directory that has existed',
+    plant: plantListing((objects) => objects.slice(1)),
+  },
+  {
+    name: 'a listing has only loaded files',
+    breaks: 'added files are listed',
+    plant: plantListing((objects) => objects.filter(({ loadedBy }) => loadedBy)),
+  },
+  {
+    name: 'a listing has versions that no read gets',
+    breaks: 'a directory is readable',
+    plant: plantListing((objects) => objects.map((object) => ({ ...object, version: 'other' }))),
+  },
+];
+
 const DEFECTS: readonly Defect[] = [
   {
     name: 'a missed load puts no record in doubt',
@@ -61,6 +138,34 @@ const DEFECTS: readonly Defect[] = [
     ],
     breaks: 'a load stays true',
     plant: replaced(MarkTable.prototype, 'over', () => () => []),
+  },
+  ...DIRECTORY_DEFECTS.map((defect) => ({ ...defect, stories: [TABLE] })),
+  {
+    name: 'a member keeps the version that the store has taken back',
+    stories: ['a version returns, and a member has only seen the one in between'],
+    breaks: 'a load stays true',
+    plant: replaced(MarkTable.prototype, 'over', () => () => []),
+  },
+  {
+    name: 'a repaired catalogue is trusted',
+    stories: ['damaged catalogues bring back old records'],
+    breaks: 'a load stays true',
+    plant: replaced(MarkTable.prototype, 'with', (original) => {
+      return function (this: MarkTable) {
+        return original.call(this, []);
+      };
+    }),
+  },
+  {
+    name: 'a repaired catalogue vouches for the absence of a record',
+    stories: ['a catalogue loses records while their other owner is away'],
+    breaks: 'no way back',
+    plant: replaced(DurableCatalog.prototype, 'loseTable', (original) => {
+      return async function (this: DurableCatalog, ...damage) {
+        await original.apply(this, damage);
+        await this.repairs.markChecked(0);
+      };
+    }),
   },
   {
     name: 'a stopped load leaves no mark',
@@ -172,6 +277,9 @@ const DEFECTS: readonly Defect[] = [
 
 /** Only the campaign plays these. */
 const VARIANTS: readonly Story[] = [
+  'a version returns, and a member has only seen the one in between',
+  'a catalogue loses records while their other owner is away',
+  'a member misses deletes, and returns when the files are back',
   'a member misses a load that is stopped',
   'a member that was down returns during a load that is stopped',
   'a member misses a load that the next leader stops',

@@ -1,28 +1,41 @@
-/** An empty file in the directory of a catalogue, from before its repair until its records are checked. */
-import { existsSync, rmSync } from 'node:fs';
+/**
+ * A file in the directory of a catalogue that was repaired. It is empty from before the repair until the records
+ * are checked, and then has the number of the last pass that it may have hit.
+ */
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { replaceFile } from '../../../base/io/replace-file.ts';
 import type { CatalogRepairs } from '../../file-catalog.ts';
 
 export class RepairNote implements CatalogRepairs {
   onRepair: () => void = () => undefined;
-  uncheckedCount: number;
+  uncheckedCount = 0;
+  lostUpTo = 0;
   readonly #file: string;
+  #written: Promise<unknown> = Promise.resolve();
 
   constructor(directoryPath: string) {
-    this.#file = join(directoryPath, 'unchecked-repair');
-    this.uncheckedCount = Number(existsSync(this.#file));
+    this.#file = join(directoryPath, 'repaired');
+    const text = existsSync(this.#file) ? readFileSync(this.#file, 'utf8') : '0';
+    if (/^\d+$/.test(text)) this.lostUpTo = Number(text);
+    else this.uncheckedCount = 1;
   }
 
   /** Resolves when the note is durable. */
   write(): Promise<void> {
     this.uncheckedCount++;
     this.onRepair();
-    return replaceFile(this.#file, '');
+    return this.#store('');
   }
 
-  markChecked(): void {
-    rmSync(this.#file, { force: true });
-    this.uncheckedCount = 0;
+  markChecked(number: number): Promise<void> {
+    [this.uncheckedCount, this.lostUpTo] = [0, number];
+    return this.#store(String(number));
+  }
+
+  #store(text: string): Promise<void> {
+    const written = this.#written.then(() => replaceFile(this.#file, text));
+    this.#written = written.catch(() => undefined);
+    return written;
   }
 }

@@ -125,6 +125,8 @@ export function openChangeParts(context: Context): ChangeParts {
   closer.own('checks of records', checker);
   closer.own('flagged records', new FlaggedRecords({ ...parts, checker }));
   const sweep = closer.own('sweep of records', new RecordSweep({ ...parts, ...files.swept }));
+  const repaired = new RepairedCatalog({ ...cluster, repairs: local.catalog.repairs, sweep });
+  cluster.calls.lostUpTo.handle(() => repaired.lostUpTo);
   const { queue, writes } = openWrites(context, parts, { lease, currency });
   const steps = openSteps({
     state: () => state.current,
@@ -139,7 +141,7 @@ export function openChangeParts(context: Context): ChangeParts {
   return {
     catalog,
     checker,
-    repaired: new RepairedCatalog({ ...cluster, repairs: local.catalog.repairs, sweep }),
+    repaired,
     guestNames: marks && new KeptNames({ catalog, marks, state }),
     lease,
     currency,

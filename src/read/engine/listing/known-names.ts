@@ -38,6 +38,7 @@ import type {
 import type { ChangesInForce } from '../../../versions/changes-in-force.ts';
 import type { FilePage, NameLevel } from '../door.ts';
 import type { LeftOut } from '../records/names.ts';
+import { firstNumberOf } from '../../../versions/record-order.ts';
 import { laterNamesOf, type LaterNames } from './later-names.ts';
 import { cursorOf } from '../permitted-files.ts';
 
@@ -261,12 +262,20 @@ export class KnownNames {
       !filtered.has(path) &&
       !replaced.has(path) &&
       (written.has(path) ? loadedBy === load.jobId : loadedBy !== undefined);
+    // Only a run that succeeds tells how many names it has added.
+    const isLater = (record: FilePage['files'][number]): boolean =>
+      firstNumberOf(record) > load.number;
     let count = [...replaced].filter((path) => !filtered.has(path)).length;
     for (const root of load.paths) {
+      const hasUnfinished = recordsAround(this.#options.state(), root).some(
+        ({ number, state }) => number > load.number && state !== 'SUCCEEDED',
+      );
       const read = (after?: string) =>
         this.#options.list({ root, limit: PAGE_MAX_COUNT, after }, this.#leftOut);
       for await (const page of pagesOf(read)) {
-        count += page.files.filter(counts).length;
+        const counted = page.files.filter(counts);
+        if ((page.unanswered ?? hasUnfinished) && counted.some(isLater)) return NaN;
+        count += counted.length;
         if (count > load.fileCount) return count;
       }
     }

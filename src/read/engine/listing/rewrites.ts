@@ -9,6 +9,7 @@ import type { Clock } from '../../../base/clock.ts';
 import { SharedResults } from '../../../base/collections/shared-results.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import {
+  activeJobsAround,
   isProved,
   mayHaveLost,
   provedLoadOf,
@@ -25,6 +26,7 @@ import {
   type StoreChanges,
 } from './store-changes.ts';
 import { toRingloadError } from '../../../base/errors.ts';
+import type { AbsentRecords } from '../records/absent-records.ts';
 
 /** Of the store, with 1,000 names each. */
 const PAGE_MAX_COUNT = 10;
@@ -57,6 +59,8 @@ function judgeListing(facts: ListingFacts): ListingVerdict {
 
 export interface RewritesOptions {
   readonly loaded?: () => ClusterState;
+  /** Absent: no catalogue is damaged. */
+  readonly absent?: Pick<AbsentRecords, 'damagedSince'>;
   /** For which a listing of the store is used again. */
   readonly maxAgeMs: number;
   readonly clock: Clock;
@@ -125,9 +129,17 @@ export class Rewrites {
       isAtGuest: changes.isAtGuest,
       gained: hasGained ? 'some' : changes.isPartial ? 'unknown' : 'none',
       mayLackFiles: Number.isNaN(surplus)
-        ? !!state && showsLoss(state, scope, changes)
+        ? !hasGained && (await this.#mayHaveLost(scope, changes))
         : surplus < 0,
     });
+  }
+
+  async #mayHaveLost(scope: Scope, changes: Changes): Promise<boolean> {
+    const { loaded, absent } = this.#options;
+    const isOfRing = !changes.isAtGuest && changes.replaced !== undefined;
+    const damagedCount = isOfRing && absent ? await absent.damagedSince(changes.seenBy) : 0;
+    const silentCount = changes.silentCount + damagedCount;
+    return !!loaded && showsLoss(loaded(), scope, { ...changes, silentCount });
   }
 
   /** A listing that is too long is not tried again until the next load. */
@@ -151,12 +163,16 @@ function showsLoss(state: ClusterState, { prefix }: Scope, changes: Changes): bo
   // A guest keeps what the ring has lost.
   if (changes.isAtGuest && changes.silentCount === 0) return false;
   const copyCounts = proved.length > 0 ? proved.map(({ proof }) => proof.replicaMinCount) : [1];
+  // The load has itself removed the files that the store had deleted before it.
+  const hasLaterRun =
+    loads.some(({ number }) => number > changes.seenBy) ||
+    activeJobsAround(state, directoryIn(prefix)).length > 0;
   return (
     changes.silentCount >= Math.min(...copyCounts) ||
     proved.some((load) => mayHaveLost(load, state)) ||
     state.changes.recent.some(
-      ({ kind, path, number }) =>
-        kind === 'removal' && number > changes.seenBy && path.startsWith(prefix),
+      ({ kind, path, number, isLoss = hasLaterRun }) =>
+        kind === 'removal' && isLoss && number > changes.seenBy && path.startsWith(prefix),
     )
   );
 }

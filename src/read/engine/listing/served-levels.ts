@@ -40,7 +40,7 @@ const UNREADABLE: readonly ErrorCode[] = ['ufs_not_found', 'ufs_corrupt', 'ufs_f
 export interface ServedLevelsOptions extends RewritesOptions, Pick<RecordSearchOptions, 'guest'> {
   readonly list: ListRecords;
   /** Absent: all members are reachable. */
-  readonly absent?: Pick<AbsentRecords, 'of'>;
+  readonly absent?: Pick<AbsentRecords, 'of' | 'damagedSince'>;
   /** Both as `FileFinder` has them. */
   readonly find: (path: string) => Promise<FoundFile>;
   readonly decisionOf: (path: string, record?: FileRecord, more?: FileFacts) => Decision;

@@ -3,12 +3,14 @@
  *
  * A witness tells the loaded version. Without its word the version is unknown if all homes are away, or as many
  * members as the file has copies and at least two, because stand-ins and former homes have records too. If no
- * witness could be asked, a file that is newer than its load counts as changed.
+ * witness could be asked, a file that is newer than its load counts as changed. A member whose catalogue was
+ * repaired since the load vouches for no absence.
  */
+import type { Call } from '../../../base/calls/peer-call.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { homesOf } from '../../../base/model/copies.ts';
 import { isLaterTime } from '../../../base/model/file-time.ts';
-import type { Owners, ReadPlacement } from '../../../base/model/placement.ts';
+import { withoutSlow, type Owners, type ReadPlacement } from '../../../base/model/placement.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import { isWithin } from '../../../cluster/state/records/guests.ts';
 import {
@@ -30,13 +32,18 @@ type StoredFile = Pick<FileRecord, 'path'> & Partial<Pick<FileRecord, 'version' 
 /** Whether a search has done without this member. One that is starting has a link, and does not respond. */
 export type WasSilent = (peer: PeerId) => boolean;
 
+type Losses = ReadonlyMap<PeerId, number>;
+
 export interface AbsentRecord {
   readonly away: Away;
   /** With `other`: the member that is not down yet. */
   readonly holder?: PeerId;
 }
 
-export interface AbsentRecordsOptions extends Pick<WitnessSearch, 'calls'> {
+export interface AbsentRecordsOptions {
+  readonly calls: WitnessSearch['calls'] & {
+    readonly lostUpTo: Pick<Call<null, number>, 'askAll'>;
+  };
   readonly placement: () => ReadPlacement;
   /** The owners if no member were down. */
   readonly ownersWithDown: Owners['ownersOf'];
@@ -69,7 +76,11 @@ export class AbsentRecords {
     const absent = new Map<string, AbsentRecord>();
     if (open.length === 0) return absent;
     const paths = open.map(({ path }) => path);
-    const witnessed = await witnessedAt(this.#options, away, paths);
+    const near = new Set(paths.flatMap((path) => peersNearFile(placement, path)));
+    const [witnessed, losses] = await Promise.all([
+      witnessedAt(this.#options, away, paths),
+      this.#lossesAt([...near], placement),
+    ]);
     // It may be this peer that is cut off, since the read began. The response then has to say so.
     await currency.serve(() => Promise.resolve());
     for (const file of open) {
@@ -80,10 +91,24 @@ export class AbsentRecords {
       if (holders) {
         const holder = holders.find((peer) => !this.#isDown(peer));
         absent.set(file.path, holder ? { away: 'other', holder } : { away: 'lost' });
-      } else if (!record && this.#mayBeAway(file.path, placement))
+      } else if (!record && this.#mayBeAway(file.path, placement, losses))
         absent.set(file.path, { away: 'unknown' });
     }
     return absent;
+  }
+
+  /** How many of the members that respond may have lost records of this pass to a damaged catalogue. */
+  async damagedSince(pass: number): Promise<number> {
+    const placement = this.#placementWithDown();
+    const losses = await this.#lossesAt(placement.members, placement);
+    return [...losses.values()].filter((number) => number >= pass).length;
+  }
+
+  /** By member with a repaired catalogue, the last pass of which it may have lost records. */
+  async #lossesAt(peers: readonly PeerId[], placement: ReadPlacement): Promise<Losses> {
+    const asked = peers.filter(withoutSlow(placement).isReachable);
+    const { responses } = await this.#options.calls.lostUpTo.askAll(asked, null);
+    return new Map([...responses].filter(([, number]) => number > 0));
   }
 
   #homesWithOlder(
@@ -102,7 +127,7 @@ export class AbsentRecords {
   }
 
   /** Whether all members with a record in force may be away. */
-  #mayBeAway(path: string, placement: ReadPlacement): boolean {
+  #mayBeAway(path: string, placement: ReadPlacement, losses: Losses): boolean {
     const { state, changes } = this.#options;
     const loads = recordsAround(state.current, path);
     const isLoading = activeJobsAround(state.current, path).length > 0;
@@ -120,10 +145,11 @@ export class AbsentRecords {
     const near = peersNearFile(placement, path).filter((peer) => !hasMissedLoad(peer));
     const counts = isLoading ? [1] : loads.map(({ proof }) => proof?.replicaMinCount ?? 1);
     const copyCount = Math.min(...counts);
-    const awayCount = near.filter((peer) => !placement.isReachable(peer)).length;
-    return (
-      awayCount >= Math.max(2, copyCount) || !near.slice(0, copyCount).some(placement.isReachable)
-    );
+    const proved = provedLoadOf(state.current, path)?.number ?? 0;
+    const vouches = (peer: PeerId): boolean =>
+      placement.isReachable(peer) && (losses.get(peer) ?? -1) < proved;
+    const awayCount = near.filter((peer) => !vouches(peer)).length;
+    return awayCount >= Math.max(2, copyCount) || !near.slice(0, copyCount).some(vouches);
   }
 
   #isDown(peer: PeerId): boolean {

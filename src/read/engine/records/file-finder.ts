@@ -63,7 +63,7 @@ export interface FileFinderOptions extends RecordSearchOptions {
   /** The store was asked for a file that was never loaded and has no rule of freshness. */
   readonly onLookup?: (path: string) => void;
   /** Absent: all homes are reachable. */
-  readonly absent?: Pick<AbsentRecords, 'of'>;
+  readonly absent?: Pick<AbsentRecords, 'of' | 'damagedSince'>;
   readonly lost: Pick<LostVersions, 'giveUp' | 'giveUpRecord'>;
   /** A file or a page was served with the decision `mark`. */
   readonly onUnsure?: () => void;
@@ -109,7 +109,7 @@ export abstract class FileFinder {
         path,
         () =>
           withTimeout(clock, statTimeoutMs, (signal) => stores.storeOf(path).stat(path, signal)),
-        this.#heads.peek(path) !== undefined,
+        this.#heads.seenVersionOf(path) !== undefined,
       ),
     );
     this.store = new StoreLookups(this.#heads, options.segmentSizeBytes);
@@ -307,9 +307,9 @@ export abstract class FileFinder {
   }
 
   /** The file was written or deleted: the remembered version is no longer valid. */
-  forget(path: string): void {
+  forget(path: string, removed?: string): void {
     this.#options.shared?.forget(path);
-    this.#heads.forget(path);
+    this.#heads.forget(path, removed);
   }
 
   /** Files at or below `root` were freed or changed: forgets what is known of them. */

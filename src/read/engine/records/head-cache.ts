@@ -26,6 +26,8 @@ interface Entry {
   readonly loadedVersion?: string | undefined;
   /** The file was forgotten. Responses to earlier questions are ignored. */
   readonly isForgotten?: true;
+  /** Of a forgotten file: the store has shown this version, and only other ones were removed since. */
+  readonly seenVersion?: string | undefined;
 }
 
 interface Limits {
@@ -92,9 +94,18 @@ export class HeadCache {
     return found;
   }
 
-  forget(path: string): void {
+  /** The version in the store's last answer, unless a change may have deleted it. */
+  seenVersionOf(path: string): string | undefined {
+    const entry = this.#entries.get(path);
+    return entry?.object?.version ?? entry?.seenVersion;
+  }
+
+  /** @param removed present if the change has only taken this version out of the caches */
+  forget(path: string, removed?: string): void {
+    const seen = this.seenVersionOf(path);
+    const seenVersion = seen === (removed ?? seen) ? undefined : seen;
     if (hasLinks(path)) this.#targetForgotMs = this.#clock.nowMs();
-    this.#entries.set(path, { askedMs: this.#clock.nowMs(), isForgotten: true });
+    this.#entries.set(path, { askedMs: this.#clock.nowMs(), isForgotten: true, seenVersion });
   }
 
   /** Forgets all files at or below `root`, or all for an empty text. Responses to questions under way are ignored, too. */

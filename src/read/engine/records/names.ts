@@ -34,7 +34,7 @@ export interface LeftOut {
 
 /**
  * Cached files of the cluster at or below `root`, in order of UTF-8 bytes, 1,000 at most.
- * @param disputed gets the paths of which members have different versions
+ * @param disputed gets the paths of which members have different versions or times
  */
 export async function listFiles(
   { network, catalog, changes, newestOf, guestNames, placement: placementNow }: ListParts,
@@ -68,7 +68,8 @@ export async function listFiles(
     if (!isInForce(record, changes)) continue;
     const known = byPath.get(record.path);
     if (known && guestNames?.isChecked(known)) continue;
-    const differs = known !== undefined && known.version !== record.version;
+    const differs =
+      known !== undefined && (known.version !== record.version || known.mtimeMs !== record.mtimeMs);
     if (differs) disputed?.add(record.path);
     const hasRival = known && !known.isGuestCopy && (differs || !isSameCopies(known, record));
     const newest = hasRival ? newestOf?.([known, record]) : record;
