@@ -143,6 +143,12 @@ export interface HeldRecord {
   readonly isNew: boolean;
 }
 
+/** The names above `after`, up to and including `last`. An absent end is open. */
+export interface NameRange {
+  readonly after?: string | undefined;
+  readonly last?: string | undefined;
+}
+
 export interface ScanRequest {
   readonly root: string;
   readonly after?: string | undefined;

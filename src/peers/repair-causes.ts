@@ -5,8 +5,9 @@ import { isActiveState, rootsOf, type JobRecord } from '../cluster/state/records
 import { isOnRing } from '../cluster/state/records/member.ts';
 import type { Repairer } from '../repair/repairer.ts';
 import { spaceOfPass } from '../cluster/state/records/snapshot-record.ts';
+import { copiesOf } from '../base/model/copies.ts';
 
-type Repair = Pick<Repairer, 'request' | 'requestAfterJob'> & {
+type Repair = Pick<Repairer, 'request' | 'requestMoves' | 'requestAfterJob'> & {
   readonly status: { readonly requestCount: number };
 };
 
@@ -19,7 +20,8 @@ interface ActiveJob {
 export class RepairCauses {
   readonly #repair: Repair;
   readonly #active = new Map<JobId, ActiveJob>();
-  #walkCauses = '';
+  #epoch: number | undefined;
+  #lateFree: number | undefined;
   #members: ClusterState['members'] = new Map();
 
   constructor(repair: Repair) {
@@ -30,16 +32,14 @@ export class RepairCauses {
     const repair = this.#repair;
     for (const { id, spec, state: jobState } of state.jobs.values()) {
       if (!isActiveState(jobState) || this.#active.has(id)) continue;
-      // The cluster does not know what an index file lists.
+      // The cluster learns only from a checkpoint what an index file lists.
       const roots = spec.index === undefined ? rootsOf(spec) : [''];
       this.#active.set(id, { roots, requestCount: repair.status.requestCount });
     }
-    const walkCauses = walkCausesOf(state);
-    if (walkCauses !== this.#walkCauses || hasRestart(this.#members, state.members)) {
-      repair.request();
-    }
-    this.#members = state.members;
-    this.#walkCauses = walkCauses;
+    const lateFree = lateFreeOf(state);
+    if (lateFree !== this.#lateFree || hasRestart(this.#members, state.members)) repair.request();
+    else if (state.epoch !== this.#epoch) repair.requestMoves();
+    [this.#members, this.#epoch, this.#lateFree] = [state.members, state.epoch, lateFree];
     for (const [id, { roots, requestCount }] of this.#active) {
       const job = state.jobs.get(id);
       if (job && isActiveState(job.state)) continue;
@@ -50,19 +50,17 @@ export class RepairCauses {
       // The ring is that of the last job, after which former homes have lost their records.
       if (isSound && job.checkpoint?.hasInherited) continue;
       const space = job && !isSound ? spaceOfPass(job, job.checkpoint?.pass ?? 1) : undefined;
-      repair.requestAfterJob(space ? [...roots, space] : roots, isSound);
+      const paths = job?.checkpoint?.indexWithin ?? roots;
+      const proved = isSound ? { ...copiesOf(job.spec), number: job.numbers?.last } : undefined;
+      repair.requestAfterJob(space ? [...paths, space] : paths, proved);
     }
   }
 }
 
-/**
- * Returns a text that changes whenever repair must check all files again. This is necessary when
- * the ring changes, or a member heard of a free so late that it may have dropped copies that other
- * peers count on.
- */
-function walkCausesOf({ epoch, frees }: ClusterState): string {
+/** The last free of which a member heard so late that it may have dropped copies that other peers count on. */
+function lateFreeOf({ frees }: ClusterState): number {
   const late = frees.filter(({ isOvertaken, waitsFor }) => isOvertaken && waitsFor.length === 0);
-  return `${epoch} free ${late.at(-1)?.number ?? 0}`;
+  return late.at(-1)?.number ?? 0;
 }
 
 /** A member that restarts may have lost data, because of a new disk or a power cut. */
@@ -78,7 +76,7 @@ function hasRestart(before: ClusterState['members'], after: ClusterState['member
  * Whether the verdict proves that the owners of this ring hold all of the job. A member that is not
  * in the certificate may have been silent, with other peers in its place.
  */
-function isCertified(
+export function isCertified(
   { state, run, checkpoint }: JobRecord,
   { epoch, members }: ClusterState,
 ): boolean {

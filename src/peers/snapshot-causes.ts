@@ -9,10 +9,14 @@ import { repeat, type Clock, type Timer } from '../base/clock.ts';
 import type { PeerId } from '../base/ids.ts';
 import { isOnRing, isPresent } from '../cluster/state/records/member.ts';
 import type { ClusterParts } from './cluster-parts.ts';
+import { startsDigestOf } from '../cluster/state/records/snapshot-record.ts';
+import { isCertified } from './repair-causes.ts';
+import type { ClusterState } from '../cluster/state/cluster-state.ts';
 
 export interface SnapshotCausesOptions extends Pick<ClusterParts, 'self' | 'state' | 'network'> {
   readonly suspectAfterMs: number;
-  readonly onCause: () => void;
+  /** @param isInOrder the cause is only the first snapshot, whose verdict has proved its copies */
+  readonly onCause: (isInOrder: boolean) => void;
   readonly clock: Clock;
 }
 
@@ -53,6 +57,7 @@ export class SnapshotCauses {
     this.#timer?.cancel();
     this.#timer = undefined;
     this.#silentCounts.clear();
+    this.#causes = '';
   }
 
   #look(): void {
@@ -69,7 +74,15 @@ export class SnapshotCauses {
     const sets = isShort ? [...snapshots.values()] : [];
     const causes = [epoch, ...starts, ...sets.map(({ current }) => current)].join();
     if (causes === this.#causes) return;
+    onCause(this.#causes === '' && !isShort && areAllCertified(state.current));
     this.#causes = causes;
-    onCause();
   }
+}
+
+function areAllCertified(state: ClusterState): boolean {
+  const all = [...state.snapshots.values()].flatMap(({ snapshots }) => snapshots);
+  return all.every(({ jobId, starts }) => {
+    const job = state.jobs.get(jobId);
+    return starts === startsDigestOf(state) && job !== undefined && isCertified(job, state);
+  });
 }

@@ -3,15 +3,16 @@
  * R owners. Data is copied between peers. The under store is never read.
  *
  * Each peer walks its own catalogue, page by page (see `repair-page.ts`). Files that could not be
- * finished, and files that other peers handed over, are checked one by one. If the ring changes
- * during the walk, the walk starts again. Files of running jobs are left to the job, whose next
- * pass restores and counts them.
+ * finished, and files that other peers handed over, are checked one by one. If the ring has only gained
+ * members, the walk passes over the files that stay where they are (`ring-moves.ts`). If it changes
+ * during the walk, a new one begins at that place. Files of running jobs are left to the job, whose
+ * next pass restores and counts them.
  *
  * Repair goes by risk. It rests while this peer rescues last copies of snapshots (`snapshots/rescue.ts`),
  * and a walk begins with the pinned files.
  *
- * After a job only its own files are repaired. A walk would bring back the copies that the job has
- * evicted, and these would evict others.
+ * After a job only its own files are repaired, and none that its verdict has proved. A walk would bring
+ * back the copies that the job has evicted, and these would evict others.
  *
  * A walk waits until the ring has rested, so many joins move the data once. Until all peers are done,
  * owners ask the peers near a segment before they fetch it from the store. Copies of repair share no lane
@@ -20,12 +21,18 @@
 import { backoff, sleep, type Clock } from '../base/clock.ts';
 import { toRingloadError, errorFields } from '../base/errors.ts';
 import type { Epoch, PeerId } from '../base/ids.ts';
-import { nameOf, type FileCatalog, type FileRecord } from '../cache/file-catalog.ts';
+import { nameOf, type FileRecord } from '../cache/file-catalog.ts';
 import { expectedCopies, RepairProgress, type RepairWork } from './repair-progress.ts';
-import { PageRepair, type PageOptions, type Pins, type SegmentCare } from './repair-page.ts';
+import { PageRepair, type PageOptions, type SegmentCare } from './repair-page.ts';
+import { CatalogueWalks, pagesOf, WaitingNames, type Pages } from './catalogue-pages.ts';
+import { unmovedIn } from './ring-moves.ts';
+import { homesOf, isSameCopies, type Copies } from '../base/model/copies.ts';
+import type { RingOwners } from '../base/model/stand-ins.ts';
 
 export interface RepairerOptions extends PageOptions {
   readonly clock: Clock;
+  /** Undefined if that ring is forgotten. */
+  readonly ownersAt: (epoch: number) => RingOwners | undefined;
   /** Waiting time after a ring change before a round begins. */
   readonly settleDelayMs: number;
   /** Settles when more urgent work of this peer has ended. */
@@ -49,23 +56,49 @@ export interface RepairStatus extends RepairWork {
   readonly handedOverFileCount: number;
 }
 
+/** A pass whose verdict has proved that the owners have all its records and segments. */
+export interface ProvedPass extends Copies {
+  /** Absent if it had none. */
+  readonly number?: number | undefined;
+}
+
+/** What has to be checked besides the files that the ring moves. */
+class Requests {
+  isAll = false;
+  readonly names = new WaitingNames();
+  /** Paths of ended jobs. Without a pass, the segments below them have to be restored. */
+  readonly roots = new Map<string, ProvedPass | undefined>();
+
+  addRoot(root: string, pass: ProvedPass | undefined): void {
+    if (!this.roots.has(root) || this.roots.get(root)) this.roots.set(root, pass);
+  }
+
+  addAll({ isAll, names, roots }: Requests): void {
+    this.isAll ||= isAll;
+    this.names.addAll(names);
+    for (const [root, pass] of roots) this.addRoot(root, pass);
+  }
+}
+
+type RecordTest = (record: FileRecord) => boolean;
+
 /** One attempt to bring placement in order, under the ring of one epoch. */
 interface Round {
   readonly epoch: Epoch;
-  readonly isWalk: boolean;
-  /** Paths that must be checked again. */
-  readonly unfinished: string[];
+  /** It checks every file. */
+  readonly isAll: boolean;
+  /** Files that must be checked again. */
+  readonly unfinished: WaitingNames;
   /** Each round finds them anew, since a disk may have room again. */
   readonly fullPeers: Set<PeerId>;
 }
 
-type Pages = AsyncIterable<readonly FileRecord[]>;
-
 /** A ring that never rests is repaired after so many settle delays. */
 const SETTLE_MAX_COUNT = 30;
-const PAGE_LIMIT = 1000;
-/** Number of files that are remembered one by one. More files lead to a walk. */
-const PATHS_MAX_COUNT = 10_000;
+/** Files whose missing segments are counted by name. */
+const MISSING_MAX_COUNT = 10_000;
+/** After more changes of the ring, it costs less to check every file. */
+const CHANGE_MAX_COUNT = 8;
 /** Waiting time before unfinished files are tried again. It doubles each time. */
 const RETRY_DELAY_MIN_MS = 1000;
 const RETRY_DELAY_MAX_MS = 15_000;
@@ -73,12 +106,9 @@ const RETRY_DELAY_MAX_MS = 15_000;
 export class Repairer {
   readonly #options: RepairerOptions;
   readonly #stop = new AbortController();
-  /** True when the whole catalogue has to be walked. */
-  #isWalkWanted = false;
-  /** Single files that have to be checked. */
-  readonly #paths = new Set<string>();
-  /** Paths of ended jobs, and whether the segments below them have to be restored. */
-  readonly #roots = new Map<string, boolean>();
+  readonly #walks: CatalogueWalks;
+  #requests = new Requests();
+  #hasNewRing = false;
   #pause: AbortController | undefined;
   #running = false;
   #requestCount = 0;
@@ -92,6 +122,7 @@ export class Repairer {
 
   constructor(options: RepairerOptions) {
     this.#options = options;
+    this.#walks = new CatalogueWalks(options.catalog);
   }
 
   get status(): RepairStatus {
@@ -108,22 +139,26 @@ export class Repairer {
 
   /**
    * Requests another check.
-   * @param paths files that were handed over to this peer. Absent after a ring change: all files.
+   * @param paths files that were handed over to this peer. Absent: all files, since any copy may be lost.
    */
   request(paths?: Iterable<string>): void {
-    if (paths === undefined) this.#isWalkWanted = true;
-    else for (const path of paths) this.#remember(path);
+    if (paths === undefined) this.#requests.isAll = true;
+    else for (const path of paths) this.#requests.names.add(path);
+    this.#wake();
+  }
+
+  /** Requests a check of the files that a change of the ring concerns. */
+  requestMoves(): void {
+    this.#hasNewRing = true;
     this.#wake();
   }
 
   /**
-   * Requests a check of the files of a job that has ended. Their records are always repaired: former
-   * homes may have older ones.
+   * Requests a check of the files of a job that has ended. Former homes may have older records.
    * @param roots the paths of the job; an empty one stands for all files
-   * @param isCertified the verdict has proved that the owners hold all segments
    */
-  requestAfterJob(roots: readonly string[], isCertified: boolean): void {
-    for (const root of roots) this.#roots.set(root, !isCertified || this.#roots.get(root) === true);
+  requestAfterJob(roots: readonly string[], proved?: ProvedPass): void {
+    for (const root of roots) this.#requests.addRoot(root, proved);
     this.#wake();
   }
 
@@ -138,14 +173,8 @@ export class Repairer {
   }
 
   #isWanted(): boolean {
-    return this.#isWalkWanted || this.#paths.size + this.#roots.size > 0;
-  }
-
-  #remember(path: string): void {
-    this.#paths.add(path);
-    if (this.#paths.size <= PATHS_MAX_COUNT) return;
-    this.#paths.clear();
-    this.#isWalkWanted = true;
+    const { isAll, names, roots } = this.#requests;
+    return this.#hasNewRing || isAll || names.size + roots.size > 0;
   }
 
   async #run(): Promise<void> {
@@ -210,55 +239,72 @@ export class Repairer {
   async #tryRound(): Promise<boolean> {
     const { placement, logger } = this.#options;
     const { epoch } = placement();
-    const isWalk = this.#isWalkWanted || this.#walkedEpoch !== epoch;
-    const paths = [...this.#paths];
-    const roots = new Map(this.#roots);
-    this.#paths.clear();
-    this.#roots.clear();
-    this.#isWalkWanted = false;
+    const requests = this.#requests;
+    [this.#requests, this.#hasNewRing] = [new Requests(), false];
+    const isNewRing = this.#walkedEpoch !== epoch;
+    const isUnmoved = isNewRing && !requests.isAll ? this.#unmovedUntil(epoch) : undefined;
+    const isAll = (requests.isAll ||= isNewRing && !isUnmoved);
+    const round: Round = { epoch, isAll, unfinished: new WaitingNames(), fullPeers: new Set() };
+    let hasFailed = false;
     try {
-      const round: Round = { epoch, isWalk, unfinished: [], fullPeers: new Set() };
-      await (isWalk ? this.#walk(round) : this.#checkParts(round, paths, roots));
-      const unfinished = this.#isCurrent(round) ? round.unfinished : [];
-      for (const path of unfinished) this.#remember(path);
-      if (unfinished.length === 0) return true;
-      logger.debug('placement is not in order yet', { epoch, files: unfinished.length });
-      return false;
+      if (isAll || isNewRing) await this.#walk(round, isUnmoved);
+      if (!isAll) await this.#checkParts(round, requests);
     } catch (thrown) {
       this.#stop.signal.throwIfAborted();
       logger.warn('repair round not finished', errorFields(thrown));
-      this.#isWalkWanted = true;
-      return false;
+      hasFailed = true;
     }
+    this.#requests.names.addAll(round.unfinished);
+    if (hasFailed || !this.#isCurrent(round)) {
+      this.#requests.addAll(requests);
+      this.#hasNewRing = true;
+      return !hasFailed;
+    }
+    const files = round.unfinished.size;
+    if (files > 0) logger.debug('placement is not in order yet', { epoch, files });
+    return files === 0;
   }
 
-  /** Checks the whole catalogue. */
-  async #walk(round: Round): Promise<void> {
-    const { catalog } = this.#options;
+  /** Undefined also if the counts need a check of every file: a new member brings room for left-out copies. */
+  #unmovedUntil(epoch: Epoch): RecordTest | undefined {
+    const { self, ownersAt } = this.#options;
+    const length = epoch - (this.#walkedEpoch ?? -Infinity) + 1;
+    const isCounted = this.#leftOutCopyCount === 0 && this.#missingCounts.size < MISSING_MAX_COUNT;
+    if (!isCounted || length < 2 || length > CHANGE_MAX_COUNT + 1) return undefined;
+    return unmovedIn(
+      self,
+      Array.from({ length }, (_, at) => ownersAt(epoch - length + 1 + at)),
+    );
+  }
+
+  /** Goes through the whole catalogue. */
+  async #walk(round: Round, isUnmoved?: RecordTest): Promise<void> {
+    const { catalog, pins } = this.#options;
     const { epoch } = round;
-    this.#resetCounts();
+    // A member that returns may have what was missing.
+    const missing = new Set(this.#missingCounts.keys());
+    const isInOrder = isUnmoved && ((it: FileRecord) => !missing.has(nameOf(it)) && isUnmoved(it));
+    if (round.isAll) this.#resetCounts();
+    else for (const name of missing) this.#noteMissing(name, 0, false);
     this.#progress.startRound(await catalog.count());
     // There is a forecast only if the ring has changed since the last walk. Otherwise nothing is
     // expected to move.
     if (this.#walkedEpoch !== undefined && this.#walkedEpoch !== epoch) this.#forecast(epoch);
-    await this.#repair(round, pagesByRisk(catalog, this.#options.pins()), 'restore');
+    await this.#repair(round, this.#walks.pages(pins()), 'restore', isInOrder);
     if (this.#isCurrent(round)) this.#walkedEpoch = epoch;
   }
 
   /** Checks single files, and the files of ended jobs. */
-  async #checkParts(
-    round: Round,
-    paths: readonly string[],
-    roots: ReadonlyMap<string, boolean>,
-  ): Promise<void> {
+  async #checkParts(round: Round, { names, roots }: Requests): Promise<void> {
     const { catalog } = this.#options;
     // A job may have loaded what was missing.
     const isCountOld = roots.size > 0 && this.#missingSegmentCount + this.#leftOutCopyCount > 0;
     const leftOutCount = this.#leftOutCopyCount;
-    this.#progress.startRound(paths.length);
-    await this.#repair(round, pagesOfFiles(catalog, paths), 'restore');
-    for (const [root, restores] of roots) {
-      await this.#repair(round, pagesOf(catalog, root), restores ? 'restore' : 'none');
+    if (names.size + roots.size > 0) this.#progress.startRound(names.size);
+    await this.#repair(round, names.pages(catalog), 'restore');
+    for (const [root, pass] of roots) {
+      const care = pass ? 'none' : 'restore';
+      await this.#repair(round, pagesOf(catalog, root), care, pass && this.#provedBy(pass));
     }
     // What was left out just now may have been counted before.
     if (!isCountOld && this.#leftOutCopyCount === leftOutCount) return;
@@ -266,10 +312,20 @@ export class Repairer {
     await this.#repair(round, pagesOf(catalog), 'count');
   }
 
+  #provedBy(pass: ProvedPass): RecordTest {
+    const { self } = this.#options;
+    const placement = this.#options.placement();
+    return (record) =>
+      pass.number !== undefined &&
+      record.loadNumber === pass.number &&
+      isSameCopies(record, pass) &&
+      homesOf(placement, record.path, record).includes(self);
+  }
+
   /** A file that is checked again must not count twice. */
   #noteMissing(name: string, count: number, isFirstCheck: boolean): void {
     const counts = this.#missingCounts;
-    const isListed = counts.has(name) || (count > 0 && counts.size < PATHS_MAX_COUNT);
+    const isListed = counts.has(name) || (count > 0 && counts.size < MISSING_MAX_COUNT);
     if (isListed || isFirstCheck) this.#missingSegmentCount += count - (counts.get(name) ?? 0);
     if (isListed) counts.set(name, count);
   }
@@ -280,8 +336,13 @@ export class Repairer {
     this.#leftOutCopyCount = 0;
   }
 
-  /** Ends early when the ring has changed: then everything has to be walked again. */
-  async #repair(round: Round, pages: Pages, care: SegmentCare): Promise<void> {
+  /** Ends early when the ring has changed. */
+  async #repair(
+    round: Round,
+    pages: Pages,
+    care: SegmentCare,
+    isInOrder?: RecordTest,
+  ): Promise<void> {
     const { signal } = this.#stop;
     const { unfinished, fullPeers } = round;
     const findings = { progress: this.#progress, fullPeers };
@@ -289,16 +350,17 @@ export class Repairer {
       await this.#options.giveWay();
       signal.throwIfAborted();
       if (!this.#isCurrent(round)) break;
-      const outcome = await new PageRepair(this.#options, care, findings, signal).run(page);
+      const open = isInOrder ? page.filter((record) => !isInOrder(record)) : page;
+      const outcome = await new PageRepair(this.#options, care, findings, signal).run(open);
       this.#progress.filesChecked(page.length);
       for (const [record, count] of outcome.missingCounts)
-        this.#noteMissing(nameOf(record), count, round.isWalk || care === 'count');
+        this.#noteMissing(nameOf(record), count, round.isAll || care === 'count');
       this.#leftOutCopyCount += outcome.leftOutCount;
       this.#handedOverFileCount += outcome.handedOverCount;
-      // More files than this lead to a walk, so they are not collected.
-      if (unfinished.length <= PATHS_MAX_COUNT) unfinished.push(...outcome.unfinished);
+      for (const name of outcome.unfinished) unfinished.add(name);
+      // The next walk begins with a page that the change has cut short.
+      if (!this.#isCurrent(round)) break;
     }
-    if (!this.#isCurrent(round)) this.#isWalkWanted = true;
   }
 
   #isCurrent({ epoch }: Round): boolean {
@@ -323,32 +385,5 @@ export class Repairer {
       if (signal.aborted) return;
       logger.debug('forecast of repair failed', { reason: toRingloadError(thrown).message });
     });
-  }
-}
-
-/** The whole catalogue, the pinned files first. */
-async function* pagesByRisk(catalog: FileCatalog, pins: Pins): Pages {
-  const isPinned = ({ path, space }: FileRecord): boolean => !space && pins.has(path);
-  for (const root of pins.roots) {
-    for await (const page of pagesOf(catalog, root)) yield page.filter(isPinned);
-  }
-  for await (const page of pagesOf(catalog)) yield page.filter((record) => !isPinned(record));
-}
-
-async function* pagesOfFiles(catalog: FileCatalog, paths: readonly string[]): Pages {
-  for (let at = 0; at < paths.length; at += PAGE_LIMIT) {
-    const found = await catalog.getAll(paths.slice(at, at + PAGE_LIMIT));
-    yield found.filter((record) => record !== undefined);
-  }
-}
-
-/** @param root empty: the whole catalogue */
-export async function* pagesOf(catalog: FileCatalog, root = ''): Pages {
-  for (let after: string | undefined; ;) {
-    const request = { root, limit: PAGE_LIMIT, ...(after !== undefined && { after }) };
-    const page = await catalog.scan(request);
-    if (page.length > 0) yield page;
-    if (page.length < PAGE_LIMIT) return;
-    after = page.map(nameOf).at(-1);
   }
 }

@@ -21,6 +21,7 @@ function requestsOf({
   const requests: string[] = [];
   const causes = new RepairCauses({
     request: () => void requests.push('all'),
+    requestMoves: () => void requests.push('moves'),
     requestAfterJob: (roots, isCertified) =>
       void requests.push(`${isCertified ? 'records' : 'segments'} below '${roots.join()}'`),
     get status() {

@@ -105,7 +105,10 @@ test('repair: copies without room are counted once, until a load has made them',
   t.deepEqual(await countsAfter((each) => each.request()), [1, 0]);
   t.deepEqual(await countsAfter((each) => each.request(['/f0'])), [1, 0]);
   await world.load(record);
-  t.deepEqual(await countsAfter((each) => each.requestAfterJob(['/f0'], true)), [0, 0]);
+  t.deepEqual(
+    await countsAfter((each) => each.requestAfterJob(['/f0'], { replicaCount: 2 })),
+    [0, 0],
+  );
   world.close();
 });
 
@@ -130,7 +133,7 @@ test('repair: after a job, evicted copies of other files stay away, and missing 
   await world.load(recordOf('/f2', { replicaCount: 2 }));
   drop(own, 1);
   drop(other, 1);
-  for (const repairer of repairers) repairer.requestAfterJob(['/f0', '/f2'], false);
+  for (const repairer of repairers) repairer.requestAfterJob(['/f0', '/f2']);
   await world.settle();
   t.deepEqual(
     [own, other].map((record) => world.holdersOf(record, 0).length),
@@ -295,6 +298,8 @@ test('repair: an owner that is away for a moment gets its segments when it is ba
   const { world, records } = await loaded([...NAMES, 'd'], 20);
   const away = world.peer('c');
   away.segments.clear();
+  // As after its restart, or the news of its disk.
+  for (const { repairer } of world.peers.values()) repairer.request();
   away.reachable = false;
   world.add('e');
   world.changeRing();
@@ -463,18 +468,61 @@ test('repair: a thousand files handed over one by one cost no walk each', async 
   world.close();
 });
 
-test('repair: more files than are remembered one by one take a walk', async (t) => {
+const sentCountOf = ({ handOvers }: RepairWorld): number =>
+  handOvers.splice(0).reduce((sum, { count }) => sum + count, 0);
+
+test('repair: of more files than are remembered one by one, only their range is checked', async (t) => {
   const { world } = await loaded(['a', 'b'], 10);
-  const { catalog, repairer } = world.peer('a');
-  let scans = 0;
-  const scan = catalog.scan.bind(catalog);
-  catalog.scan = (request) => {
-    scans += 1;
-    return scan(request);
-  };
-  repairer.request(Array.from({ length: 10_001 }, (_unused, number) => `/g${number}`));
+  const names = Array.from({ length: 100_000 }, (_unused, number) => `/f4-${number}`);
+  world.peer('a').repairer.request(['/f3', ...names, '/f6']);
   await world.settle();
-  t.is(scans, 1);
+  t.is(sentCountOf(world), 4);
+  world.close();
+});
+
+for (const fileCount of [40, 400]) {
+  test(`repair: of ${fileCount} files, a load sends none and a join those that move`, async (t) => {
+    const { world } = await loaded(['a', 'b', 'c', 'd', 'e', 'f', 'g'], 0);
+    const records = Array.from({ length: fileCount }, (_unused, number) =>
+      recordOf(`/f${number}`, { sizeBytes: 1, loadNumber: 5 }),
+    );
+    for (const record of records) await world.load(record);
+    const homes = records.map(({ path }) => world.ownersOf(path, 0, 2));
+    const stray = [...world.peers.values()].find(({ id }) => !homes[0]!.includes(id))!;
+    await stray.catalog.putAll(records.slice(0, 1));
+    for (const { repairer } of world.peers.values())
+      repairer.requestAfterJob([''], { replicaCount: 2, number: 5 });
+    await world.settle();
+    t.is(sentCountOf(world), 2, 'the stray record goes to both homes');
+    const { id } = world.add('new');
+    world.changeRing();
+    await world.settle();
+    const movedCount = records.filter(({ path }) => world.ownersOf(path, 0, 2).includes(id)).length;
+    // Two offers of the former home, one of the home that stays, and up to two of the new one.
+    t.true(sentCountOf(world) <= 5 * movedCount);
+    await assertInOrder(t, world, records);
+    world.close();
+  });
+}
+
+test('repair: the last files get their copies although the ring changes in each walk', async (t) => {
+  const { world } = await loaded(['a'], 0);
+  const { catalog } = world.peer('a');
+  await catalog.putAll(
+    Array.from({ length: 4000 }, (_unused, number) => recordOf(`/f${number}`, { sizeBytes: 0 })),
+  );
+  const last = recordOf('/last');
+  await world.load(last);
+  let pageCount = 0;
+  world.onHandOver = (to) => {
+    if (to === 'b' && ++pageCount % 3 === 0) world.changeRing();
+  };
+  let copiedAt = 0;
+  world.onCopy = () => void (copiedAt = pageCount);
+  world.add('b').repairer.close();
+  world.changeRing();
+  await world.until('a copy', () => world.holdersOf(last, 0).length === 2 || pageCount > 12);
+  t.is(copiedAt, 7, 'five pages, two of which a change has cut short');
   world.close();
 });
 

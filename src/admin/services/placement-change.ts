@@ -11,7 +11,7 @@ import { isOnRing } from '../../cluster/state/records/member.ts';
 import type { PlacementChange } from '../../http/contract/services.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { expectedCopies, type Amount } from '../../repair/repair-progress.ts';
-import { pagesOf } from '../../repair/repairer.ts';
+import { pagesOf } from '../../repair/catalogue-pages.ts';
 import { NO_CLIENT } from '../../write/once/attempt.ts';
 
 type Options = Pick<ClusterParts, 'self' | 'calls' | 'proposer' | 'ring'> & {

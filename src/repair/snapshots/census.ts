@@ -67,8 +67,8 @@ export class Census {
     return this.#own().flatMap(({ space }) => this.#risks.get(space) ?? []);
   }
 
-  request(): void {
-    this.#patrol.request();
+  request(isInOrder?: boolean): void {
+    this.#patrol.request(isInOrder);
   }
 
   close(): void {

@@ -42,9 +42,10 @@ export class Patrol {
     return this.#round;
   }
 
-  request(): void {
-    if (this.#pause) this.#pause.abort();
-    else void this.#run();
+  /** @param isInOrder a verdict has just proved that, so a round is due only after the usual rest */
+  request(isInOrder = false): void {
+    if (!this.#pause) void this.#run(isInOrder);
+    else if (!isInOrder) this.#pause.abort();
   }
 
   close(): void {
@@ -52,8 +53,10 @@ export class Patrol {
     this.#pause?.abort();
   }
 
-  async #run(): Promise<void> {
+  async #run(restsFirst: boolean): Promise<void> {
     const { clock } = this.#options;
+    if (restsFirst && !this.#stop.aborted)
+      await sleep(clock, REST_MIN_MS, (this.#pause = new StopController())).catch(() => undefined);
     for (let failureCount = 0; !this.#stop.aborted;) {
       const pause = (this.#pause = new StopController());
       const beganMs = clock.nowMs();

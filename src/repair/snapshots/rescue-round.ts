@@ -29,7 +29,7 @@ import { sendOrders } from '../copy-orders.ts';
 import { batchesOf, byFile } from '../copy-plan.ts';
 import type { CopyOrder, RecordSegment, RepairNetwork } from '../repair-network.ts';
 import type { RepairPlacement } from '../../base/model/repair-placement.ts';
-import { pagesOf } from '../repairer.ts';
+import { pagesOf } from '../catalogue-pages.ts';
 import { firstOnRing } from '../../base/model/stand-ins.ts';
 import { hasSecondCopy, type KeptSnapshot, type SnapshotView } from './kept-snapshots.ts';
 

@@ -46,8 +46,8 @@ export class Rescue {
     return this.#patrol.round;
   }
 
-  request(): void {
-    this.#patrol.request();
+  request(isInOrder?: boolean): void {
+    this.#patrol.request(isInOrder);
   }
 
   close(): void {

@@ -66,6 +66,7 @@ export class RepairWorld {
   ) => CopyResult | undefined | Promise<CopyResult | undefined> = () => undefined;
   onHandOver: (to: PeerId) => Promise<void> | void = () => undefined;
   onHolds: (to: PeerId) => Promise<void> | void = () => undefined;
+  readonly #rings = new Map<number, RepairPlacement>();
   #epoch = 0;
   #ring!: Ring;
   #formerRing: Ring | undefined;
@@ -105,6 +106,7 @@ export class RepairWorld {
         },
       },
       placement: () => this.placementOf(id),
+      ownersAt: (at) => this.#rings.get(at),
       isJobActive: (job) => this.activeJobs.has(job),
       jobOrder: this.#jobOrder,
       isFreed: () => false,
@@ -144,7 +146,8 @@ export class RepairWorld {
       epoch: epoch(this.#epoch),
       members: up.map(({ id }) => ({ id, weight: 1, zone: '' })),
     });
-    for (const { repairer } of this.peers.values()) repairer.request();
+    this.#rings.set(this.#epoch, this.placementOf(peerId('any')));
+    for (const { repairer } of this.peers.values()) repairer.requestMoves();
   }
 
   get epoch(): number {

@@ -161,7 +161,13 @@ export const PLANTED_BUGS: readonly HuntedBug[] = [
     firstSeed: 50,
     mode: 'liveness',
     breaks: 'L1',
-    plant: replaced(Repairer.prototype, 'request', () => () => undefined),
+    plant: () => {
+      const names = ['request', 'requestMoves'] as const;
+      const undos = names.map((name) =>
+        replaced(Repairer.prototype, name, () => () => undefined)(),
+      );
+      return () => undos.forEach((undo) => undo());
+    },
   },
   {
     name: 'nobody lets go of what is freed',

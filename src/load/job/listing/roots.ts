@@ -16,6 +16,7 @@ import { PathLines } from '../spec/path-lines.ts';
 import { PathList } from '../spec/path-list.ts';
 import { JOB_LIMITS, INDEX_MAX_BYTES, type JobSpec, type IndexPin } from '../spec/spec.ts';
 import { RootPages } from './root-pages.ts';
+import { commonDirectoryOf, reachOf } from '../../../cluster/state/records/guests.ts';
 
 /** Whether the job has one root, which is its path. */
 export function hasOneRoot({ paths, index }: JobSpec): boolean {
@@ -208,4 +209,12 @@ export async function* objectsOf(
     rest: () => Promise.resolve(),
   });
   yield* sortedObjects((after) => pages.next(after, PAGE_MAX_COUNT));
+}
+
+/**
+ * The path below which owners look for the records of a job. Empty: anywhere.
+ * @param indexWithin as in the job's checkpoint
+ */
+export function commonRootOf(spec: JobSpec, indexWithin?: readonly string[]): string {
+  return hasOneRoot(spec) ? spec.path : commonDirectoryOf(indexWithin ?? reachOf(spec));
 }

@@ -6,7 +6,12 @@
 import type { JobId } from '../../../base/ids.ts';
 import type { Call } from '../../../base/calls/peer-call.ts';
 import { recordDigestText, segmentDigestText } from '../../../cache/digest.ts';
-import { nameOf, type FileCatalog, type FileRecord } from '../../../cache/file-catalog.ts';
+import {
+  nameOf,
+  type FileCatalog,
+  type FileRecord,
+  type NameRange,
+} from '../../../cache/file-catalog.ts';
 import {
   segmentKeyOf,
   type ResidentSegment,
@@ -16,12 +21,6 @@ import type { ExpectedInventory } from '../../../cluster/state/records/job-recor
 import { RingloadError } from '../../../base/errors.ts';
 import { comparePaths } from '../../../stores/path.ts';
 import { InventorySum } from '../leader/progress/counters.ts';
-
-/** The paths above `after` up to `last`. An absent end is open. */
-export interface PathSpan {
-  readonly after?: string | undefined;
-  readonly last?: string | undefined;
-}
 
 export type ReleasedFile = Pick<FileRecord, 'path' | 'version' | 'sizeBytes' | 'segmentSizeBytes'>;
 
@@ -33,14 +32,14 @@ export interface InheritRequest {
 export interface RecordRelease {
   readonly holder: JobId;
   readonly root: string;
-  readonly spans: readonly PathSpan[];
+  readonly spans: readonly NameRange[];
 }
 
 export interface ReleasedRecords {
   readonly files: readonly ReleasedFile[];
   readonly sum: ExpectedInventory;
   /** What one request has not covered. */
-  readonly rest: readonly PathSpan[];
+  readonly rest: readonly NameRange[];
 }
 
 export interface SegmentRelease {
@@ -97,7 +96,7 @@ async function releaseRecords(
   const rest = [...spans];
   const paths: string[] = [];
   for (let count = 0; count < PAGE_MAX_COUNT && rest.length > 0; count += 1) {
-    const { after, last } = rest.shift() as PathSpan;
+    const { after, last } = rest.shift() as NameRange;
     const page = await catalog.scan({ root, after, limit: PAGE_COUNT });
     const within = page.map(nameOf).filter((name) => comparePaths(name, last ?? name) <= 0);
     paths.push(...within);

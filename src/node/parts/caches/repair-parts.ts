@@ -72,6 +72,7 @@ export function openRepairParts(context: Context): RepairParts {
     catalog: local.catalog,
     network,
     placement: () => ring.repairPlacement(),
+    ownersAt: (epoch) => ring.ownersAt(epoch),
     isJobActive: (jobId) => {
       const job = state.current.jobs.get(jobId);
       return job !== undefined && isActiveState(job.state);

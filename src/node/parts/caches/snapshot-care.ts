@@ -78,9 +78,9 @@ export function openSnapshotCare(context: CareContext): SnapshotCare {
     ...view,
     network: { ...network, scan: (peer, request) => readLink.listAt(peer, request) },
   });
-  const onCause = (): void => {
-    rescue.request();
-    census.request();
+  const onCause = (isInOrder: boolean): void => {
+    rescue.request(isInOrder);
+    census.request(isInOrder);
   };
   const causes: SnapshotCauses = new SnapshotCauses({ ...cluster, suspectAfterMs, onCause, clock });
   closer.add('care for snapshots', () => {

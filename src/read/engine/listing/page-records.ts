@@ -44,10 +44,11 @@ export async function recordsOfPage(
   request: BrowseRequest,
 ): Promise<PageRecords> {
   const { prefix, delimiter, after } = request;
-  const scan = { ...fields, root: directoryIn(prefix), level: { prefix, delimiter } };
   const names = [...page.objects.map(({ path }) => path), ...page.groups].sort(comparePaths);
   const [stored, end] = [new Set(names), page.done ? undefined : cursorOf(page)];
   const isRange = isWholeListing(page, request) || (!page.hasOwnOrder && isInOrder(page, request));
+  const level = { prefix, delimiter, last: isRange ? end : names.at(-1) };
+  const scan = { ...fields, root: directoryIn(prefix), level };
   const [records, dropped] = [new Map<string, FileRecord>(), new Map<string, FileRecord>()];
   const [disputed, silent] = [new Set<string>(), new Set<PeerId>()];
   const seeksDropped = (): boolean => isRange && dropped.size <= request.limit;

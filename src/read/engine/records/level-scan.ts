@@ -15,6 +15,8 @@ import { comparePaths, isAmong, lastOf } from '../../../stores/path.ts';
 import type { BrowseRequest } from '../../../stores/under-store.ts';
 
 export interface Level extends Pick<BrowseRequest, 'prefix' | 'delimiter' | 'linksWithin'> {
+  /** No later file or group is wanted. */
+  readonly last?: string | undefined;
   /** Of the records. */
   readonly space?: string;
   /** Files at and below these paths may be gone, so they stand for no group. */
@@ -73,14 +75,21 @@ export async function scanLevel(
   let limit = delimiter === '' ? request.limit : READ_FACTOR;
   while (found.length < request.limit) {
     const page = await catalog.scan({ ...request, after, limit });
-    const kept = page.filter(({ path }) => path.startsWith(prefix)).filter(filter.keeps);
+    const wanted = page.filter(({ path }) => path.startsWith(prefix) && !isBehind(path, level));
+    const kept = wanted.filter(filter.keeps);
     found.push(...kept);
     const last = page[limit - 1]?.path;
-    if (last === undefined || (!last.startsWith(prefix) && comparePaths(last, prefix) > 0)) break;
+    if (last === undefined || isBehind(last, level)) break;
     after = lastOf(nameAt(last), filter.group && nameAt(filter.group + HIGHEST));
     limit = Math.min(READ_MAX_COUNT, READ_FACTOR * Math.max(1, kept.length));
   }
   return found.slice(0, request.limit);
+}
+
+function isBehind(path: string, level: Level): boolean {
+  const { prefix, last } = level;
+  if (!path.startsWith(prefix)) return comparePaths(path, prefix) > 0;
+  return last !== undefined && comparePaths(groupOf(path, level) ?? path, last) > 0;
 }
 
 /** A text before the prefix, with hardly any path between the two. */

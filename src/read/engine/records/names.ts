@@ -1,6 +1,9 @@
-/** Pages of the records of the whole cluster, merged from the catalogues of the members. */
+/**
+ * Pages of the records of the whole cluster, merged from the catalogues of the members. Each member is asked
+ * for its share of a page, and for more only if the page needs that.
+ */
 import type { PeerId } from '../../../base/ids.ts';
-import type { FileCatalog, FileRecord } from '../../../cache/file-catalog.ts';
+import { nameOf, type FileCatalog, type FileRecord } from '../../../cache/file-catalog.ts';
 import { comparePaths } from '../../../stores/path.ts';
 import type { FilePage } from '../door.ts';
 import type { ReadNetwork } from '../sources/read-network.ts';
@@ -13,6 +16,8 @@ import { isInForce } from '../../../versions/decide.ts';
 
 /** Most files of one page. A peer sends no more than these, so a larger page would have gaps. */
 const LIST_MAX_COUNT = 1000;
+/** With these, one request is nearly always enough for files with two copies. */
+const SHARE = { factor: 2.5, marginCount: 12 };
 
 export interface ListParts {
   /** Present on a guest. */
@@ -32,25 +37,33 @@ export interface LeftOut {
   add(peer: PeerId, thrown: unknown): void;
 }
 
+/** What one peer has sent for a page. */
+interface Share {
+  readonly peer: PeerId;
+  readonly records: FileRecord[];
+  /** Present if the peer may have records behind this one. */
+  last?: FileRecord | undefined;
+}
+
 /**
  * Cached files of the cluster at or below `root`, in order of UTF-8 bytes, 1,000 at most.
  * @param disputed gets the paths of which members have different versions or times
  */
 export async function listFiles(
-  { network, catalog, changes, newestOf, guestNames, placement: placementNow }: ListParts,
+  parts: ListParts,
   asked: LevelScan,
   leftOut?: LeftOut,
   disputed?: Set<string>,
 ): Promise<FilePage> {
-  const placement = placementNow();
+  const { network, catalog, guestNames } = parts;
+  const placement = parts.placement();
   const { members, self } = placement;
   const limit = Math.min(LIST_MAX_COUNT, asked.limit);
-  const request = { ...asked, limit };
   const asks = (peer: PeerId): boolean =>
     peer === self || (placement.isReachable(peer) && leftOut?.has(peer) !== true);
   const whole = guestNames && !asked.asksRing ? await guestNames.wholeAt(asked.root) : undefined;
   const unanswered = members.filter((peer) => whole?.unanswered.includes(peer) ?? !asks(peer));
-  const scanAt = (peer: PeerId): Promise<readonly FileRecord[]> =>
+  const scanAt = (peer: PeerId, request: LevelScan): Promise<readonly FileRecord[]> =>
     network.listAt(peer, request).catch((thrown: unknown) => {
       leftOut?.add(peer, thrown);
       throw thrown;
@@ -58,13 +71,49 @@ export async function listFiles(
   const hasFailures = unanswered.some(placement.isReachable);
   const isNeeded = (peer: PeerId): boolean =>
     asks(peer) && (hasFailures || !placement.isDispensable?.(peer, asked.root, members));
-  const scans = [...(guestNames ? [self] : []), ...(whole ? [] : members.filter(isNeeded))].map(
-    (peer) => (peer === self ? scanLevel(catalog, request) : scanAt(peer)),
-  );
-  if (leftOut) await Promise.allSettled(scans);
-  const pages = await Promise.all(scans);
+  const peers = [...(guestNames ? [self] : []), ...(whole ? [] : members.filter(isNeeded))];
+  const shares = peers.map((peer): Share => ({ peer, records: [] }));
+  let count = Math.ceil((SHARE.factor * limit) / peers.length) + SHARE.marginCount;
+  let all: FileRecord[] = [];
+  for (let due = shares; due.length > 0; count *= 4) {
+    const scans = due.map(async (share) => {
+      const { peer, records, last } = share;
+      const after = last ? nameOf(last) : asked.after;
+      const request = { ...asked, after, limit: Math.min(count, limit - records.length) };
+      const page = await (peer === self ? scanLevel(catalog, request) : scanAt(peer, request));
+      records.push(...page);
+      share.last = page[request.limit - 1];
+    });
+    if (leftOut) await Promise.allSettled(scans);
+    await Promise.all(scans);
+    all = mergedRecords(parts, shares, disputed);
+    if (asked.level) all = all.filter(new LevelFilter(asked.level).keeps);
+    const needed = all[limit - 1];
+    due = shares.filter(
+      ({ records, last }) =>
+        last && records.length < limit && (!needed || comparePaths(last.path, needed.path) < 0),
+    );
+  }
+  // A full page may have freed records. What its peer has behind it is not known yet.
+  const [end] = shares.flatMap(({ last }) => last?.path ?? []).sort(comparePaths);
+  const merged = all.filter(({ path }) => end === undefined || comparePaths(path, end) <= 0);
+  const files = merged.slice(0, limit);
+  const next = merged.length > limit ? files.at(-1)?.path : end;
+  return {
+    files,
+    ...(next !== undefined && { next }),
+    ...(unanswered.length > 0 && { unanswered }),
+  };
+}
+
+/** The record in force of each file, in order. */
+function mergedRecords(
+  { changes, newestOf, guestNames }: ListParts,
+  shares: readonly Share[],
+  disputed?: Set<string>,
+): FileRecord[] {
   const byPath = new Map<string, FileRecord>();
-  for (const record of pages.flat()) {
+  for (const record of shares.flatMap(({ records }) => records)) {
     if (!isInForce(record, changes)) continue;
     const known = byPath.get(record.path);
     if (known && guestNames?.isChecked(known)) continue;
@@ -75,17 +124,5 @@ export async function listFiles(
     const newest = hasRival ? newestOf?.([known, record]) : record;
     byPath.set(record.path, newest ?? record);
   }
-  // A full page may have freed records. What its peer has behind it is not known yet.
-  const [end] = pages.flatMap((page) => page[limit - 1]?.path ?? []).sort(comparePaths);
-  const sorted = [...byPath.values()]
-    .filter(({ path }) => end === undefined || comparePaths(path, end) <= 0)
-    .sort((a, b) => comparePaths(a.path, b.path));
-  const merged = asked.level ? sorted.filter(new LevelFilter(asked.level).keeps) : sorted;
-  const files = merged.slice(0, limit);
-  const next = merged.length > limit ? files.at(-1)?.path : end;
-  return {
-    files,
-    ...(next !== undefined && { next }),
-    ...(unanswered.length > 0 && { unanswered }),
-  };
+  return [...byPath.values()].sort((a, b) => comparePaths(a.path, b.path));
 }

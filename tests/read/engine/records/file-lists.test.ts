@@ -2,6 +2,7 @@ import test from 'ava';
 import type { PeerId } from '../../../../src/base/ids.ts';
 import { listFiles, type ListParts } from '../../../../src/read/engine/records/names.ts';
 import { MemoryFileCatalog } from '../../../support/memory/memory-file-catalog.ts';
+import type { ScanRequest } from '../../../../src/cache/file-catalog.ts';
 
 async function catalogOf(...names: string[]): Promise<MemoryFileCatalog> {
   const catalog = new MemoryFileCatalog();
@@ -30,3 +31,28 @@ test('cached list: records that a peer has not freed yet hide no file behind the
   }
   t.deepEqual(paths, ['s3://b/c', 's3://b/x', 's3://b/y']);
 });
+
+for (const [memberCount, spread] of [
+  [4, 4],
+  [40, 40],
+  [40, 2],
+] as const) {
+  test(`cached list: ${spread} of ${memberCount} members send about one page together`, async (t) => {
+    const names = Array.from({ length: 5000 }, (_, at) => String(10_000 + at));
+    const members = Array.from({ length: memberCount }, (_, at) => at);
+    const catalogs = await Promise.all(
+      members.map((peer) => catalogOf(...names.filter((_, at) => at % spread === peer))),
+    );
+    let sentCount = 0;
+    const listAt = async (peer: number, request: ScanRequest) => {
+      const page = await catalogs[peer]!.scan(request);
+      sentCount += page.length;
+      return page;
+    };
+    const parts = { network: { listAt }, placement: () => ({ members, isReachable: () => true }) };
+    const { files, next } = await listFiles(parts as never, { root: 's3://b', limit: 500 });
+    const paths = names.slice(0, 500).map((name) => `s3://b/${name}`);
+    t.deepEqual([files.map(({ path }) => path), next], [paths, paths.at(-1)]);
+    t.true(sentCount < 2000, `${sentCount} records`);
+  });
+}

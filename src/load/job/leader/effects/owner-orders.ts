@@ -7,7 +7,7 @@ import {
 } from '../../../../base/errors.ts';
 import { failpoint, pausePoint } from '../../../../base/failpoint.ts';
 import type { PeerId } from '../../../../base/ids.ts';
-import { hasOneRoot } from '../../listing/roots.ts';
+import { commonRootOf } from '../../listing/roots.ts';
 import type { EffectContext, EffectOf } from './effect-context.ts';
 import type { FileRecord } from '../../../../cache/file-catalog.ts';
 
@@ -35,7 +35,7 @@ export async function askInventory(
   const { passRef } = context.run;
   const { pass } = passRef;
   try {
-    const request = { ...passRef, ...scopeOf(context), afterFree, ...(under && { under }) };
+    const request = { ...passRef, ...pathOf(context), afterFree, ...(under && { under }) };
     const reply = await context.options.owners.inventory(to, request);
     context.dispatch({ kind: 'inventory', from: to, pass, afterFree, reply });
   } catch (thrown) {
@@ -47,14 +47,15 @@ export async function askToMove(
   context: EffectContext,
   { to, request }: EffectOf<'ask-to-move'>,
 ): Promise<void> {
-  const asked = context.options.askToMove(to, { ...request, ...scopeOf(context) });
+  const asked = context.options.askToMove(to, { ...request, ...pathOf(context) });
   const reply = await asked.catch(toWireError);
   context.dispatch({ kind: 'moved', from: to, round: request.round, reply });
 }
 
 /** Without a path, the owner looks at everything that it holds for the job. */
-function scopeOf({ options: { start } }: EffectContext): { readonly path?: string } {
-  return hasOneRoot(start.spec) ? { path: start.spec.path } : {};
+function pathOf({ options, lister }: EffectContext): { readonly path?: string } {
+  const path = commonRootOf(options.start.spec, lister.indexWithin);
+  return path === '' ? {} : { path };
 }
 
 export async function discard(context: EffectContext, effect: EffectOf<'discard'>): Promise<void> {

@@ -5,11 +5,11 @@
 import { DigestSum, recordDigestText } from '../../../../cache/digest.ts';
 import { comparePaths } from '../../../../stores/path.ts';
 import type { ListPage, UfsObject } from '../../../../stores/under-store.ts';
-import type { PathSpan } from '../../owner/inheritance.ts';
 import { compileFilters, type FileFilter } from '../../spec/file-filter.ts';
 import type { JobSpec } from '../../spec/spec.ts';
 import { entryOf, LeftOutFiles } from '../../listing/left-out.ts';
 import type { LeftOut } from '../../../../cluster/state/records/job-record.ts';
+import type { NameRange } from '../../../../cache/file-catalog.ts';
 
 /** The paths after those of the range before it. */
 export class ListedRange {
@@ -111,8 +111,8 @@ export class ListedRanges {
   }
 
   /** The ranges that are meant, with neighbours joined. */
-  spansOf(isMeant: (range: ListedRange) => boolean): PathSpan[] {
-    const spans: PathSpan[] = [];
+  spansOf(isMeant: (range: ListedRange) => boolean): NameRange[] {
+    const spans: NameRange[] = [];
     this.ranges.forEach((range, at) => {
       if (!isMeant(range)) return;
       const before = this.ranges[at - 1];

@@ -21,7 +21,7 @@ import {
   type JobRecord,
 } from '../../../../cluster/state/records/job-record.ts';
 import { leaseOf, type OwnerTransport, type PassRef } from '../../protocol.ts';
-import { hasOneRoot } from '../../listing/roots.ts';
+import { commonRootOf } from '../../listing/roots.ts';
 import type { JobSpec } from '../../spec/spec.ts';
 import type { TaskSignals } from '../../task-signals.ts';
 import { Attempts, type AttemptsOptions } from '../attempts.ts';
@@ -127,12 +127,12 @@ async function listInto(listed: ListedRanges, lister: JobLister): Promise<void> 
 async function holdTheSame(
   pass: PassRef,
   spec: JobSpec,
-  { expected }: JobCheckpoint,
+  { expected, indexWithin }: JobCheckpoint,
   { owners, state }: RunCheckOptions,
 ): Promise<boolean> {
   const afterFree = state().lastFree;
   const round = new InventoryRound(expected, { retryMs: 0, afterFree });
-  const request = { ...pass, ...(hasOneRoot(spec) && { path: spec.path }), afterFree };
+  const request = { ...pass, path: commonRootOf(spec, indexWithin), afterFree };
   const compare = async (peer: PeerId): Promise<void> => {
     round.mismatch(peer, await owners.inventory(peer, { ...request, hasEnded: true }));
   };

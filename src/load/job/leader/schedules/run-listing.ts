@@ -22,12 +22,13 @@ import type {
 import { comparePaths } from '../../../../stores/path.ts';
 import type { ListPage } from '../../../../stores/under-store.ts';
 import { hasOneRoot } from '../../listing/roots.ts';
-import type { InheritanceCalls, PathSpan, ReleasedFile } from '../../owner/inheritance.ts';
+import type { InheritanceCalls, ReleasedFile } from '../../owner/inheritance.ts';
 import { leaseOf, type PassRef } from '../../protocol.ts';
 import type { JobSpec } from '../../spec/spec.ts';
 import { InventorySum, sumOf, zeroCounters, type MutableCounters } from '../progress/counters.ts';
 import { ListedRanges } from './listed-ranges.ts';
 import { inOrder, SnapshotListing, type List, type PublishedFiles } from './snapshot-listing.ts';
+import type { NameRange } from '../../../../cache/file-catalog.ts';
 
 /** What a pass has of the files in the ranges that it does not list. */
 export interface Inherited {
@@ -53,7 +54,7 @@ export class RunListing {
   readonly #options: RunListingOptions;
   #listed: ListedRanges;
   /** What is left to list. Undefined: everything. */
-  #spans: PathSpan[] | undefined;
+  #spans: NameRange[] | undefined;
   #ofSnapshot: SnapshotListing | undefined;
   #hasBegun = false;
 
@@ -115,7 +116,7 @@ export class RunListing {
   async #inheritAtOwners(
     pass: PassRef,
     { id: jobId, run, term, checkpoint }: JobRecord,
-    spans: readonly PathSpan[],
+    spans: readonly NameRange[],
   ): Promise<Inherited['expected']> {
     const { calls, spec } = this.#options;
     const certified = Object.entries(checkpoint?.expected ?? {}) as [PeerId, ExpectedInventory][];
@@ -152,7 +153,7 @@ export class RunListing {
 
 /** The next page without what lies between the spans. Removes the spans that it has passed. */
 async function nextWithin(
-  spans: PathSpan[],
+  spans: NameRange[],
   after: string | undefined,
   limit: number,
   list: List,
@@ -170,7 +171,7 @@ async function nextWithin(
       ({ after = '', last = path }) =>
         comparePaths(after, path) < 0 && comparePaths(path, last) <= 0,
     );
-  const isPassed = ({ last }: PathSpan): boolean =>
+  const isPassed = ({ last }: NameRange): boolean =>
     end === undefined || (last !== undefined && comparePaths(last, end) <= 0);
   spans.splice(0, reached.filter(isPassed).length);
   return {

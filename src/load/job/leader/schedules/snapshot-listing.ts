@@ -10,8 +10,8 @@ import { RingloadError } from '../../../../base/errors.ts';
 import type { FileRecord } from '../../../../cache/file-catalog.ts';
 import { comparePaths } from '../../../../stores/path.ts';
 import type { ListPage, UfsObject } from '../../../../stores/under-store.ts';
-import type { PathSpan } from '../../owner/inheritance.ts';
 import type { ListedRanges } from './listed-ranges.ts';
+import type { NameRange } from '../../../../cache/file-catalog.ts';
 
 export type List = (after: string | undefined, limit: number) => Promise<ListPage>;
 
@@ -28,7 +28,7 @@ const FEW_SPAN_COUNT = 4;
 export class SnapshotListing {
   readonly #published: PublishedFiles;
   /** What the store has to list, in order. Undefined: everything. */
-  #spans: readonly PathSpan[] | undefined;
+  #spans: readonly NameRange[] | undefined;
 
   /** @param checked the listing of that snapshot, with the differences that the check has marked */
   constructor(checked: ListedRanges, published: PublishedFiles) {

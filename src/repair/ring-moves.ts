@@ -1,0 +1,44 @@
+/** Tells which files a series of rings has left where they were, so that repair sends nothing for them. */
+import type { PeerId } from '../base/ids.ts';
+import { EVERY_PEER, ownersOfCopies } from '../base/model/copies.ts';
+import type { RingOwners } from '../base/model/stand-ins.ts';
+import { LIVE_SPACES, type FileRecord } from '../cache/file-catalog.ts';
+import { witnessOf } from '../versions/loads/witnesses.ts';
+import { segmentCountOf } from './copy-plan.ts';
+
+/** A file with more segments is almost sure to have one that moves. */
+const SEGMENT_MAX_COUNT = 256;
+
+/**
+ * Whether this peer is a home of the file, and all its owners are the same in each ring. Undefined if any file
+ * may be concerned: a ring is forgotten, or a member has left, which may have stood in for any owner.
+ * @param given from the ring of the last whole walk to the present one
+ */
+export function unmovedIn(
+  self: PeerId,
+  given: readonly (RingOwners | undefined)[],
+): ((record: FileRecord) => boolean) | undefined {
+  const rings = given.filter((ring) => ring !== undefined);
+  const lists = rings.map(({ selected }) => selected?.([EVERY_PEER]).map(({ id }) => id) ?? []);
+  const hasLoss = lists.some((ids, at) => lists[at - 1]?.some((id) => !ids.includes(id)));
+  if (rings.length < given.length || hasLoss) return undefined;
+  const hasNewWitness = new Set(lists.map((members) => witnessOf({ members }, self))).size > 1;
+  return (record) => {
+    const { path, segmented, space, replicaCount } = record;
+    if (space === undefined ? hasNewWitness && replicaCount === 1 : LIVE_SPACES.includes(space))
+      return false;
+    const count = segmented ? Math.max(1, segmentCountOf(record)) : 1;
+    for (let index = 0; index < Math.min(count, SEGMENT_MAX_COUNT); index++) {
+      const [first = [], ...later] = rings.map((ring) =>
+        ownersOfCopies(ring, { path, index, segmented }, record),
+      );
+      if (index === 0 && !first.includes(self)) return false;
+      if (!later.every((owners) => isSameList(first, owners))) return false;
+    }
+    return count <= SEGMENT_MAX_COUNT;
+  };
+}
+
+function isSameList(a: readonly PeerId[], b: readonly PeerId[]): boolean {
+  return a.length === b.length && a.every((peer, at) => peer === b[at]);
+}
