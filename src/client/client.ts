@@ -380,7 +380,7 @@ export class RingloadClient implements AsyncDisposable {
   }
 
   /** Lets reads leave the peers that hang. */
-  avoid(hung: HungPeers<string>): void {
+  avoid(hung: HungPeers): void {
     this.#caller.hung = hung;
   }
 

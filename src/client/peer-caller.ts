@@ -73,7 +73,7 @@ export interface CallOptions {
 
 export class PeerCaller {
   /** By origin. Undefined: only the time of an attempt ends the wait for a peer. */
-  hung: HungPeers<string> | undefined;
+  hung: HungPeers | undefined;
   readonly #options: ClientOptions;
   readonly #peers: PeerList;
   readonly #exchanger: Exchanger;

@@ -74,7 +74,7 @@ export interface Peer {
 
 export class PeerChoice {
   /** By origin. */
-  readonly hung: HungPeers<string>;
+  readonly hung: HungPeers;
   readonly #options: PeerChoiceOptions;
   readonly #exchanger: Exchanger;
   /** By origin: the named peers, then the members. */
@@ -88,8 +88,7 @@ export class PeerChoice {
     this.#options = options;
     this.#exchanger = new Exchanger(options);
     this.hung = new HungPeers({
-      clock: { setTimer },
-      patienceMs: DEFAULT_PATIENCE_MS,
+      clock: { setTimer, nowMs: () => performance.now() },
       probe: (origin) => this.#probe(origin),
     });
     options.signal?.addEventListener('abort', () => this.hung.close());

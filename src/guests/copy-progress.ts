@@ -3,8 +3,8 @@
  *
  * - A guest is *stalled* if it has selected files to copy, and has made no progress for a while. Bytes that
  *   arrive are progress. So are listings and comparisons, unless the guest is stalled, or its last copy has failed.
- * - Another guest that sends nothing is left for the next source, and is passed over for a while. A copy
- *   that only waits behind others from the same guest does not blame it.
+ * - Another guest is left if it hangs (`hung-peers.ts`). There is no link to probe it, so only its bytes
+ *   show that it does not.
  *
  * Time is counted in ticks, so a process that stands still blames neither itself nor its sources.
  */
@@ -12,13 +12,13 @@ import { repeat, type Clock, type Timer } from '../base/clock.ts';
 import { RingloadError } from '../base/errors.ts';
 import { StopController, type StopSignal } from '../base/stop-signal.ts';
 import type { SegmentKey } from '../cache/segment-cache.ts';
-import { SilentPeers } from '../load/fill/peers/silent-peers.ts';
 import type { SegmentLoader } from '../load/fill/segment-loader.ts';
+import { HungPeers } from '../base/calls/hung-peers.ts';
 
 const TICK_MS = 1000;
 const STALL_TICKS = 20;
 /** Shorter than the timeout of a connection, after which a copy would go on without naming the source. */
-const SOURCE_TICKS = 4;
+const PATIENCE_MS = 3000;
 const PASS_OVER_MS = 60_000;
 const SILENT_SOURCE = new RingloadError('deadline_exceeded', 'another guest sends nothing');
 
@@ -38,10 +38,8 @@ export interface WatchedUnit {
 }
 
 interface Attempt extends WatchedUnit {
-  readonly stop: StopController;
   /** Grows with the bytes that arrive, and with the segments that end. */
   reached: number;
-  quietTicks: number;
 }
 
 /** For each segment; undefined if the cache has it. */
@@ -52,16 +50,18 @@ export class CopyProgress {
   isAwaited: () => boolean = () => false;
   readonly #options: CopyProgressOptions;
   readonly #attempts = new Set<Attempt>();
-  /** The guests from which something has arrived since the last tick. */
-  readonly #heard = new Set<string | undefined>();
-  readonly #sources: SilentPeers;
+  readonly #sources: HungPeers;
   readonly #timer: Timer;
   #quietTicks = 0;
   #failure: string | undefined;
 
   constructor(options: CopyProgressOptions) {
     this.#options = options;
-    this.#sources = new SilentPeers(options.clock, PASS_OVER_MS);
+    this.#sources = new HungPeers({
+      clock: options.clock,
+      patienceMs: () => PATIENCE_MS,
+      pauseMs: PASS_OVER_MS,
+    });
     this.#timer = repeat(options.clock, TICK_MS, () => this.#tick());
   }
 
@@ -99,26 +99,29 @@ export class CopyProgress {
     const abort = (): void => stop.abort(signal.reason);
     signal.addEventListener('abort', abort);
     if (signal.aborted) abort();
-    const attempt = { ...unit, guests, stop, reached: 0, quietTicks: 0 };
+    const attempt = { ...unit, guests, reached: 0 };
+    const [source, ...further] = guests;
+    const leave = (): void => stop.abort(SILENT_SOURCE);
+    const watch = source === undefined ? undefined : this.#sources.watch(source, leave);
     this.#attempts.add(attempt);
     const failures = await copy(guests, stop).finally(() => {
       this.#attempts.delete(attempt);
+      watch?.cancel();
       signal.removeEventListener('abort', abort);
     });
     if (signal.aborted) return failures;
-    const [source, ...further] = guests;
     if (source !== undefined && stop.aborted) {
       this.#sources.timedOut(source);
       return this.watch({ ...unit, guests: further }, signal, copy);
     }
     if (source !== undefined) this.#sources.responded(source);
-    if (failures.includes(undefined)) this.#heard.add(source);
     if (unit.isSelected && failures.includes(undefined)) this.succeeded();
     return failures;
   }
 
   close(): void {
     this.#timer.cancel();
+    this.#sources.close();
   }
 
   #tick(): void {
@@ -132,15 +135,9 @@ export class CopyProgress {
       const hasGrown = reached > attempt.reached;
       if (hasGrown && bytes > 0 && attempt.isSelected) this.#quietTicks = 0;
       attempt.reached = reached;
-      attempt.quietTicks = hasGrown ? 0 : attempt.quietTicks + 1;
-      if (hasGrown) this.#heard.add(attempt.guests[0]);
+      const [source] = attempt.guests;
+      if (hasGrown && source !== undefined) this.#sources.responded(source);
     }
-    for (const attempt of this.#attempts) {
-      if (attempt.isSelected && this.#heard.has(attempt.guests[0])) attempt.quietTicks = 0;
-      if (attempt.quietTicks >= SOURCE_TICKS && attempt.guests.length > 0)
-        attempt.stop.abort(SILENT_SOURCE);
-    }
-    this.#heard.clear();
     onVerdict(this.stall);
   }
 }

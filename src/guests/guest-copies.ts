@@ -3,7 +3,7 @@
  * guests or from the ring (`copy-turns.ts`). What the ring lacks of a selected file comes from a guest that
  * has it (`other-guests.ts`), and otherwise from the store. The ring reads that for all guests, if it has room.
  */
-import { HANGS, type HungPeers } from '../base/calls/hung-peers.ts';
+import { HANGS, type HungMembers } from '../base/calls/hung-peers.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import { withoutSlow, type Owners } from '../base/model/placement.ts';
@@ -41,7 +41,7 @@ export interface GuestCopiesOptions {
   readonly expires: (path: string) => boolean;
   readonly loader: Pick<SegmentLoader, 'isLoading'>;
   readonly copier: Pick<Copier, 'load'>;
-  readonly hung: HungPeers<PeerId>;
+  readonly hung: HungMembers<PeerId>;
   readonly placement: () => Pick<Owners, 'isReachable' | 'isSlow'>;
   readonly endpointOf: (peer: PeerId) => string | undefined;
   /** The best source first. */

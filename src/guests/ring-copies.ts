@@ -1,5 +1,5 @@
 /** What the peers of the ring have of segments and records, as a guest asks them for it. */
-import type { HungPeers } from '../base/calls/hung-peers.ts';
+import type { HungMembers } from '../base/calls/hung-peers.ts';
 import { groupBy } from '../base/collections/group-by.ts';
 import type { PeerId } from '../base/ids.ts';
 import { ownersOfCopies, type Copies } from '../base/model/copies.ts';
@@ -30,7 +30,7 @@ export interface RingCopy {
 
 export interface RingCopiesOptions extends RingSearch {
   readonly calls: Pick<CopyCalls, 'sums'> & RingSearch['calls'];
-  readonly hung: HungPeers<PeerId>;
+  readonly hung: HungMembers<PeerId>;
   readonly cache: Pick<SegmentCache, 'lookup' | 'lacks' | 'drop'>;
 }
 

@@ -33,7 +33,7 @@ test('hung peer: a lookup stays while probes are answered, and leaves when they 
     onNotice: (text) => notices.push(text),
   });
   t.teardown(() => caller.close());
-  caller.hung = new HungPeers({ clock, patienceMs: 2000, probe });
+  caller.hung = new HungPeers({ clock, probe });
   const opened = caller.openBody({ method: 'GET', target: '/' });
   await once(mute.server, 'request');
   await pass(10_000);

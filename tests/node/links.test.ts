@@ -132,21 +132,19 @@ function readLink(
       return Promise.resolve().then(() => ({ body: Readable.from(body()) }) as never);
     },
   };
-  const silentPeers = newMutes();
+  const hungPeers = newMutes();
   const link = new ReadLink({
-    hung: undefined as never,
     state: { current: EMPTY_STATE },
     calls: peer.calls,
     network: peer.network,
-    clock: { nowMs: () => 0 },
     catalog,
     cache,
     loader: { isLoading: ({ index }) => index === 7 },
     client: client as SegmentClient,
-    silentPeers,
+    hungPeers,
     endpointOf: (other) => ({ [peer.id]: 'http://self', [idOf('m')]: 'http://mute' })[other],
   });
-  return { catalog, cache, link, silentPeers };
+  return { catalog, cache, link, hungPeers };
 }
 
 const keyOf = (index: number): SegmentKey => ({
@@ -219,7 +217,7 @@ test('read link: who was waited for in vain is asked again, and an answer is a s
   const { world, a } = await twoPeers();
   const opened: string[] = [];
   let isSilent = true;
-  const { link, silentPeers } = readLink(a, opened, () => {
+  const { link, hungPeers } = readLink(a, opened, () => {
     if (isSilent) throw new RingloadError('deadline_exceeded', 'no answer');
     return [Uint8Array.of(1)];
   });
@@ -227,23 +225,23 @@ test('read link: who was waited for in vain is asked again, and an answer is a s
   const { signal } = new AbortController();
   const read = () => link.openSegment(idOf('m'), request, signal);
   t.is((await errorOf(read())).code, 'deadline_exceeded');
-  silentPeers.timedOut('http://mute');
-  t.false(silentPeers.mayAsk('http://mute'));
+  hungPeers.timedOut('http://mute');
+  t.false(hungPeers.mayAsk('http://mute'));
   isSilent = false;
   await t.notThrowsAsync(read());
   t.is(opened.length, 2);
-  t.true(silentPeers.mayAsk('http://mute'));
+  t.true(hungPeers.mayAsk('http://mute'));
   await world.close();
 });
 
 test('read link: a peer that links anew is mute no more', async (t) => {
   const { world, a } = await twoPeers();
-  const { silentPeers } = readLink(a, [], () => []);
-  silentPeers.timedOut('http://mute');
+  const { hungPeers } = readLink(a, [], () => []);
+  hungPeers.timedOut('http://mute');
   const back = await world.start({ name: 'm' });
   mesh([a, back]);
   await world.until('the peer is linked', () => allLinked([a, back]));
-  t.true(silentPeers.mayAsk('http://mute'));
+  t.true(hungPeers.mayAsk('http://mute'));
   await world.close();
 });
 

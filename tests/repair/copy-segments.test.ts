@@ -21,7 +21,7 @@ function world(lacking: readonly number[] = []) {
   const filled: string[] = [];
   const loader = new SegmentLoader({
     cache,
-    silentPeers: newMutes(),
+    hungPeers: newMutes(),
     logger: silentLogger,
     plane: planeOf({
       fill: async ({ source, extent }) => {

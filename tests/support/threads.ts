@@ -49,7 +49,7 @@ export function handleReads(
   handleSources(thread, {
     cache: { open, lookup: unused },
     loader: { load: unused },
-    network: { holds: unused, isLoading: unused, wasHeard: unused },
+    network: { holds: unused, isLoading: unused },
     files: { explainLoss: ({ error }) => Promise.resolve(error) },
     watch: {},
   });

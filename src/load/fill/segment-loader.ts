@@ -15,10 +15,9 @@ import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import { inOneTurn } from '../../base/threads/in-groups.ts';
 import { segmentName, type SegmentKey, type SegmentCache } from '../../cache/segment-cache.ts';
 import type { Bandwidth } from './limits/bandwidth.ts';
-import { CopyRoute, isUnreached, type SourceMembers } from './peers/copy-route.ts';
+import { CopyRoute, isUnreached } from './peers/copy-route.ts';
 import type { DataPlane } from './data-plane.ts';
 import type { DemandCount } from './limits/demand-count.ts';
-import type { SilentPeers } from './peers/silent-peers.ts';
 import { Fill } from './fill.ts';
 import { FillSteps } from './fill-steps.ts';
 import type { Following } from './fill-trail.ts';
@@ -32,6 +31,7 @@ import {
   type Twin,
   type Twins,
 } from './load-request.ts';
+import type { HungPeers } from '../../base/calls/hung-peers.ts';
 
 export type { LoadOutcome, LoadRequest } from './load-request.ts';
 
@@ -40,7 +40,7 @@ export interface SegmentLoaderOptions {
   readonly plane: DataPlane;
   /** Absent: no limit of bandwidth applies. */
   readonly bandwidth?: Bandwidth;
-  readonly silentPeers: SilentPeers;
+  readonly hungPeers: HungPeers;
   readonly logger: Logger;
   readonly observe?: FillObserver;
   /** Counts the fills that readers wait for. */
@@ -81,8 +81,6 @@ export class SegmentLoader {
   drainingEndpoints: () => readonly string[] = () => [];
   /** Whether the cluster suspects the peer at this endpoint. The copies of loads do not ask it. */
   isSuspect: (endpoint: string) => boolean = () => false;
-  /** Undefined until this peer is in a cluster. */
-  members: SourceMembers | undefined;
   /** Called with the bytes that a copy has received, also if it has failed. */
   onCopied: (endpoint: string, bytes: number) => void = () => undefined;
   readonly #options: SegmentLoaderOptions;
@@ -233,7 +231,7 @@ export class SegmentLoader {
   }
 
   #begin(waiter: Waiter, draining: readonly string[]): SharedFill {
-    const { silentPeers, logger } = this.#options;
+    const { hungPeers, logger } = this.#options;
     const { request } = waiter;
     const asksDraining = draining.length > 0 && request.allowUfs && request.reload !== true;
     const endpoints = asksDraining
@@ -242,12 +240,7 @@ export class SegmentLoader {
     const isSuspect = request.job === undefined ? isNobody : this.isSuspect;
     const route =
       endpoints.length > 0
-        ? new CopyRoute(request, endpoints, {
-            members: this.members,
-            silentPeers,
-            isSuspect,
-            logger,
-          })
+        ? new CopyRoute(request, endpoints, { hungPeers, isSuspect, logger })
         : undefined;
     const fill = new SharedFill(waiter, route);
     this.#fills.set(fill.name, fill);

@@ -29,7 +29,6 @@ import { openThreadRange } from '../../load/fill/io/store-thread/thread-ranges.t
 import type { OpenStoreRange } from '../../load/fill/pieces.ts';
 import { startSegmentServer, type SegmentServer } from '../../read/server/io/segment-server.ts';
 import { limitStores } from '../../load/fill/limits/limited-stores.ts';
-import { SilentPeers } from '../../load/fill/peers/silent-peers.ts';
 import type { HashedBytes, HashOrder, PeerSegments } from '../../load/fill/peers/peer-segments.ts';
 import type { RequestControl } from '../../load/fill/control/request-control.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
@@ -70,6 +69,7 @@ import { MountPoints } from '../../admin/mounts/io/mount-points.ts';
 import { watchHungStores } from '../../admin/mounts/io/hung-stores.ts';
 import { usableCpuCount } from '../../base/limits/process-limits.ts';
 import { processorTimes } from '../../base/io/thread-times.ts';
+import { HungPeers } from '../../base/calls/hung-peers.ts';
 
 export interface LocalParts {
   readonly clock: Clock;
@@ -90,7 +90,7 @@ export interface LocalParts {
   readonly hashThreadCount?: number;
   readonly scan?: ScanSegment;
   readonly client: PeerSegments;
-  readonly silentPeers: SilentPeers;
+  readonly hungPeers: HungPeers;
   readonly loader: SegmentLoader;
   readonly copier: Copier;
   /** Counts the fills that readers of this peer wait for. */
@@ -249,12 +249,16 @@ export async function openLocalParts(
   closer.add('data plane', () => plane.close());
   closer.own('client of peers', client);
   // With a pause of two timeouts, fills spend at most a third of their time waiting.
-  const silentPeers = new SilentPeers(systemClock, 2 * peers.headTimeoutMs);
+  const hungPeers = new HungPeers({
+    clock: systemClock,
+    patienceMs: () => timers.sourceMinMs,
+    pauseMs: 2 * peers.headTimeoutMs,
+  });
   const loader = new SegmentLoader({
     cache,
     plane,
     bandwidth,
-    silentPeers,
+    hungPeers,
     logger,
     demands,
     observe: ({ from, receivedBytes }) => {
@@ -317,7 +321,7 @@ export async function openLocalParts(
     hosts,
     caches,
     client,
-    silentPeers,
+    hungPeers,
     loader,
     copier: new Copier({ loader, clock: systemClock, cpuCount: usableCpuCount() }),
     demands,

@@ -39,7 +39,6 @@ const FILL: CallName<FillRequest> = 'fill';
 const COPY: CallName<SegmentSlice, 'peer' | 'ufs'> = 'copy';
 const HOLDS: CallName<[PeerId, readonly SegmentKey[]], readonly boolean[]> = 'holds';
 const IS_LOADING: CallName<[PeerId, SegmentKey], boolean> = 'is-loading';
-const WAS_HEARD: CallName<[PeerId, number], boolean> = 'was-heard';
 const EXPLAIN_LOSS: CallName<Loss, WireError> = 'explain-loss';
 const WATCH: CallName<[keyof ReadWatch, unknown[]]> = 'watch';
 
@@ -62,7 +61,6 @@ export function handleSources(thread: ThreadCalls, sources: MainSources): void {
   if (copy) thread.handle(COPY, (slice, { signal }) => copy(slice, signal));
   thread.handle(HOLDS, (input) => network.holds(...input));
   thread.handle(IS_LOADING, (input) => network.isLoading(...input));
-  thread.handle(WAS_HEARD, (input) => network.wasHeard(...input));
   thread.handle(EXPLAIN_LOSS, (loss) => files.explainLoss(loss));
   thread.on(WATCH, ([name, input]) => {
     (watch[name] as ((...input: unknown[]) => void) | undefined)?.(...input);
@@ -121,7 +119,6 @@ export function threadRanges(main: ThreadCalls, parts: ThreadSources): RangeRead
     network: {
       holds: (...input) => main.call(HOLDS, input).result,
       isLoading: (...input) => main.call(IS_LOADING, input).result,
-      wasHeard: (...input) => main.call(WAS_HEARD, input).result,
       openSegment: segmentOpener(
         endpointOf,
         common,

@@ -109,7 +109,6 @@ function othersOf(home: KnownObjectsWorld): Omit<Others, 'shortMaxMs'> {
       ...{ listAt: nobody, isLoading: nobody, openSegment: nobody },
       recordAt: (_peer, path) => home.catalog.get(path),
       holds: (_peer, keys) => Promise.resolve(keys.map(() => false)),
-      wasHeard: () => Promise.resolve(false),
     },
     placement: {
       ...{ self: SELF, members: [SELF, HOME] },

@@ -112,7 +112,7 @@ export class KnownObjectsWorld implements AsyncDisposable {
       ...{
         cache,
         plane: memoryPlane(this.under, cache),
-        silentPeers: newMutes(),
+        hungPeers: newMutes(),
         logger: silentLogger,
       },
     });
@@ -304,7 +304,7 @@ function nobodyElse(): Others {
     under: new MemoryUnderStore(),
     network: {
       ...{ recordAt: nobody, listAt: nobody, holds: nobody, isLoading: nobody },
-      ...{ openSegment: nobody, wasHeard: nobody },
+      ...{ openSegment: nobody },
     },
     placement: {
       ...{ self: SELF, members: [SELF] },

@@ -28,7 +28,7 @@ function parts() {
   const plane = new TestPlane(cache);
   const clock = new ManualClock();
   const loader = new SegmentLoader({
-    ...{ cache, plane: planeOf(plane), silentPeers: newMutes(clock), logger: silentLogger },
+    ...{ cache, plane: planeOf(plane), hungPeers: newMutes(clock), logger: silentLogger },
   });
   const meters: string[] = [];
   const meter = (from: string, bytes: number): void => void meters.push(`${from} ${bytes}`);
@@ -375,7 +375,7 @@ test('segment loader: a reader that joins what a job has begun makes it urgent, 
   const { cache, plane } = parts();
   const demands = new DemandCount();
   const loader = new SegmentLoader({
-    ...{ cache, plane: planeOf(plane), silentPeers: newMutes(), logger: silentLogger, demands },
+    ...{ cache, plane: planeOf(plane), hungPeers: newMutes(), logger: silentLogger, demands },
   });
   const gate = new Gate();
   let urgency: Urgency | undefined;
@@ -442,7 +442,7 @@ for (const [name, { request, ufsBps, draining = [], calls }] of Object.entries(B
       close: () => streams.close(),
     };
     const bandwidth = new Bandwidth(new ManualClock(), ufsBps);
-    const parts = { cache, plane, bandwidth, silentPeers: newMutes(), logger: silentLogger };
+    const parts = { cache, plane, bandwidth, hungPeers: newMutes(), logger: silentLogger };
     const loader = new SegmentLoader(parts);
     const requests = ['a', 'b', 'c'].map((file) => ({
       ...requestOf({ key: keyOf(`s3://b/${file}`), job: jobId('job'), ...request }),

@@ -27,7 +27,7 @@ function loaderWith(holders: readonly string[]) {
   const crc32c = nativeCrc32c(BYTES);
   const loader = new SegmentLoader({
     cache,
-    silentPeers: newMutes(),
+    hungPeers: newMutes(),
     logger: silentLogger,
     plane: planeOf({
       fill: async ({ source, extent }) => {

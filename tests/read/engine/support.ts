@@ -35,8 +35,8 @@ interface Peer {
 export class ReadWorld {
   readonly under = new MemoryUnderStore();
   readonly clock = new ManualClock();
-  /** When peers were last heard over their links. */
-  lastHeardMs: (peer: PeerId) => number | undefined = () => undefined;
+  /** The peers that answer no probe. */
+  unlinked = new Set<PeerId>();
   readonly choice = new SourceChoice({
     clock: this.clock,
     random: new SeededRandom(1),
@@ -71,7 +71,7 @@ export class ReadWorld {
         ...{
           cache,
           plane: memoryPlane(this.under, cache),
-          silentPeers: newMutes(),
+          hungPeers: newMutes(),
           logger: silentLogger,
         },
       });
@@ -155,9 +155,8 @@ export class ReadWorld {
         const found = await Promise.all(keys.map((key) => at(id).cache.lookup(key)));
         return found.map((segment) => segment !== undefined);
       },
-      isLoading: async (id, key) => at(id).loader.isLoading(key),
-      wasHeard: async (id, withinMs) =>
-        (this.lastHeardMs(id) ?? -Infinity) > this.clock.nowMs() - withinMs,
+      isLoading: async (id, key) =>
+        this.unlinked.has(id) ? new Promise(() => undefined) : at(id).loader.isLoading(key),
       openSegment: async (id, request, signal, { onAsked } = {}) => {
         const { cache, loader } = at(id);
         onAsked?.();

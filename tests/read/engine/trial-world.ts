@@ -113,7 +113,7 @@ export class TrialWorld {
     const catalog = new MemoryFileCatalog();
     const { clock, random } = this;
     const loader = new SegmentLoader({
-      ...{ cache, plane: memoryPlane(this.under, cache), silentPeers: newMutes(clock) },
+      ...{ cache, plane: memoryPlane(this.under, cache), hungPeers: newMutes(clock) },
       logger: silentLogger,
     });
     const stores = { storeOf: () => this.under, mounts: ['s3://b'] };
@@ -173,7 +173,6 @@ export class TrialWorld {
       return peer;
     };
     return {
-      wasHeard: () => Promise.resolve(false),
       recordAt: async (id, path) => (await to(id)).catalog.get(path),
       listAt: async (id, request) => (await to(id)).catalog.scan(request),
       isLoading: async (id, key) => (await to(id)).loader.isLoading(key),

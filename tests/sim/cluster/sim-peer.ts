@@ -14,7 +14,6 @@ import { openFileSegmentCache } from '../../../src/cache/io/open-file-segment-ca
 import { StreamDataPlane } from '../../../src/load/fill/io/stream-data-plane.ts';
 import type { SegmentKey } from '../../../src/cache/segment-cache.ts';
 import { DemandCount } from '../../../src/load/fill/limits/demand-count.ts';
-import { SilentPeers } from '../../../src/load/fill/peers/silent-peers.ts';
 import { CLUSTER_FORMAT } from '../../../src/cluster/state/cluster-format.ts';
 import { Announcer } from '../../../src/cluster/membership/announcer.ts';
 import type { ClusterParts } from '../../../src/peers/cluster-parts.ts';
@@ -60,6 +59,7 @@ import type { Attempts } from '../../../src/write/once/attempt.ts';
 import { StallWatch } from '../../../src/base/stall-watch.ts';
 import { memoryStateFile } from '../../support/memory/memory-state-file.ts';
 import { byteWorkIn } from '../../../src/write/renames/byte-work.ts';
+import { HungPeers } from '../../../src/base/calls/hung-peers.ts';
 
 /** A started process, as far as it has got. */
 export interface Running {
@@ -256,8 +256,8 @@ export class SimPeer {
       client,
       (peers) => new StreamDataPlane({ stores, peers, writer: cache }),
     );
-    const silentPeers = new SilentPeers(clock, 2 * config.config.liveness.downAfterMs);
-    const loader = new SegmentLoader({ cache, plane: planeOf(plane), silentPeers, logger });
+    const hungPeers = new HungPeers({ clock, pauseMs: 2 * config.config.liveness.downAfterMs });
+    const loader = new SegmentLoader({ cache, plane: planeOf(plane), hungPeers, logger });
     running.endpoint = {
       address: this.address,
       life,
@@ -289,7 +289,7 @@ export class SimPeer {
       reach: new StoreReach({ stores, clock }),
       openStoreRange: rangesOf(stores),
       client,
-      silentPeers,
+      hungPeers,
       loader,
       copier: new Copier({ loader, clock, cpuCount: 2 }),
       demands: new DemandCount(),

@@ -17,7 +17,6 @@ import { rangesOf } from '../../../src/load/fill/pieces.ts';
 import { planeOf } from '../../../src/load/fill/data-plane.ts';
 import { Copier } from '../../../src/load/fill/copier.ts';
 import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
-import { SilentPeers } from '../../../src/load/fill/peers/silent-peers.ts';
 import { openReadLink } from '../../../src/node/parts/open-read-link.ts';
 import { Announcer } from '../../../src/cluster/membership/announcer.ts';
 import type { ClusterParts } from '../../../src/peers/cluster-parts.ts';
@@ -48,6 +47,7 @@ import { openSnapshotParts } from '../../../src/node/parts/snapshot-parts.ts';
 import { visitCluster } from '../../../src/node/parts/cluster/visit-cluster.ts';
 import { StoreReach } from '../../../src/stores/reach.ts';
 import { memoryStateFile } from '../../support/memory/memory-state-file.ts';
+import { HungPeers } from '../../../src/base/calls/hung-peers.ts';
 
 export const { config: CONFIG } = await loadConfig({ searchPaths: [] });
 
@@ -242,8 +242,8 @@ export class FleetPeer {
       stallTimeoutMs: 3000,
     });
     const plane = new StreamDataPlane({ stores, peers: client, writer: cache });
-    const silentPeers = new SilentPeers(clock, 2 * downAfterMs);
-    const loader = new SegmentLoader({ cache, plane: planeOf(plane), silentPeers, logger });
+    const hungPeers = new HungPeers({ clock, pauseMs: 2 * downAfterMs });
+    const loader = new SegmentLoader({ cache, plane: planeOf(plane), hungPeers, logger });
     this.endpoint = {
       address,
       life,
@@ -262,7 +262,7 @@ export class FleetPeer {
       reach: new StoreReach({ stores, clock }),
       openStoreRange: rangesOf(stores),
       client,
-      silentPeers,
+      hungPeers,
       loader,
       copier: new Copier({ loader, clock, cpuCount: 2 }),
       demands: new DemandCount(),

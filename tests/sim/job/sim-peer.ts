@@ -88,7 +88,7 @@ export class SimPeer {
     this.loader = new SegmentLoader({
       cache: this.cache,
       plane: planeOf(this.#plane()),
-      silentPeers: newMutes(clock),
+      hungPeers: newMutes(clock),
       logger: silentLogger,
     });
     this.executor = new Executor({

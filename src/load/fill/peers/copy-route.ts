@@ -9,24 +9,15 @@
  */
 import type { HungPeers } from '../../../base/calls/hung-peers.ts';
 import type { Timer } from '../../../base/clock.ts';
-import type { PeerId } from '../../../base/ids.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../../cache/segment-cache.ts';
 import type { FillSource } from '../data-plane.ts';
 import type { KeptBlocks } from '../fill-trail.ts';
 import type { LoadRequest } from '../load-request.ts';
-import type { SilentPeers } from './silent-peers.ts';
-
-export interface SourceMembers {
-  readonly hung: HungPeers<PeerId>;
-  /** Undefined for the data endpoint of a guest. */
-  readonly memberAt: (endpoint: string) => PeerId | undefined;
-}
 
 interface RouteOptions {
-  readonly members: SourceMembers | undefined;
-  readonly silentPeers: SilentPeers;
+  readonly hungPeers: HungPeers;
   readonly isSuspect: (endpoint: string) => boolean;
   readonly logger: Logger;
 }
@@ -35,10 +26,9 @@ export class CopyRoute {
   /** Of a copy in a chain. */
   readonly kept: KeptBlocks | undefined;
   readonly #request: LoadRequest;
-  readonly #silentPeers: SilentPeers;
+  readonly #hungPeers: HungPeers;
   readonly #isSuspect: (endpoint: string) => boolean;
   readonly #logger: Logger;
-  readonly #members: SourceMembers | undefined;
   #watch: Timer | undefined;
   #endpoints: readonly string[];
   #follows: boolean;
@@ -50,11 +40,10 @@ export class CopyRoute {
   constructor(
     request: LoadRequest,
     endpoints: readonly string[],
-    { members, silentPeers, isSuspect, logger }: RouteOptions,
+    { hungPeers, isSuspect, logger }: RouteOptions,
   ) {
-    this.#members = members;
     this.#request = request;
-    this.#silentPeers = silentPeers;
+    this.#hungPeers = hungPeers;
     this.#isSuspect = isSuspect;
     this.#logger = logger;
     this.#endpoints = endpoints;
@@ -93,7 +82,7 @@ export class CopyRoute {
   next(onLeft: () => void): FillSource | undefined {
     const { key, lengthBytes, allowUfs, waitForPeers } = this.#request;
     for (let endpoint = this.#take(); endpoint !== undefined; endpoint = this.#take()) {
-      if (!this.#isSuspect(endpoint) && this.#silentPeers.mayAsk(endpoint)) {
+      if (!this.#isSuspect(endpoint) && this.#hungPeers.mayAsk(endpoint)) {
         this.#current = endpoint;
         this.#watchSource(endpoint, onLeft);
         const source = { kind: 'peer', endpoint, key, lengthBytes } as const;
@@ -112,10 +101,7 @@ export class CopyRoute {
   }
 
   succeeded(): void {
-    if (this.#current === undefined) return;
-    this.#silentPeers.responded(this.#current);
-    const member = this.#members?.memberAt(this.#current);
-    if (member) this.#members?.hung.responded(member);
+    if (this.#current !== undefined) this.#hungPeers.responded(this.#current);
   }
 
   failed(error: RingloadError): void {
@@ -125,9 +111,9 @@ export class CopyRoute {
     this.#failure = error;
     if (isUnreached(error)) this.#unreached = error;
     if (code === 'segment_corrupt' && this.kept) this.kept.blockCount = 0;
-    if (code === 'not_found') this.#silentPeers.responded(endpoint);
+    if (code === 'not_found') this.#hungPeers.responded(endpoint);
     // A followed peer may only be waiting for its own source.
-    else if (code === 'deadline_exceeded' && !this.#follows) this.#silentPeers.timedOut(endpoint);
+    else if (code === 'deadline_exceeded' && !this.#follows) this.#hungPeers.timedOut(endpoint);
     this.#logger.debug('copy failed, trying the next source', { code });
   }
 
@@ -139,16 +125,12 @@ export class CopyRoute {
   }
 
   #firstAwake(): number {
-    return this.#endpoints.findIndex((endpoint) => {
-      const member = this.#members?.memberAt(endpoint);
-      return !member || !this.#members?.hung.isHung(member);
-    });
+    return this.#endpoints.findIndex((endpoint) => !this.#hungPeers.isHung(endpoint));
   }
 
   #watchSource(endpoint: string, onLeft: () => void): void {
-    const member = this.#endpoints.length > 0 && this.#members?.memberAt(endpoint);
-    if (!member) return;
-    this.#watch = this.#members?.hung.watch(member, () => {
+    if (this.#endpoints.length === 0) return;
+    this.#watch = this.#hungPeers.watch(endpoint, () => {
       if (this.#current !== endpoint || this.#firstAwake() < 0) return;
       this.#current = undefined;
       this.#endpoints = [...new Set([...this.#endpoints, endpoint])];

@@ -2,7 +2,7 @@
  * Opens one of several ways to the same bytes. The first way that opens wins; the others are
  * closed.
  *
- * The next way is tried when one fails, or when one is silent for longer than its patience. Where
+ * The next way is tried when one fails, its peer hangs, or it is silent for longer than its patience. Where
  * the next way is alike (another owner), it is also tried after the time within which nearly all
  * requests get their response. A silent way stays in the race: when no other way has the bytes, it is
  * waited for.
@@ -29,6 +29,8 @@ export interface Way<Opened extends Closable> {
    * slow. Never rejects.
    */
   onSilent?(): Promise<boolean>;
+  /** Calls `onHung` if the peer of the way hangs. */
+  watchPeer?(onHung: () => void): Timer;
   /** May be tried beside another way that is alike. */
   readonly isAlike?: boolean;
 }
@@ -119,6 +121,8 @@ export class Opening<Opened extends Closable> {
     if (way.isAlike === true) this.#hedge(attempt);
     const onAsked = (): void => {
       this.#watch(way, attempt);
+      const watch = this.#tries.has(attempt) && way.watchPeer?.(() => this.#passOver(attempt));
+      if (watch) attempt.timers.push(watch);
     };
     way.open(AbortSignal.any([signal, attempt.controller.signal]), onAsked).then(
       (opened) => {
@@ -147,10 +151,13 @@ export class Opening<Opened extends Closable> {
     const isOnlySlow = await way.onSilent?.();
     if (this.#isOver || !this.#tries.has(attempt)) return;
     if (isOnlySlow === true) this.#watch(way, attempt);
-    else {
-      attempt.isSilent = true;
-      this.#goOn();
-    }
+    else this.#passOver(attempt);
+  }
+
+  #passOver(attempt: Try): void {
+    attempt.isSilent = true;
+    for (const timer of attempt.timers) timer.cancel();
+    this.#goOn();
   }
 
   #hedge(attempt: Try): void {

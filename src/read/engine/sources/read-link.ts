@@ -1,12 +1,10 @@
 /** Reads from other peers: metadata over peer links, segment bytes from data endpoints. */
-import type { HungPeers } from '../../../base/calls/hung-peers.ts';
-import type { Clock } from '../../../base/clock.ts';
+import type { HungMembers, HungPeers } from '../../../base/calls/hung-peers.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { FileCatalog, FileRecord } from '../../../cache/file-catalog.ts';
 import type { SegmentKey, SegmentCache } from '../../../cache/segment-cache.ts';
 import { isDeadSpace, type SnapshotState } from '../../../cluster/state/records/snapshot-record.ts';
-import type { SilentPeers } from '../../../load/fill/peers/silent-peers.ts';
 import type { BodyWatch, PeerSegments } from '../../../load/fill/peers/peer-segments.ts';
 import { beginPiece, type Piece } from '../../../load/fill/pieces.ts';
 import type { SegmentLoader } from '../../../load/fill/segment-loader.ts';
@@ -19,12 +17,7 @@ const SCAN_MAX_COUNT = 1000;
 const HOLDS_MAX_COUNT = 1000;
 
 export interface ReadLinkOptions {
-  readonly network: LinkEvents & {
-    touch(peer: PeerId): void;
-    linkTo(peer: PeerId): { readonly lastHeardMs?: number | undefined } | undefined;
-  };
-  readonly clock: Pick<Clock, 'nowMs'>;
-  readonly hung: HungPeers<PeerId>;
+  readonly network: LinkEvents & { touch(peer: PeerId): void };
   readonly calls: {
     readonly record: Call<{ path: string }, FileRecord | undefined>;
     readonly scan: Call<LevelScan, readonly FileRecord[]>;
@@ -36,11 +29,8 @@ export interface ReadLinkOptions {
   readonly cache: SegmentCache;
   readonly loader: Pick<SegmentLoader, 'isLoading'>;
   readonly client: PeerSegments;
-  /**
-   * Endpoints that did not respond lately, which loads skip. They are told when an endpoint responds
-   * again.
-   */
-  readonly silentPeers: Pick<SilentPeers, 'responded'>;
+  /** By data endpoint. Lookups and copies share it. */
+  readonly hungPeers: HungPeers;
   readonly endpointOf: (peer: PeerId) => string | undefined;
 }
 
@@ -76,15 +66,18 @@ export function segmentOpener(
 
 export class ReadLink implements ReadNetwork, EndpointWatch {
   readonly openSegment: SegmentNetwork['openSegment'];
-  readonly hung: HungPeers<PeerId>;
+  readonly hung: HungMembers<PeerId>;
   /** Each record of another peer waits for it. */
   onRecord: ((record: FileRecord) => Promise<void>) | undefined;
   readonly #options: ReadLinkOptions;
 
   constructor(options: ReadLinkOptions) {
-    const { network, calls, catalog, cache, loader, silentPeers, endpointOf } = options;
+    const { network, calls, catalog, cache, loader, hungPeers, endpointOf } = options;
     this.#options = options;
-    this.hung = options.hung;
+    this.hung = {
+      isHung: (peer) => hungPeers.isHung(endpointOf(peer) ?? peer),
+      unlessHung: (peer, response) => hungPeers.unlessHung(endpointOf(peer) ?? peer, response),
+    };
     this.openSegment = segmentOpener(endpointOf, this, async (...asked) => {
       const { lengthBytes, body } = await options.client.open(...asked);
       return beginPiece(lengthBytes, body);
@@ -93,7 +86,7 @@ export class ReadLink implements ReadNetwork, EndpointWatch {
     network.onLinkChange(({ peerId, reachable, wasExpected }) => {
       const endpoint = endpointOf(peerId);
       if (reachable && wasExpected !== true && endpoint !== undefined)
-        silentPeers.responded(endpoint);
+        hungPeers.responded(endpoint);
     });
     calls.record.handle(({ path }) => catalog.get(path));
     calls.scan.handle((request) => scanHere(options, request));
@@ -131,19 +124,13 @@ export class ReadLink implements ReadNetwork, EndpointWatch {
     return this.#options.calls.isLoading.ask(peer, key);
   }
 
-  wasHeard(peer: PeerId, withinMs: number): Promise<boolean> {
-    const { network, clock } = this.#options;
-    const heardMs = network.linkTo(peer)?.lastHeardMs ?? -Infinity;
-    return Promise.resolve(heardMs > clock.nowMs() - withinMs);
-  }
-
   /** The link tells a busy peer from a dead or cut-off one, if the data port is slow to respond. */
   onAsking(peer: PeerId): void {
     this.#options.network.touch(peer);
   }
 
   onResponse(endpoint: string): void {
-    this.#options.silentPeers.responded(endpoint);
+    this.#options.hungPeers.responded(endpoint);
   }
 }
 

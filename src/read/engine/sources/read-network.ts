@@ -1,5 +1,5 @@
 /** How readers reach the other peers. The node implements it over links and data endpoints. */
-import { HANGS, type HungPeers } from '../../../base/calls/hung-peers.ts';
+import { HANGS, type HungMembers } from '../../../base/calls/hung-peers.ts';
 import { homesOf } from '../../../base/model/copies.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { ReadPlacement } from '../../../base/model/placement.ts';
@@ -13,18 +13,13 @@ import { peersNearFile } from '../../../versions/loads/records-near.ts';
 
 export interface ReadNetwork extends SegmentNetwork {
   /** Absent: every peer is waited for. */
-  readonly hung?: HungPeers<PeerId>;
+  readonly hung?: HungMembers<PeerId>;
   /** The record of a file at one of its homes. @throws peer_unreachable, deadline_exceeded */
   recordAt(peer: PeerId, path: string): Promise<FileRecord | undefined>;
   listAt(peer: PeerId, request: LevelScan): Promise<readonly FileRecord[]>;
 }
 
 export interface SegmentNetwork {
-  /**
-   * Whether the peer was heard over its link within so many milliseconds: then its data port may be
-   * blocked, or the peer too busy to respond there.
-   */
-  wasHeard(peer: PeerId, withinMs: number): Promise<boolean>;
   /** Whether the peer is filling that segment. @throws peer_unreachable, deadline_exceeded */
   isLoading(peer: PeerId, key: SegmentKey): Promise<boolean>;
   /** For each of the segments, whether the peer holds it. */

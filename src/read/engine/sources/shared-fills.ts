@@ -3,8 +3,8 @@
  * keeps a connection, and its bytes come with the response.
  *
  * A fill may take long for good reasons, so no time-out ends it. While the owner is silent, it is
- * asked over its link whether it works on the segment. If it does not respond, or does not know of
- * the fill, the request is cancelled.
+ * asked over its link whether it works on the segment. If it does not know of the fill, or hangs
+ * (`hung-peers.ts`), the request is cancelled.
  */
 import type { StopSignal } from '../../../base/stop-signal.ts';
 import type { Clock, Timer } from '../../../base/clock.ts';
@@ -54,7 +54,7 @@ export interface SharedFillsOptions {
    */
   readonly choice: Pick<
     SourceChoice,
-    'headPatienceMs' | 'bodyPatienceMs' | 'isSilent' | 'noteAlive' | 'noteFailure'
+    'hung' | 'headPatienceMs' | 'bodyPatienceMs' | 'isSilent' | 'noteAlive' | 'noteFailure'
   >;
 }
 
@@ -145,31 +145,34 @@ export class SharedFills {
     const { clock, network, choice } = this.#options;
     let sinceMs = clock.nowMs();
     let timer: Timer | undefined;
+    let watch: Timer | undefined;
     let missedProbes = 0;
     let isOver = false;
+    const ask = (): Promise<boolean> => network.isLoading(peer, key);
+    const giveUp = (): void => {
+      const message = `peer ${peer} does not work on segment ${String(key.index)} of ${key.path}`;
+      if (!isOver) controller.abort(new RingloadError('deadline_exceeded', message));
+    };
     const wait = (): void => {
       timer?.cancel();
       sinceMs = clock.nowMs();
-      if (!isOver) timer = clock.setTimer(choice.headPatienceMs, () => void probe());
+      if (isOver) return;
+      watch ??= choice.hung.watch(peer, giveUp, ask);
+      timer = clock.setTimer(choice.headPatienceMs, () => void probe());
     };
     const probe = async (): Promise<void> => {
-      const isAtWork = await network.isLoading(peer, key).catch(() => undefined);
+      const isAtWork = await ask().catch(() => false);
       // An owner that serves other readers is busy, and has not reached this request yet.
-      const isBusy = isAtWork === true || !choice.isSilent(peer, sinceMs);
+      const isBusy = isAtWork || !choice.isSilent(peer, sinceMs);
       missedProbes = isBusy ? 0 : missedProbes + 1;
-      // An owner that does not respond over its link either is gone, or its process stands still.
-      const isGivenUp =
-        (isAtWork === undefined && !isBusy) || missedProbes >= MISSED_PROBES_MAX_COUNT;
-      if (!isGivenUp) wait();
-      else if (!isOver) {
-        const message = `peer ${peer} does not work on segment ${String(key.index)} of ${key.path}`;
-        controller.abort(new RingloadError('deadline_exceeded', message));
-      }
+      if (missedProbes < MISSED_PROBES_MAX_COUNT) wait();
+      else giveUp();
     };
     return {
       begin: wait,
       end: () => {
         isOver = true;
+        watch?.cancel();
         timer?.cancel();
       },
     };

@@ -1,6 +1,6 @@
 /**
- * Chooses the peer to read a segment from, decides when to ask a second peer as well, and how long
- * a peer may be silent. It learns from the reads of one thread.
+ * Chooses the peer to read a segment from, decides when to ask a second peer as well, and gives
+ * `hung-peers.ts` its patience. It learns from the reads of one thread.
  *
  * Of two owners drawn at random, the one with fewer open requests is asked. This is nearly as good
  * as asking the least busy of all, and readers that choose at the same moment do not all choose the
@@ -12,10 +12,10 @@ import { toRingloadError, type ErrorCode } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { randomInt, type Random } from '../../../base/random.ts';
 import type { Piece } from '../../../load/fill/pieces.ts';
-import { SilentPeers } from '../../../load/fill/peers/silent-peers.ts';
 import type { ReadNetwork } from './read-network.ts';
 import { keyOf, type SegmentSlice } from './segment-slice.ts';
 import { DEFAULT_TIMERS, type ShortTimers } from '../../../base/short-timers.ts';
+import { HungPeers } from '../../../base/calls/hung-peers.ts';
 
 /** Second requests may be 5% of all requests, with a burst of 10. */
 const HEDGE_SHARE = 0.05;
@@ -63,7 +63,7 @@ export interface SourceChoiceOptions<Peer> {
   readonly random: Random;
   /** Whether the peer is in another zone. Default: none is. */
   readonly isFar?: (peer: Peer) => boolean;
-  /** The pause of {@link SilentPeers}. */
+  /** The pause of {@link HungPeers}. */
   readonly pauseMs?: number | undefined;
   readonly timers?: ShortTimers | undefined;
 }
@@ -71,10 +71,10 @@ export interface SourceChoiceOptions<Peer> {
 export class SourceChoice<Peer extends string = PeerId> {
   readonly isFar: (peer: Peer) => boolean;
   readonly timers: ShortTimers;
+  readonly hung: HungPeers<Peer>;
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #facts = new Map<Peer, PeerFacts>();
-  readonly #silent: SilentPeers;
   readonly #firstByteMs = new RecentTimes();
   #hedgeCredit = HEDGE_BURST_COUNT;
 
@@ -83,7 +83,7 @@ export class SourceChoice<Peer extends string = PeerId> {
     this.#clock = clock;
     this.#random = random;
     this.isFar = isFar;
-    this.#silent = new SilentPeers(clock, pauseMs);
+    this.hung = new HungPeers({ clock, pauseMs, patienceMs: () => this.headPatienceMs });
   }
 
   /** The owners to ask for a segment, the best one first. Those that are passed over are left out. */
@@ -109,17 +109,17 @@ export class SourceChoice<Peer extends string = PeerId> {
    * peer, as a test.
    */
   isPassedOver(peer: Peer): boolean {
-    return !this.#silent.mayAsk(peer);
+    return this.hung.isHung(peer) || !this.hung.mayAsk(peer);
   }
 
   /** Whether the peer was silent for too long and has not responded since. */
   isQuiet(peer: Peer): boolean {
-    return this.#silent.isSilent(peer);
+    return this.hung.isSilent(peer);
   }
 
   /** The peer responded, or its link is back. */
   noteAlive(peer: Peer): void {
-    this.#silent.responded(peer);
+    this.hung.responded(peer);
   }
 
   /** A request failed. An error that the peer sent, such as `not_found`, proves that it responds. */
@@ -134,16 +134,12 @@ export class SourceChoice<Peer extends string = PeerId> {
    */
   isSilent(peer: Peer, sinceMs: number): boolean {
     this.#firstByteMs.add(this.#clock.nowMs() - sinceMs);
-    return !this.hasResponded(peer, sinceMs);
-  }
-
-  hasResponded(peer: Peer, sinceMs: number): boolean {
-    return this.#silent.hasResponded(peer, sinceMs);
+    return !this.hung.hasResponded(peer, sinceMs);
   }
 
   /** The peer was silent for too long: it is quiet from now on. */
   noteSilence(peer: Peer): void {
-    this.#silent.timedOut(peer);
+    this.hung.timedOut(peer);
   }
 
   /**
@@ -185,7 +181,7 @@ export class SourceChoice<Peer extends string = PeerId> {
         this.noteAlive(peer);
       },
       received: (bytes, ms) => {
-        this.#silent.responded(peer);
+        this.hung.responded(peer);
         const rate = bytes / Math.max(1, ms);
         const before = facts.bytesPerMs ?? rate;
         facts.bytesPerMs = before + RATE_WEIGHT * (rate - before);

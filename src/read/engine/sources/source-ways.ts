@@ -30,7 +30,7 @@ import { SharedFills } from './shared-fills.ts';
 const FILLER_MAX_COUNT = 2;
 /** How often a peer that serves other readers gets more time. */
 const SLOW_MAX_COUNT = 5;
-/** How often a peer that is heard only over its link gets more time. */
+/** How often a peer that only answers probes gets more time. */
 const LINKED_MAX_COUNT = 2;
 
 /**
@@ -220,7 +220,7 @@ export class SourceWays {
   #peerWay(progress: ReadProgress, peer: PeerId, isPatient = false): SourceWay {
     return {
       isAlike: !isPatient,
-      ...(!isPatient && this.#patienceWith(peer)),
+      ...(!isPatient && this.#patienceWith(progress, peer)),
       open: async (signal, onAsked) => {
         const read = { ...rest(progress), signal, onAsked, isPatient };
         return { ...(await this.#peers.open(peer, read)), from: 'peer', peer };
@@ -229,26 +229,29 @@ export class SourceWays {
   }
 
   /** A peer that serves other readers is busy, so it gets more time. */
-  #patienceWith(peer: PeerId): Pick<SourceWay, 'patienceMs' | 'onSilent'> {
+  #patienceWith(
+    { slice }: ReadProgress,
+    peer: PeerId,
+  ): Pick<SourceWay, 'patienceMs' | 'onSilent' | 'watchPeer'> {
     const { choice, network, clock, onTrouble } = this.#options;
     let slowCount = 0;
     let waitedSinceMs = clock.nowMs();
-    const maxCountOf = async (sinceMs: number): Promise<number> => {
-      if (!choice.isSilent(peer, sinceMs)) return SLOW_MAX_COUNT;
-      const isLinked = await network.wasHeard(peer, clock.nowMs() - sinceMs);
-      if (choice.hasResponded(peer, sinceMs)) return SLOW_MAX_COUNT;
-      return isLinked ? LINKED_MAX_COUNT : 0;
-    };
     return {
+      watchPeer: (onHung) => {
+        const leave = (): void => {
+          onTrouble?.('stall');
+          onHung();
+        };
+        return choice.hung.watch(peer, leave, () => network.isLoading(peer, keyOf(slice)));
+      },
       patienceMs: choice.headPatienceMs,
-      onSilent: async () => {
-        if (slowCount++ < (await maxCountOf(waitedSinceMs))) {
-          waitedSinceMs = clock.nowMs();
-          return true;
-        }
+      onSilent: () => {
+        const maxCount = choice.isSilent(peer, waitedSinceMs) ? LINKED_MAX_COUNT : SLOW_MAX_COUNT;
+        waitedSinceMs = clock.nowMs();
+        if (slowCount++ < maxCount) return Promise.resolve(true);
         choice.noteSilence(peer);
         onTrouble?.('stall');
-        return false;
+        return Promise.resolve(false);
       },
     };
   }
@@ -284,7 +287,7 @@ export class SourceWays {
   #fillWay(progress: ReadProgress, peer: PeerId): SourceWay {
     const { choice } = this.#options;
     return {
-      ...this.#patienceWith(peer),
+      ...this.#patienceWith(progress, peer),
       open: async (signal, onAsked) => {
         this.#missed(progress);
         let filled: Piece | undefined;

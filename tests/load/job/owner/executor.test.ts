@@ -55,7 +55,7 @@ function open(limits: Partial<ExecutorLimits> = {}, cache = newStore()) {
     loader: new SegmentLoader({
       cache,
       plane: planeOf(plane),
-      silentPeers: newMutes(clock),
+      hungPeers: newMutes(clock),
       logger: silentLogger,
     }),
     leader: {

@@ -59,7 +59,7 @@ export async function openPlanPeer(options: PlanPeerOptions): Promise<PlanPeer> 
   const loader = new SegmentLoader({
     cache,
     plane: planeOf(fillerOf(cache, options)),
-    silentPeers: newMutes(clock),
+    hungPeers: newMutes(clock),
     logger: silentLogger,
   });
   const executor = new Executor({

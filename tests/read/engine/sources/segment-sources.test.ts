@@ -89,6 +89,7 @@ test('segment sources: a second request never brings another version than the fi
 test('segment sources: who stands still as a whole is passed over, and taken back when it speaks', async (t) => {
   const world = await loaded();
   const silent = new Set(['p2', 'p3'].map(peerId));
+  world.unlinked = silent;
   let askedCount = 0;
   world.onPeerChunk = async (peer, chunk) => {
     if (!silent.has(peer)) return chunk;
@@ -321,7 +322,7 @@ for (const [owner, isLinked] of [
   test(`segment sources: ${owner} fetches when the first owner is late and its link ${isLinked ? 'speaks' : 'is silent'}`, async (t) => {
     const { world, gate, bytes } = await cold(SEGMENT);
     gate.open();
-    if (isLinked) world.lastHeardMs = () => world.clock.nowMs();
+    if (!isLinked) world.unlinked.add(peerId('p2'));
     world.onAsked = async (question) => {
       if (question !== 'p2 segment') return;
       await new Promise<void>((resolve) => world.clock.setTimer(5000, resolve));

@@ -156,7 +156,7 @@ async function start(t: ExecutionContext): Promise<Stage> {
     for (const cache of [source, copier]) await cache.close();
     for (const folder of [from, to]) await folder[Symbol.asyncDispose]();
   });
-  const parts = { cache: copier, plane, silentPeers: newMutes(), logger: silentLogger };
+  const parts = { cache: copier, plane, hungPeers: newMutes(), logger: silentLogger };
   const loader = new SegmentLoader(parts);
   const copy = async (index: number): Promise<string> => {
     const lengthBytes = lengthOf(index);

@@ -129,7 +129,7 @@ async function startPeer(
     direct: { allows: () => true },
     onFallback: () => undefined,
   });
-  const loader = new SegmentLoader({ cache, plane, silentPeers: newMutes(), logger: silentLogger });
+  const loader = new SegmentLoader({ cache, plane, hungPeers: newMutes(), logger: silentLogger });
   const followed: Peer['followed'] = [];
   const server = await startSegmentServer({
     thread: DATA_THREAD,

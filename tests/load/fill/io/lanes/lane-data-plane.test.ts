@@ -96,7 +96,7 @@ async function startLoader(
     await cache.close();
     await folder[Symbol.asyncDispose]();
   });
-  const loader = new SegmentLoader({ cache, plane, silentPeers: newMutes(), logger: silentLogger });
+  const loader = new SegmentLoader({ cache, plane, hungPeers: newMutes(), logger: silentLogger });
   const metered = { bytes: 0 };
   const reads = objects.map(({ path, version, sizeBytes }): LoadRequest => ({
     key: { path, version, segmentSizeBytes: 256 * KIB, index: 0 },
