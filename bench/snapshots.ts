@@ -1,21 +1,18 @@
 /** What the steps in the life of a snapshot cost the peers and the store, by the number of its files. */
 import { join, resolve } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { ScheduleStatus } from '../src/http/contract/setup-services.ts';
 import { Cluster } from '../tests/support/cluster.ts';
 import { FaultyOrigin } from '../tests/support/faulty-origin.ts';
 import type { Peer } from '../tests/support/peer-process.ts';
 import { hostLine, printTable, spread } from './support/report.ts';
-import { cpuSeconds } from './support/usage.ts';
+import { cpuSeconds, untilAtRest } from './support/usage.ts';
 
 export const question = 'Which costs of a snapshot grow with its files?';
 
 const ROOT = `s3://${FaultyOrigin.BUCKET}/set`;
 const DIRECTORY_COUNT = 20;
 const DEADLINE_MS = 3_600_000;
-/** The peers rest when they have used less CPU than this in one pause. */
-const REST = { cpuSeconds: 0.1, pauseMs: 2500 };
 
 interface Cost {
   readonly ms: number;
@@ -82,12 +79,7 @@ async function costsOf(program: string, count: number): Promise<Map<string, Cost
   });
   const [{ api, s3Url }, other] = cluster.peers as [Peer, Peer];
   const cpuNow = (): Promise<number> => cpuSeconds(cluster.peers.map(({ pid }) => pid));
-  const rest = async (): Promise<void> => {
-    for (let before = -Infinity, now = 0; now - before > REST.cpuSeconds; now = await cpuNow()) {
-      before = await cpuNow();
-      await sleep(REST.pauseMs);
-    }
-  };
+  const rest = (): Promise<void> => untilAtRest(cluster.peers.map(({ pid }) => pid));
   const costs = new Map<string, Cost>();
   const measure = async (step: string, work: () => Promise<unknown>, rests = true) => {
     origin.requests.length = 0;

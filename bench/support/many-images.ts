@@ -1,4 +1,4 @@
-/** A sample store with any number of objects in one directory, which are computed and never stored. */
+/** A sample store with any number of objects, which are computed and never stored. */
 import { EPOCH_MS, type VirtualObject } from '../../src/cli/sample/object-set.ts';
 import { startSampleStore } from '../../src/cli/sample/sample-store.ts';
 
@@ -8,30 +8,56 @@ export function imageKey(index: number): string {
   return `data/image-${String(index).padStart(9, '0')}.jpg`;
 }
 
+interface Images extends AsyncDisposable {
+  readonly mount: string;
+  /** Gives ten objects, which lie far apart, their next version. */
+  changeTen(): void;
+  /** The store responds to nothing until the result is called. */
+  hang(): () => void;
+}
+
+/** @param directoryCount objects of each subdirectory. Default: all lie in one directory. */
 export async function startImages(
   count: number,
   sizeBytes: number,
-): Promise<AsyncDisposable & { readonly mount: string }> {
-  const indexOf = (key: string): number => Number(/(\d{9})\.jpg$/.exec(key)?.[1] ?? Number.NaN);
-  const objectOf = (key: string): VirtualObject => ({
-    key,
+  directoryCount = Infinity,
+): Promise<Images> {
+  let [version, resumed] = [1, Promise.resolve()];
+  const keyOf = (index: number): string => {
+    const directory = String(Math.floor(index / directoryCount)).padStart(8, '0');
+    return imageKey(index).replace('/', directoryCount === Infinity ? '/' : `/n${directory}/`);
+  };
+  const objectOf = (index: number): VirtualObject => ({
+    key: keyOf(index),
     sizeBytes,
-    version: 1,
+    version: index % Math.ceil(count / 10) === 0 ? version : 1,
     mtimeMs: EPOCH_MS,
   });
   const store = await startSampleStore({
     bucket: 'bench',
     port: 0,
+    intercept: (_request, proceed) => resumed.then(() => proceed()),
     objects: {
-      find: (key) => (indexOf(key) < count ? objectOf(key) : undefined),
+      find(key) {
+        const index = Number(/(\d{9})\.jpg$/.exec(key)?.[1] ?? Number.NaN);
+        return index < count ? objectOf(index) : undefined;
+      },
       *following(after) {
-        const first = after < imageKey(0) ? 0 : indexOf(after) + 1;
-        for (let index = first; index < count; index++) yield objectOf(imageKey(index));
+        let first = 0;
+        for (let step = 2 ** 30; step >= 1; step /= 2)
+          if (first + step <= count && keyOf(first + step - 1) <= after) first += step;
+        for (let index = first; index < count; index++) yield objectOf(index);
       },
     },
   });
   return {
     mount: `s3://bench,endpoint=${store.endpoint},region=us-east-1,credentials=anonymous`,
+    changeTen: () => (version += 1),
+    hang() {
+      let resume = (): void => undefined;
+      resumed = new Promise((resolve) => (resume = resolve));
+      return resume;
+    },
     [Symbol.asyncDispose]: () => store[Symbol.asyncDispose](),
   };
 }

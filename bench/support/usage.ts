@@ -3,6 +3,7 @@
  * that of whole processes: work moved to a worker is still work. Single threads show what bounds a rate.
  */
 import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 /** USER_HZ: what the kernel counts in for /proc, 100 on every Linux that Node runs on. */
 const TICKS_PER_SECOND = 100;
@@ -69,4 +70,15 @@ export async function resetPeaks(pids: readonly number[]): Promise<void> {
 async function statusBytes(pid: number, field: 'VmRSS' | 'VmHWM'): Promise<number> {
   const status = await readFile(`/proc/${pid}/status`, 'latin1');
   return 1024 * Number(new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(status)?.[1] ?? 0);
+}
+
+/** Peers rest when each has used less CPU than this in one pause, on average. */
+const REST = { cpuSeconds: 0.05, pauseMs: 2500 };
+
+export async function untilAtRest(pids: readonly number[]): Promise<void> {
+  for (let usedSeconds = Infinity; usedSeconds > REST.cpuSeconds * pids.length;) {
+    const before = await ownCpuSeconds(pids);
+    await sleep(REST.pauseMs);
+    usedSeconds = (await ownCpuSeconds(pids)) - before;
+  }
 }
