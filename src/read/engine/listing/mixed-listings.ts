@@ -6,10 +6,10 @@ import { within, type Clock } from '../../../base/clock.ts';
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { SharedResults } from '../../../base/collections/shared-results.ts';
 import { isWithin } from '../../../cluster/state/records/guests.ts';
-import { provedLoadOf, type LoadedState } from '../../../cluster/state/records/loaded-paths.ts';
+import type { LoadedState } from '../../../cluster/state/records/loaded-paths.ts';
 import { directoryIn } from '../../../stores/browse.ts';
 import type { BrowseRequest } from '../../../stores/under-store.ts';
-import type { Scope, StoreChanges } from './store-changes.ts';
+import { loadedPathOf, type Scope, type StoreChanges } from './store-changes.ts';
 
 const PATH_MAX_COUNT = 32;
 /** Of the listings that are kept for a path. */
@@ -51,9 +51,7 @@ export class MixedListings {
   /** @param file one that the store has replaced or dropped */
   note(listing: Listing, file: string): void {
     const { loaded, clock } = this.#options;
-    const directory = directoryIn(file);
-    const roots = (loaded && provedLoadOf(loaded(), directory)?.paths) ?? [];
-    const path = roots.find((root) => root !== '' && isWithin(root, directory)) ?? directory;
+    const path = (loaded && loadedPathOf(loaded(), file)) ?? directoryIn(file);
     const noted = this.#paths.get(path) ?? {
       listings: new BoundedMap<string, Listing>(LISTING_MAX_COUNT),
       search: new SharedResults<string | null>(clock, 1),

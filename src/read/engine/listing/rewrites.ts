@@ -4,6 +4,8 @@
  *
  * The verdict is of the whole listing, so that its pages agree at any peer. A page that differs from the
  * loaded files and is not the only one therefore has the store listed from the beginning, up to a limit.
+ * A reader that walks directory by directory joins several listings, so the rest of the loaded path can make
+ * a page mixed too. It never changes the names.
  */
 import type { Clock } from '../../../base/clock.ts';
 import { SharedResults } from '../../../base/collections/shared-results.ts';
@@ -14,12 +16,13 @@ import {
   mayHaveLost,
   provedLoadOf,
   recordsAround,
+  type ProvedRecord,
 } from '../../../cluster/state/records/loaded-paths.ts';
 import { directoryIn } from '../../../stores/browse.ts';
 import type { BrowsePage, BrowseRequest } from '../../../stores/under-store.ts';
 import { isWholeListing, type PageRecords } from './page-records.ts';
 import {
-  hasDroppedGroup,
+  loadedPathOf,
   sumOf,
   type Changes,
   type Scope,
@@ -61,7 +64,7 @@ export interface RewritesOptions {
   readonly loaded?: () => ClusterState;
   /** Absent: no catalogue is damaged. */
   readonly absent?: Pick<AbsentRecords, 'damagedSince'>;
-  /** For which a listing of the store is used again. */
+  /** A listing of the store is used again for so long, times the number of its pages. */
   readonly maxAgeMs: number;
   readonly clock: Clock;
 }
@@ -101,10 +104,22 @@ export class Rewrites {
       isWholeListing(page, request) || own.isPartial || (own.hasAdded && own.replaced);
     const all = isEnough ? own : sumOf(await this.#listed(scope), { ...own, recordCount: 0 });
     const verdict = await this.#verdictOf(scope, all);
-    if (verdict.showsDropped || verdict.isMixed || !hasDroppedGroup(found)) return verdict;
-    // A reader that walks level by level would get the replaced files below without this directory.
-    const below = await this.#listed({ ...scope, delimiter: '' });
-    return { showsDropped: false, isMixed: below.replaced !== undefined };
+    if (verdict.isMixed) return verdict;
+    const isAsLoaded = verdict.showsDropped;
+    return { ...verdict, isMixed: await this.#differsElsewhere(scope, all, isAsLoaded) };
+  }
+
+  /** Whether other listings of the loaded path may show the other state: the store's, or the loaded one. */
+  async #differsElsewhere(scope: Scope, changes: Changes, isAsLoaded: boolean): Promise<boolean> {
+    const state = this.#options.loaded?.();
+    const path = state && loadedPathOf(state, changes.replaced ?? changes.dropped ?? '');
+    if (path === undefined) return false;
+    const tree = { ...scope, prefix: `${path}/`, delimiter: '' };
+    const hasAllFiles = scope.delimiter === '' || !Number.isNaN(changes.recordCount);
+    if (hasAllFiles && tree.prefix.startsWith(scope.prefix)) return false;
+    const all = await this.#listed(tree);
+    if (all.isPartial) return changes.replaced !== undefined;
+    return isAsLoaded ? this.#hasGained(tree, all) : all.replaced !== undefined;
   }
 
   async #verdictOf(scope: Scope, changes: Changes): Promise<ListingVerdict> {
@@ -117,13 +132,8 @@ export class Rewrites {
       const verdict = await this.#verdictOf(above, await this.#listed(above));
       if (verdict.showsDropped) return verdict;
     }
-    const load = state && provedLoadOf(state, directory);
-    const isCounted = load?.paths.length === 1 && scope.prefix === `${load.paths[0]}/`;
-    const surplus = isCounted
-      ? changes.recordCount - load.fileCount + load.proof.removedCount
-      : NaN;
-    const seenBy = Math.max(changes.seenBy, load && surplus === 0 ? load.number : 0);
-    const hasGained = changes.broughtBy > seenBy || (await this.#changes.hasGained(scope, changes));
+    const surplus = this.#surplusOf(scope, changes);
+    const hasGained = await this.#hasGained(scope, changes);
     return judgeListing({
       hasReplaced: changes.replaced !== undefined,
       isAtGuest: changes.isAtGuest,
@@ -132,6 +142,25 @@ export class Rewrites {
         ? !hasGained && (await this.#mayHaveLost(scope, changes))
         : surplus < 0,
     });
+  }
+
+  async #hasGained(scope: Scope, changes: Changes): Promise<boolean> {
+    // If the count fits, the last load has seen all files, also those that it has inherited.
+    const last = this.#surplusOf(scope, changes) === 0 ? this.#loadOf(scope)?.number : undefined;
+    const hasNewer = changes.broughtBy > Math.max(changes.seenBy, last ?? 0);
+    return hasNewer || this.#changes.hasGained(scope, changes);
+  }
+
+  /** How many more records the listing has than its load. NaN unless it is all of one load. */
+  #surplusOf(scope: Scope, { recordCount }: Changes): number {
+    const load = this.#loadOf(scope);
+    const isAll = load?.paths.length === 1 && scope.prefix === `${load.paths[0]}/`;
+    return isAll ? recordCount - load.fileCount + load.proof.removedCount : NaN;
+  }
+
+  #loadOf({ prefix }: Scope): ProvedRecord | undefined {
+    const { loaded } = this.#options;
+    return loaded && provedLoadOf(loaded(), directoryIn(prefix));
   }
 
   async #mayHaveLost(scope: Scope, changes: Changes): Promise<boolean> {
@@ -147,9 +176,10 @@ export class Rewrites {
     const { loaded, maxAgeMs } = this.#options;
     const loads = loaded ? recordsAround(loaded(), directoryIn(scope.prefix)) : [];
     const key = JSON.stringify([scope, loads.at(-1)?.number]);
-    const keptMs = this.#listings.peek(key)?.isPartial ? Infinity : maxAgeMs;
+    const known = this.#listings.peek(key);
+    const keptMs = known?.isPartial ? Infinity : maxAgeMs * (known?.pageCount ?? 0);
     return this.#listings.get(key, keptMs, () =>
-      this.#changes.ofListing(scope, (_, pageCount) => pageCount === PAGE_MAX_COUNT),
+      this.#changes.ofListing(scope, ({ pageCount }) => pageCount === PAGE_MAX_COUNT),
     );
   }
 }

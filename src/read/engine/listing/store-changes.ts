@@ -6,7 +6,7 @@ import {
   type LoadedState,
 } from '../../../cluster/state/records/loaded-paths.ts';
 import { directoryIn, isWithinLimit } from '../../../stores/browse.ts';
-import { mountOf } from '../../../stores/path.ts';
+import { isAtOrBelow, mountOf } from '../../../stores/path.ts';
 import { isOwnFile } from '../../../stores/table.ts';
 import type {
   BrowsePage,
@@ -42,6 +42,7 @@ export interface Scope extends Pick<BrowseRequest, 'prefix' | 'delimiter' | 'lin
 
 /** Of one or more pages. Replaced and dropped files count only if a read gets their loaded version. */
 export interface Changes {
+  readonly pageCount: number;
   /** One such file each. */
   readonly replaced: string | undefined;
   readonly dropped: string | undefined;
@@ -67,6 +68,7 @@ export interface Changes {
 export function sumOf(a: Changes, b: Changes): Changes {
   const newGroups = [...new Set([...a.newGroups, ...b.newGroups])];
   return {
+    pageCount: a.pageCount + b.pageCount,
     replaced: a.replaced ?? b.replaced,
     dropped: a.dropped ?? b.dropped,
     hasAdded: a.hasAdded || b.hasAdded,
@@ -117,6 +119,7 @@ export class StoreChanges {
     const all = [...records.values(), ...dropped];
     const hasGroups = page.groups.length > 0 || hasDroppedGroup(found);
     return {
+      pageCount: 1,
       replaced: replaced[0]?.path,
       dropped: dropped[0]?.path,
       hasAdded: page.objects.some((object) => !records.has(object.path) && this.#isAdded(object)),
@@ -134,16 +137,16 @@ export class StoreChanges {
   /** Lists from the beginning, until the end or until `isEnough`. @throws ufs_* */
   async ofListing(
     { mount, ...level }: Scope,
-    isEnough: (changes: Changes, pageCount: number) => boolean,
+    isEnough: (changes: Changes) => boolean,
   ): Promise<Changes> {
     let sum: Changes | undefined;
-    for (let after: string | undefined, pageCount = 1; ; pageCount++) {
+    for (let after: string | undefined; ;) {
       const request = { ...level, after, limit: PAGE_MAX_COUNT };
       const page = await this.#options.browse(mount, request);
       const changes = this.ofPage(page, await this.recordsOf(page, { ...request, mount }), request);
       sum = sum ? sumOf(sum, changes) : changes;
       if (page.done) return sum;
-      if (sum.isPartial || isEnough(sum, pageCount)) return { ...sum, isPartial: true };
+      if (sum.isPartial || isEnough(sum)) return { ...sum, isPartial: true };
       after = cursorOf(page);
     }
   }
@@ -180,7 +183,13 @@ export class StoreChanges {
   }
 }
 
-export function hasDroppedGroup({ dropped }: PageRecords): boolean {
+/** The directory whose last successful load has the file. */
+export function loadedPathOf(state: LoadedState, file: string): string | undefined {
+  const directory = directoryIn(file);
+  return provedLoadOf(state, directory)?.paths.find((root) => isAtOrBelow(root, directory));
+}
+
+function hasDroppedGroup({ dropped }: PageRecords): boolean {
   return [...dropped].some(([name, { path }]) => name !== path);
 }
 

@@ -83,7 +83,25 @@ for (const [what, changes, level, tree] of [
     const { change, list } = await open(t, 'a b c d/e/f g/h');
     change(changes);
     t.deepEqual([await list(), await list({ delimiter: '' })], [level, tree]);
-    t.is(await list({ prefix: `${ROOT}/d/e/` }), level.includes('d/') ? 'd/e/f1' : '');
+    t.is(
+      await list({ prefix: `${ROOT}/d/e/` }),
+      level.includes('d/') ? 'd/e/f1' : level.includes('mixed') ? ' mixed' : '',
+    );
+  });
+}
+
+for (const [changes, listings] of [
+  ['a/0 c/0', ['a/01 a/11 mixed', 'b/01 b/11']],
+  ['a/0 -a/1 -b/1', ['a/01 a/11', 'b/01 mixed']],
+  ['a/0 -a/1 b/0 -b/1', ['a/01 a/11', 'b/01 b/11']],
+] as const) {
+  test(`rewrites: a walk through partitions after ${changes} is whole or marked`, async (t) => {
+    const { change, list } = await open(t, 'a/0 a/1 b/0 b/1');
+    change(changes);
+    t.deepEqual(
+      [await list({ prefix: `${ROOT}/a/` }), await list({ prefix: `${ROOT}/b/` })],
+      [...listings],
+    );
   });
 }
 
