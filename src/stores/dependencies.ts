@@ -41,11 +41,14 @@ export interface LoadedVersions {
   }): AsyncIterable<string> | Iterable<string>;
 }
 
-/** A directory of a `file://` store that has no entries. */
-export interface EmptyDirectory {
+/** What exists in a `file://` store, and is nearest to a name that is written. */
+export interface WrittenDirectory {
   readonly path: string;
   /** In the file system, without links. */
   readonly location: string;
+  readonly device: number;
+  /** It is a directory without entries. */
+  readonly isEmpty: boolean;
   readonly mtimeMs: number;
 }
 
@@ -75,8 +78,8 @@ export interface UnderStoreDependencies {
   readonly hosts?: OtherHosts;
   /** Whether the caches have a file at or below the path. Absent: they have none. */
   readonly isCached?: (path: string) => Promise<boolean>;
-  /** Whether a file system that belongs there is not mounted. Absent: all are. */
-  readonly isUnmounted?: (directory: EmptyDirectory) => Promise<boolean>;
+  /** The mount point of a file system that belongs there and is not mounted. Absent: all are. */
+  readonly unmountedAt?: (directory: WrittenDirectory) => Promise<string | undefined>;
   /** Only on the main thread. Absent: nothing is loaded. */
   readonly loaded?: LoadedVersions;
   /**

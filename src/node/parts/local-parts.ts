@@ -206,7 +206,7 @@ export async function openLocalParts(
   const { mounted: stores, storeThreads } = await openMounts(options, closer, health, {
     hosts,
     isCached: (path) => caches.have(path),
-    isUnmounted: (directory) => mountPoints.isUnmounted(directory),
+    unmountedAt: (directory) => mountPoints.unmountedAt(directory),
     loaded: caches,
     descriptors,
     bandwidth,

@@ -78,7 +78,7 @@ export class FileUnderStore implements UnderStore {
     const giveUpMs = Math.max(this.#limits.requestTimeoutMs, this.#limits.listTimeoutMs);
     const queue = new IoQueue(dependencies.queue ?? storeQueueOf(mount.path).memory, giveUpMs);
     this.#fs = fileSystemOver(queue);
-    this.#folder = new MountedFolder(checked.path, this.#fs, dependencies.isUnmounted);
+    this.#folder = new MountedFolder(checked.path, this.#fs, dependencies.unmountedAt);
     this.#versions = new FileVersions(checked, dependencies, (path) =>
       this.#request(`stat ${path}`, this.#closing.signal, async (scope) => {
         const { object, place } = await this.#inspect(path, scope);

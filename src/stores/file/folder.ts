@@ -12,7 +12,7 @@ import { readlinkSync, type BigIntStats } from 'node:fs';
 import { posix } from 'node:path';
 import { HUNG, RingloadError } from '../../base/errors.ts';
 import type { Scope } from '../cancel.ts';
-import type { EmptyDirectory, UnderStoreDependencies } from '../dependencies.ts';
+import type { WrittenDirectory, UnderStoreDependencies } from '../dependencies.ts';
 import { isAtOrBelow, parsePath } from '../path.ts';
 import { classed } from './versions.ts';
 import { keyOfName, latin1, nameOfKey, textOf } from './names.ts';
@@ -45,16 +45,16 @@ const LINK_MAX_COUNT = 40;
 export class MountedFolder {
   readonly fs: FileSystem;
   readonly #mountPath: string;
-  readonly #isUnmounted: UnderStoreDependencies['isUnmounted'];
+  readonly #unmountedAt: UnderStoreDependencies['unmountedAt'];
   /** The location of the mount, if its path had no links at the last look. */
   #plainMount: string | undefined;
 
   constructor(
     mountPath: string,
     fs: FileSystem,
-    isUnmounted: UnderStoreDependencies['isUnmounted'],
+    unmountedAt: UnderStoreDependencies['unmountedAt'],
   ) {
-    this.#isUnmounted = isUnmounted;
+    this.#unmountedAt = unmountedAt;
     this.fs = fs;
     this.#mountPath = mountPath;
   }
@@ -142,24 +142,27 @@ export class MountedFolder {
    */
   async findMountToWrite(path: string, scope: Scope): Promise<string> {
     const mount = await this.findMount(scope);
-    if (!this.#isUnmounted) return mount;
+    if (!this.#unmountedAt) return mount;
     // The write itself meets an error again, and refuses links.
-    const directory = await this.#emptyAbove(path, mount, scope).catch(unlessOfSystem);
-    if (!directory || !(await scope.race(this.#isUnmounted(directory)))) return mount;
-    const message = `cannot ${scope.action}: ${directory.path} is empty, and its file system seems not to be mounted: mount it, or create any file there if the directory is meant to be empty`;
+    const directory = await this.#writtenAt(path, mount, scope).catch(unlessOfSystem);
+    const point = directory && (await scope.race(this.#unmountedAt(directory)));
+    if (point === undefined) return mount;
+    const message = `cannot ${scope.action}: the file system at ${point} seems not to be mounted: mount it, or create any file in that directory if none belongs there`;
     throw new RingloadError('ufs_unavailable', message, { details: { cause: 'ENOENT' } });
   }
 
-  async #emptyAbove(
+  async #writtenAt(
     path: string,
     mount: string,
     scope: Scope,
-  ): Promise<EmptyDirectory | undefined> {
+  ): Promise<WrittenDirectory | undefined> {
     const { location, stats } = await this.#nearest(mount, this.nameBelow(path) ?? '', scope);
-    if (!stats?.isDirectory() || !(await scope.race(isEmpty(this.fs, location)))) return undefined;
+    if (!stats) return undefined;
     return {
       path: this.pathOf({ location, mount }),
       location: textOf(location),
+      device: Number(stats.dev),
+      isEmpty: stats.isDirectory() && (await scope.race(isEmpty(this.fs, location))),
       mtimeMs: Number(stats.mtimeMs),
     };
   }

@@ -12,13 +12,13 @@ import { ufsDependencies } from '../../support/ufs-dependencies.ts';
 const never = new AbortController().signal;
 const CONTENT = { body: Uint8Array.of(1), sizeBytes: 1, fields: [] };
 const STARTED_AT_MS = 5000;
-const REFUSAL = { code: 'ufs_unavailable', message: /nfs is empty, and its file system seems not/ };
+const REFUSAL = { code: 'ufs_unavailable', message: /nfs seems not to be mounted/ };
 
 function writerOf(t: ExecutionContext, directory: string, cached = '') {
   const points = new MountPoints((path) => Promise.resolve(path === cached), STARTED_AT_MS);
   const store = new FileUnderStore(
     { path: `file://${directory}`, writes: 'through' },
-    { ...ufsDependencies(), isUnmounted: (empty) => points.isUnmounted(empty) },
+    { ...ufsDependencies(), unmountedAt: (place) => points.unmountedAt(place) },
   );
   t.teardown(() => store.close());
   return store.writer!;
@@ -63,13 +63,15 @@ requires(process.geteuid!() === 0 ? undefined : 'root')(
   async (t) => {
     await using folder = await tempFolder('unmounted');
     const point = `${folder.path}/ä nfs`;
-    const request = { ...CONTENT, path: `file://${point}/file` };
-    await mkdir(point);
+    const request = { ...CONTENT, path: `file://${point}/stray/file` };
+    await mkdir(`${point}/stray`, { recursive: true });
     await utimes(point, 1, 1);
     execFileSync('mount', ['-t', 'tmpfs', 'none', point]);
     const writer = writerOf(t, folder.path);
     await writer.put(request, never).finally(() => execFileSync('umount', ['-l', point]));
     await t.throwsAsync(writer.put(request, never), REFUSAL);
-    await t.notThrowsAsync(writerOf(t, folder.path).put(request, never), 'any empty directory');
+    await t.notThrowsAsync(writerOf(t, folder.path).put(request, never), 'it was never seen');
+    await utimes(point, 1, Date.now() / 1000 + 1);
+    await t.notThrowsAsync(writer.put(request, never), 'the mount point was changed');
   },
 );

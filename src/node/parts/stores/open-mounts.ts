@@ -32,7 +32,7 @@ const MEMORY_BYTES_PER_THREAD = 512 * 1024 * 1024;
 const [READ_MAX_MIB, CORES_PER_READ_MIB] = [4, 8];
 
 interface MountParts extends Required<
-  Pick<UnderStoreDependencies, 'hosts' | 'isCached' | 'isUnmounted' | 'loaded'>
+  Pick<UnderStoreDependencies, 'hosts' | 'isCached' | 'unmountedAt' | 'loaded'>
 > {
   /** Called when the store of a mount asks the store thread to slow down. */
   readonly onThrottled: (mount: string) => void;
@@ -87,7 +87,7 @@ export async function openMounts(
   thread.handle(calls.ENV, (mount) => env([mount]));
   thread.handle(calls.QUEUE, (mount) => storeQueueOf(mount).memory);
   thread.handle(calls.IS_CACHED, options.isCached);
-  thread.handle(calls.IS_UNMOUNTED, options.isUnmounted);
+  thread.handle(calls.UNMOUNTED_AT, options.unmountedAt);
   handleAdmissions(thread, options.bandwidth);
   thread.on(calls.PAST_CACHES, (bytes) => {
     metrics.count('ufs_bytes_total', {}, bytes);
@@ -113,7 +113,7 @@ export async function openMounts(
         clock: systemClock,
         hosts: options.hosts,
         isCached: options.isCached,
-        isUnmounted: options.isUnmounted,
+        unmountedAt: options.unmountedAt,
         loaded: options.loaded,
         random: systemRandom(),
         logger,

@@ -114,7 +114,7 @@ async function open(mount: MountConfig): Promise<UnderStore> {
       ? await main.call(calls.QUEUE, mount.path).result
       : undefined,
     isCached: (path) => main.call(calls.IS_CACHED, path).result,
-    isUnmounted: (directory) => main.call(calls.IS_UNMOUNTED, directory).result,
+    unmountedAt: (directory) => main.call(calls.UNMOUNTED_AT, directory).result,
     onThrottled: () => {
       main.notify(calls.THROTTLED, mount.path);
     },
