@@ -13,6 +13,9 @@ import { missingFor, PREVIOUS, releasedProgram, RELEASES } from '../releases.ts'
 import { sizeAt, writableMounts, write } from '../writes.ts';
 
 const OLD = RELEASES.slice(0, -1);
+/** These tell no version, and run together. Each later release refuses them, so it gets a cluster of its own. */
+const UNTOLD = OLD.slice(0, 4);
+const CLUSTERS = [UNTOLD, ...OLD.slice(UNTOLD.length).map((release) => [release])];
 const ADVICE = `upgrade the cluster to ${PREVIOUS.version} first`;
 
 async function startAs(peer: Peer, program: string): Promise<void> {
@@ -46,46 +49,47 @@ async function expectJoinRefused(
   }
 }
 
-requires(OLD.map(missingFor).find(Boolean))(
-  'too old: running peers are refused with the release to go through, and their records block nothing',
-  async (t) => {
-    const programs = OLD.map(releasedProgram);
-    await using stage = await Stage.open({
-      peers: OLD.length + 1,
-      program: programs[0]!,
-      env: ONE_VOTER,
-      mountsAt: writableMounts,
-    });
-    const { cluster } = stage;
-    const [voter, ...learners] = cluster.peers as [Peer, ...Peer[]];
-    const early = learners.pop()!;
-    await Promise.all(learners.map((peer, at) => startAs(peer, programs[at + 1]!)));
-    for (const peer of learners) await peer.waitReady();
+for (const releases of CLUSTERS)
+  requires(releases.map(missingFor).find(Boolean))(
+    `too old: running peers up to ${releases.at(-1)!.version} are refused with the release to go through, and their records block nothing`,
+    async (t) => {
+      const programs = releases.map(releasedProgram);
+      await using stage = await Stage.open({
+        peers: releases.length + 1,
+        program: programs[0]!,
+        env: ONE_VOTER,
+        mountsAt: writableMounts,
+      });
+      const { cluster } = stage;
+      const [voter, ...learners] = cluster.peers as [Peer, ...Peer[]];
+      const early = learners.pop()!;
+      await Promise.all(learners.map((peer, at) => startAs(peer, programs[at + 1]!)));
+      for (const peer of learners) await peer.waitReady();
 
-    // One member skips a release. It refuses each of the others, and these go on.
-    await startAs(early, DEFAULT_PROGRAM);
-    for (const [at, { version }] of OLD.entries()) {
-      const told = version < '0.4.0' ? 'a release before 0.4.0' : version;
-      const said = `peer ${cluster.peers[at]!.advertisedAddress} runs ${told}, which is too old`;
-      await early.waitForLog(new RegExp(`${said}.*${ADVICE}`));
-    }
-    await cluster.waitFor(
-      async () => (await early.api.obstacle('loads'))?.includes(ADVICE),
-      'the readiness to tell why',
-    );
-    await expectJoinRefused(t, DEFAULT_PROGRAM, voter);
-    t.true(await voter.api.ready());
+      // One member skips a release. It refuses each of the others, and these go on.
+      await startAs(early, DEFAULT_PROGRAM);
+      for (const [at, { version }] of releases.entries()) {
+        const told = releases === UNTOLD ? 'a release before 0.4.0' : version;
+        const said = `peer ${cluster.peers[at]!.advertisedAddress} runs ${told}, which is too old`;
+        await early.waitForLog(new RegExp(`${said}.*${ADVICE}`));
+      }
+      await cluster.waitFor(
+        async () => (await early.api.obstacle('loads'))?.includes(ADVICE),
+        'the readiness to tell why',
+      );
+      await expectJoinRefused(t, DEFAULT_PROGRAM, voter);
+      t.true(await voter.api.ready());
 
-    // The others are down, and the state still has what their releases read.
-    await Promise.all(learners.map((peer) => peer.stop()));
-    await startAs(voter, DEFAULT_PROGRAM);
-    for (const peer of [voter, early]) await peer.waitReady();
-    await Promise.all(programs.map((program) => expectJoinRefused(t, program, voter)));
-    await write(stage, early, 'file', 2);
-    t.is(await sizeAt(voter, 'file'), 2);
-    t.is(await metricOf(early, 'ringload_writes_unordered_total'), 0);
+      // The others are down, and the state still has what their releases read.
+      await Promise.all(learners.map((peer) => peer.stop()));
+      await startAs(voter, DEFAULT_PROGRAM);
+      for (const peer of [voter, early]) await peer.waitReady();
+      await Promise.all(programs.map((program) => expectJoinRefused(t, program, voter)));
+      await write(stage, early, 'file', 2);
+      t.is(await sizeAt(voter, 'file'), 2);
+      t.is(await metricOf(early, 'ringload_writes_unordered_total'), 0);
 
-    for (const peer of learners) await startAs(peer, DEFAULT_PROGRAM);
-    for (const peer of learners) await peer.waitReady();
-  },
-);
+      for (const peer of learners) await startAs(peer, DEFAULT_PROGRAM);
+      for (const peer of learners) await peer.waitReady();
+    },
+  );
