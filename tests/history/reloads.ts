@@ -63,6 +63,8 @@ export class Reloads {
   #sureCopies = 0;
   /** Of faults, evictions and loads: now, and when the last load began that nothing has disturbed. */
   readonly #eventCounts = { now: 0, atCalmLoad: -1 };
+  /** Since the last whole load. A peer cannot tell whether a loss during the next one was of its files. */
+  #hasEvicted = false;
   #faultCount = 0;
   #outageCount = 0;
   #changedAtMs = 0;
@@ -219,6 +221,7 @@ export class Reloads {
 
   async evict(): Promise<void> {
     this.#note('evictions');
+    this.#hasEvicted = true;
     this.#eventCounts.now++;
     this.#sureCopies = 0;
     await this.scene.evict(OUTER);
@@ -343,8 +346,8 @@ export class Reloads {
       const wasCalm = wasWhole && faultCount === this.#faultCount;
       const sure = wasCalm ? copies : 1;
       const isAll = state === 'SUCCEEDED' && directory === OUTER;
-      if (isAll && wasWhole) this.#eventCounts.atCalmLoad = eventCount;
-      if (isAll) this.#loadedAtMs = beganMs;
+      if (isAll && wasWhole && !this.#hasEvicted) this.#eventCounts.atCalmLoad = eventCount;
+      if (isAll) [this.#hasEvicted, this.#loadedAtMs] = [false, beganMs];
       this.#sureCopies = isAll ? sure : Math.min(sure, this.#sureCopies);
     });
     await Promise.all([judging, meanwhile?.(job), this.#readUntil(() => isOver)]);
