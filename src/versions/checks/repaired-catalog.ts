@@ -16,7 +16,7 @@ import type { RecordSweep } from '../record-sweep.ts';
 export interface RepairedCatalogOptions {
   readonly self: PeerId;
   readonly repairs: CatalogRepairs | undefined;
-  readonly state: { readonly current: ClusterState };
+  readonly state: { readonly current: ClusterState; onChange(listener: () => void): unknown };
   readonly changes: ChangesInForce;
   readonly sweep: Pick<RecordSweep, 'restart'>;
 }
@@ -28,7 +28,7 @@ export class RepairedCatalog {
   #lastPass: number | undefined;
 
   constructor(options: RepairedCatalogOptions) {
-    const { self, repairs, changes, sweep } = options;
+    const { self, repairs, state, changes, sweep } = options;
     this.#options = options;
     if (!repairs) return;
     changes.ownDoubts.push((record) => this.isDue && this.#marks().isBehind(self, record));
@@ -38,6 +38,12 @@ export class RepairedCatalog {
       changes.notice({ roots: [''] });
     };
     if (this.isDue) sweep.restart();
+    // A peer that starts learns of the loads one by one, when its threads may have records already.
+    let runs = state.current.loadedPaths;
+    state.onChange(() => {
+      if (this.isDue && runs !== state.current.loadedPaths) changes.notice({ roots: [''] });
+      runs = state.current.loadedPaths;
+    });
   }
 
   get isDue(): boolean {
