@@ -26,7 +26,7 @@ import { ON_SELECTED } from '../../client/peer-choice.ts';
 import { RuleBook } from '../../cluster/state/rule-book.ts';
 import type { ChildrenPage } from '../../http/contract/services.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
-import { CaveatLog } from './caveat-log.ts';
+import { logCaveats } from '../../client/caveats.ts';
 import { isAlias } from './names.ts';
 import { directoryFacts, nameOf, type Node, type NodeTable } from './node-table.ts';
 import { retried } from '../../client/retried.ts';
@@ -110,13 +110,11 @@ export class Tree {
     DIRECTORY_MAX_COUNT,
   );
   readonly #changes: string[] = [];
-  readonly #caveats: CaveatLog;
   readonly #isKernelOld: boolean;
   #changeCount = 0;
 
   constructor(options: TreeOptions) {
     this.#options = options;
-    this.#caveats = new CaveatLog(options.logger);
     this.refetched = new Refetched(options.table);
     this.#isKernelOld = options.kernel.minor < MINOR.EXPIRE_ONLY;
   }
@@ -252,7 +250,7 @@ export class Tree {
     let failure: RingloadError | undefined;
     try {
       const { source, ...file } = await client.stat(path);
-      this.#caveats.note(parent.path, file);
+      logCaveats(this.#options.logger, path, file);
       return this.#fileEntry(parent, file, source === 'catalog', file);
     } catch (thrown) {
       // A token may not ask for a file above its paths, and the store may be away: both leave a directory.
@@ -362,7 +360,7 @@ export class Tree {
     table.flush();
     for (const entry of entries) this.#remember(entry, stamp);
     counters.listedPages++;
-    this.#caveats.note(directory.path, listed);
+    logCaveats(this.#options.logger, directory.path, listed);
     this.#options.onListed?.(entries.map(({ node }) => node));
     const indexes = new Map(entries.map(({ node }, index) => [node.id, index + 1]));
     const page = { entries, indexes, stamp, next, isCached, directoryId: directory.id };
