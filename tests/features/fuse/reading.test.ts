@@ -287,10 +287,11 @@ withFuse('freshness holds for files and listings, and --refresh for the rest', a
   await set.put('unloaded/file', Buffer.from('1'));
   await set.mount('--refresh', '1s');
   await set.folder.sh('diff -r "$M" "$T/copy"');
-  const { changes } = (await set.folder.status()).counters;
   const rule = { path: `${set.root}/ruled`, freshness: 'always' };
   await cluster.peers[0]!.api.json('POST', '/v1/cache/rules', rule);
-  await cluster.waitFor(async () => (await set.folder.status()).counters.changes > changes, 'it');
+  // The daemon counts a change before the kernel has heard of it.
+  for (const name of ['file', 'first']) await set.put(`ruled/${name}`, Buffer.from('0000'));
+  await set.folder.until('diff -r "$M/ruled" "$T/copy/ruled"');
   for (const text of ['22', '333']) {
     await set.put('ruled/file', Buffer.from(text));
     await set.put(`ruled/${text}`, Buffer.from(text));
