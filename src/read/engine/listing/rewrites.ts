@@ -5,7 +5,7 @@
  * The verdict is of the whole listing, so that its pages agree at any peer. A page that differs from the
  * loaded files and is not the only one therefore has the store listed from the beginning, up to a limit.
  * A reader that walks directory by directory joins several listings, so the rest of the loaded path can make
- * a page mixed too. It never changes the names.
+ * a page mixed too.
  */
 import type { Clock } from '../../../base/clock.ts';
 import { SharedResults } from '../../../base/collections/shared-results.ts';
@@ -104,22 +104,24 @@ export class Rewrites {
       isWholeListing(page, request) || own.isPartial || (own.hasAdded && own.replaced);
     const all = isEnough ? own : sumOf(await this.#listed(scope), { ...own, recordCount: 0 });
     const verdict = await this.#verdictOf(scope, all);
-    if (verdict.isMixed) return verdict;
-    const isAsLoaded = verdict.showsDropped;
-    return { ...verdict, isMixed: await this.#differsElsewhere(scope, all, isAsLoaded) };
+    return verdict.isMixed ? verdict : this.#amongOthers(scope, all, verdict);
   }
 
-  /** Whether other listings of the loaded path may show the other state: the store's, or the loaded one. */
-  async #differsElsewhere(scope: Scope, changes: Changes, isAsLoaded: boolean): Promise<boolean> {
+  /** Other listings of the loaded path may show the other state: the store's, or the loaded one. */
+  async #amongOthers(scope: Scope, changes: Changes, own: ListingVerdict): Promise<ListingVerdict> {
     const state = this.#options.loaded?.();
     const path = state && loadedPathOf(state, changes.replaced ?? changes.dropped ?? '');
-    if (path === undefined) return false;
+    if (path === undefined) return own;
     const tree = { ...scope, prefix: `${path}/`, delimiter: '' };
     const hasAllFiles = scope.delimiter === '' || !Number.isNaN(changes.recordCount);
-    if (hasAllFiles && tree.prefix.startsWith(scope.prefix)) return false;
+    if (hasAllFiles && tree.prefix.startsWith(scope.prefix)) return own;
     const all = await this.#listed(tree);
-    if (all.isPartial) return changes.replaced !== undefined;
-    return isAsLoaded ? this.#hasGained(tree, all) : all.replaced !== undefined;
+    const hasReplaced = (changes.replaced ?? all.replaced) !== undefined;
+    if (all.isPartial)
+      return { ...own, isMixed: own.showsDropped || changes.replaced !== undefined };
+    if (!own.showsDropped) return { ...own, isMixed: hasReplaced };
+    if (!(await this.#hasGained(tree, all))) return own;
+    return hasReplaced ? { ...own, isMixed: true } : AS_STORED;
   }
 
   async #verdictOf(scope: Scope, changes: Changes): Promise<ListingVerdict> {

@@ -144,6 +144,13 @@ test('rewrites: a guest lists all that it keeps, until the store adds a name', a
   t.is(await list({}, [guest!]), 'z2');
 });
 
+test('rewrites: a walk at a guest finds a moved file only once', async (t) => {
+  const { guest, change, list } = await open(t, 'a/0 a/1 b/0', { on: ['pool=a'] });
+  change('-a/1 b/1');
+  t.is(await list({ prefix: `${ROOT}/a/` }, [guest!]), 'a/01');
+  t.is(await list({ prefix: `${ROOT}/b/` }, [guest!]), 'b/01 b/12');
+});
+
 for (const remedy of ['load', 'snapshot', 'freshness']) {
   test(`rewrites: doctor names a mixed path until a ${remedy}`, async (t) => {
     const { fleet, change, list, load, findings, setRule } = await open(t, 'data log/0');
