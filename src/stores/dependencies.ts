@@ -41,12 +41,13 @@ export interface LoadedVersions {
   }): AsyncIterable<string> | Iterable<string>;
 }
 
-/** What exists in a `file://` store, and is nearest to a name that is written. */
-export interface WrittenDirectory {
+/** What exists in a `file://` store, and is nearest to a name that is written or missed. */
+export interface NearestEntry {
   readonly path: string;
   /** In the file system, without links. */
   readonly location: string;
   readonly device: number;
+  readonly isForWrite: boolean;
   /** It is a directory without entries. */
   readonly isEmpty: boolean;
   readonly mtimeMs: number;
@@ -79,7 +80,7 @@ export interface UnderStoreDependencies {
   /** Whether the caches have a file at or below the path. Absent: they have none. */
   readonly isCached?: (path: string) => Promise<boolean>;
   /** The mount point of a file system that belongs there and is not mounted. Absent: all are. */
-  readonly unmountedAt?: (directory: WrittenDirectory) => Promise<string | undefined>;
+  readonly unmountedAt?: (directory: NearestEntry) => Promise<string | undefined>;
   /** Only on the main thread. Absent: nothing is loaded. */
   readonly loaded?: LoadedVersions;
   /**

@@ -27,7 +27,7 @@ import { findOpened } from './records/opened-files.ts';
 import { RangeReader, type Loss, type RangeWatch } from './range-reader.ts';
 import { RangeBody } from './sources/range-pieces.ts';
 import { AHEAD_MAX_BYTES } from './sources/ahead-room.ts';
-import { listFiles, type LeftOut } from './records/names.ts';
+import { hasRecords, listFiles, type LeftOut } from './records/names.ts';
 import type { SegmentSources } from './sources/segment-sources.ts';
 import type { UfsObject } from '../../stores/under-store.ts';
 import { Lister, type ListerParts } from './listing/lister.ts';
@@ -219,6 +219,11 @@ export class FileReader extends FileFinder implements FileService {
   /** The same as the catalogues have them, whatever readers see. */
   listRecords(asked: ScanRequest, leftOut?: LeftOut): Promise<FilePage> {
     return listFiles(this.#options, asked, leftOut);
+  }
+
+  /** As {@link hasRecords}. */
+  hasRecords(root: string): Promise<boolean> {
+    return hasRecords(this.#options, root);
   }
 
   /**

@@ -12,7 +12,7 @@
 import type { BigIntStats } from 'node:fs';
 
 import { RingloadError } from '../../base/errors.ts';
-import { browseByList, isWithinLimit } from '../browse.ts';
+import { browseByList, directoryIn, isWithinLimit } from '../browse.ts';
 import { throwIfCancelled, type Scope } from '../cancel.ts';
 import { checkRange, plainMemory, type RangeRequest } from '../range-reads.ts';
 import type {
@@ -118,7 +118,11 @@ export class FileUnderStore implements UnderStore {
     }
     return this.#page(`browse ${request.prefix}`, signal, async (scope) => {
       const page = await this.#browse(request, scope);
-      if (page.objects.length + page.groups.length === 0) await this.#requireMounted(scope);
+      if (page.objects.length + page.groups.length === 0)
+        await this.#requireMounted(
+          scope,
+          request.namesGaps ? undefined : directoryIn(request.prefix),
+        );
       return page;
     });
   }
@@ -243,14 +247,14 @@ export class FileUnderStore implements UnderStore {
 
   async #open(path: string, scope: Scope): ReturnType<typeof openFile> {
     const place = await this.#folder.find(path, scope);
-    if (!place || place.location === place.mount) await this.#requireMounted(scope);
+    if (!place || place.location === place.mount) await this.#requireMounted(scope, path);
     if (place) return openFile(this.#fs, path, place, scope);
     throw new RingloadError('ufs_not_found', `${path} does not exist`);
   }
 
-  async #requireMounted(scope: Scope): Promise<void> {
+  async #requireMounted(scope: Scope, path?: string): Promise<void> {
     const { isCached } = this.#dependencies;
-    if (isCached) await this.#folder.requireMounted(isCached, scope);
+    if (isCached) await this.#folder.requireMounted(isCached, scope, path);
   }
 
   async #list(request: ListRequest, scope: Scope): Promise<ListPage> {

@@ -12,7 +12,7 @@ import { readlinkSync, type BigIntStats } from 'node:fs';
 import { posix } from 'node:path';
 import { HUNG, RingloadError } from '../../base/errors.ts';
 import type { Scope } from '../cancel.ts';
-import type { WrittenDirectory, UnderStoreDependencies } from '../dependencies.ts';
+import type { NearestEntry, UnderStoreDependencies } from '../dependencies.ts';
 import { isAtOrBelow, parsePath } from '../path.ts';
 import { classed } from './versions.ts';
 import { keyOfName, latin1, nameOfKey, textOf } from './names.ts';
@@ -142,20 +142,31 @@ export class MountedFolder {
    */
   async findMountToWrite(path: string, scope: Scope): Promise<string> {
     const mount = await this.findMount(scope);
-    if (!this.#unmountedAt) return mount;
-    // The write itself meets an error again, and refuses links.
-    const directory = await this.#writtenAt(path, mount, scope).catch(unlessOfSystem);
-    const point = directory && (await scope.race(this.#unmountedAt(directory)));
-    if (point === undefined) return mount;
+    await this.#requireFileSystem(path, mount, scope, true);
+    return mount;
+  }
+
+  async #requireFileSystem(
+    path: string,
+    mount: string,
+    scope: Scope,
+    isForWrite: boolean,
+  ): Promise<void> {
+    if (!this.#unmountedAt) return;
+    // A write itself meets an error again, and refuses links.
+    const entry = await this.#entryNear(path, mount, scope).catch(unlessOfSystem);
+    if (!entry || !(isForWrite || entry.isEmpty)) return;
+    const point = await scope.race(this.#unmountedAt({ ...entry, isForWrite }));
+    if (point === undefined) return;
     const message = `cannot ${scope.action}: the file system at ${point} seems not to be mounted: mount it, or create any file in that directory if none belongs there`;
     throw new RingloadError('ufs_unavailable', message, { details: { cause: 'ENOENT' } });
   }
 
-  async #writtenAt(
+  async #entryNear(
     path: string,
     mount: string,
     scope: Scope,
-  ): Promise<WrittenDirectory | undefined> {
+  ): Promise<Omit<NearestEntry, 'isForWrite'> | undefined> {
     const { location, stats } = await this.#nearest(mount, this.nameBelow(path) ?? '', scope);
     if (!stats) return undefined;
     return {
@@ -194,10 +205,16 @@ export class MountedFolder {
   /**
    * Call it before "nothing is there" is reported. A file system that is not mounted leaves an empty
    * directory behind, and only files in the caches tell that apart from a mount without files.
+   * @param path present: file systems below the top of the store count too
    * @throws ufs_unavailable
    */
-  async requireMounted(isCached: (path: string) => Promise<boolean>, scope: Scope): Promise<void> {
+  async requireMounted(
+    isCached: (path: string) => Promise<boolean>,
+    scope: Scope,
+    path?: string,
+  ): Promise<void> {
     const mount = await this.findMount(scope);
+    if (path !== undefined) await this.#requireFileSystem(path, mount, scope, false);
     if (!(await scope.race(isEmpty(this.fs, mount)).catch(() => false))) return;
     if (!(await scope.race(isCached(this.#mountPath)))) return;
     throw new RingloadError(

@@ -1,4 +1,4 @@
-/** Writes into a directory whose file system is not mounted. */
+/** Reads and writes in a directory whose file system is not mounted. */
 import { execFileSync } from 'node:child_process';
 import { mkdir, readdir, rm, utimes, writeFile } from 'node:fs/promises';
 import test, { type ExecutionContext } from 'ava';
@@ -14,15 +14,21 @@ const CONTENT = { body: Uint8Array.of(1), sizeBytes: 1, fields: [] };
 const STARTED_AT_MS = 5000;
 const REFUSAL = { code: 'ufs_unavailable', message: /nfs seems not to be mounted/ };
 
-function writerOf(t: ExecutionContext, directory: string, cached = '') {
+function storeOf(t: ExecutionContext, directory: string, cached = '') {
   const points = new MountPoints((path) => Promise.resolve(path === cached), STARTED_AT_MS);
   const store = new FileUnderStore(
     { path: `file://${directory}`, writes: 'through' },
-    { ...ufsDependencies(), unmountedAt: (place) => points.unmountedAt(place) },
+    {
+      ...ufsDependencies(),
+      isCached: () => Promise.resolve(false),
+      unmountedAt: (place) => points.unmountedAt(place),
+    },
   );
   t.teardown(() => store.close());
-  return store.writer!;
+  return store;
 }
+
+const writerOf = (...given: Parameters<typeof storeOf>) => storeOf(...given).writer!;
 
 for (const isTop of [true, false]) {
   test(`unmounted: no kind of write lands in ${isTop ? 'the top' : 'a directory'} of a store`, async (t) => {
@@ -73,5 +79,26 @@ requires(process.geteuid!() === 0 ? undefined : 'root')(
     await t.notThrowsAsync(writerOf(t, folder.path).put(request, never), 'it was never seen');
     await utimes(point, 1, Date.now() / 1000 + 1);
     await t.notThrowsAsync(writer.put(request, never), 'the mount point was changed');
+  },
+);
+
+requires(process.geteuid!() === 0 ? undefined : 'root')(
+  'unmounted: files of a file system that was seen are out of reach, and not deleted',
+  async (t) => {
+    await using folder = await tempFolder('unmounted');
+    const [point, root] = [`${folder.path}/nfs`, `file://${folder.path}/nfs`];
+    await mkdir(point);
+    await utimes(point, 1, 1);
+    execFileSync('mount', ['-t', 'tmpfs', 'none', point]);
+    const store = storeOf(t, folder.path);
+    execFileSync('umount', ['-l', point]);
+    await t.throwsAsync(store.stat(`${root}/a/b`, never), REFUSAL);
+    await t.throwsAsync(
+      store.browse({ prefix: `${root}/`, delimiter: '/', limit: 9 }, never),
+      REFUSAL,
+    );
+    await t.throwsAsync(storeOf(t, folder.path, root).stat(`${root}/a`, never), {
+      code: 'ufs_not_found',
+    });
   },
 );

@@ -2,13 +2,13 @@
  * Judges whether a directory of a `file://` store is what remains of a file system that is not mounted. It is if
  * this process has seen a file system at or above it that is gone, and nobody has changed that mount point since.
  * Of the time before its start, only the caches tell: the directory has been empty all along, although files
- * below it are cached.
+ * below it are cached. That is enough to refuse a write, but not to hide from readers that files are deleted.
  */
 import { stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { listMounts } from '../../../base/io/mount-table.ts';
-import type { WrittenDirectory } from '../../../stores/dependencies.ts';
+import type { NearestEntry } from '../../../stores/dependencies.ts';
 
 /** A host of containers has ever new mount points. */
 const SEEN_MAX_COUNT = 20_000;
@@ -43,7 +43,7 @@ export class MountPoints {
   }
 
   /** Resolves with the mount point, or with undefined if the directory is in order. */
-  async unmountedAt(directory: WrittenDirectory): Promise<string | undefined> {
+  async unmountedAt(directory: NearestEntry): Promise<string | undefined> {
     const { path, location, device, isEmpty, mtimeMs } = directory;
     let point = location;
     while (!this.#seen.has(point) && point !== dirname(point)) point = dirname(point);
@@ -54,8 +54,8 @@ export class MountPoints {
       this.#devices.set(point, device);
     }
     // In a container, the bare mount point of the host is itself mounted.
-    const wasAlwaysEmpty = isEmpty && mtimeMs < this.#startedAtMs;
-    return wasAlwaysEmpty && (await this.#isCached(path)) ? location : undefined;
+    const isSuspect = directory.isForWrite && isEmpty && mtimeMs < this.#startedAtMs;
+    return isSuspect && (await this.#isCached(path)) ? location : undefined;
   }
 
   async #isLeftBehind(point: string): Promise<boolean> {

@@ -1,5 +1,5 @@
 /** What a store thread is started with, and the calls that connect its stores with the peer. */
-import type { WrittenDirectory } from '../../../stores/dependencies.ts';
+import type { NearestEntry } from '../../../stores/dependencies.ts';
 import type { WireError } from '../../../base/errors.ts';
 import type { Step } from '../../../base/failpoint.ts';
 import type { LogFields, Logger } from '../../../base/logger.ts';
@@ -45,7 +45,7 @@ export const QUEUE: CallName<string, QueueMemory> = 'queue';
 export const MEMORY: CallName<{ mount: MountConfig; threadId: number }, void, StoreMemory> =
   'memory';
 export const IS_CACHED: CallName<string, boolean> = 'is-cached';
-export const UNMOUNTED_AT: CallName<WrittenDirectory, string | undefined> = 'unmounted-at';
+export const UNMOUNTED_AT: CallName<NearestEntry, string | undefined> = 'unmounted-at';
 export const THROTTLED: CallName<string> = 'throttled';
 /** Bytes that a store has sent for a read past the caches. */
 export const PAST_CACHES: CallName<number> = 'past-caches';

@@ -106,6 +106,17 @@ export async function listFiles(
   };
 }
 
+/** Whether a catalogue has a file at or below `root`. One that a write is about to change still counts. */
+export async function hasRecords(parts: ListParts, root: string): Promise<boolean> {
+  const standingOf = (record: FileRecord): Standing =>
+    parts.changes?.standingOf(record) === 'freed' ? 'freed' : 'holds';
+  const { files, next } = await listFiles(
+    { ...parts, changes: { standingOf } },
+    { root, limit: LIST_MAX_COUNT },
+  );
+  return files.length > 0 || next !== undefined;
+}
+
 /** The record in force of each file, in order. */
 function mergedRecords(
   { changes, newestOf, guestNames }: ListParts,

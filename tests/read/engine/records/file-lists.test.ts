@@ -1,6 +1,10 @@
 import test from 'ava';
 import type { PeerId } from '../../../../src/base/ids.ts';
-import { listFiles, type ListParts } from '../../../../src/read/engine/records/names.ts';
+import {
+  hasRecords,
+  listFiles,
+  type ListParts,
+} from '../../../../src/read/engine/records/names.ts';
 import { MemoryFileCatalog } from '../../../support/memory/memory-file-catalog.ts';
 import type { ScanRequest } from '../../../../src/cache/file-catalog.ts';
 
@@ -56,3 +60,13 @@ for (const [memberCount, spread] of [
     t.true(sentCount < 2000, `${sentCount} records`);
   });
 }
+
+test('cached list: a file that is being written still has its record, and a freed one has none', async (t) => {
+  const parts = {
+    catalog: await catalogOf('changing/a', 'freed/a'),
+    placement: () => ({ self: 'one', members: ['one'], isReachable: () => true }),
+    changes: { standingOf: ({ path }: { path: string }) => path.split('/')[3] },
+  };
+  t.true(await hasRecords(parts as never, 's3://b/changing'));
+  t.false(await hasRecords(parts as never, 's3://b/freed'));
+});
