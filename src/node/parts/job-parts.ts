@@ -229,6 +229,7 @@ function openExecutor(
     call: cluster.calls.narrowed,
     catalog: local.catalog,
     store: repair.storeRecords,
+    supersede: repair.supersede,
     placement: () => withoutSlow(cluster.ring.readPlacement()),
   });
   const news = openRunNews({ local, cluster, repair });

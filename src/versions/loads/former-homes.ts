@@ -26,6 +26,8 @@ export interface FormerHomesOptions {
   readonly catalog: Pick<FileCatalog, 'deleteAll'>;
   /** As `storeOffered`, which also releases the segments of the old versions. */
   readonly store: (records: Records) => Promise<OfferOutcome>;
+  /** Makes `store` refuse older records of these files, which the repair of a stand-in may be sending. */
+  readonly supersede: (records: Records) => void;
   readonly placement: () => Owners;
 }
 
@@ -64,6 +66,7 @@ export class FormerHomes {
     const surplus = taken.filter(
       (it) => !it.space && homesOf(placement, it.path, it).every(isOther),
     );
+    this.#options.supersede(surplus);
     if (surplus.length > 0) await catalog.deleteAll(surplus.map(nameOf));
   }
 }

@@ -1,5 +1,6 @@
 /** Opens repair on this peer, and responds to the repair requests of other peers. */
 import { RingloadError } from '../../../base/errors.ts';
+import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { hasNoDisk } from '../../../cache/segment-cache.ts';
 import { DiskNews } from '../../../repair/disk-news.ts';
 import { nameOf, type FileRecord } from '../../../cache/file-catalog.ts';
@@ -20,6 +21,7 @@ import { Witnesses } from '../../../versions/loads/witnesses.ts';
 import { LossWatch } from '../../../admin/doctor/loss-watch.ts';
 
 const SETTLE_DELAY_MS = 1000;
+const SUPERSEDED_MAX_COUNT = 20_000;
 
 interface Context extends CareContext {
   /** As in {@link RepairReport}. Default false. */
@@ -33,6 +35,8 @@ export interface RepairParts extends Pick<SnapshotCare, 'rescue' | 'census'> {
   readonly jobOrder: JobOrder;
   /** Stores those of the records that are neither outdated here nor freed. */
   readonly storeRecords: (records: readonly FileRecord[]) => Promise<OfferOutcome>;
+  /** Older records of these files count as outdated here, although this peer keeps none. */
+  readonly supersede: (records: readonly FileRecord[]) => void;
   readonly keep: SnapshotCare['keeper']['keep'];
   /** Number of segments that were copied to this peer since its start. */
   readonly copiedSegmentCount: () => number;
@@ -115,8 +119,11 @@ export function openRepairParts(context: Context): RepairParts {
     ...lossWatch.report(),
   });
   calls.repairStatus.handle(report);
+  const superseded = new BoundedMap<string, number>(SUPERSEDED_MAX_COUNT);
+  const isRefused = (record: FileRecord): boolean =>
+    isFreed(record) || (record.loadNumber ?? 0) < (superseded.get(nameOf(record)) ?? 0);
   const storeRecords: RepairParts['storeRecords'] = async (records) => {
-    const outcome = await storeOffered(local.catalog, records, jobOrder, isFreed);
+    const outcome = await storeOffered(local.catalog, records, jobOrder, isRefused);
     witnesses.tell(outcome.taken);
     return outcome;
   };
@@ -140,6 +147,9 @@ export function openRepairParts(context: Context): RepairParts {
     report,
     jobOrder,
     storeRecords,
+    supersede: (records) => {
+      for (const { path, loadNumber = 0 } of records) superseded.set(path, loadNumber);
+    },
     keep,
     copiedSegmentCount: () => copiedSegmentCount,
   };
