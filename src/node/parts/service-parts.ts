@@ -147,6 +147,7 @@ export function openServices(context: Context): Services {
     steps: context.order.steps,
     untilNumbered: (spec: RecordedSpec) => context.order.writes.untilNumbered(spec),
     isSkipped: (path: string) => rules.freshnessOf(path) === 'skip',
+    isCached: local.caches.have,
     segmentMaxBytes: cache.regionSizeBytes,
     limits: runLimits(load),
     random: local.random(),
