@@ -41,6 +41,7 @@ runs=(
   # Ringload by itself.
   "writes --pairs 3 --against $released_0_2"
   'restart --pairs 3'
+  'day --counts 20000 --names nested --rounds 3'
   'schedule --rounds 3'
   'listing --pairs 3'
   'fuse-changes --rounds 20'
