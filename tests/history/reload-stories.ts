@@ -174,7 +174,7 @@ export const RELOAD_STORIES = {
     it.change({ written: 1 });
     await it.load({ copies: 2 });
     // The repair of the stand-ins backs off.
-    await it.scene.sleep(4_000);
+    await it.scene.sleep(8_000);
     await it.bringBack(absent);
     await stopLoad(it);
     await loseOwner(it, absent);
