@@ -89,9 +89,13 @@ export class DigestSum {
     this.addHalves(halfOf(digest, 0), halfOf(digest, HALF_LENGTH));
   }
 
-  /** Adds the two's complement. */
   subtract(digest: string): void {
-    this.addHalves(TWO_32 - 1 - halfOf(digest, 0), TWO_32 - 1 - halfOf(digest, HALF_LENGTH));
+    this.subtractHalves(halfOf(digest, 0), halfOf(digest, HALF_LENGTH));
+  }
+
+  /** Adds the two's complement. */
+  subtractHalves(high: number, low: number): void {
+    this.addHalves(TWO_32 - 1 - high, TWO_32 - 1 - low);
     this.addHalves(0, 1);
   }
 

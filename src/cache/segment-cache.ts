@@ -287,8 +287,8 @@ export interface SegmentCache {
    */
   expire(): Promise<number>;
   /**
-   * The segments that `job` leases on this peer. Computed from the index, not from separate
-   * counters. For an {@link endedLease} it may miss segments, and does so after a restart.
+   * The segments that `job` leases on this peer. Only those count that are
+   * in the index. For an {@link endedLease} it may miss segments, and does so after a restart.
    */
   inventory(job: JobId): Promise<Inventory>;
   /**

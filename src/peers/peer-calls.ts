@@ -24,7 +24,7 @@ import type { VersionName } from '../cache/index/open-reads.ts';
 import type { LevelScan } from '../read/engine/records/level-scan.ts';
 import type { SpaceSum, SumRequest } from '../read/snapshots/snapshot-sums.ts';
 import type { ReplacedReport } from '../retention/versions/dead-versions.ts';
-import type { PeerUsage } from '../retention/usage/cached-bytes.ts';
+import type { PeerUsage } from '../retention/usage/read-book.ts';
 import type { SpaceByRule } from '../retention/usage/pin-meter.ts';
 import type { FreedAmounts, FreeStatus } from '../retention/cache-report.ts';
 import type { PlacementKind } from '../base/model/placement.ts';

@@ -2,8 +2,12 @@
 import { mayUse, type Principal } from '../../read/rights/principal.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
 import type { LimitsOf } from '../../base/model/principal-limits.ts';
-import type { CachedBytesCount, PeerUsage } from '../../retention/usage/cached-bytes.ts';
-import { NO_READS, sumOfReads, type ReadBook } from '../../retention/usage/read-book.ts';
+import {
+  NO_READS,
+  sumOfReads,
+  type PeerUsage,
+  type ReadBook,
+} from '../../retention/usage/read-book.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { rootsOf } from '../../cluster/state/records/job-record.ts';
 import { keptItems, sumOfBytes } from '../../cluster/state/kept-bytes.ts';
@@ -18,7 +22,7 @@ import { isProved } from '../../cluster/state/records/loaded-paths.ts';
 
 export interface UsageServiceOptions extends Pick<ClusterParts, 'calls' | 'state'> {
   readonly reads: Pick<ReadBook, 'all' | 'lookups' | 'paths'>;
-  readonly cached: Pick<CachedBytesCount, 'get'>;
+  readonly cached: () => Promise<PeerUsage['cached']>;
   readonly rules: () => RuleBook;
   readonly principals: () => readonly Principal[];
   readonly limitsOf: LimitsOf;
@@ -31,7 +35,7 @@ export class NodeUsageService implements UsageService {
     this.#options = options;
     const { calls, cached, reads } = options;
     calls.usage.handle(async () => ({
-      cached: await cached.get(),
+      cached: await cached(),
       reads: reads.all(),
       lookups: reads.lookups(),
     }));

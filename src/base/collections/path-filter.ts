@@ -5,12 +5,12 @@
 import { FNV_PRIME, FNV_START, hashOfText } from './change-marks.ts';
 
 const SLASH = 0x2f;
-const BIT_COUNT = 4;
+const BIT_COUNT = 8;
 
 export class PathFilter {
   readonly #words: Int32Array;
 
-  /** @param count of paths. It takes 4 bytes for each, and then errs about once in 5,000 times. */
+  /** @param count of paths. It takes 4 bytes for each, and then errs about once in 100,000 times. */
   constructor(count: number) {
     this.#words = new Int32Array(Math.max(16, count));
   }
@@ -27,7 +27,14 @@ export class PathFilter {
 
   /** @param root empty: any path. That of a whole scheme ends in a slash. */
   mayHaveBelow(root: string): boolean {
-    return root === '' || this.#visit(hashOfText(root.replace(/\/$/, '')), false);
+    return root === '' || this.#visit(hashOfRoot(root), false);
+  }
+
+  /** The same for many roots and many filters. */
+  static testFor(roots: readonly string[]): (filter: PathFilter) => boolean {
+    if (roots.includes('')) return () => true;
+    const hashes = Int32Array.from(roots, hashOfRoot);
+    return (filter) => hashes.some((hash) => filter.#visit(hash, false));
   }
 
   /** Whether all bits of the hash are set. */
@@ -44,4 +51,8 @@ export class PathFilter {
     }
     return true;
   }
+}
+
+function hashOfRoot(root: string): number {
+  return hashOfText(root.replace(/\/$/, ''));
 }

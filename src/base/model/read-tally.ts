@@ -16,6 +16,14 @@ export interface UsagePathList {
   readonly mounts: readonly string[];
 }
 
+export interface CachedBytes {
+  /** As {@link UsagePaths.of} gives it. */
+  readonly path: string;
+  readonly bytes: number;
+  /** Those of them that a snapshot keeps. */
+  readonly snapshotBytes: number;
+}
+
 export interface TalliedReads {
   readonly principal: string;
   /** As {@link UsagePaths.of} gives it. */

@@ -3,15 +3,12 @@
  * path are evicted.
  */
 import { spaceOf } from '../regions/layout.ts';
-import { hasRank, type Quota, type Ranks, type Retention } from './retention.ts';
+import type { Quota, Ranks, Retention } from './retention.ts';
 import type { EntryId, SegmentIndex } from './segment-index.ts';
 import type { SegmentTable } from './segment-table.ts';
 
-export interface QuotaTable extends Pick<
-  SegmentTable,
-  'isLeased' | 'groupOf' | 'rankOf' | 'spaceByGroup'
-> {
-  readonly index: Pick<SegmentIndex, 'highestId' | 'isLive' | 'stampOf' | 'lengthOf'>;
+export interface QuotaTable extends Pick<SegmentTable, 'evictable' | 'spaceByGroup'> {
+  readonly index: Pick<SegmentIndex, 'lengthOf'>;
 }
 
 /** The segments that count, and how one of them is evicted. */
@@ -20,11 +17,9 @@ export interface QuotaCache {
   readonly evict: (id: EntryId) => void;
 }
 
-/**
- * Smallest part of a quota that is freed at once, so that not every reservation has to look at all
- * segments.
- */
+/** So much of a quota is freed at once, in so many segments at most, so that few reservations wait for room. */
 const STEP_SHARE = 1 / 32;
+const STEP_MAX_COUNT = 1024;
 
 export class QuotaRoom {
   rules: Retention;
@@ -66,9 +61,14 @@ export class QuotaRoom {
     const used = this.#usedOf(cache.table, quota) + space;
     if (used <= quota.bytes) return true;
     if (space > quota.bytes) return false;
-    const wanted = Math.max(used - quota.bytes, quota.bytes * STEP_SHARE);
-    const isInside = (group: string): boolean => this.#isInside(group, quota);
-    return evictOldest(cache, isInside, wanted, ranks) >= used - quota.bytes;
+    let [gone, count] = [0, 0];
+    for (const id of cache.table.evictable(quota.path, ranks)) {
+      gone += spaceOf(cache.table.index.lengthOf(id));
+      cache.evict(id);
+      const isStep = ++count >= STEP_MAX_COUNT || gone >= quota.bytes * STEP_SHARE;
+      if (isStep && used - gone <= quota.bytes) break;
+    }
+    return used - gone <= quota.bytes;
   }
 
   #usedOf(table: QuotaTable, quota: Quota): number {
@@ -81,29 +81,4 @@ export class QuotaRoom {
   #isInside(group: string, quota: Quota): boolean {
     return this.rules.policyOf(group).quotas.some(({ path }) => path === quota.path);
   }
-}
-
-/** Evicts segments, lowest rank and oldest first, until `wanted` bytes are free. */
-function evictOldest(
-  { table, evict }: QuotaCache,
-  isInside: (group: string) => boolean,
-  wanted: number,
-  ranks: Ranks,
-): number {
-  const { index } = table;
-  const found: { readonly id: EntryId; readonly order: number }[] = [];
-  for (let id: EntryId = 1; id <= index.highestId; id += 1) {
-    if (!index.isLive(id) || table.isLeased(id)) continue;
-    if (!hasRank(ranks, table.rankOf(id))) continue;
-    if (isInside(table.groupOf(id)))
-      found.push({ id, order: table.rankOf(id) * 2 ** 32 + index.stampOf(id) });
-  }
-  found.sort((a, b) => a.order - b.order || a.id - b.id);
-  let gone = 0;
-  for (const { id } of found) {
-    if (gone >= wanted) break;
-    gone += spaceOf(index.lengthOf(id));
-    evict(id);
-  }
-  return gone;
 }

@@ -211,6 +211,9 @@ export class SegmentIndex {
   hashOf(id: EntryId): KeyHash {
     return this.#chunk(id).slice(this.#base(id), this.#base(id) + 4);
   }
+  hashStartOf(id: EntryId): number {
+    return this.#word(id, 0);
+  }
   slotOf(id: EntryId): number {
     return this.#word(id, SLOT_FLAGS) & SLOT_MASK;
   }

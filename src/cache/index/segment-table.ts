@@ -35,12 +35,13 @@ import {
   type Rank,
   type Ranks,
 } from './retention.ts';
+import { Cohorts } from './cohorts.ts';
 import { LeaseTable } from './lease-table.ts';
 import { ReadTimes } from './read-times.ts';
 import { IDLE, LOADED, ON_TRIAL } from './segment-memory.ts';
 
-/** Number of entries that a scan examines between two pauses: well below a millisecond of work. */
-const SCAN_SLICE_ENTRIES = 32 * 1024;
+/** Number of entries that a scan examines between two pauses: a few milliseconds of work. */
+export const SCAN_SLICE_ENTRIES = 8 * 1024;
 
 /** In front of the group of a retired segment. No path begins with it. */
 const RETIRED = '\0';
@@ -53,6 +54,8 @@ export interface NewSegment extends SegmentLocation {
   readonly loadedBy: JobId | undefined;
   /** The group of its path (see `retention.ts`). */
   readonly group?: string;
+  /** See `cohorts.ts`. */
+  readonly label?: string;
   /** Time of the commit, in seconds by the clock of the cache. */
   readonly stamp?: number;
   /** A load has brought or used it, on this peer or another one. False: it was read through. */
@@ -70,6 +73,7 @@ export interface TableWatcher {
 export class SegmentTable {
   readonly index: SegmentIndex;
   readonly reads: ReadTimes;
+  readonly cohorts: Cohorts;
   watcher: TableWatcher | undefined;
   onRead: ((id: EntryId) => void) | undefined;
   readonly #leaseSets = new LeaseTable();
@@ -85,12 +89,12 @@ export class SegmentTable {
   #retiredCount = 0;
   #usedBytes = 0;
   #releaseCount = 0;
-  #replacementCount = 0;
 
   /** @param share of the 5 GiB of addresses for the shared index. Only this thread sees segments beyond it */
   constructor(share = 1) {
     this.index = new SegmentIndex(share);
     this.reads = new ReadTimes(share);
+    this.cohorts = new Cohorts(this.index);
   }
 
   get usedBytes(): number {
@@ -150,7 +154,6 @@ export class SegmentTable {
       for (const job of this.#leaseSets.leasesOf(this.index.leaseSetOf(older))) leases.add(job);
       replaced = this.locationOf(older);
       this.kill(older);
-      this.#replacementCount++;
     }
     const leaseSet = this.#leaseSets.of(segment.loadedBy, leases, segment.group ?? '');
     const space = spaceOf(segment.lengthBytes);
@@ -170,6 +173,7 @@ export class SegmentTable {
       standing: isLoaded ? LOADED : Number(segment.isOnTrial === true) * ON_TRIAL,
     });
     this.reads.add(id);
+    this.cohorts.enter(id, segment.label ?? '');
     this.#countRank(id, space);
     return { replaced };
   }
@@ -180,6 +184,7 @@ export class SegmentTable {
     const space = spaceOf(this.index.lengthOf(id));
     this.#countRank(id, -space);
     this.#countRetired(id, -1);
+    this.cohorts.leave(id);
     this.#leaseSets.leave(leaseSet, space);
     this.#usedBytes -= space;
     this.#countSpace(this.index.slotOf(id), -space);
@@ -223,7 +228,9 @@ export class SegmentTable {
     this.#countSpace(location.slot, space);
     this.#countRank(id, -space);
     this.#countRetired(id, -1);
+    this.cohorts.countInRegion(id, -1);
     this.index.relocate(id, location);
+    this.cohorts.countInRegion(id, 1);
     this.#countRetired(id, 1);
     this.#countRank(id, space);
     this.index.setHeat(id, Math.max(0, this.index.heatOf(id) - 1));
@@ -249,9 +256,9 @@ export class SegmentTable {
     this.onRead?.(id);
   }
 
-  /** Makes the segments idle that were not read, loaded or leased for so many ticks. */
-  markIdle(ticks: number): void {
-    for (let id = 1; id <= this.index.highestId; id += 1) {
+  /** Makes the segments of one slice idle that were not read, loaded or leased for so many ticks. */
+  markIdle(ticks: number, from: EntryId): void {
+    for (let id = from; id < from + SCAN_SLICE_ENTRIES && id <= this.index.highestId; id += 1) {
       if (!this.index.isLive(id)) continue;
       if (this.isLeased(id)) this.reads.mark(id, false);
       else if (this.reads.ageOf(id) >= ticks)
@@ -268,7 +275,9 @@ export class SegmentTable {
     const space = spaceOf(this.index.lengthOf(id));
     const slot = this.index.slotOf(id);
     this.#countRank(id, -space);
+    const label = this.cohorts.leave(id);
     this.index.setStanding(id, standing);
+    this.cohorts.enter(id, label);
     this.#countRank(id, space);
     this.#departureCounts[slot] = (this.#departureCounts[slot] ?? 0) + 1;
   }
@@ -321,7 +330,15 @@ export class SegmentTable {
     const space = spaceOf(this.index.lengthOf(id));
     this.#leaseSets.enter(to, space);
     this.#leaseSets.leave(from, space);
+    const label = this.cohorts.leave(id);
     this.index.setLeaseSet(id, to);
+    this.cohorts.enter(id, label);
+  }
+
+  relabel(id: EntryId, label: string): void {
+    if (this.cohorts.of(id).label === label) return;
+    this.cohorts.leave(id);
+    this.cohorts.enter(id, label);
   }
 
   releaseLease(job: JobId): void {
@@ -334,9 +351,9 @@ export class SegmentTable {
     this.#policyOf = policyOf;
     this.#spaceAtRank.fill(0);
     this.#rankSpaceInRegion.length = 0;
-    for (let id = 1; id <= this.index.highestId; id += 1) {
-      if (this.index.isLive(id)) this.#countRank(id, spaceOf(this.index.lengthOf(id)));
-    }
+    for (const slot of this.#spaceInRegion.keys())
+      for (const [{ first }, space] of this.cohorts.inRegion(slot))
+        this.#countRank(first, space, slot);
     this.#releaseCount++;
   }
 
@@ -389,9 +406,8 @@ export class SegmentTable {
     return this.isLeased(id) || !hasRank(ranks, this.rankOf(id));
   }
 
-  #countRank(id: EntryId, space: number): void {
+  #countRank(id: EntryId, space: number, slot = this.index.slotOf(id)): void {
     const rank = this.rankOf(id);
-    const slot = this.index.slotOf(id);
     const inRegion = (this.#rankSpaceInRegion[slot] ??= this.#spaceAtRank.map(() => 0));
     inRegion[rank] = (inRegion[rank] ?? 0) + space;
     this.#spaceAtRank[rank] = (this.#spaceAtRank[rank] ?? 0) + space;
@@ -428,60 +444,42 @@ export class SegmentTable {
 
   /** Bytes of the region that must be kept when segments of these ranks are evicted. */
   keptSpaceOf(slot: number, ranks: Ranks): number {
-    let space = 0;
-    this.index.forEachInRegion(slot, (id) => {
-      if (this.index.isLive(id) && this.isKept(id, ranks))
-        space += spaceOf(this.index.lengthOf(id));
-    });
-    return space;
+    let kept = 0;
+    for (const [{ first }, space] of this.cohorts.inRegion(slot))
+      if (this.isKept(first, ranks)) kept += space;
+    return kept;
   }
 
-  /**
-   * The segments that the job leases. Scans the index in slices and calls `pause` between them, so
-   * that other work can run. If a copy was replaced during the scan, its segment may be counted
-   * twice. Then the scan is repeated, the last time without pauses.
-   */
-  async inventory(job: JobId, pause: () => Promise<void>): Promise<Inventory> {
-    for (let attempt = 0; attempt < 2; attempt++) {
-      const before = this.#replacementCount;
-      const sum = new InventorySum();
-      for (let id = 1; id <= this.index.highestId; id += SCAN_SLICE_ENTRIES) {
-        if (id > 1) await pause();
-        this.#scan(job, sum, id, id + SCAN_SLICE_ENTRIES);
-      }
-      if (this.#replacementCount === before) return sum.result();
-    }
-    const sum = new InventorySum();
-    this.#scan(job, sum, 1, this.index.highestId + 1);
-    return sum.result();
-  }
-
-  #scan(job: JobId, sum: InventorySum, from: EntryId, until: EntryId): void {
-    const index = this.index;
-    const end = Math.min(until, index.highestId + 1);
-    for (let id = from; id < end; id++) {
-      if (!index.isLive(id) || !this.#leaseSets.isCountedFor(index.leaseSetOf(id), job)) continue;
-      sum.add(index.lengthOf(id), index.digestLowOf(id), index.digestHighOf(id));
-    }
-  }
-}
-
-class InventorySum {
-  #segmentCount = 0;
-  #bytes = 0;
-  readonly #digest = new DigestSum();
-
-  add(lengthBytes: number, digestLow: number, digestHigh: number): void {
-    this.#segmentCount++;
-    this.#bytes += lengthBytes;
-    this.#digest.addHalves(digestHigh, digestLow);
-  }
-
-  result(): Inventory {
-    return {
-      segmentCount: this.#segmentCount,
-      bytes: this.#bytes,
-      digest: this.#digest.toString(),
+  /** The segments below the quota of this path that may be evicted: the lowest rank and the oldest first. */
+  *evictable(quotaPath: string, ranks: Ranks): Generator<EntryId, undefined> {
+    const isMeant = (id: EntryId): boolean =>
+      !this.isKept(id, ranks) && this.policyOf(id).quotas.some(({ path }) => path === quotaPath);
+    const headOf = (rest: Iterator<EntryId, undefined>) => {
+      const id = rest.next().value;
+      return id === undefined
+        ? []
+        : [{ id, rest, order: this.rankOf(id) * 2 ** 32 + this.index.stampOf(id) }];
     };
+    const heads = this.cohorts.where(isMeant).flatMap((it) => headOf(this.cohorts.segmentsOf(it)));
+    heads.sort((a, b) => b.order - a.order || b.id - a.id);
+    for (let head = heads.pop(); head; head = heads.pop()) {
+      if (this.index.isLive(head.id) && isMeant(head.id)) yield head.id;
+      for (const next of headOf(head.rest))
+        heads.splice(heads.findLastIndex(({ order }) => order >= next.order) + 1, 0, next);
+    }
+  }
+
+  /** The segments that the job leases. */
+  inventory(job: JobId): Inventory {
+    const isCounted = (id: EntryId): boolean =>
+      this.#leaseSets.isCountedFor(this.index.leaseSetOf(id), job);
+    const digest = new DigestSum();
+    let [segmentCount, bytes] = [0, 0];
+    for (const cohort of this.cohorts.where(isCounted)) {
+      segmentCount += cohort.count;
+      bytes += cohort.bytes;
+      digest.addAll(cohort.digest);
+    }
+    return { segmentCount, bytes, digest: digest.toString() };
   }
 }

@@ -16,22 +16,14 @@ import {
 } from '../index/retention.ts';
 import type { EntryId } from '../index/segment-index.ts';
 import { copyOf, type CacheParts, recordDrop } from './cache-parts.ts';
-import { decodeBody } from '../regions/sidecar-format.ts';
-import { listEntries } from './list-segments.ts';
-
-/** Number of entries that are examined between two pauses. */
-const SLICE_ENTRIES = 32 * 1024;
-/** To look for more roots than these takes longer than to read all. */
-const ROOT_MAX_COUNT = 64;
+import { SCAN_SLICE_ENTRIES } from '../index/segment-table.ts';
+import { PathSorting } from './path-sorting.ts';
 
 export class AppliedRetention {
   readonly #quotas = new QuotaRoom(NO_RETENTION);
-  /** Grows with each change of the groups. Work for an older generation stops. */
-  #generation = 0;
+  readonly #sorting = new PathSorting();
   #pending = 0;
   #isAwaited: boolean;
-  /** Below these paths, segments may be in other groups than the rules say. Empty text: anywhere. */
-  readonly #unsettled = new Set<string>();
 
   /** @param isAwaited true: evict nothing before the first call of {@link set}. */
   constructor(isAwaited: boolean) {
@@ -77,19 +69,14 @@ export class AppliedRetention {
    */
   async set(cache: CacheParts, rules: Retention): Promise<void> {
     const isRegrouping = rules.groupsKey !== this.rules.groupsKey;
-    if (isRegrouping) for (const root of movedRoots(this.rules, rules)) this.#unsettled.add(root);
+    if (isRegrouping) this.#sorting.changed(this.rules.groupPaths, rules.groupPaths);
     this.#quotas.rules = rules;
     this.#isAwaited = false;
     cache.table.setPolicy((group) => rules.policyOf(group));
     if (!isRegrouping) return;
-    const generation = ++this.#generation;
     this.#pending += 1;
     try {
-      for await (const { id, indexRecord } of listEntries(cache, [...this.#unsettled])) {
-        if (generation !== this.#generation) return;
-        cache.table.regroup(id, rules.groupOf(decodeBody(indexRecord).key.path));
-      }
-      if (generation === this.#generation) this.#unsettled.clear();
+      await this.#sorting.settle(cache, (id, path) => cache.table.regroup(id, this.groupOf(path)));
     } finally {
       this.#pending -= 1;
     }
@@ -101,15 +88,19 @@ export class AppliedRetention {
    */
   async expire(cache: CacheParts, nowStamp: number): Promise<number> {
     const { table } = cache;
-    let count = 0;
-    for (let id: EntryId = 1; id <= table.index.highestId; id += 1) {
-      if (id % SLICE_ENTRIES === 0) await pause();
-      if (!table.index.isLive(id) || table.isLeased(id)) continue;
+    const isOver = (id: EntryId, ageMs: number): boolean => {
       const { ttlMs, rank } = table.policyOf(id);
-      const ageMs = 1000 * (nowStamp - table.index.stampOf(id));
-      if (ttlMs === undefined || ageMs < ttlMs || rank === RANK_PINNED) continue;
-      evictSegment(cache, id);
-      count += 1;
+      return !(ttlMs === undefined || ageMs < ttlMs || rank === RANK_PINNED || table.isLeased(id));
+    };
+    let [count, seenCount] = [0, 0];
+    for (const cohort of table.cohorts.where((id) => isOver(id, Infinity))) {
+      for (const id of table.cohorts.segmentsOf(cohort)) {
+        if (isOver(id, 1000 * (nowStamp - table.index.stampOf(id)))) {
+          evictSegment(cache, id);
+          count += 1;
+        }
+        if (++seenCount % SCAN_SLICE_ENTRIES === 0) await pause();
+      }
     }
     return count;
   }
@@ -131,13 +122,6 @@ export class AppliedRetention {
   giveBack(group: string, space: number): void {
     this.#quotas.giveBack(group, space);
   }
-}
-
-function movedRoots({ groupPaths: before }: Retention, { groupPaths: now }: Retention): string[] {
-  if (!before || !now) return [''];
-  const [had, has] = [new Set(before), new Set(now)];
-  const moved = [...before, ...now].filter((path) => had.has(path) !== has.has(path));
-  return moved.length > ROOT_MAX_COUNT ? [''] : moved;
 }
 
 function evictSegment(cache: CacheParts, id: EntryId): void {

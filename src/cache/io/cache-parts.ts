@@ -36,6 +36,7 @@ export interface CacheParts {
   readonly directories: readonly CacheDirectory[];
   readonly listeners: CacheListeners;
   readonly retention: RetentionView;
+  readonly labels: { labelOf(path: string): string };
   readonly reading: IndexReading;
 }
 

@@ -135,20 +135,16 @@ export class DiskWatch {
   }
 
   /** Newer regions come first. The leases on the disk are left out, because they may have ended. */
-  async #add({ segments, leases }: RegionContent): Promise<void> {
+  async #add({ segments }: RegionContent): Promise<void> {
     const { cache, directory, stamp } = this.#options;
     let count = 0;
-    for (const segment of [...segments.values()].reverse()) {
+    for (const segment of segments.inOrder('newest')) {
       if (++count % SLICE_COUNT === 0) await soon();
       if (!this.#isReturning()) return;
-      const { hash, indexOffset, isLoaded } = segment;
+      const { hash } = segment;
       if (cache.table.index.find(hash) !== NO_ENTRY || directory.missed.isDropped(hash))
         recordReplaced(cache, hash, segment);
-      else
-        cache.table.put(
-          { ...segment, isLoaded: isLoaded || leases.has(indexOffset), stamp: stamp() },
-          [],
-        );
+      else cache.table.put({ ...segment, stamp: stamp() }, []);
     }
   }
 
@@ -162,6 +158,7 @@ export class DiskWatch {
         if (!table.index.isLive(id)) continue;
         const { path } = decodeBody(indexRecord).key;
         table.regroup(id, retention.groupOf(path));
+        table.relabel(id, cache.labels.labelOf(path));
         if (table.isLeased(id) || !directory.missed.isFreed(indexRecord.hash, path)) continue;
         const copy = copyOf(cache, id);
         table.kill(id);

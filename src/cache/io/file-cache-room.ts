@@ -21,7 +21,7 @@ import type { CacheParts } from './cache-parts.ts';
 /** Enough that one sync covers many. */
 const DROPS_AT_ONCE = 1024;
 
-/** Segments whose leases one call ends, and the rest of their last region: it does not pause. */
+/** Segments whose leases one call ends: it does not pause. */
 const ENDED_MAX_COUNT = 32 * 1024;
 
 /** Whether a file is one of the load. */
@@ -89,8 +89,15 @@ export class FileCacheRoom {
     let [leftBytes, count] = [bytes, 0];
     for (const { slot } of regions) {
       if (leftBytes <= 0 || count >= ENDED_MAX_COUNT) break;
+      const cohorts = [...table.cohorts.inRegion(slot).keys()];
+      if (
+        !cohorts.some(({ first }) =>
+          this.#isOnly(isMeant, table.groupOf(first), table.leasesOf(first)),
+        )
+      )
+        continue;
       table.index.forEachInRegion(slot, (id) => {
-        if (leftBytes <= 0 || !table.index.isLive(id)) return;
+        if (leftBytes <= 0 || count >= ENDED_MAX_COUNT || !table.index.isLive(id)) return;
         const leases = table.leasesOf(id);
         if (!this.#isOnly(isMeant, table.groupOf(id), leases)) return;
         for (const lease of [...leases]) {
@@ -109,7 +116,7 @@ export class FileCacheRoom {
     return leases.size > 0 && !isPinned && [...leases].every(isMeant);
   }
 
-  /** Reads all index logs. @param paths of the load: all their quotas count @throws cache_io */
+  /** @param paths have all files of the load, and all their quotas count @throws cache_io */
   async largestParts(
     paths: readonly string[],
     isOwn: IsOwn,
@@ -128,18 +135,28 @@ export class FileCacheRoom {
         .flatMap((path) => this.#quotasOf(path))
         .map(({ path, bytes }) => [path, { bytes, contents: new Contents() }]),
     );
+    const around = (id: EntryId, slot: number): Contents[] =>
+      [
+        bySlot[slot],
+        ...table.policyOf(id).quotas.map(({ path }) => quotas.get(path)?.contents),
+      ].filter((contents) => contents !== undefined);
+    await this.#parts.reading.done;
+    for (const { slot } of regions) {
+      for (const [{ first }, space] of table.cohorts.inRegion(slot)) {
+        if (!this.#isLoaded(first)) continue;
+        for (const contents of around(first, slot))
+          contents[this.#isKept(first) ? 'keptBytes' : 'loadedBytes'] += space;
+      }
+    }
     const heldBytes = new Map<number, number>();
-    for await (const { id, indexRecord } of listEntries(this.#parts)) {
+    for await (const { id, indexRecord } of listEntries(this.#parts, paths)) {
       const { path, index } = decodeBody(indexRecord).key;
-      const space = spaceOf(indexRecord.lengthBytes);
-      const step = isOwn(path) ? stepOf(path, index) : undefined;
-      if (step !== undefined) add(heldBytes, step, space);
-      const inQuotas = table.policyOf(id).quotas.map((quota) => quotas.get(quota.path)?.contents);
-      for (const contents of [bySlot[table.index.slotOf(id)], ...inQuotas]) {
-        if (!contents) continue;
-        if (this.#isKept(id)) contents.keptBytes += space;
-        else if (step !== undefined) add(contents.ownBytes, step, space);
-        else if (this.#isLoaded(id)) contents.loadedBytes += space;
+      if (!isOwn(path)) continue;
+      const [step, space] = [stepOf(path, index), spaceOf(indexRecord.lengthBytes)];
+      add(heldBytes, step, space);
+      for (const contents of this.#isKept(id) ? [] : around(id, table.index.slotOf(id))) {
+        add(contents.ownBytes, step, space);
+        if (this.#isLoaded(id)) contents.loadedBytes = Math.max(0, contents.loadedBytes - space);
       }
     }
     const sets = directories.filter(({ state }) => state === 'ok').map(({ set }) => set);
@@ -166,9 +183,10 @@ export class FileCacheRoom {
     demand: PartDemand,
     part: number,
   ): Promise<void> {
-    await this.#dropOutside(part, isOwn, (id) => this.#isLoaded(id));
+    await this.#dropOutside(paths, part, isOwn, (id) => this.#isLoaded(id));
     const staying = stayingPart(await this.#contents(paths, isOwn), demand, part);
-    if (staying < WHOLE_PART) await this.#dropOutside(staying, isOwn, (id) => this.#isKept(id));
+    if (staying < WHOLE_PART)
+      await this.#dropOutside(paths, staying, isOwn, (id) => this.#isKept(id));
   }
 
   /** What {@link trim} leaves of the load's files outside the part, as bytes by step. @throws cache_io */
@@ -180,7 +198,7 @@ export class FileCacheRoom {
   ): Promise<PartDemand['steps']> {
     const staying = stayingPart(await this.#contents(paths, isOwn), demand, part);
     const steps = new Map<number, number>();
-    for await (const { id, indexRecord } of listEntries(this.#parts)) {
+    for await (const { id, indexRecord } of listEntries(this.#parts, paths)) {
       const { path, index } = decodeBody(indexRecord).key;
       const step = stepOf(path, index);
       if (step < part || !isOwn(path)) continue;
@@ -190,9 +208,14 @@ export class FileCacheRoom {
     return [...steps];
   }
 
-  async #dropOutside(part: number, isOwn: IsOwn, stays: (id: EntryId) => boolean): Promise<void> {
+  async #dropOutside(
+    paths: readonly string[],
+    part: number,
+    isOwn: IsOwn,
+    stays: (id: EntryId) => boolean,
+  ): Promise<void> {
     const drops: Promise<unknown>[] = [];
-    for await (const { id, indexRecord } of listEntries(this.#parts)) {
+    for await (const { id, indexRecord } of listEntries(this.#parts, paths)) {
       const { key } = decodeBody(indexRecord);
       if (stays(id) || !isOwn(key.path) || isInPart({ ...key, part }, key.index)) continue;
       if (drops.push(this.#drop(key).catch(() => undefined)) >= DROPS_AT_ONCE)

@@ -133,7 +133,7 @@ export class FileReservation implements Reservation {
     const { key, hash, loadedBy, isLoaded, stableIn } = this.#segment;
     const { crc32c, blockCrc32c } = checksums;
     this.digest = segmentDigestText(key, lengthBytes, crc32c);
-    // What the record and the index have of the segment. The last three are known later.
+    // What the record and the index have of the segment. The last four are known later.
     const segment = {
       key,
       hash,
@@ -147,6 +147,7 @@ export class FileReservation implements Reservation {
       isLoaded,
       isOnTrial: !isLoaded && !stableIn,
       group: '',
+      label: '',
       stamp: 0,
       indexOffset: 0,
     };
@@ -155,7 +156,9 @@ export class FileReservation implements Reservation {
       isAboutNewData: true,
       urgency,
       encode: () => encodeSegmentRecord(segment, { salt: region.salt, crc32c: cache.crc32c }),
-      apply: (indexOffset) => {
+      apply: (indexOffset, recordBytes) => {
+        region.paths.note(key.path, indexOffset, recordBytes);
+        segment.label = cache.labels.labelOf(key.path);
         segment.group = cache.retention.groupOf(key.path);
         segment.stamp = stamp();
         segment.indexOffset = indexOffset;

@@ -5,8 +5,6 @@
  *
  * Invariant: the data and the record of a segment were durable before `lookup` reports it.
  */
-import { setImmediate as soon } from 'node:timers/promises';
-
 import { within, type Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
@@ -60,12 +58,15 @@ import { moveSegment } from './regions/move-segment.ts';
 import type { SegmentPlan } from '../plan/cache-plan.ts';
 import { FileCacheRoom } from './file-cache-room.ts';
 import { DistantReads } from '../regions/distant-reads.ts';
+import type { CachedBytes, UsagePathList } from '../../base/model/read-tally.ts';
+import type { CachedBytesCount } from './cached-bytes.ts';
 import { DiskCare } from './disk-care.ts';
 import { FileCachePlan } from './file-cache-plan.ts';
 
 interface Wiring {
   readonly parts: CacheParts;
   readonly retention: AppliedRetention;
+  readonly labels: CachedBytesCount;
   readonly policy: ReadPolicy;
   readonly pool: FilePool<DiskFile>;
   readonly changes: ChangeSignal;
@@ -524,7 +525,7 @@ export class FileSegmentCache implements SegmentCache {
   async inventory(job: JobId): Promise<Inventory> {
     await this.#parts.reading.done;
     await this.confirmFiles();
-    return this.#parts.table.inventory(job, soon);
+    return this.#parts.table.inventory(job);
   }
 
   async *segments(
@@ -557,6 +558,15 @@ export class FileSegmentCache implements SegmentCache {
   /** Bytes by the group of their paths (see `retention.ts`). */
   spaceByGroup(): ReadonlyMap<string, number> {
     return this.#parts.table.spaceByGroup();
+  }
+
+  setUsagePaths(list: UsagePathList): void {
+    this.#wiring.labels.setPaths(this.#parts, list);
+  }
+
+  /** By the paths of {@link setUsagePaths}. @throws cache_io */
+  cachedBytes(isOfSnapshot: (lease: JobId) => boolean): Promise<CachedBytes[]> {
+    return this.#wiring.labels.count(this.#parts, isOfSnapshot);
   }
 
   usage(): CacheUsage {

@@ -141,13 +141,13 @@ export class LateReading implements IndexReading {
     directory.logger.info('read the index of a cache directory', { segmentCount, damagedCount });
   }
 
-  async #add(directory: CacheDirectory, { segments, leases }: RegionContent): Promise<void> {
+  async #add(directory: CacheDirectory, { segments }: RegionContent): Promise<void> {
     let count = 0;
-    for (const [indexOffset, segment] of segments) {
+    for (const segment of segments.inOrder('oldest')) {
       if (++count % SLICE_COUNT === 0) await soon();
       // Why here: the directory may have failed during a pause.
       if (directory.state !== 'ok') return;
-      this.#addSegment(segment, leases.get(indexOffset));
+      this.#addSegment(segment, segment.leases);
     }
   }
 
@@ -164,13 +164,12 @@ export class LateReading implements IndexReading {
     const { hash, loadedBy } = segment;
     const resident = table.index.find(hash);
     const jobs = new Set(leases);
-    const isLoaded = segment.isLoaded || jobs.size > 0;
     if (loadedBy !== undefined) jobs.add(loadedBy);
     for (const job of this.#released) jobs.delete(job);
     const order = resident === NO_ENTRY ? 1 : compare(cache, segment, table.locationOf(resident));
     let outdated: SegmentLocation | undefined;
     if (resident === NO_ENTRY && this.#dropped.has(shortHash(hash))) outdated = segment;
-    else if (order > 0) outdated = table.put({ ...segment, isLoaded }, jobs).replaced;
+    else if (order > 0) outdated = table.put(segment, jobs).replaced;
     else {
       for (const job of jobs) table.lease(resident, job);
       if (order < 0) outdated = segment;

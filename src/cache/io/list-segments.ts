@@ -6,14 +6,20 @@
  *
  * A listing of some roots reads only the stretches of the sidecars that may have them (`sidecar-paths.ts`).
  */
+import { setImmediate as pause } from 'node:timers/promises';
+
+import { PathFilter } from '../../base/collections/path-filter.ts';
 import { NO_ENTRY, type EntryId } from '../index/segment-index.ts';
 import type { Region } from '../regions/region.ts';
 import type { ResidentSegment } from '../segment-cache.ts';
 import { decodeBody, type SegmentRecord } from '../regions/sidecar-format.ts';
 import type { CacheDirectory } from './regions/cache-directory.ts';
 import { scanSidecar, type ScannedWindow } from './regions/sidecar-scan.ts';
-import { scanBelow } from './regions/sidecar-paths.ts';
+import type { Stretch } from '../regions/sidecar-paths.ts';
 import type { CacheParts } from './cache-parts.ts';
+
+/** So often a root is looked for in a stretch between two pauses: about a millisecond of work. */
+const SLICE_TEST_COUNT = 16 * 1024;
 
 /** @throws cache_io */
 export async function* listSegments(
@@ -34,16 +40,21 @@ export async function* listSegments(
  */
 export async function* listEntries(
   cache: CacheParts,
-  roots?: readonly string[],
+  roots: readonly string[] = [''],
 ): AsyncGenerator<ListedEntry> {
   await cache.reading.done;
-  for (const directory of cache.directories) {
-    let sequence = 0;
-    for (;;) {
-      const region = nextRegion(directory, sequence);
-      if (!region || !directory.hasSegments) break;
-      sequence = region.sequence;
-      yield* listRegion(cache, directory, region, roots);
+  const isWanted = PathFilter.testFor(roots);
+  let testCount = 0;
+  for (const directory of roots.length > 0 ? cache.directories : []) {
+    for (const region of filledRegions(directory)) {
+      const { paths } = region;
+      for (const stretch of paths.stretches) {
+        if (region.paths !== paths) break;
+        if (isWanted(stretch.paths)) yield* listRegion(cache, directory, region, stretch);
+        if ((testCount += roots.length) < SLICE_TEST_COUNT) continue;
+        testCount = 0;
+        await pause();
+      }
     }
   }
 }
@@ -53,31 +64,40 @@ interface ListedEntry {
   readonly indexRecord: SegmentRecord;
 }
 
-function nextRegion(directory: CacheDirectory, afterSequence: number): Region | undefined {
-  let next: Region | undefined;
-  for (const region of directory.set.regions) {
-    if (region.sequence <= afterSequence || !isFilled(region)) continue;
-    if (!next || region.sequence < next.sequence) next = region;
+/** In the order in which they were filled, also those that are filled meanwhile. */
+function* filledRegions(directory: CacheDirectory): Generator<Region> {
+  for (let last = 0; directory.hasSegments;) {
+    const later = directory.set.regions
+      .filter((region) => region.sequence > last && isFilled(region))
+      .map((region) => ({ region, sequence: region.sequence }))
+      .sort((left, right) => left.sequence - right.sequence);
+    if (later.length === 0) return;
+    for (const { region, sequence } of later) {
+      last = sequence;
+      if (region.sequence === sequence) yield region;
+    }
   }
-  return next;
 }
 
 function isFilled(region: Region): boolean {
   return region.indexTail > 0 && region.state !== 'free' && region.state !== 'draining';
 }
 
-/** The same for one region. @throws cache_io */
+/** The same for one region, or a stretch of it. @throws cache_io */
 export async function* listRegion(
   cache: CacheParts,
   directory: CacheDirectory,
   region: Region,
-  roots?: readonly string[],
+  stretch?: Stretch,
 ): AsyncGenerator<ListedEntry> {
   const { sequence } = region;
   const seal = { salt: region.salt, crc32c: cache.crc32c };
-  const scanFrom = (from?: number) =>
-    scanSidecar(directory.files.sidecarSource(region), seal, from);
-  const scan = roots ? scanBelow(region, roots, scanFrom) : scanFrom();
+  const scan = scanSidecar(
+    directory.files.sidecarSource(region),
+    seal,
+    stretch?.from,
+    stretch?.until,
+  );
   for (;;) {
     const window = await nextWindow(directory, region, scan);
     if (!window || region.sequence !== sequence) return;

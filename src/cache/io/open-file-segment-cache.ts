@@ -34,6 +34,7 @@ import { LateReading } from './late-reading.ts';
 import { LeaseRecords } from './regions/lease-records.ts';
 import { nativeCrc32c } from './checksums/native-crc32c.ts';
 import { RegionFiles, type LastRegion } from './regions/region-files.ts';
+import { CachedBytesCount } from './cached-bytes.ts';
 import { AppliedRetention } from './applied-retention.ts';
 import type { CacheParts } from './cache-parts.ts';
 
@@ -161,7 +162,9 @@ export async function openFileSegmentCache(
   });
   const retention = new AppliedRetention(options.awaitsRetention ?? false);
   const reading = new LateReading();
+  const labels = new CachedBytesCount(table);
   const parts: CacheParts = {
+    labels,
     scan: options.scan,
     table,
     crc32c,
@@ -186,6 +189,7 @@ export async function openFileSegmentCache(
     await reading.done;
   }
   return new FileSegmentCache({
+    labels,
     retention,
     policy,
     parts,

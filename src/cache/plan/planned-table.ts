@@ -31,10 +31,12 @@ export class PlannedTable implements ReclaimedTable, QuotaTable {
   readonly #added = new Map<number, EntryId[]>();
   /** The regions of the segments that the plan has moved, and how often it moved them. */
   readonly #moved = new Map<EntryId, { readonly slot: number; readonly count: number }>();
-  /** Changes of the live space, by slot. */
+  /** Changes of the live space, for each slot in which the plan has changed anything. */
   readonly #space = new Map<number, number>();
   readonly #releaseCounts = new Map<number, number>();
   readonly #spaceByGroup = new Map<string, number>();
+  /** The real table keeps what the plan evicts, so each search goes on where the last one has ended. */
+  readonly #searches = new Map<string, Iterator<EntryId, undefined>>();
   readonly spaceAtRank: number[];
   /** A plan takes retired segments for dead space. */
   readonly retiredSpace = new Map<number, number>();
@@ -55,14 +57,11 @@ export class PlannedTable implements ReclaimedTable, QuotaTable {
       id >= FIRST_PLANNED
         ? (this.#lengths[id - FIRST_PLANNED] ?? 0)
         : this.#table.index.lengthOf(id),
-    stampOf: (id: EntryId): number => this.#table.index.stampOf(id),
-    highestId: 0,
   };
 
   constructor(table: SegmentTable) {
     this.#table = table;
     this.spaceAtRank = [...table.spaceAtRank];
-    this.index.highestId = table.index.highestId;
     for (const slot of table.retiredSpace.keys())
       for (const id of this.#contentsOf(slot)) if (table.isRetired(id)) this.replace(id);
     this.#addedBytes = 0;
@@ -92,6 +91,8 @@ export class PlannedTable implements ReclaimedTable, QuotaTable {
   }
 
   keptSpaceOf(slot: number, ranks: Ranks): number {
+    if (!this.#space.has(slot) && !this.#emptied.has(slot))
+      return this.#table.keptSpaceOf(slot, ranks);
     let space = 0;
     for (const id of this.#contentsOf(slot))
       if (this.index.isLive(id) && this.isKept(id, ranks))
@@ -119,6 +120,14 @@ export class PlannedTable implements ReclaimedTable, QuotaTable {
     return this.#table.groupOf(id);
   }
 
+  *evictable(quotaPath: string, ranks: Ranks): Generator<EntryId, undefined> {
+    const name = `${ranks} ${quotaPath}`;
+    const search = this.#searches.get(name) ?? this.#table.evictable(quotaPath, ranks);
+    this.#searches.set(name, search);
+    for (let id = search.next().value; id !== undefined; id = search.next().value)
+      if (this.index.isLive(id) && !this.isLeased(id)) yield id;
+  }
+
   spaceByGroup(): ReadonlyMap<string, number> {
     const sums = new Map(this.#table.spaceByGroup());
     for (const [group, space] of this.#spaceByGroup) add(sums, group, space);
@@ -140,6 +149,7 @@ export class PlannedTable implements ReclaimedTable, QuotaTable {
   lease(id: EntryId): void {
     if (this.isLeased(id)) return;
     this.#leased.add(id);
+    add(this.#space, this.#table.index.slotOf(id), 0);
     this.#leasedBytes += spaceOf(this.index.lengthOf(id));
   }
 

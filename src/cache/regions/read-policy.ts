@@ -22,7 +22,7 @@ import type { KeyHash } from '../index/key-hash.ts';
 import { TICK_MS } from '../index/read-times.ts';
 import { EVICTABLE, RANK_STABLE, SPARE_RANKS } from '../index/retention.ts';
 import type { EntryId } from '../index/segment-index.ts';
-import type { SegmentTable } from '../index/segment-table.ts';
+import { SCAN_SLICE_ENTRIES, type SegmentTable } from '../index/segment-table.ts';
 import type { EvictionStep, EvictionSteps } from './eviction-steps.ts';
 import { MissHistory } from './miss-history.ts';
 import type { RegionSet } from './region-set.ts';
@@ -36,6 +36,8 @@ const SMALL_REGION_COUNT = 8;
 const WITNESS_COUNT = 15;
 /** Entries that one search for the coldest region looks at. The next one goes on behind them. */
 const SEARCH_ENTRIES = 16 * 1024;
+/** A miss looks at so many regions on average. The misses between two counts fill little of the window. */
+const REGIONS_PER_MISS = 256;
 /** Idle segments are looked for so many times within the idle time. */
 const SWEEP_COUNT = 32;
 /** A serving thread has marked a read that it reports, unless the mark is older than this. */
@@ -67,7 +69,10 @@ export class ReadPolicy {
   readonly #neededCounts = new Map<RegionSet, number>();
   /** Bytes of admitted segments that are still being written, by region slot. */
   readonly #coming: number[] = [];
+  /** The last count of spare bytes, and for how many more misses it stands. */
+  readonly #spares = new Map<RegionSet, { readonly bytes: number; leftCount: number }>();
   #sweptAt = 0;
+  #isMarking = false;
   /** Since when the misses are counted that fill half a window, and their bytes. */
   #pass = { start: 0, bytes: 0 };
   /** The start of the newest proof. What was read since then has not lost to it. */
@@ -93,7 +98,14 @@ export class ReadPolicy {
     if (reads.since(this.#sweptAt) < this.#idleTicks / SWEEP_COUNT) return;
     this.#sweptAt = reads.now;
     this.#neededCounts.clear();
-    this.#table.markIdle(this.#idleTicks);
+    if (!this.#isMarking) this.#markIdle(1);
+  }
+
+  #markIdle(from: EntryId): void {
+    const next = from + SCAN_SLICE_ENTRIES;
+    this.#table.markIdle(this.#idleTicks, from);
+    this.#isMarking = next <= this.#table.index.highestId;
+    if (this.#isMarking) this.#clock.setTimer(0, () => this.#markIdle(next));
   }
 
   /** Serving threads have read these entries. Those that are gone are passed over. */
@@ -119,7 +131,12 @@ export class ReadPolicy {
       reads.passStart = this.#pass.start;
       this.#pass = { start: reads.now, bytes: 0 };
     }
-    const isAdmitted = this.#spareBytes(set) - space >= windowBytes || this.#hasProof(set, hash);
+    let spare = this.#spares.get(set);
+    if (!spare || --spare.leftCount <= 0) {
+      spare = { bytes: this.#spareBytes(set), leftCount: set.regions.length / REGIONS_PER_MISS };
+      this.#spares.set(set, spare);
+    }
+    const isAdmitted = spare.bytes - space >= windowBytes || this.#hasProof(set, hash);
     if (isAdmitted) this.#coming[slot] = (this.#coming[slot] ?? 0) + space;
     return isAdmitted;
   }

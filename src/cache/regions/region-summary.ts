@@ -29,11 +29,6 @@ export interface SummarizedRegion {
   readonly salt: number;
 }
 
-export interface SummaryEntry {
-  readonly hash: KeyHash;
-  readonly indexOffset: number;
-}
-
 export class RegionSummary {
   /** The summary covers the records before this offset. */
   readonly indexTail: number;
@@ -61,20 +56,15 @@ export class RegionSummary {
   }
 }
 
+/** @param entries for each segment the offset of its record, and the first word of its hash */
 export function encodeSummary(
   region: SummarizedRegion & { readonly indexTail: number },
-  entries: readonly SummaryEntry[],
+  entries: readonly number[],
   crc32c: Crc32c,
 ): Uint8Array {
   // As numbers of 64 bits, of which the hash is the higher half, they are sorted without a call for
   // each comparison.
-  const sorted = new BigUint64Array(entries.length);
-  const words = new Uint32Array(sorted.buffer);
-  entries.forEach(({ hash, indexOffset }, position) => {
-    words[2 * position] = indexOffset;
-    words[2 * position + 1] = hash[0] ?? 0;
-  });
-  sorted.sort();
+  const sorted = new BigUint64Array(new Uint32Array(entries).buffer).sort();
   const content = new Uint8Array(sorted.buffer);
   const bytes = new Uint8Array(HEADER_BYTES + content.length);
   bytes.set(content, HEADER_BYTES);

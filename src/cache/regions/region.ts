@@ -7,6 +7,7 @@
  */
 import { invariant } from '../../base/invariant.ts';
 import { placeAfter, spaceOf } from './layout.ts';
+import { SidecarPaths } from './sidecar-paths.ts';
 
 /**
  * `free`: empty; `open`: being filled; `sealed`: full; `draining`: emptied, but still read;
@@ -47,6 +48,7 @@ export class Region {
   salt = 0;
   /** Length of the valid part of the sidecar, in bytes. */
   indexTail = 0;
+  paths = new SidecarPaths();
   /** The length that the sidecar had when the directory went out of service. */
   knownIndexTail = 0;
   /** Whether its data file has its full size on the disk. */
@@ -125,6 +127,7 @@ export class Region {
     this.#tail = 0;
     this.#holes = [];
     this.indexTail = 0;
+    this.paths = new SidecarPaths();
     this.isSummarized = false;
     this.leaseRecordBytes = 0;
     this.keptSpace.length = 0;

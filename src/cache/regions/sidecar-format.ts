@@ -261,6 +261,11 @@ function decodeLease(bytes: Uint8Array, view: DataView, jobLength: number): Leas
   };
 }
 
+export function decodePath({ bytes }: SegmentRecord): string {
+  const view = viewOf(bytes);
+  return textOf(bytes, SEGMENT_FIXED_BYTES + view.getUint16(14, true), view.getUint32(72, true));
+}
+
 /** The rest of a segment record that {@link decodeRecord} accepted. */
 export function decodeBody(indexRecord: SegmentRecord): SegmentBody {
   const { bytes } = indexRecord;

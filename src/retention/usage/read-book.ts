@@ -5,6 +5,7 @@ import {
   ReadTally,
   UsagePaths,
   type TalliedReads,
+  type CachedBytes,
   type UsagePathList,
 } from '../../base/model/read-tally.ts';
 
@@ -50,6 +51,13 @@ export function sumOfReads(left: ReadSums, right: ReadSums): ReadSums {
     storeBytes: left.storeBytes + right.storeBytes,
     ...(lastReadAtMs > 0 && { lastReadAtMs }),
   };
+}
+
+/** The response of one peer. */
+export interface PeerUsage {
+  readonly cached: readonly CachedBytes[];
+  readonly reads: readonly BookedReads[];
+  readonly lookups: readonly BookedLookups[];
 }
 
 export class ReadBook {

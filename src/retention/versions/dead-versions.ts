@@ -276,7 +276,9 @@ export class DeadVersions {
     wanted: ReadonlyMap<string, readonly string[]>,
     isSweep: boolean,
   ): AsyncGenerator<CachedVersion> {
-    for await (const { key, loadedBy, isRetired } of this.#options.cache.segments()) {
+    for await (const { key, loadedBy, isRetired } of this.#options.cache.segments(
+      isSweep ? undefined : [...wanted.keys()],
+    )) {
       if (this.#isClosed) return;
       const cause = wanted.get(key.path)?.includes(key.version) === false ? 'changed' : 'sweep';
       if (isRetired || (cause === 'sweep' && !isSweep)) continue;

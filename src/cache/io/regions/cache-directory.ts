@@ -16,7 +16,7 @@ import { isSameHash, type KeyHash } from '../../index/key-hash.ts';
 import type { Region } from '../../regions/region.ts';
 import type { RegionBoard } from '../../regions/region-board.ts';
 import type { RegionSet } from '../../regions/region-set.ts';
-import { encodeSummary, type SummaryEntry } from '../../regions/region-summary.ts';
+import { encodeSummary } from '../../regions/region-summary.ts';
 import type { SegmentTable } from '../../index/segment-table.ts';
 import { cacheIoError, isDiskFull, isShortOfFiles } from './disk.ts';
 import { DiskHealth, isOfDisk } from './disk-health.ts';
@@ -234,10 +234,10 @@ export class CacheDirectory implements CommitTarget {
     if (this.state !== 'ok') return;
     region.isSummarized = true;
     const { index } = this.table;
-    const entries: SummaryEntry[] = [];
+    const entries: number[] = [];
     index.forEachInRegion(region.slot, (id) => {
       if (!index.isLive(id)) return;
-      entries.push({ hash: index.hashOf(id), indexOffset: index.indexOffsetOf(id) });
+      entries.push(index.indexOffsetOf(id), index.hashStartOf(id));
     });
     const written = this.files
       .writeSummary(region, encodeSummary(region, entries, this.crc32c))

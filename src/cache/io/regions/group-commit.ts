@@ -47,7 +47,7 @@ export interface NewRecord {
   /** Returns the bytes of the record. Called when the group is written. */
   encode(): Uint8Array;
   /** Makes the durable record take effect. */
-  apply?(indexOffset: number): void;
+  apply?(indexOffset: number, recordBytes: number): void;
   /** Called once, when the record has taken effect or has failed. */
   ended?(): void;
 }
@@ -223,8 +223,9 @@ export class GroupCommit {
           this.#directory.checkServing();
         }
         run.records.forEach((record, at) => {
-          record.apply?.(indexOffset);
-          indexOffset += encoded[position]?.[at]?.length ?? 0;
+          const recordBytes = encoded[position]?.[at]?.length ?? 0;
+          record.apply?.(indexOffset, recordBytes);
+          indexOffset += recordBytes;
         });
         run.end();
       }

@@ -6,6 +6,7 @@ import { failpoint } from '../../../base/failpoint.ts';
 import { READ_CHUNK_BYTES } from '../../read-budget.ts';
 import {
   decodeBody,
+  decodePath,
   encodeSegmentRecord,
   type SegmentRecord,
 } from '../../regions/sidecar-format.ts';
@@ -79,13 +80,14 @@ async function commitMove(move: Move, indexRecord: SegmentRecord): Promise<void>
         { ...indexRecord, ...decodeBody(indexRecord), offset, isLoaded: table.isLoaded(id) },
         { salt: region.salt, crc32c: cache.crc32c },
       ),
-    apply: (indexOffset) => {
+    apply: (indexOffset, recordBytes) => {
       if (!table.index.isLive(id)) {
         // The segment was dropped during the move. Drop the new copy too, or it would come back
         // after a restart.
         recordDrop(cache, { region, directory }, indexOffset).catch(() => undefined);
         return;
       }
+      region.paths.note(decodePath(indexRecord), indexOffset, recordBytes);
       table.move(id, { slot: region.slot, offset, indexOffset });
       remaining.delete(id);
       for (const job of table.leasesOf(id)) {

@@ -4,16 +4,17 @@
  * `late-reading.ts`.
  */
 import { setImmediate as pause } from 'node:timers/promises';
-import type { JobId } from '../../../base/ids.ts';
 import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
 import { isSameHash, type KeyHash } from '../../index/key-hash.ts';
 import type { NewSegment } from '../../index/segment-table.ts';
+import { FoundSegments } from '../../regions/found-segments.ts';
 import { SMALL_ALIGNMENT_BYTES, spaceOf } from '../../regions/layout.ts';
 import { decodeSummary, type RegionSummary } from '../../regions/region-summary.ts';
 import type { Region } from '../../regions/region.ts';
 import {
   SIDECAR_HEADER_BYTES,
   decodeHeader,
+  decodePath,
   type SegmentRecord,
 } from '../../regions/sidecar-format.ts';
 import type { CacheDirectory } from './cache-directory.ts';
@@ -21,6 +22,7 @@ import { scanSidecar, type ScannedRecord } from './sidecar-scan.ts';
 
 /** Number of regions whose headers or summaries are read at the same time. */
 const FILES_AT_ONCE = 16;
+const LEASES_WITHOUT_PAUSE = 64;
 
 export interface RecoveredDirectory {
   readonly read: readonly RegionContent[];
@@ -207,11 +209,8 @@ export class UnreadRegion {
   }
 }
 
-/** By the offsets of the segments' records, the oldest record first. */
 export interface RegionContent {
-  readonly segments: ReadonlyMap<number, NewSegment>;
-  /** Leases besides that of the job that loaded the segment. */
-  readonly leases: ReadonlyMap<number, ReadonlySet<JobId>>;
+  readonly segments: FoundSegments;
   /** Number of damaged records that were skipped. */
   readonly damagedCount: number;
 }
@@ -229,19 +228,18 @@ async function readRegion(
   hasTail = false,
 ): Promise<RegionContent> {
   const { files, logger, crc32c } = directory;
-  const segments = new Map<number, NewSegment>();
-  const leases = new Map<number, Set<JobId>>();
+  const segments = new FoundSegments(region.slot);
   const add = ({ indexRecord, indexOffset }: ScannedRecord): void => {
-    if (indexRecord.kind === 'drop') segments.delete(indexRecord.indexOffset);
+    if (indexRecord.kind === 'drop') segments.drop(indexRecord.indexOffset);
     else if (indexRecord.kind === 'lease') {
       region.leaseRecordBytes += indexRecord.indexOffsets.byteLength;
-      for (const at of indexRecord.indexOffsets)
-        leases.set(at, (leases.get(at) ?? new Set<JobId>()).add(indexRecord.job));
+      for (const at of indexRecord.indexOffsets) segments.lease(at, indexRecord.job);
     } else {
       const segment = newSegmentOf(region, indexRecord, indexOffset);
       if (!segment) return;
       region.extendTail(segment.offset, segment.lengthBytes);
-      segments.set(indexOffset, segment);
+      region.paths.note(decodePath(indexRecord), indexOffset, indexRecord.bytes.length);
+      segments.add(segment);
     }
   };
   let indexTail = SIDECAR_HEADER_BYTES;
@@ -249,7 +247,11 @@ async function readRegion(
   const source = files.sidecarSource(region);
   try {
     for await (const window of scanSidecar(source, { salt: region.salt, crc32c })) {
-      for (const scanned of window.records) add(scanned);
+      for (const scanned of window.records) {
+        add(scanned);
+        const { indexRecord: it } = scanned;
+        if (it.kind === 'lease' && it.indexOffsets.length > LEASES_WITHOUT_PAUSE) await pause();
+      }
       ({ validEnd: indexTail, damagedCount } = window);
       await pause();
     }
@@ -271,7 +273,7 @@ async function readRegion(
     logger.warn('dropped damaged index entries', { region: region.id, damagedCount });
   }
   if (!hasTail) region.indexTail = indexTail;
-  return { segments, leases, damagedCount };
+  return { segments, damagedCount };
 }
 
 /** Undefined when the record names a place outside the region. */

@@ -39,13 +39,17 @@ export interface ScannedWindow {
   readonly damagedCount: number;
 }
 
-/** @param from where a record begins; default at the first one */
+/**
+ * @param from where a record begins; default at the first one
+ * @param until where a record ends; default at the end of the file
+ */
 export async function* scanSidecar(
   file: SidecarSource,
   seal: Seal,
   from = SIDECAR_HEADER_BYTES,
+  until?: number,
 ): AsyncGenerator<ScannedWindow> {
-  const sizeBytes = await file.size();
+  const sizeBytes = until ?? (await file.size());
   let position = from;
   let validEnd = position;
   let damagedCount = 0;

@@ -5,9 +5,7 @@ import type { WaitMeter } from '../../../base/waits/wait-meter.ts';
 import { namedPaths } from '../../../retention/usage/named-paths.ts';
 import { PinMeter } from '../../../retention/usage/pin-meter.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
-import { CachedBytesCount } from '../../../retention/usage/cached-bytes.ts';
 import type { RulesInForce } from '../../../cluster/state/rule-book.ts';
-import { snapshotSetAt } from '../../../cluster/state/records/snapshot-record.ts';
 import { NodeUsageService } from '../../../admin/services/usage-service.ts';
 import { isSpace } from '../../../read/snapshots/spaces.ts';
 import { readTotalsOf, type NodeHistoryService } from '../../../admin/services/history-service.ts';
@@ -98,19 +96,15 @@ export function openUsage(
   reads: ReadBook,
   rules: RulesInForce,
 ): NodeUsageService {
-  const { cache, clock } = local;
-  const cached = new CachedBytesCount({
-    cache,
-    clock,
-    paths: () => reads.paths,
-    isInSnapshot: (key) =>
-      snapshotSetAt(cluster.state.current, key.path) !== undefined &&
-      cache.leasesOf(key).some(isSpace),
-  });
+  if (!cluster.guests.follower) {
+    const follow = (): void => local.cache.setUsagePaths(reads.list);
+    reads.onPaths(follow);
+    follow();
+  }
   return new NodeUsageService({
     ...cluster,
     reads,
-    cached,
+    cached: () => local.cache.cachedBytes(isSpace),
     rules: () => rules.book,
     principals: () => access.list?.principals ?? [],
     limitsOf: cluster.proposer.limitsOf,
