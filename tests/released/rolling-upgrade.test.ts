@@ -11,7 +11,7 @@ import { GONE, sizeAt, writableMounts, write } from './writes.ts';
 
 const test = requires(missingFor(PREVIOUS));
 
-test('rolling upgrade: with a secret no read, reload or write fails, at members and at a guest, and both can go back', async (t) => {
+test('rolling upgrade: with a secret no read, reload or write fails, at members and at a guest, and both can go back until the first load after the upgrade', async (t) => {
   t.timeout(900_000);
   const released = releasedProgram(PREVIOUS);
   const env = {
@@ -61,11 +61,13 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
   await stage.cluster.waitForState(id, 'SUCCEEDED');
   for (const [peer, program] of [
     [second, DEFAULT_PROGRAM],
-    [third, DEFAULT_PROGRAM],
     [guest, DEFAULT_PROGRAM],
-    // The release opens what a cluster without it has stored.
-    [second, released],
     [guest, released],
+    [third, DEFAULT_PROGRAM],
+    // Only the guest keeps the cluster in format 8.
+    [second, released],
+    [second, DEFAULT_PROGRAM],
+    [guest, DEFAULT_PROGRAM],
   ] as const) {
     if (peer === guest) await replace(t, guest, program);
     else await upgradeUnderLoad(peer, program);
@@ -87,4 +89,10 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
   await reader.expectUnhurt(t);
   t.is((await currentView(stage)).members.length, 3);
   t.notRegex(stage.cluster.logs(), /too old|protocol_version/);
+
+  await second.stop(60_000);
+  second.program = released;
+  await second.start();
+  t.not((await stage.cluster.waitFor(() => second.exit, 'the release to refuse the data')).code, 0);
+  t.regex(second.logs(), /the cluster uses format 9|newer version/);
 });

@@ -31,13 +31,21 @@ import { GUESTS_FORMAT } from './records/guests.ts';
 export const FIRST_FORMAT = 1;
 
 /** The newest format that this version reads and writes. */
-export const CLUSTER_FORMAT = 8;
+export const CLUSTER_FORMAT = 9;
 
 /** The oldest release that runs in one cluster with this version, and the newest format that it reads. */
 export const PREVIOUS_RELEASE = { version: '0.5.0', format: 8 } as const;
 
 /** The first format with labels of members, and with copies on selected peers. */
 export const COPIES_FORMAT = 5;
+
+/** The first format in which passes and snapshots share the records of unchanged files. */
+const SHARED_RECORDS_FORMAT = 9;
+
+/** While it is false, a peer stores nothing that 0.5.0 cannot read. */
+export function sharesRecords({ format }: Pick<State, 'format'>): boolean {
+  return format >= SHARED_RECORDS_FORMAT;
+}
 
 /** The format in which a kind of command was added; kinds that are not listed are in the first one. */
 const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
@@ -84,11 +92,12 @@ export function formatNeededBy(command: Command): number {
 }
 
 /**
- * The format under which the command keeps all its promises. The cluster switches to it first if every
- * running peer reads it. Otherwise the command is applied as the previous release applies it.
+ * The formats that serve the command, best first. The cluster switches to the best one that every
+ * running peer reads. Otherwise the command is applied as the previous release applies it.
  */
-export function formatWantedBy({ kind, request }: Command): number {
-  return request || STARTS_OF_LOADS.includes(kind) ? LOADS_FORMAT : FIRST_FORMAT;
+export function formatsWantedBy({ kind, request }: Command): readonly number[] {
+  if (STARTS_OF_LOADS.includes(kind)) return [SHARED_RECORDS_FORMAT, LOADS_FORMAT];
+  return request ? [LOADS_FORMAT] : [];
 }
 
 const STARTS_OF_LOADS: readonly Command['kind'][] = [

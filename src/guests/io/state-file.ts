@@ -5,11 +5,11 @@ import { crc32c } from '@node-rs/crc32';
 import { errorFields } from '../../base/errors.ts';
 import { replaceFile } from '../../base/io/replace-file.ts';
 import type { Logger } from '../../base/logger.ts';
-import { CLUSTER_FORMAT } from '../../cluster/state/cluster-format.ts';
+import { CLUSTER_FORMAT, PREVIOUS_RELEASE } from '../../cluster/state/cluster-format.ts';
 import type { SavedState, StateFile } from '../saved-state.ts';
 
 interface Stored {
-  /** The newest cluster format that its writer knows. */
+  /** A version has to read this cluster format to use the file. */
   readonly format: number;
   readonly crc32c: number;
   readonly saved: SavedState;
@@ -33,9 +33,11 @@ export function openStateFile(dataDir: string, logger: Logger): StateFile {
     },
     write: (saved) => {
       const text = JSON.stringify(saved);
+      const state = JSON.parse(saved.state) as Pick<Stored, 'format'>;
+      const format = Math.max(state.format, PREVIOUS_RELEASE.format);
       return replaceFile(
         file,
-        `{"format":${String(CLUSTER_FORMAT)},"crc32c":${String(crc32c(text))},"saved":${text}}`,
+        `{"format":${String(format)},"crc32c":${String(crc32c(text))},"saved":${text}}`,
       );
     },
   };

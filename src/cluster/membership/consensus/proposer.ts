@@ -14,7 +14,7 @@ import { areZonesDue } from '../../state/apply/apply-member.ts';
 import {
   FIRST_FORMAT,
   formatNeededBy,
-  formatWantedBy,
+  formatsWantedBy,
   membersHolding,
   PREVIOUS_RELEASE,
   startsOf,
@@ -161,9 +161,9 @@ export class Proposer {
     if (state().format < SHARES_FORMAT && isPrincipal(owner)) {
       await this.#useFormat(SHARES_FORMAT, deadlineMs);
     }
-    const wanted = formatWantedBy(command);
-    if (state().format < wanted && (await this.#isReadByAll(wanted)))
-      await this.#useFormat(wanted, deadlineMs);
+    for (const wanted of formatsWantedBy(command))
+      if (state().format < wanted && (await this.#isReadByAll(wanted)))
+        await this.#useFormat(wanted, deadlineMs);
     for (const preparer of this.preparers) {
       const preparing = preparer.prepare(command);
       if (preparing) await preparing;
