@@ -138,6 +138,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
       ...wiring,
       pauses,
       bytes: byteWorkOver(local.storeThreads),
+      isMixedSource: (directory) => files.isMixedSource(directory),
       shown: {
         isHidden: (file) => files.isHidden(file),
         publishedBelow: (root) => files.publishedBelow(root),

@@ -2,8 +2,9 @@
 import { gather } from '../../base/calls/peer-call.ts';
 import type { CheckResult } from '../../http/contract/services.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
-import { note } from './check.ts';
+import { note, wrong } from './check.ts';
 import { checkReach } from './peer-checks.ts';
+import { toRingloadError } from '../../base/errors.ts';
 
 const GUESTS = 'guests';
 const NAMED_MAX_COUNT = 8;
@@ -42,11 +43,19 @@ export async function checkGuestListings(
 ): Promise<readonly CheckResult[]> {
   const guests = host?.list() ?? [];
   const ids = guests.map(({ id }) => id);
-  const { responses } = await gather(ids, (id) => calls.guestListings.ask(id, isLight));
+  const { responses } = await gather(ids, (id) =>
+    calls.guestListings.ask(id, isLight).catch(ifLate),
+  );
   const byPath = new Map<string | undefined, CheckResult>();
   for (const { id, address } of guests)
     for (const found of responses.get(id) ?? [])
       if (byPath.get(found.path)?.level !== 'wrong')
         byPath.set(found.path, { ...found, text: `at guest ${address}, ${found.text}` });
   return [...byPath.values()];
+}
+
+/** A guest that has gone, or that does not know the call, has no finding. */
+function ifLate(thrown: unknown): readonly CheckResult[] {
+  if (toRingloadError(thrown).code !== 'deadline_exceeded') return [];
+  return [wrong('listings', 'the check of listings got no response', 'see the log of that guest')];
 }

@@ -22,23 +22,27 @@ export function checkLookups(book: Pick<ReadBook, 'all' | 'lookups'>): readonly 
   return notes.slice(0, SHOWN_MAX_COUNT);
 }
 
-/** The console makes light runs all the time, and a search may list millions of files. */
-const LIGHT_AGE_MS = 3_600_000;
+/** Less than a member waits for its guest. A path that is not cleared by then is a failure. */
+const RESPONSE_MS = 4000;
 
 export async function checkListings(
   listings: MixedListings,
   isLight: boolean,
 ): Promise<readonly CheckResult[]> {
-  return (await listings.find(isLight ? LIGHT_AGE_MS : 0)).map(({ path, dropped }) => {
+  return (await listings.find({ waitMs: RESPONSE_MS, isLight })).map((found) => {
+    const { path } = found;
     const text = `listings of ${path} can mix its loaded files with a later state of the store`;
     const word = shellWord(path);
     const remedy = `load it again (ringload load ${word}), keep one state (ringload load ${word} --snapshot), or follow the store (ringload cache rule ${word} --freshness always)`;
-    if (dropped)
-      return { ...wrong('listings', `${text}, which has dropped ${dropped}`, remedy), path };
-    const rest =
-      dropped === null
-        ? 'no dropped file was seen, so it may be a sound append'
-        : 'the search for dropped files has not ended';
+    const failure = (rest: string): CheckResult => ({
+      ...wrong('listings', text + rest, remedy),
+      path,
+    });
+    if (found.kind === 'broken') return failure(`, which has dropped ${found.dropped}`);
+    if (found.kind === 'unknown') return failure(`; the search for dropped files ${found.reason}`);
+    const when = found.ageMs < 1000 ? '' : ` ${String(Math.round(found.ageMs / 1000))} s ago`;
+    const change = found.lacks === 'dropped' ? 'append' : 'deletion';
+    const rest = `no ${found.lacks} file was seen${when}, so it may be a sound ${change}`;
     return { ...note('listings', `${text}; ${rest}`, remedy), path };
   });
 }

@@ -314,6 +314,10 @@ export const METRIC_TABLE = {
     type: 'counter',
     help: 'Pages of listings that may mix loaded files with a later state of their directory. `doctor` names the paths.',
   },
+  mixed_copies_total: {
+    type: 'counter',
+    help: 'Copies and renames of loaded files that the store may have replaced or dropped. The log names the paths.',
+  },
   unsure_responses_total: {
     type: 'counter',
     help: 'Lookups and pages of listings that got the state of the store, while members that may have another loaded version did not respond.',
@@ -387,6 +391,7 @@ export const COUNTED = [
   'load_batches_refused_total',
   's3_cached_listings_total',
   'mixed_listings_total',
+  'mixed_copies_total',
   'unsure_responses_total',
   'reads_without_lease_total',
   'writes_unordered_total',

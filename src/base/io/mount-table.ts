@@ -1,5 +1,7 @@
 /** The file systems that this process sees. Linux answers from memory, also if one of them hangs. */
 import { readFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { resolve } from 'node:path';
 
 export interface MountEntry {
   readonly mountpoint: string;
@@ -14,8 +16,6 @@ export interface MountEntry {
 /** Empty on other systems. @throws Node's errors */
 export function listMounts(): MountEntry[] {
   if (process.platform !== 'linux') return [];
-  const plain = (text = ''): string =>
-    text.replace(/\\([0-7]{3})/g, (_all, octal: string) => String.fromCharCode(parseInt(octal, 8)));
   return readFileSync('/proc/self/mountinfo', 'utf8')
     .trimEnd()
     .split('\n')
@@ -33,4 +33,16 @@ export function listMounts(): MountEntry[] {
         readOnly,
       };
     });
+}
+
+/** The mount points that a file in the format of fstab(5) names. Empty if it cannot be read. */
+export async function declaredMountPoints(file = '/etc/fstab'): Promise<string[]> {
+  const text = await readFile(file, 'utf8').catch(() => '');
+  return [...text.matchAll(/^[ \t]*[^#\s]\S*[ \t]+(\/\S*)/gm)].map(([, at]) => resolve(plain(at)));
+}
+
+function plain(text = ''): string {
+  return text.replace(/\\([0-7]{3})/g, (_all, octal: string) =>
+    String.fromCharCode(parseInt(octal, 8)),
+  );
 }

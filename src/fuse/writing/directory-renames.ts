@@ -17,6 +17,7 @@ import { retried } from '../../client/retried.ts';
 import { DRAFT_FIRST_ID, type Drafts, type NewEtag, type Place } from './drafts.ts';
 import { runAfter } from './orphans.ts';
 import type { WritingParts } from './parts.ts';
+import { MIXED_SOURCE } from '../../base/http/mixed-source.ts';
 
 type Ask = WritingParts['client']['renames']['ask'];
 type Versions = Awaited<ReturnType<Ask>>['versions'];
@@ -44,6 +45,7 @@ export async function untilRenamed(
   for (;;) {
     const deadlineMs = performance.now() + settings.timeoutMs;
     const progress = await retried(deadlineMs, logger, () => client.renames.ask(ask));
+    if (progress.isMixed) logger.warn(MIXED_SOURCE, { path: ask.source });
     if (progress.isDone) return progress.versions;
   }
 }

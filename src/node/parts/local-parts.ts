@@ -115,12 +115,9 @@ export interface OpenedLocalParts extends LocalParts {
   readonly storeThreads: StoreThreads;
   readonly health: MountHealth;
   readonly hosts: InodeLink;
-  /**
-   * What stores ask about the caches: `have` is their `isCached`, and `haveRecords` also counts
-   * files that writes hide from readers. Both are replaced when the cluster can be asked.
-   */
-  readonly caches: LoadedVersions &
-    Record<'have' | 'haveRecords', (path: string) => Promise<boolean>>;
+  /** What stores ask about the caches: `have` is their `isCached`. It is replaced when the cluster can be asked. */
+  readonly caches: LoadedVersions & { have: (path: string) => Promise<boolean> };
+  readonly mountPoints: MountPoints;
   /** Options for reading from other peers. */
   readonly peerReads: PeerAccess;
   readonly bandwidth: Bandwidth;
@@ -199,12 +196,11 @@ export async function openLocalParts(
   const hosts = new InodeLink();
   const caches: OpenedLocalParts['caches'] = {
     have: () => Promise.resolve(false),
-    haveRecords: () => Promise.resolve(false),
     isInSnapshot: () => Promise.resolve(false),
     staysOn: () => Promise.resolve(false),
     commitsOf: () => [],
   };
-  const mountPoints = new MountPoints((path) => caches.haveRecords(path), systemClock.wallMs());
+  const mountPoints = new MountPoints(systemClock.wallMs());
   const bandwidth = new Bandwidth(systemClock, ufsLimitBps(config.ufs));
   const tls = tlsOf(config);
   const peerLimits = { tls: tls?.files, ...peerTimeouts(config.liveness.downAfterMs) };
@@ -325,6 +321,7 @@ export async function openLocalParts(
     reach,
     hosts,
     caches,
+    mountPoints,
     client,
     hungPeers,
     loader,

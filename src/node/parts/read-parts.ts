@@ -32,6 +32,7 @@ import { jobOrderOf } from './caches/repair-parts.ts';
 import { newestRecord } from '../../versions/record-order.ts';
 import { loadedVersionsOf, openLostParts } from './lost-parts.ts';
 import type { GuestReadiness } from '../../admin/services/path-readiness.ts';
+import { MIXED_SOURCE } from '../../base/http/mixed-source.ts';
 
 /** Time to copy one segment. It is long because readers have priority. */
 const HOT_COPY_TIMEOUT_MS = 60_000;
@@ -256,6 +257,10 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
       kept,
       ...openLostParts(context),
       onUnsure: () => metrics.count('unsure_responses_total', {}),
+      onMixedSource: (path) => {
+        metrics.count('mixed_copies_total', {});
+        logger.warn(MIXED_SOURCE, { path });
+      },
       onMixed: () => metrics.count('mixed_listings_total', {}),
       onLookup: (path) => readBook.countLookup(path),
       shared: local.shared,

@@ -5,7 +5,6 @@ import { randomUUID } from 'node:crypto';
 import type { RequestListener } from 'node:http';
 import { linkResolver } from '../../read/rights/link-rights.ts';
 import { jobId as asJobId } from '../../base/ids.ts';
-import { nameOf, type FileRecord } from '../../cache/file-catalog.ts';
 import type { KnownNames } from '../../read/engine/listing/known-names.ts';
 import { presentIds } from '../../cluster/state/records/member.ts';
 import { NodeSupportService } from '../../admin/doctor/support-service.ts';
@@ -61,16 +60,14 @@ import type { ChangeParts } from './write/change-parts.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
 import { NodeSnapshotService } from '../../admin/services/snapshot-service.ts';
 import type { OpenSnapshotParts } from './snapshot-parts.ts';
-import {
-  currentOf,
-  setsAround,
-  snapshotSetAt,
-} from '../../cluster/state/records/snapshot-record.ts';
+import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
 import { openGuestUse, openPinMeter, openUsage } from './caches/usage-parts.ts';
 import type { RecordedSpec } from '../../cluster/state/records/job-record.ts';
 import { StartSync } from '../../admin/services/start-sync.ts';
 import { PathReadiness } from '../../admin/services/path-readiness.ts';
 import { provenRevision } from '../proven-revision.ts';
+import { connectMountPoints } from './mount-signs.ts';
+import type { FileRecord } from '../../cache/file-catalog.ts';
 
 interface Context extends Wiring {
   readonly listings: RunListings;
@@ -129,13 +126,7 @@ export function openServices(context: Context): Services {
   const reads = openReadParts(context, rules);
   const { files } = reads;
   local.caches.have = async (root) => (await files.list({ root, limit: 1 })).files.length > 0;
-  local.caches.haveRecords = async (path) => {
-    const inSnapshots = setsAround(state.current, path).map((set) =>
-      nameOf({ path, space: currentOf(set).space }),
-    );
-    const found = await Promise.all([path, ...inSnapshots].map((root) => files.hasRecords(root)));
-    return found.includes(true);
-  };
+  connectMountPoints(context, files);
   // Each service takes what its options name.
   const parts = {
     ...local,

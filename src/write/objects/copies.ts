@@ -26,7 +26,7 @@ import type { UfsObject, UnderStore, UnderStores } from '../../stores/under-stor
 import { refusal } from './refusals.ts';
 import { attributeFields, conditionFields } from './store-fields.ts';
 import { requirePath } from './write-rights.ts';
-import type { CopyOptions, Part } from './writes.ts';
+import type { CopyOptions, CopySource, Part } from './writes.ts';
 
 /** Attributes that change an object which is copied onto itself. */
 const CHANGES = /^x-amz-(?:storage-class|website-redirect-location|server-side-encryption.*)$/;
@@ -46,6 +46,8 @@ export interface SourceParts {
   readonly clock: Clock;
   /** As `SnapshotReader` has it. Absent: there are no snapshots. */
   readonly snapshotPathOfCopy?: (path: string) => Promise<string | undefined>;
+  /** As `FileReader` has it. Absent: nothing is loaded. */
+  readonly isMixedSource?: (path: string, version: string) => Promise<boolean>;
 }
 
 /** @throws as a read does, so that no client takes the error for one of the target */
@@ -54,10 +56,12 @@ export async function findSource(
   path: string,
   principal: Principal,
   signal: AbortSignal,
-): Promise<UfsObject> {
+): Promise<CopySource> {
   requirePath(principal, path);
-  const shownAt = (await parts.snapshotPathOfCopy?.(path)) ?? path;
-  const shown = await findObject(parts, shownAt, principal, signal);
+  const shownAt = await parts.snapshotPathOfCopy?.(path);
+  const shown = await findObject(parts, shownAt ?? path, principal, signal);
+  if (shownAt === undefined)
+    return (await parts.isMixedSource?.(path, shown.version)) ? { ...shown, isMixed: true } : shown;
   if (shownAt === path) return shown;
   // A store that still has this version copies it by itself, and knows its tags.
   const stored = await findObject(parts, path, principal, signal).catch(() => undefined);

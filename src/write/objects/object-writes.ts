@@ -143,7 +143,7 @@ export class ObjectWrites implements W.Writes {
     return { ...written, checksum: payload.checksum };
   }
 
-  findSource(path: string, { principal }: W.ByPrincipal): Promise<UfsObject> {
+  findSource(path: string, { principal }: W.ByPrincipal): Promise<W.CopySource> {
     return findSource(this.#options, path, principal, NEVER_ABORTS);
   }
 

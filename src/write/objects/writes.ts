@@ -88,6 +88,11 @@ export interface CopyOptions extends WriteOptions {
   readonly keepsProperties?: boolean;
 }
 
+export interface CopySource extends UfsObject {
+  /** Readers may get another, loaded version. */
+  readonly isMixed?: true;
+}
+
 export interface ListedPart {
   readonly partNumber: number;
   readonly etag: string;
@@ -136,7 +141,7 @@ export interface Writes {
   /** On a file system, an empty `name/` is a directory. */
   write(path: string, body: Body, options: WriteOptions): Promise<Written>;
   /** The object that the under store has now, if the principal may read it. */
-  findSource(path: string, options: ByPrincipal): Promise<UfsObject>;
+  findSource(path: string, options: ByPrincipal): Promise<CopySource>;
   /** @param source from {@link findSource}. No other version is copied. */
   copy(path: string, source: UfsObject, options: CopyOptions): Promise<Written>;
   delete(path: string, options: ByPrincipal & Pick<Conditions, 'ifMatch'>): Promise<Written>;

@@ -48,6 +48,8 @@ export interface RenamerOptions extends Pick<MoveParts, 'writes' | 'bytes'> {
   readonly onMoved?: (files: readonly StoredWrite[]) => Promise<void>;
   /** As `checkDirectory` takes it. Absent: there are no snapshots. */
   readonly shown?: Parameters<typeof checkDirectory>[3];
+  /** As `FileReader` has it. Absent: nothing is loaded. */
+  readonly isMixedSource?: ((directory: string) => Promise<boolean>) | undefined;
   readonly stores: UnderStores;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -57,6 +59,8 @@ export interface RenameProgress {
   readonly isDone: boolean;
   /** Only the runner knows them, and only of the files that it has copied. */
   readonly versions: readonly NewVersion[];
+  /** It takes other files than the loaded ones. Only the peer that has opened it knows. */
+  readonly isMixed?: boolean;
 }
 
 /** How long a request waits for the end. */
@@ -74,6 +78,7 @@ export class Renamer {
   readonly #unsubscribe: () => void;
   /** Renames that this peer is checking, or has refused without having told the client. */
   readonly #opening = new BoundedMap<string, Promise<true>>(REMEMBERED_MAX_COUNT);
+  readonly #mixed = new BoundedMap<string, { isMixed: true }>(REMEMBERED_MAX_COUNT);
   /** Renames whose proposal is under way. */
   readonly #proposing = new Set<string>();
   /** By number and attempt: what this peer runs, or is about to claim. */
@@ -112,9 +117,10 @@ export class Renamer {
     for (;;) {
       const renameRecord = recordOf(this.#log, rename);
       if (renameRecord?.end?.failure) throw fromWireError(renameRecord.end.failure);
+      const mark = this.#mixed.get(key);
       if (renameRecord?.end)
-        return { isDone: true, versions: this.#versions.get(renameRecord.number) ?? [] };
-      if (clock.nowMs() >= untilMs) return { isDone: false, versions: [] };
+        return { isDone: true, versions: this.#versions.get(renameRecord.number) ?? [], ...mark };
+      if (clock.nowMs() >= untilMs) return { isDone: false, versions: [], ...mark };
       await this.#nextState(untilMs - clock.nowMs());
     }
   }
@@ -161,6 +167,8 @@ export class Renamer {
         () => undefined,
         (thrown: unknown) => ({ thrown, after }),
       );
+      if (!refusal && isOfDirectory(rename) && (await this.#options.isMixedSource?.(rename.source)))
+        this.#mixed.set(keyOf(rename), { isMixed: true });
       this.#proposing.add(keyOf(rename));
       try {
         if (!refusal) await commit({ kind: 'rename.begin', ...rename, runner, after }, arrivedMs);

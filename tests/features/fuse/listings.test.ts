@@ -1,6 +1,7 @@
 /** What a mount lists in a loaded directory. */
+import { mkdir, writeFile } from 'node:fs/promises';
 import { Folder, load, ringload } from '../../fuse/folder.ts';
-import { cluster, outage, peer, store, withFuse } from './cluster.ts';
+import { cluster, disk, outage, peer, store, withFuse } from './cluster.ts';
 import type { ClusterChecks } from '../../../src/http/contract/services.ts';
 
 const SIZES = String.raw`cd "$M"; find . -type f -printf '%P %s\n' | sort`;
@@ -66,4 +67,37 @@ withFuse('a rewritten table is whole, or its mixture is reported until it is men
   const remedy = /\(ringload (cache .*)\)/.exec(finding!.remedy!)![1]!;
   t.is((await command(...remedy.split(' '))).code, 0);
   t.deepEqual(await findings(), []);
+});
+
+withFuse('a copy or rename of rewritten files says that it takes those of the store', async (t) => {
+  const directory = `${disk.path}/rewritten`;
+  for (const name of ['same', 'other']) {
+    await mkdir(`${directory}/${name}`, { recursive: true });
+    await writeFile(`${directory}/${name}/f`, 'old');
+  }
+  await load(cluster, `file://${directory}`);
+  await writeFile(`${directory}/other/f`, 'newer');
+  await using folder = await Folder.mount(peer(), `file://${directory}`, ['--write']);
+  for (const [name, mark] of [
+    ['same', null],
+    ['other', 'true'],
+  ] as const) {
+    const query = `source=file://${directory}/${name}/f&path=file://${directory}-copy`;
+    const overRest = await fetch(`${peer()}/v1/writes/copy?${query}`, { method: 'POST' });
+    const overS3 = await fetch(`${cluster.peers[0]!.s3Url}/disk/rewritten-copy`, {
+      method: 'PUT',
+      headers: { 'x-amz-copy-source': `disk/rewritten/${name}/f` },
+    });
+    for (const response of [overRest, overS3])
+      t.deepEqual(
+        [response.status, response.headers.get('x-ringload-mixed')],
+        [200, mark],
+        await response.text(),
+      );
+    await folder.sh(`mv "$M"/${name} "$M"/${name}.moved`);
+  }
+  await cluster.waitFor(async () => /rename takes.*other/.test(folder.log()), 'the warning');
+  t.notRegex(folder.log(), /rename takes.*same/);
+  t.is(await folder.sh('cat "$M"/other.moved/f'), 'newer');
+  t.regex(await (await fetch(`${peer()}/metrics`)).text(), /^ringload_mixed_copies_total [1-9]/m);
 });

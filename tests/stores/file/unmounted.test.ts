@@ -14,8 +14,13 @@ const CONTENT = { body: Uint8Array.of(1), sizeBytes: 1, fields: [] };
 const STARTED_AT_MS = 5000;
 const REFUSAL = { code: 'ufs_unavailable', message: /nfs seems not to be mounted/ };
 
-function storeOf(t: ExecutionContext, directory: string, cached = '') {
-  const points = new MountPoints((path) => Promise.resolve(path === cached), STARTED_AT_MS);
+function storeOf(t: ExecutionContext, directory: string, cached = '', types: string[] = []) {
+  const points = new MountPoints(STARTED_AT_MS);
+  points.signs = {
+    isCached: (path) => Promise.resolve(path === cached),
+    typesAt: () => Promise.resolve(types),
+    fstab: `${directory}/fstab`,
+  };
   const store = new FileUnderStore(
     { path: `file://${directory}`, writes: 'through' },
     {
@@ -102,3 +107,24 @@ requires(process.geteuid!() === 0 ? undefined : 'root')(
     });
   },
 );
+
+for (const [sign, fstab, types, isRefused] of [
+  ['a line of fstab', ' host:/x\tDIR/a\\040nfs/ nfs nofail', [], true],
+  ['the NFS of another member', '', ['ext4', 'nfs4'], true],
+  ['a comment and a local disk', '#host:/x DIR/a\\040nfs nfs', ['ext4'], false],
+] as const) {
+  test(`unmounted: a mount point that was never seen, with ${sign}`, async (t) => {
+    await using folder = await tempFolder('unmounted');
+    const point = `${folder.path}/a nfs`;
+    await mkdir(point);
+    await utimes(point, 1, 1);
+    await writeFile(`${folder.path}/fstab`, `\n${fstab.replace('DIR', folder.path)}\n`);
+    const writer = writerOf(t, folder.path, '', [...types]);
+    const put = () => writer.put({ ...CONTENT, path: `file://${point}/deep/file` }, never);
+    if (isRefused) {
+      await t.throwsAsync(put, REFUSAL);
+      await writeFile(`${point}/any`, '');
+    }
+    await t.notThrowsAsync(put);
+  });
+}

@@ -1,29 +1,41 @@
 /**
  * Judges whether a directory of a `file://` store is what remains of a file system that is not mounted. It is if
  * this process has seen a file system at or above it that is gone, and nobody has changed that mount point since.
- * Of the time before its start, only the caches tell: the directory has been empty all along, although files
- * below it are cached. That is enough to refuse a write, but not to hide from readers that files are deleted.
+ * Of a file system that it has never seen, there are three signs at an empty directory: fstab names it, or it has
+ * been empty all along although files below it are cached, or although another member has a shared one there.
+ * Those are enough to refuse a write, but not to hide from readers that files are deleted.
  */
 import { stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
-import { listMounts } from '../../../base/io/mount-table.ts';
+import { declaredMountPoints, listMounts } from '../../../base/io/mount-table.ts';
 import type { NearestEntry } from '../../../stores/dependencies.ts';
 
 /** A host of containers has ever new mount points. */
 const SEEN_MAX_COUNT = 20_000;
+/** File systems that hosts do not share. */
+const LOCAL_TYPE = /^(?:ext[234]|xfs|btrfs|zfs|f2fs|overlay|tmpfs)$/;
+
+interface MountSigns {
+  readonly isCached: (path: string) => Promise<boolean>;
+  /** What {@link MountPoints.typeAt} gives at the members that have one. */
+  readonly typesAt: (location: string) => Promise<readonly string[]>;
+  /** Default: that of the host. */
+  readonly fstab?: string;
+}
 
 export class MountPoints {
-  readonly #isCached: (path: string) => Promise<boolean>;
+  /** Set when the cluster can be asked. */
+  signs: MountSigns | undefined;
   readonly #startedAtMs: number;
   /** When each mount point was last seen in use. */
   readonly #seen = new BoundedMap<string, number>(SEEN_MAX_COUNT);
-  #mounted = new Set<string>();
+  /** With the type of each file system. */
+  #mounted = new Map<string, string>();
   /** By mount point, the device that a write has found there since the last look. */
   readonly #devices = new Map<string, number>();
 
-  constructor(isCached: (path: string) => Promise<boolean>, startedAtMs: number) {
-    this.#isCached = isCached;
+  constructor(startedAtMs: number) {
     this.#startedAtMs = startedAtMs;
     this.look();
   }
@@ -35,16 +47,22 @@ export class MountPoints {
 
   #readTable(): void {
     try {
-      this.#mounted = new Set(listMounts().map(({ mountpoint }) => mountpoint));
+      this.#mounted = new Map(listMounts().map(({ mountpoint, type }) => [mountpoint, type]));
     } catch {
       // Without `/proc`, or a free descriptor, the last look stands.
     }
-    for (const location of this.#mounted) this.#seen.set(location, Date.now());
+    for (const location of this.#mounted.keys()) this.#seen.set(location, Date.now());
+  }
+
+  /** Of the file system that is mounted exactly there. */
+  typeAt(location: string): string | null {
+    this.#readTable();
+    return this.#mounted.get(location) ?? null;
   }
 
   /** Resolves with the mount point, or with undefined if the directory is in order. */
   async unmountedAt(directory: NearestEntry): Promise<string | undefined> {
-    const { path, location, device, isEmpty, mtimeMs } = directory;
+    const { location, device, isEmpty, isForWrite } = directory;
     let point = location;
     while (!this.#seen.has(point) && point !== dirname(point)) point = dirname(point);
     // A bind mount can have the device of the directory below it.
@@ -53,9 +71,20 @@ export class MountPoints {
       if (await this.#isLeftBehind(point)) return point;
       this.#devices.set(point, device);
     }
-    // In a container, the bare mount point of the host is itself mounted.
-    const isSuspect = directory.isForWrite && isEmpty && mtimeMs < this.#startedAtMs;
-    return isSuspect && (await this.#isCached(path)) ? location : undefined;
+    return isForWrite && isEmpty && (await this.#isExpectedAt(directory)) ? location : undefined;
+  }
+
+  async #isExpectedAt({ path, location, mtimeMs }: NearestEntry): Promise<boolean> {
+    const { isCached, typesAt, fstab } = this.signs ?? {};
+    if ((await declaredMountPoints(fstab)).includes(location) && !this.typeAt(location))
+      return true;
+    if (mtimeMs >= this.#startedAtMs) return false;
+    if (await isCached?.(path)) return true;
+    // In a container, the bare mount point of the host is itself mounted, with the type of the host's disk.
+    const own = this.typeAt(location);
+    if (own !== null && !LOCAL_TYPE.test(own)) return false;
+    const types = (await typesAt?.(location)) ?? [];
+    return types.some((type) => !LOCAL_TYPE.test(type));
   }
 
   async #isLeftBehind(point: string): Promise<boolean> {

@@ -29,6 +29,7 @@ import { etagOf, PART_MAX_NUMBER } from '../../../write/objects/writes.ts';
 import type { Body, Conditions, Part, Writes, Written } from '../../../write/objects/writes.ts';
 import { arrivedAt } from '../../../write/objects/arrived-writes.ts';
 import { isOverLoopback } from '../access/guard.ts';
+import { MIXED_FIELD } from '../../../base/http/mixed-source.ts';
 
 const file = z.string().transform((typed) => checkFilePath(typed));
 const path = file.describe('a file in a store with `writes=through`');
@@ -106,6 +107,7 @@ export const WRITE_ROUTES = [
         const keep = keepOf(ctx);
         const object = await writes.findSource(source, { principal });
         requireMatch(object, match);
+        if (object.isMixed) ctx.set(...MIXED_FIELD);
         const options = { principal, part, keep, range: copiedRange(range, object) };
         return writes.copy(path, object, { ...options, keepsProperties: true });
       }).then((written) => outcomeOf(ctx, written));

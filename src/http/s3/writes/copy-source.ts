@@ -1,8 +1,8 @@
 /** CopyObject and UploadPartCopy: the name of the source, and the conditions on it. */
 import type { Field } from '../../../base/http/header-map.ts';
-import type { UfsObject } from '../../../stores/under-store.ts';
+import { MIXED_FIELD } from '../../../base/http/mixed-source.ts';
 import { copiedRange } from '../../../write/objects/copies.ts';
-import { etagOf, type Part, type Written } from '../../../write/objects/writes.ts';
+import { etagOf, type CopySource, type Part, type Written } from '../../../write/objects/writes.ts';
 import { bucketsOf, pathOf } from '../../contract/buckets.ts';
 import type { LongResponse } from '../message.ts';
 import { checkVersionId, verdictOf } from '../objects.ts';
@@ -36,13 +36,14 @@ export async function copyObject(call: WriteCall, part?: Part): Promise<LongResp
   const copying = writes.copy(path, source, { principal, keep, range, ...ofTarget });
   const id = source.attributes?.find(([name]) => name === 'x-amz-version-id')?.[1];
   const fields: Field[] = id === undefined ? [] : [[`${COPY_SOURCE}-version-id`, id]];
+  if (source.isMixed) fields.push(MIXED_FIELD);
   const xmlOf = (written: Written): string =>
     copyXml(part ? 'CopyPartResult' : 'CopyObjectResult', etagOf(written), written.mtimeMs ?? 0);
   return { pending: resultOf(copying, xmlOf, fields), earlyHeaders: () => fields };
 }
 
 /** @throws unless the caller may read the source and it meets the conditions */
-async function sourceOf(call: WriteCall): Promise<UfsObject> {
+async function sourceOf(call: WriteCall): Promise<CopySource> {
   const { writes, stores, principal, headers, body } = call;
   refuseUnsupported(headers);
   if (body) throw new S3Error('InvalidRequest', 'A request to copy must not have a body.');

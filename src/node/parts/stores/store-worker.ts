@@ -21,7 +21,11 @@ import { lowerPriority, NICENESS } from '../../../load/fill/io/thread-priority.t
 import { limitStores } from '../../../load/fill/limits/limited-stores.ts';
 import { newRunningSum } from '../../../write/objects/io/running-sums.ts';
 import { keeperOver } from '../../../write/objects/io/thread-keeper.ts';
-import { PATH_OF_COPY, withSnapshotReads } from '../../../write/objects/io/thread-snapshots.ts';
+import {
+  IS_MIXED_SOURCE,
+  PATH_OF_COPY,
+  withSnapshotReads,
+} from '../../../write/objects/io/thread-snapshots.ts';
 import { handleWrites } from '../../../write/objects/io/thread-writes.ts';
 import { ObjectWrites } from '../../../write/objects/object-writes.ts';
 import { handleByteWork } from '../../../write/renames/io/thread-work.ts';
@@ -94,7 +98,17 @@ handleWrites(main, async (notices) => {
   const keeper = keeperOver(main, data.segmentSizeBytes);
   const tools = { newSum: newRunningSum, unframe: unframeChunks };
   const snapshotPathOfCopy = (path: string) => main.call(PATH_OF_COPY, path).result;
-  return new ObjectWrites({ stores, snapshotPathOfCopy, notices, keeper, clock, ...tools });
+  const isMixedSource = (path: string, version: string) =>
+    main.call(IS_MIXED_SOURCE, { path, version }).result;
+  return new ObjectWrites({
+    stores,
+    snapshotPathOfCopy,
+    isMixedSource,
+    notices,
+    keeper,
+    clock,
+    ...tools,
+  });
 });
 
 async function whenOpen(stores: UnderStores): Promise<UnderStores> {

@@ -22,6 +22,7 @@ interface Context extends Pick<Wiring, 'closer' | 'logger'> {
   readonly bytes: RenamerOptions['bytes'];
   readonly pauses: Pauses;
   readonly shown?: RenamerOptions['shown'];
+  readonly isMixedSource?: RenamerOptions['isMixedSource'];
 }
 
 export interface RenameParts {
@@ -60,7 +61,7 @@ export function openRenameParts(
 }
 
 function openRenamer(
-  { local, cluster, pauses, bytes, shown, closer, logger }: Context,
+  { local, cluster, pauses, bytes, shown, isMixedSource, closer, logger }: Context,
   writes: WriteOrder,
   kept: Pick<KeptWrites, 'stored'>,
 ): Renamer {
@@ -76,6 +77,7 @@ function openRenamer(
     writes,
     bytes,
     shown,
+    isMixedSource,
     onMoved: (files) => kept.stored(files),
     clock,
     logger,

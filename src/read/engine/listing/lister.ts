@@ -13,7 +13,7 @@ import { parsedLevel, type LevelRequest, type NameLevel } from '../door.ts';
 import type { KnownNames } from './known-names.ts';
 import { ServedLevels, type ServedLevel, type ServedLevelsOptions } from './served-levels.ts';
 import { Walks, type WalksOptions } from './walks.ts';
-import { MixedListings } from './mixed-listings.ts';
+import { MixedListings, type Mixture } from './mixed-listings.ts';
 import { StoreChanges, type Scope } from './store-changes.ts';
 
 /** Pages of stores that are requested at once; others wait. Each costs about 1 MB of memory. */
@@ -23,6 +23,8 @@ export interface ListerParts extends Pick<ServedLevelsOptions, 'loaded'> {
   /** A client gets a page with this caveat. */
   readonly onMixed?: () => void;
   readonly onUnsure?: () => void;
+  /** A copy or rename of this path takes another state than the loaded one. */
+  readonly onMixedSource?: (path: string) => void;
   /** Absent: a listing fails while its store is away. */
   readonly names?: Pick<KnownNames, 'browse' | 'lacks' | 'ifKnown'>;
   /** The page of the mount's store as JSON, from another thread. Undefined: this thread has to ask. */
@@ -40,6 +42,7 @@ export class Lister {
   readonly #limit: WorkLimit;
   readonly #served: ServedLevels;
   readonly #walks: Walks;
+  readonly #changes: StoreChanges;
 
   constructor(options: ListerOptions) {
     this.#options = options;
@@ -47,10 +50,11 @@ export class Lister {
     const browse: WalksOptions['browse'] = (mount, request) =>
       browseStore(options.stores.storeOf(mount), request);
     const changes = new StoreChanges({ ...options, browse });
-    const mixedAt = async (listing: Scope & BrowseRequest): Promise<string | undefined> =>
-      (await this.#served.of(await browse(listing.mount, listing), listing)).mixedAt;
+    const mixtureOf = async (listing: Scope & BrowseRequest): Promise<Mixture | undefined> =>
+      (await this.#served.of(await browse(listing.mount, listing), listing)).mixture;
+    this.#changes = changes;
     this.#served = new ServedLevels(options, changes);
-    this.mixed = new MixedListings({ ...options, mixedAt }, changes);
+    this.mixed = new MixedListings({ ...options, mixtureOf }, changes);
     this.#walks = new Walks({ ...options, browse });
   }
 
@@ -83,12 +87,23 @@ export class Lister {
     }, by);
   }
 
-  #noted({ mixedAt, ...level }: ServedLevel, listing: Scope & BrowseRequest): NameLevel {
+  #noted({ mixture, ...level }: ServedLevel, listing: Scope & BrowseRequest): NameLevel {
     if (level.isUnsure) this.#options.onUnsure?.();
-    if (mixedAt === undefined) return level;
-    this.mixed.note(listing, mixedAt);
+    if (!mixture) return level;
+    this.mixed.note(listing, mixture);
     this.#options.onMixed?.();
     return level;
+  }
+
+  /** Whether the store may have replaced or dropped a loaded file below the directory. @throws ufs_* */
+  async isRewritten(directory: string): Promise<boolean> {
+    if (!(await this.#served.mayHaveLoaded(directory))) return false;
+    const mount = mountOf(directory, this.#options.stores.mounts) ?? directory;
+    const differs = ({ replaced, dropped }: Mixture): boolean =>
+      (replaced ?? dropped) !== undefined;
+    const scope = { mount, prefix: `${directory}/`, delimiter: '' };
+    const changes = await this.#changes.ofListing(scope, differs);
+    return changes.isPartial || differs(changes);
   }
 
   mayBeLoaded(path: string): Promise<boolean> {

@@ -109,6 +109,7 @@ export class Rewrites {
 
   /** Other listings of the loaded path may show the other state: the store's, or the loaded one. */
   async #amongOthers(scope: Scope, changes: Changes, own: ListingVerdict): Promise<ListingVerdict> {
+    if (changes.isPartial) return { ...own, isMixed: true };
     const state = this.#options.loaded?.();
     const path = state && loadedPathOf(state, changes.replaced ?? changes.dropped ?? '');
     if (path === undefined) return own;
@@ -117,8 +118,7 @@ export class Rewrites {
     if (hasAllFiles && tree.prefix.startsWith(scope.prefix)) return own;
     const all = await this.#listed(tree);
     const hasReplaced = (changes.replaced ?? all.replaced) !== undefined;
-    if (all.isPartial)
-      return { ...own, isMixed: own.showsDropped || changes.replaced !== undefined };
+    if (all.isPartial) return { ...own, isMixed: true };
     if (!own.showsDropped) return { ...own, isMixed: hasReplaced };
     if (!(await this.#hasGained(tree, all))) return own;
     return hasReplaced ? { ...own, isMixed: true } : AS_STORED;
@@ -173,7 +173,7 @@ export class Rewrites {
     return !!loaded && showsLoss(loaded(), scope, { ...changes, silentCount });
   }
 
-  /** A listing that is too long is not tried again until the next load. */
+  /** A listing that is too long is not tried again until the next load. Whatever rests on it is mixed. */
   #listed(scope: Scope): Promise<Changes> {
     const { loaded, maxAgeMs } = this.#options;
     const loads = loaded ? recordsAround(loaded(), directoryIn(scope.prefix)) : [];

@@ -31,6 +31,7 @@ import { Rewrites, type RewritesOptions } from './rewrites.ts';
 import { hasSameBytes, type Scope, type StoreChanges } from './store-changes.ts';
 import type { Decision, FileFacts } from '../../../versions/decide.ts';
 import { isInOrder } from '../permitted-files.ts';
+import type { Mixture } from './mixed-listings.ts';
 
 const FIND_MAX_COUNT = 16;
 const DIRECTORY_MAX_COUNT = 10_000;
@@ -49,8 +50,8 @@ export interface ServedLevelsOptions extends RewritesOptions, Pick<RecordSearchO
 }
 
 export interface ServedLevel extends NameLevel {
-  /** With `isMixed`: a file that the store has replaced or dropped. */
-  readonly mixedAt?: string;
+  /** With `isMixed`. */
+  readonly mixture?: Mixture;
 }
 
 export class ServedLevels {
@@ -101,11 +102,13 @@ export class ServedLevels {
     if (isLoading && page.objects.some(({ path }) => !found.records.has(path)))
       found = await this.#changes.recordsOf(page, request, { asksRing: true });
     const level = await this.#asRead(page, found);
-    const [changed] = [...this.#changes.replacedIn(page, found), ...found.dropped.values()];
-    if (!changed) return level;
+    const [replaced] = this.#changes.replacedIn(page, found);
+    const [dropped] = found.dropped.values();
+    if (!replaced && !dropped) return level;
+    const mixture = { replaced: replaced?.path, dropped: dropped?.path };
     const { showsDropped, isMixed } = await this.#rewrites.judge(page, found, request);
     const shown = showsDropped ? await this.#withDropped(level, found, request) : level;
-    return isMixed || shown.isMixed ? { ...shown, isMixed: true, mixedAt: changed.path } : shown;
+    return isMixed || shown.isMixed ? { ...shown, isMixed: true, mixture } : shown;
   }
 
   /** Leaves in `records` those with which the objects are read. */

@@ -17,6 +17,10 @@ import type { UfsObject, UnderStores } from '../../../stores/under-store.ts';
 import { overriding } from '../../../stores/wrap-stores.ts';
 
 export const PATH_OF_COPY: CallName<string, string | undefined> = 'snapshot-path-of-copy';
+export const IS_MIXED_SOURCE: CallName<
+  Pick<UfsObject, 'path' | 'version'>,
+  boolean
+> = 'is-mixed-source';
 const STAT: CallName<string, UfsObject> = 'snapshot-stat';
 /** A file of a snapshot never changes, so its path names its version. */
 type FileRange = ByteRange & { readonly path: string };
@@ -40,10 +44,14 @@ interface Holders {
 /** The half of the main thread. */
 export function handleSnapshotReads(
   thread: ThreadCalls,
-  files: Pick<SnapshotReader, 'snapshotPathOfCopy' | 'find' | 'open' | 'placement'>,
+  files: Pick<
+    SnapshotReader,
+    'snapshotPathOfCopy' | 'isMixedSource' | 'find' | 'open' | 'placement'
+  >,
   { endpointsOf, token }: Holders,
 ): void {
   thread.handle(PATH_OF_COPY, (path) => files.snapshotPathOfCopy(path));
+  thread.handle(IS_MIXED_SOURCE, ({ path, version }) => files.isMixedSource(path, version));
   thread.handle(LOCATE, async ({ path, offset, length }) => {
     const file = await files.find(path);
     const wanted = [

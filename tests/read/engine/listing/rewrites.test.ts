@@ -7,6 +7,7 @@ import { cursorOf } from '../../../../src/read/engine/permitted-files.ts';
 import { MOUNT } from '../../../sim/cluster/sim-ufs.ts';
 import { Fleet } from '../../../sim/fleet/fleet.ts';
 import { ListingStage, ROOT as STAGE_ROOT } from './stage.ts';
+import { sleep } from '../../../../src/base/clock.ts';
 
 const ROOT = `${MOUNT}/table`;
 
@@ -177,4 +178,38 @@ test('rewrites: a listing that is too long is mixed, and is compared only once',
     );
     stage.clock.advance(5000);
   }
+});
+
+async function levelsAt({ lister, clock }: ListingStage, isLight = false): Promise<string> {
+  const checks = await clock.until(checkListings(lister.mixed, isLight));
+  return checks.map(({ level }) => level).join();
+}
+
+test('rewrites: in a path that is too long, a partition that has only lost files is mixed', async (t) => {
+  const others = Array.from({ length: 10_002 }, (_, at) => `b/${at}`);
+  const stage = new ListingStage(['a/0', 'a/1', ...others, 'c/0']);
+  stage.store.delete(`${STAGE_ROOT}/a/1`);
+  t.true((await stage.page('a/')).isMixed);
+  t.is(await levelsAt(stage), 'note');
+  stage.put('c/0', 2);
+  t.is(await levelsAt(stage), 'wrong');
+});
+
+test('rewrites: only a current search that has ended lets doctor pass', async (t) => {
+  const others = Array.from({ length: 2500 }, (_, at) => `b/${at}`);
+  const stage = new ListingStage(['a/0', ...others, 'c/0', 'c/1']);
+  const { clock, store } = stage;
+  for (const name of ['a/0', 'a/1']) stage.put(name, 2);
+  await stage.page('a/');
+  store.onCall = () => sleep(clock, 1500);
+  for (const isLight of [false, true]) {
+    clock.advance(100_000);
+    t.is(await levelsAt(stage, isLight), 'wrong', 'the search goes on');
+    await clock.until(sleep(clock, 10_000));
+    t.is(await levelsAt(stage, isLight), 'note');
+  }
+  store.delete(`${STAGE_ROOT}/c/1`);
+  await stage.page('c/');
+  t.is(await levelsAt(stage, true), 'wrong', 'a page contradicts the search');
+  t.is(await levelsAt(stage.failStore()), 'wrong');
 });
