@@ -42,3 +42,8 @@ export function guestIdOf(uuid: string): PeerId {
 export function isGuestId(id: PeerId): boolean {
   return id[VERSION_AT] === '8' && id[VERSION_AT - 1] === '-';
 }
+
+/** The key of an owner's leases for one pass. */
+export function leaseOf(pass: Readonly<{ jobId: JobId; run: number; pass: number }>): JobId {
+  return `${pass.jobId}/${String(pass.run)}.${String(pass.pass)}` as JobId;
+}

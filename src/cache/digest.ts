@@ -45,6 +45,19 @@ export function recordDigestText(
   return digestOf(`record\0${nameOf(record)}${sizeBytes}\0${segmentSizeBytes}\0${segmented}\0`);
 }
 
+/** A digest of all that a listing puts into a record. Times count by whole seconds, as `file-time.ts` compares them. */
+export function listedDigestText(
+  record: Parameters<typeof recordDigestText>[0] & {
+    readonly mtimeMs: number;
+    readonly part?: number | undefined;
+    readonly linkTarget?: string | undefined;
+  },
+): string {
+  const { sizeBytes, segmentSizeBytes, segmented, part = '', linkTarget = '\0' } = record;
+  const more = `${Math.floor(record.mtimeMs / 1000)}\0${part}\0${linkTarget}`;
+  return digestOf(`${nameOf(record)}${sizeBytes}\0${segmentSizeBytes}\0${segmented}\0${more}`);
+}
+
 function nameOf({ path, version }: { readonly path: string; readonly version: string }): string {
   return `${Buffer.byteLength(path)}\0${path}\0${Buffer.byteLength(version)}\0${version}\0`;
 }

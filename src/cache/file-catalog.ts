@@ -125,6 +125,13 @@ export function withTimeOf<T extends FileRecord>(record: T, { mtimeMs }: { mtime
   return isLaterTime(mtimeMs, record.mtimeMs) ? { ...record, mtimeMs } : record;
 }
 
+/** The record after a pass has found it unchanged. Returns the same object if its number is as high. */
+export function withLoadNumber(record: FileRecord, loadNumber: number): FileRecord {
+  const { loadNumber: own = 0, firstNumber = own } = record;
+  // A spread that adds fields would give each record a hidden class of its own.
+  return loadNumber > own ? Object.assign({}, record, { loadNumber, firstNumber }) : record;
+}
+
 /** The records of a job on this peer; `Inventory` says the same of its segments. */
 export interface RecordInventory {
   readonly recordCount: number;
@@ -149,9 +156,32 @@ export interface NameRange {
   readonly last?: string | undefined;
 }
 
+/** The names from `from` on that are below `to`. */
+export interface Span {
+  readonly from: string;
+  readonly to: string;
+}
+
+/** Records that a pass has found unchanged. */
+export interface Unchanged {
+  /** In order. They do not overlap. */
+  readonly spans: readonly Span[];
+  /** The other records in these spans. */
+  readonly except: readonly string[];
+}
+
+export interface Confirmation {
+  readonly holder: JobId;
+  readonly loadNumber: number;
+  /** Called when the earlier changes have ended. No other one comes before the records are confirmed. */
+  readonly choose: () => Unchanged;
+}
+
 export interface ScanRequest {
   readonly root: string;
   readonly after?: string | undefined;
+  /** The records from this name on may be left out. */
+  readonly before?: string;
   readonly limit: number;
   /** Leaves out the records that this pass holds. */
   readonly notHeldBy?: JobId;
@@ -177,6 +207,11 @@ export interface FileCatalog {
   readonly damageCount?: number | undefined;
   /** Sets the listener for the records that a change has deleted, or replaced by other content. */
   onReplaced(listener: (records: readonly FileRecord[]) => void): void;
+  /**
+   * Adds a listener that is called before and after records change, except by {@link confirm}. Without names,
+   * any record may change.
+   */
+  onChange(listener: (names?: readonly string[]) => void): void;
   get(path: string): Promise<FileRecord | undefined>;
   /** The records of these files, in the same order. */
   getAll(paths: readonly string[]): Promise<readonly (FileRecord | undefined)[]>;
@@ -189,10 +224,13 @@ export interface FileCatalog {
    * the job looks at the files again.
    */
   hold(held: readonly HeldRecord[]): Promise<void>;
-  /** Lets `holder` hold the records of `from`, until the catalogue is closed. False: it is refused. */
-  inherit(holder: JobId, from: JobId): boolean;
-  /** Ends the hold on these files, own or inherited. Resolves with the records that were held. */
-  release(holder: JobId, paths: readonly string[]): Promise<readonly FileRecord[]>;
+  /**
+   * Gives records the number of a pass and lets it hold them, durably, at the cost of the exceptions. Only from
+   * cluster format 9 on.
+   */
+  confirm(confirmation: Confirmation): Promise<void>;
+  /** Ends the hold on these files. */
+  release(holder: JobId, paths: readonly string[]): Promise<void>;
   /** Count and digest of the records below `root` that `holder` holds now. */
   heldInventory(holder: JobId, root: string): Promise<RecordInventory>;
   delete(path: string): Promise<void>;
@@ -239,7 +277,7 @@ export function endOfPrefix(prefix: string): string {
  * Largest number of holders, which is more jobs than load the same file at the same time. The
  * oldest holder is dropped; its job has ended long ago.
  */
-const HOLDER_MAX_COUNT = 16;
+export const HOLDER_MAX_COUNT = 16;
 
 /**
  * The holders of a record after `holder` was added: the passes of jobs that need it, one for each

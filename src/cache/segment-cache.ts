@@ -225,6 +225,19 @@ export function hasNoDisk({ directories }: Pick<CacheUsage, 'directories'>): boo
   return directories.every(({ state }) => state !== 'ok');
 }
 
+export interface HashedSegment {
+  readonly lengthBytes: number;
+  readonly digest: string;
+  readonly loadedBy: JobId | undefined;
+}
+
+/** The segments that count as loaded, by `hashSegmentKey`. */
+export interface HashedSegments {
+  find(hash: Uint32Array): HashedSegment | undefined;
+  /** Leases a segment that was just found. The lease ends with the process. */
+  protect(hash: Uint32Array, holder: JobId): void;
+}
+
 /** For `inventory`: names the segments that the job had leased and that are still resident. */
 export function endedLease(job: JobId): JobId {
   return `~${job}` as JobId;
@@ -275,6 +288,8 @@ export interface SegmentCache {
    * it is not resident.
    */
   lease(key: SegmentKey, job: JobId): boolean;
+  /** Resolves when the index is complete. */
+  hashed(): Promise<HashedSegments>;
   releaseLease(job: JobId): void;
   /**
    * Sets the rules of what to keep and for how long. Resolves when they apply to all resident

@@ -159,7 +159,6 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     },
     mayTrustCaches: (path) => files.mayTrustCaches(path),
     isPublished: (path) => files.isPublished(path),
-    snapshotFiles: snapshots.names,
     order,
     repair,
     config,
@@ -196,12 +195,10 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     for (const path of [...news.unsure, ...news.files.map((change) => change.path)]) {
       changes.changed(path);
       jobs.deadVersions.written(path);
-      jobs.listings.written(path);
     }
     for (const { path } of news.marks) changes.changed(path);
     if (news.marks.length === 0) return;
     jobs.deadVersions.sweep();
-    jobs.listings.keepOnly(new Map());
   });
   if (!cluster.guests.follower) {
     const onWait = (text: string): void => cluster.rest.explainWait(text);

@@ -29,7 +29,7 @@ import type { SpaceByRule } from '../retention/usage/pin-meter.ts';
 import type { FreedAmounts, FreeStatus } from '../retention/cache-report.ts';
 import type { PlacementKind } from '../base/model/placement.ts';
 import type { ChangeGroup } from '../cluster/state/records/changes.ts';
-import type { ExpectedInventory, JobRef } from '../cluster/state/records/job-record.ts';
+import type { JobRef } from '../cluster/state/records/job-record.ts';
 import type { MountRecord } from '../cluster/state/records/mount-record.ts';
 import type { KeptNote } from '../write/objects/kept-writes.ts';
 import { type Lease, LEASE_DEADLINE_MS, type LeaseRequest } from './lease-book.ts';
@@ -37,7 +37,7 @@ import type { LargestParts, PartDemand } from '../cache/plan/part-room.ts';
 import type { RoomLimit } from '../load/job/room/rooms.ts';
 import type { JobSpec } from '../load/job/spec/spec.ts';
 import type { PlannedResponses, PlannedOutcome } from '../load/job/plan/planned-owners.ts';
-import type * as heir from '../load/job/owner/inheritance.ts';
+import type { Comparison, RangeReply } from '../load/job/comparison.ts';
 import type * as task from '../load/job/protocol.ts';
 import type { JobState, JobStatus } from '../load/job/report/job-status.ts';
 import type { CopyOrder, CopyResult, FileSegments, Results } from '../repair/repair-network.ts';
@@ -71,9 +71,8 @@ export const PEER_CALLS = {
   taskMove: call<task.MoveRequest, task.MoveReply>('task.move', 10_000),
   taskOffer: call<task.MoveOffer, task.OfferReply>('task.offer', 30_000),
   taskLacking: call<task.LackingRequest, task.LackingReply>('task.lacking', 10_000),
-  taskInherit: call<heir.InheritRequest>('task.inherit', 10_000),
-  taskReleaseRecords: call<heir.RecordRelease, heir.ReleasedRecords>('task.releaseRecords', 10_000),
-  taskReleaseSegments: call<heir.SegmentRelease, ExpectedInventory>('task.releaseSegments', 10_000),
+  /** A peer that has just started reads its index first. */
+  taskCompare: call<Comparison, readonly RangeReply[]>('task.compare', 30_000),
   taskCancel: message<task.PassRef>('task.cancel'),
   taskRecall: message<task.TaskRecall>('task.recall'),
   /** The attributes that the under store sent to the owner that fetched the segment. */

@@ -1,11 +1,10 @@
 /** Tells repair what it has to check after a change of the cluster state. */
-import type { JobId } from '../base/ids.ts';
+import { leaseOf, type JobId } from '../base/ids.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import { isActiveState, rootsOf, type JobRecord } from '../cluster/state/records/job-record.ts';
 import { isOnRing } from '../cluster/state/records/member.ts';
 import type { Repairer } from '../repair/repairer.ts';
 import { spaceOfPass } from '../cluster/state/records/snapshot-record.ts';
-import { copiesOf } from '../base/model/copies.ts';
 
 type Repair = Pick<Repairer, 'request' | 'requestMoves' | 'requestAfterJob'> & {
   readonly status: { readonly requestCount: number };
@@ -47,11 +46,11 @@ export class RepairCauses {
       // Repair leaves the files of active jobs out, so a request of that time is still open for them.
       const wasQuiet = requestCount === repair.status.requestCount;
       const isSound = wasQuiet && job !== undefined && isCertified(job, state);
-      // The ring is that of the last job, after which former homes have lost their records.
-      if (isSound && job.checkpoint?.hasInherited) continue;
       const space = job && !isSound ? spaceOfPass(job, job.checkpoint?.pass ?? 1) : undefined;
       const paths = job?.checkpoint?.indexWithin ?? roots;
-      const proved = isSound ? { ...copiesOf(job.spec), number: job.numbers?.last } : undefined;
+      const proved = isSound
+        ? leaseOf({ ...job, jobId: id, pass: job.checkpoint?.pass ?? 1 })
+        : undefined;
       repair.requestAfterJob(space ? [...paths, space] : paths, proved);
     }
   }

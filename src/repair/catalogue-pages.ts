@@ -5,6 +5,7 @@ import {
   type FileCatalog,
   type FileRecord,
   type NameRange,
+  type ScanRequest,
 } from '../cache/file-catalog.ts';
 import type { Pins } from './repair-page.ts';
 
@@ -15,10 +16,14 @@ const PAGE_LIMIT = 1000;
 const NAME_MAX_COUNT = 100_000;
 
 /** @param root empty: the whole catalogue */
-export async function* pagesOf(catalog: FileCatalog, root = '', range: NameRange = {}): Pages {
-  const { last } = range;
+export async function* pagesOf(
+  catalog: FileCatalog,
+  root = '',
+  range: NameRange & Pick<ScanRequest, 'notHeldBy'> = {},
+): Pages {
+  const { last, ...rest } = range;
   for (let { after } = range; ;) {
-    const read = await catalog.scan({ root, after, limit: PAGE_LIMIT });
+    const read = await catalog.scan({ ...rest, root, after, limit: PAGE_LIMIT });
     const page =
       last === undefined ? read : read.filter((it) => compareUtf8(nameOf(it), last) <= 0);
     if (page.length > 0) yield page;

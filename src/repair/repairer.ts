@@ -20,13 +20,12 @@
  */
 import { backoff, sleep, type Clock } from '../base/clock.ts';
 import { toRingloadError, errorFields } from '../base/errors.ts';
-import type { Epoch, PeerId } from '../base/ids.ts';
+import type { Epoch, JobId, PeerId } from '../base/ids.ts';
 import { nameOf, type FileRecord } from '../cache/file-catalog.ts';
 import { expectedCopies, RepairProgress, type RepairWork } from './repair-progress.ts';
 import { PageRepair, type PageOptions, type SegmentCare } from './repair-page.ts';
 import { CatalogueWalks, pagesOf, WaitingNames, type Pages } from './catalogue-pages.ts';
 import { unmovedIn } from './ring-moves.ts';
-import { homesOf, isSameCopies, type Copies } from '../base/model/copies.ts';
 import type { RingOwners } from '../base/model/stand-ins.ts';
 
 export interface RepairerOptions extends PageOptions {
@@ -56,11 +55,8 @@ export interface RepairStatus extends RepairWork {
   readonly handedOverFileCount: number;
 }
 
-/** A pass whose verdict has proved that the owners have all its records and segments. */
-export interface ProvedPass extends Copies {
-  /** Absent if it had none. */
-  readonly number?: number | undefined;
-}
+/** A pass whose verdict has proved that the owners have all that it holds. */
+type ProvedPass = JobId;
 
 /** What has to be checked besides the files that the ring moves. */
 class Requests {
@@ -304,22 +300,12 @@ export class Repairer {
     await this.#repair(round, names.pages(catalog), 'restore');
     for (const [root, pass] of roots) {
       const care = pass ? 'none' : 'restore';
-      await this.#repair(round, pagesOf(catalog, root), care, pass && this.#provedBy(pass));
+      await this.#repair(round, pagesOf(catalog, root, pass && { notHeldBy: pass }), care);
     }
     // What was left out just now may have been counted before.
     if (!isCountOld && this.#leftOutCopyCount === leftOutCount) return;
     this.#resetCounts();
     await this.#repair(round, pagesOf(catalog), 'count');
-  }
-
-  #provedBy(pass: ProvedPass): RecordTest {
-    const { self } = this.#options;
-    const placement = this.#options.placement();
-    return (record) =>
-      pass.number !== undefined &&
-      record.loadNumber === pass.number &&
-      isSameCopies(record, pass) &&
-      homesOf(placement, record.path, record).includes(self);
   }
 
   /** A file that is checked again must not count twice. */

@@ -11,6 +11,7 @@
  */
 import type { JobId } from '../base/ids.ts';
 import type {
+  Confirmation,
   FileCatalog,
   FileRecord,
   HeldRecord,
@@ -41,6 +42,10 @@ export class SweptCatalog implements FileCatalog {
 
   onReplaced(listener: (records: readonly FileRecord[]) => void): void {
     this.#inner.onReplaced(listener);
+  }
+
+  onChange(listener: (names?: readonly string[]) => void): void {
+    this.#inner.onChange(listener);
   }
 
   async get(path: string): Promise<FileRecord | undefined> {
@@ -79,11 +84,11 @@ export class SweptCatalog implements FileCatalog {
     return this.#write(() => this.#inner.deleteAll(paths));
   }
 
-  inherit(holder: JobId, from: JobId): boolean {
-    return this.#inner.inherit(holder, from);
+  confirm(confirmation: Confirmation): Promise<void> {
+    return this.#write(() => this.#inner.confirm(confirmation));
   }
 
-  release(holder: JobId, paths: readonly string[]): Promise<readonly FileRecord[]> {
+  release(holder: JobId, paths: readonly string[]): Promise<void> {
     return this.#inner.release(holder, paths);
   }
 

@@ -27,8 +27,8 @@ const RELEASED_CALLS = `
   readers.guest readers.member reload.ended rename.ready rename.run repair.copyAll repair.disks
   repair.handOver repair.keepSegments repair.look repair.moves repair.status room.extra room.limit
   room.parts room.trim segments.held segments.loading snapshot.sum support.report task.batch
-  task.discard task.hash task.inherit task.inventory task.lacking task.move task.offer task.record
-  task.releaseRecords task.releaseSegments task.results usage.spaceByRule usage.view verify.check
+  task.discard task.hash task.inventory task.lacking task.move task.offer task.record
+  task.results usage.spaceByRule usage.view verify.check
   verify.records verify.restoreAll versions.read versions.replaced write.kept write.notes`.trim();
 const RELEASED_MESSAGES = `
   cluster.cpuReport cluster.cpuWanted guest.progress member.logHangs mounts.endpoints
@@ -48,6 +48,10 @@ const RETIRED_NAMES = [
   'raft.snapshot',
   'repair.copy',
   'repair.keep',
+  // A leader of 0.5.0 looks at every file if these three are refused.
+  'task.inherit',
+  'task.releaseRecords',
+  'task.releaseSegments',
   'ufs.slow-down',
   'verify.record',
   'verify.restore',

@@ -1,10 +1,12 @@
 import test, { type ExecutionContext } from 'ava';
+import { jobId } from '../../src/base/ids.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { RingloadError } from '../../src/base/errors.ts';
 import { loadedBy, nameOf, recordOf, RepairWorld, SEGMENT_BYTES, turn } from './support/world.ts';
 import { sampleOf } from '../support/depth.ts';
 import { seeds } from '../support/seed.ts';
 
+const PASS = jobId('j/1.1');
 const NAMES = ['a', 'b', 'c'];
 
 async function loaded(names: readonly string[], fileCount: number, replicaCount = 2) {
@@ -105,10 +107,7 @@ test('repair: copies without room are counted once, until a load has made them',
   t.deepEqual(await countsAfter((each) => each.request()), [1, 0]);
   t.deepEqual(await countsAfter((each) => each.request(['/f0'])), [1, 0]);
   await world.load(record);
-  t.deepEqual(
-    await countsAfter((each) => each.requestAfterJob(['/f0'], { replicaCount: 2 })),
-    [0, 0],
-  );
+  t.deepEqual(await countsAfter((each) => each.requestAfterJob(['/f0'], PASS)), [0, 0]);
   world.close();
 });
 
@@ -489,9 +488,12 @@ for (const fileCount of [40, 400]) {
     for (const record of records) await world.load(record);
     const homes = records.map(({ path }) => world.ownersOf(path, 0, 2));
     const stray = [...world.peers.values()].find(({ id }) => !homes[0]!.includes(id))!;
+    for (const { catalog } of world.peers.values()) {
+      const own = await catalog.scan({ root: '', limit: Infinity });
+      await catalog.hold(own.map((record) => ({ record, holder: PASS, isNew: false })));
+    }
     await stray.catalog.putAll(records.slice(0, 1));
-    for (const { repairer } of world.peers.values())
-      repairer.requestAfterJob([''], { replicaCount: 2, number: 5 });
+    for (const { repairer } of world.peers.values()) repairer.requestAfterJob([''], PASS);
     await world.settle();
     t.is(sentCountOf(world), 2, 'the stray record goes to both homes');
     const { id } = world.add('new');

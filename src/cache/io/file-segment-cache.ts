@@ -21,6 +21,7 @@ import {
   type Admission,
   type CacheUsage,
   type Extent,
+  type HashedSegments,
   type Inventory,
   type Reservation,
   type ResidentSegment,
@@ -62,6 +63,7 @@ import type { CachedBytes, UsagePathList } from '../../base/model/read-tally.ts'
 import type { CachedBytesCount } from './cached-bytes.ts';
 import { DiskCare } from './disk-care.ts';
 import { FileCachePlan } from './file-cache-plan.ts';
+import { hashedSegmentsOf } from './hashed-segments.ts';
 
 interface Wiring {
   readonly parts: CacheParts;
@@ -448,6 +450,12 @@ export class FileSegmentCache implements SegmentCache {
       leaseRecords.add({ directory, region, indexOffset: table.index.indexOffsetOf(id), job });
     }
     return true;
+  }
+
+  async hashed(): Promise<HashedSegments> {
+    await this.#parts.reading.done;
+    this.#wiring.policy.setTime();
+    return hashedSegmentsOf(this.#parts.table);
   }
 
   /** Empty when the segment is not in the index. */

@@ -339,10 +339,7 @@ export function shareOf(jobId: JobId, { priority = 'medium', principal }: MoveOp
   return { id, weight: WEIGHTS[priority] };
 }
 
-/** The key of an owner's leases for one pass. */
-export function leaseOf(pass: PassRef): JobId {
-  return `${pass.jobId}/${String(pass.run)}.${String(pass.pass)}` as JobId;
-}
+export { leaseOf } from '../../base/ids.ts';
 
 /** The inverse of {@link leaseOf}. The lease of a fill names only the job, not the run. */
 export function parseLease(holder: JobId): {

@@ -17,8 +17,8 @@ import { Executor, type ExecutorLimits } from '../../load/job/owner/executor.ts'
 import type { FailureSink } from '../../load/job/leader/effects/effect-context.ts';
 import type { CachedObjects } from '../../load/job/leader/job-lister.ts';
 import type { RunLimits } from '../../load/job/leader/run/run-contract.ts';
-import { RunListings, type SnapshotFiles } from '../../load/job/leader/schedules/run-listings.ts';
-import { serveInheritance } from '../../load/job/owner/inheritance.ts';
+import { RangeComparer } from '../../load/job/owner/range-comparer.ts';
+import { touches } from '../../cluster/state/records/loaded-paths.ts';
 import { countBeyondRing } from '../../load/job/owner/moves/held-items.ts';
 import { Mover } from '../../load/job/owner/moves/mover.ts';
 import type { PassRef } from '../../load/job/protocol.ts';
@@ -77,8 +77,6 @@ interface Context {
   readonly mayTrustCaches?: (path: string) => boolean;
   /** As `SnapshotReader` has it. Default false. */
   readonly isPublished?: (path: string) => Promise<boolean>;
-  /** Absent: the job of a schedule lists all of the store for a snapshot. */
-  readonly snapshotFiles?: SnapshotFiles;
   readonly order: Pick<ChangeParts, 'writes' | 'steps' | 'catalog' | 'checker' | 'repaired'>;
   /** Absent: the peers are not asked for their room. */
   readonly rooms?: Rooms;
@@ -95,7 +93,6 @@ export function openJobParts(context: Context): {
   readonly times: RunTimes;
   readonly caches: RemovalLink | undefined;
   readonly owners: OwnerLink;
-  readonly listings: RunListings;
   readonly deadVersions: DeadVersions;
   /** Whether every segment lies on its owners. Only the leader knows it. */
   readonly isPlacementInOrder: () => boolean;
@@ -131,10 +128,10 @@ export function openJobParts(context: Context): {
   watchSuspects(cluster, local.loader);
   calls.attributes.handle((key) => executor.chained.attributesOf(key));
   const caches = context.readers && openRemovals(context, context.readers);
-  serveInheritance(calls, local);
-  const listings = new RunListings(calls, context.snapshotFiles);
+  openComparer(context, executor);
   const coordinator = new Coordinator({
-    listings,
+    compare: (to, request) =>
+      calls.taskCompare.ask(to, { ...request, afterFree: state.current.lastFree }),
     stores: local.stores,
     ...(context.names && { cached: context.names }),
     ...(caches && { caches }),
@@ -194,7 +191,6 @@ export function openJobParts(context: Context): {
     times,
     caches,
     owners: link,
-    listings,
     deadVersions,
     isPlacementInOrder: () => duties.isPlacementInOrder(),
   };
@@ -299,6 +295,21 @@ function openExecutor(
   });
   closer.add('executor', () => executor.close());
   return executor;
+}
+
+function openComparer({ local, cluster }: Context, executor: Executor): void {
+  const { self, state, changes, consensus, calls } = cluster;
+  const comparer = new RangeComparer({
+    ...local,
+    changes,
+    owesFree: (root, afterFree) =>
+      afterFree > state.current.lastFree ||
+      state.current.frees.some((it) => it.waitsFor.includes(self) && touches([it.path], root)),
+    isStale: ({ jobId, run, term }) =>
+      term < consensus.status().term || executor.isOver(jobId, run),
+    betweenTasks: (work) => executor.writer.inTurn(work),
+  });
+  calls.taskCompare.handle((request) => comparer.compare(request));
 }
 
 /** Opens the owner's and the leader's part in runs that stop or fail. */

@@ -48,7 +48,6 @@ import type { RenameParts } from './write/rename-parts.ts';
 import type { RepairParts } from './caches/repair-parts.ts';
 import { ownNames } from '../ports/listen.ts';
 import type { ReadLink } from '../../read/engine/sources/read-link.ts';
-import type { RunListings } from '../../load/job/leader/schedules/run-listings.ts';
 import { refuseOversized } from '../../load/job/room/early-check.ts';
 import type { Rooms } from '../../load/job/room/rooms.ts';
 import { RulesInForce } from '../../cluster/state/rule-book.ts';
@@ -70,7 +69,6 @@ import { connectMountPoints } from './mount-signs.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 
 interface Context extends Wiring {
-  readonly listings: RunListings;
   readonly rooms: Rooms;
   readonly coordinator: Coordinator;
   readonly times: RunTimes;

@@ -1,6 +1,7 @@
 /** The file catalogue of a peer: what is written stays, from one life of the process to the next. */
 import type { JobId } from '../../../src/base/ids.ts';
 import type {
+  Confirmation,
   FileCatalog,
   FileRecord,
   HeldRecord,
@@ -54,6 +55,7 @@ export class SimCatalog implements FileCatalog {
 
   constructor(durable: DurableCatalog, life: Life, chance: Chance) {
     this.#durable = durable;
+    durable.changeListeners.length = 0;
     this.#life = life;
     this.#chance = chance;
   }
@@ -66,12 +68,12 @@ export class SimCatalog implements FileCatalog {
     this.#durable.onReplaced(listener);
   }
 
-  inherit(holder: JobId, from: JobId): boolean {
-    return this.#durable.inherit(holder, from);
+  onChange(listener: (names?: readonly string[]) => void): void {
+    this.#durable.onChange(listener);
   }
 
-  release(holder: JobId, paths: readonly string[]): Promise<readonly FileRecord[]> {
-    return this.#durable.release(holder, paths);
+  confirm(confirmation: Confirmation): Promise<void> {
+    return this.#write(() => this.#durable.confirm(confirmation));
   }
 
   getAll(paths: readonly string[]): Promise<readonly (FileRecord | undefined)[]> {
@@ -88,6 +90,10 @@ export class SimCatalog implements FileCatalog {
 
   hold(held: readonly HeldRecord[]): Promise<void> {
     return this.#write(() => this.#durable.hold(held));
+  }
+
+  release(holder: JobId, paths: readonly string[]): Promise<void> {
+    return this.#durable.release(holder, paths);
   }
 
   heldInventory(holder: JobId, root: string): Promise<RecordInventory> {

@@ -6,6 +6,8 @@ import {
   isSameContent,
   nameOf,
   withHolder,
+  withLoadNumber,
+  type Confirmation,
   type FileCatalog,
   type FileRecord,
   type HeldRecord,
@@ -13,8 +15,10 @@ import {
   type ScanRequest,
 } from '../../../src/cache/file-catalog.ts';
 import { compareUtf8 } from '../../../src/base/text/utf8-order.ts';
+import { isInSpan } from '../../../src/cache/sums/spans.ts';
 
 export class MemoryFileCatalog implements FileCatalog {
+  readonly changeListeners: ((names?: readonly string[]) => void)[] = [];
   readonly #records = new Map<string, FileRecord>();
   /** The sorted paths. The first scan after a path was added or removed sorts them again. */
   #sortedPaths: string[] | undefined;
@@ -25,17 +29,22 @@ export class MemoryFileCatalog implements FileCatalog {
     this.#onReplaced = listener;
   }
 
-  inherit(holder: JobId, from: JobId): boolean {
-    for (const [path, holders] of this.#holders)
-      if (holders.includes(from)) this.#holders.set(path, withHolder(holders, holder));
-    return true;
+  onChange(listener: (names?: readonly string[]) => void): void {
+    this.changeListeners.push(listener);
   }
 
-  release(holder: JobId, paths: readonly string[]): Promise<readonly FileRecord[]> {
-    const held = paths.filter((path) => this.#holders.get(path)?.includes(holder));
-    for (const path of held)
+  async confirm({ holder, loadNumber, choose }: Confirmation): Promise<void> {
+    const { spans, except } = choose();
+    for (const [name, record] of this.#records) {
+      if (!spans.some((span) => isInSpan(span, name)) || except.includes(name)) continue;
+      this.#records.set(name, withLoadNumber(record, loadNumber));
+      this.#holders.set(name, withHolder(this.#holders.get(name) ?? [], holder));
+    }
+  }
+
+  async release(holder: JobId, paths: readonly string[]): Promise<void> {
+    for (const path of paths)
       this.#holders.set(path, this.#holders.get(path)?.filter((each) => each !== holder) ?? []);
-    return Promise.resolve(held.flatMap((path) => this.#records.get(path) ?? []));
   }
 
   get(path: string): Promise<FileRecord | undefined> {
@@ -47,6 +56,7 @@ export class MemoryFileCatalog implements FileCatalog {
   }
 
   putAll(records: readonly FileRecord[]): Promise<void> {
+    for (const listener of this.changeListeners) listener(records.map(nameOf));
     for (const record of records) {
       if (!this.#records.has(nameOf(record))) this.#sortedPaths = undefined;
       const before = this.#records.get(nameOf(record));
@@ -71,7 +81,7 @@ export class MemoryFileCatalog implements FileCatalog {
   async heldInventory(holder: JobId, root: string): Promise<RecordInventory> {
     let recordCount = 0;
     let digest = 0n;
-    for (const record of await this.scan({ root, limit: Infinity })) {
+    for (const record of await this.#scan({ root, limit: Infinity })) {
       if (!this.#holders.get(nameOf(record))?.includes(holder)) continue;
       recordCount++;
       digest = addDigests(digest, recordDigest(record));
@@ -84,6 +94,7 @@ export class MemoryFileCatalog implements FileCatalog {
   }
 
   deleteAll(paths: readonly string[]): Promise<void> {
+    for (const listener of this.changeListeners) listener(paths);
     for (const path of paths) {
       const before = this.#records.get(path);
       if (this.#records.delete(path)) this.#sortedPaths = undefined;
@@ -94,15 +105,19 @@ export class MemoryFileCatalog implements FileCatalog {
   }
 
   scan(request: ScanRequest): Promise<readonly FileRecord[]> {
+    return this.#scan(request);
+  }
+
+  #scan(request: ScanRequest): Promise<readonly FileRecord[]> {
     const { exact, prefix } = catalogRange(request.root);
     this.#sortedPaths ??= [...this.#records.keys()].sort(compareUtf8);
-    const { after } = request;
+    const { after, before } = request;
     const first =
       after !== undefined && compareUtf8(after, request.root) > 0 ? after : request.root;
     const found: FileRecord[] = [];
     for (let at = lowerBound(this.#sortedPaths, first); found.length < request.limit; at++) {
       const path = this.#sortedPaths[at];
-      if (path === undefined) break;
+      if (path === undefined || (before !== undefined && compareUtf8(path, before) >= 0)) break;
       const record = this.#records.get(path);
       const isCovered = path === exact || path.startsWith(prefix);
       const holder = request.heldBy ?? request.notHeldBy;

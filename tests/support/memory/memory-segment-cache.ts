@@ -16,6 +16,7 @@ import {
   type Admission,
   type CacheUsage,
   type Extent,
+  type HashedSegments,
   type Inventory,
   type Reservation,
   type ResidentSegment,
@@ -25,13 +26,19 @@ import {
   type SegmentReader,
   type SegmentCache,
 } from '../../../src/cache/segment-cache.ts';
-import { addDigests, formatDigest, segmentDigest } from '../../../src/cache/digest.ts';
-import { checkKey } from '../../../src/cache/index/key-hash.ts';
+import {
+  addDigests,
+  formatDigest,
+  segmentDigest,
+  segmentDigestText,
+} from '../../../src/cache/digest.ts';
+import { checkKey, hashSegmentKey, memoized } from '../../../src/cache/index/key-hash.ts';
 import { spaceOf } from '../../../src/cache/regions/layout.ts';
 import { HEAT_MAX, MemoryEviction } from './memory-eviction.ts';
 import { MemoryContents, type HeldSegment } from './memory-contents.ts';
 import { type Retention } from '../../../src/cache/index/retention.ts';
 
+const hashOf = memoized(hashSegmentKey);
 const READ_CHUNK_BYTES = 1024 * 1024;
 
 export interface MemorySegmentCacheOptions {
@@ -210,6 +217,26 @@ export class MemorySegmentCache implements SegmentCache {
     held?.leases.add(job);
     if (held) held.isOnTrial = false;
     return held !== undefined;
+  }
+
+  async hashed(): Promise<HashedSegments> {
+    const keys = new Map(
+      [...this.#contents.segments.values()].map(({ key }) => [hashOf(key).join(), key]),
+    );
+    return {
+      find: (hash) => {
+        const key = keys.get(hash.join());
+        const held = key && this.#contents.find(key);
+        if (!held || held.isOnTrial) return undefined;
+        const { lengthBytes, checksums, loadedBy } = held;
+        return {
+          lengthBytes,
+          loadedBy,
+          digest: segmentDigestText(key, lengthBytes, checksums.crc32c),
+        };
+      },
+      protect: (hash, holder) => this.lease(keys.get(hash.join())!, holder),
+    };
   }
 
   releaseLease(job: JobId): void {

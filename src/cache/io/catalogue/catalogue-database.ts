@@ -2,7 +2,7 @@
 import { RingloadError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { cacheIoError } from '../regions/disk.ts';
-import { COUNT_KEY, openDatabase } from './catalogue-format.ts';
+import { COUNT_KEY, openDatabase, type Opened } from './catalogue-format.ts';
 import { isCorruption, lockLevel, writeBatch, type Level, type Operation } from './open-level.ts';
 import { RepairNote } from './repair-note.ts';
 
@@ -13,12 +13,6 @@ interface Parts {
   readonly logger: Logger;
   readonly lock: Level;
   readonly note: RepairNote;
-}
-
-interface Opened {
-  readonly level: Level;
-  /** Of the entries of files. */
-  count: number;
 }
 
 export class CatalogueDatabase {
@@ -63,6 +57,10 @@ export class CatalogueDatabase {
 
   get count(): number {
     return this.#opened.count;
+  }
+
+  get stamps(): Opened['stamps'] {
+    return this.#opened.stamps;
   }
 
   get isClosed(): boolean {

@@ -11,7 +11,8 @@ import type { Logger } from '../../../base/logger.ts';
 import { hexOfWord } from '../../digest.ts';
 import { endOfPrefix, withHolder, type FileRecord, type HeldRecord } from '../../file-catalog.ts';
 import { cacheIoError } from '../regions/disk.ts';
-import { openLevel, type Level } from './open-level.ts';
+import { openLevel, type Level, type Operation } from './open-level.ts';
+import { stampedRecord, Stamps, type Stamp, type StampChange, type StampedSpan } from './stamps.ts';
 import type { RepairNote } from './repair-note.ts';
 
 /** In front of the path in the key of a file. */
@@ -19,10 +20,18 @@ export const FILE = 'f';
 /** Has the number of files. */
 export const COUNT_KEY = 'm:count';
 const FORMAT_KEY = 'm:format';
-const FORMAT_VERSION = 2;
+/** In front of the first name of a span, in the key of its stamps. */
+const STAMPS = 's';
+const STAMP_COUNT_KEY = 'm:stamps';
+/** A catalogue gets the later format with its first stamp. */
+const FORMATS = { plain: '2', stamped: '3' };
 
 /** A record with its holders, as it is stored. */
-export type Entry = FileRecord & { readonly heldBy?: readonly JobId[] };
+export type Entry = FileRecord & {
+  readonly heldBy?: readonly JobId[];
+  /** Of the stamps that the catalogue had when the entry was written. Absent: 0. */
+  readonly stampCount?: number;
+};
 export type EntryChange = Omit<HeldRecord, 'holder'> & { readonly holder: JobId | undefined };
 
 /** An entry that is about to be stored. */
@@ -42,19 +51,26 @@ export function changedEntry(
   return { record: isNew ? record : known.record, heldBy };
 }
 
-const HOLDERS_START = '{"heldBy":["';
-
-/** The first holder of an entry, from the start of its stored text and without parsing it. */
-export function firstHolderOf(sealed: string): JobId | undefined {
-  if (!sealed.startsWith(HOLDERS_START, SEAL_LENGTH)) return undefined;
-  const start = SEAL_LENGTH + HOLDERS_START.length;
-  return sealed.slice(start, sealed.indexOf('"', start)) as JobId;
+export function recordOf(entry: Entry, stamps: readonly Stamp[]): FileRecord {
+  const { heldBy: _, stampCount, ...record } = entry;
+  return stampedRecord(record, stamps, stampCount);
 }
 
-export function recordOf(entry: Entry): FileRecord {
-  if (entry.heldBy === undefined) return entry;
-  const { heldBy: _, ...record } = entry;
-  return record;
+export function stampOperations({ count, removed, added }: StampChange): Operation[] {
+  const put = (key: string, value: string): Operation => ({ type: 'put', key, value });
+  return [
+    ...removed.map(({ from }): Operation => ({ type: 'del', key: STAMPS + from })),
+    ...added.map((span) => put(STAMPS + span.from, sealed(span.from, JSON.stringify(span)))),
+    put(STAMP_COUNT_KEY, String(count)),
+    put(FORMAT_KEY, FORMATS.stamped),
+  ];
+}
+
+export interface Opened {
+  readonly level: Level;
+  /** Of the entries of files. */
+  count: number;
+  readonly stamps: Stamps;
 }
 
 /**
@@ -65,12 +81,13 @@ export async function openDatabase(
   directoryPath: string,
   logger: Logger,
   note: RepairNote,
-): Promise<{ level: Level; count: number }> {
+): Promise<Opened> {
   const { level, isRepaired } = await openLevel(directoryPath, logger, note);
   try {
     await checkFormat(level, directoryPath);
-    if (isRepaired) return { level, count: await recount(level) };
-    return { level, count: Number((await level.get(COUNT_KEY)) ?? 0) };
+    if (isRepaired || note.uncheckedCount > 0) await recount(level);
+    const count = Number((await level.get(COUNT_KEY)) ?? 0);
+    return { level, count, stamps: await storedStamps(level) };
   } catch (error) {
     await level.close();
     throw cacheIoError(`open the file catalog ${directoryPath}`, error);
@@ -79,35 +96,52 @@ export async function openDatabase(
 
 async function checkFormat(level: Level, directoryPath: string): Promise<void> {
   const format = await level.get(FORMAT_KEY);
-  if (format === undefined) await level.put(FORMAT_KEY, String(FORMAT_VERSION), { sync: true });
-  else if (format !== String(FORMAT_VERSION)) {
+  if (format === undefined) await level.put(FORMAT_KEY, FORMATS.plain, { sync: true });
+  else if (!Object.values(FORMATS).includes(format)) {
     throw new RingloadError(
       'data_dir_foreign',
-      `open the file catalog ${directoryPath}: its format is ${format}, not ${FORMAT_VERSION}`,
+      `open the file catalog ${directoryPath}: its format is ${format}, not ${FORMATS.plain} or ${FORMATS.stamped}`,
     );
   }
 }
 
-async function recount(level: Level): Promise<number> {
-  let count = 0;
-  for await (const _key of level.keys({ gte: FILE, lt: endOfPrefix(FILE) })) count++;
+async function storedStamps(level: Level): Promise<Stamps> {
+  const stored = await level.iterator({ gte: STAMPS, lt: endOfPrefix(STAMPS) }).all();
+  const spans = stored.flatMap(([key, text]) => openEntry(key.slice(STAMPS.length), text) ?? []);
+  return new Stamps(Number((await level.get(STAMP_COUNT_KEY)) ?? 0), spans as StampedSpan[]);
+}
+
+/** A repair can bring back entries that no pass has seen, so all stamps go. */
+async function recount(level: Level): Promise<void> {
+  let [count, stampCount] = [0, 0];
+  for await (const [key, text] of level.iterator({ gte: FILE, lt: endOfPrefix(FILE) })) {
+    const entry = openEntry(key.slice(FILE.length), text) as Entry | undefined;
+    stampCount = Math.max(stampCount, entry?.stampCount ?? 0);
+    count++;
+  }
+  await level.clear({ gte: STAMPS, lt: endOfPrefix(STAMPS) });
+  if (stampCount > 0)
+    await level.batch(stampOperations({ count: stampCount, removed: [], added: [] }));
   await level.put(COUNT_KEY, String(count), { sync: true });
-  return count;
 }
 
 const SEAL_LENGTH = 8;
 
-/** The holders come first: see {@link firstHolderOf}. */
-export function sealEntry(key: string, { record, heldBy }: ChangedEntry): string {
-  const own = JSON.stringify(record);
-  const text = heldBy.length === 0 ? own : `{"heldBy":${JSON.stringify(heldBy)},${own.slice(1)}`;
+export function sealEntry(key: string, { record, heldBy }: ChangedEntry, stampCount = 0): string {
+  // 0.5.0 looks for the holders at the start.
+  const holders = heldBy.length === 0 ? '' : `"heldBy":${JSON.stringify(heldBy)},`;
+  const count = stampCount === 0 ? '' : `"stampCount":${stampCount},`;
+  return sealed(key, `{${holders}${count}${JSON.stringify(record).slice(1)}`);
+}
+
+function sealed(key: string, text: string): string {
   return hexOfWord(sealOf(key, text)) + text;
 }
 
 /** Undefined when the checksum does not match. */
-export function openEntry(key: string, sealed: string): unknown {
-  const text = sealed.slice(SEAL_LENGTH);
-  return sealed.startsWith(hexOfWord(sealOf(key, text)))
+export function openEntry(key: string, stored: string): unknown {
+  const text = stored.slice(SEAL_LENGTH);
+  return stored.startsWith(hexOfWord(sealOf(key, text)))
     ? (JSON.parse(text) as unknown)
     : undefined;
 }

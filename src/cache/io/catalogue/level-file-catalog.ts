@@ -1,7 +1,7 @@
 /**
  * The file catalogue in LevelDB: one entry per file, under its path, in the order of UTF-8 bytes,
  * and one entry with their number, which is changed in the same batch. The entry of a file also has
- * its holders.
+ * its holders. Stamps stand for the passes that have found it unchanged (`stamps.ts`).
  *
  * LevelDB does not check what it reads, so each entry has a checksum of its key and value. A
  * damaged entry counts as missing, and its file as not loaded.
@@ -17,11 +17,13 @@ import {
   isSameContent,
   nameOf,
   type CatalogRepairs,
+  type Confirmation,
   type FileCatalog,
   type FileRecord,
   type HeldRecord,
   type RecordInventory,
   type ScanRequest,
+  type Span,
 } from '../../file-catalog.ts';
 import type { SharedRecords } from '../../index/shared-records.ts';
 import { compareUtf8 } from '../../../base/text/utf8-order.ts';
@@ -29,7 +31,7 @@ import { CatalogueDatabase } from './catalogue-database.ts';
 import {
   changedEntry,
   FILE,
-  firstHolderOf,
+  stampOperations,
   recordOf,
   type ChangedEntry,
   type Entry,
@@ -37,11 +39,19 @@ import {
   openEntry,
   sealEntry,
 } from './catalogue-format.ts';
-import { HeldSummaries, type EntryStep } from './held-summaries.ts';
+import { HeldSums } from './held-sums.ts';
+import { stampedHolders, type StampChange } from './stamps.ts';
 import type { Operation } from './open-level.ts';
+import { groupBy } from '../../../base/collections/group-by.ts';
 
 /** Bytes of entries that one call of the database reads. Its default is room for 50 entries. */
 const READ_BYTES = 512 * 1024;
+
+/** An entry as it was, and as it is stored now. Undefined: there is none. */
+interface EntryStep {
+  readonly before: ChangedEntry | undefined;
+  readonly after: ChangedEntry | undefined;
+}
 
 interface PlannedChange {
   readonly operations: readonly Operation[];
@@ -52,6 +62,9 @@ interface PlannedChange {
   /** The records that the operations store. */
   readonly records?: readonly FileRecord[];
   readonly steps: readonly EntryStep[];
+  readonly stamps?: StampChange | undefined;
+  /** Entries that are written again, with the records that they show. */
+  readonly rewritten?: readonly string[];
 }
 
 interface ReadEntries {
@@ -80,7 +93,11 @@ export class LevelFileCatalog implements FileCatalog {
   readonly #listeners: CatalogListeners | undefined;
   /** The last entries that were read, as stored: often they are read again or changed next. */
   #lastRead: ReadEntries | undefined;
-  readonly #held = new HeldSummaries((request) => this.#scan(request));
+  readonly #held = new HeldSums(
+    (request) => this.#scan(request),
+    () => this.#database.stamps,
+  );
+  readonly #onChange = [(names?: readonly string[]): void => this.#held.shelves.forget(names)];
 
   private constructor(database: CatalogueDatabase, logger: Logger, listeners?: CatalogListeners) {
     this.#database = database;
@@ -90,7 +107,7 @@ export class LevelFileCatalog implements FileCatalog {
     database.onRepair = () => {
       this.#changeCount += 2;
       this.damageCount += 1;
-      this.#held.forgetAll();
+      for (const listener of this.#onChange) listener();
       listeners?.shared.forgetAll();
     };
   }
@@ -115,8 +132,9 @@ export class LevelFileCatalog implements FileCatalog {
 
   async getAll(paths: readonly string[]): Promise<readonly (FileRecord | undefined)[]> {
     return this.#database.attempt('read the file catalog', async () => {
+      const { count } = this.#database.stamps;
       const entries = await this.#read(paths);
-      return entries.map((entry) => entry && recordOf(entry));
+      return entries.map((entry) => entry && this.#recordOf(entry, count));
     });
   }
 
@@ -137,28 +155,38 @@ export class LevelFileCatalog implements FileCatalog {
     this.#onReplaced = listener;
   }
 
-  inherit(holder: JobId, from: JobId): boolean {
-    return this.#held.inherit(holder, from);
+  onChange(listener: (names?: readonly string[]) => void): void {
+    this.#onChange.push(listener);
   }
 
-  async release(holder: JobId, paths: readonly string[]): Promise<readonly FileRecord[]> {
-    const names = this.#held.namesOf(holder);
-    let steps: { before: ChangedEntry; after: ChangedEntry }[] = [];
+  /** The exceptions are written again with the count of the new stamp, so that it does not apply to them. */
+  async confirm({ choose, ...pass }: Confirmation): Promise<void> {
     await this.#change(async () => {
-      const known = await this.#readSealed(paths);
-      steps = paths.flatMap((path, position) => {
-        const before = this.#unchanged(path, known[position]);
-        const heldBy = before?.heldBy.filter((name) => !names.has(name)) ?? [];
-        const isHeld = before && heldBy.length < before.heldBy.length;
-        return isHeld ? { before, after: { ...before, heldBy } } : [];
-      });
-      const changed = steps.map(({ after }) => after);
-      const records = changed.map(({ record }) => record);
-      const operations = changed.map(putOf);
-      const released = records.map(({ path }) => path);
-      return { operations, paths: released, steps, records, addedCount: 0, isDurable: false };
+      const { spans, except: rewritten } = choose();
+      if (spans.length === 0) return undefined;
+      const count = this.#database.stamps.count + 1;
+      const operations = (await this.#entriesOf(rewritten)).map((entry) => putOf(entry, count));
+      const stamps = this.#database.stamps.plan(spans, { count, ...pass });
+      return {
+        operations,
+        paths: [],
+        rewritten,
+        stamps,
+        steps: [],
+        addedCount: 0,
+        isDurable: true,
+      };
     });
-    return steps.map(({ before }) => before.record);
+  }
+
+  async release(holder: JobId, rewritten: readonly string[]): Promise<void> {
+    await this.#change(async () => {
+      const { count } = this.#database.stamps;
+      const operations = (await this.#entriesOf(rewritten))
+        .filter(({ heldBy }) => heldBy.includes(holder))
+        .map((it) => putOf({ ...it, heldBy: it.heldBy.filter((name) => name !== holder) }, count));
+      return { operations, paths: [], rewritten, steps: [], addedCount: 0, isDurable: false };
+    });
   }
 
   async delete(path: string): Promise<void> {
@@ -180,13 +208,16 @@ export class LevelFileCatalog implements FileCatalog {
       // draining peers.
       this.#forget(paths);
       if (operations.length === 0) return undefined;
-      return { operations, paths, steps, addedCount: -operations.length, isDurable: true };
+      const stamps = await this.#stampsEndingWith(distinct);
+      return { operations, paths, steps, stamps, addedCount: -operations.length, isDurable: true };
     });
   }
 
   async scan(request: ScanRequest): Promise<readonly FileRecord[]> {
-    if (request.notHeldBy && this.#held.holdsAll(request.notHeldBy, request.root)) return [];
-    return (await this.#scan(request)).map(recordOf);
+    const { heldBy, notHeldBy: holder = heldBy } = request;
+    const { count } = this.#database.stamps;
+    const entries = holder ? this.#held.scan(request, holder, !!heldBy) : this.#scan(request);
+    return (await entries).map((entry) => this.#recordOf(entry, count));
   }
 
   async count(): Promise<number> {
@@ -199,17 +230,24 @@ export class LevelFileCatalog implements FileCatalog {
     await this.#database.close();
   }
 
+  /** Stamps go with the last entry of their span. */
+  async #stampsEndingWith(deleted: readonly string[]): Promise<StampChange | undefined> {
+    const { stamps, level } = this.#database;
+    const removed: Span[] = [];
+    for (const [span, paths] of groupBy(deleted, (path) => [stamps.spanAt(path) ?? []].flat())) {
+      const range = { gte: FILE + span.from, lt: FILE + span.to, limit: paths.length + 1 };
+      const gone = new Set(paths.map((path) => FILE + path));
+      if ((await level.keys(range).all()).every((key) => gone.has(key))) removed.push(span);
+    }
+    return removed.length > 0 ? { count: stamps.count, removed, added: [] } : undefined;
+  }
+
   /**
    * Returns fewer than `limit` entries only at the end of the range: it reads further entries in
-   * place of damaged and held ones.
+   * place of damaged ones.
    */
   async #scan(request: ScanRequest): Promise<readonly Entry[]> {
-    const { root, limit, notHeldBy, heldBy } = request;
-    const holder = heldBy ?? notHeldBy;
-    const names = holder && this.#held.namesOf(holder);
-    const isHolder = (name: JobId | undefined): boolean => !!name && names?.has(name) === true;
-    const isWanted = (entry: Entry | undefined): entry is Entry =>
-      entry !== undefined && (!names || (entry.heldBy?.some(isHolder) === true) === !!heldBy);
+    const { root, limit, before } = request;
     const { exact, prefix } = catalogRange(root);
     const after = request.after === undefined ? undefined : FILE + request.after;
     const found: Entry[] = [];
@@ -217,22 +255,22 @@ export class LevelFileCatalog implements FileCatalog {
       const [entry] = await this.#database.attempt('scan the file catalog', () =>
         this.#read([exact]),
       );
-      if (isWanted(entry)) found.push(entry);
+      if (entry) found.push(entry);
     }
     const first = FILE + prefix;
-    const lt = endOfPrefix(first);
+    const end = endOfPrefix(first);
+    const lt = before !== undefined && isAfter(end, FILE + before) ? FILE + before : end;
     let start: { gt: string } | { gte: string } = { gte: first };
     if (after !== undefined && !isAfter(first, after)) start = { gt: after };
     while (found.length < limit) {
-      if ('gt' in start && !isAfter(lt, start.gt)) break;
+      if (!isAfter(lt, 'gt' in start ? start.gt : first)) break;
       const range = { ...start, lt, limit, highWaterMarkBytes: READ_BYTES };
       const page = await this.#database.attempt('scan the file catalog', () =>
         this.#database.level.iterator(range).all(),
       );
       page.forEach(([key, sealed]) => {
-        if (notHeldBy && isHolder(firstHolderOf(sealed))) return;
         const entry = this.#open(key.slice(FILE.length), sealed);
-        if (isWanted(entry)) found.push(entry);
+        if (entry) found.push(entry);
       });
       const last = page.at(-1)?.[0];
       if (last === undefined || page.length < range.limit) break;
@@ -264,9 +302,25 @@ export class LevelFileCatalog implements FileCatalog {
     return sealed === undefined ? undefined : this.#open(path, sealed);
   }
 
+  async #entriesOf(paths: readonly string[]): Promise<ChangedEntry[]> {
+    const known = await this.#readSealed(paths);
+    return paths.flatMap((path, position) => this.#unchanged(path, known[position]) ?? []);
+  }
+
   #unchanged(path: string, sealed: string | undefined): ChangedEntry | undefined {
     const entry = this.#openKnown(path, sealed);
-    return entry && { record: recordOf(entry), heldBy: entry.heldBy ?? [] };
+    if (!entry) return undefined;
+    const stamps = this.#database.stamps.at(path);
+    const heldBy = stampedHolders(entry.heldBy ?? [], stamps, entry.stampCount);
+    return { record: recordOf(entry, stamps), heldBy };
+  }
+
+  /** @param stampCount when its read began: a later stamp may be for the entry that has replaced it */
+  #recordOf(entry: Entry, stampCount: number): FileRecord {
+    const { stamps } = this.#database;
+    const all = stamps.at(nameOf(entry));
+    const isCurrent = stampCount === stamps.count;
+    return recordOf(entry, isCurrent ? all : all.filter(({ count }) => count <= stampCount));
   }
 
   /** Undefined, with a warning in the log, when the entry is damaged. */
@@ -274,6 +328,7 @@ export class LevelFileCatalog implements FileCatalog {
     const entry = openEntry(path, sealed) as Entry | undefined;
     if (entry) return entry;
     this.damageCount += 1;
+    for (const listener of this.#onChange) listener([path]);
     this.#logger.warn('skipped a damaged entry of the file catalogue', { path });
     return undefined;
   }
@@ -300,7 +355,7 @@ export class LevelFileCatalog implements FileCatalog {
       if (steps.every(({ before, after }) => before === after)) return undefined;
       const changed = [...entries.values()];
       return {
-        operations: changed.map(putOf),
+        operations: changed.map((entry) => putOf(entry, this.#database.stamps.count)),
         paths,
         steps,
         addedCount: known.filter((sealed) => sealed === undefined).length,
@@ -320,17 +375,17 @@ export class LevelFileCatalog implements FileCatalog {
         this.#changeCount++;
         this.#forget(planned.paths);
         try {
-          await this.#database.write(planned.operations, planned.addedCount, planned.isDurable);
-        } catch (error) {
-          this.#held.forgetAll();
-          throw error;
+          const { operations, stamps, addedCount, isDurable } = planned;
+          const all = stamps ? [...operations, ...stampOperations(stamps)] : operations;
+          await this.#database.write(all, addedCount, isDurable);
+          if (stamps) this.#database.stamps.apply(stamps);
         } finally {
           this.#changeCount++;
           // Again, because a read during the change may have found the old records.
           this.#forget(planned.paths);
+          this.#held.shelves.forget(planned.rewritten ?? []);
         }
         if (planned.records) this.#listeners?.onStored(planned.records);
-        this.#held.follow(planned.steps);
         const replaced = replacedIn(planned.steps);
         if (replaced.length > 0) this.#onReplaced(replaced);
         failpoint('catalog.batch.written');
@@ -341,14 +396,14 @@ export class LevelFileCatalog implements FileCatalog {
   }
 
   #forget(paths: readonly string[]): void {
-    this.#held.forget(paths);
+    for (const listener of this.#onChange) listener(paths);
     for (const path of paths) this.#listeners?.shared.forget(path);
   }
 }
 
-function putOf(entry: ChangedEntry): Operation {
+function putOf(entry: ChangedEntry, stampCount: number): Operation {
   const path = nameOf(entry.record);
-  return { type: 'put', key: FILE + path, value: sealEntry(path, entry) };
+  return { type: 'put', key: FILE + path, value: sealEntry(path, entry, stampCount) };
 }
 
 /** The records that are deleted, or replaced by other content. */

@@ -212,7 +212,7 @@ export interface JobCheckpoint {
   readonly kept?: KeptFiles;
   /** Only with the verdict, and only without `kept`: the members that were away. Read up to format 7. */
   readonly unreached?: readonly PeerId[];
-  /** Only with the verdict: the pass has taken most files over from the last job of its schedule. */
+  /** Only with a verdict of 0.5.0: the pass has taken most files over from the last job of its schedule. */
   readonly hasInherited?: true;
   /** Only with the verdict: the index file has paths that were not loaded. */
   readonly listWarning?: string;

@@ -43,7 +43,7 @@ const record = {
     'only this many ten-thousandths of the segments belong in the caches: see `fit`',
   ),
   loadedBy: optional(uuid()),
-  loadNumber: optional(count, 'number of the newest pass of a load that has found this version'),
+  loadNumber: optional(count, 'number of a pass of a load that has found this version'),
   firstNumber: optional(
     count,
     'number of the pass that has brought it, if that was an earlier one',

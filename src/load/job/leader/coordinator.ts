@@ -21,18 +21,19 @@ import type { RunLimits } from './run/run-contract.ts';
 import type { Placement } from '../../../base/model/placement.ts';
 import type { ResultFrame } from '../protocol.ts';
 import { queueOf, type JobQueue } from './job-queue.ts';
-import type { RunListings } from './schedules/run-listings.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import { LOADS_FORMAT } from '../../../cluster/state/records/changes.ts';
 import { passNumberOf, type PassNumber } from '../../../versions/loads/pass-number.ts';
 import type { LimitsOf } from '../../../base/model/principal-limits.ts';
+import { sharesRecords } from '../../../cluster/state/cluster-format.ts';
+import { commonRootOf } from '../listing/roots.ts';
+import { recordsAround } from '../../../cluster/state/records/loaded-paths.ts';
+import { setsAround } from '../../../cluster/state/records/snapshot-record.ts';
 
 export interface CoordinatorOptions extends Omit<
   DriverOptions,
-  'start' | 'failures' | 'onGiveUp' | 'listing' | 'claim' | 'takeNumber' | 'markMissed'
+  'start' | 'failures' | 'onGiveUp' | 'claim' | 'takeNumber' | 'markMissed'
 > {
-  /** Absent: each job of a schedule looks at every file. */
-  readonly listings?: RunListings;
   readonly failuresOf: (jobId: JobId) => FailureSink;
   readonly limits: RunLimits;
   /** Absent: no principal has limits. */
@@ -175,7 +176,8 @@ export class Coordinator {
       const driver = new JobDriver({
         ...this.#options,
         logger,
-        listing: this.#state && this.#options.listings?.listingFor(job, this.#state),
+        compare:
+          this.#state && comparesRanges(this.#state, spec) ? this.#options.compare : undefined,
         failures: this.#options.failuresOf(job.id),
         afterChange: this.#state?.changes.last ?? 0,
         takeNumber: () => this.#takeNumber(job, term),
@@ -294,6 +296,13 @@ export class Coordinator {
     const pass = { jobId, run, term: this.#term ?? asTerm(0), pass: 0 };
     for (const member of state.members.values()) this.#options.owners.cancel(member.id, pass);
   }
+}
+
+/** Whether unchanged files go without tasks. The first load of a path does not wait for comparisons. */
+function comparesRanges(state: ClusterState, spec: JobSpec): boolean {
+  if (!sharesRecords(state) || spec.reload || spec.verify || spec.snapshot) return false;
+  const root = commonRootOf(spec);
+  return recordsAround(state, root).length + setsAround(state, root).length > 0;
 }
 
 /**

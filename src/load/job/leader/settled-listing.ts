@@ -10,7 +10,7 @@ import { RingloadError, toRingloadError, type WireError } from '../../../base/er
 import { DigestSum, recordDigestText } from '../../../cache/digest.ts';
 import type { ExpectedInventory } from '../../../cluster/state/records/job-record.ts';
 import type { SnapshotRecord } from '../../../cluster/state/records/snapshot-record.ts';
-import type { UnderStores } from '../../../stores/under-store.ts';
+import type { UfsObject, UnderStores } from '../../../stores/under-store.ts';
 import type { FileFilter } from '../spec/file-filter.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import type { TaskSignals } from '../task-signals.ts';
@@ -46,9 +46,8 @@ export function unprovedError({ path }: JobSpec, file: string): RingloadError {
 }
 
 /** @throws RingloadError when the store fails for good */
-export async function untilMarker(parts: Parts, onWait: () => void): Promise<void> {
+export async function untilMarker(parts: Parts): Promise<void> {
   while (!(await hasMarker(parts))) {
-    onWait();
     await parts.signals.runAbortable((signal) => sleep(parts.clock, MARKER_POLL_MS, signal));
   }
 }
@@ -78,17 +77,32 @@ export async function listAgain(
   parts: Parts,
   whole: ExpectedInventory,
 ): Promise<Listed | undefined> {
-  const { spec, accepts, lister } = parts;
-  const { segmentSizeBytes, segmented } = spec;
   // Before the listing too, since the instant that both listings prove lies between them.
   if (!(await hasMarker(parts))) return undefined;
+  const listed = await sumListing(parts);
+  return listed && listed.digest === whole.recordDigest && (await hasMarker(parts))
+    ? listed
+    : undefined;
+}
+
+/**
+ * The sum of the records that a load would make. Undefined if a path cannot be listed, or a file is in doubt.
+ * @throws RingloadError when the store cannot be listed
+ */
+export async function sumListing(
+  { spec, accepts, lister }: Pick<Parts, 'spec' | 'accepts' | 'lister'>,
+  isDoubted?: (file: UfsObject) => boolean,
+): Promise<Listed | undefined> {
+  const { segmentSizeBytes, segmented } = spec;
   const digest = new DigestSum();
   let fileCount = 0;
   let bytes = 0;
   for (let after: string | undefined, isDone = false; !isDone;) {
     const page = await lister.next(after, PAGE_MAX_COUNT);
+    const files = page.objects.filter(accepts);
     if (page.unlisted?.some(({ isExcluded }) => !isExcluded)) return undefined;
-    for (const { path, version, sizeBytes } of page.objects.filter(accepts)) {
+    if (isDoubted && files.some(isDoubted)) return undefined;
+    for (const { path, version, sizeBytes } of files) {
       digest.add(recordDigestText({ path, version, sizeBytes, segmentSizeBytes, segmented }));
       fileCount += 1;
       bytes += sizeBytes;
@@ -96,6 +110,5 @@ export async function listAgain(
     after = page.cursor ?? after;
     isDone = page.done;
   }
-  if (digest.toString() !== whole.recordDigest) return undefined;
-  return (await hasMarker(parts)) ? { fileCount, bytes, digest: digest.toString() } : undefined;
+  return { fileCount, bytes, digest: digest.toString() };
 }

@@ -43,6 +43,7 @@ import type { EndedTask } from './task-work.ts';
 import { TaskQueue, type Order } from './task-queue.ts';
 import { TaskSignals } from '../task-signals.ts';
 import { SharedCount } from './shared-count.ts';
+import type { RecordWriter } from './record-writer.ts';
 
 export interface ExecutorLimits extends IntakeLimits {
   /** How long a result waits for others, so that they are sent together. */
@@ -119,6 +120,10 @@ export class Executor {
     return this.#performer.tallies;
   }
 
+  get writer(): RecordWriter {
+    return this.#performer.records.writer;
+  }
+
   /** Number of tasks that wait or run. */
   get pendingCount(): number {
     return this.#queue.pendingCount;
@@ -182,7 +187,7 @@ export class Executor {
     // The job itself replaces its pass as a holder, so the mark counts in no inventory.
     const isMarked =
       mark?.loadedBy !== undefined && !(await this.#performer.records.old.hides(mark));
-    if (isMarked) await this.#performer.records.writer.put([mark], true, mark.loadedBy);
+    if (isMarked) await this.writer.put([mark], true, mark.loadedBy);
     for (let index = 0; index * segmentSizeBytes < sizeBytes; index += 1) {
       await cache.drop({ path, version, segmentSizeBytes, index });
     }
@@ -198,7 +203,7 @@ export class Executor {
     const known = await this.#options.catalog.get(record.path);
     // A write or another load may have replaced the record while the file was hashed.
     if (known?.version !== record.version || this.isOver(pass.jobId, pass.run)) return;
-    await this.#performer.records.writer.put([record], false, leaseOf(pass));
+    await this.writer.put([record], false, leaseOf(pass));
   }
 
   /**

@@ -40,6 +40,7 @@ export class RecordWriter {
   readonly #catalog: FileCatalog;
   #waiting: Waiting[] = [];
   #writing = false;
+  #turn: Promise<unknown> = Promise.resolve();
 
   constructor(catalog: FileCatalog) {
     this.#catalog = catalog;
@@ -66,6 +67,13 @@ export class RecordWriter {
     });
   }
 
+  /** Runs `work` while no other record is between its reading and its writing. */
+  inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#turn.then(work);
+    this.#turn = result.catch(() => undefined);
+    return result;
+  }
+
   async #flush(): Promise<void> {
     if (this.#writing) return;
     this.#writing = true;
@@ -73,7 +81,7 @@ export class RecordWriter {
       const group = this.#waiting;
       this.#waiting = [];
       try {
-        const stored = await this.#write(group);
+        const stored = await this.inTurn(() => this.#write(group));
         for (const { records, resolve } of group) resolve(stored.splice(0, records.length));
       } catch (error) {
         for (const { reject } of group) reject(error);

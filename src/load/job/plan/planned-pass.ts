@@ -182,7 +182,7 @@ export class PlannedPass {
     this.#isListing = true;
     const page = await this.#options.list(after, limit);
     this.#isListing = false;
-    if (!this.#isCut) this.#pass.takePage(page);
+    if (!this.#isCut) this.#pass.takePage({ page });
   }
 
   async #ask(to: PeerId, batch: TaskBatch): Promise<void> {

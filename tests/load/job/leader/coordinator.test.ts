@@ -114,7 +114,7 @@ test('coordinator: drives what is active, and lets go of what ended', async (t) 
   coordinator.reconcile(cluster.state);
   t.is(coordinator.driverOf(JOB), undefined);
   t.deepEqual(cancelled, [{ jobId: JOB, run: 1, term: term(1), pass: 0 }]);
-  t.is(leaseOf({ jobId: JOB, run: 2, term: term(9), pass: 3 }), jobId('a/2.3'));
+  t.is(leaseOf({ jobId: JOB, run: 2, pass: 3 }), jobId('a/2.3'));
 });
 
 test('coordinator: a driver that an owner turned away is replaced while this peer leads', async (t) => {

@@ -23,7 +23,7 @@ import type { CachedObjects, JobLister } from '../job-lister.ts';
 import type { JobRun } from '../run/job-run.ts';
 import type { RunStart } from '../run/run-contract.ts';
 import type { RunEffect, RunEvent } from '../run/run-events.ts';
-import type { RunListing } from '../schedules/run-listing.ts';
+import type { DifferencesOptions } from '../unchanged/differences.ts';
 import type { AwaitGuests, GuestWait } from './guest-wait.ts';
 import type { PassNumbers } from './pass-numbers.ts';
 import type { PassNumber } from '../../../../versions/loads/pass-number.ts';
@@ -53,8 +53,8 @@ export interface DriverOptions {
   readonly logger: Logger;
   /** What former loads have left in the caches. Absent: the store has to respond. */
   readonly cached?: CachedObjects;
-  /** Of the first pass, in the job of a schedule. */
-  readonly listing?: RunListing | undefined;
+  /** Absent: every file gets tasks. */
+  readonly compare?: DifferencesOptions['compare'] | undefined;
   /** Where files that the store has deleted are removed. Absent: they stay. */
   readonly caches?: Caches;
   /** Whether a current snapshot has the file. Absent: none has. */

@@ -10,12 +10,14 @@ import { contentOptionsOf } from '../tasks/task-batch.ts';
 import { partOf } from '../tasks/unit.ts';
 import { listFailed, type EffectContext, type EffectOf } from './effect-context.ts';
 import { fitPart } from './fit.ts';
+import { ComparedPages } from '../unchanged/compared-pages.ts';
 
 export class PassPages {
   isListing = false;
   readonly #context: EffectContext;
   /** Of the current listing. */
   #roomCheck: RoomCheck | undefined;
+  #compared: ComparedPages | undefined;
 
   constructor(context: EffectContext) {
     this.#context = context;
@@ -25,20 +27,16 @@ export class PassPages {
     const { options, run, lister, placement, dispatch } = this.#context;
     try {
       this.isListing = true;
-      if (after === undefined && options.start.spec.when)
-        await untilMarker(this.#listing(), () => options.listing?.outdate());
+      if (after === undefined && options.start.spec.when) await untilMarker(this.#listing());
       if (options.start.spec.fit !== undefined && !run.fit) await fitPart(this.#context);
-      const listing = run.pass === 1 ? options.listing : undefined;
-      const inherited = listing && (await listing.inherit(run.passRef, options.logger));
-      if (inherited) dispatch({ kind: 'inherited', inherited });
-      const list = lister.next.bind(lister);
-      const page = await (listing?.next(after, limit, list) ?? list(after, limit));
+      const compared = this.#comparedOf(after);
+      const page = await (compared ?? lister).next(after, limit);
       const error = await this.#checkOf(after)?.take(page.objects, placement());
       this.isListing = false;
       if (error) throw fromWireError(error);
       const claim = options.claim?.();
       if (claim) await this.#claim(claim, page.objects);
-      dispatch({ kind: 'page', page });
+      dispatch({ kind: 'page', page, skipped: compared && (await compared.skip(page, after)) });
     } catch (thrown) {
       listFailed(this.#context, thrown);
     }
@@ -65,6 +63,19 @@ export class PassPages {
     } catch (thrown) {
       listFailed(this.#context, thrown);
     }
+  }
+
+  #comparedOf(after: string | undefined): ComparedPages | undefined {
+    const { options, run, lister, numbers } = this.#context;
+    const [{ compare, start }, loadNumber] = [options, numbers.current?.own];
+    if (!compare || loadNumber === undefined) return undefined;
+    if (after === undefined) this.#compared = undefined;
+    const own = { lister, compare, pass: { ...run.passRef, loadNumber }, part: run.fit?.part };
+    return (this.#compared ??= new ComparedPages({
+      ...start,
+      ...own,
+      placement: () => run.placement,
+    }));
   }
 
   #checkOf(after: string | undefined): RoomCheck | undefined {

@@ -19,7 +19,7 @@ import {
 import { Fifo } from '../../fifo.ts';
 import type { JobCounters } from '../../report/job-status.ts';
 import type { OriginCheck } from './origin-check.ts';
-import type { Inherited } from '../schedules/run-listing.ts';
+import type { SkippedFiles } from '../unchanged/skipped-files.ts';
 import { LeftOutFiles, type FilteredEntry } from '../../listing/left-out.ts';
 
 export interface FileFailure {
@@ -165,15 +165,13 @@ export class FileWindow {
   /** Counters of the settled files at the start of the listing, up to the cursor. */
   readonly settled: MutableCounters;
   /** Among those files. */
-  leftOut: LeftOutFiles;
+  readonly leftOut: LeftOutFiles;
   /** Listed bytes of the files that are not merged yet. */
   #openListedBytes = 0;
   readonly #expected: Map<PeerId, InventorySum>;
   #whole: InventorySum | undefined;
   /** Path of the last file that is included in `settled`. */
   cursor: string | undefined;
-  /** `settled` also has files after the cursor. */
-  hasInherited = false;
 
   constructor(start?: {
     readonly counters: MutableCounters;
@@ -225,14 +223,13 @@ export class FileWindow {
     return this.settled.listedBytes + this.#openListedBytes;
   }
 
-  /** Counts files that the pass does not list. */
-  inherit({ counters, expected, leftOut }: Inherited): void {
-    this.leftOut = new LeftOutFiles(leftOut);
-    this.hasInherited = true;
-    this.forgetWhole();
-    addCounters(this.settled, counters);
-    for (const [peer, sum] of Object.entries(expected) as [PeerId, ExpectedInventory][])
-      sumOf(this.#expected, peer).addAll(new InventorySum(sum));
+  /** Adds unchanged files, in the place of the last one. */
+  addSkipped({ last, counters, held, whole }: SkippedFiles): void {
+    const acknowledged = Array.from(held, ([owner, sum]) => ({ owner, sum }));
+    this.add(
+      Object.assign(openFile(last, 0), { settled: true, counted: counters, acknowledged, whole }),
+    );
+    this.mergeSettled();
   }
 
   add(file: PassFile): void {

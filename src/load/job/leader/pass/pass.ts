@@ -19,7 +19,6 @@ import { HashChecks } from './hash-checks.ts';
 import type { IncidentLog } from '../progress/incident-log.ts';
 import { OriginChecks, type ChecksumResponse } from './origin-checks.ts';
 import { PassAccount } from './pass-account.ts';
-import type { JobPage } from '../../listing/root-pages.ts';
 import type { Placement } from '../../../../base/model/placement.ts';
 import {
   leaseOf,
@@ -31,7 +30,7 @@ import {
 } from '../../protocol.ts';
 import { Replacements } from './replacements.ts';
 import type { RunStart } from '../run/run-contract.ts';
-import { isWireError, type LackingUnits, type RunEffect } from '../run/run-events.ts';
+import { isWireError, type ListedPage, type RunEffect } from '../run/run-events.ts';
 import { buildBatch } from '../tasks/task-batch.ts';
 import { TaskFailures } from '../tasks/task-failures.ts';
 import {
@@ -261,19 +260,25 @@ export class Pass {
     this.#options.emit({ kind: 'list', after: this.#listed, limit });
   }
 
-  /** @param lacking of a catch-up: the only units that it loads */
-  takePage(page: JobPage, lacking?: LackingUnits): void {
+  takePage({ page, lacking, skipped = [] }: ListedPage): void {
     if (!this.#listing) return;
     this.#listing = false;
     const { unlisted = [] } = page;
-    let unlistedCount = 0;
+    let [unlistedCount, skippedCount, isSkipping] = [0, 0, false];
     for (const object of page.objects) {
       for (let root = unlisted[unlistedCount]; root; root = unlisted[unlistedCount]) {
         if (comparePaths(root.path, object.path) > 0) break;
         this.#addUnlisted(root);
         unlistedCount += 1;
       }
-      this.#addFile(object, lacking && (lacking.get(object.path) ?? []));
+      const files = skipped[skippedCount];
+      isSkipping ||= object === files?.first;
+      if (object === files?.last) {
+        this.window.addSkipped(files);
+        [skippedCount, isSkipping] = [skippedCount + 1, false];
+      } else if (!isSkipping || !this.#options.accepts(object)) {
+        this.#addFile(object, lacking && (lacking.get(object.path) ?? []));
+      }
     }
     for (const root of unlisted.slice(unlistedCount)) this.#addUnlisted(root);
     if (page.cursor !== undefined) this.#listed = page.cursor;

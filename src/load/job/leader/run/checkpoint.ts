@@ -43,7 +43,7 @@ export class RunCheckpoints {
     const { owners, emit } = this.#options;
     this.#isPending = true;
     this.#lastMs = nowMs;
-    emit({ kind: 'checkpoint', state, checkpoint: resumable(this.#build(owners.provingEpoch)) });
+    emit({ kind: 'checkpoint', state, checkpoint: this.#build(owners.provingEpoch) });
   }
 
   takeCommitted(): void {
@@ -87,20 +87,12 @@ export class RunCheckpoints {
       },
       ...(fullPeers.size > 0 && { fullPeers: [...fullPeers] }),
       failures: newestWithin(incidents.failures),
-      ...(window.hasInherited && { hasInherited: true }),
       ...(lastCounters && {
         lastPassCounters: lastCounters,
         lastPassFailures: newestWithin(incidents.lastPassFailures),
       }),
     };
   }
-}
-
-/** A pass that has inherited has no cursor that another driver could go on from: that one begins anew. */
-function resumable({ hasInherited, ...current }: JobCheckpoint): JobCheckpoint {
-  if (!hasInherited) return current;
-  const { pass, epoch, tallies } = current;
-  return { pass, epoch, tallies, listingDone: false, counters: {}, expected: {}, failures: [] };
 }
 
 function newestWithin(failures: readonly FailedFile[]): FailedFile[] {

@@ -5,8 +5,8 @@
  * and settles every file (`run-passes.ts`), while its copies follow their owners (`run-owners.ts`). Then
  * files that the store has deleted are removed from the caches, and the owners' inventories have to prove
  * the pass (`pass-proof.ts`). What was lost with a host is loaded by a catch-up, and then they are compared
- * again. After any other difference, or if the job asked for verification, another pass lists again and sends
- * a task for everything. The verdict has the counters of the last pass.
+ * again. After any other difference, or if the job asked for verification, another pass lists everything again.
+ * The verdict has the counters of the last pass.
  *
  * A free may delete files of the job until the cluster has agreed that the job SUCCEEDED. When a
  * free comes between the comparison and that agreement, the owners count again.
@@ -171,7 +171,7 @@ export class JobRun implements RunView {
       case 'peer-lost':
         pass.losePeer(event.peer);
         this.#passes.disturb();
-        this.#proof.comparison.forget(event.peer);
+        this.#proof.forget(event.peer);
         // Leases that it had ended may be back.
         if (this.#phase === 'comparing' && this.#owners.moves.hasMoved) this.#beginComparison();
         return;

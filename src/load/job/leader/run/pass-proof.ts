@@ -39,6 +39,8 @@ export interface PassProofOptions {
 export class PassProof {
   readonly comparison: InventoryComparison;
   readonly #options: PassProofOptions;
+  /** They protect no unchanged files any more. */
+  readonly #restarted = new Set<PeerId>();
   #mismatchCount = 0;
   #surplusCount = 0;
 
@@ -52,6 +54,12 @@ export class PassProof {
     const { owners } = this.#options;
     if (owners.moves.hasMoved && !owners.moves.outcome) return owners.moves.awaitedPeers();
     return this.comparison.awaitedPeers((peer) => owners.isReachable(peer));
+  }
+
+  /** The process of the peer was replaced by a new one. */
+  forget(peer: PeerId): void {
+    this.#restarted.add(peer);
+    this.comparison.forget(peer);
   }
 
   /** A pass or a catch-up begins. */
@@ -85,7 +93,8 @@ export class PassProof {
     if (owners.moves.hasMoved) passes.takeTally(from, { generation, tally });
     const expected = this.comparison.mismatch(from, reply, afterFree);
     if (!expected) return undefined;
-    if (reply.hasLostRoom || ++this.#mismatchCount < start.limits.passMaxCount) return ANOTHER_PASS;
+    const isExplained = this.#restarted.delete(from) || reply.hasLostRoom;
+    if (isExplained || ++this.#mismatchCount < start.limits.passMaxCount) return ANOTHER_PASS;
     const has = countsText(reply.inventory.segmentCount, reply.records?.recordCount);
     const acknowledged = countsText(expected.segmentCount, expected.recordCount);
     const message = `peer ${from} holds ${has} of this job, but acknowledged ${acknowledged}, after ${String(this.#mismatchCount)} comparisons`;

@@ -28,18 +28,24 @@ import type {
   TaskBatch,
   TaskRecall,
 } from '../../protocol.ts';
-import type { Inherited } from '../schedules/run-listing.ts';
+import type { SkippedFiles } from '../unchanged/skipped-files.ts';
 import type { Listed } from '../settled-listing.ts';
 
 /** By path: the indexes of the units that some owner lacks, in order. */
 export type LackingUnits = ReadonlyMap<string, readonly number[]>;
 
+export interface ListedPage {
+  readonly page: JobPage;
+  /** Of a catch-up: the only units that it loads. */
+  readonly lacking?: LackingUnits;
+  /** In the order of the page. */
+  readonly skipped?: readonly SkippedFiles[] | undefined;
+}
+
 /** The events that concern the current pass alone. */
 export type PassEvent =
   | { readonly kind: 'fitted'; readonly fit: Fit }
-  | { readonly kind: 'page'; readonly page: JobPage; readonly lacking?: LackingUnits }
-  /** Before the first page: the pages leave these files out. */
-  | { readonly kind: 'inherited'; readonly inherited: Inherited }
+  | ({ readonly kind: 'page' } & ListedPage)
   | { readonly kind: 'stat'; readonly path: string; readonly found: UfsObject | WireError }
   /** `found` is undefined when the under store has no checksum of the object or did not respond. */
   | {

@@ -125,10 +125,7 @@ export class RunPasses {
         this.fit = event.fit;
         return;
       case 'page':
-        pass.takePage(event.page, event.lacking);
-        return;
-      case 'inherited':
-        this.window.inherit(event.inherited);
+        pass.takePage(event);
         return;
       case 'stat':
         pass.takeStat(event.path, event.found);

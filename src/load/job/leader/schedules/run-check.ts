@@ -8,8 +8,7 @@
  * job would load nothing. Files that others have brought into the caches since, and that the store has
  * deleted, are removed as a job would do it.
  *
- * Every doubt counts as a change: the job that follows decides. If the leader has the sums of the last
- * listing by ranges of paths, the check marks the ranges that differ, and that job loads only these.
+ * Every doubt counts as a change: the job that follows decides.
  */
 import type { PeerId } from '../../../../base/ids.ts';
 import { DigestSum } from '../../../../cache/digest.ts';
@@ -29,8 +28,8 @@ import { InventorySum } from '../progress/counters.ts';
 import { type Caches, DeletedFiles } from '../deleted-files.ts';
 import { InventoryRound } from '../run/inventory-comparison.ts';
 import { JobLister, type JobListerOptions } from '../job-lister.ts';
-import { ListedRanges } from './listed-ranges.ts';
-import type { RunListings } from './run-listings.ts';
+import { sumListing, type Listed } from '../settled-listing.ts';
+import { compileFilters } from '../../spec/file-filter.ts';
 import { currentOf } from '../../../../cluster/state/records/snapshot-record.ts';
 
 export interface RunCheckOptions
@@ -39,30 +38,26 @@ export interface RunCheckOptions
   readonly owners: Pick<OwnerTransport, 'inventory'>;
   /** Absent: deleted files stay. */
   readonly caches: Caches | undefined;
-  readonly listings?: RunListings;
 }
 
 interface CheckedRun {
-  readonly schedule: { readonly id: string; readonly revision: number };
   /** The last one of the schedule. */
   readonly job: JobRecord;
   /** What would be loaded now. */
   readonly spec: JobSpec;
 }
 
-const PAGE_MAX_COUNT = 1000;
-
 /**
  * @param signals their abort ends the work
  * @throws RingloadError when the store cannot be listed
  */
 export async function isStillCurrent(
-  { schedule, job, spec }: CheckedRun,
+  { job, spec }: CheckedRun,
   options: RunCheckOptions,
   signals: TaskSignals,
 ): Promise<boolean> {
   const { checkpoint, id: jobId, run, term } = job;
-  const { caches, state, listings } = options;
+  const { caches, state } = options;
   if (job.state !== 'SUCCEEDED' || checkpoint?.epoch !== state().epoch) return false;
   if (spec.reload || spec.verify || !sameSpec(job.spec, spec)) return false;
   // A load by hand may have published other files since.
@@ -71,23 +66,14 @@ export async function isStillCurrent(
   const pass = { jobId, run, term, pass: checkpoint.pass };
   const parts = { ...options, spec, signals, attempts: new Attempts(options) };
   const lister = new JobLister(parts);
-  const known = listings?.of(schedule.id, jobId);
-  // A file that changed under the job has another version in the certificate than in its listing.
-  const last = known && isCertified(known, spec, checkpoint) ? known : undefined;
-  const listed = last?.forComparison() ?? new ListedRanges(spec);
-  await listInto(listed, lister);
-  last?.markDifferences(listed);
-  const isSame = isCertified(listed, spec, checkpoint);
-  const isCurrent = isSame && !listed.total.isDoubted;
-  if (!last && isSame) listings?.set(schedule.id, job, listed);
-  if (!last && !isCurrent) return false;
-  const { lastFree } = state();
+  // Rights depend on the target of a link, which no digest has.
+  const listed = await sumListing(
+    { spec, lister, accepts: compileFilters(spec) },
+    ({ refusal, linkTarget }) => !!refusal || !!linkTarget,
+  );
+  if (!listed || !isCertified(listed, spec, checkpoint)) return false;
   // After the listing, which may take long: the counts are of the time of the success.
   if (!(await holdTheSame(pass, spec, checkpoint, options))) return false;
-  if (!isCurrent) {
-    if (last) listings?.set(schedule.id, job, last, { job, revision: schedule.revision, lastFree });
-    return false;
-  }
   if (caches && !spec.keepDeleted) {
     const roots = await lister.roots();
     const removal = { ...parts, caches, roots, holder: leaseOf(pass), onRemoved: () => undefined };
@@ -97,11 +83,7 @@ export async function isStillCurrent(
 }
 
 /** Whether the files of the listing are those whose records the certificate counts. */
-function isCertified(
-  { total }: ListedRanges,
-  spec: JobSpec,
-  { expected, guests }: JobCheckpoint,
-): boolean {
+function isCertified(total: Listed, spec: JobSpec, { expected, guests }: JobCheckpoint): boolean {
   // With selected peers the number of homes differs from file to file, so one copy is compared.
   const whole = spec.on && !guests?.selectsNoMember && wholeCopyAmong(Object.values(expected));
   const replicaCount = whole ? 1 : spec.replicaCount;
@@ -111,17 +93,8 @@ function isCertified(
   const { recordCount, recordDigest } = certified.toJSON();
   // Each file has a record at each of its homes.
   const copies = new DigestSum();
-  for (let copy = 0; copy < replicaCount; copy++) copies.addAll(total.digest);
+  for (let copy = 0; copy < replicaCount; copy++) copies.add(total.digest);
   return total.fileCount * replicaCount === recordCount && copies.toString() === recordDigest;
-}
-
-async function listInto(listed: ListedRanges, lister: JobLister): Promise<void> {
-  for (let after: string | undefined, isDone = false; !isDone;) {
-    const page = await lister.next(after, PAGE_MAX_COUNT);
-    listed.add(page);
-    after = page.cursor ?? after;
-    isDone = page.done;
-  }
 }
 
 async function holdTheSame(

@@ -101,7 +101,6 @@ export class Scheduler {
 
   /** Drops what is known of schedules that have changed or are gone. */
   #forget(schedules: ReadonlyMap<string, Schedule>): void {
-    this.#options.listings?.keepOnly(schedules);
     for (const [id, { revision }] of this.#ends) {
       if (schedules.get(id)?.revision !== revision) this.#ends.delete(id);
     }
@@ -165,7 +164,7 @@ export class Scheduler {
     const beganMs = clock.nowMs();
     const spec = await prepare(schedule);
     const last = schedule.jobId && state().jobs.get(schedule.jobId);
-    if (last && (await isStillCurrent({ schedule, job: last, spec }, this.#options, signals))) {
+    if (last && (await isStillCurrent({ job: last, spec }, this.#options, signals))) {
       return { elapsedMs: Math.round(clock.nowMs() - beganMs) };
     }
     return { start: { spec, jobId: newJobId(), activeMaxCount } };

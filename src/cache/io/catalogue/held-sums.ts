@@ -1,0 +1,99 @@
+/**
+ * Tells by sums which records a pass holds. A shelf has one sum for each kind of entry, by its own holders and
+ * its count of stamps, so a stamp changes no shelf.
+ */
+import type { JobId } from '../../../base/ids.ts';
+import { DigestSum, recordDigestText } from '../../digest.ts';
+import {
+  catalogRange,
+  nameOf,
+  type RecordInventory,
+  type ScanRequest,
+} from '../../file-catalog.ts';
+import { recordsIn, Shelves, type Shelf } from '../../sums/shelves.ts';
+import { isBefore, nameAfter, spanBelow } from '../../sums/spans.ts';
+import type { Entry } from './catalogue-format.ts';
+import { stampedHolders, type Stamp, type Stamps } from './stamps.ts';
+
+type Holding = Pick<Entry, 'heldBy' | 'stampCount'>;
+
+interface Kind extends Holding {
+  recordCount: number;
+  readonly digest: DigestSum;
+}
+
+interface StampedShelf extends Shelf<readonly Kind[]> {
+  readonly stamps: readonly Stamp[];
+}
+
+/** More than a shelf has, so that a read covers what was added to it meanwhile. */
+const READ_COUNT = 1000;
+
+export class HeldSums {
+  readonly shelves: Shelves<readonly Kind[], Entry>;
+  readonly #scan: (request: ScanRequest) => Promise<readonly Entry[]>;
+  readonly #stamps: () => Stamps;
+
+  constructor(scan: (request: ScanRequest) => Promise<readonly Entry[]>, stamps: () => Stamps) {
+    this.#scan = scan;
+    this.#stamps = stamps;
+    this.shelves = new Shelves({ scan, sumOf: kindsOf });
+  }
+
+  async inventory(holder: JobId, root: string): Promise<RecordInventory> {
+    const digest = new DigestSum();
+    let recordCount = 0;
+    for await (const { sum, stamps } of this.#shelvesOf(root)) {
+      for (const kind of sum.filter((it) => holds(holder, it, stamps))) {
+        recordCount += kind.recordCount;
+        digest.addAll(kind.digest);
+      }
+    }
+    return { recordCount, digest: digest.toString() };
+  }
+
+  /** Reads only the shelves that have such entries. @param isHeld false: the other entries */
+  async scan(request: ScanRequest, holder: JobId, isHeld: boolean): Promise<readonly Entry[]> {
+    const { root, after, limit } = request;
+    const found: Entry[] = [];
+    for await (const { sum, stamps, ...span } of this.#shelvesOf(root, after)) {
+      const isWanted = (entry: Holding): boolean => holds(holder, entry, stamps) === isHeld;
+      if (!sum.some(isWanted)) continue;
+      for (let { from } = span; from !== span.to;) {
+        const page = await recordsIn(this.#scan, root, { from, to: span.to }, READ_COUNT);
+        const last = page[READ_COUNT - 1];
+        found.push(...page.filter(isWanted));
+        from = last ? nameAfter(nameOf(last)) : span.to;
+      }
+      if (found.length >= limit) break;
+    }
+    return found.slice(0, limit);
+  }
+
+  async *#shelvesOf(root: string, after?: string): AsyncGenerator<StampedShelf> {
+    const first = after === undefined ? '' : nameAfter(after);
+    if (catalogRange(root).exact !== undefined && !isBefore(root, first))
+      yield { ...(await this.shelves.at(root)), stamps: this.#stamps().at(root) };
+    const { from, to } = spanBelow(root);
+    for (const part of this.#stamps().partsOf({ from: isBefore(from, first) ? first : from, to }))
+      for await (const shelf of this.shelves.within(root, part))
+        yield { ...shelf, stamps: part.stamps };
+  }
+}
+
+function holds(holder: JobId, entry: Holding, stamps: readonly Stamp[]): boolean {
+  return stampedHolders(entry.heldBy ?? [], stamps, entry.stampCount).includes(holder);
+}
+
+function kindsOf(entries: readonly Entry[]): Kind[] {
+  const kinds = new Map<string, Kind>();
+  for (const entry of entries) {
+    const { heldBy = [], stampCount = 0 } = entry;
+    const name = `${stampCount} ${heldBy.join()}`;
+    const kind = kinds.get(name) ?? { heldBy, stampCount, recordCount: 0, digest: new DigestSum() };
+    kinds.set(name, kind);
+    kind.recordCount += 1;
+    kind.digest.add(recordDigestText(entry));
+  }
+  return [...kinds.values()];
+}

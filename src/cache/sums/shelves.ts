@@ -1,0 +1,129 @@
+/**
+ * Sums of any range of a catalogue, at a cost that follows what has changed. A *shelf* is a range of up to 256
+ * neighbouring records with its sum. It is read when it is first asked for, and kept in memory until one of its
+ * names changes. Shelves are cut where a request begins and ends, so peers need no common boundaries.
+ *
+ * Invariant: a kept sum is that of the stored records. Nothing of it is on the disk.
+ */
+import {
+  catalogRange,
+  nameOf,
+  type FileRecord,
+  type ScanRequest,
+  type Span,
+} from '../file-catalog.ts';
+import { isBefore, isInSpan, nameAfter, spanBelow, SpanList } from './spans.ts';
+
+export interface Shelf<Sum> extends Span {
+  readonly sum: Sum;
+}
+
+type Scan<Item> = (request: ScanRequest) => Promise<readonly Item[]>;
+
+export interface ShelvesOptions<Sum, Item = FileRecord> {
+  readonly scan: Scan<Item>;
+  readonly sumOf: (records: readonly Item[]) => Sum;
+  /** Whether the record may count otherwise later, without a call of `forget`. Default false. */
+  readonly isPassing?: (record: Item) => boolean;
+}
+
+const SHELF_COUNT = 256;
+/** Enough for fifty million records. More come only from requests for ever new ranges. */
+const SHELVES_MAX_COUNT = 400_000;
+
+export class Shelves<Sum, Item extends FileRecord = FileRecord> {
+  readonly #options: ShelvesOptions<Sum, Item>;
+  readonly #kept = new SpanList<Shelf<Sum>>();
+  /** For each read that is under way, what was forgotten since it began. */
+  readonly #reads = new Set<Span[]>();
+
+  constructor(options: ShelvesOptions<Sum, Item>) {
+    this.#options = options;
+  }
+
+  /** The shelves of all names at and below a root, in order. */
+  async *below(root: string): AsyncGenerator<Shelf<Sum>> {
+    if (catalogRange(root).exact !== undefined) yield await this.at(root);
+    yield* this.within(root, spanBelow(root));
+  }
+
+  /** Of one name. It is always read. */
+  async at(name: string): Promise<Shelf<Sum>> {
+    const { scan, sumOf } = this.#options;
+    const span = { from: name, to: nameAfter(name) };
+    const found = await scan({ root: name, before: span.to, limit: 1 });
+    return { ...span, sum: sumOf(found.filter((record) => nameOf(record) === name)) };
+  }
+
+  /** The shelves that make up a span below the root, in order. */
+  async *within(root: string, { from, to }: Span): AsyncGenerator<Shelf<Sum>> {
+    for (let next = from; isBefore(next, to);) {
+      const near = this.#kept.from(next);
+      const edge = near && (isBefore(next, near.from) ? near.from : near.to);
+      const end = edge !== undefined && isBefore(edge, to) ? edge : to;
+      const isKept = near?.from === next && near.to === end;
+      const shelf = isKept ? near : await this.#read(root, { from: next, to: end });
+      yield shelf;
+      next = shelf.to;
+    }
+  }
+
+  /** Must be called before and after records change. @param names absent: any */
+  forget(names?: readonly string[]): void {
+    if (this.#kept.all.length + this.#reads.size === 0) return;
+    if (names) for (const name of names) this.#forget({ from: name, to: nameAfter(name) });
+    else this.#forget(spanBelow(''));
+  }
+
+  forgetBelow(root: string): void {
+    this.forget([root]);
+    this.#forget(spanBelow(root));
+  }
+
+  #forget(span: Span): void {
+    this.#kept.remove(span);
+    for (const forgotten of this.#reads) forgotten.push(span);
+  }
+
+  /** The first shelf of the span. */
+  async #read(root: string, span: Span): Promise<Shelf<Sum>> {
+    const { scan, sumOf, isPassing } = this.#options;
+    const forgotten: Span[] = [];
+    this.#reads.add(forgotten);
+    try {
+      const records = await recordsIn(scan, root, span, SHELF_COUNT);
+      const last = records[SHELF_COUNT - 1];
+      const [from, to] = [span.from, last ? nameAfter(nameOf(last)) : span.to];
+      const shelf = { from, to, sum: sumOf(records) };
+      const isOvertaken = forgotten.some((it) => isBefore(it.from, to) && isBefore(from, it.to));
+      if (this.#kept.all.length >= SHELVES_MAX_COUNT) this.#kept.remove(spanBelow(''));
+      if (!isOvertaken && !(isPassing && records.some(isPassing))) this.#kept.put(shelf);
+      return shelf;
+    } finally {
+      this.#reads.delete(forgotten);
+    }
+  }
+}
+
+/** The first records of a span below the root. */
+export async function recordsIn<Item extends FileRecord>(
+  scan: Scan<Item>,
+  root: string,
+  span: Span,
+  limit: number,
+): Promise<readonly Item[]> {
+  const isInside = (record: Item): boolean => isInSpan(span, nameOf(record));
+  for (let after = span.from === root ? undefined : textBefore(span.from); ;) {
+    const page = await scan({ root, after, before: span.to, limit });
+    const [first, last] = [page[0], page.at(-1)];
+    if (!first || !last) return page;
+    if (!isBefore(nameOf(first), span.from)) return isInside(last) ? page : page.filter(isInside);
+    after = nameOf(first);
+  }
+}
+
+/** Hardly any name lies between the two. @param name ends in ASCII */
+function textBefore(name: string): string {
+  const code = name.charCodeAt(name.length - 1);
+  return name.slice(0, -1) + (code === 0 ? '' : `${String.fromCharCode(code - 1)}\u{10ffff}`);
+}

@@ -1,0 +1,67 @@
+/** Ranges of names in a catalogue, and sorted lists of such ranges. */
+import { compareUtf8 } from '../../base/text/utf8-order.ts';
+import { catalogRange, endOfPrefix, type Span } from '../file-catalog.ts';
+
+/** Each name begins with a scheme or a space, in ASCII. */
+const END_OF_NAMES = '\x7f';
+
+/** The smallest text above the name. */
+export function nameAfter(name: string): string {
+  return `${name}\0`;
+}
+
+/** The names below a root, without the root itself. */
+export function spanBelow(root: string): Span {
+  const { prefix } = catalogRange(root);
+  return { from: prefix, to: prefix === '' ? END_OF_NAMES : endOfPrefix(prefix) };
+}
+
+export function isBefore(name: string, other: string): boolean {
+  return compareUtf8(name, other) < 0;
+}
+
+export function isInSpan({ from, to }: Span, name: string): boolean {
+  return !isBefore(name, from) && isBefore(name, to);
+}
+
+/** Spans that do not overlap, in order. */
+export class SpanList<Item extends Span> {
+  readonly #items: Item[] = [];
+
+  get all(): readonly Item[] {
+    return this.#items;
+  }
+
+  /** The one that has the name, or else the next one. */
+  from(name: string): Item | undefined {
+    return this.#items[this.#positionOf(name)];
+  }
+
+  overlapping({ from, to }: Span): Item[] {
+    const first = this.#positionOf(from);
+    let end = first;
+    while (isBefore(this.#items[end]?.from ?? to, to)) end++;
+    return this.#items.slice(first, end);
+  }
+
+  /** Removes all that overlap the span. */
+  remove(span: Span): void {
+    const { length } = this.overlapping(span);
+    if (length > 0) this.#items.splice(this.#positionOf(span.from), length);
+  }
+
+  /** In place of all that it overlaps. */
+  put(item: Item): void {
+    this.#items.splice(this.#positionOf(item.from), this.overlapping(item).length, item);
+  }
+
+  #positionOf(name: string): number {
+    let [low, high] = [0, this.#items.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (isBefore(name, this.#items[middle]?.to ?? name)) high = middle;
+      else low = middle + 1;
+    }
+    return low;
+  }
+}

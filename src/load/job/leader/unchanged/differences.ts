@@ -1,0 +1,87 @@
+/**
+ * Finds the listed files that all their owners have: by sums, and file by file where sums differ. What is
+ * unknown is never equal, so a silent owner costs only tasks.
+ *
+ * Owners hold files for a pass only when all have agreed. What one of them held alone would spoil its inventory if
+ * the file then failed.
+ */
+import { gather } from '../../../../base/calls/peer-call.ts';
+import { groupBy } from '../../../../base/collections/group-by.ts';
+import type { PeerId } from '../../../../base/ids.ts';
+import { copiesOf } from '../../../../base/model/copies.ts';
+import type { Comparison, RangeReply } from '../../comparison.ts';
+import type { JobSpec } from '../../spec/spec.ts';
+import type { ListedRange } from './listed-ranges.ts';
+import { questionOf, type EqualFiles, type Question } from './range-questions.ts';
+
+export interface DifferencesOptions {
+  readonly spec: JobSpec;
+  readonly compare: (to: PeerId, request: Comparison) => Promise<readonly RangeReply[]>;
+  readonly isReachable: (peer: PeerId) => boolean;
+  readonly pass: Comparison['pass'];
+}
+
+interface Answer {
+  readonly question: Question;
+  readonly equal: readonly EqualFiles[];
+  /** Some owner has something in the range. */
+  readonly isCached: boolean;
+}
+
+/** For one listing. */
+export class Differences {
+  readonly #options: DifferencesOptions;
+  readonly #asked = new Set<PeerId>();
+
+  constructor(options: DifferencesOptions) {
+    this.#options = options;
+  }
+
+  /** The files that their owners hold for the pass from now on, in order. Never rejects. */
+  async holdEqual(ranges: readonly ListedRange[]): Promise<EqualFiles[]> {
+    const silent = new Set<PeerId>();
+    const about = (range: ListedRange): Question =>
+      questionOf(range, this.#options.spec.segmentSizeBytes);
+    const first = await this.#ask(ranges.map(about), silent);
+    const isOpen = ({ question, equal, isCached }: Answer): boolean =>
+      question.range.isSummed && isCached && equal.length === 0;
+    const open = first.filter(isOpen).map((it) => about({ ...it.question.range, isSummed: false }));
+    const closer = await this.#ask(open, silent);
+    const found = first
+      .map((answer) => (isOpen(answer) ? (closer.shift() ?? answer) : answer))
+      .filter(({ equal }) => equal.length > 0);
+    const agreed = ({ question, equal }: Answer): Question => {
+      const files = equal.flatMap((each) => each.files);
+      const { range } = question;
+      return files.length === range.files.length ? question : about({ ...range, files });
+    };
+    const answers = await this.#ask(found.map(agreed), silent, true);
+    return answers.flatMap(({ equal }) => equal);
+  }
+
+  /** One request for each owner. @param silent gets those that fail, which are not asked again */
+  async #ask(
+    questions: readonly Question[],
+    silent: Set<PeerId>,
+    holds = false,
+  ): Promise<Answer[]> {
+    const { spec, compare, pass, isReachable } = this.#options;
+    const all = questions.map((question) => ({ question, replies: new Map<PeerId, RangeReply>() }));
+    const byOwner = groupBy(all, ({ question }) => [...question.asked.keys()]);
+    const common = { ...copiesOf(spec), metadataOnly: spec.metadataOnly, pass, holds };
+    const peers = [...byOwner.keys()].filter((peer) => isReachable(peer) && !silent.has(peer));
+    const { failed } = await gather(peers, async (peer) => {
+      const own = byOwner.get(peer) ?? [];
+      const ranges = own.flatMap(({ question }) => question.asked.get(peer) ?? []);
+      const got = await compare(peer, { ...common, ranges, isFirst: !this.#asked.has(peer) });
+      this.#asked.add(peer);
+      for (const [at, reply] of got.entries()) own[at]?.replies.set(peer, reply);
+    });
+    for (const peer of failed) silent.add(peer);
+    return all.map(({ question, replies }) => ({
+      question,
+      equal: question.judge(replies),
+      isCached: [...replies.values()].some((reply) => reply !== 'lacking'),
+    }));
+  }
+}

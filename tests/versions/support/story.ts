@@ -1,0 +1,98 @@
+/** Three peers with real consensus and repair, on virtual time, and a bucket that they load. */
+import type { ExecutionContext } from 'ava';
+import type { RingloadError } from '../../../src/base/errors.ts';
+import type { JobId } from '../../../src/base/ids.ts';
+import { JOB_DEFAULTS, type JobSpec } from '../../../src/load/job/spec/spec.ts';
+import type { ListPage } from '../../../src/stores/under-store.ts';
+import { MOUNT } from '../../sim/cluster/sim-ufs.ts';
+import type { FleetPeer } from '../../sim/fleet/fleet-peer.ts';
+import { Fleet } from '../../sim/fleet/fleet.ts';
+
+export const ROOT = `${MOUNT}/data`;
+export const PATHS = Array.from(
+  { length: 12 },
+  (_, at) => `${ROOT}/sub/${at}.${at % 2 ? 'bin' : 'txt'}`,
+);
+const MISSING = 'ufs_not_found';
+
+export class Story {
+  readonly fleet = new Fleet(1);
+  readonly ufs = this.fleet.world.ufs;
+  leader!: FleetPeer;
+  second!: FleetPeer;
+  third!: FleetPeer;
+  aroundPage = (_root: string, list: () => Promise<ListPage>): Promise<ListPage> => list();
+  #count = 0;
+
+  static async open(t: ExecutionContext): Promise<Story> {
+    const story = new Story();
+    const { fleet, ufs } = story;
+    t.teardown(() => fleet.close());
+    const storesFor = ufs.storesFor.bind(ufs);
+    ufs.storesFor = (peer, life) => {
+      const stores = storesFor(peer, life);
+      const store = stores.storeOf(MOUNT);
+      const list = store.list.bind(store);
+      store.list = (request, signal) =>
+        request.limit > 1
+          ? story.aroundPage(request.root, () => list(request, signal))
+          : list(request, signal);
+      return stores;
+    };
+    await fleet.startFormed(3);
+    await fleet.until('a leader', () => fleet.peers.every((p) => p.services?.cluster.leader()));
+    story.leader = fleet.leader!;
+    [story.second, story.third] = fleet.peers.filter((it) => it !== story.leader) as [
+      FleetPeer,
+      FleetPeer,
+    ];
+    story.change();
+    return story;
+  }
+
+  get state() {
+    return this.leader.services!.cluster.state.current;
+  }
+
+  get stored(): string[] {
+    return PATHS.map((path) => this.ufs.current(path)?.version ?? MISSING);
+  }
+
+  change(): void {
+    for (const path of PATHS) this.ufs.put(path, Buffer.from(`content ${++this.#count}`));
+  }
+
+  async submit(spec: Partial<JobSpec> = {}): Promise<JobId> {
+    const submitted = this.leader.services!.jobs.submit({ ...JOB_DEFAULTS, path: ROOT, ...spec });
+    return (await this.fleet.settle('a submit', submitted)).jobId;
+  }
+
+  succeeded(id: JobId): Promise<void> {
+    return this.fleet.until('the load', () => this.state.jobs.get(id)?.state === 'SUCCEEDED');
+  }
+
+  async load(spec?: Partial<JobSpec>): Promise<void> {
+    await this.succeeded(await this.submit(spec));
+  }
+
+  /** The versions, or the codes of the errors. */
+  read({ services }: FleetPeer): Promise<string[]> {
+    const versionOf = (path: string) =>
+      services!.reader.stat(path).then(
+        ({ version }) => version,
+        (thrown: unknown) => (thrown as RingloadError).code,
+      );
+    return this.fleet.settle('reads', Promise.all(PATHS.map(versionOf)));
+  }
+
+  async expect(t: ExecutionContext, versions = this.stored): Promise<void> {
+    for (const peer of this.fleet.running)
+      t.deepEqual(await this.read(peer), versions, peer.address);
+  }
+
+  async bringBack(): Promise<void> {
+    this.third.start([]);
+    await this.fleet.until('its check', () => this.state.loadMarks.length === 0);
+    await this.fleet.pass(3000);
+  }
+}
