@@ -33,8 +33,8 @@ export interface ShortTimers {
 
 export function shortTimers({
   peerMs,
-  storeMs,
-}: Readonly<Record<'peerMs' | 'storeMs', number>>): ShortTimers {
+  storeMs = DEFAULT_PATIENCE_MS,
+}: Readonly<{ peerMs: number; storeMs?: number }>): ShortTimers {
   const percent = (ms: number, share: number): number => Math.ceil((ms * share) / 100);
   return {
     sourceMinMs: peerMs,
@@ -51,7 +51,4 @@ export function shortTimers({
 }
 
 /** Of a part that is given none. */
-export const DEFAULT_TIMERS = shortTimers({
-  peerMs: DEFAULT_PATIENCE_MS,
-  storeMs: DEFAULT_PATIENCE_MS,
-});
+export const DEFAULT_TIMERS = shortTimers({ peerMs: DEFAULT_PATIENCE_MS });

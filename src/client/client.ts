@@ -2,7 +2,7 @@
  * The client of a cluster: typed calls of the REST API, sent to any peer that responds
  * (`peer-caller.ts`). A change that is sent twice happens once.
  */
-import type { HungPeers } from '../base/calls/hung-peers.ts';
+import type { SourceChoice } from '../base/calls/source-choice.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import * as readers from '../http/contract/schemas/readers.ts';
 import type { JobId, PeerId } from '../base/ids.ts';
@@ -380,7 +380,7 @@ export class RingloadClient implements AsyncDisposable {
   }
 
   /** Lets reads leave the peers that hang. */
-  avoid(hung: HungPeers): void {
+  avoid(hung: SourceChoice<string>): void {
     this.#caller.hung = hung;
   }
 

@@ -7,7 +7,7 @@
  * The first response tells the cluster. Peers of other clusters are passed over, as long as it exists.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import type { HungPeers } from '../base/calls/hung-peers.ts';
+import { LATE, type SourceChoice } from '../base/calls/source-choice.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import { cluster } from '../http/contract/schemas/cluster.ts';
 import type { Schema } from '../http/contract/schemas/json-schema.ts';
@@ -71,9 +71,15 @@ export interface CallOptions {
   readonly isQuiet?: boolean;
 }
 
+interface Round {
+  readonly unasked: Set<string>;
+  readonly left: Set<string> | undefined;
+  readonly signal: AbortSignal | undefined;
+}
+
 export class PeerCaller {
   /** By origin. Undefined: only the time of an attempt ends the wait for a peer. */
-  hung: HungPeers | undefined;
+  hung: SourceChoice<string> | undefined;
   readonly #options: ClientOptions;
   readonly #peers: PeerList;
   readonly #exchanger: Exchanger;
@@ -154,18 +160,24 @@ export class PeerCaller {
     const { timeoutMs = this.#options.timeoutMs, signal = this.#options.signal } = options;
     const deadlineMs = performance.now() + timeoutMs;
     const failures = new Map<string, RingloadError>();
+    const left = options.waitMs ? undefined : new Set<string>();
     for (let round = 1; ; round++) {
       const asked = this.#cluster?.isGone ? undefined : this.#cluster;
       for (const origin of this.#peers.order())
         if (this.hung?.isHung(origin)) this.#peers.demote(origin);
-      for (const origin of this.#peers.order()) {
+      const unasked = new Set(this.#peers.order());
+      for (const origin of this.#inTurn(unasked, method)) {
         const remainingMs = deadlineMs - performance.now();
         if (remainingMs <= 0) break;
         try {
           const attemptMs = this.#attemptMs(remainingMs) + (options.waitMs ?? 0);
           const send = (stop = signal): Promise<T> => attempt(origin, attemptMs, stop);
-          const value = await (method === 'GET' ? this.#untilHung(origin, signal, send) : send());
-          this.#peers.prefer(origin);
+          const value = await (method === 'GET'
+            ? this.#untilLeft(origin, { unasked, left, signal }, send)
+            : send());
+          if (value === LATE) continue;
+          // A peer that is only late keeps its place.
+          if (!this.hung || failures.size > 0) this.#peers.prefer(origin);
           return value;
         } catch (thrown) {
           const error = toRingloadError(thrown);
@@ -192,22 +204,35 @@ export class PeerCaller {
     }
   }
 
-  /** Ends a read if its peer hangs, and another one does not. */
-  #untilHung<T>(
+  /** Takes the peers out of the set. A read passes over those that are late. */
+  *#inTurn(unasked: Set<string>, method: PeerRequest['method']): Generator<string> {
+    for (;;) {
+      const [first] = unasked;
+      const origin = (method === 'GET' ? this.hung?.firstOf(unasked) : undefined) ?? first;
+      if (origin === undefined) return;
+      unasked.delete(origin);
+      yield origin;
+    }
+  }
+
+  /** A peer that is left for another one is among the unasked again. */
+  async #untilLeft<T>(
     origin: string,
-    signal: AbortSignal | undefined,
+    { unasked, left, signal }: Round,
     send: (stop?: AbortSignal) => Promise<T>,
-  ): Promise<T> {
-    const { hung } = this;
-    if (!hung) return send();
-    const left = new AbortController();
-    const watch = hung.watch(origin, () => {
-      if (this.#peers.order().some((other) => !hung.isHung(other)))
-        left.abort(new RingloadError('deadline_exceeded', `${addressOf(origin)} does not respond`));
-    });
-    return send(signal ? AbortSignal.any([signal, left.signal]) : left.signal).finally(() =>
-      watch.cancel(),
-    );
+  ): Promise<T | typeof LATE> {
+    if (!this.hung) return send();
+    const end = new AbortController();
+    const watch = this.hung.whenToLeave(origin, { others: () => unasked, left }, () => end.abort());
+    try {
+      return await send(signal ? AbortSignal.any([signal, end.signal]) : end.signal);
+    } catch (thrown) {
+      if (!end.signal.aborted || signal?.aborted) throw thrown;
+      unasked.add(origin);
+      return LATE;
+    } finally {
+      watch.cancel();
+    }
   }
 
   /**

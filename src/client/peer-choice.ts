@@ -1,14 +1,14 @@
 /**
  * Which peer is asked for a segment: an owner, first one on this host, then one in the zone of a peer on this
  * host. Any peer serves any range, so after the owners come the peers on this host, the named ones, and all
- * others. A guest on this host comes before all of them, since it keeps what is read. A peer that fails or
- * hangs is asked last until it responds to a probe (`hung-peers.ts`).
+ * others. A guest on this host comes before all of them, since it keeps what is read. `source-choice.ts` chooses
+ * among equal owners, and says which peers are late. Those are asked last.
  */
 import { isIP } from 'node:net';
 import { hostname as hostName, networkInterfaces } from 'node:os';
-import { HungPeers } from '../base/calls/hung-peers.ts';
+import { SourceChoice } from '../base/calls/source-choice.ts';
 import type { Timer } from '../base/clock.ts';
-import { DEFAULT_PATIENCE_MS } from '../base/short-timers.ts';
+import { shortTimers } from '../base/short-timers.ts';
 import { errorFields, type RingloadError } from '../base/errors.ts';
 import type { Epoch } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
@@ -74,7 +74,7 @@ export interface Peer {
 
 export class PeerChoice {
   /** By origin. */
-  readonly hung: HungPeers;
+  readonly sources: SourceChoice<string>;
   readonly #options: PeerChoiceOptions;
   readonly #exchanger: Exchanger;
   /** By origin: the named peers, then the members. */
@@ -87,11 +87,12 @@ export class PeerChoice {
   constructor(options: PeerChoiceOptions) {
     this.#options = options;
     this.#exchanger = new Exchanger(options);
-    this.hung = new HungPeers({
+    this.sources = new SourceChoice<string>({
       clock: { setTimer, nowMs: () => performance.now() },
+      random: { next: Math.random },
       probe: (origin) => this.#probe(origin),
     });
-    options.signal?.addEventListener('abort', () => this.hung.close());
+    options.signal?.addEventListener('abort', () => this.sources.close());
     this.setMembers([]);
   }
 
@@ -137,11 +138,16 @@ export class PeerChoice {
     this.#ring = members.length > 0 ? Ring.from(spec, this.#ring) : undefined;
   }
 
+  /** Takes over `liveness.peerPatienceMs` of the cluster. Peers of 0.5.0 do not tell it. */
+  setPatience(peerMs: number | undefined): void {
+    if (peerMs !== undefined) this.sources.timers = shortTimers({ peerMs });
+  }
+
   status(): PeerStatus[] {
     return [...this.#peers.values()].map((peer) => ({
       address: addressOf(peer.origin),
       isLocal: peer.isLocal,
-      isReachable: this.#isUsable(peer),
+      isReachable: this.#isReachable(peer),
       fetchedBytes: peer.fetchedBytes,
     }));
   }
@@ -161,7 +167,9 @@ export class PeerChoice {
     const preferred = near.length > 0 ? near : owners;
     const guest = this.#guest?.isLocal && this.#isUsable(this.#guest) ? this.#guest : undefined;
     const best =
-      guest ?? preferred.find(isLocal) ?? preferred[Math.floor(Math.random() * preferred.length)];
+      guest ??
+      preferred.find(isLocal) ??
+      this.#peers.get(this.sources.order(preferred.map(({ origin }) => origin))[0] ?? '');
     if (best) yield best;
     const all = [...this.#peers.values()];
     const usable = all.filter(this.#isUsable);
@@ -170,6 +178,7 @@ export class PeerChoice {
       ...owners,
       ...usable.filter(isLocal),
       ...usable,
+      ...all.filter(this.#isReachable),
       ...all,
     ])) {
       if (peer !== best) yield peer;
@@ -185,10 +194,10 @@ export class PeerChoice {
   noted(peer: Peer, thrown: unknown): RingloadError {
     const error = transportError(peer.origin, thrown);
     if (
-      !this.hung.isHung(peer.origin) &&
+      !this.sources.isHung(peer.origin) &&
       ('systemCode' in error.details || error.code === 'other_cluster')
     ) {
-      this.hung.failed(peer.origin);
+      this.sources.noteUnreachable(peer.origin);
       this.#options.logger.warn('a peer is unreachable: others are asked', errorFields(error));
     }
     return error;
@@ -198,14 +207,18 @@ export class PeerChoice {
     if (!this.#peers.has(origin)) return;
     const { signal } = this.#options;
     const limits = {
-      headersTimeoutMs: DEFAULT_PATIENCE_MS,
-      bodyTimeoutMs: DEFAULT_PATIENCE_MS,
+      headersTimeoutMs: this.sources.patienceMs,
+      bodyTimeoutMs: this.sources.patienceMs,
       signal,
     };
     await this.#exchanger.sendForJson(origin, { method: 'GET', target: '/livez' }, limits);
   }
 
-  readonly #isUsable = (peer: Peer): boolean => !peer.isSuspect && !this.hung.isHung(peer.origin);
+  readonly #isUsable = (peer: Peer): boolean =>
+    !peer.isSuspect && !this.sources.isLate(peer.origin);
+
+  readonly #isReachable = (peer: Peer): boolean =>
+    !peer.isSuspect && !this.sources.isHung(peer.origin);
 
   #newPeer(origin: string): Peer {
     const { settings } = this.#options;

@@ -18,7 +18,15 @@ export interface Turn {
   readonly heard: () => void;
 }
 
+export interface Limits {
+  /** Names the request for {@link PeerConnections.leave}. */
+  readonly id: number;
+  /** How long the peer may send nothing. */
+  readonly silenceMs: number;
+}
+
 interface Request {
+  readonly line: Line;
   readonly silenceMs: number;
   readonly begin: (turn: Turn) => void;
   readonly reject: (error: Error) => void;
@@ -39,6 +47,7 @@ interface Line {
   lackingCount: number;
   /** Of the oldest request that has got on since the last check. */
   heardNumber: number;
+  heardAtMs: number;
 }
 
 /** A file of this size mostly arrives in one read with its head. */
@@ -59,6 +68,7 @@ export class PeerConnections {
     nowMs: () => performance.now(),
   });
   readonly #lines = new Map<string, Line>();
+  readonly #byId = new Map<number, Request>();
   #lastNumber = 0;
 
   constructor(signal?: AbortSignal) {
@@ -77,7 +87,7 @@ export class PeerConnections {
   async run(
     name: string,
     endpoint: Endpoint,
-    silenceMs: number,
+    { id, silenceMs }: Limits,
     exchange: (turn: Turn) => Promise<void>,
   ): Promise<void> {
     const line = this.#lineOf(name, endpoint);
@@ -88,12 +98,14 @@ export class PeerConnections {
         await new Promise<void>((resolve, reject) => {
           request = {
             number: ++this.#lastNumber,
+            line,
             silenceMs,
             silentAtMs: performance.now() + silenceMs,
             connection: undefined,
             begin: (turn) => void exchange(turn).then(resolve, reject),
             reject,
           };
+          this.#byId.set(id, request);
           line.requests.add(request);
           line.waiting.add(request);
           line.lackingCount++;
@@ -105,12 +117,23 @@ export class PeerConnections {
         const isTimeout = (thrown as { code?: string }).code === SILENT[1];
         if (isTimeout || request.connection?.mayBeStale !== true) throw thrown;
       } finally {
+        this.#byId.delete(id);
         line.requests.delete(request);
         line.waiting.delete(request);
         if (request.connection) this.#pool.giveBack(request.connection);
         this.#serve(line);
       }
     }
+  }
+
+  /** Ends the request as a silent one, unless its peer has sent bytes within that time. */
+  leave(id: number, quietMs: number): void {
+    const sinceMs = performance.now() - quietMs;
+    // The sockets are read first.
+    setImmediate(() => {
+      const request = this.#byId.get(id);
+      if (request && request.line.heardAtMs < sinceMs) endAsSilent(request);
+    });
   }
 
   #lineOf(name: string, endpoint: Endpoint): Line {
@@ -122,6 +145,7 @@ export class PeerConnections {
       opening: new Map(),
       lackingCount: 0,
       heardNumber: Infinity,
+      heardAtMs: -Infinity,
     };
     this.#lines.set(name, line);
     return line;
@@ -162,9 +186,7 @@ export class PeerConnections {
     for (const line of this.#lines.values()) {
       for (const request of line.requests) {
         if (request.number >= line.heardNumber) request.silentAtMs = nowMs + request.silenceMs;
-        if (request.silentAtMs > nowMs) continue;
-        if (request.connection) request.connection.close(...SILENT);
-        else fail(line, request, new ConnectionError(...SILENT, 0));
+        if (request.silentAtMs <= nowMs) endAsSilent(request);
       }
       for (const [connection, atMs] of line.opening) if (atMs <= nowMs) connection.close(...SILENT);
       line.heardNumber = Infinity;
@@ -176,6 +198,12 @@ export class PeerConnections {
 
 function hear(line: Line, { number }: Request): void {
   line.heardNumber = Math.min(line.heardNumber, number);
+  line.heardAtMs = performance.now();
+}
+
+function endAsSilent(request: Request): void {
+  if (request.connection) request.connection.close(...SILENT);
+  else fail(request.line, request, new ConnectionError(...SILENT, 0));
 }
 
 function fail(line: Line, request: Request, error: Error): void {

@@ -14,7 +14,7 @@ import {
   type PlacedFile,
 } from './peer-choice.ts';
 import { CHECK_MS, retried } from './retried.ts';
-import { type Carrier, SILENCE_MS, Transfers } from './transfers.ts';
+import { type Carrier, Transfers } from './transfers.ts';
 import { CLUSTER_HEADER } from '../base/http/cluster-header.ts';
 import { formatOpened, OPENED_HEADER } from '../base/http/opened-version.ts';
 
@@ -34,12 +34,14 @@ interface WantedRange {
   readonly offset: number;
   readonly target: Buffer;
   readonly silenceMs: number;
+  readonly id: number;
 }
 
 export class Peers {
   readonly choice: PeerChoice;
   readonly #options: PeersOptions;
   readonly #carrier: Carrier;
+  #lastId = 0;
 
   constructor(options: PeersOptions) {
     this.#options = options;
@@ -56,18 +58,26 @@ export class Peers {
    * @throws ufs_changed if that version is gone, and what peers or connections report
    */
   read(node: PlacedFile, offset: number, target: Buffer, deadlineMs: number): Promise<void> {
+    const left = new Set<string>();
     return retried(deadlineMs, this.#options.logger, async (round) => {
       this.#options.signal?.throwIfAborted();
       let failure: RingloadError | undefined;
-      for (const peer of this.choice.inOrder(node, offset)) {
+      const failed = new Set<Peer>();
+      const candidates = (): Iterable<Peer> => without(this.choice.inOrder(node, offset), failed);
+      for (let [peer] = candidates(); peer; [peer] = candidates()) {
+        const asked = peer;
         const leftMs = deadlineMs - performance.now();
         if (failure && leftMs <= 0) break;
-        const silenceMs = Math.min(SILENCE_MS * 2 ** (round - 1), leftMs - 2 * CHECK_MS);
+        const silenceMs = Math.min(
+          this.choice.sources.msUntil('stalled') * 2 ** (round - 1),
+          leftMs - 2 * CHECK_MS,
+        );
         const wait = this.#options.meter?.begin('peer', node.path, peer.host);
         try {
-          await this.#range(peer, { node, offset, target, silenceMs });
-          return;
+          const send = (id: number) => this.#range(asked, { node, offset, target, silenceMs, id });
+          if (await this.#unlessLeft(peer, candidates, left, send)) return;
         } catch (thrown) {
+          failed.add(peer);
           const error = this.choice.noted(peer, thrown);
           if (!error.retryable) throw error;
           failure ??= error;
@@ -92,8 +102,38 @@ export class Peers {
     }
   }
 
+  /** False: the peer was left for a better one. */
+  async #unlessLeft(
+    peer: Peer,
+    candidates: () => Iterable<Peer>,
+    left: Set<string>,
+    send: (id: number) => Promise<void>,
+  ): Promise<boolean> {
+    const { sources } = this.choice;
+    const transfer = { id: ++this.#lastId, isLeft: false };
+    const others = (): string[] =>
+      [...candidates()].flatMap(({ origin, isSuspect }) => (isSuspect ? [] : origin));
+    const request = sources.begin(peer.origin);
+    const watch = sources.whenToLeave(peer.origin, { others, left }, () => {
+      transfer.isLeft = true;
+      this.#carrier.leave(transfer.id, sources.msUntil('late'));
+    });
+    try {
+      await send(transfer.id);
+      sources.noteAlive(peer.origin);
+      return true;
+    } catch (thrown) {
+      if (!transfer.isLeft) throw thrown;
+      this.#options.logger.warn('a peer is late: others are asked', { peer: peer.host });
+      return false;
+    } finally {
+      watch.cancel();
+      request.ended();
+    }
+  }
+
   async #range(peer: Peer, wanted: WantedRange): Promise<void> {
-    const { node, offset, target, silenceMs } = wanted;
+    const { node, offset, target, silenceMs, id } = wanted;
     const { origin, endpoint } = peer;
     const { path, version, sizeBytes } = node;
     const request =
@@ -102,7 +142,7 @@ export class Peers {
       `If-Match: ${entityTagOf(node)}\r\nRange: bytes=${offset}-${offset + target.length - 1}\r\n\r\n`;
     this.#options.counters.rangeRequests++;
     await this.#carrier.range(
-      { origin, endpoint, request, path, version, sizeBytes, silenceMs },
+      { origin, endpoint, request, path, version, sizeBytes, silenceMs, id },
       target,
     );
     this.choice.count(peer, target.length);
@@ -124,9 +164,12 @@ export class Peers {
     };
     try {
       const { origin, endpoint } = peer;
-      await this.#carrier.batch(
-        { origin, endpoint, request },
-        files.map(({ node, bytes }) => ({ node, bytes, done })),
+      const silenceMs = this.choice.sources.msUntil('stalled');
+      const wanted = files.map(({ node, bytes }) => ({ node, bytes, done }));
+      const candidates = (): Iterable<Peer> =>
+        files[0] ? this.choice.inOrder(files[0].node, 0) : [];
+      await this.#unlessLeft(peer, candidates, new Set(), (id) =>
+        this.#carrier.batch({ origin, endpoint, request, silenceMs, id }, wanted),
       );
     } catch (thrown) {
       this.choice.noted(peer, thrown);
@@ -141,4 +184,8 @@ export class Peers {
     const meant = cluster === undefined ? '' : `${CLUSTER_HEADER}: ${cluster}\r\n`;
     return `Host: ${host}\r\n${meant}${token === undefined ? '' : `Authorization: Bearer ${token}\r\n`}`;
   }
+}
+
+function* without(peers: Iterable<Peer>, failed: ReadonlySet<Peer>): Generator<Peer> {
+  for (const peer of peers) if (!failed.has(peer)) yield peer;
 }

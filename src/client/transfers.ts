@@ -4,10 +4,10 @@ import type { Endpoint } from '../base/net/endpoint.ts';
 import type { BodyTaker, HttpResponse } from '../base/net/io/http-connection.ts';
 import { BatchBody, copyInto, type WantedFile } from './batch-body.ts';
 import { problemOf } from './exchange.ts';
-import { PeerConnections, type Turn } from './peer-connections.ts';
+import { PeerConnections, type Limits, type Turn } from './peer-connections.ts';
 
 /** Plain values, which can be posted to a thread. */
-export interface Transfer {
+export interface Transfer extends Limits {
   readonly origin: string;
   readonly endpoint: Endpoint;
   /** One byte for each character. */
@@ -18,7 +18,6 @@ export interface RangeTransfer extends Transfer {
   readonly path: string;
   readonly version: string;
   readonly sizeBytes: number;
-  readonly silenceMs: number;
 }
 
 /** Nothing is written into the memory after a call has ended. Both throw what peers or connections report. */
@@ -26,10 +25,10 @@ export interface Carrier {
   range(transfer: RangeTransfer, target: Buffer): Promise<void>;
   /** Calls `done` of the files that arrive, in their order. */
   batch(transfer: Transfer, files: readonly WantedFile[]): Promise<void>;
+  /** As {@link PeerConnections.leave}. */
+  leave(id: number, quietMs: number): void;
 }
 
-/** How long a peer may send nothing before the next one is asked. It doubles with each round. */
-export const SILENCE_MS = 3000;
 const RECEIVED_BYTES = 512 * 1024;
 
 export class Transfers implements Carrier {
@@ -42,17 +41,22 @@ export class Transfers implements Carrier {
   }
 
   range(transfer: RangeTransfer, target: Buffer): Promise<void> {
-    const { origin, endpoint, silenceMs } = transfer;
-    return this.#connections.run(origin, endpoint, silenceMs, (turn) =>
+    const { origin, endpoint } = transfer;
+    return this.#connections.run(origin, endpoint, transfer, (turn) =>
       this.#receiveRange(turn, transfer, target),
     );
   }
 
-  batch({ origin, endpoint, request }: Transfer, files: readonly WantedFile[]): Promise<void> {
+  batch(transfer: Transfer, files: readonly WantedFile[]): Promise<void> {
+    const { origin, endpoint, request } = transfer;
     // After a POST, a peer reads a connection with its slower parser. So ranges have other ones.
-    return this.#connections.run(`${origin} batches`, endpoint, SILENCE_MS, (turn) =>
+    return this.#connections.run(`${origin} batches`, endpoint, transfer, (turn) =>
       this.#receiveBatch(turn, request, files),
     );
+  }
+
+  leave(id: number, quietMs: number): void {
+    this.#connections.leave(id, quietMs);
   }
 
   #receiveRange({ connection, heard }: Turn, wanted: RangeTransfer, target: Buffer): Promise<void> {

@@ -110,7 +110,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   const needsRelief = (): boolean => spareCount > 0 && channel.isBehind;
   const carrier = new FetchThreads({ maxCount: spareCount, needsRelief, logger });
   const peers = new Peers({ ...shared, ...access, carrier });
-  client.avoid(peers.choice.hung);
+  client.avoid(peers.choice.sources);
   const threads = new CopyThreads({
     deviceFd: fd,
     threadMaxCount: copyThreadMaxCountOf(coreCount),

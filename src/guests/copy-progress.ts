@@ -3,7 +3,7 @@
  *
  * - A guest is *stalled* if it has selected files to copy, and has made no progress for a while. Bytes that
  *   arrive are progress. So are listings and comparisons, unless the guest is stalled, or its last copy has failed.
- * - Another guest is left if it hangs (`hung-peers.ts`). There is no link to probe it, so only its bytes
+ * - Another guest is left if it hangs (`source-choice.ts`). There is no link to probe it, so only its bytes
  *   show that it does not.
  *
  * Time is counted in ticks, so a process that stands still blames neither itself nor its sources.
@@ -13,7 +13,8 @@ import { RingloadError } from '../base/errors.ts';
 import { StopController, type StopSignal } from '../base/stop-signal.ts';
 import type { SegmentKey } from '../cache/segment-cache.ts';
 import type { SegmentLoader } from '../load/fill/segment-loader.ts';
-import { HungPeers } from '../base/calls/hung-peers.ts';
+import { SourceChoice } from '../base/calls/source-choice.ts';
+import { shortTimers } from '../base/short-timers.ts';
 
 const TICK_MS = 1000;
 const STALL_TICKS = 20;
@@ -50,16 +51,16 @@ export class CopyProgress {
   isAwaited: () => boolean = () => false;
   readonly #options: CopyProgressOptions;
   readonly #attempts = new Set<Attempt>();
-  readonly #sources: HungPeers;
+  readonly #sources: SourceChoice<string>;
   readonly #timer: Timer;
   #quietTicks = 0;
   #failure: string | undefined;
 
   constructor(options: CopyProgressOptions) {
     this.#options = options;
-    this.#sources = new HungPeers({
+    this.#sources = new SourceChoice<string>({
       clock: options.clock,
-      patienceMs: () => PATIENCE_MS,
+      timers: shortTimers({ peerMs: PATIENCE_MS }),
       pauseMs: PASS_OVER_MS,
     });
     this.#timer = repeat(options.clock, TICK_MS, () => this.#tick());
@@ -101,7 +102,9 @@ export class CopyProgress {
     if (signal.aborted) abort();
     const attempt = { ...unit, guests, reached: 0 };
     const [source, ...further] = guests;
-    const leave = (): void => stop.abort(SILENT_SOURCE);
+    const leave = (): void => {
+      if (source !== undefined && this.#sources.isHung(source)) stop.abort(SILENT_SOURCE);
+    };
     const watch = source === undefined ? undefined : this.#sources.watch(source, leave);
     this.#attempts.add(attempt);
     const failures = await copy(guests, stop).finally(() => {
@@ -111,10 +114,10 @@ export class CopyProgress {
     });
     if (signal.aborted) return failures;
     if (source !== undefined && stop.aborted) {
-      this.#sources.timedOut(source);
+      this.#sources.noteSilence(source);
       return this.watch({ ...unit, guests: further }, signal, copy);
     }
-    if (source !== undefined) this.#sources.responded(source);
+    if (source !== undefined) this.#sources.noteAlive(source);
     if (unit.isSelected && failures.includes(undefined)) this.succeeded();
     return failures;
   }
@@ -136,7 +139,7 @@ export class CopyProgress {
       if (hasGrown && bytes > 0 && attempt.isSelected) this.#quietTicks = 0;
       attempt.reached = reached;
       const [source] = attempt.guests;
-      if (hasGrown && source !== undefined) this.#sources.responded(source);
+      if (hasGrown && source !== undefined) this.#sources.noteAlive(source);
     }
     onVerdict(this.stall);
   }

@@ -3,7 +3,7 @@
  * guests or from the ring (`copy-turns.ts`). What the ring lacks of a selected file comes from a guest that
  * has it (`other-guests.ts`), and otherwise from the store. The ring reads that for all guests, if it has room.
  */
-import { HANGS, type HungMembers } from '../base/calls/hung-peers.ts';
+import { LATE, type HungMembers } from '../base/calls/source-choice.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import { withoutSlow, type Owners } from '../base/model/placement.ts';
@@ -41,7 +41,7 @@ export interface GuestCopiesOptions {
   readonly expires: (path: string) => boolean;
   readonly loader: Pick<SegmentLoader, 'isLoading'>;
   readonly copier: Pick<Copier, 'load'>;
-  readonly hung: HungMembers<PeerId>;
+  readonly hung: HungMembers;
   readonly placement: () => Pick<Owners, 'isReachable' | 'isSlow'>;
   readonly endpointOf: (peer: PeerId) => string | undefined;
   /** The best source first. */
@@ -89,7 +89,7 @@ export class GuestCopies {
     } catch (thrown) {
       if (signal.aborted || isOwnFault(toRingloadError(thrown))) throw thrown;
     }
-    const holders = (await ring.find([placed]))[0]?.holders ?? [];
+    const holders = (await ring.find([placed], true))[0]?.holders ?? [];
     if (holders.length > 0) return from(holders).then(() => 'peer');
     if (
       record.isGuestCopy &&
@@ -219,8 +219,8 @@ export class GuestCopies {
     };
     return {
       endpoints: hung
-        .unlessHung(owner, asked)
-        .then((turn) => (turn && turn !== HANGS ? turn.endpoints : [])),
+        .unlessLate(owner, asked, isForReader)
+        .then((turn) => (turn && turn !== LATE ? turn.endpoints : [])),
       begin: () => void tell('begun'),
       end: (isWhole: boolean) =>
         void tell(isWhole ? 'whole' : 'failed').then(() => this.#inTurn.delete(name)),

@@ -1,5 +1,5 @@
 /** What the peers of the ring have of segments and records, as a guest asks them for it. */
-import type { HungMembers } from '../base/calls/hung-peers.ts';
+import type { HungMembers } from '../base/calls/source-choice.ts';
 import { groupBy } from '../base/collections/group-by.ts';
 import type { PeerId } from '../base/ids.ts';
 import { ownersOfCopies, type Copies } from '../base/model/copies.ts';
@@ -30,7 +30,7 @@ export interface RingCopy {
 
 export interface RingCopiesOptions extends RingSearch {
   readonly calls: Pick<CopyCalls, 'sums'> & RingSearch['calls'];
-  readonly hung: HungMembers<PeerId>;
+  readonly hung: HungMembers;
   readonly cache: Pick<SegmentCache, 'lookup' | 'lacks' | 'drop'>;
 }
 
@@ -52,7 +52,7 @@ export class RingCopies {
    * Asks the owners, and other members for what these lack. Those that hang or are slow are waited for only
    * if no other has a segment. Never rejects.
    */
-  async find(segments: readonly Placed[]): Promise<RingCopy[]> {
+  async find(segments: readonly Placed[], isForReader = false): Promise<RingCopy[]> {
     const placement = this.#options.placement();
     const all = segments.map((segment) => {
       const copy: RingCopy = { crc32c: undefined, holders: [], isUnsure: false };
@@ -71,7 +71,7 @@ export class RingCopies {
     const askAwake = (request: readonly [PeerId, typeof all]): Promise<unknown> => {
       const response = ask(request);
       responses.push(response);
-      return this.#options.hung.unlessHung(request[0], response);
+      return this.#options.hung.unlessLate(request[0], response, isForReader);
     };
     const isQuick = (peer: PeerId): boolean => !placement.isSlow?.(peer);
     await Promise.all([...groupBy(all, ({ owners }) => owners.filter(isQuick))].map(askAwake));

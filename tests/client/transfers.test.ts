@@ -21,7 +21,10 @@ async function readerAt(t: ExecutionContext, server: Server, more: Partial<Endpo
     const request = `GET /${name} HTTP/1.1\r\nHost: peer\r\n\r\n`;
     const file = { path: '', version: '', sizeBytes: 1 };
     const target = Buffer.alloc(1);
-    await transfers.range({ ...file, origin: 'peer', endpoint, request, silenceMs }, target);
+    await transfers.range(
+      { ...file, origin: 'peer', endpoint, request, silenceMs, id: name },
+      target,
+    );
     return target.toString();
   };
 }

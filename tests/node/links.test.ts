@@ -225,7 +225,7 @@ test('read link: who was waited for in vain is asked again, and an answer is a s
   const { signal } = new AbortController();
   const read = () => link.openSegment(idOf('m'), request, signal);
   t.is((await errorOf(read())).code, 'deadline_exceeded');
-  hungPeers.timedOut('http://mute');
+  hungPeers.noteSilence('http://mute');
   t.false(hungPeers.mayAsk('http://mute'));
   isSilent = false;
   await t.notThrowsAsync(read());
@@ -237,7 +237,7 @@ test('read link: who was waited for in vain is asked again, and an answer is a s
 test('read link: a peer that links anew is mute no more', async (t) => {
   const { world, a } = await twoPeers();
   const { hungPeers } = readLink(a, [], () => []);
-  hungPeers.timedOut('http://mute');
+  hungPeers.noteSilence('http://mute');
   const back = await world.start({ name: 'm' });
   mesh([a, back]);
   await world.until('the peer is linked', () => allLinked([a, back]));

@@ -325,7 +325,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: 'read: an owner is asked for another version than the one that is read',
     breaks: 'S1',
-    file: 'read/engine/sources/source-choice.ts',
+    file: 'read/engine/sources/peer-reads.ts',
     find: 'const request = { key: keyOf(slice), offset, length };',
     replace: "const request = { key: { ...keyOf(slice), version: 'v2' }, offset, length };",
     tests: ['read/engine/sources/segment-sources.test.js'],
@@ -334,8 +334,8 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     name: 'read: a source that stands still is waited for',
     breaks: 'L5',
     file: 'read/engine/sources/opening.ts',
-    find: 'clock.setTimer(patienceMs, () => {',
-    replace: 'clock.setTimer(1000 * patienceMs, () => {',
+    find: 'attempt.isSilent = true;',
+    replace: 'attempt.isSilent = false;',
     tests: ['read/engine/sources/opening.test.js', 'read/engine/sources/segment-sources.test.js'],
   },
   {

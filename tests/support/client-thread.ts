@@ -18,7 +18,7 @@ import { RangePieces } from '../../src/read/engine/sources/range-pieces.ts';
 import { openPlaced } from '../../src/read/server/io/placed-reads.ts';
 import { calledFiles } from '../../src/node/ports/file-calls.ts';
 import { systemClock, systemRandom } from '../../src/node/system.ts';
-import { SourceChoice } from '../../src/read/engine/sources/source-choice.ts';
+import { SourceChoice } from '../../src/base/calls/source-choice.ts';
 import { plannedHead } from '../../src/read/engine/door.ts';
 import { ThreadFiles } from '../../src/read/engine/thread-files.ts';
 import { Dispatcher } from '../../src/read/server/io/threads/clients/dispatcher.ts';

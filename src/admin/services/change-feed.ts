@@ -21,6 +21,7 @@ export interface ChangeFeedOptions {
   /** `host:port` of this peer, if it is a guest. */
   readonly guest?: string | undefined;
   readonly currency: Pick<Currency, 'isCutOff' | 'isRefusing'>;
+  readonly patienceMs: number;
   readonly clock: Clock;
 }
 
@@ -102,6 +103,7 @@ export class ChangeFeed implements ChangeService {
           ...(currency.isCutOff && { isCutOff: true }),
           ...((members !== sentMembers || epoch !== sentEpoch) && {
             ring: ringOf(state.current),
+            patienceMs: this.#options.patienceMs,
             ...(guest !== undefined && { guest }),
           }),
           ...(rules !== sentRules && { freshness }),

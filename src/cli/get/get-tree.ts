@@ -72,9 +72,10 @@ export async function getTree(context: CliContext, request: TreeRequest): Promis
   const mayRemove = (key: string): Promise<boolean> => isDeleted(client, `${root}/${key}`, notes);
   const deleted = deletes ? await target.keepOnly(names(files), names(folders), mayRemove) : 0;
 
-  const { ring = [], guest } = await ringOf(client, root);
+  const { ring = [], guest, patienceMs } = await ringOf(client, root);
   client.learnAddresses(ring.map(({ address }) => address));
   const peers = await openPeers(context, client.clusterId, signal);
+  peers.choice.setPatience(patienceMs);
   peers.choice.setMembers(ring, guest);
   const copier = new Copier({
     client,

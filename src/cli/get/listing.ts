@@ -199,7 +199,7 @@ export function placed(file: ListedFile): PlacedFile {
 export async function ringOf(
   client: RingloadClient,
   root: string,
-): Promise<Pick<FileChanges, 'ring' | 'guest'>> {
+): Promise<Pick<FileChanges, 'patienceMs' | 'ring' | 'guest'>> {
   const reply = await client.openChanges(root).catch(() => undefined);
   if (!reply) return {};
   try {

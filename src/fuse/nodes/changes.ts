@@ -189,12 +189,13 @@ export class Changes {
     }
   }
 
-  #take({ ring, guest, freshness, changed = [], refetched = [], isCutOff }: FileChanges): void {
+  #take(line: FileChanges): void {
+    const { ring, guest, freshness, changed = [], refetched = [], isCutOff } = line;
     const { client, local, tree, counters } = this.#options;
     this.isCutOff = isCutOff === true;
     if (ring) {
       this.ring = ring;
-      local.setMembers(ring, guest);
+      local.setMembers(ring, guest, line.patienceMs);
       client.learnAddresses(
         ring.map(({ address }) => address),
         slowAmong(ring),

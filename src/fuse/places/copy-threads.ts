@@ -6,11 +6,13 @@ import { type PoolThread, WorkerPool } from '../../base/io/worker-pool.ts';
 import { usableCpuCount } from '../../base/limits/process-limits.ts';
 import type { Logger } from '../../base/logger.ts';
 import { CHECK_MS } from '../../client/retried.ts';
-import { SILENCE_MS } from '../../client/transfers.ts';
 import { openBell, ring } from '../kernel/waiting.ts';
 import { OUTCOME } from './copier.ts';
 import { CONTROL, type CopyQueue, type CopyThreadData, FIRST, JOB_COUNT } from './copy-queue.ts';
 import { newCopyQueue, OWN, ringWordOf } from './copy-queue.ts';
+
+/** A thread that gets no further for so long hangs on its disk. */
+const STUCK_MS = 3000;
 
 export interface CopyThreadsOptions {
   readonly deviceFd: number;
@@ -107,7 +109,7 @@ export class CopyThreads extends EventEmitter<{ news: []; unusable: []; ended: [
     this.#ringForStop();
     return Promise.race([
       this.#pool.close().then(() => true),
-      pause(SILENCE_MS, false, { ref: false }),
+      pause(STUCK_MS, false, { ref: false }),
     ]);
   }
 
@@ -133,7 +135,7 @@ export class CopyThreads extends EventEmitter<{ news: []; unusable: []; ended: [
       thread.stuckCount = isStuck ? thread.stuckCount + 1 : 0;
       thread.jobCount = jobCount;
     }
-    this.#isHung = threads.some(({ stuckCount }) => stuckCount >= SILENCE_MS / CHECK_MS);
+    this.#isHung = threads.some(({ stuckCount }) => stuckCount >= STUCK_MS / CHECK_MS);
     if (this.#isHung || threads.length === 0) this.emit('unusable');
     if (threads.some(({ taskCount }) => taskCount + this.#queuedCount > 0)) return;
     clearInterval(this.#timer);

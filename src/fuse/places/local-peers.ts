@@ -72,9 +72,10 @@ export class LocalPeers {
     }, SEEK_GUEST_MS).unref();
   }
 
-  setMembers(members: readonly RingPeer[], guest?: string): void {
+  setMembers(members: readonly RingPeer[], guest?: string, patienceMs?: number): void {
     const { choice } = this.#options.peers;
     this.#members = members;
+    choice.setPatience(patienceMs);
     choice.setMembers(members, guest);
     for (const peer of [choice.local, choice.guest ?? []].flat()) this.#neighbours.connect(peer);
   }

@@ -3,7 +3,6 @@ import { RingloadError } from '../../base/errors.ts';
 import type { PlaceOffer } from '../../base/net/places.ts';
 import { Exchanger } from '../../client/exchange.ts';
 import type { Peer, PeerChoice, PlacedFile } from '../../client/peer-choice.ts';
-import { SILENCE_MS } from '../../client/transfers.ts';
 import { PlaceSource } from './place-source.ts';
 
 export interface NeighboursOptions {
@@ -69,7 +68,9 @@ export class Neighbours {
     if (guest && this.connect(guest)) return undefined;
     const exchanger = new Exchanger(this.#options);
     const offers = await Promise.all(
-      balancers.map((peer) => offerAt(exchanger, peer).catch(() => undefined)),
+      balancers.map((peer) =>
+        offerAt(exchanger, peer, this.#options.choice).catch(() => undefined),
+      ),
     );
     exchanger.close();
     return offers.find((offer) => offer?.guest !== undefined)?.guest;
@@ -85,7 +86,8 @@ export class Neighbours {
     neighbour.retryAtMs = Infinity;
     let waitMs = RETRY_MS.broken;
     try {
-      neighbour.source = await PlaceSource.open(await offerAt(this.#exchanger, peer), {
+      neighbour.source = await PlaceSource.open(await offerAt(this.#exchanger, peer, choice), {
+        sources: choice.sources,
         peer,
         token,
         idleMs,
@@ -104,8 +106,13 @@ export class Neighbours {
   }
 }
 
-async function offerAt(exchanger: Exchanger, { origin }: Peer): Promise<PlaceOffer> {
-  const limits = { headersTimeoutMs: SILENCE_MS, bodyTimeoutMs: SILENCE_MS, signal: undefined };
+async function offerAt(
+  exchanger: Exchanger,
+  { origin }: Peer,
+  { sources }: PeerChoice,
+): Promise<PlaceOffer> {
+  const waitMs = sources.msUntil('stalled');
+  const limits = { headersTimeoutMs: waitMs, bodyTimeoutMs: waitMs, signal: undefined };
   const request = { method: 'GET', target: '/v1/files/places' } as const;
   return (await exchanger.sendForJson(origin, request, limits)) as PlaceOffer;
 }

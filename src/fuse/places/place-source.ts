@@ -11,7 +11,7 @@ import {
 } from '../../base/net/places.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../cache/segment-cache.ts';
 import type { Peer, PlacedFile } from '../../client/peer-choice.ts';
-import { SILENCE_MS } from '../../client/transfers.ts';
+import type { SourceChoice } from '../../base/calls/source-choice.ts';
 import { closeAll, PlaceLink } from './place-link.ts';
 import { type Region, Regions } from './regions.ts';
 
@@ -37,6 +37,7 @@ export interface Order {
 
 export interface PlaceSourceOptions {
   readonly peer: Peer;
+  readonly sources: SourceChoice<string>;
   readonly token: () => string | undefined;
   /** The connection has ended. @param silence as a connection would throw it, if the peer did not respond */
   readonly onEnd: (silence: Error | undefined) => void;
@@ -85,7 +86,7 @@ export class PlaceSource {
     offer: PlaceOffer,
     options: PlaceSourceOptions,
   ): Promise<PlaceSource | undefined> {
-    const link = await PlaceLink.open(offer, SILENCE_MS);
+    const link = await PlaceLink.open(offer, options.sources.msUntil('stalled'));
     if (!link) return undefined;
     const first = await link.ask({ wanted: [], keeps: true });
     closeAll(first?.fds ?? []);
@@ -155,6 +156,13 @@ export class PlaceSource {
     const read = this.#isReportDue ? takeFitting(this.#read, room, ([path]) => path) : [];
     this.#isReportDue &&= this.#read.length > 0;
     const opening = [...this.#opening.keys()].slice(0, PLACE_LIMITS.openCount);
+    const { sources, peer } = this.#options;
+    // Readers turn to another source. The link stays, and with it the places that are kept.
+    const watch = sources.watch(peer.origin, () => {
+      if (!sources.isLate(peer.origin)) return;
+      for (const { done } of [...orders.splice(0), ...this.#awaited.splice(0)]) done(undefined);
+      this.#endOpening([...this.#opening.keys()]);
+    });
     const received = await this.#link.ask({
       token,
       keeps: true,
@@ -163,6 +171,8 @@ export class PlaceSource {
       open: opening.map(({ stamp }) => stamp),
       read,
     });
+    watch.cancel();
+    if (received) sources.noteAlive(peer.origin);
     const response = this.#link.isClosed ? undefined : received?.message;
     if (response) this.regions.adopt(response.opened ?? response.stamps, received?.fds ?? []);
     else closeAll(received?.fds ?? []);
@@ -170,7 +180,11 @@ export class PlaceSource {
     orders.forEach((order, index) =>
       order.done(this.#placesOf(order, response?.places[index] ?? [], regions)),
     );
-    for (const region of opening) {
+    this.#endOpening(opening);
+  }
+
+  #endOpening(regions: readonly Region[]): void {
+    for (const region of regions) {
       // Its places are asked for anew, and the peer then knows it again.
       if (!region.files) this.regions.lose(region);
       for (const resolve of this.#opening.get(region) ?? []) resolve();

@@ -3,7 +3,12 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { toWireError } from '../../base/errors.ts';
 import { transportError } from '../../client/exchange.ts';
 import { Transfers } from '../../client/transfers.ts';
-import { FETCH_FORMAT, type FetchOrder, type FetchReport } from './fetch-messages.ts';
+import {
+  FETCH_FORMAT,
+  type FetchOrder,
+  type FetchReport,
+  type LeaveOrder,
+} from './fetch-messages.ts';
 
 if (workerData !== FETCH_FORMAT)
   throw new Error('the program has changed since the daemon started');
@@ -18,7 +23,8 @@ function bufferOf({ buffer, byteOffset, length }: Uint8Array): Buffer {
 }
 
 async function carryOut(order: FetchOrder): Promise<void> {
-  const { id, transfer } = order;
+  const { transfer } = order;
+  const { id } = transfer;
   if ('target' in order) return transfers.range(order.transfer, bufferOf(order.target));
   const areFilled: boolean[] = [];
   const done = (isFilled: boolean): void => {
@@ -31,12 +37,15 @@ async function carryOut(order: FetchOrder): Promise<void> {
   );
 }
 
-parentPort?.on('message', (order: FetchOrder) => {
-  const { id, transfer } = order;
+parentPort?.on('message', (order: FetchOrder | LeaveOrder) => {
+  if ('quietMs' in order) {
+    transfers.leave(order.id, order.quietMs);
+    return;
+  }
+  const { id, origin } = order.transfer;
   carryOut(order).then(
     () => report({ id }),
-    (thrown: unknown) =>
-      report({ id, error: toWireError(transportError(transfer.origin, thrown)) }),
+    (thrown: unknown) => report({ id, error: toWireError(transportError(origin, thrown)) }),
   );
 });
 report({ id: 0 });

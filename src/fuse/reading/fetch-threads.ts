@@ -13,10 +13,16 @@ import {
   Transfers,
 } from '../../client/transfers.ts';
 import { isSmallFile } from '../nodes/node-table.ts';
-import { FETCH_FORMAT, type FetchOrder, type FetchReport } from './fetch-messages.ts';
+import {
+  FETCH_FORMAT,
+  type FetchOrder,
+  type FetchReport,
+  type LeaveOrder,
+} from './fetch-messages.ts';
 
 interface FetchThread extends PoolThread {
   hasStarted: boolean;
+  leave(order: LeaveOrder): void;
   run(order: FetchOrder, files: WantedFile[]): Promise<void>;
 }
 
@@ -47,7 +53,6 @@ export class FetchThreads implements Carrier {
   readonly #needsRelief: () => boolean;
   #mayStart = true;
   #wantedBytes = 0;
-  #lastId = 0;
 
   constructor({ needsRelief, ...options }: FetchThreadsOptions) {
     this.#needsRelief = needsRelief;
@@ -63,16 +68,19 @@ export class FetchThreads implements Carrier {
   range(transfer: RangeTransfer, target: Buffer): Promise<void> {
     const minBytes = this.#needsRelief() ? 0 : HANDED_MIN_BYTES;
     const thread = isSmallFile(transfer) ? undefined : this.#threadFor([target], minBytes);
-    return (
-      thread?.run({ id: ++this.#lastId, transfer, target }, []) ?? this.#own.range(transfer, target)
-    );
+    return thread?.run({ transfer, target }, []) ?? this.#own.range(transfer, target);
   }
 
   batch(transfer: Transfer, wanted: readonly WantedFile[]): Promise<void> {
     const thread = this.#threadFor(wanted.map(({ bytes }) => bytes));
     if (!thread) return this.#own.batch(transfer, wanted);
     const files = wanted.map(({ node, bytes }) => ({ node: { version: node.version }, bytes }));
-    return thread.run({ id: ++this.#lastId, transfer, files }, [...wanted]);
+    return thread.run({ transfer, files }, [...wanted]);
+  }
+
+  leave(id: number, quietMs: number): void {
+    this.#own.leave(id, quietMs);
+    for (const thread of this.#pool.threads) thread.leave({ id, quietMs });
   }
 
   close(): Promise<void> {
@@ -101,8 +109,11 @@ export class FetchThreads implements Carrier {
       run: (order, files) =>
         new Promise((resolve, reject) => {
           worker.postMessage(order);
-          running.set(order.id, { resolve, reject, files });
+          running.set(order.transfer.id, { resolve, reject, files });
         }),
+      leave: (order) => {
+        if (running.has(order.id)) worker.postMessage(order);
+      },
       ended: () => {
         this.#mayStart &&= thread.hasStarted;
         for (const { reject } of running.values())

@@ -231,6 +231,8 @@ export interface FileChanges {
   readonly ring?: readonly RingPeer[];
   /** With `ring`: `host:port` of the peer that sends the line, if it is a guest. */
   readonly guest?: string;
+  /** With `ring`: its `liveness.peerPatienceMs`. */
+  readonly patienceMs?: number;
   readonly freshness?: readonly { readonly path: string; readonly value: string }[];
   /** Files and directories whose names or versions may have changed. */
   readonly changed?: readonly string[];

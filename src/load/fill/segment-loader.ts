@@ -31,7 +31,7 @@ import {
   type Twin,
   type Twins,
 } from './load-request.ts';
-import type { HungPeers } from '../../base/calls/hung-peers.ts';
+import type { SourceChoice } from '../../base/calls/source-choice.ts';
 
 export type { LoadOutcome, LoadRequest } from './load-request.ts';
 
@@ -40,7 +40,7 @@ export interface SegmentLoaderOptions {
   readonly plane: DataPlane;
   /** Absent: no limit of bandwidth applies. */
   readonly bandwidth?: Bandwidth;
-  readonly hungPeers: HungPeers;
+  readonly hungPeers: SourceChoice<string>;
   readonly logger: Logger;
   readonly observe?: FillObserver;
   /** Counts the fills that readers wait for. */

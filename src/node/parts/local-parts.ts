@@ -69,7 +69,7 @@ import { MountPoints } from '../../admin/mounts/io/mount-points.ts';
 import { watchHungStores } from '../../admin/mounts/io/hung-stores.ts';
 import { usableCpuCount } from '../../base/limits/process-limits.ts';
 import { processorTimes } from '../../base/io/thread-times.ts';
-import { HungPeers } from '../../base/calls/hung-peers.ts';
+import { SourceChoice } from '../../base/calls/source-choice.ts';
 
 export interface LocalParts {
   readonly clock: Clock;
@@ -90,7 +90,7 @@ export interface LocalParts {
   readonly hashThreadCount?: number;
   readonly scan?: ScanSegment;
   readonly client: PeerSegments;
-  readonly hungPeers: HungPeers;
+  readonly hungPeers: SourceChoice<string>;
   readonly loader: SegmentLoader;
   readonly copier: Copier;
   /** Counts the fills that readers of this peer wait for. */
@@ -250,9 +250,9 @@ export async function openLocalParts(
   closer.add('data plane', () => plane.close());
   closer.own('client of peers', client);
   // With a pause of two timeouts, fills spend at most a third of their time waiting.
-  const hungPeers = new HungPeers({
+  const hungPeers = new SourceChoice<string>({
     clock: systemClock,
-    patienceMs: () => timers.sourceMinMs,
+    timers,
     pauseMs: 2 * peers.headTimeoutMs,
   });
   const loader = new SegmentLoader({

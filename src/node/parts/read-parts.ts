@@ -15,7 +15,7 @@ import { fillOf, type SegmentSlice } from '../../read/engine/sources/segment-sli
 import { ownCacheOf } from '../../read/engine/sources/own-cache.ts';
 import { SegmentSources } from '../../read/engine/sources/segment-sources.ts';
 import { ServedRecords } from '../../read/engine/records/served-records.ts';
-import { SourceChoice } from '../../read/engine/sources/source-choice.ts';
+import { SourceChoice } from '../../base/calls/source-choice.ts';
 import { ServedView } from '../../read/engine/records/served-view.ts';
 import { usualLinesOf } from '../../http/s3/objects.ts';
 import type { MainSources, ReadWatch } from '../ports/source-calls.ts';

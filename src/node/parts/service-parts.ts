@@ -148,6 +148,7 @@ export function openServices(context: Context): Services {
   const changes = closer.own(
     'changes',
     new ChangeFeed({
+      patienceMs: local.timers.sourceMinMs,
       state,
       book,
       currency,

@@ -11,7 +11,7 @@ import { PermittedNames, type ListingRequest } from '../../read/engine/permitted
 import { memoryLimit } from '../../base/limits/process-limits.ts';
 import { AHEAD_MAX_BYTES, pacedMaxBytes } from '../../read/engine/sources/ahead-room.ts';
 import { keyOf } from '../../read/engine/sources/segment-slice.ts';
-import { SourceChoice } from '../../read/engine/sources/source-choice.ts';
+import { SourceChoice } from '../../base/calls/source-choice.ts';
 import { ThreadFiles } from '../../read/engine/thread-files.ts';
 import { orderedBody, type BodyOrder } from '../../http/rest/doors/ordered-body.ts';
 import {

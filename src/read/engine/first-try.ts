@@ -27,7 +27,7 @@ import type {
 import { plannedHead, type FileRequest } from './door.ts';
 import { responseOf, withinOf, type ServedFile, type Within } from './served-file.ts';
 import { keyOf } from './sources/segment-slice.ts';
-import type { SourceChoice } from './sources/source-choice.ts';
+import type { SourceChoice } from '../../base/calls/source-choice.ts';
 
 /** The data endpoints of other peers. */
 interface OtherPeers {

@@ -32,7 +32,7 @@ import { ServedRecords } from '../../../src/read/engine/records/served-records.t
 import type { ReadNetwork } from '../../../src/read/engine/sources/read-network.ts';
 import type { ReadPlacement } from '../../../src/base/model/placement.ts';
 import { SegmentSources } from '../../../src/read/engine/sources/segment-sources.ts';
-import { SourceChoice } from '../../../src/read/engine/sources/source-choice.ts';
+import { SourceChoice } from '../../../src/base/calls/source-choice.ts';
 import { Authenticator } from '../../../src/http/s3/authenticator.ts';
 import { usualLinesOf } from '../../../src/http/s3/objects.ts';
 import { S3Service } from '../../../src/http/s3/service.ts';

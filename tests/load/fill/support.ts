@@ -15,7 +15,7 @@ import type {
 import { Checksummer } from '../../../src/cache/io/checksums/checksummer.ts';
 import { sumOf } from '../../../src/base/io/running-sum.ts';
 import type { LoadRequest } from '../../../src/load/fill/segment-loader.ts';
-import { HungPeers } from '../../../src/base/calls/hung-peers.ts';
+import { SourceChoice } from '../../../src/base/calls/source-choice.ts';
 
 export const SEGMENT_BYTES = 8;
 
@@ -41,8 +41,8 @@ export function requestOf(changes: Partial<LoadRequest> = {}): LoadRequest {
 /** How long a peer is waited for in vain, as far as the memory of mute ones knows. */
 export const WAIT_MS = 3000;
 
-export function newMutes(clock: Clock = new ManualClock()): HungPeers {
-  return new HungPeers({ clock, pauseMs: 2 * WAIT_MS });
+export function newMutes(clock: Clock = new ManualClock()): SourceChoice<string> {
+  return new SourceChoice<string>({ clock, pauseMs: 2 * WAIT_MS });
 }
 
 export class TestPlane implements StreamFiller {

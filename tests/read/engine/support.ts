@@ -18,7 +18,7 @@ import type { ReadNetwork } from '../../../src/read/engine/sources/read-network.
 import { openSegment } from '../../../src/node/parts/open-segment.ts';
 import { ownCacheOf } from '../../../src/read/engine/sources/own-cache.ts';
 import { SegmentSources } from '../../../src/read/engine/sources/segment-sources.ts';
-import { SourceChoice } from '../../../src/read/engine/sources/source-choice.ts';
+import { SourceChoice } from '../../../src/base/calls/source-choice.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
 import { newMutes, newStore } from '../../load/fill/support.ts';
 

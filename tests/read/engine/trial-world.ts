@@ -21,7 +21,7 @@ import type { ReadNetwork } from '../../../src/read/engine/sources/read-network.
 import type { ReadPlacement } from '../../../src/base/model/placement.ts';
 import { ownCacheOf } from '../../../src/read/engine/sources/own-cache.ts';
 import { SegmentSources } from '../../../src/read/engine/sources/segment-sources.ts';
-import { SourceChoice } from '../../../src/read/engine/sources/source-choice.ts';
+import { SourceChoice } from '../../../src/base/calls/source-choice.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
 import { newMutes, newStore } from '../../load/fill/support.ts';
 import { holdSegment, memoryPlane } from './support.ts';

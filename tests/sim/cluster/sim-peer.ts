@@ -59,7 +59,7 @@ import type { Attempts } from '../../../src/write/once/attempt.ts';
 import { StallWatch } from '../../../src/base/stall-watch.ts';
 import { memoryStateFile } from '../../support/memory/memory-state-file.ts';
 import { byteWorkIn } from '../../../src/write/renames/byte-work.ts';
-import { HungPeers } from '../../../src/base/calls/hung-peers.ts';
+import { SourceChoice } from '../../../src/base/calls/source-choice.ts';
 
 /** A started process, as far as it has got. */
 export interface Running {
@@ -256,7 +256,10 @@ export class SimPeer {
       client,
       (peers) => new StreamDataPlane({ stores, peers, writer: cache }),
     );
-    const hungPeers = new HungPeers({ clock, pauseMs: 2 * config.config.liveness.downAfterMs });
+    const hungPeers = new SourceChoice<string>({
+      clock,
+      pauseMs: 2 * config.config.liveness.downAfterMs,
+    });
     const loader = new SegmentLoader({ cache, plane: planeOf(plane), hungPeers, logger });
     running.endpoint = {
       address: this.address,

@@ -13,7 +13,7 @@ import { RulesInForce } from '../../../src/cluster/state/rule-book.ts';
 import type { FileReader } from '../../../src/read/engine/file-reader.ts';
 import { ownCacheOf } from '../../../src/read/engine/sources/own-cache.ts';
 import { SegmentSources } from '../../../src/read/engine/sources/segment-sources.ts';
-import { SourceChoice } from '../../../src/read/engine/sources/source-choice.ts';
+import { SourceChoice } from '../../../src/base/calls/source-choice.ts';
 import { NodeCacheService } from '../../../src/admin/services/cache-service.ts';
 import { SnapshotReader, type SnapshotParts } from '../../../src/read/snapshots/snapshot-reader.ts';
 import type { SimChanges } from './sim-changes.ts';

@@ -47,7 +47,7 @@ import { openSnapshotParts } from '../../../src/node/parts/snapshot-parts.ts';
 import { visitCluster } from '../../../src/node/parts/cluster/visit-cluster.ts';
 import { StoreReach } from '../../../src/stores/reach.ts';
 import { memoryStateFile } from '../../support/memory/memory-state-file.ts';
-import { HungPeers } from '../../../src/base/calls/hung-peers.ts';
+import { SourceChoice } from '../../../src/base/calls/source-choice.ts';
 
 export const { config: CONFIG } = await loadConfig({ searchPaths: [] });
 
@@ -242,7 +242,7 @@ export class FleetPeer {
       stallTimeoutMs: 3000,
     });
     const plane = new StreamDataPlane({ stores, peers: client, writer: cache });
-    const hungPeers = new HungPeers({ clock, pauseMs: 2 * downAfterMs });
+    const hungPeers = new SourceChoice<string>({ clock, pauseMs: 2 * downAfterMs });
     const loader = new SegmentLoader({ cache, plane: planeOf(plane), hungPeers, logger });
     this.endpoint = {
       address,

@@ -232,7 +232,7 @@ test.serial(
     const ms = await scene.timed(() =>
       Promise.all(two.flatMap((file) => [read(file), atMember.stat(file.path)])),
     );
-    t.true(ms > 2000 && ms < 2900, `${ms} ms`);
+    t.true(ms >= 300 && ms < 500, `${ms} ms`);
     await scene.finish(sole, 'reads of the only copy');
   },
 );

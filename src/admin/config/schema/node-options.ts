@@ -344,7 +344,7 @@ export const liveness = z.strictObject({
   }),
   peerPatienceMs: durationMs({
     description:
-      'Minimum time for which a read waits for a peer that does not respond, before it uses another copy or the under store. A peer without a lease that reaches no majority of the voters for this long is cut off. A member that hardly gets the CPU for twice this time is slow. The shorter waits for peers grow with it. Raise it on hosts whose processes stall for seconds.',
+      'Minimum time for which a read waits for a peer that does not respond, before it uses the under store. It turns to another copy after 15 % of this time, also in a FUSE mount. A peer without a lease that reaches no majority of the voters for this long is cut off. A member that hardly gets the CPU for twice this time is slow. The shorter waits for peers grow with it. Raise it on hosts whose processes stall for seconds.',
     default: DEFAULT_PATIENCE_MS,
     min: 200,
     max: MINUTE_MS,

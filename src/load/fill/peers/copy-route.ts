@@ -1,13 +1,13 @@
 /**
  * The sources of one copy, and the way from one to the next: they are asked in their order, except
- * those that did not respond in time a moment ago, or that the cluster suspects. A member that hangs
- * (`hung-peers.ts`) is left for another source, and is asked last.
+ * those that did not respond in time a moment ago, or that the cluster suspects. `source-choice.ts` says
+ * when a member is left for another source.
  *
  * A copy in a chain keeps its whole blocks when its source fails or is replaced, and asks the next
  * source for the rest. Its own followers notice only a pause. The checksum of the segment, which the
  * last source sends, covers the bytes of all sources.
  */
-import type { HungPeers } from '../../../base/calls/hung-peers.ts';
+import type { SourceChoice } from '../../../base/calls/source-choice.ts';
 import type { Timer } from '../../../base/clock.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
@@ -17,7 +17,7 @@ import type { KeptBlocks } from '../fill-trail.ts';
 import type { LoadRequest } from '../load-request.ts';
 
 interface RouteOptions {
-  readonly hungPeers: HungPeers;
+  readonly hungPeers: SourceChoice<string>;
   readonly isSuspect: (endpoint: string) => boolean;
   readonly logger: Logger;
 }
@@ -26,9 +26,11 @@ export class CopyRoute {
   /** Of a copy in a chain. */
   readonly kept: KeptBlocks | undefined;
   readonly #request: LoadRequest;
-  readonly #hungPeers: HungPeers;
+  readonly #hungPeers: SourceChoice<string>;
   readonly #isSuspect: (endpoint: string) => boolean;
   readonly #logger: Logger;
+  /** Of a copy for which a reader waits. */
+  readonly #left: Set<string> | undefined;
   #watch: Timer | undefined;
   #endpoints: readonly string[];
   #follows: boolean;
@@ -48,6 +50,7 @@ export class CopyRoute {
     this.#logger = logger;
     this.#endpoints = endpoints;
     this.#follows = request.follows === true;
+    if (request.job === undefined && request.isRepair !== true) this.#left = new Set();
     const blockCount = Math.ceil(request.lengthBytes / CHECKSUM_BLOCK_BYTES);
     if (request.isChained === true)
       this.kept = { blockCount: 0, blockCrc32c: new Uint32Array(blockCount) };
@@ -76,7 +79,7 @@ export class CopyRoute {
 
   /**
    * The peer to ask now. Undefined: all have failed, and the under store is to be read.
-   * @param onLeft is called if that peer hangs, and another one is left
+   * @param onLeft is called if that peer is left for another one
    * @throws the error of a peer, if the under store may not be read
    */
   next(onLeft: () => void): FillSource | undefined {
@@ -101,7 +104,7 @@ export class CopyRoute {
   }
 
   succeeded(): void {
-    if (this.#current !== undefined) this.#hungPeers.responded(this.#current);
+    if (this.#current !== undefined) this.#hungPeers.noteAlive(this.#current);
   }
 
   failed(error: RingloadError): void {
@@ -111,27 +114,26 @@ export class CopyRoute {
     this.#failure = error;
     if (isUnreached(error)) this.#unreached = error;
     if (code === 'segment_corrupt' && this.kept) this.kept.blockCount = 0;
-    if (code === 'not_found') this.#hungPeers.responded(endpoint);
+    if (code === 'not_found') this.#hungPeers.noteAlive(endpoint);
     // A followed peer may only be waiting for its own source.
-    else if (code === 'deadline_exceeded' && !this.#follows) this.#hungPeers.timedOut(endpoint);
+    else if (code === 'deadline_exceeded' && !this.#follows) this.#hungPeers.noteSilence(endpoint);
     this.#logger.debug('copy failed, trying the next source', { code });
   }
 
   #take(): string | undefined {
-    const position = Math.max(0, this.#firstAwake());
-    const endpoint = this.#endpoints[position];
-    this.#endpoints = this.#endpoints.toSpliced(position, 1);
+    const all = this.#endpoints;
+    const endpoint = this.#left
+      ? this.#hungPeers.firstOf(all)
+      : (all.find((each) => !this.#hungPeers.isHung(each)) ?? all[0]);
+    if (endpoint !== undefined) this.#endpoints = all.toSpliced(all.indexOf(endpoint), 1);
     return endpoint;
-  }
-
-  #firstAwake(): number {
-    return this.#endpoints.findIndex((endpoint) => !this.#hungPeers.isHung(endpoint));
   }
 
   #watchSource(endpoint: string, onLeft: () => void): void {
     if (this.#endpoints.length === 0) return;
-    this.#watch = this.#hungPeers.watch(endpoint, () => {
-      if (this.#current !== endpoint || this.#firstAwake() < 0) return;
+    const leaving = { others: () => this.#endpoints, left: this.#left, isAtHand: !this.#follows };
+    this.#watch = this.#hungPeers.whenToLeave(endpoint, leaving, () => {
+      if (this.#current !== endpoint) return;
       this.#current = undefined;
       this.#endpoints = [...new Set([...this.#endpoints, endpoint])];
       onLeft();

@@ -2,10 +2,9 @@
  * Opens one of several ways to the same bytes. The first way that opens wins; the others are
  * closed.
  *
- * The next way is tried when one fails, its peer hangs, or it is silent for longer than its patience. Where
- * the next way is alike (another owner), it is also tried after the time within which nearly all
- * requests get their response. A silent way stays in the race: when no other way has the bytes, it is
- * waited for.
+ * The next way is tried when one fails or is silent. Where the next way is alike (another owner), it is tried
+ * as soon as the first one is overdue. `source-choice.ts` says when a peer is either. A silent way stays in
+ * the race: when no other way has the bytes, it is waited for.
  *
  * `not_found` of a way is never the result. It says that one cache lacks the bytes, but a client would
  * take it for a missing file.
@@ -19,18 +18,10 @@ const LATE_MS = 250;
 export interface Way<Opened extends Closable> {
   /** `onAsked` is to be called when the request is sent: the patience counts from then on. */
   open(signal: AbortSignal, onAsked: () => void): Promise<Opened>;
-  /**
-   * How long a response may take before the next way is tried. Absent: the way has its own
-   * time-outs.
-   */
+  /** Of a way that is not one peer: after so long it is silent. */
   readonly patienceMs?: number;
-  /**
-   * No response came within the patience. @returns true to go on waiting, because the peer is only
-   * slow. Never rejects.
-   */
-  onSilent?(): Promise<boolean>;
-  /** Calls `onHung` if the peer of the way hangs. */
-  watchPeer?(onHung: () => void): Timer;
+  /** Of a way to one peer. */
+  watch?(onOverdue: () => void, onSilent: () => void): Timer;
   /** May be tried beside another way that is alike. */
   readonly isAlike?: boolean;
 }
@@ -64,10 +55,8 @@ export interface OpeningOptions<Opened extends Closable> {
   readonly clock: Clock;
   readonly ways: WayQueue<Opened>;
   readonly signal: AbortSignal;
-  /** After this time without a response a second way that is alike is tried, too. */
-  readonly hedgeAfterMs: number;
-  /** Whether the budget allows a second request now. */
-  readonly takeHedge: () => boolean;
+  /** A way is tried beside one that is overdue. */
+  readonly onSecond: () => void;
   /** @returns true when no other way can succeed */
   readonly onFailed: (error: RingloadError) => boolean;
   /** The error when no way gives a reason. */
@@ -118,10 +107,14 @@ export class Opening<Opened extends Closable> {
     }
     const attempt: Try = { controller: new AbortController(), timers: [], isSilent: false };
     this.#tries.add(attempt);
-    if (way.isAlike === true) this.#hedge(attempt);
     const onAsked = (): void => {
       this.#watch(way, attempt);
-      const watch = this.#tries.has(attempt) && way.watchPeer?.(() => this.#passOver(attempt));
+      const watch =
+        this.#tries.has(attempt) &&
+        way.watch?.(
+          () => this.#tryBeside(way),
+          () => this.#passOver(attempt),
+        );
       if (watch) attempt.timers.push(watch);
     };
     way.open(AbortSignal.any([signal, attempt.controller.signal]), onAsked).then(
@@ -142,16 +135,9 @@ export class Opening<Opened extends Closable> {
     const timer = clock.setTimer(patienceMs, () => {
       // After a standstill of this process the response may have arrived unnoticed.
       if (clock.nowMs() - dueMs > LATE_MS) this.#watch(way, attempt);
-      else void this.#judge(way, attempt);
+      else this.#passOver(attempt);
     });
     attempt.timers.push(timer);
-  }
-
-  async #judge(way: Way<Opened>, attempt: Try): Promise<void> {
-    const isOnlySlow = await way.onSilent?.();
-    if (this.#isOver || !this.#tries.has(attempt)) return;
-    if (isOnlySlow === true) this.#watch(way, attempt);
-    else this.#passOver(attempt);
   }
 
   #passOver(attempt: Try): void {
@@ -160,13 +146,11 @@ export class Opening<Opened extends Closable> {
     this.#goOn();
   }
 
-  #hedge(attempt: Try): void {
-    const { clock, hedgeAfterMs, takeHedge, ways } = this.#options;
-    const timer = clock.setTimer(hedgeAfterMs, () => {
-      if (this.#tries.size > 1) return;
-      if (ways.peek()?.isAlike === true && takeHedge()) this.#tryNext();
-    });
-    attempt.timers.push(timer);
+  #tryBeside({ isAlike }: Way<Opened>): void {
+    const { ways, onSecond } = this.#options;
+    if (!isAlike || this.#isFinal || this.#tries.size > 1 || !ways.peek()?.isAlike) return;
+    onSecond();
+    this.#tryNext();
   }
 
   #opened(attempt: Try, opened: Opened): void {

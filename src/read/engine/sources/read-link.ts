@@ -1,5 +1,5 @@
 /** Reads from other peers: metadata over peer links, segment bytes from data endpoints. */
-import type { HungMembers, HungPeers } from '../../../base/calls/hung-peers.ts';
+import type { HungMembers, SourceChoice } from '../../../base/calls/source-choice.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { FileCatalog, FileRecord } from '../../../cache/file-catalog.ts';
@@ -30,7 +30,7 @@ export interface ReadLinkOptions {
   readonly loader: Pick<SegmentLoader, 'isLoading'>;
   readonly client: PeerSegments;
   /** By data endpoint. Lookups and copies share it. */
-  readonly hungPeers: HungPeers;
+  readonly hungPeers: SourceChoice<string>;
   readonly endpointOf: (peer: PeerId) => string | undefined;
 }
 
@@ -66,7 +66,7 @@ export function segmentOpener(
 
 export class ReadLink implements ReadNetwork, EndpointWatch {
   readonly openSegment: SegmentNetwork['openSegment'];
-  readonly hung: HungMembers<PeerId>;
+  readonly hung: HungMembers;
   /** Each record of another peer waits for it. */
   onRecord: ((record: FileRecord) => Promise<void>) | undefined;
   readonly #options: ReadLinkOptions;
@@ -76,7 +76,7 @@ export class ReadLink implements ReadNetwork, EndpointWatch {
     this.#options = options;
     this.hung = {
       isHung: (peer) => hungPeers.isHung(endpointOf(peer) ?? peer),
-      unlessHung: (peer, response) => hungPeers.unlessHung(endpointOf(peer) ?? peer, response),
+      unlessLate: (peer, ...rest) => hungPeers.unlessLate(endpointOf(peer) ?? peer, ...rest),
     };
     this.openSegment = segmentOpener(endpointOf, this, async (...asked) => {
       const { lengthBytes, body } = await options.client.open(...asked);
@@ -86,7 +86,7 @@ export class ReadLink implements ReadNetwork, EndpointWatch {
     network.onLinkChange(({ peerId, reachable, wasExpected }) => {
       const endpoint = endpointOf(peerId);
       if (reachable && wasExpected !== true && endpoint !== undefined)
-        hungPeers.responded(endpoint);
+        hungPeers.noteAlive(endpoint);
     });
     calls.record.handle(({ path }) => catalog.get(path));
     calls.scan.handle((request) => scanHere(options, request));
@@ -130,7 +130,7 @@ export class ReadLink implements ReadNetwork, EndpointWatch {
   }
 
   onResponse(endpoint: string): void {
-    this.#options.hungPeers.responded(endpoint);
+    this.#options.hungPeers.noteAlive(endpoint);
   }
 }
 

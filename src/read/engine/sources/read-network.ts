@@ -1,5 +1,5 @@
 /** How readers reach the other peers. The node implements it over links and data endpoints. */
-import { HANGS, type HungMembers } from '../../../base/calls/hung-peers.ts';
+import { LATE, type HungMembers } from '../../../base/calls/source-choice.ts';
 import { homesOf } from '../../../base/model/copies.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { ReadPlacement } from '../../../base/model/placement.ts';
@@ -13,7 +13,7 @@ import { peersNearFile } from '../../../versions/loads/records-near.ts';
 
 export interface ReadNetwork extends SegmentNetwork {
   /** Absent: every peer is waited for. */
-  readonly hung?: HungMembers<PeerId>;
+  readonly hung?: HungMembers;
   /** The record of a file at one of its homes. @throws peer_unreachable, deadline_exceeded */
   recordAt(peer: PeerId, path: string): Promise<FileRecord | undefined>;
   listAt(peer: PeerId, request: LevelScan): Promise<readonly FileRecord[]>;
@@ -57,7 +57,7 @@ const LABEL_GROUP_MAX_COUNT = 16;
 /**
  * The record from the first reachable other home that knows the file. Only the record names the labels of
  * further homes, so without the first home one peer of each set of labels is asked too. Slow members are asked
- * last, and only for a record that they alone may have. A peer that hangs is waited for unless another home
+ * last, and only for a record that they alone may have. A late peer is waited for unless another home
  * has the record, because a former home may have an outdated one.
  * @param name of the record in their catalogues
  */
@@ -78,8 +78,8 @@ export async function recordAtHomes(
   const late: Promise<FileRecord | undefined>[] = [];
   for (const [position, peer] of reachable.entries()) {
     const response = responses[position] ?? ask(peer);
-    const found = await (network.hung?.unlessHung(peer, response) ?? response);
-    if (found === HANGS) {
+    const found = await (network.hung?.unlessLate(peer, response) ?? response);
+    if (found === LATE) {
       late.push(response);
       continue;
     }

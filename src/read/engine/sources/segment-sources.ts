@@ -142,17 +142,12 @@ export class SegmentSources {
     signal: AbortSignal,
     failure: RingloadError | undefined,
   ): Promise<OpenSource> {
-    const { choice, clock, onTrouble } = this.#options;
+    const { clock, onTrouble } = this.#options;
     const opening = new Opening<OpenSource>({
       clock,
       ways,
       signal,
-      hedgeAfterMs: choice.hedgeAfterMs,
-      takeHedge: () => {
-        const isTaken = choice.takeHedge();
-        if (isTaken) onTrouble?.('hedge');
-        return isTaken;
-      },
+      onSecond: () => onTrouble?.('hedge'),
       onFailed: (error) => {
         this.#note(error, progress);
         return isFinal(error);

@@ -4,7 +4,7 @@
  *
  * A fill may take long for good reasons, so no time-out ends it. While the owner is silent, it is
  * asked over its link whether it works on the segment. If it does not know of the fill, or hangs
- * (`hung-peers.ts`), the request is cancelled.
+ * (`source-choice.ts`), the request is cancelled.
  */
 import type { StopSignal } from '../../../base/stop-signal.ts';
 import type { Clock, Timer } from '../../../base/clock.ts';
@@ -14,7 +14,7 @@ import { segmentName, type SegmentKey } from '../../../cache/segment-cache.ts';
 import { SingleFlight } from '../../../cache/single-flight.ts';
 import type { Piece } from '../../../load/fill/pieces.ts';
 import type { ReadNetwork } from './read-network.ts';
-import type { SourceChoice } from './source-choice.ts';
+import type { SourceChoice } from '../../../base/calls/source-choice.ts';
 
 /**
  * The request is cancelled after so many "no" in a row. After one "no" the request or its response
@@ -54,7 +54,7 @@ export interface SharedFillsOptions {
    */
   readonly choice: Pick<
     SourceChoice,
-    'hung' | 'headPatienceMs' | 'bodyPatienceMs' | 'isSilent' | 'noteAlive' | 'noteFailure'
+    'watch' | 'isHung' | 'patienceMs' | 'bodyPatienceMs' | 'isSilent' | 'noteAlive' | 'noteFailure'
   >;
 }
 
@@ -153,12 +153,15 @@ export class SharedFills {
       const message = `peer ${peer} does not work on segment ${String(key.index)} of ${key.path}`;
       if (!isOver) controller.abort(new RingloadError('deadline_exceeded', message));
     };
+    const onTick = (): void => {
+      if (choice.isHung(peer)) giveUp();
+    };
     const wait = (): void => {
       timer?.cancel();
       sinceMs = clock.nowMs();
       if (isOver) return;
-      watch ??= choice.hung.watch(peer, giveUp, ask);
-      timer = clock.setTimer(choice.headPatienceMs, () => void probe());
+      watch ??= choice.watch(peer, onTick, ask);
+      timer = clock.setTimer(choice.patienceMs, () => void probe());
     };
     const probe = async (): Promise<void> => {
       const isAtWork = await ask().catch(() => false);

@@ -20,7 +20,8 @@ import { isInPart } from '../../../base/model/part.ts';
 import type { OpenStoreRange, Piece } from '../../../load/fill/pieces.ts';
 import type { Way } from './opening.ts';
 import type { OwnCache } from './own-cache.ts';
-import { PeerReads, type SourceChoice } from './source-choice.ts';
+import { PeerReads } from './peer-reads.ts';
+import type { SourceChoice } from '../../../base/calls/source-choice.ts';
 import type { SegmentNetwork } from './read-network.ts';
 import { peersNear, type FileSegment, type ReadPlacement } from '../../../base/model/placement.ts';
 import { fillOf, keyOf, type SegmentSlice } from './segment-slice.ts';
@@ -28,10 +29,6 @@ import { SharedFills } from './shared-fills.ts';
 
 /** Peers that are asked one after another to fill a segment, before this peer fills it. */
 const FILLER_MAX_COUNT = 2;
-/** How often a peer that serves other readers gets more time. */
-const SLOW_MAX_COUNT = 5;
-/** How often a peer that only answers probes gets more time. */
-const LINKED_MAX_COUNT = 2;
 
 /**
  * Peers after the owners on the ring that are asked as well: after a change of the ring the former
@@ -220,7 +217,7 @@ export class SourceWays {
   #peerWay(progress: ReadProgress, peer: PeerId, isPatient = false): SourceWay {
     return {
       isAlike: !isPatient,
-      ...(!isPatient && this.#patienceWith(progress, peer)),
+      ...(!isPatient && this.#watchOf(progress, peer)),
       open: async (signal, onAsked) => {
         const read = { ...rest(progress), signal, onAsked, isPatient };
         return { ...(await this.#peers.open(peer, read)), from: 'peer', peer };
@@ -228,31 +225,21 @@ export class SourceWays {
     };
   }
 
-  /** A peer that serves other readers is busy, so it gets more time. */
-  #patienceWith(
-    { slice }: ReadProgress,
-    peer: PeerId,
-  ): Pick<SourceWay, 'patienceMs' | 'onSilent' | 'watchPeer'> {
-    const { choice, network, clock, onTrouble } = this.#options;
-    let slowCount = 0;
-    let waitedSinceMs = clock.nowMs();
+  #watchOf({ slice }: ReadProgress, peer: PeerId): Pick<SourceWay, 'watch'> {
+    const { choice, network, onTrouble } = this.#options;
     return {
-      watchPeer: (onHung) => {
-        const leave = (): void => {
-          onTrouble?.('stall');
-          onHung();
-        };
-        return choice.hung.watch(peer, leave, () => network.isLoading(peer, keyOf(slice)));
-      },
-      patienceMs: choice.headPatienceMs,
-      onSilent: () => {
-        const maxCount = choice.isSilent(peer, waitedSinceMs) ? LINKED_MAX_COUNT : SLOW_MAX_COUNT;
-        waitedSinceMs = clock.nowMs();
-        if (slowCount++ < maxCount) return Promise.resolve(true);
-        choice.noteSilence(peer);
-        onTrouble?.('stall');
-        return Promise.resolve(false);
-      },
+      watch: (onOverdue, onSilent) =>
+        choice.watch(
+          peer,
+          (delay) => {
+            if (delay === 'stalled') choice.noteSilence(peer);
+            if (delay === 'stalled' || choice.isHung(peer)) {
+              onTrouble?.('stall');
+              onSilent();
+            } else if (delay === 'overdue') onOverdue();
+          },
+          () => network.isLoading(peer, keyOf(slice)),
+        ),
     };
   }
 
@@ -267,7 +254,7 @@ export class SourceWays {
   ): SourceWay {
     const { choice } = this.#options;
     return {
-      patienceMs: choice.headPatienceMs,
+      patienceMs: choice.patienceMs,
       open: async (signal, onAsked) => {
         onAsked();
         const holder = await (asked ?? this.#askHolders(peers, progress.slice));
@@ -287,7 +274,7 @@ export class SourceWays {
   #fillWay(progress: ReadProgress, peer: PeerId): SourceWay {
     const { choice } = this.#options;
     return {
-      ...this.#patienceWith(progress, peer),
+      ...this.#watchOf(progress, peer),
       open: async (signal, onAsked) => {
         this.#missed(progress);
         let filled: Piece | undefined;

@@ -25,7 +25,7 @@ class Ways {
   readonly silent: string[] = [];
   readonly opened: Door[] = [];
   readonly abort = new AbortController();
-  hedges = 1;
+  isEverOverdue = true;
   isHopeless = (_code: ErrorCode): boolean => false;
 
   /** Answers after `ms`, with an error where one is given; never for Infinity. */
@@ -34,11 +34,13 @@ class Ways {
     { ms, code, ...changes }: { ms: number; code?: ErrorCode } & Partial<Way<Door>>,
   ): Way<Door> {
     return {
-      patienceMs: 2000,
       isAlike: true,
-      onSilent: () => {
-        this.silent.push(name);
-        return Promise.resolve(false);
+      watch: (onOverdue, onSilent) => {
+        const timers = [
+          this.clock.setTimer(50, this.isEverOverdue ? onOverdue : () => undefined),
+          this.clock.setTimer(2000, () => (this.silent.push(name), onSilent())),
+        ];
+        return { cancel: () => timers.forEach((timer) => timer.cancel()) };
       },
       open: (signal, onAsked) => {
         this.asked.push(`${name} at ${this.clock.nowMs()}`);
@@ -69,8 +71,7 @@ class Ways {
       clock: this.clock,
       ways: new WayQueue(ways[Symbol.iterator]()),
       signal: this.abort.signal,
-      hedgeAfterMs: 50,
-      takeHedge: () => this.hedges-- > 0,
+      onSecond: () => undefined,
       onFailed: ({ code }) => this.isHopeless(code),
       failure: () => new RingloadError('ufs_bad_response', 'no way at all'),
     });
@@ -106,9 +107,9 @@ test('opening: a second one is asked when the first is late; the loser is given 
   t.deepEqual(other.left, ['b']);
 });
 
-test('opening: without means for it, or where the next one is of another kind, none is', async (t) => {
+test('opening: while the first is not overdue, or where the next one is of another kind, none is', async (t) => {
   const ways = new Ways();
-  ways.hedges = 0;
+  ways.isEverOverdue = false;
   t.is(await ways.open(ways.way('a', { ms: 500 }), ways.way('b', { ms: 20 })), 'a at 500');
   const other = new Ways();
   const fill = other.way('fill', { ms: 20, isAlike: false });
@@ -137,7 +138,7 @@ test('opening: what no other way can mend ends it', async (t) => {
 test('opening: a way that lacks the bytes is never the reason, and a final reason stays', async (t) => {
   const outcomeOf = (late: ErrorCode, early: ErrorCode): Promise<string> => {
     const ways = new Ways();
-    ways.hedges = 0;
+    ways.isEverOverdue = false;
     ways.isHopeless = (code) => code === 'ufs_changed';
     return ways.open(
       ways.way('a', { ms: 9000, code: late }),
@@ -151,7 +152,7 @@ test('opening: a way that lacks the bytes is never the reason, and a final reaso
 
 test('opening: silence gives way to the next one after its patience', async (t) => {
   const ways = new Ways();
-  ways.hedges = 0;
+  ways.isEverOverdue = false;
   t.is(await ways.open(ways.way('a', { ms: Infinity }), ways.way('b', { ms: 20 })), 'b at 2020');
   t.deepEqual(ways.silent, ['a']);
   t.deepEqual(ways.left, ['a']);
@@ -159,7 +160,7 @@ test('opening: silence gives way to the next one after its patience', async (t) 
 
 test('opening: who was silent is waited for after all when nobody else has it', async (t) => {
   const ways = new Ways();
-  ways.hedges = 0;
+  ways.isEverOverdue = false;
   const broken = { ms: 10, code: 'ufs_unavailable', isAlike: false } as const;
   const outcome = await ways.open(ways.way('a', { ms: 9000 }), ways.way('store', broken));
   t.is(outcome, 'a at 9000');
@@ -168,7 +169,7 @@ test('opening: who was silent is waited for after all when nobody else has it', 
 
 test('opening: patience begins when the question goes out', async (t) => {
   const ways = new Ways();
-  ways.hedges = 0;
+  ways.isEverOverdue = false;
   const late = ways.way('a', { ms: 0 });
   const waits: Way<Door> = {
     ...late,
@@ -185,9 +186,10 @@ test('opening: patience begins when the question goes out', async (t) => {
 test('opening: who gives up gives all of them up, and what opens later is closed', async (t) => {
   const ways = new Ways();
   const stubborn: Way<Door> = {
-    isAlike: true,
-    open: () =>
+    ...ways.way('stubborn', { ms: 0 }),
+    open: (_signal, onAsked) =>
       new Promise((resolve) => {
+        onAsked();
         ways.clock.setTimer(500, () => {
           const door = new Door('stubborn');
           ways.opened.push(door);
@@ -207,14 +209,4 @@ test('opening: who gives up gives all of them up, and what opens later is closed
     [true],
   );
   t.is(await ways.open(ways.way('c', { ms: 1 })), 'cancelled at 1100');
-});
-
-test('opening: one that is slow, and not silent, is waited for', async (t) => {
-  const ways = new Ways();
-  ways.hedges = 0;
-  let askedCount = 0;
-  const slow = ways.way('a', { ms: 5000, onSilent: () => Promise.resolve(++askedCount < 10) });
-  t.is(await ways.open(slow, ways.way('b', { ms: 20 })), 'a at 5000');
-  t.is(askedCount, 2);
-  t.deepEqual(ways.asked, ['a at 0']);
 });

@@ -1,13 +1,10 @@
 import test from 'ava';
-import { ManualClock } from '../../../support/memory/manual-clock.ts';
-import { RingloadError } from '../../../../src/base/errors.ts';
-import { peerId, type PeerId } from '../../../../src/base/ids.ts';
-import { SeededRandom } from '../../../../src/base/random.ts';
-import {
-  SourceChoice,
-  type PeerRequest,
-} from '../../../../src/read/engine/sources/source-choice.ts';
-import { seedOf } from '../../../support/seed.ts';
+import { ManualClock } from '../support/memory/manual-clock.ts';
+import { RingloadError } from '../../src/base/errors.ts';
+import { peerId, type PeerId } from '../../src/base/ids.ts';
+import { SeededRandom } from '../../src/base/random.ts';
+import { SourceChoice, type PeerRequest } from '../../src/base/calls/source-choice.ts';
+import { seedOf } from '../support/seed.ts';
 
 const PEERS = ['a', 'b', 'c', 'd'].map(peerId);
 const [A = peerId('a')] = PEERS;
@@ -67,24 +64,34 @@ test('source choice: a slow peer gets what it can carry, the others the rest', (
   t.true(busiest < 12, 'a quarter of them would be ten at once at the slow one, in the mean');
 });
 
-test('source choice: a second peer is asked after the time in which nineteen of twenty answer', (t) => {
-  const world = newChoice();
-  t.is(world.choice.hedgeAfterMs, 100);
-  for (let count = 1; count <= 200; count++) ask(world, A, count % 10 === 0 ? 80 : 15).ended();
-  t.is(world.choice.hedgeAfterMs, 80);
-  for (let count = 0; count < 300; count++) ask(world, A, 1).ended();
-  t.is(world.choice.hedgeAfterMs, 10, 'and never at once');
-});
+for (const [usualMs, expected] of [
+  [1, { overdue: 100, stalled: 6000 }],
+  [500, { usual: 200, overdue: 600, stalled: 12_000 }],
+] as const) {
+  test(`source choice: a request is overdue and stalled by the usual ${usualMs} ms`, (t) => {
+    const world = newChoice();
+    for (let count = 0; count < 50; count++) ask(world, A, usualMs).ended();
+    const [sinceMs, first] = [world.clock.nowMs(), {} as Record<string, number>];
+    world.choice.watch(A, (delay) => (first[delay] ??= world.clock.nowMs() - sinceMs));
+    world.clock.advance(20_000);
+    t.deepEqual(first, expected);
+  });
+}
 
-test('source choice: second requests are a twentieth of all, and a few', (t) => {
-  const world = newChoice();
-  let hedgeCount = 0;
-  for (let count = 0; count < 1000; count++) {
-    ask(world, A, 1).ended();
-    while (world.choice.takeHedge()) hedgeCount++;
-  }
-  t.true(hedgeCount >= 50 && hedgeCount <= 61, `${hedgeCount}`);
-});
+for (const [who, others, left, leftMs] of [
+  ['a reader leaves a late peer', PEERS, new Set<PeerId>(), 300],
+  ['a reader that has come back waits until it hangs', PEERS, new Set([A]), 2500],
+  ['a load waits until it hangs', PEERS, undefined, 2500],
+  ['nobody leaves the only peer', [A], new Set<PeerId>(), undefined],
+] as const) {
+  test(`source choice: ${who}`, (t) => {
+    const { choice, clock } = newChoice();
+    let atMs: number | undefined;
+    choice.whenToLeave(A, { others: () => others, left }, () => (atMs ??= clock.nowMs()));
+    clock.advance(20_000);
+    t.is(atMs, leftMs);
+  });
+}
 
 test('source choice: who said nothing is passed over, but for one asker now and then', (t) => {
   const { choice, clock } = newChoice();
@@ -116,11 +123,11 @@ test('source choice: a refusal is a sign of life, and what comes of no answer is
 
 test('source choice: patience follows from what is usual, within bounds', (t) => {
   const world = newChoice();
-  t.is(world.choice.headPatienceMs, 2000);
+  t.is(world.choice.patienceMs, 2000);
   for (let count = 0; count < 100; count++) ask(world, A, 500).ended();
-  t.is(world.choice.headPatienceMs, 4000);
+  t.is(world.choice.patienceMs, 4000);
   for (let count = 0; count < 300; count++) ask(world, A, 5000).ended();
-  t.is(world.choice.headPatienceMs, 10_000);
+  t.is(world.choice.patienceMs, 10_000);
   t.is(world.choice.bodyPatienceMs(A), 2000);
   const asking = world.choice.begin(A);
   for (let count = 0; count < 50; count++) asking.received(1000, 10);
