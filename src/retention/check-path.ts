@@ -4,7 +4,7 @@
  * from the catalogues. In a snapshot directory or a versioned path, they are the files that readers get.
  *
  * Memory is bounded: one page of the listing, one page of each catalogue, and the segments of one
- * request.
+ * request. A store with its own order also takes the memory of `sortedObjects`.
  */
 import { copiesOf } from '../base/model/copies.ts';
 import type { Owners, SelectedPeer } from '../base/model/placement.ts';

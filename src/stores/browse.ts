@@ -2,6 +2,7 @@
  * Listings that are made of the pages of a store: one level of keys, as S3 lists with a delimiter, and
  * all keys in order. The listings of S3 clients and of REST come from here.
  */
+import { PackedSort, SORT_MAX_BYTES } from '../base/collections/packed-sort.ts';
 import { RingloadError } from '../base/errors.ts';
 import { comparePaths, isAmong } from './path.ts';
 import type {
@@ -142,32 +143,52 @@ export function isWithinLimit(
 
 /**
  * All objects below a root in the order of their paths, also from stores that list in another order.
- * @param next gets the page after a cursor. Objects of a store with its own order are kept in memory, to
- * be sorted.
+ * @param next gets the page after a cursor
+ * @param maxBytes to sort the objects of a store with its own order. It is listed again for those that do not fit.
  * @throws ufs_bad_response if the store turns out to have its own order after greater paths were given
  * out. The next attempt succeeds. Besides, the errors of `next`.
  */
 export async function* sortedObjects(
   next: (after: string | undefined) => Promise<ListPage>,
+  maxBytes = SORT_MAX_BYTES,
 ): AsyncGenerator<UfsObject> {
-  let unsorted: UfsObject[] | undefined;
   let last: string | undefined;
-  for (let after: string | undefined; ;) {
-    const page = await next(after);
-    if (page.hasOwnOrder === true) unsorted ??= [];
-    if (unsorted) for (const object of page.objects) unsorted.push(object);
-    else yield* page.objects;
-    if (!unsorted) last = page.objects.at(-1)?.path ?? last;
-    if (page.done) break;
-    after = page.cursor ?? after;
-  }
-  for (const object of (unsorted ?? []).sort((a, b) => comparePaths(a.path, b.path))) {
-    const order = last === undefined ? 1 : comparePaths(object.path, last);
-    if (order < 0) {
-      const message = 'the under store does not list in the order of keys: try again';
-      throw new RingloadError('ufs_bad_response', message);
+  let bound: string | undefined;
+  let hasOwnOrder = false;
+  do {
+    const unsorted = new PackedSort<PackedObject>(comparePaths, maxBytes);
+    for (let after: string | undefined, done = false; !done;) {
+      const page: ListPage = await next(after);
+      hasOwnOrder ||= page.hasOwnOrder === true;
+      if (hasOwnOrder) addAbove(unsorted, page.objects, bound);
+      else {
+        yield* page.objects;
+        last = page.objects.at(-1)?.path ?? last;
+      }
+      [after, done] = [page.cursor ?? after, page.done];
     }
-    if (order > 0) yield object;
-    last = object.path;
-  }
+    for (const [path, packed] of unsorted.sorted()) {
+      const order = last === undefined ? 1 : comparePaths(path, last);
+      if (order < 0) {
+        const message = 'the under store does not list in the order of keys: try again';
+        throw new RingloadError('ufs_bad_response', message);
+      }
+      const [sizeBytes, version, mtimeMs, rest] = packed as PackedObject;
+      if (order > 0) yield { path, sizeBytes, version, mtimeMs, ...rest };
+      last = path;
+    }
+    ({ bound } = unsorted);
+  } while (bound !== undefined);
+}
+
+type PackedObject = readonly [sizeBytes: number, version: string, mtimeMs: number, rest: object];
+
+function addAbove(
+  sort: PackedSort<PackedObject>,
+  objects: readonly UfsObject[],
+  bound: string | undefined,
+): void {
+  for (const { path, sizeBytes, version, mtimeMs, ...rest } of objects)
+    if (bound === undefined || comparePaths(path, bound) > 0)
+      sort.add(path, [sizeBytes, version, mtimeMs, rest]);
 }

@@ -2,7 +2,7 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import test from 'ava';
-import { browseByList } from '../../src/stores/browse.ts';
+import { browseByList, sortedObjects } from '../../src/stores/browse.ts';
 import { FileUnderStore } from '../../src/stores/file/file-under-store.ts';
 import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';
 import { comparePaths } from '../../src/stores/path.ts';
@@ -156,3 +156,36 @@ function levelOf(prefix: string, delimiter: string): string[] {
   });
   return [...new Set(entries)].sort(comparePaths);
 }
+
+test('sorted objects: a store with its own order is listed again only for what the memory cannot hold', async (t) => {
+  const objects = Array.from({ length: 2000 }, (_, n) => ({
+    path: `s3://b/${KEYS[n % KEYS.length]}${String.fromCodePoint(0x1f000 + ((n * 773) % 2000))}`,
+    sizeBytes: n,
+    version: `v${n}`,
+    mtimeMs: 1,
+    ...(n % 3 === 0 && { mayHaveChecksum: true }),
+  }));
+  const listingsWith = async (count: number, maxBytes?: number): Promise<number> => {
+    const own = objects.slice(0, count);
+    let listingCount = 0;
+    const next = (after: string | undefined) => {
+      listingCount += Number(after === undefined);
+      const page = after === undefined ? own.slice(0, 100) : own.slice(99);
+      return Promise.resolve({
+        objects: page,
+        cursor: 'c',
+        done: after === 'c',
+        hasOwnOrder: true,
+      });
+    };
+    const sorted = [];
+    for await (const object of sortedObjects(next, maxBytes)) sorted.push(object);
+    t.is(
+      JSON.stringify(sorted),
+      JSON.stringify(own.toSorted((a, b) => comparePaths(a.path, b.path))),
+    );
+    return listingCount;
+  };
+  t.deepEqual([await listingsWith(200, 600), await listingsWith(2000)], [1, 1]);
+  t.true((await listingsWith(2000, 600)) > 1);
+});

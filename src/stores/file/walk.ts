@@ -4,19 +4,19 @@
  *
  * Keys are latin1 strings with one character for each byte of their UTF-8 form, so `<` compares bytes.
  * A directory sorts as its name with a slash: then a depth-first walk returns whole paths in order
- * (`a-b` < `a/b` < `ab`). At most `2 * chunkMaxCount` names of a directory are in memory; a larger
- * directory is read again for each further chunk.
+ * (`a-b` < `a/b` < `ab`). Many walks end after a page, so the first reading of a directory keeps only its
+ * first few hundred thousand names. A further one keeps as many as `packed-sort.ts` may: over ten million.
  *
  * The walk follows symbolic links as `folder.ts` says, and names those that it leaves out. It also
  * names directories that cannot be read, and on request the empty ones. Sockets, devices and pipes are no files and are skipped.
  */
+import { PackedSort, SORT_MAX_BYTES, type SortEntry } from '../../base/collections/packed-sort.ts';
 import type { Scope } from '../cancel.ts';
 import { LEADS_TO_OTHERS, targetOf, UNFINISHED_PREFIX, unlessMissing } from './folder.ts';
 import { keyOfName, nameOfKey } from './names.ts';
 import type { FileSystem } from './file-system.ts';
 
-/** Most names taken from one directory at a time. */
-const CHUNK_MAX_COUNT = 50_000;
+const FIRST_READING_SHARE = 1 / 64;
 const READ_AHEAD_COUNT = 1_024;
 const LINK_CONCURRENCY = 16;
 /**
@@ -54,7 +54,8 @@ export interface WalkOptions {
   readonly mayEnter?: ((location: string) => boolean) | undefined;
   /** The wall clock. Given if {@link FileWalk.isCurrent} will be asked. */
   readonly wallMs?: () => number;
-  readonly chunkMaxCount?: number;
+  /** For the names of one directory. */
+  readonly maxBytes?: number;
 }
 
 /** The request for which the walk reads. */
@@ -67,15 +68,14 @@ interface Frame {
   /** The cursor relative to this directory: keys up to it are skipped. Empty: skip nothing. */
   readonly skipTo: string;
   chunk: Chunk;
-  next: number;
+  next: SortEntry<Link> | undefined;
 }
 
 interface Chunk {
-  readonly names: readonly string[];
-  /** The symbolic links among the names: the location of a directory, or why a link is left out. */
-  readonly links: ReadonlyMap<string, Link>;
-  /** True if the directory has more names after the last of `names`. */
-  readonly isTruncated: boolean;
+  /** A symbolic link comes with the location of its directory, or with why it is left out. */
+  readonly names: Iterator<SortEntry<Link>, undefined>;
+  /** The last of the names, if the directory may have more. */
+  readonly bound?: string | undefined;
   /** True if the directory has no entry of any kind. */
   readonly isEmpty?: boolean;
   /** Mtime of the directory before it was read. Undefined if it does not tell of later changes. */
@@ -89,19 +89,19 @@ export const PAST_ALL = '\xff';
 
 /** Errors of a directory that concern nothing beside it. */
 export const UNREADABLE = new Set(['ENAMETOOLONG', 'EACCES', 'EPERM', 'ELOOP']);
-const EMPTY: Chunk = { names: [], links: new Map(), isTruncated: false };
+const EMPTY: Chunk = { names: [].values() };
 
 export class FileWalk {
   readonly #options: WalkOptions;
   readonly #frames: Frame[] = [];
-  readonly #chunkMaxCount: number;
+  readonly #maxBytes: number;
   #pending: Omit<Frame, 'chunk' | 'next'> | undefined;
   #returned: Found | undefined;
 
   constructor(options: WalkOptions) {
-    const { way, after = '', chunkMaxCount = CHUNK_MAX_COUNT } = options;
+    const { way, after = '', maxBytes = SORT_MAX_BYTES } = options;
     this.#options = options;
-    this.#chunkMaxCount = chunkMaxCount;
+    this.#maxBytes = maxBytes;
     this.#pending = { prefix: '', location: way.at(-1) ?? '', skipTo: after };
   }
 
@@ -140,13 +140,12 @@ export class FileWalk {
       return returned;
     }
     const frame = this.#pending ? undefined : this.#frames.at(-1);
-    const name = frame?.chunk.names[frame.next];
+    const [name, link] = frame?.next ?? [];
     if (!frame || name === undefined) return undefined;
     const isDirectory = name.endsWith('/');
     if (isDirectory && !this.#options.isFlat) return undefined;
-    frame.next++;
+    frame.next = frame.chunk.names.next().value;
     const key = frame.prefix + name;
-    const link = frame.chunk.links.get(name);
     if (typeof link === 'object' && 'reason' in link) {
       return { kind: 'left-out', key, reason: link.reason };
     }
@@ -158,16 +157,14 @@ export class FileWalk {
   async #nextElsewhere(call: Call): Promise<Found | undefined> {
     while (!call.stop.aborted) {
       const frame = this.#frames.at(-1);
-      const name = frame?.chunk.names[frame.next];
+      const [name, link] = frame?.next ?? [];
       if (this.#pending) {
         const found = await this.#enter(this.#pending, call);
         if (found) return found;
       } else if (!frame) return undefined;
       else if (name === undefined) await this.#refillOrLeave(frame, call);
       else {
-        frame.next++;
-        const { links } = frame.chunk;
-        const link = links.size > 0 ? links.get(name) : undefined;
+        frame.next = frame.chunk.names.next().value;
         const target = typeof link === 'object' && 'location' in link ? link.location : undefined;
         this.#pending = {
           prefix: frame.prefix + name,
@@ -194,7 +191,7 @@ export class FileWalk {
     let chunk = EMPTY;
     let unreadable: Found | undefined;
     try {
-      chunk = await this.#read(place.location, isWanted, call);
+      chunk = await this.#read(place.location, isWanted, call, FIRST_READING_SHARE);
     } catch (thrown) {
       const { code = '' } = thrown as NodeJS.ErrnoException;
       if (prefix === '') throw thrown;
@@ -203,46 +200,36 @@ export class FileWalk {
       else if (code !== 'ENOENT' && code !== 'ENOTDIR') throw thrown;
     }
     this.#pending = undefined;
-    this.#frames.push({ ...place, chunk, next: 0 });
+    this.#frames.push({ ...place, chunk, next: chunk.names.next().value });
     return chunk.isEmpty && this.#options.namesEmpty ? { kind: 'empty', key: prefix } : unreadable;
   }
 
   async #refillOrLeave(frame: Frame, call: Call): Promise<void> {
-    const last = frame.chunk.names.at(-1);
-    if (!frame.chunk.isTruncated || last === undefined) {
+    const last = frame.chunk.bound;
+    if (last === undefined) {
       this.#frames.pop();
       return;
     }
     frame.chunk = await this.#read(frame.location, (name) => name > last, call);
-    frame.next = 0;
+    frame.next = frame.chunk.names.next().value;
   }
 
   /** The first names of a directory that `isWanted` accepts, in order. */
-  async #read(location: string, isWanted: (name: string) => boolean, call: Call): Promise<Chunk> {
+  async #read(
+    location: string,
+    isWanted: (name: string) => boolean,
+    call: Call,
+    share = 1,
+  ): Promise<Chunk> {
     const mtimeNs = await this.#settledMtimeOf(location);
-    const links = new Map<string, Link>();
-    let names: string[] = [];
-    let unresolved: string[] = [];
-    let isTruncated = false;
-    let bound: string | undefined;
-    const add = (name: string): boolean => {
-      if (!isWanted(name) || (bound !== undefined && name > bound)) return false;
-      names.push(name);
-      return true;
-    };
-    const cut = (): void => {
-      if (names.length < 2 * this.#chunkMaxCount) return;
-      names = names.sort(byteOrder).slice(0, this.#chunkMaxCount);
-      bound = names.at(-1);
-      isTruncated = true;
-      for (const name of links.keys()) if (bound !== undefined && name > bound) links.delete(name);
+    const names = new PackedSort<Link>(byteOrder, share * this.#maxBytes);
+    const unresolved: string[] = [];
+    const add = (name: string, link?: Link): void => {
+      if (isWanted(name)) names.add(name, link);
     };
     const resolve = async (): Promise<void> => {
-      for (const [name, link] of await this.#resolve(location, unresolved, call)) {
-        if (add(name)) links.set(name, link);
-      }
-      unresolved = [];
-      cut();
+      for (const [name, link] of await this.#resolve(location, unresolved.splice(0), call))
+        add(name, link);
     };
     let entryCount = 0;
     for await (const entry of this.#options.fs.entries(location, READ_AHEAD_COUNT)) {
@@ -255,14 +242,10 @@ export class FileWalk {
         unresolved.push(name);
         if (unresolved.length === READ_AHEAD_COUNT) await resolve();
       }
-      cut();
     }
     call.progress();
     if (unresolved.length > 0) await resolve();
-    names.sort(byteOrder);
-    if (names.length > this.#chunkMaxCount) isTruncated = true;
-    const isEmpty = entryCount === 0;
-    return { names: names.slice(0, this.#chunkMaxCount), links, isTruncated, isEmpty, mtimeNs };
+    return { names: names.sorted(), bound: names.bound, isEmpty: entryCount === 0, mtimeNs };
   }
 
   /** Undefined if a later change could leave the mtime as it is, or if the walk is not watched. */

@@ -148,7 +148,7 @@ test('file walk: a directory larger than a chunk is walked in order, from any pl
       fs: fileSystemOver(storeQueueOf(folder.mount)),
       way: [folder.mount],
       after,
-      chunkMaxCount: 3,
+      maxBytes: 3,
     });
     const found = await walk.take(names.length + 1, new Scope('walk', []));
     return found.map(({ key }) => key);
@@ -158,6 +158,22 @@ test('file walk: a directory larger than a chunk is walked in order, from any pl
     t.deepEqual(await walked(name), names.slice(index + 1));
   t.deepEqual(await walked('a/b'), names.slice(names.indexOf('a/b/c')));
   t.deepEqual(await walked('zz'), []);
+});
+
+test('file store: a walk reads a flat directory twice at most, however large it is', async (t) => {
+  for (const count of [4000, 40_000]) {
+    let readCount = 0;
+    function* entries() {
+      readCount++;
+      for (let n = 0; n < count; n++)
+        yield { name: `${100_000 + ((n * 7919) % count)}`, isFile: () => true };
+    }
+    const fs = { entries } as unknown as ReturnType<typeof fileSystemOver>;
+    const walk = new FileWalk({ fs, way: ['/flat'], maxBytes: 240_000 });
+    const found = await walk.take(Infinity, new Scope('walk', []));
+    t.true(found.every(({ key }, at) => key === `${100_000 + at}`));
+    t.deepEqual([found.length, readCount], [count, 2]);
+  }
 });
 
 test('file store: empty directories and dead links are gaps, in pages of any size', async (t) => {
