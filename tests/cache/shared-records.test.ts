@@ -102,6 +102,19 @@ test('shared records: the memory of forgotten records is used again before that 
   t.true(records.shared.pieces.byteLength <= 3 * 2 ** 20);
 });
 
+test('shared records: a root with more files than one search takes is gone at once, and its memory is used again', (t) => {
+  const records = new SharedRecords();
+  const pathsBelow = (root: string) => Array.from({ length: 90 }, (_, n) => `${root}/${n}`);
+  const countBelow = (root: string) => pathsBelow(root).filter((path) => records.find(path)).length;
+  for (const root of ['s3://b/a', 's3://b/a', 's3://b/c']) {
+    for (const path of pathsBelow(root)) records.put(recordOf(path), 'x'.repeat(300_000));
+    t.is(countBelow('s3://b/a') + countBelow('s3://b/c'), 90);
+    records.forgetBelow(root);
+    t.is(countBelow(root), 0);
+  }
+  t.is(records.shared.pieces.byteLength, 30 * 2 ** 20);
+});
+
 test('shared records: full memory keeps the newest, and no more than its size', (t) => {
   const records = new SharedRecords(3 * 2 ** 20);
   const pathOf = (number: number): string => `s3://bucket/folder/file-${number}`;

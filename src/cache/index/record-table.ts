@@ -29,6 +29,8 @@ interface PieceUse {
   /** The word behind its last entry. */
   end: number;
   liveCount: number;
+  /** Those that all its entries have. */
+  flags: number;
   readonly paths: PathFilter;
 }
 
@@ -57,6 +59,12 @@ const REMOVED = 1 << 30;
 /** No entry has this address: the first one begins behind it. */
 const NONE = 0;
 const FIRST_WORD = 2;
+/** A word of a piece. If it is 1, the entries count as removed, although they are in their chains. */
+const IS_VOID = 0;
+/** So many pieces are searched for the paths below a root. Further ones that may have some are made void. */
+const SEARCHED_MAX_COUNT = 16;
+/** From so many buckets on they grow to their full number at once, because each step links all entries anew. */
+const DOUBLED_MAX_COUNT = 2 ** 20;
 /** Half a change may make a circle of a chain. */
 const STEP_MAX_COUNT = 1000;
 
@@ -100,6 +108,7 @@ export class RecordTable {
       if (!words) return undefined;
       const at = address % PIECE_WORDS;
       if (words[at + HASH] === hash) {
+        if (words[IS_VOID] === 1) return undefined;
         const from = 4 * (at + HEAD_WORDS);
         const end = Math.min(PIECE_BYTES, from + (words[at + TEXT_BYTES] ?? 0));
         const text = from < end ? this.#textsOf(piece).toString('utf8', from, end) : '';
@@ -130,6 +139,7 @@ export class RecordTable {
       this.#link(this.#piece, words, at);
       use.end += wordCount;
       use.liveCount++;
+      use.flags &= flags;
       use.paths.add(path);
       if (++this.#liveCount > (this.#buckets[BUCKET_COUNT] ?? 0)) this.#spread();
     }
@@ -146,12 +156,19 @@ export class RecordTable {
   /**
    * Readers of other paths do not wait for the search.
    * @param prefix of the paths: empty, or with a slash at its end
-   * @param sparedFlags entries with one of them stay
+   * @param sparedFlags entries with one of them stay, unless their piece is made void
    */
   removeBelow(prefix: string, sparedFlags: number): void {
     const wanted = Buffer.from(prefix);
-    for (const [piece, { paths, liveCount }] of this.#uses.entries()) {
-      if (liveCount === 0 || !paths.mayHaveBelow(prefix)) continue;
+    let searchedCount = 0;
+    for (const [piece, { paths, flags }] of this.#uses.entries()) {
+      if (this.#isEmpty(piece) || flags & sparedFlags || !paths.mayHaveBelow(prefix)) continue;
+      if (++searchedCount > SEARCHED_MAX_COUNT && piece !== this.#piece) {
+        this.lock.begin();
+        this.#wordsOf(piece)[IS_VOID] = 1;
+        this.lock.end();
+        continue;
+      }
       const texts = this.#textsOf(piece);
       this.#eachIn(piece, (words, at) => {
         if ((words[at + FLAGS] ?? 0) & sparedFlags) return;
@@ -171,6 +188,10 @@ export class RecordTable {
     this.#piece = this.#hand = this.#liveCount = 0;
   }
 
+  #isEmpty(piece: number): boolean {
+    return this.#uses[piece]?.liveCount === 0 || this.#wordsOf(piece)[IS_VOID] === 1;
+  }
+
   #bucketOf(hash: number): number {
     return CHAINS + ((hash ^ (hash >>> 16)) & ((this.#buckets[BUCKET_COUNT] ?? 1) - 1));
   }
@@ -184,7 +205,8 @@ export class RecordTable {
   #spread(): void {
     const count = 2 * (this.#buckets[BUCKET_COUNT] ?? 0);
     if (CHAINS + count > this.#buckets.length) return;
-    this.#resetBuckets(count);
+    const fullCount = 2 ** Math.floor(Math.log2(this.#buckets.length - CHAINS));
+    this.#resetBuckets(count > DOUBLED_MAX_COUNT ? fullCount : count);
     for (const piece of this.#uses.keys())
       this.#eachIn(piece, (words, at) => this.#link(piece, words, at));
   }
@@ -229,15 +251,19 @@ export class RecordTable {
     const uses = this.#uses;
     const present = uses[this.#piece];
     if (present && present.end + wordCount <= PIECE_WORDS) return present;
-    let piece = uses.findIndex(({ liveCount }) => liveCount === 0);
+    let piece = uses.findIndex((_use, at) => this.#isEmpty(at));
     if (piece < 0 && uses.length < this.#pieceMaxCount) piece = uses.length;
-    if (piece < 0) {
-      piece = this.#hand++ % uses.length;
-      this.#eachIn(piece, (words, at) => this.#unlink(words[at + HASH] ?? 0));
-    }
+    if (piece < 0) piece = this.#hand++ % uses.length;
     if (!this.#pieces.piece(piece)) this.#pieces.grow();
+    this.#eachIn(piece, (words, at) => this.#unlink(words[at + HASH] ?? 0));
+    this.#wordsOf(piece)[IS_VOID] = 0;
     this.#piece = piece;
-    return (uses[piece] = { end: FIRST_WORD, liveCount: 0, paths: new PathFilter(PIECE_ENTRIES) });
+    return (uses[piece] = {
+      end: FIRST_WORD,
+      liveCount: 0,
+      flags: ~0,
+      paths: new PathFilter(PIECE_ENTRIES),
+    });
   }
 
   #wordsOf(piece: number): Uint32Array {
