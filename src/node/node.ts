@@ -196,9 +196,10 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
       changes.changed(path);
       jobs.deadVersions.written(path);
     }
-    for (const { path } of news.marks) changes.changed(path);
-    if (news.marks.length === 0) return;
-    jobs.deadVersions.sweep();
+    for (const { path } of news.marks) {
+      changes.changed(path);
+      jobs.deadVersions.sweep(path);
+    }
   });
   if (!cluster.guests.follower) {
     const onWait = (text: string): void => cluster.rest.explainWait(text);

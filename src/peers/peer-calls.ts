@@ -23,6 +23,7 @@ import type { CacheUsage, SegmentCheck, SegmentKey } from '../cache/segment-cach
 import type { VersionName } from '../cache/index/open-reads.ts';
 import type { LevelScan } from '../read/engine/records/level-scan.ts';
 import type { SpaceSum, SumRequest } from '../read/snapshots/snapshot-sums.ts';
+import type { Start } from '../retention/versions/restarts.ts';
 import type { ReplacedReport } from '../retention/versions/dead-versions.ts';
 import type { PeerUsage } from '../retention/usage/read-book.ts';
 import type { SpaceByRule } from '../retention/usage/pin-meter.ts';
@@ -114,6 +115,8 @@ export const PEER_CALLS = {
   /** The record of a file that was read through, which its first home makes if there is none. */
   keptVersion: call<VersionRequest, FileRecord | undefined>('catalog.readThrough', 5000),
   versionsReplaced: call<ReplacedReport>('versions.replaced', 2000),
+  /** This process stops, and owes the receiver no such report. */
+  versionsSettled: call<Start>('versions.settled', 1000),
   /** For each version, whether a response of the peer has yet to open segments of it. */
   versionsRead: call<readonly VersionName[], readonly boolean[]>('versions.read', 5000),
   scan: call<LevelScan, Records>('catalog.scan', 5000),

@@ -39,7 +39,7 @@ async function openWorld(t: ExecutionContext, quotaBytes?: number) {
     ...{ cache, clock, logger: silentLogger, isPinned: () => false },
     placement: () => ({ members: [], isReachable: () => true }),
   } as unknown as DeadVersionsOptions);
-  t.teardown(() => dead.close());
+  t.teardown(() => void dead.close());
   cache.beforeEviction = () => dead.beforeEviction();
   const store = async (path: string, version: number): Promise<void> => {
     const file = { path, version: String(version), segmentSizeBytes: SIZE };

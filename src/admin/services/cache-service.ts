@@ -9,7 +9,7 @@ import {
   touches,
 } from '../../cluster/state/records/loaded-paths.ts';
 import { compileFilters, type FilteredFile } from '../../load/job/spec/file-filter.ts';
-import { type Clock, pollUntil } from '../../base/clock.ts';
+import { type Clock, pollUntil, sleep } from '../../base/clock.ts';
 import { invalidArgument } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
 import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
@@ -233,10 +233,11 @@ export class NodeCacheService implements CacheService {
   }
 
   #asNetwork(): CheckOptions['network'] & FreeParts['network'] {
-    const { readLink, calls } = this.#options;
+    const { readLink, calls, clock } = this.#options;
     return {
       scan: calls.scan.askTogether,
-      holds: (peer, keys) => readLink.holds(peer, keys),
+      // A lone peer that has sorted a listing would check all of it without a pause.
+      holds: (peer, keys) => sleep(clock, 0).then(() => readLink.holds(peer, keys)),
       freed: (peer, number) => calls.freed.askTogether(peer, { number }),
     };
   }

@@ -10,6 +10,8 @@ import type { ClusterId } from '../../base/ids.ts';
 import type { Random } from '../../base/random.ts';
 import { LevelFileCatalog } from '../../cache/io/catalogue/level-file-catalog.ts';
 import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
+import { openStopNoteFile } from '../../retention/versions/io/stop-note-file.ts';
+import type { StopNoteFile } from '../../retention/versions/restarts.ts';
 import { SharedRecords } from '../../cache/index/shared-records.ts';
 import type { FileSegmentCache } from '../../cache/io/file-segment-cache.ts';
 import { openFileSegmentCache } from '../../cache/io/open-file-segment-cache.ts';
@@ -125,6 +127,7 @@ export interface OpenedLocalParts extends LocalParts {
   readonly shared: SharedRecords;
   /** `tell` is called for records that were stored. It is replaced when readers can be served. */
   readonly stored: { tell: (records: readonly FileRecord[]) => void };
+  readonly stopNote: StopNoteFile;
   readonly hot: HotMemories;
   readonly localSocket: LocalSocket | undefined;
 }
@@ -337,6 +340,7 @@ export async function openLocalParts(
     expectLoad,
     shared,
     stored,
+    stopNote: await openStopNoteFile(dataDir),
     hot,
     localSocket: localSocketOf(config.cache.localSocket),
   };

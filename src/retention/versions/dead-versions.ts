@@ -9,8 +9,8 @@
  *   index logs are searched for the written paths.
  * - Nor has a version that was loaded only in part. So the logs are searched for reported paths too,
  *   and a home also reports that the load of another version has begun.
- * - Nothing of this is stored. Instead a peer *sweeps* all its segments when a member has started or
- *   left, which may have lost reports, and when a home says that it could not reach this peer.
+ * - Reports are not stored. Instead a peer *sweeps* all its segments when a start or a stop may have lost
+ *   some (`restarts.ts`), and when a home says that it could not reach this peer.
  *
  * Memory is bounded: what does not fit leads to a sweep.
  */
@@ -20,8 +20,10 @@ import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Call } from '../../base/calls/peer-call.ts';
 import type { Owners } from '../../base/model/placement.ts';
+import { livePathOf } from '../../base/model/snapshot-path.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import { segmentKeyOf, segmentName, type SegmentCache } from '../../cache/segment-cache.ts';
+import { pathsUpwards } from '../../cluster/state/rule-book.ts';
 import type { CachedVersion, VersionJudge } from './version-judge.ts';
 
 interface Replaced extends Pick<FileRecord, 'path' | 'version' | 'sizeBytes' | 'segmentSizeBytes'> {
@@ -66,7 +68,10 @@ export class DeadVersions {
   #due: Replaced[] = [];
   /** Paths to search for, each with the versions that the search leaves alone. */
   #wanted = new Map<string, readonly string[]>();
-  #isSweepWanted = false;
+  /** Roots to sweep. Empty text: all segments. */
+  #unswept = new Set<string>();
+  /** Paths of which a version was retired. */
+  readonly #retired = new Set<string>();
   #searchAtMs = 0;
   /** Versions whose verdict is open, or that a job leases. */
   #later = new Map<string, CachedVersion>();
@@ -81,14 +86,18 @@ export class DeadVersions {
   #hurried: Promise<void> | undefined;
   #timer: Timer | undefined;
   #isClosed = false;
+  /** The paths of each search and judgement that is under way. */
+  readonly #underWay = new Set<readonly string[]>();
+  #onLateWork: (() => void) | undefined;
 
   constructor(options: DeadVersionsOptions) {
     this.#options = options;
     options.calls.versionsReplaced.handle((report) => {
       if (report && this.#fresh.length < WAITING_MAX_COUNT) this.#fresh.push(...report);
-      else this.#isSweepWanted = true;
+      else this.#unswept.add('');
       for (const { path, version, loading = version } of report ?? [])
         this.#want(path, [version, loading]);
+      this.#onLateWork?.();
       this.#wake();
     });
   }
@@ -120,8 +129,8 @@ export class DeadVersions {
     this.#wake();
   }
 
-  sweep(): void {
-    this.#isSweepWanted = true;
+  sweep(root = ''): void {
+    this.#unswept.add(this.#unswept.size < WAITING_MAX_COUNT && !root.endsWith('/') ? root : '');
     this.#wake();
   }
 
@@ -153,17 +162,33 @@ export class DeadVersions {
     return this.#droppedCount > before;
   }
 
-  close(): Promise<void> {
+  /**
+   * Reports still go out afterwards.
+   * @param onLateWork called for each report that comes too late for the result
+   * @returns the paths that a sweep would have to look at again. Empty text: any
+   */
+  close(onLateWork?: () => void): string[] {
     this.#isClosed = true;
     this.#timer?.cancel();
-    return Promise.resolve();
+    this.#onLateWork = onLateWork;
+    const versions = [...this.#fresh, ...this.#due, ...this.#later.values()];
+    const open = [...this.#wanted.keys(), ...this.#unswept, ...[...this.#underWay].flat()];
+    const paths = new Set([...this.#retired, ...open, ...pathsOf(versions)]);
+    return paths.size < WAITING_MAX_COUNT ? [...paths] : [''];
+  }
+
+  /** The reachable members that have got all reports of this peer. */
+  async informed(): Promise<PeerId[]> {
+    await this.#reporting;
+    const { members, isReachable } = this.#options.placement();
+    return members.filter((peer) => isReachable(peer) && !this.#missed.has(peer));
   }
 
   #want(path: string, spared: readonly string[]): void {
     // After a write no version is spared.
     if (this.#wanted.get(path)?.length === 0) return;
     if (this.#wanted.size < WAITING_MAX_COUNT) this.#wanted.set(path, spared);
-    else this.#isSweepWanted = true;
+    else this.#unswept.add('');
   }
 
   #notify(replaced: Replaced): void {
@@ -173,7 +198,7 @@ export class DeadVersions {
 
   async #report(): Promise<void> {
     const { calls, placement } = this.#options;
-    for (const all = this.#unreported.splice(0); all.length > 0 && !this.#isClosed;) {
+    for (const all = this.#unreported.splice(0); all.length > 0;) {
       const { members, isReachable } = placement();
       const asked = members.filter(isReachable);
       const report = all.splice(0, BATCH_MAX_COUNT);
@@ -196,7 +221,7 @@ export class DeadVersions {
   /** No timer runs while nothing waits. */
   #wake(): void {
     const counts = [this.#fresh.length, this.#due.length, this.#wanted.size, this.#later.size];
-    const isIdle = !this.#isSweepWanted && this.#missed.size === 0 && counts.every((n) => n === 0);
+    const isIdle = this.#unswept.size + this.#missed.size === 0 && counts.every((n) => n === 0);
     if (isIdle || this.#isClosed) return;
     this.#timer ??= this.#options.clock.setTimer(ROUND_MS, () => {
       void this.#inTurn(async () => {
@@ -226,17 +251,21 @@ export class DeadVersions {
     await this.#judgeKnown(reported, isHurried || --this.#retry.leftRounds <= 0);
     const { clock } = this.#options;
     const beganMs = clock.nowMs();
-    if (!this.#isSweepWanted && this.#wanted.size === 0) return;
+    if (this.#unswept.size + this.#wanted.size === 0) return;
     if (!isHurried && beganMs < this.#searchAtMs) return;
-    const found = this.#search(this.#wanted, this.#isSweepWanted);
+    const paths = [...this.#wanted.keys(), ...this.#unswept];
+    const found = this.#search(this.#wanted, this.#unswept);
     this.#wanted = new Map();
-    this.#isSweepWanted = false;
-    const judgingMs = await this.#judgeAll(found);
+    this.#unswept = new Set();
+    this.#underWay.add(paths);
+    const judgingMs = await this.#judgeAll(found).finally(() => this.#underWay.delete(paths));
     this.#searchAtMs = clock.nowMs() + SEARCH_PAUSE_FACTOR * (clock.nowMs() - beganMs - judgingMs);
   }
 
   /** Never rejects. @param retries whether the open verdicts are asked for too */
   #judgeKnown(reported: readonly Replaced[], retries: boolean): Promise<void> {
+    const paths = pathsOf(reported);
+    this.#underWay.add(paths);
     const judging: Promise<void> = Promise.resolve(this.#judging)
       .then(async () => {
         if (retries) await this.#judgeAgain();
@@ -244,6 +273,7 @@ export class DeadVersions {
       })
       .catch((thrown: unknown) => this.#failed(thrown))
       .finally(() => {
+        this.#underWay.delete(paths);
         if (this.#judging !== judging) return;
         this.#judging = undefined;
         this.#isJudgingSlow = false;
@@ -255,7 +285,9 @@ export class DeadVersions {
   async #judgeAgain(): Promise<void> {
     const open = this.#later;
     this.#later = new Map();
-    const spentMs = await this.#judgeAll(open.values());
+    const paths = pathsOf([...open.values()]);
+    this.#underWay.add(paths);
+    const spentMs = await this.#judgeAll(open.values()).finally(() => this.#underWay.delete(paths));
     this.#retryAtMs = this.#options.clock.nowMs() + RETRY_PAUSE_FACTOR * spentMs;
     const { pauseRounds: last } = this.#retry;
     const pauseRounds = this.#later.size > 0 ? Math.min(RETRY_MAX_ROUNDS, 2 * last) : 1;
@@ -274,14 +306,15 @@ export class DeadVersions {
   /** Each segment by itself: those of a file do not follow each other in the index logs. */
   async *#search(
     wanted: ReadonlyMap<string, readonly string[]>,
-    isSweep: boolean,
+    unswept: ReadonlySet<string>,
   ): AsyncGenerator<CachedVersion> {
-    for await (const { key, loadedBy, isRetired } of this.#options.cache.segments(
-      isSweep ? undefined : [...wanted.keys()],
-    )) {
+    const roots = unswept.has('') ? undefined : [...wanted.keys(), ...unswept];
+    const isSwept = (path: string): boolean =>
+      !roots || (unswept.size > 0 && pathsUpwards(path).some((above) => unswept.has(above)));
+    for await (const { key, loadedBy, isRetired } of this.#options.cache.segments(roots)) {
       if (this.#isClosed) return;
       const cause = wanted.get(key.path)?.includes(key.version) === false ? 'changed' : 'sweep';
-      if (isRetired || (cause === 'sweep' && !isSweep)) continue;
+      if (isRetired || (cause === 'sweep' && !isSwept(key.path))) continue;
       const { index, ...file } = key;
       yield { ...file, indexes: [index], cause, loadedBy };
     }
@@ -312,7 +345,7 @@ export class DeadVersions {
       [...verdicts].map(async ([version, verdict]) => {
         if (verdict === 'alive' || (verdict === 'dead' && (await this.#retire(version)))) return;
         if (this.#later.size < WAITING_MAX_COUNT) addTo(this.#later, version);
-        else this.#isSweepWanted = true;
+        else this.#unswept.add('');
       }),
     );
   }
@@ -322,6 +355,7 @@ export class DeadVersions {
     const outcomes = await Promise.all(
       version.indexes.map((index) => this.#options.cache.retire(segmentKeyOf(version, index))),
     );
+    if (this.#retired.size < WAITING_MAX_COUNT) this.#retired.add(livePathOf(version.path));
     this.#droppedCount += outcomes.filter((outcome) => outcome === 'freed').length;
     return !outcomes.includes('leased');
   }
@@ -333,4 +367,8 @@ function addTo(versions: Map<string, CachedVersion>, version: CachedVersion): vo
   const known = versions.get(name);
   const indexes = known && [...new Set([...known.indexes, ...version.indexes])];
   versions.set(name, indexes ? { ...version, indexes } : version);
+}
+
+function pathsOf(versions: readonly { readonly path: string }[]): string[] {
+  return versions.map(({ path }) => livePathOf(path));
 }

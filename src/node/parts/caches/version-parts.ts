@@ -8,7 +8,7 @@ import { OpenReads } from '../../../cache/index/open-reads.ts';
 import { DeadVersions } from '../../../retention/versions/dead-versions.ts';
 import { VersionJudge } from '../../../retention/versions/version-judge.ts';
 import { isActiveState } from '../../../cluster/state/records/job-record.ts';
-import { isPresent } from '../../../cluster/state/records/member.ts';
+import { Restarts } from '../../../retention/versions/restarts.ts';
 import { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import type { UnderStore, UnderStores } from '../../../stores/under-store.ts';
@@ -17,14 +17,13 @@ import type { LocalParts, OpenedLocalParts } from '../local-parts.ts';
 import type { RepairParts } from './repair-parts.ts';
 import { isSpace } from '../../../read/snapshots/spaces.ts';
 import { segmentKeyOf } from '../../../cache/segment-cache.ts';
-import { hasEndedLoads } from '../../../cluster/state/records/loaded-paths.ts';
 
 const NO_MOUNTS: readonly never[] = [];
 const STAT_TIMEOUT_MS = 5000;
 
 interface Context {
   readonly local: Pick<LocalParts, 'clock' | 'identity' | 'cache' | 'catalog' | 'stores'> &
-    Partial<Pick<OpenedLocalParts, 'shared'>>;
+    Partial<Pick<OpenedLocalParts, 'shared' | 'stopNote'>>;
   readonly cluster: ClusterParts;
   readonly repair: Pick<RepairParts, 'jobOrder'>;
   readonly closer: Closer;
@@ -86,23 +85,19 @@ export function openDeadVersions({
       records.filter((record) => !record.space && !changes.isFreed(record) && isHome(record)),
     );
   });
-  let seen: { readonly members: unknown; readonly starts: readonly string[] } | undefined;
-  const follow = (): void => {
-    const { members, jobs, rules: ruled } = state.current;
-    // Before that the state may be an old one from this peer's log.
-    if (members.get(self)?.generation !== local.identity.generation) return;
-    if (members === seen?.members) return;
-    const present = [...members.values()].filter(isPresent);
-    const starts = new Set(present.map(({ id, generation }) => `${id} ${String(generation)}`));
-    const mayLackReports = seen?.starts.every((start) => starts.has(start)) !== true;
-    // Only a load or a pin lets a sweep call a version dead. The new cluster of `run` has neither.
-    if (mayLackReports && (jobs.size + ruled.size > 0 || hasEndedLoads(state.current)))
-      dead.sweep();
-    seen = { members, starts: [...starts] };
-  };
-  state.onChange(follow);
-  follow();
-  closer.add('dead versions', () => dead.close());
+  const restarts = new Restarts({
+    calls,
+    dead,
+    state,
+    changes,
+    start: [self, local.identity.generation],
+    directories: () =>
+      cache.usage().directories.flatMap((it) => (it.state === 'ok' ? it.path : [])),
+    file: local.stopNote,
+  });
+  state.onChange(() => restarts.follow());
+  restarts.follow();
+  closer.own('dead versions', restarts);
   return dead;
 }
 

@@ -1,0 +1,121 @@
+/**
+ * Decides which starts and stops call for a sweep of the segments (`dead-versions.ts`).
+ *
+ * - A process that ends may lose reports. So a member sweeps when another one has started again or left,
+ *   unless that has said at its stop that it owes this member no report.
+ * - A member forgets what it has retired, and what it had yet to look at. A clean stop leaves a note
+ *   of these files. The next start then looks only at them, and at those that were written since.
+ */
+import type { Call } from '../../base/calls/peer-call.ts';
+import type { PeerId } from '../../base/ids.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { hasEndedLoads } from '../../cluster/state/records/loaded-paths.ts';
+import { isPresent } from '../../cluster/state/records/member.ts';
+import type { ChangesInForce } from '../../versions/changes-in-force.ts';
+import type { DeadVersions } from './dead-versions.ts';
+
+/** One process of a member. */
+export type Start = readonly [peer: PeerId, generation: number];
+
+export interface StopNote {
+  /** The note holds only for the start that describes itself with this text. */
+  readonly holdsFor: string;
+  readonly starts: readonly Start[];
+  /** Those of them that have ended and owe no report. */
+  readonly settled: readonly Start[];
+  readonly lastChange: number;
+  readonly roots: readonly string[];
+}
+
+/** Never rejects: without a note, a start sweeps. */
+export interface StopNoteFile {
+  readonly found: StopNote | undefined;
+  write(note: StopNote | undefined): Promise<void>;
+}
+
+export interface RestartsOptions {
+  readonly start: Start;
+  readonly calls: { readonly versionsSettled: Call<Start> };
+  readonly dead: DeadVersions;
+  readonly state: { readonly current: ClusterState };
+  readonly changes: Pick<ChangesInForce, 'since'>;
+  /** The cache directories in service. */
+  readonly directories: () => readonly string[];
+  readonly file: StopNoteFile | undefined;
+}
+
+export class Restarts {
+  readonly #options: RestartsOptions;
+  #members: ClusterState['members'] | undefined;
+  #starts: readonly Start[] | undefined;
+  readonly #settled = new Map<PeerId, number>();
+
+  constructor(options: RestartsOptions) {
+    this.#options = options;
+    options.calls.versionsSettled.handle((start) => void this.#settled.set(...start));
+  }
+
+  /** Must be called after every change of the replicated state. */
+  follow(): void {
+    const {
+      state,
+      dead,
+      start: [self, generation],
+    } = this.#options;
+    const { members, jobs, rules } = state.current;
+    // Before that the state may be an old one from this peer's log.
+    if (members.get(self)?.generation !== generation || members === this.#members) return;
+    const others = [...members.values()].filter(
+      (member) => isPresent(member) && member.id !== self,
+    );
+    const now = new Map(others.map((member) => [member.id, member.generation]));
+    const owesNothing = ([peer, known]: Start): boolean =>
+      now.get(peer) === known ||
+      (this.#settled.get(peer) === known && (now.get(peer) ?? 0) <= known + 1);
+    const hasAllReports = (this.#starts ?? this.#takeNote())?.every(owesNothing) === true;
+    // Only a load or a pin lets a sweep call a version dead. The new cluster of `run` has neither.
+    if (!hasAllReports && (jobs.size + rules.size > 0 || hasEndedLoads(state.current)))
+      dead.sweep();
+    for (const peer of this.#settled.keys()) if (!now.has(peer)) this.#settled.delete(peer);
+    this.#members = members;
+    this.#starts = [...now];
+  }
+
+  async close(): Promise<void> {
+    const { dead, calls, start, state, file } = this.#options;
+    const roots = dead.close(() => void file?.write(undefined));
+    if (!this.#starts) return;
+    const [holdsFor, lastChange] = [this.#describe(start[1] + 1), state.current.changes.last];
+    await file?.write({
+      holdsFor,
+      starts: this.#starts,
+      settled: [...this.#settled],
+      lastChange,
+      roots,
+    });
+    await calls.versionsSettled.askAll(await dead.informed(), start);
+  }
+
+  #takeNote(): readonly Start[] | undefined {
+    const { file, start, dead, changes } = this.#options;
+    const note = file?.found;
+    if (note?.holdsFor !== this.#describe(start[1])) return undefined;
+    const { files, marks } = changes.since(note.lastChange);
+    for (const { path } of files) dead.written(path);
+    for (const root of [...note.roots, ...marks.map(({ path }) => path)]) dead.sweep(root);
+    for (const settled of note.settled)
+      if (!this.#settled.has(settled[0])) this.#settled.set(...settled);
+    return note.starts;
+  }
+
+  #describe(generation: number): string {
+    const { start, state, directories } = this.#options;
+    const snapshots = [...state.current.snapshots.values()].flatMap((set) => set.snapshots);
+    return JSON.stringify([
+      start[0],
+      generation,
+      directories(),
+      snapshots.map(({ space }) => space).sort(),
+    ]);
+  }
+}
