@@ -2,22 +2,14 @@
 import type { ComponentChildren, JSX } from 'preact';
 import { formatSize } from '../../src/cli/text/format.ts';
 import { figuresOf, limitsOf, pinnedText } from '../../src/cli/text/usage-text.ts';
-import type { OwnerUsage, PathUsage, Usage } from '../../src/http/contract/schemas/usage.ts';
+import type { OwnerUsage, PathUsage } from '../../src/http/contract/schemas/usage.ts';
 import { Problem } from '../parts/problem.tsx';
-import { ask } from '../state/api.ts';
 import { useCell } from '../state/cell.ts';
-import { Polled } from '../state/polled.ts';
+import { usage } from '../state/polled.ts';
 import { to } from '../state/route.ts';
 import { ago } from '../words/time.ts';
 
-/** Each answer lets all peers count what they hold. */
-const EVERY_MS = 15_000;
 const READS = ['last read', 'hits', 'from the store'];
-
-const usage = new Polled(
-  () => ask<Usage>('v1/cache/usage'),
-  () => EVERY_MS,
-);
 
 export function UsagePage(): JSX.Element {
   const { value, error } = useCell(usage);

@@ -23,7 +23,7 @@ const ROWS_COUNT = 200;
 export function DataTree({ path }: { readonly path: string }): JSX.Element {
   const [turn, setTurn] = useState(0);
   const isListed = kindOf(path)?.hasNoListing?.(path) !== true;
-  const check = useCheck({ path, list: 'children', store: isListed, turn });
+  const check = useCheck({ path, store: isListed, turn });
   const { report, error, directories, files } = check;
   const isMount = useCell(mounts).value?.mounts.some((mount) => mount.path === path) ?? false;
   const again = (): void => {

@@ -2,11 +2,11 @@
 import type { JSX } from 'preact';
 import { formatSize, plural } from '../../src/cli/text/format.ts';
 import type { MountView } from '../../src/http/contract/services.ts';
+import { isAtOrBelow } from '../../src/stores/path.ts';
 import { kindOf } from '../../src/stores/table.ts';
 import { useCell } from '../state/cell.ts';
-import { mounts } from '../state/polled.ts';
+import { mounts, usage } from '../state/polled.ts';
 import { to } from '../state/route.ts';
-import { useCheck } from '../state/use-check.ts';
 import { Icon } from './icon.tsx';
 import { Problem } from './problem.tsx';
 import { Waiting } from './waiting.tsx';
@@ -36,7 +36,8 @@ export function MountList(): JSX.Element {
 
 function MountCard({ mount }: { readonly mount: MountView }): JSX.Element {
   const { path, peers, writes } = mount;
-  const { report } = useCheck({ path, list: 'none', store: false });
+  const rows = useCell(usage).value?.paths.filter((row) => isAtOrBelow(path, row.path)) ?? [];
+  const cachedBytes = rows.reduce((sum, row) => sum + row.cachedBytes, 0);
   const away = peers.filter(({ reachable }) => reachable === false);
   const [endpoint] = new Set(peers.flatMap((peer) => peer.endpoint ?? []));
   const bucket = peers[0]?.bucket;
@@ -51,9 +52,9 @@ function MountCard({ mount }: { readonly mount: MountView }): JSX.Element {
           {bucket !== undefined && `, bucket ${bucket} at the S3 port`}
           {writes === 'through' && ', takes writes'}
         </span>
-        {report && (
+        {cachedBytes > 0 && (
           <span class="mount-figures">
-            <b>{formatSize(report.residentBytes)}</b> cached, {plural(report.files, 'file')} known
+            <b>{formatSize(cachedBytes)}</b> cached in all copies
           </span>
         )}
         {away.length > 0 && (

@@ -1,4 +1,5 @@
 /** Answers that are asked for again and again, while a component watches them and the page is visible. */
+import type { Usage } from '../../src/http/contract/schemas/usage.ts';
 import type { CheckResult, ClusterView, MountList } from '../../src/http/contract/services.ts';
 import type { Readers } from '../../src/http/contract/schemas/readers.ts';
 import type { ScheduleStatus } from '../../src/http/contract/setup-services.ts';
@@ -114,3 +115,8 @@ onEvent((kind) => {
   if (kind === 'member') cluster.refresh();
   if (kind === 'mount') mounts.refresh();
 });
+
+export const usage = new Polled(
+  () => ask<Usage>('v1/cache/usage'),
+  () => 15_000,
+);

@@ -24,13 +24,12 @@ const DRAW_MS = 200;
 
 export interface CheckWish {
   readonly path: string;
-  readonly list: 'children' | 'none';
   readonly store: boolean;
   /** Another number asks again. */
   readonly turn?: number;
 }
 
-export function useCheck({ path, list, store, turn }: CheckWish): Check {
+export function useCheck({ path, store, turn }: CheckWish): Check {
   const [check, setCheck] = useState<Check>(NOTHING);
   useEffect(() => {
     const gone = new AbortController();
@@ -42,7 +41,7 @@ export function useCheck({ path, list, store, turn }: CheckWish): Check {
       setCheck({ directories: [...directories.values()], files: [...files], moreFiles, ...end });
     };
     const read = async (): Promise<void> => {
-      const address = `v1/cache/check${query({ path, list, store })}`;
+      const address = `v1/cache/check${query({ path, list: 'children', store })}`;
       let shownAt = performance.now();
       for await (const event of askLines<CheckEvent>(address, { signal: gone.signal })) {
         if ('report' in event) {
@@ -67,6 +66,6 @@ export function useCheck({ path, list, store, turn }: CheckWish): Check {
     return () => {
       gone.abort();
     };
-  }, [path, list, store, turn]);
+  }, [path, store, turn]);
   return check;
 }
