@@ -192,11 +192,6 @@ export class SegmentTable {
     this.index.kill(id);
   }
 
-  /** Removes all segments of the region and returns their number. */
-  purgeRegion(slot: number): number {
-    return this.purge(this.index.takeRegion(slot));
-  }
-
   /** Removes entries that are in no region's list. Returns how many of them were in use. */
   purge(ids: Iterable<EntryId>): number {
     let liveCount = 0;

@@ -610,7 +610,11 @@ export class FileSegmentCache implements SegmentCache {
   }
 
   #find(key: SegmentKey): EntryId {
-    return this.#parts.table.index.find(this.#wiring.hashKey(key));
+    const { index } = this.#parts.table;
+    const id = index.find(this.#wiring.hashKey(key));
+    return id === NO_ENTRY || placeOf(this.#parts, index.slotOf(id)).directory.purging
+      ? NO_ENTRY
+      : id;
   }
 
   /** For a segment that is not in the index: it may be in a region that was not read yet. */

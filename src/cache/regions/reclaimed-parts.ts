@@ -40,6 +40,8 @@ export interface ReclaimedDirectory {
   checkServing(): void;
   pin(region: Region): void;
   unpin(region: Region): void;
+  /** Lets other work of the thread run. */
+  pause?(): Promise<void>;
   prepareNextRegion(): void;
   openNextRegion(): Promise<void>;
   retire(region: Region): Promise<void>;

@@ -20,6 +20,7 @@ import { GAIN_MIN_SHARE, paddingOf, type PlaceRequest } from './region-set.ts';
 import { NO_RANKS, RANK_ON_TRIAL, type Ranks } from '../index/retention.ts';
 import { stepsWithin, type EvictionStep } from './eviction-steps.ts';
 import type { EntryId } from '../index/segment-index.ts';
+import { SCAN_SLICE_ENTRIES } from '../index/segment-table.ts';
 import type { MoveSegment, ReclaimedDirectory, ReclaimedParts } from './reclaimed-parts.ts';
 
 /**
@@ -379,6 +380,7 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
       // Move twice, because a segment can get its first lease while others are being moved.
       if (await this.#moveKept(remaining, ranks)) {
         if (isHot) await this.#moveHot(remaining, room, isHot);
+        if (remaining.size > SCAN_SLICE_ENTRIES) await this.#evictInSlices(remaining, ranks);
         isEmptied = await this.#moveKept(remaining, ranks);
       }
     } finally {
@@ -391,6 +393,19 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     if (!isEmptied) return 'busy';
     await this.#directory.retire(victim);
     return undefined;
+  }
+
+  async #evictInSlices(remaining: Set<EntryId>, ranks: Ranks): Promise<void> {
+    const { table } = this.#directory;
+    let seenCount = 0;
+    for (const id of remaining) {
+      if (++seenCount % SCAN_SLICE_ENTRIES === 0) await this.#directory.pause?.();
+      if (!this.#parts.retention.isKnown) return;
+      if (!table.index.isLive(id) || !table.isKept(id, ranks)) {
+        remaining.delete(id);
+        this.#parts.counters.evicted += table.purge([id]);
+      }
+    }
   }
 
   /**

@@ -1,25 +1,22 @@
 /** What a small thing reads of the index and of its logs, beside few segments and beside ten times as many. */
+import { rm } from 'node:fs/promises';
+import { setImmediate as pause } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { jobId } from '../../../src/base/ids.ts';
 import { SegmentIndex } from '../../../src/cache/index/segment-index.ts';
+import { SCAN_SLICE_ENTRIES } from '../../../src/cache/index/segment-table.ts';
 import type { FileSegmentCache } from '../../../src/cache/io/file-segment-cache.ts';
 import { nodeDisk, type Disk } from '../../../src/cache/io/regions/disk.ts';
 import { RuleBook } from '../../../src/cluster/state/rule-book.ts';
 import { retentionOf } from '../../../src/retention/retention-keeper.ts';
-import {
-  bytesOf,
-  checksumsOf,
-  keyOf,
-  openSmallCache,
-  temporaryFolder,
-} from '../support/fixtures.ts';
+import { checksumsOf, keyOf, openSmallCache, temporaryFolder } from '../support/fixtures.ts';
 
 const SIZE = 64;
-const SUMS = checksumsOf(bytesOf(0, SIZE));
+const SUMS = checksumsOf(new Uint8Array(SIZE));
 const [FEW, MANY] = ['s3://b/set/few', 's3://b/set/many'];
 const JOB = jobId('few');
 
-/** No test here reads the bytes, so none are written. */
+/** A new cache file is full of zeros, so no bytes are written. */
 async function fill(cache: FileSegmentCache, root: string, count: number): Promise<void> {
   const commits: Promise<void>[] = [];
   for (let n = 0; n < count; n++)
@@ -119,4 +116,37 @@ async function costsBeside(t: ExecutionContext, otherCount: number): Promise<obj
 
 test('file store: small things cost the same beside ten times as many segments', async (t) => {
   t.deepEqual(await costsBeside(t, 3000), await costsBeside(t, 300));
+});
+
+test('file store: an emptied cache file and a lost directory leave the index in slices', async (t) => {
+  await using folder = await temporaryFolder();
+  const count = SCAN_SLICE_ENTRIES + 1024;
+  const regionSizeBytes = count * SIZE;
+  const directories = [{ path: folder.path, capacityBytes: 3 * regionSizeBytes }];
+  const cache = await openSmallCache(folder.path, {
+    directories,
+    regionSizeBytes,
+    placeWaitMs: 60_000,
+  });
+  await fill(cache, MANY, 2 * count);
+  /** Resolves in the first turn of the event loop in which segments have gone. */
+  const goneAtOnce = async (): Promise<number> => {
+    const before = cache.usage().segmentCount;
+    while (cache.usage().segmentCount === before) await pause();
+    return before - cache.usage().segmentCount;
+  };
+  const last = keyOf(0, `${MANY}/${count - 1}`);
+  const filling = fill(cache, FEW, 1);
+  t.true((await goneAtOnce()) <= SCAN_SLICE_ENTRIES);
+  t.true(cache.lease(last, JOB));
+  await filling;
+  t.is(cache.usage().segmentCount, count + 2);
+
+  await rm(folder.path, { recursive: true });
+  const confirming = cache.confirmFiles();
+  t.true((await goneAtOnce()) <= SCAN_SLICE_ENTRIES);
+  t.true(cache.lacks(keyOf(0, `${FEW}/0`)));
+  await confirming;
+  t.is(cache.usage().segmentCount, 0);
+  await cache.close();
 });

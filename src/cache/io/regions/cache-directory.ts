@@ -5,6 +5,7 @@
  * Invariant: a region is reset only when no user has pinned it.
  */
 import { randomInt } from 'node:crypto';
+import { setImmediate as soon } from 'node:timers/promises';
 
 import type { Clock, Timer } from '../../../base/clock.ts';
 import { RingloadError } from '../../../base/errors.ts';
@@ -17,7 +18,7 @@ import type { Region } from '../../regions/region.ts';
 import type { RegionBoard } from '../../regions/region-board.ts';
 import type { RegionSet } from '../../regions/region-set.ts';
 import { encodeSummary } from '../../regions/region-summary.ts';
-import type { SegmentTable } from '../../index/segment-table.ts';
+import { SCAN_SLICE_ENTRIES, type SegmentTable } from '../../index/segment-table.ts';
 import { cacheIoError, isDiskFull, isShortOfFiles } from './disk.ts';
 import { DiskHealth, isOfDisk } from './disk-health.ts';
 import { MissedDrops } from './missed-drops.ts';
@@ -63,6 +64,9 @@ export class CacheDirectory implements CommitTarget {
   state: 'ok' | 'failed' | 'returning' | 'closed' = 'ok';
   /** Set while returned segments wait for their leases, so that none may be freed. */
   lacksLeases = false;
+  /** Set while the segments of a failed directory leave the index. Never rejects. */
+  purging: Promise<void> | undefined;
+  readonly pause = (): Promise<void> => soon();
   /** Called when the health may have changed. */
   onHealth = (): void => undefined;
   /** Called after an error of the disk of a directory in service. */
@@ -128,10 +132,9 @@ export class CacheDirectory implements CommitTarget {
 
   /** Takes the directory out of service if it has lost files. Never rejects. */
   async confirmFiles(): Promise<void> {
-    if (this.state !== 'ok') return;
-    await this.attempt('list the files', () => this.files.confirm(this.set.regions)).catch(
-      () => undefined,
-    );
+    const confirm = (): Promise<void> => this.files.confirm(this.set.regions);
+    if (this.state === 'ok') await this.attempt('list the files', confirm).catch(() => undefined);
+    await this.purging;
   }
 
   /**
@@ -358,21 +361,30 @@ export class CacheDirectory implements CommitTarget {
     if (this.state === 'failed') return;
     const wasServing = this.state === 'ok';
     this.state = 'failed';
-    let lostCount = 0;
-    for (const region of this.set.regions) lostCount += this.table.purgeRegion(region.slot);
     this.files.forgetOpen();
+    this.purging ??= this.#purge(error, wasServing).finally(() => (this.purging = undefined));
+    this.onHealth();
+  }
+
+  async #purge(error: RingloadError, wasServing: boolean): Promise<void> {
+    let [lostCount, seenCount] = [0, 0];
+    for (const { slot } of this.set.regions) {
+      for (const id of this.table.index.takeRegion(slot)) {
+        lostCount += this.table.purge([id]);
+        if (++seenCount % SCAN_SLICE_ENTRIES === 0) await this.pause();
+      }
+    }
     if (wasServing)
       this.logger.error('took a cache directory out of service', {
         reason: error.message,
         lostCount,
       });
     this.#parts.onChange();
-    this.onHealth();
   }
 
   /** Forgets what the regions held, so that they can be recovered. They must be unused. */
   async beginReturn(): Promise<void> {
-    await Promise.all([...this.#resets, ...this.#summaries, this.#prepared?.made]);
+    await Promise.all([this.purging, ...this.#resets, ...this.#summaries, this.#prepared?.made]);
     this.#prepared = undefined;
     this.files.forgetOpen();
     this.set.reset();
@@ -395,7 +407,7 @@ export class CacheDirectory implements CommitTarget {
     if (this.hasSegments) this.state = 'closed';
     for (const timer of this.#waiting.values()) timer.cancel();
     await this.commits.idle();
-    await Promise.all([...this.#resets, ...this.#summaries, this.#prepared?.made]);
+    await Promise.all([this.purging, ...this.#resets, ...this.#summaries, this.#prepared?.made]);
   }
 
   async #createFiles(region: Region): Promise<void> {
