@@ -23,6 +23,7 @@ import type { CacheUsage, SegmentCheck, SegmentKey } from '../cache/segment-cach
 import type { VersionName } from '../cache/index/open-reads.ts';
 import type { LevelScan } from '../read/engine/records/level-scan.ts';
 import type { SpaceSum, SumRequest } from '../read/snapshots/snapshot-sums.ts';
+import type { CountedPage, CountRequest } from '../retention/file-count.ts';
 import type { Start } from '../retention/versions/restarts.ts';
 import type { ReplacedReport } from '../retention/versions/dead-versions.ts';
 import type { PeerUsage } from '../retention/usage/read-book.ts';
@@ -125,6 +126,7 @@ export const PEER_CALLS = {
   holds: call<readonly SegmentKey[], readonly boolean[]>('segments.held', 5000),
   isLoading: call<SegmentKey, boolean>('segments.loading', 2000),
   freed: call<{ number: number }, FreedAmounts>('cache.freed', 30_000),
+  countFiles: call<CountRequest, CountedPage>('catalog.countFiles', 5000),
   freeStatus: call<{ path: string }, FreeStatus | undefined>('cache.freeStatus', 3000),
 
   // Usage

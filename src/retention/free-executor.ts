@@ -110,9 +110,9 @@ export interface FreeingParts {
   readonly isInSnapshot?: (key: SegmentKey) => boolean;
 }
 
-const PAGE_MAX_COUNT = 500;
+const PAGE_MAX_COUNT = 1000;
 /** Number of segments that are deleted at a time, so that one sync covers many. */
-const BATCH_MAX_COUNT = 256;
+const BATCH_MAX_COUNT = 2048;
 
 /** A free, and what was deleted and kept for it so far. */
 interface FreeSum {

@@ -7,11 +7,7 @@ import type { Clock } from '../base/clock.ts';
 import { errorText, toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import { unlessAborted } from '../base/stop-signal.ts';
-import {
-  MergedCatalogue,
-  type CatalogueNetwork,
-  type CataloguePlacement,
-} from '../repair/verify/merged-catalogue.ts';
+import { countFiles, type CountParts } from './file-count.ts';
 import {
   type FreedAmounts,
   NOTHING_FREED,
@@ -30,12 +26,11 @@ export interface FreeRequest {
   readonly owner?: string;
 }
 
-export interface FreeParts {
-  readonly network: CatalogueNetwork & {
+export interface FreeParts extends CountParts {
+  readonly network: CountParts['network'] & {
     /** Resolves with what the peer deleted for this free, once it has. @throws peer_unreachable, … */
     freed(peer: PeerId, number: number): Promise<FreedAmounts>;
   };
-  readonly placement: CataloguePlacement;
   /** Such a member holds up no free. Default: none is. */
   readonly isDown?: (peer: PeerId) => boolean;
   /**
@@ -58,14 +53,14 @@ export async function* freePath(
   parts: FreeParts,
   signal: AbortSignal,
 ): AsyncGenerator<FreeEvent> {
-  const { network, placement, agree } = parts;
+  const { placement, agree } = parts;
   const { members } = placement;
-  let files = 0;
-  for await (const _file of new MergedCatalogue([request.path], network, placement).files()) {
+  let [files, toldFiles] = [0, 0];
+  for await (files of countFiles(request.path, parts)) {
     signal.throwIfAborted();
-    files += 1;
-    if (files % PROGRESS_FILE_COUNT === 0)
-      yield { progress: { files, peersDone: 0, peersAsked: members.length } };
+    if (files < toldFiles + PROGRESS_FILE_COUNT) continue;
+    toldFiles = files;
+    yield { progress: { files, peersDone: 0, peersAsked: members.length } };
   }
   signal.throwIfAborted();
   const agreed = await agree(request, files);

@@ -26,6 +26,8 @@ import {
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { newestRecord, type JobOrder } from '../../versions/record-order.ts';
 import type { CheckRequest, CacheService } from '../../http/contract/services.ts';
+import { homesOf } from '../../base/model/copies.ts';
+import { countPage } from '../../retention/file-count.ts';
 import { FreeExecutor } from '../../retention/free-executor.ts';
 import type { CheckEvent, FreeEvent, FreeStatus } from '../../retention/cache-report.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
@@ -87,6 +89,12 @@ export class NodeCacheService implements CacheService {
       // A guest that has applied the free serves none of its files.
       await options.guests.host?.untilHoldersKnow();
       return amounts;
+    });
+    calls.countFiles.handle((request) => {
+      const placement = options.ring.readPlacement();
+      return countPage(request, options, (record) =>
+        homesOf(placement, record.path, record).filter(placement.isReachable),
+      );
     });
     calls.freeStatus.handle(({ path }) => this.#frees.statusOf(path));
   }
@@ -235,6 +243,7 @@ export class NodeCacheService implements CacheService {
   #asNetwork(): CheckOptions['network'] & FreeParts['network'] {
     const { readLink, calls, clock } = this.#options;
     return {
+      count: calls.countFiles.askTogether,
       scan: calls.scan.askTogether,
       // A lone peer that has sorted a listing would check all of it without a pause.
       holds: (peer, keys) => sleep(clock, 0).then(() => readLink.holds(peer, keys)),
