@@ -40,7 +40,7 @@ import { call, readReport, send, type Call, type Routes } from './route-calls.ts
 import { ScheduleCalls, SetupCalls } from './setup-calls.ts';
 import { SnapshotCalls } from './snapshot-calls.ts';
 import { usage, type Usage } from '../http/contract/schemas/usage.ts';
-import type { PathLoad } from '../load/job/report/path-load.ts';
+import type { PathLoad, UnfinishedLoad } from '../load/job/report/path-load.ts';
 
 /** Time for the peers to tell what would be evicted, after the listing has ended. */
 const PLAN_EXTRA_MS = 60_000;
@@ -182,6 +182,12 @@ export class RingloadClient implements AsyncDisposable {
     const { state, path, index, alias } = filter;
     return (await this.#value(call('GET /v1/jobs', jobs.jobList, { state, path, index, alias })))
       .jobs;
+  }
+
+  /** A load around the path that may have left files out. @throws not_found at a peer of 0.5.0 */
+  async unfinishedLoadAt(path: string): Promise<UnfinishedLoad | undefined> {
+    return (await this.#value(call('GET /v1/loads/unfinished', jobs.unfinishedLoad, { path })))
+      .load;
   }
 
   /** The ended loads that cover a path, newest first. A peer before 0.5.0 knows none. */

@@ -10,7 +10,7 @@ import type { RingloadClient } from '../client/client.ts';
 import { isActive, type JobStatus } from '../load/job/report/job-status.ts';
 import type { PodEvent } from './kubernetes.ts';
 import type { Volume } from './volume.ts';
-import { hasAllFiles } from '../load/job/spec/shortfall.ts';
+import type { SubmitAnswer } from '../client/responses.ts';
 
 const PROGRESS_MS = 15_000;
 /** Peers that do not know `wait` respond at once. */
@@ -23,6 +23,8 @@ const FORGET_MS = 60 * 60_000;
 interface Wait {
   readonly path: string;
   jobId: string;
+  /** Undefined: the job has ended since, so it may run for another request. */
+  answer: SubmitAnswer | undefined;
   askedAtMs: number;
   failedAtMs?: number;
 }
@@ -48,7 +50,7 @@ export class Loads {
     }
     for (let waitMs = 0; ; waitMs = Math.min(PROGRESS_MS, untilMs - performance.now())) {
       const job = await this.#job(call, waitMs);
-      if (job ? isWhole(job) : await this.#wasWhole(call)) {
+      if (await this.#isLoaded(call, job)) {
         const message = job ? progressOf('loaded', job) : `loaded ${call.load.path}`;
         report({ type: 'Normal', reason: 'Loaded', message });
         return;
@@ -72,22 +74,27 @@ export class Loads {
     this.#waits.delete(target);
   }
 
-  /** Other loads may push a job out of the list between two calls. The record of its path stays. */
-  async #wasWhole({ target, load, client }: LoadCall): Promise<boolean> {
-    const own = this.#waits.get(target)?.jobId;
-    return (await client.loadsOf(load.path)).some((each) => each.jobId === own && each.isWhole);
+  /**
+   * A submit joins any active job of its path, also one that loads less. The record of the path tells, and
+   * outlives the job. Where there is none, as for a snapshot, the answer to the submit does.
+   */
+  async #isLoaded({ target, load, client }: LoadCall, job?: JobStatus): Promise<boolean> {
+    if (job && job.state !== 'SUCCEEDED') return false;
+    const { jobId, answer } = this.#waits.get(target) ?? {};
+    const record = (await client.loadsOf(load.path)).find((each) => each.jobId === jobId);
+    return record?.isWhole ?? (!!job && !!answer && answer.shortfall === undefined);
   }
 
   /** Undefined: the job has left the list, or has failed long ago. */
   async #job({ target, load, client }: LoadCall, waitMs: number): Promise<JobStatus | undefined> {
     const known = this.#waits.get(target);
     const { path } = load;
-    const wait: Wait =
-      known?.path === path ? known : { path, jobId: await submit(client, load), askedAtMs: 0 };
+    const wait: Wait = known?.path === path ? known : await submit(client, load);
     wait.askedAtMs = performance.now();
     this.#waits.set(target, wait);
     try {
       let job = await client.job(wait.jobId, { waitMs: Math.min(waitMs, PROGRESS_MS) });
+      if (job.state === 'FAILED' || job.state === 'STOPPED') wait.answer = undefined;
       // Somebody may have loaded the path since.
       if (job.state === 'FAILED') job = await client.jobOf({ path });
       wait.jobId = job.id;
@@ -104,18 +111,10 @@ export class Loads {
   }
 }
 
-/**
- * A submit joins any active job of its path, also one that loads less. The counter of filtered files does not
- * tell: it includes what no load takes, such as a dangling link.
- */
-function isWhole({ state, spec, fit }: JobStatus): boolean {
-  const hasAllBytes = !spec.metadataOnly && fit?.bytes === fit?.totalBytes;
-  return state === 'SUCCEEDED' && hasAllFiles(spec, {}) && hasAllBytes;
-}
-
-async function submit(client: LoadCall['client'], load: LoadCall['load']): Promise<string> {
+async function submit(client: LoadCall['client'], load: LoadCall['load']): Promise<Wait> {
   try {
-    return (await client.submit(load)).jobId;
+    const answer = await client.submit(load);
+    return { path: load.path, jobId: answer.jobId, answer, askedAtMs: 0 };
   } catch (cause) {
     const { code, message } = toRingloadError(cause);
     // For kubelet, a conflict is one of targets.

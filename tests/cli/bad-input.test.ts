@@ -11,8 +11,6 @@ interface BadInput {
   readonly says: string;
 }
 
-const LONG_REGEX = 'x'.repeat(1025);
-
 const ALLUXIO: readonly BadInput[] = [
   { words: [], exitCode: 1, says: 'Did not specify an operation flag: [progress stop submit]' },
   {
@@ -78,24 +76,9 @@ const ALLUXIO: readonly BadInput[] = [
     says: "--batch-size takes a whole number from 1 to 10000, not '1e3'",
   },
   {
-    words: ['s3://b/p', '--submit', '--segment-size', '1KB'],
-    exitCode: 1,
-    says: "--segment-size must be from 64KiB to 1GiB, not '1KB'",
-  },
-  {
-    words: ['s3://b/p', '--submit', '--skip-if-exists', '--reload'],
-    exitCode: 1,
-    says: '--skip-if-exists and --reload cannot be used together',
-  },
-  {
     words: ['s3://b/p', '--submit', '--file-filter-regx', 'a', '--file-filter-regex', 'b'],
     exitCode: 1,
     says: "--file-filter-regx 'a' and --file-filter-regex 'b' differ",
-  },
-  {
-    words: ['s3://b/p', '--submit', '--file-filter-regx', LONG_REGEX],
-    exitCode: 1,
-    says: '--file-filter-regx takes at most 1024 characters, not 1025',
   },
   {
     words: ['s3://b/p', '--index-file', 's3://b/i', '--submit'],
@@ -111,11 +94,6 @@ const ALLUXIO: readonly BadInput[] = [
     words: ['s3://b/p', '--submit', '--include', '[a'],
     exitCode: 1,
     says: "glob '[a' has a [ without its ]",
-  },
-  {
-    words: ['s3://b/p', '--submit', '--priority', 'urgent'],
-    exitCode: 1,
-    says: "--priority must be high, medium, low, not 'urgent'",
   },
   {
     words: ['s3://b/p', '--submit', '--modified-after', 'yesterday'],

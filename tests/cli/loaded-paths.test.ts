@@ -7,6 +7,8 @@ import { tempFolder } from '../support/temp-folder.ts';
 import { runInside } from './support/run-inside.ts';
 import { TestPeer } from './support/test-peer.ts';
 import { specOf, statusOf, World } from './support/world.ts';
+import { EMPTY_STATE } from '../../src/cluster/state/cluster-state.ts';
+import { unfinishedLoadAt } from '../../src/load/job/report/path-load.ts';
 
 const PATH = 's3://b/d';
 const LOAD = {
@@ -31,6 +33,13 @@ test('loaded paths: get and explain know of a stopped load whose job has left th
     return true;
   };
   t.regex((await run('get', '-r', PATH, folder.path)).stderr, /its load is STOPPED/);
+  const { fault } = peer;
+  peer.fault = (request, response) => {
+    // A peer of 0.5.0 lacks the route.
+    request.url = request.url?.replace('/unfinished', '/unknown');
+    return fault(request, response);
+  };
+  t.regex((await run('get', '-r', PATH, folder.path)).stderr, /its load is STOPPED/);
 });
 
 test('loaded paths: a volume starts after a load of all bytes, also if it has met a dangling link or its job is gone', async (t) => {
@@ -42,11 +51,49 @@ test('loaded paths: a volume starts after a load of all bytes, also if it has me
     loads.wait({ target: 't', load: { path: PATH }, client, untilMs: 0, report: () => undefined });
   const counters = { ...ZERO_COUNTERS, listedFiles: 3, filteredFiles: 1 };
   for (const less of [{ exclude: ['a'] }, { metadataOnly: true }, undefined]) {
+    world.jobs = [statusOf(1, PATH, { spec: specOf(PATH, less) })];
     await t.throwsAsync(wait, { code: 'deadline_exceeded' });
-    world.jobs[0] = { ...world.jobs[0]!, state: 'SUCCEEDED', spec: specOf(PATH, less), counters };
+    world.jobs[0] = { ...world.jobs[0]!, state: 'SUCCEEDED', counters };
     await (less ? t.throwsAsync(wait, { code: 'deadline_exceeded' }) : wait());
   }
   world.loads = [{ ...LOAD, jobId: world.jobs[0]!.id, state: 'SUCCEEDED', isWhole: true }];
+  const { jobs } = world;
   world.jobs = [];
   await t.notThrowsAsync(wait);
+  [world.jobs, world.loads] = [jobs, [{ ...world.loads[0]!, isWhole: false }]];
+  await t.throwsAsync(wait, { code: 'deadline_exceeded' }, 'the record has the last word');
+});
+
+test('loaded paths: a stopped load counts above and below its path, and not beside it', (t) => {
+  const state = {
+    ...EMPTY_STATE,
+    loadedPaths: [{ ...LOAD, state: 'STOPPED' as const, number: 1 }],
+  };
+  t.deepEqual(
+    ['s3://b', `${PATH}/sub`, `${PATH}2`].map((path) => unfinishedLoadAt(state, path)?.path),
+    [PATH, `${PATH}/sub`, undefined],
+  );
+});
+
+test('loaded paths: the peer refuses bad options of a load, as a mistake of usage', async (t) => {
+  const world = new World();
+  await using peer = await TestPeer.start(world);
+  for (const [words, says] of [
+    ['--segment-size 1KB', /segmentSize.*must/],
+    ['--skip-if-exists --reload', /exclude each other/],
+    [`--file-filter-regex ${'a'.repeat(1025)}`, /at most 1024 characters/],
+    ['--priority urgent', /must be high, medium, low/],
+    ['--when _SUCCESS', /snapshot/],
+  ] as const) {
+    const { exitCode, stderr } = await runInside([
+      'load',
+      PATH,
+      ...words.split(' '),
+      '--peer',
+      peer.address,
+    ]);
+    t.is(exitCode, 2, stderr);
+    t.regex(stderr, says);
+  }
+  t.deepEqual(world.submitted, []);
 });

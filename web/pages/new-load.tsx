@@ -11,6 +11,7 @@ import { usePlan } from '../state/plan.ts';
 import { cluster } from '../state/polled.ts';
 import { go, route, to } from '../state/route.ts';
 import { useDeed } from '../state/use-answer.ts';
+import { JOB_DEFAULTS } from '../../src/load/job/spec/spec.ts';
 
 interface Wish {
   readonly path: string;
@@ -27,7 +28,7 @@ interface Wish {
 
 const NOTHING: Wish = {
   path: '',
-  replicas: '1',
+  replicas: '',
   on: '',
   include: '',
   exclude: '',
@@ -69,7 +70,10 @@ export function NewLoadPage(): JSX.Element {
               setWish({ ...wish, path });
             }}
           />
-          <Copies value={wish.replicas} onInput={set('replicas')} />
+          <Copies
+            value={wish.replicas || String(JOB_DEFAULTS.replicaCount)}
+            onInput={set('replicas')}
+          />
           <Label value={wish.on} onInput={set('on')} />
           <label>
             Readers see the change
@@ -195,7 +199,7 @@ function requestOf(wish: Wish): object {
   const exclude = globs(wish.exclude);
   return {
     path: path.trim(),
-    replicas: replicas === 'all' ? replicas : Number(replicas),
+    ...(replicas !== '' && { replicas: replicas === 'all' ? replicas : Number(replicas) }),
     ...(wish.on !== '' && { on: wish.on }),
     ...(include.length > 0 && { include }),
     ...(exclude.length > 0 && { exclude }),

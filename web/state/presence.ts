@@ -4,26 +4,28 @@
  */
 import type { CheckEvent, CheckReport } from '../../src/retention/cache-report.ts';
 import { isAtOrBelow } from '../../src/stores/path.ts';
-import { askLines, query, Refusal } from './api.ts';
+import { ask, askLines, query, Refusal } from './api.ts';
 import { book, onEvent, type BookJob } from './book.ts';
 import { Cell } from './cell.ts';
+import type { PathLoad } from '../../src/load/job/report/path-load.ts';
 
 export interface LoadedPath {
   readonly path: string;
   /** The newest load of the path that has ended. */
   readonly job: BookJob;
   readonly report?: CheckReport;
+  /** With the report: the cluster's record of the path. A snapshot has none. */
+  readonly load?: PathLoad | undefined;
   readonly isChecking?: boolean;
 }
 
 /**
- * How much of a loaded path is in the caches, 0 to 1. The catalogues forget what was freed, so the load tells
+ * How much of a loaded path is in the caches, 0 to 1. The catalogues forget what was freed, so the record tells
  * how much there was.
  */
-export function shareThere({ job, report }: LoadedPath): number {
+export function shareThere({ load, report }: LoadedPath): number {
   if (!report) return 0;
-  const isOnly = (job.paths?.length ?? 1) === 1;
-  const loadedBytes = isOnly ? (job.counters?.listedBytes ?? 0) : 0;
+  const loadedBytes = load?.paths.length === 1 ? load.bytes : 0;
   const wholeBytes = Math.max(report.sizeBytes, loadedBytes);
   if (report.files === 0) return 0;
   return wholeBytes === 0 ? 1 : report.residentBytes / wholeBytes;
@@ -36,7 +38,10 @@ const REFRESH_MS = 60_000;
 const SETTLE_MS = 700;
 
 class Presence extends Cell<readonly LoadedPath[]> {
-  readonly #reports = new Map<string, CheckReport>();
+  readonly #reports = new Map<
+    string,
+    Pick<LoadedPath, 'report' | 'load'> & { jobId: string | undefined }
+  >();
   #timer: ReturnType<typeof setTimeout> | undefined;
   #isWorking = false;
   #wantsAgain = false;
@@ -62,9 +67,12 @@ class Presence extends Cell<readonly LoadedPath[]> {
   async check(path: string): Promise<void> {
     this.set(this.value.map((each) => (each.path === path ? { ...each, isChecking: true } : each)));
     try {
+      const jobId = this.value.find((each) => each.path === path)?.job.id;
+      const { loads } = await ask<{ loads: PathLoad[] }>(`v1/loads${query({ path })}`);
+      const load = loads.find(({ paths }) => paths.includes(path));
       const address = `v1/cache/check${query({ path, store: false, list: 'none' })}`;
       for await (const event of askLines<CheckEvent>(address)) {
-        if ('report' in event) this.#reports.set(path, event.report);
+        if ('report' in event) this.#reports.set(path, { report: event.report, load, jobId });
       }
     } catch (thrown) {
       if (!(thrown instanceof Refusal)) throw thrown;
@@ -91,9 +99,15 @@ class Presence extends Cell<readonly LoadedPath[]> {
 
   #show(): void {
     this.set(
-      newestByPath(book.value.jobs).map(([path, job]) => {
-        const report = this.#reports.get(path);
-        return { path, job, ...(report && { report }) };
+      newestByPath(book.value.jobs).flatMap(([path, job]) => {
+        const { jobId, ...known } = this.#reports.get(path) ?? {};
+        const loaded: LoadedPath = { path, job, ...known };
+        const isFreed =
+          jobId === job.id &&
+          job.state === 'SUCCEEDED' &&
+          !loaded.load &&
+          loaded.report?.files === 0;
+        return isFreed ? [] : loaded;
       }),
     );
   }

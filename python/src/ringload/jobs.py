@@ -72,7 +72,7 @@ class Job:
 def load(
     path: str | Sequence[str],
     *,
-    replicas: int | str = 1,
+    replicas: int | str | None = None,
     on: str | Sequence[str] | None = None,
     every: str | timedelta | None = None,
     fit: bool | int | str = False,
@@ -88,7 +88,7 @@ def load(
 
     If they are being loaded already, that load is returned.
 
-    :param replicas: the number of copies, or ``all`` for one on every peer
+    :param replicas: the number of copies, or ``all`` for one on every peer; default: 1
     :param on: such as ``team=vision``: a copy also on every peer with this label
     :param every: such as ``10m``: the cluster repeats the load with this pause, until
         :meth:`Schedule.end`. The first run is returned
@@ -100,7 +100,9 @@ def load(
     :param options: more fields of JobRequest in docs/reference/rest.md, also as ``skip_if_exists``
     """
     peers = Peers.of(peer, token, ca_file)
-    request: dict[str, object] = {"replicas": replicas}
+    request: dict[str, object] = {}
+    if replicas is not None:
+        request["replicas"] = replicas
     if on is not None:
         request["on"] = on if isinstance(on, str) else list(on)
     if isinstance(path, str):

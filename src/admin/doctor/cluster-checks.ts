@@ -6,7 +6,7 @@ import type { CheckResult, ClusterView, MemberView } from '../../http/contract/s
 import type { ScheduleStatus } from '../../http/contract/setup-services.ts';
 import { note, ok, startOrRemove, wrong } from './check.ts';
 import { kindOf } from '../../stores/table.ts';
-import { spareVotersText } from '../../base/model/quorum.ts';
+import { quorumOf, spareVotersText } from '../../base/model/quorum.ts';
 import { smallCachesAmong } from '../../base/model/weights.ts';
 import { isReplaced } from '../../cluster/state/records/member.ts';
 import { formatSize } from '../../base/units.ts';
@@ -80,7 +80,7 @@ function withoutLeader(
   lost: readonly MemberView[],
   voterCount: number,
 ): readonly [text: string, remedy: string] {
-  if (lost.length > 0 && 2 * lost.length >= voterCount) {
+  if (lost.length > 0 && voterCount - lost.length < quorumOf(voterCount)) {
     const names = lost.map(({ address }) => address).join(', ');
     const recovery = 'if they or their disks are lost for good: ringload cluster recover';
     return ['no quorum', `start peers ${names}, or check the network to them; ${recovery}`];

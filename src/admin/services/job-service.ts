@@ -29,7 +29,12 @@ import type { ReplicatedState } from '../../cluster/membership/consensus/replica
 import type { VerifyEvent } from '../../repair/verify/verify-report.ts';
 import type { VerifyService } from './verify-service.ts';
 import type { RecordedSpec } from '../../cluster/state/records/job-record.ts';
-import { pathLoadOf, type PathLoad } from '../../load/job/report/path-load.ts';
+import {
+  pathLoadOf,
+  unfinishedLoadAt,
+  type UnfinishedLoad,
+  type PathLoad,
+} from '../../load/job/report/path-load.ts';
 import { loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
 import { RootSet } from '../../cluster/state/root-set.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
@@ -187,6 +192,10 @@ export class NodeJobService implements JobService {
     const status = await this.status(ref);
     if (!status) throw new RingloadError('not_found', `no job found for ${refText(ref)}`);
     return this.#options.verifier.verify(status, options, signal);
+  }
+
+  unfinishedAt(path: string): UnfinishedLoad | undefined {
+    return unfinishedLoadAt(this.#options.state(), path);
   }
 
   loadsOf(path: string): PathLoad[] {

@@ -12,7 +12,8 @@ import { pagesOf } from '../../stores/browse.ts';
 import type { ListingGap } from '../../stores/under-store.ts';
 import type { CheckedFile, FileState } from '../../retention/cache-report.ts';
 import { cachedFiles, PAGE_SIZE } from './cached-files.ts';
-import type { JobStatus } from '../../load/job/report/job-status.ts';
+import type { UnfinishedLoad } from '../../load/job/report/path-load.ts';
+import { isAtOrBelow } from '../../stores/path.ts';
 
 /** Of the files that silent members may have. A store may have many more that nobody has loaded. */
 const MISSING_MAX_COUNT = 1_000;
@@ -62,7 +63,7 @@ export async function* allFiles(
 }
 
 /**
- * The cached files. If members are silent, or the last load of the directory has not succeeded, the store's
+ * The cached files. If members are silent, or a load around the directory has not succeeded, the store's
  * listing tells which files are missing.
  */
 export async function* knownFiles(
@@ -88,6 +89,7 @@ export async function* knownFiles(
     for await (const { path } of storeFiles(client, root, gaps, onUnlisted)) {
       isListed = true;
       if (listed.has(path)) continue;
+      if (load && silent.size === 0 && !isAtOrBelow(load.path, path)) continue;
       onMissing(path, `the store has it, and ${why}`);
       if (++count === MISSING_MAX_COUNT) return;
     }
@@ -100,15 +102,18 @@ export async function* knownFiles(
   }
 }
 
-/** The newest load of exactly this path, unless it has succeeded or cannot be seen. */
+/** Undefined also if it cannot be seen. */
 async function unfinishedLoadOf(
   client: RingloadClient,
   path: string,
-): Promise<Pick<JobStatus, 'state'> | undefined> {
+): Promise<UnfinishedLoad | undefined> {
   try {
-    const job = await client.jobOf({ path }).catch(ifNotFound);
-    const newest = job ?? (await client.loadsOf(path)).find(({ paths }) => paths.includes(path));
-    return newest?.state === 'SUCCEEDED' ? undefined : newest;
+    const told = await client.unfinishedLoadAt(path).then((load) => ({ load }), ifNotFound);
+    if (told) return told.load;
+    // A peer of 0.5.0 only lists its loads.
+    const newest =
+      (await client.jobOf({ path }).catch(ifNotFound)) ?? (await client.loadsOf(path))[0];
+    return newest && newest.state !== 'SUCCEEDED' ? { state: newest.state, path } : undefined;
   } catch (thrown) {
     if (toRingloadError(thrown).code === 'cancelled') throw thrown;
     return undefined;

@@ -19,6 +19,7 @@ import {
   plural,
 } from './format.ts';
 import type { PathLoad } from '../../load/job/report/path-load.ts';
+import { hasAllFiles } from '../../load/job/spec/shortfall.ts';
 
 /**
  * `fully`: every segment is on all its owners; `readable`: every segment is on some peer;
@@ -281,17 +282,13 @@ function jobOutcome(job: Pick<JobStatus, 'state' | 'endedAtMs' | 'failure'>): st
 }
 
 function specReasons({ spec }: JobStatus): string[] {
+  const { fileFilterRegex } = spec;
+  const byName = fileFilterRegex === undefined ? {} : { fileFilterRegex };
   return [
     ...(spec.metadataOnly ? ['that load requested metadata only'] : []),
     ...(spec.fileFilterRegex === undefined
       ? []
       : [`that load included only files whose name matches ${spec.fileFilterRegex}`]),
-    ...(hasFilters(spec) ? ['that load left out files by glob, size or age'] : []),
+    ...(!hasAllFiles(spec, byName) ? ['that load left out files by glob, size or age'] : []),
   ];
-}
-
-function hasFilters(spec: JobStatus['spec']): boolean {
-  const { include, exclude, minSizeBytes, maxSizeBytes, modifiedAfterMs, modifiedBeforeMs } = spec;
-  const all = [include, exclude, minSizeBytes, maxSizeBytes, modifiedAfterMs, modifiedBeforeMs];
-  return all.some((filter) => filter !== undefined);
 }

@@ -29,7 +29,7 @@ import type { renamed } from './schemas/files.ts';
 import type { ValueOf } from './schemas/json-schema.ts';
 import type { Usage } from './schemas/usage.ts';
 import type { SnapshotService } from './snapshot-services.ts';
-import type { PathLoad } from '../../load/job/report/path-load.ts';
+import type { PathLoad, UnfinishedLoad } from '../../load/job/report/path-load.ts';
 import type { Attempt, Attempts } from '../../write/once/attempt.ts';
 
 export type { JobRef, MountRecord };
@@ -53,6 +53,7 @@ export interface JobService {
   list(filter: { readonly states?: readonly JobState[] }): Promise<readonly JobStatus[]>;
   /** The ended loads of the path and of directories above it, as this peer knows them; the newest first. */
   loadsOf(path: string): readonly PathLoad[];
+  unfinishedAt(path: string): UnfinishedLoad | undefined;
   /** Resolves after the stop is committed. False if the job was not running. */
   stop(ref: JobRef, attempt?: Attempt): Promise<boolean>;
   /**

@@ -74,6 +74,7 @@ export class RequestLimits {
         verify: (ref, options, signal) => jobs.verify(ref, options, signal),
         status: (ref) => run(this.#jobs, () => jobs.status(ref)),
         list: (filter) => run(this.#jobs, () => jobs.list(filter)),
+        unfinishedAt: (path) => jobs.unfinishedAt(path),
         loadsOf: (path) => jobs.loadsOf(path),
       } satisfies JobService,
     };

@@ -166,6 +166,10 @@ export class World {
         status: async (ref) => respond(() => this.#find(ref)),
         list: async ({ states }) =>
           respond(() => this.jobs.filter((job) => states?.includes(job.state) ?? true)),
+        unfinishedAt: (path) => {
+          const { state = 'SUCCEEDED' } = this.#find({ path }) ?? this.loads[0] ?? {};
+          return state === 'SUCCEEDED' ? undefined : { state, path };
+        },
         loadsOf: () => this.loads,
         stop: async (ref) => respond(() => this.#stop(ref)),
         retry: async (ref) => respond(() => this.#retry(ref)),

@@ -112,6 +112,10 @@ export class FakeJobs implements JobService {
     );
   }
 
+  unfinishedAt(path: string): ReturnType<JobService['unfinishedAt']> {
+    return { state: 'STOPPED', path };
+  }
+
   loadsOf(path: string): ReturnType<JobService['loadsOf']> {
     const ended = this.jobs.filter(({ state, spec }) => !isActive(state) && spec.path === path);
     const facts = { fileCount: 1, bytes: 1, replicaCount: 1, isWhole: false };

@@ -22,7 +22,7 @@ import type { CliContext } from '../../context.ts';
 import { requireAllMembers } from '../../partial.ts';
 import { didYouMean } from '../../../admin/config/nearest.ts';
 import { lostLines, lostSnapshots } from '../data/snapshot.ts';
-import { spareVotersText, standingOf } from '../../../base/model/quorum.ts';
+import { quorumOf, spareVotersText, standingOf } from '../../../base/model/quorum.ts';
 import { lossText } from '../../../base/model/lost-files.ts';
 
 const UNSEEN_LOSS =
@@ -237,7 +237,7 @@ function leaderOf(view: ClusterView): MemberView | undefined {
 function quorumText(members: readonly MemberView[]): string {
   const voters = members.filter((member) => member.role !== 'learner');
   const count = voters.filter((member) => member.reachable !== false).length;
-  if (2 * count > voters.length) return 'no quorum confirms this at the moment';
+  if (count >= quorumOf(voters.length)) return 'no quorum confirms this at the moment';
   return `no quorum: ${count} of ${plural(voters.length, 'voter')} reachable from here`;
 }
 
@@ -245,7 +245,7 @@ function votesText({ members, stale }: ClusterView): string {
   const voters = members.filter((member) => member.role !== 'learner');
   const liveCount = voters.filter((member) => member.reachable !== false).length;
   const counts = `${liveCount} of ${plural(voters.length, 'voter')} reachable`;
-  if (2 * liveCount <= voters.length)
+  if (liveCount < quorumOf(voters.length))
     return stale ? `${counts}: there is no quorum` : `${counts} from here; the leader has a quorum`;
   if (stale) return `${counts}: no leader confirms a quorum`;
   return `${counts}: ${spareVotersText(voters.length, liveCount)}`;

@@ -9,7 +9,7 @@ import { refuseWildcard } from '../../../load/job/spec/canonical-path.ts';
 import { JOB_LIMITS } from '../../../load/job/spec/spec.ts';
 import type { LoadSource, SubmitRequest } from '../../../client/client.ts';
 import type { OptionSpec } from '../../command.ts';
-import { type CommandInput, flagName, withoutSlash } from '../../input.ts';
+import { type CommandInput, withoutSlash } from '../../input.ts';
 import { FILTER_OPTIONS, filtersOf, sourceOf } from './load-source.ts';
 import { parseTimeoutMs } from '../../context.ts';
 
@@ -240,12 +240,9 @@ function submitRequest(input: CommandInput): SubmitRequest {
   const on = input.list('on');
   const batchSize = input.integer('batchSize', { min: 1, max: JOB_LIMITS.batchMaxSize });
   const bandwidth = sizeOf(input, 'bandwidth');
-  const segmentSize = segmentSizeOf(input);
+  const segmentSize = sizeOf(input, 'segmentSize');
   const fit = input.flag('fit') || input.bytes('fit');
   const fileFilterRegex = regexOf(input);
-  if (input.flag('skipIfExists') && input.flag('reload')) {
-    throw invalidArgument('--skip-if-exists and --reload cannot be used together');
-  }
   return {
     ...filtersOf(input),
     ...(replicas !== undefined && { replicas }),
@@ -270,14 +267,11 @@ function snapshotRequest(input: CommandInput): SubmitRequest {
   const max = JOB_LIMITS.keptSnapshotMaxCount;
   const keepSnapshots = input.integer('keepSnapshots', { min: 1, max });
   const when = input.text('when');
-  const more = {
+  return {
+    ...(input.flag('snapshot') && { snapshot: true }),
     ...(keepSnapshots !== undefined && { keepSnapshots }),
     ...(when !== undefined && { when }),
   };
-  if (input.flag('snapshot')) return { snapshot: true, ...more };
-  const [stray] = Object.keys(more);
-  if (stray !== undefined) throw invalidArgument(`${flagName(stray)} goes with --snapshot`);
-  return {};
 }
 
 function replicasOf(input: CommandInput): number | 'all' | undefined {
@@ -290,15 +284,6 @@ function sizeOf(input: CommandInput, name: string): number | undefined {
   return input.text(name) === '' ? undefined : input.bytes(name);
 }
 
-function segmentSizeOf(input: CommandInput): number | undefined {
-  const size = sizeOf(input, 'segmentSize');
-  const { segmentSizeMinBytes: min, segmentSizeMaxBytes: max } = JOB_LIMITS;
-  if (size === undefined || (size >= min && size <= max)) return size;
-  throw invalidArgument(
-    `--segment-size must be from 64KiB to 1GiB, not '${input.text('segmentSize') ?? ''}'`,
-  );
-}
-
 function regexOf(input: CommandInput): string | undefined {
   const one = input.text('fileFilterRegx');
   const other = input.text('fileFilterRegex');
@@ -306,11 +291,6 @@ function regexOf(input: CommandInput): string | undefined {
     throw invalidArgument(`--file-filter-regx '${one}' and --file-filter-regex '${other}' differ`);
   }
   const regex = one ?? other;
-  if (regex !== undefined && regex.length > JOB_LIMITS.regexMaxLength) {
-    throw invalidArgument(
-      `--file-filter-regx takes at most ${JOB_LIMITS.regexMaxLength} characters, not ${regex.length}`,
-    );
-  }
   return regex === '' ? undefined : regex;
 }
 

@@ -147,9 +147,6 @@ export function filtersOf(input: CommandInput): Partial<SubmitRequest> {
   const modifiedBefore = timeOf(input, 'modifiedBefore');
   const priority = input.text('priority')?.toLowerCase();
   const alias = input.text('alias');
-  if (priority !== undefined && !JOB_PRIORITIES.some((known) => known === priority)) {
-    throw invalidArgument(`--priority must be ${JOB_PRIORITIES.join(', ')}, not '${priority}'`);
-  }
   return {
     ...(include && { include }),
     ...(exclude && { exclude }),

@@ -351,6 +351,12 @@ export const pathLoads = named('PathLoads', {
   ),
 });
 
+export const unfinishedLoad = named('UnfinishedLoad', {
+  load: optional(
+    object({ state: choice(JOB_STATES), path: described(path, 'where files may be missing') }),
+  ),
+});
+
 const plannedPeer = object({
   peerId,
   address: text,

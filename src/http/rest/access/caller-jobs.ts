@@ -52,6 +52,11 @@ export class CallerJobs implements JobService {
     return Promise.all(all.filter((job) => this.#sees(job)).map((job) => this.#shown(job)));
   }
 
+  unfinishedAt(path: string): ReturnType<JobService['unfinishedAt']> {
+    requirePath(this.#use, path);
+    return this.#jobs.unfinishedAt(path);
+  }
+
   loadsOf(path: string): ReturnType<JobService['loadsOf']> {
     requirePath(this.#use, path);
     const isOwn = (root: string): boolean => mayUse(this.#use.caller, root);

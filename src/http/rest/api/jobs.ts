@@ -67,6 +67,18 @@ export const JOB_ROUTES = [
       Promise.resolve({ loads: services.jobs.loadsOf(jobPathOf(path)) }),
   }),
 
+  route('GET /v1/loads/unfinished', {
+    role: 'read',
+    summary:
+      'Show whether a load at, above or below a path runs, or has stopped or failed and was not made good',
+    input: { path: z.string().describe('a file or a directory') },
+    output: { 200: json(schemas.unfinishedLoad, 'the newest such load') },
+    run: ({ path }, { services }) => {
+      const load = services.jobs.unfinishedAt(jobPathOf(path));
+      return Promise.resolve({ ...(load && { load }) });
+    },
+  }),
+
   route('POST /v1/jobs/lookup', {
     role: 'read',
     summary: 'Show the newest job of a path, of several paths, or of an index file',

@@ -86,6 +86,7 @@ test('paths: what names a path of others is refused, what names an own one is no
     ['POST', () => '/v1/jobs', (path) => ({ path })],
     ['POST', () => '/v1/jobs', (path) => ({ paths: [`${OWN}/1`, path] })],
     ['POST', () => '/v1/jobs', (path) => ({ index: path })],
+    ['GET', (path) => `/v1/loads/unfinished?path=${path}`],
     ['GET', (path) => `/v1/loads?path=${path}`],
     ['POST', () => '/v1/jobs/lookup', (path) => ({ path })],
     ['POST', (path) => `/v1/load?opType=submit&path=${path}`],
@@ -109,7 +110,7 @@ test('paths: what names a path of others is refused, what names an own one is no
     t.not(own.status, 403, own.text);
     t.not(own.status, 401, own.text);
   }
-  t.is(requests.length, 18);
+  t.is(requests.length, 19);
 });
 
 test('paths: every documented request that names a path refuses one of others', async (t) => {
