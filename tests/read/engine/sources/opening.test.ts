@@ -38,7 +38,10 @@ class Ways {
       watch: (onOverdue, onSilent) => {
         const timers = [
           this.clock.setTimer(50, this.isEverOverdue ? onOverdue : () => undefined),
-          this.clock.setTimer(2000, () => (this.silent.push(name), onSilent())),
+          this.clock.setTimer(2000, () => {
+            this.silent.push(name);
+            onSilent();
+          }),
         ];
         return { cancel: () => timers.forEach((timer) => timer.cancel()) };
       },
