@@ -136,7 +136,7 @@ export class DigestSum {
 }
 
 /** Converts digit by digit, because `parseInt` needs a substring and takes ten times as long. */
-function halfOf(digest: string, start: number): number {
+export function halfOf(digest: string, start: number): number {
   let half = 0;
   for (let at = start; at < start + HALF_LENGTH; at++) {
     const code = digest.charCodeAt(at);

@@ -233,6 +233,9 @@ export interface HashedSegment {
 
 /** The segments that count as loaded, by `hashSegmentKey`. */
 export interface HashedSegments {
+  /** Of all resident segments, also those that do not count as loaded. */
+  readonly residentCount: number;
+  has(hash: Uint32Array): boolean;
   find(hash: Uint32Array): HashedSegment | undefined;
   /** Leases a segment that was just found. The lease ends with the process. */
   protect(hash: Uint32Array, holder: JobId): void;

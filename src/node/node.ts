@@ -125,6 +125,8 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     readLink,
     suspectAfterMs: config.liveness.suspectAfterMs,
     isRestOpen: isRestOpen(config, secrets),
+    stopTotals: opened.stopTotals,
+    isCatalogDamaged: order.repaired.isDue,
   });
   const rooms = new Rooms({
     ...local,

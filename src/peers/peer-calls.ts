@@ -23,7 +23,6 @@ import type { CacheUsage, SegmentCheck, SegmentKey } from '../cache/segment-cach
 import type { VersionName } from '../cache/index/open-reads.ts';
 import type { LevelScan } from '../read/engine/records/level-scan.ts';
 import type { SpaceSum, SumRequest } from '../read/snapshots/snapshot-sums.ts';
-import type { CountedPage, CountRequest } from '../retention/file-count.ts';
 import type { Start } from '../retention/versions/restarts.ts';
 import type { ReplacedReport } from '../retention/versions/dead-versions.ts';
 import type { PeerUsage } from '../retention/usage/read-book.ts';
@@ -52,6 +51,7 @@ import type { RenameProgress } from '../write/renames/renamer.ts';
 import type { Untold } from '../versions/loads/run-news.ts';
 import type { Reload } from '../versions/loads/reloaded-bytes.ts';
 import type { LostFiles } from '../base/model/lost-files.ts';
+import type { MemberSum, SumsRequest } from '../versions/sums/ring-sums.ts';
 
 type Records = readonly FileRecord[];
 /** The peer may have to read the records of ten million files, or all index files of its cache. */
@@ -121,12 +121,12 @@ export const PEER_CALLS = {
   /** For each version, whether a response of the peer has yet to open segments of it. */
   versionsRead: call<readonly VersionName[], readonly boolean[]>('versions.read', 5000),
   scan: call<LevelScan, Records>('catalog.scan', 5000),
+  sums: call<SumsRequest, readonly MemberSum[]>('catalog.sums', 5000),
   /** The peer may have to read its records of the snapshot. */
   snapshotSum: call<SumRequest, SpaceSum>('snapshot.sum', 120_000),
   holds: call<readonly SegmentKey[], readonly boolean[]>('segments.held', 5000),
   isLoading: call<SegmentKey, boolean>('segments.loading', 2000),
   freed: call<{ number: number }, FreedAmounts>('cache.freed', 30_000),
-  countFiles: call<CountRequest, CountedPage>('catalog.countFiles', 5000),
   freeStatus: call<{ path: string }, FreeStatus | undefined>('cache.freeStatus', 3000),
 
   // Usage

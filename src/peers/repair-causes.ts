@@ -5,6 +5,7 @@ import { isActiveState, rootsOf, type JobRecord } from '../cluster/state/records
 import { isOnRing } from '../cluster/state/records/member.ts';
 import type { Repairer } from '../repair/repairer.ts';
 import { spaceOfPass } from '../cluster/state/records/snapshot-record.ts';
+import { sharesRecords } from '../cluster/state/cluster-format.ts';
 
 type Repair = Pick<Repairer, 'request' | 'requestMoves' | 'requestAfterJob'> & {
   readonly status: { readonly requestCount: number };
@@ -23,7 +24,9 @@ export class RepairCauses {
   #lateFree: number | undefined;
   #members: ClusterState['members'] = new Map();
 
-  constructor(repair: Repair) {
+  /** @param lateFree the last one that repair has seen to. Absent: everything is checked first */
+  constructor(repair: Repair, lateFree?: number) {
+    this.#lateFree = lateFree;
     this.#repair = repair;
   }
 
@@ -36,8 +39,9 @@ export class RepairCauses {
       this.#active.set(id, { roots, requestCount: repair.status.requestCount });
     }
     const lateFree = lateFreeOf(state);
-    if (lateFree !== this.#lateFree || hasRestart(this.#members, state.members)) repair.request();
-    else if (state.epoch !== this.#epoch) repair.requestMoves();
+    const isRestart = hasRestart(this.#members, state.members);
+    if (lateFree !== this.#lateFree || (isRestart && !awaitsNews(state))) repair.request();
+    else if (isRestart || state.epoch !== this.#epoch) repair.requestMoves();
     [this.#members, this.#epoch, this.#lateFree] = [state.members, state.epoch, lateFree];
     for (const [id, { roots, requestCount }] of this.#active) {
       const job = state.jobs.get(id);
@@ -57,9 +61,17 @@ export class RepairCauses {
 }
 
 /** The last free of which a member heard so late that it may have dropped copies that other peers count on. */
-function lateFreeOf({ frees }: ClusterState): number {
+export function lateFreeOf({ frees }: ClusterState): number {
   const late = frees.filter(({ isOvertaken, waitsFor }) => isOvertaken && waitsFor.length === 0);
   return late.at(-1)?.number ?? 0;
+}
+
+/**
+ * Whether a member that restarts tells of its losses itself (`own-start.ts`). Listings that leave a slow member out
+ * rely on the copies at the others at once.
+ */
+function awaitsNews(state: ClusterState): boolean {
+  return sharesRecords(state) && ![...state.members.values()].some(({ slow }) => slow);
 }
 
 /** A member that restarts may have lost data, because of a new disk or a power cut. */

@@ -1,6 +1,7 @@
 /**
- * Tells all members that a disk of this peer has gone out of service or is back. The ring stays the same,
- * so nothing else would start their repair. A member that is down needs no news: its return changes the ring.
+ * Tells all members that a disk of this peer has gone out of service or is back, or that its last process may have
+ * lost data. The ring stays the same, so nothing else would start their repair.
+ * A member that is down needs no news: its return changes the ring.
  */
 import type { Call } from '../base/calls/peer-call.ts';
 import { backoff, type Clock, type Timer } from '../base/clock.ts';
@@ -25,6 +26,10 @@ export class DiskNews {
     this.#options = options;
   }
 
+  get isTelling(): boolean {
+    return this.#timer !== undefined;
+  }
+
   tell(): void {
     this.close();
     this.#send(this.#options.members(), 0);
@@ -41,7 +46,9 @@ export class DiskNews {
     const timer = (this.#timer = clock.setTimer(delayMs, () => {
       void call.askAll(peers, null).then(({ failed }) => {
         const left = members().filter((peer) => failed.includes(peer));
-        if (left.length > 0 && this.#timer === timer) this.#send(left, retry + 1);
+        if (this.#timer !== timer) return;
+        if (left.length > 0) this.#send(left, retry + 1);
+        else this.close();
       });
     }));
   }

@@ -3,9 +3,10 @@
  * R owners. Data is copied between peers. The under store is never read.
  *
  * Each peer walks its own catalogue, page by page (see `repair-page.ts`). Files that could not be
- * finished, and files that other peers handed over, are checked one by one. If the ring has only gained
- * members, the walk passes over the files that stay where they are (`ring-moves.ts`). If it changes
- * during the walk, a new one begins at that place. Files of running jobs are left to the job, whose
+ * finished, and files that other peers handed over, are checked one by one. After a change of the ring,
+ * the walk passes over the files that stay where they are (`ring-moves.ts`), and otherwise over those that sums
+ * show to be in order (`in-order.ts`). If the ring changes during the walk, a new one begins at that place.
+ * Files of running jobs are left to the job, whose
  * next pass restores and counts them.
  *
  * Repair goes by risk. It rests while this peer rescues last copies of snapshots (`snapshots/rescue.ts`),
@@ -25,10 +26,17 @@ import { nameOf, type FileRecord } from '../cache/file-catalog.ts';
 import { expectedCopies, RepairProgress, type RepairWork } from './repair-progress.ts';
 import { PageRepair, type PageOptions, type SegmentCare } from './repair-page.ts';
 import { CatalogueWalks, pagesOf, WaitingNames, type Pages } from './catalogue-pages.ts';
-import { unmovedIn } from './ring-moves.ts';
+import { movesIn, type RingMoves } from './ring-moves.ts';
 import type { RingOwners } from '../base/model/stand-ins.ts';
+import { equalAmong, reportLacking, type CheckingNetwork, type RecordTest } from './in-order.ts';
+import type { RingRanges } from '../versions/sums/ring-sums.ts';
+import { Lacks, type SavedLacks } from './lacks.ts';
 
 export interface RepairerOptions extends PageOptions {
+  readonly network: CheckingNetwork;
+  readonly ranges: RingRanges;
+  /** Called after each round. */
+  readonly onRound?: () => void;
   readonly clock: Clock;
   /** Undefined if that ring is forgotten. */
   readonly ownersAt: (epoch: number) => RingOwners | undefined;
@@ -55,6 +63,11 @@ export interface RepairStatus extends RepairWork {
   readonly handedOverFileCount: number;
 }
 
+/** What repair knows while it has nothing to do. */
+export interface RepairRest extends Pick<RepairStatus, 'epoch'> {
+  readonly lacks: SavedLacks;
+}
+
 /** A pass whose verdict has proved that the owners have all that it holds. */
 type ProvedPass = JobId;
 
@@ -76,8 +89,6 @@ class Requests {
   }
 }
 
-type RecordTest = (record: FileRecord) => boolean;
-
 /** One attempt to bring placement in order, under the ring of one epoch. */
 interface Round {
   readonly epoch: Epoch;
@@ -91,8 +102,6 @@ interface Round {
 
 /** A ring that never rests is repaired after so many settle delays. */
 const SETTLE_MAX_COUNT = 30;
-/** Files whose missing segments are counted by name. */
-const MISSING_MAX_COUNT = 10_000;
 /** After more changes of the ring, it costs less to check every file. */
 const CHANGE_MAX_COUNT = 8;
 /** Waiting time before unfinished files are tried again. It doubles each time. */
@@ -110,10 +119,7 @@ export class Repairer {
   #requestCount = 0;
   #walkedEpoch: Epoch | undefined;
   readonly #progress = new RepairProgress();
-  #missingSegmentCount = 0;
-  /** The same for the first files that have any, by name. */
-  readonly #missingCounts = new Map<string, number>();
-  #leftOutCopyCount = 0;
+  #lacks = new Lacks();
   #handedOverFileCount = 0;
 
   constructor(options: RepairerOptions) {
@@ -127,10 +133,21 @@ export class Repairer {
       idle: !this.#running && !this.#isWanted(),
       requestCount: this.#requestCount,
       ...this.#progress.work(this.#options.clock.nowMs()),
-      missingSegmentCount: this.#missingSegmentCount,
-      leftOutCopyCount: this.#leftOutCopyCount,
+      missingSegmentCount: this.#lacks.missingCount,
+      leftOutCopyCount: this.#lacks.leftOutCount,
       handedOverFileCount: this.#handedOverFileCount,
     };
+  }
+
+  /** Undefined unless it is idle. */
+  get rest(): RepairRest | undefined {
+    return this.status.idle ? { epoch: this.#walkedEpoch, lacks: this.#lacks.saved } : undefined;
+  }
+
+  /** Goes on from where an earlier process has rested. */
+  resume({ epoch, lacks }: RepairRest): void {
+    if (this.#requestCount > 0 || epoch !== this.#options.placement().epoch) return;
+    [this.#walkedEpoch, this.#lacks] = [epoch, new Lacks(lacks)];
   }
 
   /**
@@ -179,26 +196,26 @@ export class Repairer {
     this.#running = true;
     this.#progress.begin(clock.nowMs());
     let failureCount = 0;
-    const missingBefore = this.#missingSegmentCount;
+    const missingBefore = this.#lacks.missingCount;
     try {
       while (this.#isWanted()) {
         await this.#settle();
-        if (await this.#tryRound()) {
+        if (await this.#tryRound().finally(this.#options.onRound)) {
           failureCount = 0;
         } else {
           await this.#waitForRetry(backoff(++failureCount, RETRY_DELAY_MIN_MS, RETRY_DELAY_MAX_MS));
         }
       }
       this.#progress.end(clock.nowMs());
-      if (this.#missingSegmentCount > missingBefore)
+      if (this.#lacks.missingCount > missingBefore)
         logger.warn('repair has ended without segments that were lost or evicted everywhere', {
-          segments: this.#missingSegmentCount,
-          firstFile: [...this.#missingCounts].find(([, count]) => count > 0)?.[0],
+          segments: this.#lacks.missingCount,
+          firstFile: [...this.#lacks.byName].find(([, count]) => count > 0)?.[0],
         });
       logger.debug('repair has ended', {
         epoch: this.#walkedEpoch,
         copied: this.#progress.work(clock.nowMs()).movedSegments,
-        missing: this.#missingSegmentCount,
+        missing: this.#lacks.missingCount,
       });
     } catch (thrown) {
       if (!signal.aborted)
@@ -238,12 +255,12 @@ export class Repairer {
     const requests = this.#requests;
     [this.#requests, this.#hasNewRing] = [new Requests(), false];
     const isNewRing = this.#walkedEpoch !== epoch;
-    const isUnmoved = isNewRing && !requests.isAll ? this.#unmovedUntil(epoch) : undefined;
-    const isAll = (requests.isAll ||= isNewRing && !isUnmoved);
+    const moves = isNewRing && !requests.isAll ? this.#movesUntil(epoch) : undefined;
+    const isAll = (requests.isAll ||= isNewRing && !moves);
     const round: Round = { epoch, isAll, unfinished: new WaitingNames(), fullPeers: new Set() };
     let hasFailed = false;
     try {
-      if (isAll || isNewRing) await this.#walk(round, isUnmoved);
+      if (isAll || isNewRing) await this.#walk(round, moves);
       if (!isAll) await this.#checkParts(round, requests);
     } catch (thrown) {
       this.#stop.signal.throwIfAborted();
@@ -262,31 +279,39 @@ export class Repairer {
   }
 
   /** Undefined also if the counts need a check of every file: a new member brings room for left-out copies. */
-  #unmovedUntil(epoch: Epoch): RecordTest | undefined {
+  #movesUntil(epoch: Epoch): RingMoves | undefined {
     const { self, ownersAt } = this.#options;
     const length = epoch - (this.#walkedEpoch ?? -Infinity) + 1;
-    const isCounted = this.#leftOutCopyCount === 0 && this.#missingCounts.size < MISSING_MAX_COUNT;
-    if (!isCounted || length < 2 || length > CHANGE_MAX_COUNT + 1) return undefined;
-    return unmovedIn(
+    if (!this.#lacks.areNamed || length < 2 || length > CHANGE_MAX_COUNT + 1) return undefined;
+    return movesIn(
       self,
       Array.from({ length }, (_, at) => ownersAt(epoch - length + 1 + at)),
     );
   }
 
   /** Goes through the whole catalogue. */
-  async #walk(round: Round, isUnmoved?: RecordTest): Promise<void> {
-    const { catalog, pins } = this.#options;
+  async #walk(round: Round, moves?: RingMoves): Promise<void> {
+    const { catalog, pins, ranges, placement, witnesses } = this.#options;
     const { epoch } = round;
     // A member that returns may have what was missing.
-    const missing = new Set(this.#missingCounts.keys());
-    const isInOrder = isUnmoved && ((it: FileRecord) => !missing.has(nameOf(it)) && isUnmoved(it));
-    if (round.isAll) this.#resetCounts();
-    else for (const name of missing) this.#noteMissing(name, 0, false);
-    this.#progress.startRound(await catalog.count());
-    // There is a forecast only if the ring has changed since the last walk. Otherwise nothing is
-    // expected to move.
-    if (this.#walkedEpoch !== undefined && this.#walkedEpoch !== epoch) this.#forecast(epoch);
-    await this.#repair(round, this.#walks.pages(pins()), 'restore', isInOrder);
+    const missing = new Set(this.#lacks.byName.keys());
+    if (round.isAll) this.#lacks = new Lacks();
+    else for (const name of missing) this.#lacks.noteMissing(name, 0, false);
+    const count = await catalog.count();
+    this.#progress.startRound(count);
+    const hasRingChanged = this.#walkedEpoch !== undefined && this.#walkedEpoch !== epoch;
+    if (hasRingChanged) this.#forecast(epoch);
+    // While files move, no range is equal.
+    const isInOrder: RecordTest | undefined = hasRingChanged
+      ? moves && ((it) => !missing.has(nameOf(it)) && moves.isUnmoved(it))
+      : await equalAmong(ranges, placement(), count);
+    await this.#repair(round, this.#walks.pages(pins()), 'restore', async (page) => {
+      const passed = new Set(isInOrder && page.filter(isInOrder));
+      if (moves?.hasLoss) await reportLacking(this.#options, placement(), [...passed]);
+      // The member that has lost its data may have been their witness.
+      if (!moves) await witnesses?.repair([...passed]);
+      return page.filter((record) => !passed.has(record));
+    });
     if (this.#isCurrent(round)) this.#walkedEpoch = epoch;
   }
 
@@ -294,8 +319,8 @@ export class Repairer {
   async #checkParts(round: Round, { names, roots }: Requests): Promise<void> {
     const { catalog } = this.#options;
     // A job may have loaded what was missing.
-    const isCountOld = roots.size > 0 && this.#missingSegmentCount + this.#leftOutCopyCount > 0;
-    const leftOutCount = this.#leftOutCopyCount;
+    const isCountOld = roots.size > 0 && this.#lacks.missingCount + this.#lacks.leftOutCount > 0;
+    const leftOutCount = this.#lacks.leftOutCount;
     if (names.size + roots.size > 0) this.#progress.startRound(names.size);
     await this.#repair(round, names.pages(catalog), 'restore');
     for (const [root, pass] of roots) {
@@ -303,23 +328,9 @@ export class Repairer {
       await this.#repair(round, pagesOf(catalog, root, pass && { notHeldBy: pass }), care);
     }
     // What was left out just now may have been counted before.
-    if (!isCountOld && this.#leftOutCopyCount === leftOutCount) return;
-    this.#resetCounts();
+    if (!isCountOld && this.#lacks.leftOutCount === leftOutCount) return;
+    this.#lacks = new Lacks();
     await this.#repair(round, pagesOf(catalog), 'count');
-  }
-
-  /** A file that is checked again must not count twice. */
-  #noteMissing(name: string, count: number, isFirstCheck: boolean): void {
-    const counts = this.#missingCounts;
-    const isListed = counts.has(name) || (count > 0 && counts.size < MISSING_MAX_COUNT);
-    if (isListed || isFirstCheck) this.#missingSegmentCount += count - (counts.get(name) ?? 0);
-    if (isListed) counts.set(name, count);
-  }
-
-  #resetCounts(): void {
-    this.#missingCounts.clear();
-    this.#missingSegmentCount = 0;
-    this.#leftOutCopyCount = 0;
   }
 
   /** Ends early when the ring has changed. */
@@ -327,7 +338,7 @@ export class Repairer {
     round: Round,
     pages: Pages,
     care: SegmentCare,
-    isInOrder?: RecordTest,
+    openIn?: (page: readonly FileRecord[]) => Promise<readonly FileRecord[]>,
   ): Promise<void> {
     const { signal } = this.#stop;
     const { unfinished, fullPeers } = round;
@@ -336,12 +347,12 @@ export class Repairer {
       await this.#options.giveWay();
       signal.throwIfAborted();
       if (!this.#isCurrent(round)) break;
-      const open = isInOrder ? page.filter((record) => !isInOrder(record)) : page;
+      const open = openIn ? await openIn(page) : page;
       const outcome = await new PageRepair(this.#options, care, findings, signal).run(open);
       this.#progress.filesChecked(page.length);
       for (const [record, count] of outcome.missingCounts)
-        this.#noteMissing(nameOf(record), count, round.isAll || care === 'count');
-      this.#leftOutCopyCount += outcome.leftOutCount;
+        this.#lacks.noteMissing(nameOf(record), count, round.isAll || care === 'count');
+      this.#lacks.leftOutCount += outcome.leftOutCount;
       this.#handedOverFileCount += outcome.handedOverCount;
       for (const name of outcome.unfinished) unfinished.add(name);
       // The next walk begins with a page that the change has cut short.

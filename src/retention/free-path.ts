@@ -7,7 +7,7 @@ import type { Clock } from '../base/clock.ts';
 import { errorText, toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import { unlessAborted } from '../base/stop-signal.ts';
-import { countFiles, type CountParts } from './file-count.ts';
+import { countFiles, type CountParts } from '../repair/verify/file-count.ts';
 import {
   type FreedAmounts,
   NOTHING_FREED,
@@ -56,7 +56,7 @@ export async function* freePath(
   const { placement, agree } = parts;
   const { members } = placement;
   let [files, toldFiles] = [0, 0];
-  for await (files of countFiles(request.path, parts)) {
+  for await ({ fileCount: files } of countFiles([request.path], parts)) {
     signal.throwIfAborted();
     if (files < toldFiles + PROGRESS_FILE_COUNT) continue;
     toldFiles = files;

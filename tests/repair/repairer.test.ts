@@ -480,7 +480,7 @@ test('repair: of more files than are remembered one by one, only their range is 
 });
 
 for (const fileCount of [40, 400]) {
-  test(`repair: of ${fileCount} files, a load sends none and a join those that move`, async (t) => {
+  test(`repair: of ${fileCount} files, a load sends none and a join or a drain those that move`, async (t) => {
     const { world } = await loaded(['a', 'b', 'c', 'd', 'e', 'f', 'g'], 0);
     const records = Array.from({ length: fileCount }, (_unused, number) =>
       recordOf(`/f${number}`, { sizeBytes: 1, loadNumber: 5 }),
@@ -502,6 +502,18 @@ for (const fileCount of [40, 400]) {
     const movedCount = records.filter(({ path }) => world.ownersOf(path, 0, 2).includes(id)).length;
     // Two offers of the former home, one of the home that stays, and up to two of the new one.
     t.true(sentCountOf(world) <= 5 * movedCount);
+    await assertInOrder(t, world, records);
+    // The member that leaves has stood in for the second home of a file that stays.
+    const staying = records.find(({ path }) => !world.ownersOf(path, 0, 2).includes(id))!;
+    const name = nameOf({ ...staying, index: 0 });
+    world.peer(world.ownersOf(staying.path, 0, 2)[1]!).segments.delete(name);
+    world.peer(id).segments.add(name);
+    world.handOvers.length = 0;
+    world.peer(id).state = 'draining';
+    world.changeRing();
+    await world.settle();
+    t.true(sentCountOf(world) <= 5 * movedCount + 1);
+    world.peers.delete(id);
     await assertInOrder(t, world, records);
     world.close();
   });

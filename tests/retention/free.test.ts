@@ -304,12 +304,3 @@ test('free: of any world exactly what is below the path and neither leased nor p
     t.deepEqual(left, expected, `SEED=${seed}`);
   }
 });
-
-test('free: files that are at their homes are counted without sending a record', async (t) => {
-  for (const count of [210, 2100]) {
-    const world = new CacheWorld();
-    for (let n = 0; n < count; n++) await world.load(`s3://b/a/${n}`, 0, PEERS);
-    world.away.add(P1);
-    t.deepEqual([(await free(world, 's3://b/a')).files, world.sentRecordCount], [count, 0]);
-  }
-});

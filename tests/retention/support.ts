@@ -14,10 +14,10 @@ import { apply } from '../../src/cluster/state/apply/apply.ts';
 import { EMPTY_STATE, type ClusterState } from '../../src/cluster/state/cluster-state.ts';
 import type { Command } from '../../src/cluster/state/commands.ts';
 import { Checksummer } from '../../src/cache/io/checksums/checksummer.ts';
-import { countPage } from '../../src/retention/file-count.ts';
 import { FreeExecutor } from '../../src/retention/free-executor.ts';
 import { MemoryUnderStore } from '../support/memory/memory-under-store.ts';
 import { announcement } from '../cluster/state/support.ts';
+import { noSums } from '../support/no-sums.ts';
 
 export const SEGMENT = 10;
 export const PEERS = ['p1', 'p2', 'p3'].map(peerId);
@@ -41,7 +41,6 @@ export class CacheWorld {
   /** What the cluster has agreed on. */
   state = EMPTY_STATE;
   largestQuestion = 0;
-  sentRecordCount = 0;
   #jobCount = 0;
 
   constructor() {
@@ -177,6 +176,7 @@ export class CacheWorld {
   /** As a client has a path freed. */
   get freeing() {
     return {
+      ranges: noSums,
       network: this.network,
       placement: this.placement,
       agree: ({ path, evenPinned }: FreeRequest, files: number) => {
@@ -192,15 +192,7 @@ export class CacheWorld {
       return this.at(peer);
     };
     return {
-      scan: async (peer, request) => {
-        const records = await at(peer).catalog.scan(request);
-        this.sentRecordCount += records.length;
-        return records;
-      },
-      count: async (self, request) =>
-        countPage(request, { self, catalog: at(self).catalog }, ({ replicaCount }) =>
-          PEERS.slice(0, replicaCount).filter(this.placement.isReachable),
-        ),
+      scan: async (peer, request) => at(peer).catalog.scan(request),
       holds: async (peer, keys) => {
         this.largestQuestion = Math.max(this.largestQuestion, keys.length);
         const found = await Promise.all(keys.map((key) => at(peer).cache.lookup(key)));

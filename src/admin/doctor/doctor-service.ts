@@ -23,6 +23,7 @@ import { gather } from '../../base/calls/peer-call.ts';
 import type { DoctorReport } from '../../peers/peer-calls.ts';
 import type { Principal } from '../../read/rights/principal.ts';
 import { checkTeams } from './team-checks.ts';
+import { countPartsOf } from '../../repair/verify/file-count.ts';
 
 /** For each group of checks. */
 const GROUP_MAX_MS = 6000;
@@ -138,9 +139,8 @@ export class NodeDoctorService implements DoctorService {
 
   async #lostFiles({ stale, repair }: ClusterView): Promise<readonly CheckResult[]> {
     if (stale || repair.some(({ idle }) => !idle)) return [];
-    const { state, calls, ring, clock } = this.#options;
-    const network = { scan: calls.scan.askTogether };
-    const options = { state: state.current, network, placement: ring.readPlacement(), clock };
+    const { state, clock } = this.#options;
+    const options = { ...countPartsOf(this.#options), state: state.current, clock };
     const results = await inTime(clock, GROUP_MAX_MS, 'loads', () => checkLostFiles(options));
     // A count that is late shows no fault of the cluster.
     return results.map(({ isTimed, ...check }: Finding) =>

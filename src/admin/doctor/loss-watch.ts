@@ -10,6 +10,7 @@ import { Patrol } from '../../repair/snapshots/patrol.ts';
 import { countLostFiles, loadsToCount } from './lost-files.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import type { RepairReport } from '../../peers/peer-calls.ts';
+import { countPartsOf } from '../../repair/verify/file-count.ts';
 
 /** A count is repeated after so many times its own duration, at the earliest. */
 const REST_FACTOR = 30;
@@ -55,13 +56,12 @@ export class LossWatch {
 
   /** False: it has to be repeated. */
   async #count(signal: StopSignal): Promise<boolean> {
-    const { self, state, calls, ring, clock, logger } = this.#options;
+    const { self, state, calls, clock, logger } = this.#options;
     const [epoch, beganMs] = [this.#epoch, clock.nowMs()];
     if (epoch === undefined || this.#dueMs === Infinity) return true;
     if (beganMs < this.#dueMs) return false;
     if (!(await calls.placementInOrder.ask(self, null).catch(() => false))) return false;
-    const network = { scan: calls.scan.askTogether };
-    const options = { state: state.current, network, placement: ring.readPlacement(), clock };
+    const options = { ...countPartsOf(this.#options), state: state.current, clock };
     const isOver = (): boolean => signal.aborted || epoch !== this.#epoch;
     const { losses, isUnsure, uncounted } = await countLostFiles(options, isOver);
     if (isUnsure || uncounted !== undefined || isOver()) return false;

@@ -17,11 +17,7 @@ import {
 import { isOnRing } from '../../cluster/state/records/member.ts';
 import { RootSet } from '../../cluster/state/root-set.ts';
 import type { CheckResult } from '../../http/contract/services.ts';
-import {
-  MergedCatalogue,
-  type CatalogueNetwork,
-  type CataloguePlacement,
-} from '../../repair/verify/merged-catalogue.ts';
+import { countFiles, type CountParts, type FileCount } from '../../repair/verify/file-count.ts';
 import { note } from './check.ts';
 import { lossText, type LostFiles } from '../../base/model/lost-files.ts';
 
@@ -29,10 +25,8 @@ const LOADS = 'loads';
 /** For all loads together. */
 const COUNT_MAX_MS = 3000;
 
-export interface LostFilesOptions {
+export interface LostFilesOptions extends CountParts {
   readonly state: ClusterState;
-  readonly network: CatalogueNetwork;
-  readonly placement: CataloguePlacement;
   readonly clock: Pick<Clock, 'nowMs'>;
 }
 
@@ -94,19 +88,16 @@ function isExplained(load: ProvedRecord, state: ClusterState): boolean {
 /** Undefined if the time is over. 0 also if a free may explain the difference, `unsure` if a silent member may. */
 async function lostCountOf(
   { paths, fileCount, proof }: ProvedRecord,
-  { state, network, placement }: LostFilesOptions,
+  options: LostFilesOptions,
   isOver: () => boolean,
 ): Promise<number | 'unsure' | undefined> {
-  const catalogue = new MergedCatalogue(paths, network, placement);
-  let [lostCount, afterFree] = [fileCount - proof.removedCount, 0];
-  for await (const { records } of catalogue.files()) {
-    if (--lostCount <= 0) return 0;
+  const wantedCount = fileCount - proof.removedCount;
+  let count: FileCount = { fileCount: 0, afterFree: 0, unread: new Set() };
+  for await (count of countFiles(paths, options)) {
+    if (count.fileCount >= wantedCount) return 0;
     if (isOver()) return undefined;
-    for (const record of records.values()) afterFree = Math.max(afterFree, record.afterFree ?? 0);
   }
-  const isSilent = [...state.members.values()].some(
-    (member) => isOnRing(member) && catalogue.unread.has(member.id),
-  );
-  if (isSilent) return 'unsure';
-  return proof.lastFree > afterFree ? 0 : lostCount;
+  const members = [...options.state.members.values()];
+  if (members.some((member) => isOnRing(member) && count.unread.has(member.id))) return 'unsure';
+  return proof.lastFree > count.afterFree ? 0 : wantedCount - count.fileCount;
 }

@@ -26,8 +26,6 @@ import {
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { newestRecord, type JobOrder } from '../../versions/record-order.ts';
 import type { CheckRequest, CacheService } from '../../http/contract/services.ts';
-import { homesOf } from '../../base/model/copies.ts';
-import { countPage } from '../../retention/file-count.ts';
 import { FreeExecutor } from '../../retention/free-executor.ts';
 import type { CheckEvent, FreeEvent, FreeStatus } from '../../retention/cache-report.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
@@ -42,6 +40,7 @@ import { catchUp } from './catch-up.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
 import { setsAround } from '../../cluster/state/records/snapshot-record.ts';
+import { ringRangesOf } from '../../versions/sums/ring-sums.ts';
 
 /** Longest time to wait until this peer has applied the change that the leader committed. */
 const APPLY_WAIT_MS = 2000;
@@ -90,12 +89,6 @@ export class NodeCacheService implements CacheService {
       await options.guests.host?.untilHoldersKnow();
       return amounts;
     });
-    calls.countFiles.handle((request) => {
-      const placement = options.ring.readPlacement();
-      return countPage(request, options, (record) =>
-        homesOf(placement, record.path, record).filter(placement.isReachable),
-      );
-    });
     calls.freeStatus.handle(({ path }) => this.#frees.statusOf(path));
   }
 
@@ -106,6 +99,7 @@ export class NodeCacheService implements CacheService {
     const parts = {
       network: this.#asNetwork(),
       placement: ring.readPlacement(),
+      ranges: ringRangesOf(this.#options),
       isDown: (peer: PeerId) => state.current.members.get(peer)?.state === 'down',
       agree: (agreed: FreeRequest, files: number) => this.#agree(agreed, files, attempt),
     };
@@ -243,7 +237,6 @@ export class NodeCacheService implements CacheService {
   #asNetwork(): CheckOptions['network'] & FreeParts['network'] {
     const { readLink, calls, clock } = this.#options;
     return {
-      count: calls.countFiles.askTogether,
       scan: calls.scan.askTogether,
       // A lone peer that has sorted a listing would check all of it without a pause.
       holds: (peer, keys) => sleep(clock, 0).then(() => readLink.holds(peer, keys)),

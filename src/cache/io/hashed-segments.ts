@@ -1,15 +1,19 @@
 /** Looks up and protects segments by the hashes of their keys, in memory alone. */
 import { hexOfWord } from '../digest.ts';
-import { LOADED, NO_ENTRY } from '../index/segment-memory.ts';
+import { LOADED, NO_ENTRY, type EntryId } from '../index/segment-memory.ts';
 import type { SegmentTable } from '../index/segment-table.ts';
 import type { HashedSegments } from '../segment-cache.ts';
 
 export function hashedSegmentsOf(table: SegmentTable): HashedSegments {
   const { index } = table;
+  const isLoaded = (id: EntryId): boolean =>
+    id !== NO_ENTRY && (index.standingOf(id) & LOADED) !== 0 && !table.isRetired(id);
   return {
+    residentCount: index.size,
+    has: (hash) => isLoaded(index.find(hash)),
     find: (hash) => {
       const id = index.find(hash);
-      if (id === NO_ENTRY || !(index.standingOf(id) & LOADED) || table.isRetired(id)) return;
+      if (!isLoaded(id)) return undefined;
       const digest = hexOfWord(index.digestHighOf(id)) + hexOfWord(index.digestLowOf(id));
       return { lengthBytes: index.lengthOf(id), digest, loadedBy: table.loadedByOf(id) };
     },

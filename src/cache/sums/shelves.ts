@@ -12,7 +12,7 @@ import {
   type ScanRequest,
   type Span,
 } from '../file-catalog.ts';
-import { isBefore, isInSpan, nameAfter, spanBelow, SpanList } from './spans.ts';
+import { cursorBefore, isBefore, isInSpan, nameAfter, spanBelow, SpanList } from './spans.ts';
 
 export interface Shelf<Sum> extends Span {
   readonly sum: Sum;
@@ -113,17 +113,11 @@ export async function recordsIn<Item extends FileRecord>(
   limit: number,
 ): Promise<readonly Item[]> {
   const isInside = (record: Item): boolean => isInSpan(span, nameOf(record));
-  for (let after = span.from === root ? undefined : textBefore(span.from); ;) {
+  for (let after = cursorBefore(root, span); ;) {
     const page = await scan({ root, after, before: span.to, limit });
     const [first, last] = [page[0], page.at(-1)];
     if (!first || !last) return page;
     if (!isBefore(nameOf(first), span.from)) return isInside(last) ? page : page.filter(isInside);
     after = nameOf(first);
   }
-}
-
-/** Hardly any name lies between the two. @param name ends in ASCII */
-function textBefore(name: string): string {
-  const code = name.charCodeAt(name.length - 1);
-  return name.slice(0, -1) + (code === 0 ? '' : `${String.fromCharCode(code - 1)}\u{10ffff}`);
 }

@@ -16,6 +16,20 @@ export function spanBelow(root: string): Span {
   return { from: prefix, to: prefix === '' ? END_OF_NAMES : endOfPrefix(prefix) };
 }
 
+/** Where a scan of the root begins for a span. */
+export function cursorBefore(root: string, { from }: Span): string | undefined {
+  return from === root ? undefined : justBefore(from);
+}
+
+/** A text before the prefix, with hardly any path between the two. */
+export function justBefore(prefix: string): string {
+  return prefix.replace(/.$/su, (char) => {
+    const code = char.codePointAt(0) ?? 0;
+    // The codes below 0xe000 are surrogates, which UTF-8 does not have.
+    return code === 0 ? '' : String.fromCodePoint(code === 0xe000 ? 0xd7ff : code - 1, 0x10_ffff);
+  });
+}
+
 export function isBefore(name: string, other: string): boolean {
   return compareUtf8(name, other) < 0;
 }

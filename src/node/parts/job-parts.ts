@@ -297,11 +297,11 @@ function openExecutor(
   return executor;
 }
 
-function openComparer({ local, cluster }: Context, executor: Executor): void {
-  const { self, state, changes, consensus, calls } = cluster;
+function openComparer({ local, cluster, repair }: Context, executor: Executor): void {
+  const { self, state, consensus, calls } = cluster;
   const comparer = new RangeComparer({
     ...local,
-    changes,
+    sums: repair.sums,
     owesFree: (root, afterFree) =>
       afterFree > state.current.lastFree ||
       state.current.frees.some((it) => it.waitsFor.includes(self) && touches([it.path], root)),

@@ -2,6 +2,7 @@
  * Opens everything that a peer needs without its cluster: clock, identity, disks, under stores, the
  * data endpoint, and the client for those of other peers.
  */
+import { join } from 'node:path';
 import { mkdir } from 'node:fs/promises';
 import { Ailments } from '../../base/ailments.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -10,8 +11,8 @@ import type { ClusterId } from '../../base/ids.ts';
 import type { Random } from '../../base/random.ts';
 import { LevelFileCatalog } from '../../cache/io/catalogue/level-file-catalog.ts';
 import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
-import { openStopNoteFile } from '../../retention/versions/io/stop-note-file.ts';
-import type { StopNoteFile } from '../../retention/versions/restarts.ts';
+import { openNoteFile } from '../../base/io/note-file.ts';
+import type { StopNote } from '../../retention/versions/restarts.ts';
 import { SharedRecords } from '../../cache/index/shared-records.ts';
 import type { FileSegmentCache } from '../../cache/io/file-segment-cache.ts';
 import { openFileSegmentCache } from '../../cache/io/open-file-segment-cache.ts';
@@ -72,6 +73,8 @@ import { watchHungStores } from '../../admin/mounts/io/hung-stores.ts';
 import { usableCpuCount } from '../../base/limits/process-limits.ts';
 import { processorTimes } from '../../base/io/thread-times.ts';
 import { SourceChoice } from '../../base/calls/source-choice.ts';
+import type { NoteFile } from '../../base/model/note-file.ts';
+import type { StopTotals } from '../../peers/own-start.ts';
 
 export interface LocalParts {
   readonly clock: Clock;
@@ -127,7 +130,8 @@ export interface OpenedLocalParts extends LocalParts {
   readonly shared: SharedRecords;
   /** `tell` is called for records that were stored. It is replaced when readers can be served. */
   readonly stored: { tell: (records: readonly FileRecord[]) => void };
-  readonly stopNote: StopNoteFile;
+  readonly stopNote: NoteFile<StopNote>;
+  readonly stopTotals: NoteFile<StopTotals>;
   readonly hot: HotMemories;
   readonly localSocket: LocalSocket | undefined;
 }
@@ -340,7 +344,8 @@ export async function openLocalParts(
     expectLoad,
     shared,
     stored,
-    stopNote: await openStopNoteFile(dataDir),
+    stopNote: await openNoteFile(join(dataDir, 'swept.json')),
+    stopTotals: await openNoteFile(join(dataDir, 'totals.json')),
     hot,
     localSocket: localSocketOf(config.cache.localSocket),
   };

@@ -3,9 +3,10 @@
  * peer that knows the file. Memory is bounded: one page of each catalogue.
  */
 import type { PeerId } from '../../base/ids.ts';
-import { nameOf, type FileRecord } from '../../cache/file-catalog.ts';
+import { nameOf, type FileRecord, type Span } from '../../cache/file-catalog.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import type { VerifyNetwork, VerifyPlacement } from './verify-network.ts';
+import { cursorBefore, isBefore } from '../../cache/sums/spans.ts';
 
 const PAGE_MAX_COUNT = 500;
 
@@ -34,11 +35,18 @@ export class MergedCatalogue {
     for (const root of this.#roots) yield* this.#filesBelow(root);
   }
 
-  async *#filesBelow(root: string): AsyncGenerator<KnownFile> {
+  async *filesIn(root: string, span: Span): AsyncGenerator<KnownFile> {
+    for await (const file of this.#filesBelow(root, span)) {
+      if (!isBefore(file.path, span.to)) return;
+      if (!isBefore(file.path, span.from)) yield file;
+    }
+  }
+
+  async *#filesBelow(root: string, span?: Span): AsyncGenerator<KnownFile> {
     const heads = this.#placement.members.map((peer, rank): Head => ({
       peer,
       rank,
-      rest: this.#recordsOf(peer, root),
+      rest: this.#recordsOf(peer, root, span),
     }));
     /** By path, the last one first. So a file costs a search for each of its records, not each peer. */
     const waiting: { readonly record: FileRecord; readonly head: Head }[] = [];
@@ -68,9 +76,9 @@ export class MergedCatalogue {
   }
 
   /** Ends early, and notes the peer as unread, if the peer is unreachable. */
-  async *#recordsOf(peer: PeerId, root: string): Head['rest'] {
-    const request = { root, limit: PAGE_MAX_COUNT };
-    let after: string | undefined;
+  async *#recordsOf(peer: PeerId, root: string, span?: Span): Head['rest'] {
+    const request = { root, limit: PAGE_MAX_COUNT, ...(span && { before: span.to }) };
+    let after = span && cursorBefore(root, span);
     try {
       do {
         if (!this.#placement.isReachable(peer)) throw new Error('not linked');

@@ -13,6 +13,7 @@ import { hasEndedLoads } from '../../cluster/state/records/loaded-paths.ts';
 import { isPresent } from '../../cluster/state/records/member.ts';
 import type { ChangesInForce } from '../../versions/changes-in-force.ts';
 import type { DeadVersions } from './dead-versions.ts';
+import type { NoteFile } from '../../base/model/note-file.ts';
 
 /** One process of a member. */
 export type Start = readonly [peer: PeerId, generation: number];
@@ -27,12 +28,6 @@ export interface StopNote {
   readonly roots: readonly string[];
 }
 
-/** Never rejects: without a note, a start sweeps. */
-export interface StopNoteFile {
-  readonly found: StopNote | undefined;
-  write(note: StopNote | undefined): Promise<void>;
-}
-
 export interface RestartsOptions {
   readonly start: Start;
   readonly calls: { readonly versionsSettled: Call<Start> };
@@ -41,7 +36,7 @@ export interface RestartsOptions {
   readonly changes: Pick<ChangesInForce, 'since'>;
   /** The cache directories in service. */
   readonly directories: () => readonly string[];
-  readonly file: StopNoteFile | undefined;
+  readonly file: NoteFile<StopNote> | undefined;
 }
 
 export class Restarts {

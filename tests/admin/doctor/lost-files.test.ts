@@ -6,6 +6,7 @@ import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/state/clust
 import type { JobRecord } from '../../../src/cluster/state/records/job-record.ts';
 import type { Member } from '../../../src/cluster/state/records/member.ts';
 import { recordsOfJobs } from '../../../src/cluster/state/records/loaded-paths.ts';
+import { noSums } from '../../support/no-sums.ts';
 
 const [A, B, C] = [peerId('a'), peerId('b'), peerId('c')];
 const ROOT = 's3://b/r';
@@ -47,6 +48,7 @@ async function found({ knownCount = 3, stateOfB = 'down', stepMs = 0, ...change 
       jobs: new Map([[JOB.id, JOB]]),
       ...change,
     },
+    ranges: noSums,
     network: { scan: () => Promise.resolve(records as FileRecord[]) },
     placement: { members: [A, B], isReachable: (id) => id === A },
     clock: { nowMs: () => (nowMs += stepMs) },

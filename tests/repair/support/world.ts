@@ -15,6 +15,7 @@ import { Repairer } from '../../../src/repair/repairer.ts';
 import { storeOffered } from '../../../src/versions/record-order.ts';
 import { placementKey } from '../../../src/ring/hash-points.ts';
 import { Ring } from '../../../src/ring/ring.ts';
+import { noSums } from '../../support/no-sums.ts';
 
 export const SEGMENT_BYTES = 100;
 
@@ -82,7 +83,9 @@ export class RepairWorld {
     const repairer = new Repairer({
       self: id,
       catalog,
+      ranges: noSums,
       network: {
+        check: async (peer, paths) => this.peer(peer).repairer.request(paths),
         holds: async (peer, keys) => {
           await this.#visit(id, peer);
           await this.onHolds(peer);

@@ -48,6 +48,8 @@ import { visitCluster } from '../../../src/node/parts/cluster/visit-cluster.ts';
 import { StoreReach } from '../../../src/stores/reach.ts';
 import { memoryStateFile } from '../../support/memory/memory-state-file.ts';
 import { SourceChoice } from '../../../src/base/calls/source-choice.ts';
+import type { NoteFile } from '../../../src/base/model/note-file.ts';
+import type { StopTotals } from '../../../src/peers/own-start.ts';
 
 export const { config: CONFIG } = await loadConfig({ searchPaths: [] });
 
@@ -98,6 +100,7 @@ export class FleetPeer {
   readonly #around: Surroundings;
   readonly #chance: Chance;
   #closer: Closer | undefined;
+  #totals: StopTotals | undefined;
 
   constructor(index: number, around: Surroundings) {
     this.#around = around;
@@ -175,7 +178,15 @@ export class FleetPeer {
     const { state, calls } = cluster;
     const readLink = openReadLink(local, cluster, closer);
     const { suspectAfterMs } = this.#around.config.liveness;
-    const repair = openRepairParts({ local, cluster, readLink, suspectAfterMs, closer, logger });
+    const repair = openRepairParts({
+      stopTotals: this.#stopTotals(),
+      local,
+      cluster,
+      readLink,
+      suspectAfterMs,
+      closer,
+      logger,
+    });
     const reading = openReading({
       snapshots: openSnapshotParts({ local, cluster, readLink, order }),
       local,
@@ -225,6 +236,10 @@ export class FleetPeer {
     };
     const ends = [cluster.consensus.failed, announcer.overtaken, cluster.duplicateId.found];
     this.#failed(life, await Promise.race(ends));
+  }
+
+  #stopTotals(): NoteFile<StopTotals> {
+    return { found: this.#totals, write: async (note) => void (this.#totals = note) };
   }
 
   #openLocal(life: Life): LocalParts {

@@ -223,7 +223,9 @@ export class MemorySegmentCache implements SegmentCache {
     const keys = new Map(
       [...this.#contents.segments.values()].map(({ key }) => [hashOf(key).join(), key]),
     );
-    return {
+    const segments: HashedSegments = {
+      residentCount: keys.size,
+      has: (hash) => segments.find(hash) !== undefined,
       find: (hash) => {
         const key = keys.get(hash.join());
         const held = key && this.#contents.find(key);
@@ -237,6 +239,7 @@ export class MemorySegmentCache implements SegmentCache {
       },
       protect: (hash, holder) => this.lease(keys.get(hash.join())!, holder),
     };
+    return segments;
   }
 
   releaseLease(job: JobId): void {

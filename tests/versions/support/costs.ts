@@ -32,10 +32,10 @@ export async function costsOf(
     for (const name of ['hold', 'putAll', 'deleteAll'])
       watch(catalog, name, ([list]) => (costs.written += lengthOf(list)));
     for (const call of Object.values(services?.cluster.calls ?? {}))
-      if ('ask' in call)
+      for (const name of 'ask' in call ? ['ask', 'askTogether'] : [])
         watch(
           call,
-          'ask',
+          name,
           (...both) => (costs.sent += JSON.stringify(both).split('"version"').length - 1),
         );
   }

@@ -6,31 +6,20 @@
  * in memory: after a restart the inventory differs, and the next pass compares again.
  */
 import { RingloadError } from '../../../base/errors.ts';
-import type { JobId } from '../../../base/ids.ts';
-import { copiesOf, isSameCopies, withCopiesOf, type Copies } from '../../../base/model/copies.ts';
+import { withCopiesOf } from '../../../base/model/copies.ts';
 import { DigestSum, listedDigestText } from '../../../cache/digest.ts';
-import {
-  isCorrupt,
-  type FileCatalog,
-  type FileRecord,
-  type Span,
-  type Unchanged,
-} from '../../../cache/file-catalog.ts';
-import { hashSegmentKey, type KeyHash } from '../../../cache/index/key-hash.ts';
-import {
-  segmentKeyOf,
-  type HashedSegment,
-  type HashedSegments,
-  type SegmentCache,
-} from '../../../cache/segment-cache.ts';
-import { recordsIn, type Shelves } from '../../../cache/sums/shelves.ts';
+import type { FileCatalog, Span, Unchanged } from '../../../cache/file-catalog.ts';
+import type { HashedSegment, HashedSegments, SegmentCache } from '../../../cache/segment-cache.ts';
+import { recordsIn } from '../../../cache/sums/shelves.ts';
 import { isInSpan } from '../../../cache/sums/spans.ts';
-import { judgedShelves, type JudgedParts } from '../../../versions/judged-shelves.ts';
+import type { OwnSums } from '../../../versions/sums/own-sums.ts';
+import { hashesIn, type RecordKind } from '../../../versions/sums/shelf-sum.ts';
 import type { Comparison, ItemizedRange, RangeReply, SummedRange } from '../comparison.ts';
 import { InventorySum } from '../leader/progress/counters.ts';
 import { leaseOf, type PassRef } from '../protocol.ts';
 
-export interface RangeComparerOptions extends JudgedParts {
+export interface RangeComparerOptions {
+  readonly sums: Pick<OwnSums, 'shelves' | 'kindOf'>;
   readonly catalog: FileCatalog;
   readonly cache: Pick<SegmentCache, 'hashed' | 'confirmFiles'>;
   /** Whether this peer may have yet to carry out a free up to that number, at, above or below the root. */
@@ -39,20 +28,6 @@ export interface RangeComparerOptions extends JudgedParts {
   readonly isStale: (pass: PassRef) => boolean;
   /** Runs `work` while no task is between reading and writing a record. */
   readonly betweenTasks: (work: () => Promise<void>) => Promise<void>;
-}
-
-/** What a load requires of a record besides its digest. */
-interface Kind extends Copies {
-  readonly loadedBy: JobId | undefined;
-  readonly isSound: boolean;
-}
-
-interface ListedSum {
-  readonly recordCount: number;
-  readonly digest: DigestSum;
-  readonly kinds: readonly Kind[];
-  /** The key hashes of the first segments. */
-  readonly keys: Uint32Array;
 }
 
 /** A range whose records were compared. */
@@ -64,17 +39,13 @@ interface Found {
   readonly replyTo: (segments: readonly (HashedSegment | undefined)[]) => RangeReply;
 }
 
-const KEY_WORDS = 4;
-
 export class RangeComparer {
   readonly #options: RangeComparerOptions;
-  readonly #shelves: Shelves<ListedSum>;
   /** For each comparison that is under way, the ranges in which no record has changed since it began. */
   readonly #quiet = new Set<Set<Span>>();
 
   constructor(options: RangeComparerOptions) {
     this.#options = options;
-    this.#shelves = judgedShelves(options, (records) => this.#sumOf(records));
     options.catalog.onChange((names) => {
       for (const spans of this.#quiet)
         for (const span of spans)
@@ -130,7 +101,7 @@ export class RangeComparer {
     const digest = new DigestSum();
     const keys: Uint32Array[] = [];
     let [recordCount, fits, mayFit] = [0, true, false];
-    for await (const { sum } of this.#shelves.within(range.root, range)) {
+    for await (const { sum } of this.#options.sums.shelves.within(range.root, range)) {
       recordCount += sum.recordCount;
       if (recordCount > range.recordCount) return 'differs';
       digest.addAll(sum.digest);
@@ -150,7 +121,7 @@ export class RangeComparer {
     const scan: FileCatalog['scan'] = (asked) => this.#options.catalog.scan(asked);
     const all = digests.length > 0 ? await recordsIn(scan, root, range, recordMaxCount + 1) : [];
     if (all.length > recordMaxCount) return 'lacking';
-    const fit = all.filter((record) => isFit(this.#kindOf(record), request));
+    const fit = all.filter((record) => isFit(this.#options.sums.kindOf(record), request));
     const byDigest = new Map(fit.map((record) => [listedDigestText(record), record]));
     const equal = digests.map((digest) => byDigest.get(digest));
     const kept = new Set(equal);
@@ -166,62 +137,27 @@ export class RangeComparer {
       }),
     };
   }
-
-  #sumOf(records: readonly FileRecord[]): ListedSum {
-    const digest = new DigestSum();
-    const kinds: Kind[] = [];
-    for (const record of records) {
-      const kind = this.#kindOf(record);
-      if (!kinds.some((known) => isSameKind(known, kind))) kinds.push(kind);
-      digest.add(listedDigestText(record));
-    }
-    const filled = records.filter(({ sizeBytes }) => sizeBytes > 0);
-    const keys = new Uint32Array(KEY_WORDS * filled.length);
-    filled.forEach((it, at) => keys.set(hashSegmentKey(segmentKeyOf(it, 0)), KEY_WORDS * at));
-    return { recordCount: records.length, digest, kinds, keys };
-  }
-
-  /** A record without a number has no witness yet. */
-  #kindOf(record: FileRecord): Kind {
-    const holds = this.#options.changes.standingOf(record) === 'holds';
-    const isSound = holds && !isCorrupt(record) && record.loadNumber !== undefined;
-    return Object.assign(copiesOf(record), { loadedBy: record.loadedBy, isSound });
-  }
 }
 
-function isSameKind(a: Kind, b: Kind): boolean {
-  return a.loadedBy === b.loadedBy && a.isSound === b.isSound && isSameCopies(a, b);
-}
-
-function isFit(kind: Kind, request: Comparison): boolean {
-  return (
-    kind.isSound && kind.loadedBy !== request.pass.jobId && withCopiesOf(kind, request) === kind
-  );
+/** A record without a number has no witness yet. */
+function isFit(kind: RecordKind, request: Comparison): boolean {
+  if (!kind.isInForce || !kind.hasNumber || kind.loadedBy === request.pass.jobId) return false;
+  return withCopiesOf(kind, request) === kind;
 }
 
 /** Looks the segments up, and protects those that the reply counts. */
 function takeSegments(found: Found, request: Comparison, cached: HashedSegments): RangeReply {
   const segments: (HashedSegment | undefined)[] = [];
-  forEachKey(found, (hash) => {
+  for (const hash of hashesIn(found.keys)) {
     const segment = cached.find(hash);
     segments.push(segment?.loadedBy === request.pass.jobId ? undefined : segment);
-  });
+  }
   const reply = found.replyTo(segments);
   if (!request.holds || reply === 'differs') return reply;
   const holder = leaseOf(request.pass);
-  forEachKey(found, (hash, at) => segments[at] && cached.protect(hash, holder));
+  let at = 0;
+  for (const hash of hashesIn(found.keys)) if (segments[at++]) cached.protect(hash, holder);
   return reply;
-}
-
-function forEachKey({ keys }: Found, visit: (hash: KeyHash, at: number) => unknown): void {
-  const hash = new Uint32Array(KEY_WORDS);
-  let count = 0;
-  for (const words of keys) {
-    for (let start = 0; start < words.length; start += KEY_WORDS) {
-      for (let word = 0; word < KEY_WORDS; word++) hash[word] = words[start + word] ?? 0;
-      visit(hash, count++);
-    }
-  }
 }
 
 function sumsOf(segments: readonly (HashedSegment | undefined)[], range: SummedRange): RangeReply {

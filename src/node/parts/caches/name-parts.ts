@@ -7,6 +7,9 @@ import type { Wiring } from '../cluster/cluster-parts.ts';
 import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import { reachesMajority } from '../cluster/quorum.ts';
 import type { Translations } from '../../earlier-releases.ts';
+import { ringRangesOf, type RangeQuery } from '../../../versions/sums/ring-sums.ts';
+import type { PeerId } from '../../../base/ids.ts';
+import { selectionsOf, touches } from '../../../cluster/state/records/loaded-paths.ts';
 
 interface Context {
   readonly cluster: ClusterParts;
@@ -32,9 +35,11 @@ export function openNames(context: Context): KnownNames {
     !(cluster.guests.follower && order.currency.isCutOff) &&
     (order.missedWrites.arePossible || !reachesMajority(cluster)) &&
     order.lease.mounts.some((mount) => isAtOrBelow(mount, path) || isAtOrBelow(path, mount));
+  const ranges = ringRangesOf(cluster);
   const names = new KnownNames({
     state,
     reachable,
+    ranges: (query) => ranges({ ...query, peers: summedAmong(cluster, query) }),
     list: (request, leftOut) => files().listRecords(request, leftOut),
     mayTell: (path) => files().mayTrustCaches(path),
     changes,
@@ -50,4 +55,18 @@ export function openNames(context: Context): KnownNames {
     if (connected) names.noteAlive(peerId);
   });
   return names;
+}
+
+/** The members whose sums stand for a listing. None: its records have to be counted by name. */
+function summedAmong(cluster: ClusterParts, { root, peers }: RangeQuery): readonly PeerId[] {
+  const { isDispensable, members } = cluster.ring.readPlacement();
+  // This peer may doubt records that their member has checked already.
+  const isMarked = (peer: PeerId): boolean =>
+    cluster.changes.loadMarks.of(peer).some(({ paths }) => touches(paths, root));
+  // A guest also lists its own records.
+  const hasCopies =
+    cluster.guests.follower &&
+    selectionsOf(cluster.state.current).some((it) => touches(it.paths, root));
+  if (hasCopies || peers.some(isMarked)) return [];
+  return peers.filter((peer) => !isDispensable?.(peer, root, members));
 }

@@ -13,12 +13,14 @@ import { type JobOrder, type OfferOutcome, storeOffered } from '../../../version
 import { Repairer } from '../../../repair/repairer.ts';
 import type { Pins } from '../../../repair/repair-page.ts';
 import { copySegments } from '../../../repair/copy-orders.ts';
-import { RepairCauses } from '../../../peers/repair-causes.ts';
+import { OwnStart, type OwnStartOptions } from '../../../peers/own-start.ts';
 import { isRepaired, namesInSnapshots } from '../../../read/snapshots/spaces.ts';
 import { openSnapshotCare, type CareContext, type SnapshotCare } from './snapshot-care.ts';
 import { EARLIER_RELEASES } from '../../earlier-releases.ts';
 import { Witnesses } from '../../../versions/loads/witnesses.ts';
 import { LossWatch } from '../../../admin/doctor/loss-watch.ts';
+import { ringRangesOf } from '../../../versions/sums/ring-sums.ts';
+import { OwnSums } from '../../../versions/sums/own-sums.ts';
 
 const SETTLE_DELAY_MS = 1000;
 const SUPERSEDED_MAX_COUNT = 20_000;
@@ -26,10 +28,14 @@ const SUPERSEDED_MAX_COUNT = 20_000;
 interface Context extends CareContext {
   /** As in {@link RepairReport}. Default false. */
   readonly isRestOpen?: boolean;
+  readonly stopTotals?: OwnStartOptions['file'];
+  /** Default false. */
+  readonly isCatalogDamaged?: boolean;
 }
 
 export interface RepairParts extends Pick<SnapshotCare, 'rescue' | 'census'> {
   readonly repairer: Repairer;
+  readonly sums: OwnSums;
   readonly witnesses: Witnesses;
   readonly report: () => RepairReport;
   readonly jobOrder: JobOrder;
@@ -70,11 +76,16 @@ export function openRepairParts(context: Context): RepairParts {
     placement: () => ring.readPlacement(),
     isMember: (peer) => state.current.members.has(peer),
   });
+  const placement = () => ring.readPlacement();
+  const sums = closer.own('sums', new OwnSums({ ...local, ...cluster, placement }));
+  calls.sums.handle((request) => sums.respond(request));
   const repairer = new Repairer({
+    ranges: ringRangesOf(cluster),
+    onRound: () => void sums.readAhead(),
     self,
     witnesses,
     catalog: local.catalog,
-    network,
+    network: { ...network, check: calls.repairPaths.ask },
     placement: () => ring.repairPlacement(),
     ownersAt: (epoch) => ring.ownersAt(epoch),
     isJobActive: (jobId) => {
@@ -101,14 +112,12 @@ export function openRepairParts(context: Context): RepairParts {
     repairer.request();
     if (state.current.snapshots.size > 0) for (const part of [rescue, census]) part.request();
   });
-  const causes = new RepairCauses(repairer);
-  state.onChange((current) => {
-    causes.changed(current);
-  });
+  const start = cluster.guests.follower ? undefined : openOwnStart(context, repairer);
   const lossWatch = new LossWatch({ ...cluster, clock: local.clock, logger });
   closer.own('count of lost files', lossWatch);
   const report = (): RepairReport => ({
     ...repairer.status,
+    ...(start?.isTold === false && { idle: false }),
     appliedIndex: consensus.status().appliedIndex,
     fullDisks: local.cache
       .usage()
@@ -141,6 +150,7 @@ export function openRepairParts(context: Context): RepairParts {
   calls.repairCopy.handle((orders) => rescue.take(() => copySegments(copying, orders)));
   return {
     repairer,
+    sums,
     witnesses,
     rescue,
     census,
@@ -166,7 +176,7 @@ function pinsOf(state: () => ClusterState): () => Pins {
   };
 }
 
-/** Starts repair when a read finds a damaged copy, and when a disk goes or returns. */
+/** Starts repair when a read finds a damaged copy. */
 function watchDamage({ local, cluster, closer, logger }: Context): void {
   const { ring, calls } = cluster;
   const watch = new DamageWatch({
@@ -180,11 +190,19 @@ function watchDamage({ local, cluster, closer, logger }: Context): void {
     watch.dropped(key);
   };
   closer.add('watch for damage', () => watch.close());
-  if (cluster.guests.follower) return;
-  const members = () => ring.repairPlacement().members;
+}
+
+/** Starts repair after changes of the cluster, and tells all members what this one may have lost. */
+function openOwnStart(context: Context, repairer: Repairer): OwnStart {
+  const { local, cluster, closer, stopTotals: file, isCatalogDamaged: isDamaged = false } = context;
+  const { ring, calls, state } = cluster;
+  const members = () =>
+    ring.repairPlacement().members.filter((id) => state.current.members.get(id)?.state !== 'down');
   const news = new DiskNews({ call: calls.repairDisks, members, clock: local.clock });
   local.cache.disks.onChange(() => news.tell());
   closer.own('news of disks', news);
+  const own = { generation: cluster.announcement.generation, repairer, news, file, isDamaged };
+  return closer.own('totals of the stop', new OwnStart({ ...local, ...cluster, ...own }));
 }
 
 export function jobOrderOf(state: () => ClusterState): JobOrder {

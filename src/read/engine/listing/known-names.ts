@@ -9,7 +9,7 @@
  */
 import type { Clock } from '../../../base/clock.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import type { ScanRequest } from '../../../cache/file-catalog.ts';
+import type { Span } from '../../../cache/file-catalog.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import { isMarked } from '../../../cluster/state/records/changes.ts';
 import {
@@ -41,6 +41,9 @@ import type { LeftOut } from '../records/names.ts';
 import { firstNumberOf } from '../../../versions/record-order.ts';
 import { laterNamesOf, type LaterNames } from './later-names.ts';
 import { cursorOf } from '../permitted-files.ts';
+import type { RingRanges, RingSum } from '../../../versions/sums/ring-sums.ts';
+import { cursorBefore, isBefore, isInSpan } from '../../../cache/sums/spans.ts';
+import type { Level, LevelScan } from '../records/level-scan.ts';
 
 export interface KnownNamesOptions {
   readonly state: () => ClusterState;
@@ -49,7 +52,9 @@ export interface KnownNamesOptions {
     'changingPaths' | 'unordered' | 'isUnordered' | 'isWrittenSince'
   >;
   /** Records of the whole cluster below a path, in order, 1,000 at most. */
-  readonly list: (request: ScanRequest, leftOut?: LeftOut) => Promise<FilePage>;
+  readonly list: (request: LevelScan, leftOut?: LeftOut) => Promise<FilePage>;
+  /** Sums of the records that `list` gives. */
+  readonly ranges: RingRanges;
   /** The members that `list` asks. */
   readonly reachable: () => readonly PeerId[];
   /** Whether `changes` may lack a write at or below the path that came after the load. */
@@ -96,10 +101,16 @@ export class KnownNames {
 
   /** One level of the names, as a store tells it. Undefined: the page might lack names. */
   async browse(request: BrowseRequest): Promise<NameLevel | undefined> {
-    const { prefix, after = '' } = request;
+    const { prefix, delimiter, linksWithin, after = '' } = request;
     const page = await this.#ifCounted(directoryIn(prefix), async (_, later) => {
       const unsure = this.#unsurePaths(later);
-      const level = await browseByList((list) => this.#page(list, later), request);
+      const list = (asked: ListRequest): Promise<ListPage> =>
+        this.#page({ ...asked, limit: request.limit + 1 }, later, {
+          prefix,
+          delimiter,
+          linksWithin,
+        });
+      const level = await browseByList(list, request);
       const isOpen = (path: string): boolean => {
         if (!path.startsWith(prefix)) return false;
         const group = groupOf(path, request);
@@ -158,10 +169,15 @@ export class KnownNames {
   async #page(
     { root, after, limit, linksWithin }: ListRequest,
     later?: LaterNames,
+    level?: Level,
   ): Promise<ListPage> {
     const isShown = (file: UfsObject): boolean => isWithinLimit(file, { linksWithin });
     const { files, next } = await keptPage(
-      (from) => this.#options.list({ root, limit, after: from }, later && this.#leftOut),
+      (from) =>
+        this.#options.list(
+          { root, limit, after: from, level, needsEachGroup: true },
+          later && this.#leftOut,
+        ),
       after,
       (records: FilePage['files']) => records.filter(isShown),
     );
@@ -228,7 +244,7 @@ export class KnownNames {
   /** All that a count depends on. A change elsewhere may outdate a symbolic link. */
   #view(load: ProvedRecord): string {
     const { lastFree, changes, loadMarks, members } = this.#options.state();
-    const asked = this.#options.reachable().filter((peer) => !this.#leftOut.has(peer));
+    const asked = this.#asked();
     const lastChange = load.paths.some(hasLinks) ? changes.last : this.#later(load).lastChange;
     const marks = loadMarks.flatMap(({ number, waitsFor }) => [number, waitsFor.length]);
     const starts = asked.map((peer) => members.get(peer)?.generation);
@@ -266,19 +282,38 @@ export class KnownNames {
     const isLater = (record: FilePage['files'][number]): boolean =>
       firstNumberOf(record) > load.number;
     let count = [...replaced].filter((path) => !filtered.has(path)).length;
+    const named = [...filtered, ...replaced, ...written.keys()];
+    const needsNames = (span: Span, { firstNumber, fileCount }: RingSum): boolean =>
+      fileCount > 0 && (firstNumber > load.number || named.some((path) => isInSpan(span, path)));
+    const peers = this.#asked();
     for (const root of load.paths) {
       const hasUnfinished = recordsAround(this.#options.state(), root).some(
         ({ number, state }) => number > load.number && state !== 'SUCCEEDED',
       );
-      const read = (after?: string) =>
-        this.#options.list({ root, limit: PAGE_MAX_COUNT, after }, this.#leftOut);
-      for await (const page of pagesOf(read)) {
-        const counted = page.files.filter(counts);
-        if ((page.unanswered ?? hasUnfinished) && counted.some(isLater)) return NaN;
-        count += counted.length;
-        if (count > load.fileCount) return count;
+      for await (const { sum, ...span } of this.#options.ranges({ root, peers, needsNames })) {
+        count += sum?.fileCount ?? 0;
+        for await (const page of sum ? [] : this.#pagesIn(root, span)) {
+          const counted = page.files.filter(counts);
+          if ((page.unanswered ?? hasUnfinished) && counted.some(isLater)) return NaN;
+          count += counted.length;
+          if (count > load.fileCount) return count;
+        }
       }
     }
     return count;
+  }
+
+  async *#pagesIn(root: string, span: Span): AsyncGenerator<FilePage> {
+    const request = { root, limit: PAGE_MAX_COUNT, before: span.to };
+    const read = (after = cursorBefore(root, span)) =>
+      this.#options.list({ ...request, after }, this.#leftOut);
+    for await (const page of pagesOf(read)) {
+      yield { ...page, files: page.files.filter(({ path }) => isInSpan(span, path)) };
+      if (!isBefore(page.next ?? span.to, span.to)) return;
+    }
+  }
+
+  #asked(): PeerId[] {
+    return this.#options.reachable().filter((peer) => !this.#leftOut.has(peer));
   }
 }

@@ -6,8 +6,9 @@ import { comparePaths, lastOf } from '../../../stores/path.ts';
 import type { BrowsePage, BrowseRequest } from '../../../stores/under-store.ts';
 import type { FilePage } from '../door.ts';
 import { cursorOf, isInOrder } from '../permitted-files.ts';
-import { justBefore, type LevelScan } from '../records/level-scan.ts';
+import type { LevelScan } from '../records/level-scan.ts';
 import type { LeftOut } from '../records/names.ts';
+import { justBefore } from '../../../cache/sums/spans.ts';
 
 const SCAN_MAX_COUNT = 1000;
 

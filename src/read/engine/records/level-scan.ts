@@ -13,6 +13,7 @@ import {
 import { groupOf, HIGHEST, isWithinLimit } from '../../../stores/browse.ts';
 import { comparePaths, isAmong, lastOf } from '../../../stores/path.ts';
 import type { BrowseRequest } from '../../../stores/under-store.ts';
+import { justBefore } from '../../../cache/sums/spans.ts';
 
 export interface Level extends Pick<BrowseRequest, 'prefix' | 'delimiter' | 'linksWithin'> {
   /** No later file or group is wanted. */
@@ -26,6 +27,8 @@ export interface Level extends Pick<BrowseRequest, 'prefix' | 'delimiter' | 'lin
 export interface LevelScan extends ScanRequest {
   /** Present: records without its prefix may be left out, and those for which another one stands. */
   readonly level?: Level | undefined;
+  /** A record that is not in force must hide no other one of its group. */
+  readonly needsEachGroup?: true;
   /** A guest also wants the new names of running loads, which only the ring has. */
   readonly asksRing?: true;
   /** The scan fails with `snapshot_lost` at a member that may have deleted records of this space. */
@@ -90,13 +93,4 @@ function isBehind(path: string, level: Level): boolean {
   const { prefix, last } = level;
   if (!path.startsWith(prefix)) return comparePaths(path, prefix) > 0;
   return last !== undefined && comparePaths(groupOf(path, level) ?? path, last) > 0;
-}
-
-/** A text before the prefix, with hardly any path between the two. */
-export function justBefore(prefix: string): string {
-  return prefix.replace(/.$/su, (char) => {
-    const code = char.codePointAt(0) ?? 0;
-    // The codes below 0xe000 are surrogates, which UTF-8 does not have.
-    return code === 0 ? '' : String.fromCodePoint(code === 0xe000 ? 0xd7ff : code - 1) + HIGHEST;
-  });
 }

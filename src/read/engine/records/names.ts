@@ -8,7 +8,7 @@ import { comparePaths } from '../../../stores/path.ts';
 import type { FilePage } from '../door.ts';
 import type { ReadNetwork } from '../sources/read-network.ts';
 import type { ReadPlacement } from '../../../base/model/placement.ts';
-import { LevelFilter, scanLevel, type LevelScan } from './level-scan.ts';
+import { groupShownBy, LevelFilter, scanLevel, type LevelScan } from './level-scan.ts';
 import type { Standing } from '../../../cluster/state/records/changes.ts';
 import { isSameCopies } from '../../../base/model/copies.ts';
 import type { GuestNames } from './record-search.ts';
@@ -86,6 +86,8 @@ export async function listFiles(
     });
     if (leftOut) await Promise.allSettled(scans);
     await Promise.all(scans);
+    if (asked.needsEachGroup && shares.some((share) => hidesGroup(parts, share, asked)))
+      return listFiles(parts, { ...asked, level: undefined }, leftOut, disputed);
     all = mergedRecords(parts, shares, disputed);
     if (asked.level) all = all.filter(new LevelFilter(asked.level).keeps);
     const needed = all[limit - 1];
@@ -115,6 +117,10 @@ export async function hasRecords(parts: ListParts, root: string): Promise<boolea
     { root, limit: LIST_MAX_COUNT },
   );
   return files.length > 0 || next !== undefined;
+}
+
+function hidesGroup({ changes }: ListParts, { records }: Share, { level }: LevelScan): boolean {
+  return !!level && records.some((it) => !isInForce(it, changes) && groupShownBy(it, level));
 }
 
 /** The record in force of each file, in order. */

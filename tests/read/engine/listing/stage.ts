@@ -23,6 +23,7 @@ import { ChangesInForce } from '../../../../src/versions/changes-in-force.ts';
 import { ManualClock } from '../../../support/memory/manual-clock.ts';
 import { MemoryUnderStore } from '../../../support/memory/memory-under-store.ts';
 import { decide } from '../../../../src/versions/decide.ts';
+import { noSums } from '../../../support/no-sums.ts';
 
 export const ROOT = 's3://bucket/set';
 export const FILE = { sizeBytes: 7, version: 'written', mtimeMs: 1 };
@@ -67,6 +68,7 @@ export class ListingStage {
     this.known = new KnownNames({
       ...{ list, clock, state: () => this.current },
       changes: new ChangesInForce('self' as PeerId, this),
+      ranges: noSums,
       reachable: () => [],
       mayLackWrites: () => false,
       askForWrites: () => Promise.resolve(),

@@ -1,0 +1,172 @@
+/**
+ * The sums of this peer's plain records, under the ring and the changes that it knows. Loads compare them with a
+ * listing, and `ring-sums.ts` adds those of all members up.
+ *
+ * After a start, a load or a change of the ring it reads what it lacks of the loaded paths, so that no listing has
+ * to wait for that when the store goes.
+ */
+import { pollUntil, sleep, type Clock } from '../../base/clock.ts';
+import { RingloadError } from '../../base/errors.ts';
+import type { PeerId } from '../../base/ids.ts';
+import { homesOf } from '../../base/model/copies.ts';
+import type { Owners } from '../../base/model/placement.ts';
+import type { FileCatalog, FileRecord, Span } from '../../cache/file-catalog.ts';
+import type { HashedSegments, SegmentCache } from '../../cache/segment-cache.ts';
+import { Shelves } from '../../cache/sums/shelves.ts';
+import { nameAfter } from '../../cache/sums/spans.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import type { ChangesInForce } from '../changes-in-force.ts';
+import { isInForce } from '../decide.ts';
+import { addSum, emptySum, type MemberSum, type SumsRequest } from './ring-sums.ts';
+import { hashesIn, kindOf, ShelfSum, type RecordKind } from './shelf-sum.ts';
+
+export interface OwnSumsOptions {
+  readonly self: PeerId;
+  /** As `SweptCatalog` hands its records out. */
+  readonly catalog: Pick<FileCatalog, 'scan' | 'onChange'>;
+  readonly cache: Pick<SegmentCache, 'hashed'>;
+  readonly changes: Pick<ChangesInForce, 'standingOf' | 'keepCurrent'>;
+  readonly state: { readonly current: ClusterState; onChange(listener: () => void): unknown };
+  readonly placement: () => Pick<Owners, 'ownersOf' | 'selected'>;
+  readonly clock: Clock;
+}
+
+/** A span with no more records costs less by name than to split it. */
+const FEW_COUNT = 512;
+const PART_COUNT = 16;
+/** After this time a member names the parts of a span in place of its sum, and is asked for those. */
+const WORK_MAX_MS = 1000;
+/** Other work runs after so many shelves. */
+const TURN_COUNT = 128;
+/** Smaller loads are summed when somebody asks. */
+const LARGE_COUNT = 10_000;
+
+export class OwnSums {
+  readonly shelves: Shelves<ShelfSum>;
+  readonly #options: OwnSumsOptions;
+  readonly #homes = new Map<string, readonly PeerId[]>();
+  #peers = { text: '', all: new Set<PeerId>() };
+  #epoch: number;
+  #isReading = false;
+  #isClosed = false;
+
+  constructor(options: OwnSumsOptions) {
+    const { catalog, changes, state } = options;
+    const judge = { kindOf: this.kindOf.bind(this), homesOf: this.#homesOf.bind(this) };
+    const shelves = (this.shelves = new Shelves({
+      scan: (request) => catalog.scan(request),
+      sumOf: (records) => new ShelfSum(records, judge),
+      // A doubt may end without a write, and no change names the links to a file.
+      isPassing: (record) => !!record.linkTarget || changes.standingOf(record) !== 'holds',
+    }));
+    this.#options = options;
+    this.#epoch = state.current.epoch;
+    catalog.onChange((names) => shelves.forget(names));
+    changes.keepCurrent({
+      forget: (path) => shelves.forget([path]),
+      forgetBelow: (root) => shelves.forgetBelow(root),
+    });
+    state.onChange(() => {
+      if (state.current.epoch === this.#epoch) return;
+      this.#epoch = state.current.epoch;
+      this.#homes.clear();
+      shelves.forget();
+    });
+  }
+
+  kindOf(record: FileRecord): RecordKind {
+    return kindOf(record, isInForce(record, this.#options.changes));
+  }
+
+  /** @throws overloaded if this peer has another ring, or lacks changes that the caller knows */
+  async respond(request: SumsRequest): Promise<MemberSum[]> {
+    const { state, cache, clock } = this.#options;
+    const { epoch, lastChange, lastFree, peers } = request;
+    const knowsAll = ({ current: now } = state): boolean =>
+      now.epoch >= epoch && now.changes.last >= lastChange && now.lastFree >= lastFree;
+    const check = (): void => {
+      if (!knowsAll() || this.#epoch !== epoch)
+        throw new RingloadError('overloaded', 'this peer has another state of the cluster');
+    };
+    await pollUntil(clock, WORK_MAX_MS, knowsAll);
+    check();
+    if (this.#peers.text !== peers.join())
+      this.#peers = { text: peers.join(), all: new Set(peers) };
+    const { all } = this.#peers;
+    const segments = request.needsSegments ? await cache.hashed() : undefined;
+    const work = { root: request.root, peers: all, segments, untilMs: clock.nowMs() + WORK_MAX_MS };
+    const sums: MemberSum[] = [];
+    for (const span of request.spans) sums.push(await this.#sumOf(span, work));
+    check();
+    return sums;
+  }
+
+  /** Reads the shelves that are not in memory. Call it when records have stopped moving. Never rejects. */
+  async readAhead(): Promise<void> {
+    const { state, clock } = this.#options;
+    if (this.#isReading) return;
+    this.#isReading = true;
+    try {
+      for (let seen, count = 0; seen !== state.current.loadedPaths;) {
+        seen = state.current.loadedPaths;
+        const large = seen?.filter((it) => it.proof && it.fileCount > LARGE_COUNT) ?? [];
+        for (const root of large.flatMap(({ paths }) => paths)) {
+          for await (const _shelf of this.shelves.below(root)) {
+            if (++count % TURN_COUNT === 0) await sleep(clock, 0);
+            if (this.#isClosed) return;
+          }
+        }
+      }
+    } catch {
+      // The request that needs the shelf reads it, and gets the error.
+    } finally {
+      this.#isReading = false;
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  async #sumOf(span: Span, { root, peers, segments, untilMs }: Work): Promise<MemberSum> {
+    const { self, clock } = this.#options;
+    const { shelves } = this;
+    const total = emptySum();
+    const ends: string[] = [];
+    let recordCount = 0;
+    const all = span.to === nameAfter(root) ? [await shelves.at(root)] : shelves.within(root, span);
+    for await (const { to, sum } of all) {
+      const { firstNumber, afterFree } = sum;
+      addSum(total, { ...sum.shareOf(self, peers), firstNumber, afterFree });
+      total.isOdd ||= segments !== undefined && !hasAll(segments, sum);
+      recordCount += sum.recordCount;
+      if (to === span.to) break;
+      if (ends.push(to) % TURN_COUNT === 0) await sleep(clock, 0);
+      if (recordCount <= FEW_COUNT || clock.nowMs() <= untilMs) continue;
+      return { ...total, isOdd: true, cuts: [to] };
+    }
+    const step = Math.ceil(ends.length / PART_COUNT);
+    const cuts = recordCount > FEW_COUNT ? ends.filter((_, at) => (at + 1) % step === 0) : [];
+    return { ...total, cuts };
+  }
+
+  #homesOf(record: FileRecord): readonly PeerId[] {
+    const homes = homesOf(this.#options.placement(), record.path, record);
+    const name = homes.join();
+    const known = this.#homes.get(name);
+    if (!known) this.#homes.set(name, homes);
+    return known ?? homes;
+  }
+}
+
+interface Work {
+  readonly root: string;
+  readonly peers: ReadonlySet<PeerId>;
+  readonly segments: HashedSegments | undefined;
+  readonly untilMs: number;
+}
+
+function hasAll(segments: HashedSegments, { keys }: ShelfSum): boolean {
+  for (const hash of hashesIn([keys])) if (!segments.has(hash)) return false;
+  return true;
+}
