@@ -41,11 +41,8 @@ import {
 } from './catalogue-format.ts';
 import { HeldSums } from './held-sums.ts';
 import { stampedHolders, type StampChange } from './stamps.ts';
-import type { Operation } from './open-level.ts';
+import { readPage, type Operation } from './open-level.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
-
-/** Bytes of entries that one call of the database reads. Its default is room for 50 entries. */
-const READ_BYTES = 512 * 1024;
 
 /** An entry as it was, and as it is stored now. Undefined: there is none. */
 interface EntryStep {
@@ -264,9 +261,9 @@ export class LevelFileCatalog implements FileCatalog {
     if (after !== undefined && !isAfter(first, after)) start = { gt: after };
     while (found.length < limit) {
       if (!isAfter(lt, 'gt' in start ? start.gt : first)) break;
-      const range = { ...start, lt, limit, highWaterMarkBytes: READ_BYTES };
+      const range = { ...start, lt, limit };
       const page = await this.#database.attempt('scan the file catalog', () =>
-        this.#database.level.iterator(range).all(),
+        readPage(this.#database.level, range),
       );
       page.forEach(([key, sealed]) => {
         const entry = this.#open(key.slice(FILE.length), sealed);

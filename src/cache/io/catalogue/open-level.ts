@@ -166,3 +166,36 @@ export async function writeBatch(
   }
   await batch.write(options);
 }
+
+/** Bytes of entries that one call of the database reads. Its default is room for 50 entries. */
+const READ_BYTES = 512 * 1024;
+const READ_COUNT = 256;
+const FEW_COUNT = 16;
+
+/**
+ * The first entries of a range. A closed iterator keeps a copy of its last read until a full garbage
+ * collection, which knows nothing of that memory, so a walk would pile up the whole catalogue. Therefore
+ * the last read is of one entry.
+ */
+export async function readPage(
+  level: Level,
+  { limit, ...range }: { gt?: string; gte?: string; lt: string; limit: number },
+): Promise<[key: string, value: string][]> {
+  const iterator = level.iterator({ highWaterMarkBytes: READ_BYTES, ...range });
+  const page: [string, string][] = [];
+  try {
+    while (page.length < limit) {
+      const more = await iterator.nextv(Math.min(READ_COUNT, limit - page.length));
+      if (more.length === 0) break;
+      page.push(...more);
+    }
+    const last = page.at(-1);
+    if (last && page.length > FEW_COUNT) {
+      iterator.seek(last[0]);
+      await iterator.nextv(1);
+    }
+    return page;
+  } finally {
+    await iterator.close();
+  }
+}
