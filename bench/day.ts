@@ -1,4 +1,6 @@
 /** What the steps of an ordinary day cost three peers with many small files, beside the first load. */
+import { randomInt } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { Cluster } from '../tests/support/cluster.ts';
@@ -10,12 +12,16 @@ import { cpuSeconds, peakBytes, untilAtRest } from './support/usage.ts';
 export const question = 'Does the work of a day follow its changes, or the size of the cache?';
 
 const DEADLINE_MS = 6 * 3_600_000;
+/** As a FUSE mount waits. */
+const READ_TIMEOUT_MS = 30_000;
 const FILES_OF_DIRECTORY: Readonly<Record<string, number>> = { nested: 1280, flat: Infinity };
 const COLUMNS = [
   ['s', 1],
   ['CPU s', 1],
   ['of the first load', 2],
   ['peak MB', 0],
+  ['elections', 0],
+  ['failed reads', 0],
 ] as const;
 
 interface Day {
@@ -38,7 +44,10 @@ export async function run(args: readonly string[]): Promise<void> {
       against: { type: 'string', multiple: true, default: [] },
     },
   });
-  const files = { sizeBytes: Number(values.bytes), replicas: Number(values.replicas) };
+  const files = {
+    sizeBytes: Number(values.bytes),
+    replicas: Number(values.replicas),
+  };
   for (const count of values.counts.split(',').map(Number)) {
     for (const names of values.names.split(',')) {
       const directoryCount = FILES_OF_DIRECTORY[names];
@@ -87,21 +96,33 @@ async function costsOf({ program, count, replicas, ...day }: Day): Promise<Map<s
   const pids = (): number[] => cluster.peers.map(({ pid }) => pid);
   const costs = new Map<string, number[]>();
   let firstCpu: number | undefined;
+  const termOf = async (): Promise<number> => (await api.cluster()).term;
   const measure = async (step: string, work: () => Promise<unknown>): Promise<void> => {
     const [before, beganMs] = [await cpuSeconds(pids()), performance.now()];
+    const term = await termOf();
+    const endReads = readMeanwhile(api.url, () =>
+      store.pathOf(costs.size > 0 ? randomInt(count) : 0),
+    );
     await work();
     const seconds = (performance.now() - beganMs) / 1000;
     await untilAtRest(pids());
+    const faults = [(await termOf()) - term, await endReads()];
     const cpu = (await cpuSeconds(pids())) - before;
     const peak = Math.max(...(await Promise.all(pids().map((pid) => peakBytes([pid])))));
-    costs.set(`${costs.size + 1} ${step}`, [seconds, cpu, cpu / (firstCpu ??= cpu), peak / 1e6]);
-  };
-  const load = async (snapshot = false) =>
-    cluster.waitForState(
-      await cluster.submit({ path, replicas, snapshot }),
-      'SUCCEEDED',
-      DEADLINE_MS,
+    const cost = [seconds, cpu, cpu / (firstCpu ??= cpu), peak / 1e6, ...faults];
+    costs.set(`${costs.size + 1} ${step}`, cost);
+    console.error(
+      step,
+      ...COLUMNS.map(([name, digits], at) => `| ${name} ${cost[at]?.toFixed(digits)}`),
     );
+  };
+  const load = async (snapshot = false): Promise<void> => {
+    const job = await cluster.submit({ path, replicas, snapshot });
+    // Each status costs the leader time, so it is asked as seldom as the command asks.
+    while (['RUNNING', 'VERIFYING'].includes((await cluster.status(job))?.state ?? 'RUNNING'))
+      await sleep(1000);
+    await cluster.waitForState(job, 'SUCCEEDED', DEADLINE_MS);
+  };
   const ask = async (target: string, expected: string, init?: RequestInit): Promise<void> => {
     const text = await (await fetch(api.url + target, init)).text();
     if (!text.includes(expected)) throw new Error(`${target}: ${text.slice(-500)}`);
@@ -132,4 +153,21 @@ async function costsOf({ program, count, replicas, ...day }: Day): Promise<Map<s
     }),
   );
   return costs;
+}
+
+/** Reads a file every two seconds. The result ends that, and counts the reads that have failed. */
+function readMeanwhile(url: string, nextPath: () => string): () => Promise<number> {
+  const reads: Promise<boolean>[] = [];
+  const read = async (): Promise<boolean> => {
+    const signal = AbortSignal.timeout(READ_TIMEOUT_MS);
+    const response = await fetch(`${url}/v1/files/content?path=${nextPath()}`, { signal });
+    const text = await response.text();
+    if (!response.ok) console.error(text);
+    return response.ok;
+  };
+  const timer = setInterval(() => reads.push(read().catch(() => false)), 2000).unref();
+  return async () => {
+    clearInterval(timer);
+    return (await Promise.all(reads)).filter((isRead) => !isRead).length;
+  };
 }

@@ -10,6 +10,7 @@ export function imageKey(index: number): string {
 
 interface Images extends AsyncDisposable {
   readonly mount: string;
+  pathOf(index: number): string;
   /** Gives ten objects, which lie far apart, their next version. */
   changeTen(): void;
   /** The store responds to nothing until the result is called. */
@@ -52,6 +53,7 @@ export async function startImages(
   });
   return {
     mount: `s3://bench,endpoint=${store.endpoint},region=us-east-1,credentials=anonymous`,
+    pathOf: (index) => `s3://bench/${keyOf(index)}`,
     changeTen: () => (version += 1),
     hang() {
       let resume = (): void => undefined;

@@ -53,7 +53,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   },
   {
     name: 'sums: an evicted segment counts as unchanged',
-    breaks: 'S2',
+    breaks: 'S3',
     file: 'load/job/owner/range-comparer.ts',
     find: "if (!segment) return 'differs';",
     replace: 'if (!segment) continue;',
@@ -62,7 +62,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   },
   {
     name: 'sums: a record with fewer copies counts as unchanged',
-    breaks: 'S2',
+    breaks: 'S3',
     file: 'load/job/owner/range-comparer.ts',
     find: 'return withCopiesOf(kind, request) === kind;',
     replace: 'return true;',
@@ -113,7 +113,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   },
   {
     name: 'sums: a lost copy of a record leaves its range equal',
-    breaks: 'S2',
+    breaks: 'S3',
     file: 'versions/sums/ring-sums.ts',
     find: 'word === 0',
     replace: 'true',
@@ -122,7 +122,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   },
   {
     name: 'sums: a start trusts its note whatever it finds',
-    breaks: 'S2',
+    breaks: 'S3',
     file: 'peers/own-start.ts',
     find: 'text === file?.found?.holdsFor',
     replace: 'true',
