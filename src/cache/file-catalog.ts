@@ -60,6 +60,8 @@ export interface FileRecord extends Copies {
    * were read through. They stand beside the plain record of the same path, under the name that {@link nameOf} gives.
    */
   readonly space?: string;
+  /** Only in {@link JOINT_SPACE}: the spaces of the snapshots that have this version. */
+  readonly spaces?: readonly string[];
   /** Only in what readers find: id of the snapshot that has this version. */
   readonly snapshot?: string;
   /** Only in what readers of a replaced version find: they get bytes that a cache has, or else this error. */
@@ -67,9 +69,16 @@ export interface FileRecord extends Copies {
 }
 
 /** The key of a record in the catalogue. Where the catalogue takes a path, it takes any such name. */
-export function nameOf({ path, space }: Pick<FileRecord, 'path' | 'space'>): string {
-  return space === undefined ? path : `${space}/${path}`;
+export function nameOf(record: Pick<FileRecord, 'path' | 'space' | 'spaces'>): string {
+  const { path, space } = record;
+  if (space === undefined) return path;
+  return `${space}/${path}${record.spaces ? JOINT_END + record.spaces.join() : ''}`;
 }
+
+/** The space of the records that stand for several snapshots (`sharing/shared-spaces.ts`). */
+export const JOINT_SPACE = '@';
+/** Follows the path in their names, which so have the order of the paths. */
+export const JOINT_END = '\0';
 
 /** The space of files that were read through (`src/read/engine/records/read-through.ts`). */
 export const READ_THROUGH_SPACE = '#';

@@ -66,6 +66,7 @@ export const PEER_CALLS = {
   taskBatch: call<task.TaskBatch, task.BatchAck>('task.batch', 10_000),
   taskResults: call<task.ResultFrame>('task.results', 10_000),
   taskInventory: call<task.InventoryRequest, task.InventoryReply>('task.inventory', WHOLE_CACHE_MS),
+  taskFreeze: call<task.FreezeRequest>('task.freeze', WHOLE_CACHE_MS),
   taskDiscard: call<task.DiscardedFile>('task.discard', 10_000),
   /** Several requests share one thread, and each has up to 128 MiB or one segment. */
   taskHash: call<task.HashRequest, task.HashReply>('task.hash', 120_000),
@@ -124,6 +125,8 @@ export const PEER_CALLS = {
   sums: call<SumsRequest, readonly MemberSum[]>('catalog.sums', 5000),
   /** The peer may have to read its records of the snapshot. */
   snapshotSum: call<SumRequest, SpaceSum>('snapshot.sum', 120_000),
+  /** Has the peer count its snapshots again. */
+  snapshotRecount: call<null>('snapshot.recount', 5000),
   holds: call<readonly SegmentKey[], readonly boolean[]>('segments.held', 5000),
   isLoading: call<SegmentKey, boolean>('segments.loading', 2000),
   freed: call<{ number: number }, FreedAmounts>('cache.freed', 30_000),

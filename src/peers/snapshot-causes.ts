@@ -1,21 +1,24 @@
 /**
- * Tells when the copies of snapshots have to be looked at: a member has gone away, come back or restarted,
- * or the ring has changed. It looks only while the cluster has snapshots.
+ * Tells when the copies of snapshots have to be looked at: a member has gone away, come back or restarted.
+ * A join and a drain cost no copy, and repair moves what they concern. It looks only while the cluster has snapshots.
  *
  * A member is *away* by the leader's verdict. Without a leader there is none, so a member is also away when
  * this peer has not reached it for the time after which it would be suspect.
  */
 import { repeat, type Clock, type Timer } from '../base/clock.ts';
 import type { PeerId } from '../base/ids.ts';
-import { isOnRing, isPresent } from '../cluster/state/records/member.ts';
+import { isOnRing, isPresent, type Member } from '../cluster/state/records/member.ts';
 import type { ClusterParts } from './cluster-parts.ts';
 import { startsDigestOf } from '../cluster/state/records/snapshot-record.ts';
 import { isCertified } from './repair-causes.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
+import { sharesRecords } from '../cluster/state/cluster-format.ts';
 
 export interface SnapshotCausesOptions extends Pick<ClusterParts, 'self' | 'state' | 'network'> {
+  /** Start generation of this process. */
+  readonly generation: number;
   readonly suspectAfterMs: number;
-  /** @param isInOrder the cause is only the first snapshot, whose verdict has proved its copies */
+  /** @param isInOrder the cause is a join, a drain, or a first snapshot, whose verdict has proved its copies */
   readonly onCause: (isInOrder: boolean) => void;
   readonly clock: Clock;
 }
@@ -29,11 +32,18 @@ export class SnapshotCauses {
   /** For how many ticks in a row each member was not reached. A stall of this peer is one tick. */
   #silentCounts = new Map<PeerId, number>();
   #causes = '';
+  /** This is the first start of this peer, and the snapshots were there before it. */
+  #isNewcomer: boolean;
+  /** The members of the last look; undefined for one that was away. */
+  #seen = new Map<PeerId, Member | undefined>();
 
   constructor(options: SnapshotCausesOptions) {
     this.#options = options;
+    this.#isNewcomer = options.generation === 1;
     const follow = (): void => {
-      if (options.state.current.snapshots.size === 0) this.#rest();
+      const { snapshots, members } = options.state.current;
+      if (snapshots.size === 0 && members.has(options.self)) this.#isNewcomer = false;
+      if (snapshots.size === 0) this.#rest();
       else this.#timer ??= repeat(options.clock, TICK_MS, () => this.#look());
     };
     this.#unsubscribe = options.state.onChange(follow);
@@ -73,9 +83,23 @@ export class SnapshotCauses {
     const isShort = present.some((member) => isOnRing(member) && this.isAway(member.id));
     const sets = isShort ? [...snapshots.values()] : [];
     const causes = [epoch, ...starts, ...sets.map(({ current }) => current)].join();
-    if (causes === this.#causes) return;
-    onCause(this.#causes === '' && !isShort && areAllCertified(state.current));
+    if (causes !== this.#causes) onCause(!isShort && this.#hasCostNoCopy(state.current));
     this.#causes = causes;
+    const arrived = present.filter((member) => member.state !== 'joining');
+    this.#seen = new Map(arrived.map((it) => [it.id, this.isAway(it.id) ? undefined : it]));
+  }
+
+  #hasCostNoCopy(state: ClusterState): boolean {
+    const { members } = state;
+    // A peer of 0.5.0 does not tell the next counter of a snapshot what it has found.
+    if (!sharesRecords(state)) return this.#causes === '' && areAllCertified(state);
+    if (this.#causes === '') return this.#isNewcomer || areAllCertified(state);
+    return [...this.#seen].every(([id, before]) => {
+      const now = members.get(id);
+      if (!before) return this.isAway(id);
+      if (before.state === 'draining' && !(now && isPresent(now))) return true;
+      return !this.isAway(id) && now?.generation === before.generation;
+    });
   }
 }
 

@@ -40,7 +40,8 @@ export function movesIn(
       const [first = [], ...later] = rings.map((ring) =>
         ownersOfCopies(ring, { path, index, segmented }, record),
       );
-      if (index === 0 && !first.includes(self)) return false;
+      // A former home keeps the record of a snapshot that it has handed on.
+      if (index === 0 && !space && !first.includes(self)) return false;
       if (!later.every((owners) => isSameList(first, owners))) return false;
     }
     return count <= SEGMENT_MAX_COUNT;

@@ -18,6 +18,7 @@ import {
   type FileRecord,
   type FileCatalog,
 } from '../cache/file-catalog.ts';
+import { isSharedSpace } from '../cache/sharing/shared-spaces.ts';
 
 /** The number of a job's newest pass; between -1 and 0 for a job without numbers. Undefined: it is forgotten. */
 export type JobOrder = (job: JobId) => number | undefined;
@@ -142,6 +143,8 @@ export async function storeOffered(
     if (isFreed(offered)) continue;
     const found = news.get(nameOf(offered)) ?? stored[at];
     const known = found && isFreed(found) ? undefined : found;
+    // What a shared snapshot has of a file never changes.
+    if (known && isSharedSpace(known.space)) continue;
     const merged = known ? mergeRecords(known, offered, orderOf) : offered;
     if (merged !== known) news.set(nameOf(merged), merged);
     const isStale =

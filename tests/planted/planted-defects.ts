@@ -5,6 +5,8 @@
  * cannot outlive the code that it breaks. `breaks` names the promise: S and L as in
  * tests/PROMISES.md, `rules` for what users ask of the cache.
  */
+import { SNAPSHOT_DEFECTS } from './snapshot-defects.ts';
+
 export interface PlantedDefect {
   readonly name: string;
   readonly breaks: string;
@@ -19,6 +21,7 @@ export interface PlantedDefect {
 }
 
 export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
+  ...SNAPSHOT_DEFECTS,
   {
     name: 'raft: an entry is acknowledged before it is synced',
     breaks: 'S4 S5',

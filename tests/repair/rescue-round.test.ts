@@ -31,7 +31,7 @@ test('rescue: a file whose record arrives in the middle of a round is not passed
         placement: () => world.placementOf(self),
         isAway: () => false,
         isStopping: () => false,
-        release: async (_space, findSpare) => {
+        release: async (findSpare) => {
           await findSpare();
         },
         network: {

@@ -11,7 +11,7 @@ import type { CacheUsage, SegmentCache } from '../../cache/segment-cache.ts';
 import type { PlacementKind } from '../../base/model/placement.ts';
 import type { SnapshotRisk } from '../../base/model/snapshot-risk.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { isPresent, isSlow, type Member } from '../../cluster/state/records/member.ts';
+import { isPresent, isSlow, presentIds, type Member } from '../../cluster/state/records/member.ts';
 import type {
   ClusterService,
   ClusterView,
@@ -159,7 +159,11 @@ export class NodeClusterService implements ClusterService {
     checkLeave(this.#memberOf(id), state(), consensus.status(), options.force);
     if (options.force) {
       await attempt.requireNoPause();
+      const wasDraining = this.#memberOf(id).state === 'draining';
       await forceOut(this.#options, id, COMMIT_DEADLINE_MS);
+      // To the members this looks like the end of its drain, which loses nothing.
+      if (wasDraining)
+        void this.#options.calls.repairDisks.askAll(presentIds(state().members), null);
       return;
     }
     await attempt.commit(proposer, { kind: 'member.drain', id, atMs: clock.wallMs() });

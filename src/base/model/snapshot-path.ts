@@ -63,3 +63,6 @@ export function snapshotNamed<T extends { readonly id: string; readonly current:
     name === 'current' ? current : id === name || id.startsWith(`${name}-`),
   );
 }
+
+/** Ends the space of a snapshot that shares the plain records (`cache/sharing`). */
+export const SHARED_END = '.s';

@@ -108,8 +108,9 @@ type NamesIn<T> = { [Key in keyof T & string]-?: Key | `${Key}.${MemberNames<T[K
 /** The services remove these members from every job and record before they return it. */
 type Internal =
   | 'space'
+  | 'spaces'
   | `${string}ifMissing${string}`
-  | `${string}.${'linksWithin' | 'indexWithin' | 'keepMs' | 'space'}`;
+  | `${string}.${'linksWithin' | 'indexWithin' | 'keepMs' | 'space' | 'spaces'}`;
 
 /** `Entry` if the schema describes the response. Otherwise a type that no table of routes accepts. */
 type Checked<Response, Value, Entry> = [Response] extends [Value]

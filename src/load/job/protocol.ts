@@ -180,11 +180,15 @@ export interface InventoryRequest extends PassRef {
   readonly afterFree?: number;
   /** The job has ended: the owner counts what is left of it. Since cluster format 4. */
   readonly hasEnded?: true;
-  /** As in {@link TaskBatch}: the records of that space are counted. */
+  /** As in {@link TaskBatch}: its records are counted, or else it protects the counted segments from now on. */
   readonly space?: string | undefined;
   /** For a selected peer after moves, and for all peers with spare copies: asks for {@link InventoryReply.beyondRing}. */
   readonly under?: Pick<MoveRequest, 'to' | 'options'> | undefined;
 }
+
+/** Makes the records that a peer holds for the pass those of its snapshot, if they have that sum. */
+export interface FreezeRequest
+  extends PassRef, Pick<InventoryRequest, 'space'>, Omit<FreezeOrder, 'space' | 'holder'> {}
 
 export interface InventoryReply {
   readonly inventory: Inventory;
@@ -340,6 +344,7 @@ export function shareOf(jobId: JobId, { priority = 'medium', principal }: MoveOp
 }
 
 export { leaseOf } from '../../base/ids.ts';
+import type { FreezeOrder } from '../../cache/sharing/snapshot-records.ts';
 
 /** The inverse of {@link leaseOf}. The lease of a fill names only the job, not the run. */
 export function parseLease(holder: JobId): {

@@ -138,6 +138,7 @@ export function openJobParts(context: Context): {
     isPublished: context.isPublished,
     owners: link,
     askToMove: (to, request) => calls.taskMove.ask(to, { ...request, space: spaceOf(request) }),
+    askToFreeze: (to, request) => calls.taskFreeze.ask(to, { ...request, space: spaceOf(request) }),
     askLacking: (to, request) => calls.taskLacking.ask(to, { ...request, space: spaceOf(request) }),
     rooms: context.rooms,
     commit,

@@ -10,9 +10,9 @@ import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { ClusterId } from '../../base/ids.ts';
 import type { Random } from '../../base/random.ts';
 import { LevelFileCatalog } from '../../cache/io/catalogue/level-file-catalog.ts';
-import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
 import { openNoteFile } from '../../base/io/note-file.ts';
 import type { StopNote } from '../../retention/versions/restarts.ts';
+import type { FileRecord } from '../../cache/file-catalog.ts';
 import { SharedRecords } from '../../cache/index/shared-records.ts';
 import type { FileSegmentCache } from '../../cache/io/file-segment-cache.ts';
 import { openFileSegmentCache } from '../../cache/io/open-file-segment-cache.ts';
@@ -75,8 +75,9 @@ import { processorTimes } from '../../base/io/thread-times.ts';
 import { SourceChoice } from '../../base/calls/source-choice.ts';
 import type { NoteFile } from '../../base/model/note-file.ts';
 import type { StopTotals } from '../../peers/own-start.ts';
+import { shown, withSharing, type SharingParts } from '../../cache/sharing/sharing-catalog.ts';
 
-export interface LocalParts {
+export interface LocalParts extends SharingParts {
   readonly clock: Clock;
   readonly random: () => Random;
   readonly timers: ShortTimers;
@@ -84,7 +85,6 @@ export interface LocalParts {
   readonly stalls?: StallWatch;
   readonly ailments: Ailments;
   readonly identity: Identity;
-  readonly catalog: FileCatalog;
   readonly cache: FileSegmentCache;
   readonly stores: UnderStores;
   readonly reach: StoreReach;
@@ -156,7 +156,7 @@ export async function openLocalParts(
     LevelFileCatalog.open(catalogFolder(dataDir, config.peer.guest), logger, {
       shared,
       onStored: (records) => {
-        stored.tell(records);
+        stored.tell(shown(records));
       },
     }),
   );
@@ -314,7 +314,7 @@ export async function openLocalParts(
     stalls: closer.own('stall watch', new StallWatch(systemClock, processorTimes)),
     ailments,
     identity,
-    catalog,
+    ...(config.peer.guest ? { catalog } : withSharing(catalog, systemClock)),
     cache,
     stores: limitStores(stores, bandwidth),
     openStoreRange: (range, signal) => openThreadRange(storeThreads, range, signal),

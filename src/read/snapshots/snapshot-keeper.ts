@@ -9,12 +9,7 @@
 import { errorFields } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
-import {
-  nameOf,
-  partsSpaceOf,
-  type FileCatalog,
-  type FileRecord,
-} from '../../cache/file-catalog.ts';
+import { nameOf, partsSpaceOf, JOINT_SPACE, type FileRecord } from '../../cache/file-catalog.ts';
 import {
   segmentKeyOf,
   segmentKeysOf,
@@ -30,10 +25,12 @@ import {
   type SnapshotState,
 } from '../../cluster/state/records/snapshot-record.ts';
 import { isSpace, passSpaceOf, recordsBelow, spacesIn } from './spaces.ts';
+import { recordIn, spacesOf } from '../../cache/sharing/shared-spaces.ts';
+import type { SharingParts } from '../../cache/sharing/sharing-catalog.ts';
+import { groupBy } from '../../base/collections/group-by.ts';
 
-export interface SnapshotKeeperOptions {
+export interface SnapshotKeeperOptions extends SharingParts {
   readonly state: { readonly current: SnapshotState; onChange(listener: () => void): () => void };
-  readonly catalog: FileCatalog;
   readonly cache: Pick<SegmentCache, 'lookup' | 'lease' | 'releaseLease'> & {
     leaseHolders(): ReadonlySet<JobId>;
     leasesOf(key: SegmentKey): JobId[];
@@ -45,6 +42,12 @@ export interface SnapshotKeeperOptions {
   readonly logger: Logger;
 }
 
+interface KeptFile {
+  readonly record: FileRecord;
+  /** Of its segments. Absent: all. */
+  readonly indexes?: readonly number[];
+}
+
 export class SnapshotKeeper {
   readonly #options: SnapshotKeeperOptions;
   readonly #unsubscribe: () => void;
@@ -53,11 +56,17 @@ export class SnapshotKeeper {
   /** For each release that is under way, the segments that were kept since it began. */
   readonly #promised = new Set<Set<string>>();
   #isSweepQueued = false;
-  #seen = '';
+  /** The roots of the snapshots and of their running loads, by space and by number. */
+  #living = new Map<string | number, string>();
+  /** Roots at which some of them have ended. Empty: any. */
+  readonly #unswept = new Set(['']);
+  #lastSnapshot = 0;
   #isClosed = false;
 
   constructor(options: SnapshotKeeperOptions) {
     this.#options = options;
+    if (options.snapshotRecords)
+      options.snapshotRecords.isDead = (space) => isDeadSpace(options.state.current, space);
     options.cache.awaitLeases(() => this.#queue(() => this.#leaseAll()));
     this.#unsubscribe = options.state.onChange(() => {
       this.#follow();
@@ -69,16 +78,14 @@ export class SnapshotKeeper {
    * Keeps those of these segments of snapshots that this peer has.
    * @returns the indexes that are kept, for each file
    */
-  async keep(
-    files: readonly { readonly record: FileRecord; readonly indexes: readonly number[] }[],
-  ): Promise<number[][]> {
-    const { catalog, state } = this.#options;
-    const kept: number[][] = [];
-    for (const { record, indexes } of files) {
-      const isLive = record.space && !isDeadSpace(state.current, record.space);
-      kept.push(isLive ? await this.#lease(record, indexes) : []);
-    }
-    const held = files.filter((_, at) => kept[at]?.length).map(({ record }) => record);
+  async keep(files: readonly Required<KeptFile>[]): Promise<number[][]> {
+    const { catalog } = this.#options;
+    const kept = await this.#lease(files);
+    const records = files.filter((_, at) => kept[at]?.length).map(({ record }) => record);
+    const here = await catalog.getAll(records.map(nameOf));
+    const held = records
+      .filter((_, at) => !here[at])
+      .flatMap((record) => this.#holdersOf(record).map((space) => recordIn(space, record)));
     const parts = held.map((record) => ({ ...record, space: partsSpaceOf(record.space ?? '') }));
     const known = await catalog.getAll([...held, ...parts].map(nameOf));
     const unknown = parts.filter(
@@ -92,12 +99,16 @@ export class SnapshotKeeper {
    * Ends the leases of the segments that `findSpare` finds kept by other peers. One that this peer is asked
    * to keep meanwhile stays: peers with different rings might else let go of it in trust of each other.
    */
-  async release(space: string, findSpare: () => Promise<readonly SegmentKey[]>): Promise<void> {
+  async release(
+    findSpare: () => Promise<readonly { record: FileRecord; index: number }[]>,
+  ): Promise<void> {
     const promised = new Set<string>();
     this.#promised.add(promised);
     try {
-      for (const key of await findSpare()) {
-        if (!promised.has(segmentName(key))) this.#options.cache.endLease(key, space as JobId);
+      for (const { record, index } of await findSpare()) {
+        const key = segmentKeyOf(record, index);
+        if (promised.has(segmentName(key))) continue;
+        for (const space of spacesOf(record)) this.#options.cache.endLease(key, space as JobId);
       }
     } finally {
       this.#promised.delete(promised);
@@ -115,11 +126,17 @@ export class SnapshotKeeper {
     if (current.lastSnapshot === 0) return;
     // At once, so that a free which has removed a snapshot finds its segments without a lease.
     this.#release();
-    const kept = [...current.snapshots.values()].flatMap(({ snapshots }) => snapshots);
-    const living = [...kept, ...snapshotJobs(current)].map(({ id }) => id);
-    const seen = [current.lastSnapshot, ...living].join();
-    if (seen === this.#seen) return;
-    this.#seen = seen;
+    const living = new Map<string | number, string>();
+    for (const { root, snapshots } of current.snapshots.values())
+      for (const { space } of snapshots) living.set(space, root);
+    for (const { snapshotNumber = 0, spec } of snapshotJobs(current))
+      living.set(snapshotNumber, spec.path);
+    for (const [name, root] of this.#living) if (!living.has(name)) this.#unswept.add(root);
+    // This peer has skipped entries of the log, in which a snapshot may have come and gone.
+    const newCount = current.lastSnapshot - this.#lastSnapshot;
+    if (newCount > Number(living.has(current.lastSnapshot))) this.#unswept.add('');
+    [this.#living, this.#lastSnapshot] = [living, current.lastSnapshot];
+    if (this.#unswept.size === 0) return;
     if (this.#isSweepQueued) return;
     this.#isSweepQueued = true;
     void this.#queue(() => this.#sweep());
@@ -139,47 +156,76 @@ export class SnapshotKeeper {
   }
 
   async #leaseAll(): Promise<void> {
-    for await (const space of spacesIn(this.#options.catalog)) {
-      for await (const page of this.#pagesOf(space)) {
-        for (const record of page) await this.#lease(record);
-      }
+    const spaces = [JOINT_SPACE];
+    for await (const space of spacesIn(this.#options.catalog)) spaces.push(space);
+    for (const space of spaces) {
+      for await (const page of this.#pagesOf(space))
+        await this.#lease(page.map((record) => ({ record })));
     }
   }
 
-  async #lease(record: FileRecord, indexes?: readonly number[]): Promise<number[]> {
+  /** @returns the indexes that are leased, for each file */
+  async #lease(files: readonly KeptFile[]): Promise<number[][]> {
     const { cache } = this.#options;
-    const holder = passSpaceOf(record.space ?? '') as JobId;
-    const leased: number[] = [];
-    for (const key of indexes?.map((index) => segmentKeyOf(record, index)) ??
-      segmentKeysOf(record)) {
-      for (const names of this.#promised) names.add(segmentName(key));
-      // After a start a look-up brings the segment into the index.
-      if (cache.lease(key, holder) || ((await cache.lookup(key)) && cache.lease(key, holder)))
-        leased.push(key.index);
+    const all: { readonly keys: SegmentKey[]; readonly others: JobId[] }[] = [];
+    for (const { record, indexes } of files) {
+      const [first, ...others] = this.#holdersOf(record);
+      const keys: SegmentKey[] = [];
+      all.push({ keys, others });
+      if (first === undefined) continue;
+      for (const key of indexes?.map((index) => segmentKeyOf(record, index)) ??
+        segmentKeysOf(record)) {
+        for (const names of this.#promised) names.add(segmentName(key));
+        // After a start a look-up brings the segment into the index.
+        if (cache.lease(key, first) || ((await cache.lookup(key)) && cache.lease(key, first)))
+          keys.push(key);
+      }
     }
-    return leased;
+    // Leases of one holder in a row cost the least.
+    for (const [holder, ofHolder] of groupBy(all, ({ others }) => others))
+      for (const key of ofHolder.flatMap(({ keys }) => keys)) cache.lease(key, holder);
+    return all.map(({ keys }) => keys.map(({ index }) => index));
+  }
+
+  #holdersOf(record: FileRecord): JobId[] {
+    const spaces = spacesOf(record).map(passSpaceOf) as JobId[];
+    return spaces.filter((space) => !isDeadSpace(this.#options.state.current, space));
   }
 
   /** Deletes the records of dead spaces. */
   async #sweep(): Promise<void> {
-    const { catalog, state, onGivenUp } = this.#options;
+    const { catalog, state, snapshotRecords } = this.#options;
     this.#isSweepQueued = false;
+    for (const root of this.#unswept) {
+      this.#unswept.delete(root);
+      await snapshotRecords?.sweep(
+        root,
+        (records) => this.#giveUp(records),
+        () => this.#isClosed,
+      );
+    }
     for await (const space of spacesIn(catalog)) {
       if (!isDeadSpace(state.current, passSpaceOf(space))) continue;
       this.#release();
       for await (const page of this.#pagesOf(space)) {
-        const givenUp = page.filter((record) => this.#isGivenUp(record));
-        if (givenUp.length > 0) await onGivenUp(givenUp);
+        await this.#giveUp(page);
         await catalog.deleteAll(page.map(nameOf));
       }
     }
+  }
+
+  async #giveUp(records: readonly FileRecord[]): Promise<void> {
+    const givenUp = records.filter((record) => this.#isGivenUp(record));
+    if (givenUp.length > 0) await this.#options.onGivenUp(givenUp);
   }
 
   /** What a load has brought since the current snapshot stays cached, for its next attempt. */
   #isGivenUp(record: FileRecord): boolean {
     const { state, cache } = this.#options;
     const set = snapshotSetAt(state.current, record.path);
-    const number = Number.parseInt(record.space?.slice(1) ?? '', 10);
+    const number = Math.min(
+      ...spacesOf(record).map((space) => Number.parseInt(space.slice(1), 10)),
+    );
     if (set && number > currentOf(set).number) return false;
     return ![...segmentKeysOf(record)].some((key) => cache.leasesOf(key).some(isSpace));
   }

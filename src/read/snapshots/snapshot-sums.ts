@@ -14,7 +14,7 @@
 import type { Call } from '../../base/calls/peer-call.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { DigestSum, recordDigestText } from '../../cache/digest.ts';
-import type { FileCatalog, RecordInventory } from '../../cache/file-catalog.ts';
+import { JOINT_SPACE, type FileCatalog, type RecordInventory } from '../../cache/file-catalog.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { JobCheckpoint } from '../../cluster/state/records/job-record.ts';
 import {
@@ -24,6 +24,7 @@ import {
   type SnapshotRecord,
 } from '../../cluster/state/records/snapshot-record.ts';
 import { recordsBelow } from './spaces.ts';
+import { isSharedSpace, spacesOf } from '../../cache/sharing/shared-spaces.ts';
 
 export interface SumRequest {
   readonly space: string;
@@ -167,24 +168,39 @@ export class SnapshotSums {
 
   #own(space: string): Promise<RecordInventory> {
     const { damageCount } = this.#options.catalog;
-    const known = this.#knownOf(space);
-    if (known.own && known.own.damageCount === damageCount) return known.own.sum;
-    const sum = this.#read(space);
-    known.own = { sum, damageCount };
-    sum.catch(() => {
-      if (known.own?.sum === sum) delete known.own;
-    });
-    return sum;
+    const sumOf = ({ own }: Known) => (own?.damageCount === damageCount ? own?.sum : undefined);
+    const kept = sumOf(this.#knownOf(space));
+    if (kept) return kept;
+    // One walk serves all snapshots that share their records.
+    const open = [...this.#known].filter(
+      ([it, known]) => it === space || (isSharedSpace(it) && isSharedSpace(space) && !sumOf(known)),
+    );
+    const sums = this.#read(open.length > 1 ? JOINT_SPACE : space);
+    for (const [each, known] of open) {
+      const sum = sums.then((of) => of(each));
+      known.own = { sum, damageCount };
+      sum.catch(() => {
+        if (known.own?.sum === sum) delete known.own;
+      });
+    }
+    return sums.then((of) => of(space));
   }
 
-  async #read(space: string): Promise<RecordInventory> {
-    const digest = new DigestSum();
-    let recordCount = 0;
-    for await (const page of recordsBelow((scan) => this.#options.catalog.scan(scan), space)) {
-      for (const record of page) digest.add(recordDigestText(record));
-      recordCount += page.length;
+  async #read(root: string): Promise<(space: string) => RecordInventory> {
+    const sums = new Map<string, { recordCount: number; readonly digest: DigestSum }>();
+    const sumOf = (space: string) => sums.get(space) ?? { recordCount: 0, digest: new DigestSum() };
+    for await (const page of recordsBelow((scan) => this.#options.catalog.scan(scan), root)) {
+      for (const record of page) {
+        const digest = recordDigestText(record);
+        for (const space of spacesOf(record)) {
+          const sum = sumOf(space);
+          sum.recordCount += 1;
+          sum.digest.add(digest);
+          sums.set(space, sum);
+        }
+      }
     }
-    return { recordCount, digest: digest.toString() };
+    return (space) => ({ ...sumOf(space), digest: sumOf(space).digest.toString() });
   }
 
   #knownOf(space: string): Known {

@@ -7,6 +7,7 @@
  * | `@PASS`  | the files of a snapshot, which never change     | their homes; repair hands them on  |
  * | `@PASS+` | the same, where only their segments are         | the other owners of their segments |
  *
+ * From cluster format 9 on, a member's `@PASS` is a view of records that snapshots share (`cache/sharing`).
  * `@PASS` is also the holder of the leases that keep the segments of the snapshot.
  */
 import { nameOf, type FileCatalog, type FileRecord } from '../../cache/file-catalog.ts';
@@ -37,9 +38,9 @@ export function namesInSnapshots(state: SnapshotState, path: string): string[] {
   return snapshotSetAt(state, path)?.snapshots.map(({ space }) => nameOf({ path, space })) ?? [];
 }
 
-/** The spaces of passes that have a record here. It costs one look-up for each. */
+/** The spaces of passes that have a record of their own here. It costs one look-up for each. */
 export async function* spacesIn(catalog: Pick<FileCatalog, 'scan'>): AsyncGenerator<string> {
-  for (let after = '@'; ;) {
+  for (let after = '@0'; ;) {
     const [{ space } = {}] = await catalog.scan({ root: '', after, limit: 1 });
     if (space === undefined) return;
     yield space;

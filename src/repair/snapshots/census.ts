@@ -2,7 +2,7 @@
  * Counts the files of a snapshot that are lost or have one copy, from the catalogues and caches of the
  * reachable peers. The owners of a segment are asked first, and all others only for what these lack.
  *
- * After each change of the members, one peer counts each snapshot: the first on the ring from its root that
+ * When a member has gone away or come back, one peer counts each snapshot: the first on the ring from its root that
  * is not away. Its report has the result, so a status costs no count.
  */
 import { sleep, type Clock } from '../../base/clock.ts';
@@ -17,11 +17,20 @@ import { segmentKeysOf, type SegmentKey } from '../../cache/segment-cache.ts';
 import type { RepairNetwork } from '../repair-network.ts';
 import { MergedCatalogue, type CatalogueNetwork } from '../verify/merged-catalogue.ts';
 import { firstOnRing } from '../../base/model/stand-ins.ts';
-import { hasSecondCopy, type KeptSnapshot, type SnapshotView } from './kept-snapshots.ts';
+import {
+  groupsOf,
+  hasSecondCopy,
+  type SnapshotGroup,
+  type KeptSnapshot,
+  type SnapshotView,
+} from './kept-snapshots.ts';
 import { Patrol } from './patrol.ts';
+import { spacesOf } from '../../cache/sharing/shared-spaces.ts';
+import type { Owners } from '../../base/model/placement.ts';
 
 export interface CensusOptions extends SnapshotView {
   readonly network: CatalogueNetwork & Pick<RepairNetwork, 'holds'>;
+  readonly recountEverywhere: () => void;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -33,10 +42,12 @@ export interface CopyCount extends Pick<SnapshotRisk, 'lostFiles' | 'singleCopyF
   readonly unasked: readonly PeerId[];
 }
 
+type Counted = Pick<KeptSnapshot, 'space' | 'fileCount'>;
+
 interface CountedFile {
   readonly record: FileRecord;
-  /** Peers that have its record. */
-  readonly homeCount: number;
+  /** By the space of a snapshot: the peers that have its record. */
+  readonly homeCounts: Map<string, number>;
   /** 1 or 2: further copies are not looked for. */
   readonly wantedCount: number;
   readonly segments: readonly { readonly key: SegmentKey; readonly holders: Set<PeerId> }[];
@@ -68,6 +79,8 @@ export class Census {
   }
 
   request(isInOrder?: boolean): void {
+    // Another peer may count these snapshots from now on, and has to find what this one has found.
+    if (isInOrder && !this.#patrol.isAtRest) this.#options.recountEverywhere();
     this.#patrol.request(isInOrder);
   }
 
@@ -75,40 +88,70 @@ export class Census {
     this.#patrol.close();
   }
 
-  async count(
-    { space, fileCount }: Pick<KeptSnapshot, 'space' | 'fileCount'>,
+  async count(snapshot: Counted): Promise<CopyCount> {
+    const [[, count]] = (await this.#countAll({ name: snapshot.space, snapshots: [snapshot] })) as [
+      [Counted, CopyCount],
+    ];
+    return count;
+  }
+
+  async #countAll<Snapshot extends Counted>(
+    { name, snapshots }: SnapshotGroup<Snapshot>,
     signal?: StopSignal,
-  ): Promise<CopyCount> {
+  ): Promise<[Snapshot, CopyCount][]> {
     const placement = this.#options.placement();
-    const catalogue = new MergedCatalogue([space], this.#options.network, placement);
-    const examples: string[] = [];
-    let [lostFiles, singleCopyFiles] = [fileCount, 0];
+    const catalogue = new MergedCatalogue([name], this.#options.network, placement);
+    const counts = snapshots.map((snapshot) => ({
+      snapshot,
+      lostFiles: snapshot.fileCount,
+      singleCopyFiles: 0,
+      examples: [] as string[],
+    }));
     let batch: CountedFile[] = [];
     let batchCount = 0;
     const countBatch = async (): Promise<void> => {
       signal?.throwIfAborted();
       await this.#findHolders(batch, catalogue.unread);
-      for (const { record, homeCount, wantedCount, segments } of batch) {
-        const least = segments.reduce((min, { holders }) => Math.min(min, holders.size), homeCount);
-        if (least > 0) lostFiles -= 1;
-        else if (examples.length < EXAMPLE_MAX_COUNT) examples.push(record.path);
-        if (least > 0 && least < wantedCount) singleCopyFiles += 1;
+      for (const { record, homeCounts, wantedCount, segments } of batch) {
+        const holderCount = segments.reduce(
+          (min, { holders }) => Math.min(min, holders.size),
+          Infinity,
+        );
+        for (const count of counts) {
+          const homeCount = homeCounts.get(count.snapshot.space);
+          if (homeCount === undefined) continue;
+          const least = Math.min(homeCount, holderCount);
+          if (least > 0) count.lostFiles -= 1;
+          else if (count.examples.length < EXAMPLE_MAX_COUNT) count.examples.push(record.path);
+          if (least > 0 && least < wantedCount) count.singleCopyFiles += 1;
+        }
       }
       [batch, batchCount] = [[], 0];
     };
-    for await (const { records } of catalogue.files()) {
-      const [record] = [...records.values()] as [FileRecord];
-      const segments = [...segmentKeysOf(record)].map((key) => ({
-        key,
-        holders: new Set<PeerId>(),
-      }));
-      const wantedCount = hasSecondCopy(record, placement) ? 2 : 1;
-      batch.push({ record, homeCount: records.size, wantedCount, segments });
-      batchCount += Math.max(1, segments.length);
-      if (batchCount >= BATCH_MAX_COUNT) await countBatch();
+    let lastPath: string | undefined;
+    /** Of that path, by space. It comes again while some peer has a further joint record of it. */
+    const versions = new Map<string, CountedFile>();
+    for await (const { path, records } of catalogue.files()) {
+      if (path !== lastPath) versions.clear();
+      if (path !== lastPath && batchCount >= BATCH_MAX_COUNT) await countBatch();
+      lastPath = path;
+      for (const record of records.values()) {
+        let added: CountedFile | undefined;
+        for (const space of spacesOf(record)) {
+          const file = versions.get(space) ?? (added ??= countedFileOf(record, placement));
+          versions.set(space, file);
+          file.homeCounts.set(space, (file.homeCounts.get(space) ?? 0) + 1);
+        }
+        if (!added) continue;
+        batch.push(added);
+        batchCount += Math.max(1, added.segments.length);
+      }
     }
     await countBatch();
-    return { lostFiles, singleCopyFiles, examples, unasked: [...catalogue.unread] };
+    return counts.map(({ snapshot, ...count }) => [
+      snapshot,
+      { ...count, unasked: [...catalogue.unread] },
+    ]);
   }
 
   /** @param unasked gets the peers that fail */
@@ -143,17 +186,18 @@ export class Census {
     for (const space of this.#risks.keys())
       if (!own.some((snapshot) => snapshot.space === space)) this.#risks.delete(space);
     let isInOrder = true;
-    for (const snapshot of own) {
-      const { lostFiles, singleCopyFiles, unasked } = await this.count(snapshot, signal);
-      if (lostFiles + singleCopyFiles === 0) {
-        this.#risks.delete(snapshot.space);
-        continue;
+    for (const group of groupsOf(own))
+      for (const [snapshot, count] of await this.#countAll(group, signal)) {
+        const { lostFiles, singleCopyFiles, unasked } = count;
+        if (lostFiles + singleCopyFiles === 0) {
+          this.#risks.delete(snapshot.space);
+          continue;
+        }
+        isInOrder = false;
+        if (failureCount < PATIENT_ROUND_COUNT && !unasked.every(isAway)) continue;
+        const { root, id, fileCount, space } = snapshot;
+        this.#note(space, { root, id, fileCount, lostFiles, singleCopyFiles });
       }
-      isInOrder = false;
-      if (failureCount < PATIENT_ROUND_COUNT && !unasked.every(isAway)) continue;
-      const { root, id, fileCount, space } = snapshot;
-      this.#note(space, { root, id, fileCount, lostFiles, singleCopyFiles });
-    }
     return isInOrder;
   }
 
@@ -173,4 +217,10 @@ export class Census {
       return firstOnRing(placement, place, 1, (peer) => !isAway(peer))[0] === self;
     });
   }
+}
+
+function countedFileOf(record: FileRecord, placement: Owners): CountedFile {
+  const segments = [...segmentKeysOf(record)].map((key) => ({ key, holders: new Set<PeerId>() }));
+  const wantedCount = hasSecondCopy(record, placement) ? 2 : 1;
+  return { record, homeCounts: new Map(), wantedCount, segments };
 }

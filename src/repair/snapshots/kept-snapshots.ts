@@ -3,6 +3,9 @@ import type { PeerId } from '../../base/ids.ts';
 import type { Copies } from '../../base/model/copies.ts';
 import type { Owners } from '../../base/model/placement.ts';
 import type { RepairPlacement } from '../../base/model/repair-placement.ts';
+import { isSharedSpace } from '../../cache/sharing/shared-spaces.ts';
+import { groupBy } from '../../base/collections/group-by.ts';
+import { JOINT_SPACE, nameOf } from '../../cache/file-catalog.ts';
 
 export interface KeptSnapshot {
   readonly root: string;
@@ -19,6 +22,21 @@ export interface SnapshotView {
   readonly placement: () => RepairPlacement;
   /** Whether the member is suspect or worse. Its copies do not count, though it may be on the ring. */
   readonly isAway: (peer: PeerId) => boolean;
+}
+
+/** Snapshots that one walk covers. */
+export interface SnapshotGroup<Snapshot = KeptSnapshot> {
+  /** Their records are at and below this name. */
+  readonly name: string;
+  readonly snapshots: readonly Snapshot[];
+}
+
+/** Those of one root that share their records are one group. */
+export function groupsOf(all: readonly KeptSnapshot[]): SnapshotGroup[] {
+  const byName = groupBy(all, ({ space, root: path }) => [
+    isSharedSpace(space) ? nameOf({ path, space: JOINT_SPACE }) : space,
+  ]);
+  return Array.from(byName, ([name, snapshots]) => ({ name, snapshots }));
 }
 
 /** Whether every segment of the file is meant to be on two peers or more. */

@@ -27,6 +27,8 @@ const REST_FACTOR = 100;
 const PAUSE_MAX_MS = 86_400_000;
 
 export class Patrol {
+  /** No round runs, and the last one has found all in order. */
+  isAtRest = true;
   readonly #options: PatrolOptions;
   readonly #stop = new StopController();
   /** Ends the pause after the round that runs or has run last. Undefined before the first cause. */
@@ -42,10 +44,10 @@ export class Patrol {
     return this.#round;
   }
 
-  /** @param isInOrder a verdict has just proved that, so a round is due only after the usual rest */
+  /** @param isInOrder the cause has cost no copy, so it does not end a rest */
   request(isInOrder = false): void {
     if (!this.#pause) void this.#run(isInOrder);
-    else if (!isInOrder) this.#pause.abort();
+    else if (!isInOrder || !this.isAtRest) this.#pause.abort();
   }
 
   close(): void {
@@ -60,7 +62,9 @@ export class Patrol {
     for (let failureCount = 0; !this.#stop.aborted;) {
       const pause = (this.#pause = new StopController());
       const beganMs = clock.nowMs();
+      this.isAtRest = false;
       const isInOrder = await (this.#round = this.#try(failureCount));
+      this.isAtRest = isInOrder;
       const tookMs = clock.nowMs() - beganMs;
       failureCount = isInOrder ? 0 : failureCount + 1;
       const pauseMs = isInOrder

@@ -29,9 +29,10 @@ import { sendOrders } from '../copy-orders.ts';
 import { batchesOf, byFile } from '../copy-plan.ts';
 import type { CopyOrder, RecordSegment, RepairNetwork } from '../repair-network.ts';
 import type { RepairPlacement } from '../../base/model/repair-placement.ts';
-import { pagesOf } from '../catalogue-pages.ts';
+import { pagesOf, type Pages } from '../catalogue-pages.ts';
 import { firstOnRing } from '../../base/model/stand-ins.ts';
-import { hasSecondCopy, type KeptSnapshot, type SnapshotView } from './kept-snapshots.ts';
+import { groupsOf, hasSecondCopy, type KeptSnapshot, type SnapshotView } from './kept-snapshots.ts';
+import { spacesOf } from '../../cache/sharing/shared-spaces.ts';
 
 export interface RescueOptions extends SnapshotView {
   readonly catalog: FileCatalog;
@@ -41,8 +42,8 @@ export interface RescueOptions extends SnapshotView {
   };
   /** Whether the member is known to refuse all copies, so that it need not be asked. */
   readonly isStopping: (peer: PeerId) => boolean;
-  /** Ends the snapshot's leases of the segments that `findSpare` finds, unless a peer counts on them meanwhile. */
-  readonly release: (space: string, findSpare: () => Promise<SegmentKey[]>) => Promise<void>;
+  /** Ends the snapshots' leases of the segments that `findSpare` finds, unless a peer counts on them meanwhile. */
+  readonly release: (findSpare: () => Promise<RecordSegment[]>) => Promise<void>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -85,6 +86,7 @@ const SELECTED_MAX_COUNT = 2;
 
 export class RescueRound {
   readonly tallies = new Map<KeptSnapshot, Tally>();
+  readonly #bySpace = new Map<string, Tally>();
   readonly #options: RescueOptions;
   readonly #manner: Manner;
   readonly #failed = new Set<PeerId>();
@@ -99,24 +101,45 @@ export class RescueRound {
   /** Ends early when no other peer is left to ask. */
   async run(snapshots: readonly KeptSnapshot[]): Promise<void> {
     const { catalog } = this.#options;
-    const tallies = snapshots.map((snapshot) => {
+    for (const snapshot of snapshots) {
       const tally = { savedCount: 0, leftCount: 0, leftRecordCount: 0, isChecked: false };
       this.tallies.set(snapshot, tally);
-      return [snapshot.space, tally] as const;
-    });
-    for (const [space, tally] of tallies) {
-      for await (const page of pagesOf(catalog, space)) {
+      this.#bySpace.set(snapshot.space, tally);
+    }
+    const groups = groupsOf(snapshots);
+    for (const { name } of groups) {
+      for await (const page of pagesOf(catalog, name)) {
         if (!this.#mayGoOn()) return;
-        tally.leftRecordCount += await this.#saveRecords(page);
+        await this.#saveRecords(page.filter(isOfAny([...this.#bySpace.keys()])));
       }
     }
-    for (const [space, tally] of tallies) {
-      for await (const batch of this.#segmentsIn(space)) {
-        if (!this.#mayGoOn()) return;
-        await this.#saveSegments(space, batch, tally);
+    // The segments of the first snapshot of each group go before those that only the others have.
+    for (const [from, to] of [
+      [0, 1],
+      [1, Infinity],
+    ] as const) {
+      for (const { name, snapshots: ofGroup } of groups) {
+        const all = ofGroup.map(({ space }) => space);
+        const spaces = all.slice(from, to);
+        if (spaces.length === 0) continue;
+        for await (const batch of this.#segmentsOf(
+          this.#filesIn(name, spaces, all.slice(0, from)),
+        )) {
+          if (!this.#mayGoOn()) return;
+          await this.#saveSegments(batch);
+        }
+        for (const tally of this.#talliesOf(spaces)) tally.isChecked = true;
       }
-      tally.isChecked = true;
     }
+  }
+
+  #talliesOf(spaces: readonly string[]): Tally[] {
+    return spaces.flatMap((space) => this.#bySpace.get(space) ?? []);
+  }
+
+  #count(figure: Exclude<keyof Tally, 'isChecked'>, items: readonly Held[]): void {
+    for (const { record } of items)
+      for (const tally of this.#talliesOf(spacesOf(record))) tally[figure] += 1;
   }
 
   #mayGoOn(): boolean {
@@ -125,8 +148,7 @@ export class RescueRound {
     return this.#ring.members.some(this.#mayAsk);
   }
 
-  /** Resolves with the number of records that no other peer has taken. */
-  async #saveRecords(page: readonly FileRecord[]): Promise<number> {
+  async #saveRecords(page: readonly FileRecord[]): Promise<void> {
     const records = page.map((record) => this.#heldOf(record, 0));
     for (let open = records; open.length > 0;) {
       open = open.filter((held) => this.#needsCopy(held) && this.#near(held).length > 0);
@@ -139,13 +161,13 @@ export class RescueRound {
         for (const { keepers } of offered) keepers.add(peer);
       });
     }
-    return records.filter(this.#isLast).length;
+    this.#count('leftRecordCount', records.filter(this.#isLast));
   }
 
-  /** The segments that this peer has of the snapshot. */
-  async *#segmentsIn(space: string): AsyncGenerator<Held[]> {
+  /** The segments that this peer has of these files. */
+  async *#segmentsOf(pages: Pages): AsyncGenerator<Held[]> {
     const { self, network } = this.#options;
-    for await (const page of this.#filesIn(space)) {
+    for await (const page of pages) {
       for (const batch of batchesOf(page)) {
         const isHeld = await network.holds(self, batch.map(keyOf));
         yield batch.filter((_, at) => isHeld[at]).map((it) => this.#heldOf(it.record, it.index));
@@ -158,8 +180,16 @@ export class RescueRound {
    * of a version that changed during the load, and must not replace the right one on another peer.
    *
    * Notes come first. The rounds of other peers bring records meanwhile, and a note with a record is skipped.
+   * @param done spaces whose records are left out
    */
-  async *#filesIn(space: string): AsyncGenerator<readonly FileRecord[]> {
+  async *#filesIn(name: string, spaces: readonly string[], done: readonly string[]): Pages {
+    for (const space of spaces) yield* this.#notedIn(space);
+    const [isMeant, isDone] = [isOfAny(spaces), isOfAny(done)];
+    for await (const page of pagesOf(this.#options.catalog, name))
+      yield page.filter((record) => isMeant(record) && !isDone(record));
+  }
+
+  async *#notedIn(space: string): Pages {
     const { catalog, network } = this.#options;
     for await (const page of pagesOf(catalog, partsSpaceOf(space))) {
       const noted = page.map((record): FileRecord => ({ ...record, space }));
@@ -175,14 +205,13 @@ export class RescueRound {
       });
       yield [...files];
     }
-    yield* pagesOf(catalog, space);
   }
 
-  async #saveSegments(space: string, batch: readonly Held[], tally: Tally): Promise<void> {
+  async #saveSegments(batch: readonly Held[]): Promise<void> {
     const { self, network, release } = this.#options;
-    await release(space, async () => {
+    await release(async () => {
       await this.#askToKeep(batch, ({ owners }) => owners);
-      return batch.filter(isSpare).map(keyOf);
+      return batch.filter(isSpare);
     });
     await network.keep(self, byFile(batch.filter((held) => !isSpare(held))));
     await this.#askToKeep(batch.filter(this.#needsCopy), (held) => [
@@ -191,8 +220,11 @@ export class RescueRound {
     ]);
     const last = batch.filter(this.#needsCopy);
     await this.#copyAway(last);
-    tally.savedCount += last.filter(({ keepers }) => keepers.size > 0).length;
-    tally.leftCount += batch.filter(this.#isLast).length;
+    this.#count(
+      'savedCount',
+      last.filter(({ keepers }) => keepers.size > 0),
+    );
+    this.#count('leftCount', batch.filter(this.#isLast));
   }
 
   /** A peer that has no room leaves the segment to the next one. */
@@ -287,6 +319,11 @@ export class RescueRound {
     const isAwaited = (peer: PeerId): boolean => !this.#mayAsk(peer) && !this.#options.isAway(peer);
     return this.#isLast(held) && !(this.#manner.isPatient === true && held.owners.some(isAwaited));
   };
+}
+
+function isOfAny(spaces: readonly string[]): (record: FileRecord) => boolean {
+  const meant = new Set(spaces);
+  return (record) => spacesOf(record).some((space) => meant.has(space));
 }
 
 function isSpare({ record, isOwn, owners, keepers }: Held): boolean {

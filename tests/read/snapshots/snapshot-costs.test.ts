@@ -97,7 +97,7 @@ test('snapshot costs: a level reads few records, also after restarts, and is nev
   await story.restart(other, async () => {
     await story.fleet.pass(REST_MS);
     await t.throwsAsync(story.browse(reader, `${ROOT}/`), { code: 'peer_unreachable' });
-    const records = await other.catalog.scan({ root: '', after: '@', limit: 10 });
+    const records = await other.catalog.scan({ root: ROOT, limit: 10 });
     await other.catalog.delete(nameOf(records[9]!));
   });
   await t.throwsAsync(story.browse(reader, `${ROOT}/`), { code: 'snapshot_lost' });
@@ -157,8 +157,8 @@ test('snapshot costs: a free sends no request to the store, however slow the dis
     await fleet.settle('a free', cluster.proposer.commitAsLeader(free));
   }
   await fleet.pass(REST_MS);
-  for (const { catalog, cache } of fleet.peers)
-    t.deepEqual([await catalog.count(), cache.usage().segmentCount], [0, 0]);
+  for (const { services, cache } of fleet.peers)
+    t.deepEqual([await services!.order.catalog.count(), cache.usage().segmentCount], [0, 0]);
   t.is(fleet.world.ufs.statCount - statCount, 0);
 });
 

@@ -60,6 +60,7 @@ import { StallWatch } from '../../../src/base/stall-watch.ts';
 import { memoryStateFile } from '../../support/memory/memory-state-file.ts';
 import { byteWorkIn } from '../../../src/write/renames/byte-work.ts';
 import { SourceChoice } from '../../../src/base/calls/source-choice.ts';
+import { withSharing } from '../../../src/cache/sharing/sharing-catalog.ts';
 
 /** A started process, as far as it has got. */
 export interface Running {
@@ -286,7 +287,7 @@ export class SimPeer {
       timers: DEFAULT_TIMERS,
       random: () => this.#chance.random,
       identity: this.identity,
-      catalog,
+      ...(this.#options.guestLabels ? { catalog } : withSharing(catalog, clock)),
       cache,
       stores,
       reach: new StoreReach({ stores, clock }),

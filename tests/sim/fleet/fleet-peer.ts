@@ -50,6 +50,7 @@ import { memoryStateFile } from '../../support/memory/memory-state-file.ts';
 import { SourceChoice } from '../../../src/base/calls/source-choice.ts';
 import type { NoteFile } from '../../../src/base/model/note-file.ts';
 import type { StopTotals } from '../../../src/peers/own-start.ts';
+import { withSharing } from '../../../src/cache/sharing/sharing-catalog.ts';
 
 export const { config: CONFIG } = await loadConfig({ searchPaths: [] });
 
@@ -271,7 +272,7 @@ export class FleetPeer {
       timers: DEFAULT_TIMERS,
       random: () => this.#chance.random,
       identity,
-      catalog,
+      ...(this.guestLabels ? { catalog } : withSharing(catalog, clock)),
       cache: cache as unknown as FileSegmentCache,
       stores,
       reach: new StoreReach({ stores, clock }),

@@ -242,6 +242,11 @@ export class MemorySegmentCache implements SegmentCache {
     return segments;
   }
 
+  inheritLease(job: JobId, from: JobId): void {
+    for (const { leases } of this.#contents.segments.values())
+      if (leases.has(from)) leases.add(job);
+  }
+
   releaseLease(job: JobId): void {
     for (const held of this.#contents.segments.values()) held.leases.delete(job);
   }

@@ -20,6 +20,7 @@ import {
 import { isUsedUp, SHARES_FORMAT } from '../shares.ts';
 import { snapshotRootsOf } from './owner-limits.ts';
 import { LOADS_FORMAT } from '../records/changes.ts';
+import { sharesRecords } from '../cluster-format.ts';
 
 const SNAPSHOT_ROOT_MAX_COUNT = 256;
 /** Of all snapshots of one root: a folder on each host of the largest cluster, twice. */
@@ -82,10 +83,11 @@ export function snapshotObstacle(state: ClusterState, spec: RecordedSpec): strin
 
 /** The state with a run that begins. If it makes a snapshot, it takes the next number. */
 export function withNewRun(state: ClusterState, begun: JobRecord): ClusterState {
-  const { snapshotNumber: _, ...job } = begun;
+  const { snapshotNumber: _, isShared: _shared, ...job } = begun;
   if (!job.spec.snapshot) return { ...state, jobs: new Map(state.jobs).set(job.id, job) };
   const lastSnapshot = state.lastSnapshot + 1;
-  const jobs = new Map(state.jobs).set(job.id, { ...job, snapshotNumber: lastSnapshot });
+  const shared = sharesRecords(state) && { isShared: true as const };
+  const jobs = new Map(state.jobs).set(job.id, { ...job, ...shared, snapshotNumber: lastSnapshot });
   return { ...state, jobs, lastSnapshot };
 }
 

@@ -255,6 +255,8 @@ export interface JobRecord<Spec extends RecordedSpec = RecordedSpec> {
   readonly numbers?: { readonly first: number; readonly last: number };
   /** Of the snapshot that this run makes: see `snapshot-record.ts`. */
   readonly snapshotNumber?: number;
+  /** That snapshot shares the plain records. Absent: the run began before cluster format 9. */
+  readonly isShared?: true;
   readonly createdAtMs: number;
   /** Wall-clock milliseconds at the start of this run. */
   readonly runStartedAtMs: number;

@@ -13,6 +13,7 @@ import { isActiveState, type JobRecord } from './job-record.ts';
 import { pathsUpwards } from '../rule-book.ts';
 import { hashOfText } from '../../../base/collections/change-marks.ts';
 import { isPresent, type Member } from './member.ts';
+import { SHARED_END } from '../../../base/model/snapshot-path.ts';
 
 /** Somebody who keeps a snapshot from being dropped, such as a mounted folder. */
 export interface SnapshotHolder {
@@ -80,9 +81,12 @@ export function startsDigestOf({
 }
 
 /** Undefined unless the job makes a snapshot. */
-export function spaceOfPass({ id, snapshotNumber }: JobRecord, pass: number): string | undefined {
+export function spaceOfPass(
+  { id, snapshotNumber, isShared }: JobRecord,
+  pass: number,
+): string | undefined {
   if (snapshotNumber === undefined) return undefined;
-  return `@${String(snapshotNumber)}.${id}.${String(pass)}`;
+  return `@${String(snapshotNumber)}.${id}.${String(pass)}${isShared ? SHARED_END : ''}`;
 }
 
 /** Whether no snapshot has this space, or ever will. */

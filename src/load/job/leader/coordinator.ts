@@ -177,7 +177,7 @@ export class Coordinator {
         ...this.#options,
         logger,
         compare:
-          this.#state && comparesRanges(this.#state, spec) ? this.#options.compare : undefined,
+          this.#state && comparesRanges(this.#state, job) ? this.#options.compare : undefined,
         failures: this.#options.failuresOf(job.id),
         afterChange: this.#state?.changes.last ?? 0,
         takeNumber: () => this.#takeNumber(job, term),
@@ -196,6 +196,7 @@ export class Coordinator {
           ref: { jobId: job.id, run: job.run, term },
           spec,
           checkpoint: job.checkpoint,
+          freezes: job.isShared === true,
           accepts: compileFilters(spec),
           placement,
           hasStandIns: [...(this.#state?.jobs.values() ?? [])].some(
@@ -299,8 +300,10 @@ export class Coordinator {
 }
 
 /** Whether unchanged files go without tasks. The first load of a path does not wait for comparisons. */
-function comparesRanges(state: ClusterState, spec: JobSpec): boolean {
-  if (!sharesRecords(state) || spec.reload || spec.verify || spec.snapshot) return false;
+function comparesRanges(state: ClusterState, job: JobRecord): boolean {
+  const spec = job.spec as JobSpec;
+  if (!sharesRecords(state) || spec.reload || spec.verify) return false;
+  if (spec.snapshot && !job.isShared) return false;
   const root = commonRootOf(spec);
   return recordsAround(state, root).length + setsAround(state, root).length > 0;
 }

@@ -28,6 +28,7 @@ import type { RunEffect, RunEvent } from './run/run-events.ts';
 import { GuestWait } from './effects/guest-wait.ts';
 import type { GuestTally } from '../../../cluster/state/records/job-record.ts';
 import { mayLackFreesAfter } from '../../../cluster/state/apply/apply-free.ts';
+import { freeze } from './effects/freeze.ts';
 
 const TICK_MS = 100;
 const REFUSAL_LOG_INTERVAL_MS = 60_000;
@@ -234,8 +235,11 @@ export class JobDriver {
       case 'ask-inventory':
         // The cluster may have got its first guest since the start. The load does not wait for its copies.
         context.guests ??= this.#guestWaitFor({ ...this.#options.start.spec, on: [] });
+        if (this.#run.willFreeze) return askInventory(context, effect);
         if (context.guests && !(await context.guests.before(effect, this.#run.passRef))) return;
         return askInventory(context, effect);
+      case 'freeze':
+        return this.#signals.runAbortable((signal) => freeze(context, effect, signal));
       case 'ask-to-move':
         return askToMove(context, effect);
       case 'recall':

@@ -44,6 +44,7 @@ import { TaskQueue, type Order } from './task-queue.ts';
 import { TaskSignals } from '../task-signals.ts';
 import { SharedCount } from './shared-count.ts';
 import type { RecordWriter } from './record-writer.ts';
+import { isSharedSpace, secondSpaceOf } from '../../../cache/sharing/shared-spaces.ts';
 
 export interface ExecutorLimits extends IntakeLimits {
   /** How long a result waits for others, so that they are sent together. */
@@ -55,6 +56,7 @@ export interface ExecutorOptions extends PerformerOptions, HasherOptions, Intake
   readonly cache: SegmentCache & {
     /** Jobs that hold leases in this cache. */
     leaseHolders(): ReadonlySet<JobId>;
+    inheritLease(job: JobId, from: JobId): void;
   };
   readonly catalog: FileCatalog;
   /** Absent: a load takes no room from another one. */
@@ -168,7 +170,10 @@ export class Executor {
     return await this.#inventories.take(lease, async () => {
       const { cache, catalog, generation, surplus } = this.#options;
       const inventory = await cache.inventory(lease);
-      const { path = '', space, under } = request;
+      const { path = '', under } = request;
+      const space = secondSpaceOf(request);
+      if (isSharedSpace(request.space) && !request.hasEnded)
+        cache.inheritLease(request.space as JobId, lease);
       const records = await catalog.heldInventory(
         leaseOf(request),
         space ? nameOf({ path, space }) : path,

@@ -110,8 +110,11 @@ export class SurplusLeases {
     return job && isActiveState(job.state) ? (job.spec.owner ?? '') : undefined;
   }
 
+  /** A load that makes a snapshot has claimed its room, and has no surplus. */
   #isOf(owner: string): IsMeant {
-    return (lease) => this.#ownerOf(lease) === owner;
+    const { jobs } = this.#options.state();
+    return (lease) =>
+      this.#ownerOf(lease) === owner && !jobs.get(parseLease(lease).jobId)?.spec.snapshot;
   }
 
   #hasGiven(owner: string, taker: string): boolean {

@@ -29,6 +29,7 @@ import {
   type Work,
   type WorkOptions,
 } from './task-work.ts';
+import { secondSpaceOf } from '../../../cache/sharing/shared-spaces.ts';
 
 export interface PerformerOptions extends TaskRecordsOptions, Pick<WorkOptions, 'endpointOf'> {
   readonly cache: Pick<SegmentCache, 'lookup' | 'open' | 'drop' | 'lease'>;
@@ -200,7 +201,7 @@ export class TaskPerformer {
     const { batch } = started;
     const { task, key } = work;
     if (this.#options.cache.lease(key, holder)) {
-      if (batch.space) this.#options.cache.lease(key, batch.space as JobId);
+      if (secondSpaceOf(batch)) this.#options.cache.lease(key, batch.space as JobId);
       const result = segmentResultOf(batch, work, outcome);
       ended.push({ task, result });
       const wanted = batch.files[task.file]?.sum;

@@ -12,6 +12,7 @@ import type { StartedTasks, Stored, Work } from './task-work.ts';
 import { outranking } from '../../../versions/loads/pass-number.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
+import { isSharedSpace } from '../../../cache/sharing/shared-spaces.ts';
 
 export interface TaskRecordsOptions extends OldVersionsOptions {
   readonly catalog: FileCatalog;
@@ -114,20 +115,21 @@ export class TaskRecords {
     if (homed.length > 0) await this.put(batch, homed, false, holder);
   }
 
-  /** Stores the files in the space of the pass, if it makes a snapshot. */
+  /** For a snapshot, notes the segments that have no record here. One that shares nothing gets the records too. */
   async putInSnapshot(
     { batch: { space }, pass }: StartedTasks,
     works: readonly Work[],
   ): Promise<void> {
     if (space === undefined) return;
+    const isShared = isSharedSpace(space);
     const records = works
-      .filter(({ refusal }) => !refusal)
+      .filter(({ refusal, stored }) => !refusal && !(isShared && stored))
       .map(({ task, record, stored }): FileRecord => {
-        if (!task.record) return { ...record, space: partsSpaceOf(space) };
+        if (isShared || !task.record) return { ...record, space: partsSpaceOf(space) };
         const attributes = stored?.version === record.version ? stored.attributes : undefined;
         return { ...(attributes && { attributes }), ...record, space };
       });
-    await this.writer.put(records, false, leaseOf(pass));
+    if (records.length > 0) await this.writer.put(records, false, leaseOf(pass));
   }
 
   /** Asks the fetcher for the attributes of a followed object, which the leader did not know. */

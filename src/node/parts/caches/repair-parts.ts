@@ -21,6 +21,7 @@ import { Witnesses } from '../../../versions/loads/witnesses.ts';
 import { LossWatch } from '../../../admin/doctor/loss-watch.ts';
 import { ringRangesOf } from '../../../versions/sums/ring-sums.ts';
 import { OwnSums } from '../../../versions/sums/own-sums.ts';
+import { spacesOf } from '../../../cache/sharing/shared-spaces.ts';
 
 const SETTLE_DELAY_MS = 1000;
 const SUPERSEDED_MAX_COUNT = 20_000;
@@ -55,7 +56,7 @@ export function openRepairParts(context: Context): RepairParts {
   const isFreed = (record: FileRecord): boolean =>
     record.space === undefined
       ? changes.isOvertaken(record)
-      : !isRepaired(state.current, record.space);
+      : !spacesOf(record).some((space) => isRepaired(state.current, space));
   const { keeper, rescue, census, network } = openSnapshotCare(context);
   let copiedSegmentCount = 0;
   const keep: RepairParts['keep'] = (files) => keeper.keep(files);

@@ -13,9 +13,14 @@ import type { KeptSnapshot } from '../../../repair/snapshots/kept-snapshots.ts';
 import { Rescue } from '../../../repair/snapshots/rescue.ts';
 import type { Closer } from '../../closer.ts';
 import type { LocalParts } from '../local-parts.ts';
+import { RingloadError } from '../../../base/errors.ts';
+import { leaseOf, type FreezeRequest } from '../../../load/job/protocol.ts';
 
 export interface CareContext {
-  readonly local: Pick<LocalParts, 'clock' | 'catalog' | 'copier' | 'cache'>;
+  readonly local: Pick<
+    LocalParts,
+    'clock' | 'catalog' | 'copier' | 'cache' | 'snapshotRecords' | 'identity'
+  >;
   readonly cluster: ClusterParts;
   readonly readLink: ReadLink;
   readonly suspectAfterMs: number;
@@ -71,23 +76,46 @@ export function openSnapshotCare(context: CareContext): SnapshotCare {
     catalog,
     network: { ...networkWith(calls.repairKeepSegments.deadlineMs), records: calls.records.ask },
     isStopping: (peer) => cluster.stopping.isStopping(peer),
-    release: (space, findSpare) => keeper.release(space, findSpare),
+    release: (findSpare) => keeper.release(findSpare),
   });
   const network = networkWith(WHOLE_CACHE_MS);
   const census = new Census({
     ...view,
     network: { ...network, scan: (peer, request) => readLink.listAt(peer, request) },
+    recountEverywhere: () => void calls.snapshotRecount.askAll(view.placement().members, null),
   });
   const onCause = (isInOrder: boolean): void => {
     rescue.request(isInOrder);
     census.request(isInOrder);
   };
-  const causes: SnapshotCauses = new SnapshotCauses({ ...cluster, suspectAfterMs, onCause, clock });
+  const causes: SnapshotCauses = new SnapshotCauses({
+    ...cluster,
+    generation: local.identity.generation,
+    suspectAfterMs,
+    onCause,
+    clock,
+  });
   closer.add('care for snapshots', () => {
     for (const part of [causes, rescue, census]) part.close();
   });
   calls.repairKeepSegments.handle((files) => rescue.take(() => keeper.keep(files)));
+  calls.snapshotRecount.handle(() => census.request());
+  calls.taskFreeze.handle((request) => freeze(local, request));
   return { keeper, rescue, census, network };
+}
+
+async function freeze(
+  { snapshotRecords }: CareContext['local'],
+  request: FreezeRequest,
+): Promise<void> {
+  const { space, root, copies, sum } = request;
+  if (
+    space &&
+    (await snapshotRecords?.freeze({ space, root, copies, sum, holder: leaseOf(request) }))
+  )
+    return;
+  const message = `no snapshot of ${root} was made: writes or other loads keep changing its cached files`;
+  throw new RingloadError('conflict', message);
 }
 
 function keptSnapshots({ snapshots: sets }: ClusterState): KeptSnapshot[] {

@@ -77,6 +77,6 @@ function logFailure(context: EffectContext, { failure, checkpoint }: EffectOf<'f
 }
 
 /** Whether this driver can never commit again: the run is over, or another term has begun. */
-function isFinal(error: RingloadError): boolean {
+export function isFinal(error: RingloadError): boolean {
   return error.code === 'stale_term' || error.code === 'not_leader';
 }

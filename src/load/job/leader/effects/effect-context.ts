@@ -8,6 +8,7 @@ import type { Command } from '../../../../cluster/state/commands.ts';
 import type { UnderStores } from '../../../../stores/under-store.ts';
 import type { Placement } from '../../../../base/model/placement.ts';
 import type {
+  FreezeRequest,
   LackingReply,
   LackingRequest,
   MoveReply,
@@ -44,6 +45,8 @@ export interface DriverOptions {
   readonly stores: UnderStores;
   readonly owners: OwnerTransport;
   readonly askToMove: (to: PeerId, request: MoveRequest) => Promise<MoveReply>;
+  /** Absent: no run freezes. */
+  readonly askToFreeze?: (to: PeerId, request: FreezeRequest) => Promise<unknown>;
   readonly askLacking: (to: PeerId, request: LackingRequest) => Promise<LackingReply>;
   /** @throws stale_term or not_leader when this driver may not change the job any more. */
   readonly commit: (command: Command) => Promise<void>;

@@ -34,6 +34,12 @@ export class GuestWait {
 
   /** Resolves with whether the owner is still to be asked. */
   async before(request: { readonly to: PeerId }, ref: PassRef): Promise<boolean> {
+    this.#newest.set(request.to, request);
+    return (await this.during(ref)) && this.#newest.get(request.to) === request;
+  }
+
+  /** Resolves when the guests have ended their copies; with false if the pass is over. */
+  during(ref: PassRef): Promise<boolean> {
     if (this.#current?.pass !== ref.pass) {
       this.stop();
       const stop = new StopController();
@@ -45,8 +51,7 @@ export class GuestWait {
         );
       this.#current = { pass: ref.pass, ended, stop };
     }
-    this.#newest.set(request.to, request);
-    return (await this.#current.ended) && this.#newest.get(request.to) === request;
+    return this.#current.ended;
   }
 
   stop(): void {

@@ -40,10 +40,13 @@ export class RunCheckpoints {
   }
 
   commit(state: RunView['state'], nowMs: number): void {
-    const { owners, emit } = this.#options;
     this.#isPending = true;
     this.#lastMs = nowMs;
-    emit({ kind: 'checkpoint', state, checkpoint: this.#build(owners.provingEpoch) });
+    this.#options.emit({ kind: 'checkpoint', state, checkpoint: this.current() });
+  }
+
+  current(): JobCheckpoint {
+    return this.#build(this.#options.owners.provingEpoch);
   }
 
   takeCommitted(): void {

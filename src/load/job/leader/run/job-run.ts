@@ -32,6 +32,7 @@ import type { RunStart, RunView } from './run-contract.ts';
 import { isWireError, type RunEffect, type RunEvent } from './run-events.ts';
 import { RunOwners } from './run-owners.ts';
 import { RunPasses } from './run-passes.ts';
+import { PassFreeze } from './pass-freeze.ts';
 
 /** `succeeded`: the verdict is not committed yet, and is refused when a free comes first. */
 type Phase = 'loading' | 'listing-again' | 'removing' | 'comparing' | 'succeeded' | 'failed';
@@ -45,6 +46,9 @@ export class JobRun implements RunView {
   readonly #passes: RunPasses;
   readonly #proof: PassProof;
   readonly #checkpoints: RunCheckpoints;
+  readonly #freeze = new PassFreeze((expected) => {
+    this.#emit({ kind: 'freeze', expected, checkpoint: this.#checkpoints.current() });
+  });
   #phase: Phase = 'loading';
   /** What the removal after this pass has left. */
   #kept: KeptFiles | undefined;
@@ -84,6 +88,10 @@ export class JobRun implements RunView {
   }
   get pass(): number {
     return this.#passes.number;
+  }
+  /** Guests copy such a pass when it is frozen, and others before their comparison. */
+  get willFreeze(): boolean {
+    return this.#start.freezes === true && this.#passes.window.settled.failedFiles === 0;
   }
   get fit(): Fit | undefined {
     return this.#passes.fit;
@@ -172,6 +180,7 @@ export class JobRun implements RunView {
         pass.losePeer(event.peer);
         this.#passes.disturb();
         this.#proof.forget(event.peer);
+        this.#freeze.forget();
         // Leases that it had ended may be back.
         if (this.#phase === 'comparing' && this.#owners.moves.hasMoved) this.#beginComparison();
         return;
@@ -204,6 +213,9 @@ export class JobRun implements RunView {
         return;
       case 'listed-again':
         this.#takeListing(event.listed);
+        return;
+      case 'frozen':
+        this.#afterFreeze(this.#freeze.take(event.expected, event.error));
         return;
       case 'freed':
         // The cluster refuses the SUCCEEDED that was sent before this free.
@@ -342,6 +354,11 @@ export class JobRun implements RunView {
     else if (finding) this.#nextPass();
   }
 
+  #afterFreeze(next: ReturnType<PassFreeze['take']>): void {
+    if (next === 'compare') this.#beginComparison();
+    else if (next) this.#fail(next);
+  }
+
   #nextPass(): void {
     this.#owners.beginPass();
     this.#passes.next();
@@ -353,6 +370,7 @@ export class JobRun implements RunView {
   /** Starts the pass or the catch-up that was just opened. */
   #load(): void {
     this.#proof.reset();
+    this.#freeze.forget();
     this.#checkpoints.hurry();
     this.#phase = 'loading';
     this.#passes.pump(this.#nowMs);
@@ -371,6 +389,7 @@ export class JobRun implements RunView {
       this.#fail(error);
       return;
     }
+    if (this.#start.freezes && !this.#freeze.ensure(expected)) return;
     const combined = new InventorySum();
     for (const sum of Object.values(expected)) combined.addAll(new InventorySum(sum));
     const listed = this.#listed;

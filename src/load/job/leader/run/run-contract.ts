@@ -39,6 +39,8 @@ export interface RunLimits extends AssignerLimits {
 }
 
 export interface RunStart {
+  /** The run makes a snapshot that shares its records. Default false. */
+  readonly freezes?: boolean;
   readonly ref: Omit<PassRef, 'pass'>;
   readonly spec: JobSpec;
   readonly checkpoint: JobCheckpoint | undefined;

@@ -30,6 +30,7 @@ import type {
 } from '../../protocol.ts';
 import type { SkippedFiles } from '../unchanged/skipped-files.ts';
 import type { Listed } from '../settled-listing.ts';
+import type { Inventories } from './pass-freeze.ts';
 
 /** By path: the indexes of the units that some owner lacks, in order. */
 export type LackingUnits = ReadonlyMap<string, readonly number[]>;
@@ -98,6 +99,7 @@ export type RunEvent =
   | { readonly kind: 'removal-ended'; readonly kept: KeptFiles | undefined }
   /** Without `listed`, the store does not have exactly the files of the pass any more. */
   | { readonly kind: 'listed-again'; readonly listed: Listed | undefined }
+  | { readonly kind: 'frozen'; readonly expected: Inventories; readonly error?: WireError }
   /** The cluster agreed on frees up to this number. `touches`: they may cover files of the job. */
   | { readonly kind: 'freed'; readonly number: number; readonly touches: boolean }
   | { readonly kind: 'tick' };
@@ -122,6 +124,8 @@ export type RunEffect =
   | { readonly kind: 'recall'; readonly to: PeerId; readonly recall: TaskRecall }
   /** Its result is `removed` any number of times, then by `removal-ended`. */
   | { readonly kind: 'remove-deleted' }
+  /** Its result is `frozen`, with the same object `expected`. */
+  | { readonly kind: 'freeze'; readonly expected: Inventories; readonly checkpoint: JobCheckpoint }
   /** For a snapshot. Its result is `listed-again`. */
   | { readonly kind: 'list-again'; readonly whole: ExpectedInventory }
   /** The owner responds only after it has deleted what frees up to this number cover. */

@@ -103,6 +103,8 @@ function placed(object: UfsObject, rules: RangeRules): ListedFile | undefined {
   const hasChecksum = object.mayHaveChecksum === true && !object.hash && count > 1;
   if (count > UNIT_MAX_COUNT || hasChecksum || object.refusal || object.isRemembered)
     return undefined;
+  // A snapshot needs a note at each peer that has segments of the file without its record.
+  if (spec.snapshot && segmented && count > 1) return undefined;
   const partial = partOf(object, segmentSizeBytes, rules.part);
   const part = partial?.part;
   const record = {

@@ -17,6 +17,7 @@ import type {
 } from '../../../../cluster/state/records/job-record.ts';
 import { InventorySum } from '../../leader/progress/counters.ts';
 import { leaseOf, type MoveRequest } from '../../protocol.ts';
+import { secondSpaceOf } from '../../../../cache/sharing/shared-spaces.ts';
 
 export interface HeldParts {
   readonly self: PeerId;
@@ -40,7 +41,8 @@ const PAGE_COUNT = 1000;
 /** Records come first, since a file without one is lost whole. Other work runs between two pages. */
 export async function* heldItems(parts: HeldParts, scope: Scope): AsyncGenerator<HeldItem> {
   const { cache, catalog, clock } = parts;
-  const { path = '', space, options } = scope;
+  const { path = '', options } = scope;
+  const space = secondSpaceOf(scope);
   const holder = leaseOf(scope);
   for (const root of space ? [nameOf({ path, space }), path] : [path]) {
     for (let after: string | undefined, isDone = false; !isDone;) {
@@ -82,7 +84,7 @@ export async function countBeyondRing(parts: HeldParts, scope: Scope): Promise<E
   const sum = new InventorySum();
   for await (const { place, segment, record } of heldItems(parts, scope)) {
     if (ring.ownersOf(place, scope.options.replicaCount).includes(parts.self)) continue;
-    if (record && record.space === scope.space) sum.addRecord(recordDigestText(record));
+    if (record && record.space === secondSpaceOf(scope)) sum.addRecord(recordDigestText(record));
     if (!segment) continue;
     const { key, lengthBytes, crc32c } = segment;
     sum.add(lengthBytes, segmentDigestText(key, lengthBytes, crc32c));

@@ -25,6 +25,7 @@ import {
   type LackingRequest,
 } from '../../protocol.ts';
 import type { HeldParts } from './held-items.ts';
+import { isSharedSpace, secondSpaceOf } from '../../../../cache/sharing/shared-spaces.ts';
 
 export interface LackingParts {
   readonly cache: Pick<SegmentCache, 'lookup' | 'lease'> & Pick<HeldParts['cache'], 'leasesOf'>;
@@ -53,7 +54,7 @@ export async function findLacking(
 async function holdSegment(
   { cache }: LackingParts,
   request: LackingRequest,
-  { path, version }: AskedFile,
+  { path, version, indexes }: AskedFile,
   index: number,
 ): Promise<boolean> {
   const { jobId, space, options } = request;
@@ -63,16 +64,17 @@ async function holdSegment(
   if (cache.leasesOf(key).includes(leaseOf(request))) return true;
   // A task does more than to take a lease in these cases.
   const isOutdated = options.reload && segment.loadedBy !== jobId;
-  if (isOutdated || options.deepVerify || space !== undefined) return false;
+  const isWithRecord = isSharedSpace(space) && indexes.includes(METADATA_ONLY_INDEX);
+  if (isOutdated || options.deepVerify || (space !== undefined && !isWithRecord)) return false;
   return cache.lease(key, leaseOf(request));
 }
 
-/** @returns the files whose records are held. A snapshot needs the record in its space too. */
+/** @returns the files whose records are held. A snapshot that shares nothing needs the record in its space too. */
 async function holdRecords(
   { catalog }: LackingParts,
   request: LackingRequest,
 ): Promise<ReadonlySet<AskedFile>> {
-  const { space } = request;
+  const space = secondSpaceOf(request);
   const files = request.files.filter(({ indexes }) => indexes.includes(METADATA_ONLY_INDEX));
   const paths = files.map(({ path }) => path);
   const columns = [await catalog.getAll(paths)];

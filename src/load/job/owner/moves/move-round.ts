@@ -29,6 +29,7 @@ import {
   type HeldItem,
   type HeldParts,
 } from './held-items.ts';
+import { secondSpaceOf } from '../../../../cache/sharing/shared-spaces.ts';
 
 export interface RoundParts extends HeldParts {
   readonly cache: HeldParts['cache'] & { endLease(key: SegmentKey, job: JobId): unknown };
@@ -194,9 +195,14 @@ export class MoveRound {
     const { space } = this.#request;
     const plain = segments.map(({ key, lengthBytes }) => ({ key, lengthBytes }));
     if (space === undefined) return plain;
-    const recordsIn = (name: string) =>
-      this.#parts.catalog.getAll(plain.map(({ key }) => nameOf({ path: key.path, space: name })));
-    const [own, noted] = [await recordsIn(space), await recordsIn(partsSpaceOf(space))];
+    const recordsIn = (name: string | undefined) =>
+      this.#parts.catalog.getAll(
+        plain.map(({ key }) => nameOf({ path: key.path, ...(name && { space: name }) })),
+      );
+    const [own, noted] = [
+      await recordsIn(secondSpaceOf(this.#request)),
+      await recordsIn(partsSpaceOf(space)),
+    ];
     return plain.map((segment, at): OfferedSegment => {
       const record = [own[at], noted[at]].find((each) => each?.version === segment.key.version);
       return record ? { ...segment, record: { ...record, space } } : segment;

@@ -1,0 +1,89 @@
+/** Faults around the freeze of a snapshot, among peers with real consensus and repair, on virtual time. */
+import test, { type ExecutionContext } from 'ava';
+import type { JobId } from '../../../src/base/ids.ts';
+import { nameOf } from '../../../src/cache/file-catalog.ts';
+import { currentOf } from '../../../src/cluster/state/records/snapshot-record.ts';
+import { PATHS, ROOT, Story } from '../../versions/support/story.ts';
+
+const SNAPSHOT = { replicaCount: 2, snapshot: true, keepSnapshots: 3 } as const;
+
+/** No peer has another version in the current snapshot, and each file has its two records. */
+async function expectStored(t: ExecutionContext, story: Story): Promise<void> {
+  const { space } = currentOf(story.state.snapshots.get(ROOT)!);
+  const catalogs = story.fleet.running.map(({ services }) => services!.order.catalog);
+  for (const [at, path] of PATHS.entries()) {
+    const records = await Promise.all(catalogs.map((it) => it.get(nameOf({ path, space }))));
+    const versions = records.flatMap((record) => record?.version ?? []);
+    t.deepEqual([...new Set(versions)], [story.stored[at]], path);
+    t.true(versions.length >= 2, path);
+  }
+  await story.expect(t);
+}
+
+/** Runs `around` in place of the first order to freeze that the third peer gets. */
+function aroundFreeze(story: Story, around: (freeze: () => Promise<void>) => Promise<void>): void {
+  const call = story.leader.services!.cluster.calls.taskFreeze;
+  const { ask } = call;
+  const watched: typeof ask = (to, request) => {
+    if (to !== story.third.id) return ask(to, request);
+    Object.assign(call, { ask });
+    return around(() => ask(to, request));
+  };
+  Object.assign(call, { ask: watched });
+}
+
+test('freezes: a record that is replaced after the proof causes another pass', async (t) => {
+  const story = await Story.open(t);
+  aroundFreeze(story, async (freeze) => {
+    const { catalog } = story.third.services!.order;
+    const [record] = await catalog.scan({ root: ROOT, limit: 1 });
+    await catalog.putAll([{ ...record!, version: 'other' }]);
+    return freeze();
+  });
+  await story.load(SNAPSHOT);
+  t.is([...story.state.jobs.values()][0]?.checkpoint?.pass, 2);
+  await expectStored(t, story);
+});
+
+test('freezes: a member that froze for a dead leader has no part in what the next one publishes', async (t) => {
+  const story = await Story.open(t);
+  const { fleet, leader, third } = story;
+  aroundFreeze(story, async (freeze) => {
+    await freeze();
+    for (const peer of [leader, third]) peer.powerOff();
+  });
+  const id = await story.submit(SNAPSHOT);
+  await fleet.until('the freeze', () => fleet.running.length === 1);
+  story.change();
+  leader.start([]);
+  await fleet.until('a leader', () => !!fleet.leader && !!leader.services);
+  await story.succeeded(id);
+  await story.bringBack();
+  await expectStored(t, story);
+});
+
+test('freezes: a member that has missed a snapshot shares none of its older records with it', async (t) => {
+  const story = await Story.open(t);
+  await story.load(SNAPSHOT);
+  story.third.powerOff();
+  story.change();
+  await story.load(SNAPSHOT);
+  await story.bringBack();
+  await expectStored(t, story);
+});
+
+test('freezes: each segment of an unchanged file is protected, and has a record or a note beside it', async (t) => {
+  const story = await Story.open(t);
+  const layout = { replicaCount: 1, segmentSizeBytes: 65_536 };
+  story.ufs.put(PATHS[0]!, Buffer.alloc(8 * layout.segmentSizeBytes));
+  await story.load(layout);
+  await story.load({ ...SNAPSHOT, ...layout });
+  const { space } = currentOf(story.state.snapshots.get(ROOT)!);
+  for (const { cache, services } of story.fleet.peers) {
+    for await (const { key } of cache.segments()) {
+      const names = [space, `${space}+`].map((it) => `${it}/${key.path}`);
+      t.true((await services!.order.catalog.getAll(names)).some(Boolean));
+      t.true(cache.leasesOf(key).includes(space as JobId));
+    }
+  }
+});

@@ -1,0 +1,102 @@
+/** Snapshots cost their changes, and their number multiplies nothing. Records are counted on virtual time. */
+import test, { type ExecutionContext } from 'ava';
+import { PeerLinks } from '../../../src/cluster/links/peer-links.ts';
+import { costsOf, type Costs } from '../../versions/support/costs.ts';
+import { ROOT, Story } from '../../versions/support/story.ts';
+
+const PATH = `${ROOT}-set`;
+/** Each further snapshot has a note at each peer, which a walk passes. */
+const NOTES_COUNT = 40;
+/** A peer checks a received record twice if it arrives before its own walk. */
+const OVERLAP = 1.1;
+const PLAIN = { path: PATH, replicaCount: 2 };
+const SNAPSHOT = { ...PLAIN, snapshot: true, keepSnapshots: 4 } as const;
+
+/** What is sent is counted at the links, so that a peer counts which joins meanwhile. */
+async function measured({ fleet }: Story, work: () => Promise<unknown>): Promise<Costs> {
+  const request = Reflect.get(PeerLinks.prototype, 'request');
+  let sent = 0;
+  PeerLinks.prototype.request = async function (...given) {
+    const response = await request.apply(this, given);
+    sent += JSON.stringify([given, response]).split('"mtimeMs"').length - 1;
+    return response;
+  };
+  const costs = await costsOf(fleet, work).finally(() => (PeerLinks.prototype.request = request));
+  return { ...costs, sent };
+}
+
+async function loaded(t: ExecutionContext, fileCount: number): Promise<Story> {
+  const story = await Story.open(t);
+  for (let at = 0; at < fileCount; at++) story.ufs.put(`${PATH}/${at}`, Buffer.from('old'));
+  for (let round = 0; round < 2; round++) await story.load(PLAIN);
+  await story.fleet.pass(5000);
+  return story;
+}
+
+test.serial('shared snapshots: one costs the same beside ten times as many files', async (t) => {
+  const costs = [];
+  for (const fileCount of [60, 600]) {
+    const story = await loaded(t, fileCount);
+    const publish = () => measured(story, () => story.load({ ...SNAPSHOT, keepSnapshots: 1 }));
+    const first = await publish();
+    story.ufs.put(`${PATH}/7`, Buffer.from('newer'));
+    const next = await publish();
+    story.ufs.put(`${PATH}/7`, Buffer.from('newest'));
+    const plain = await measured(story, () => story.load(PLAIN));
+    costs.push([first, { ...next, read: next.read - plain.read }]);
+  }
+  t.deepEqual(costs[1], costs[0]);
+  t.is(costs[0]?.[0]?.sent, 0);
+});
+
+async function costsWith(t: ExecutionContext, fileCount: number, snapshotCount: number) {
+  const story = await loaded(t, fileCount);
+  const { fleet, leader, third } = story;
+  const { cluster, admin, reader } = leader.services!;
+  for (let count = 0; count < snapshotCount; count++) await story.load(SNAPSHOT);
+  await fleet.pass(5000);
+  const step = (work: () => Promise<unknown>): Promise<Costs> =>
+    measured(story, () => work().then(() => fleet.pass(5000)));
+  const free = (evenPinned: boolean) => () =>
+    fleet.settle(
+      'a free',
+      cluster.proposer.commitAsLeader({ kind: 'cache.free', path: PATH, evenPinned }),
+    );
+  const joiner = fleet.add();
+  const join = await step(async () => joiner.start([leader.address]));
+  const drain = await step(async () => {
+    await fleet.settle('a drain', admin.remove(third.id, { force: false }));
+    await fleet.until('its end', () => story.state.members.get(third.id)?.state === 'left');
+    third.powerOff();
+  });
+  const plainFree = await step(free(false));
+  for (const { id, space } of story.state.snapshots.get(PATH)?.snapshots ?? []) {
+    const listing = reader.list({ root: `${PATH}/.snapshot/${id}`, limit: 1000 });
+    t.is((await fleet.settle('a listing', listing)).files.length, fileCount);
+    const kept = await Promise.all(
+      fleet.running.map(({ cache }) => cache.inventory(space as never)),
+    );
+    t.true(kept.reduce((sum, it) => sum + it.segmentCount, 0) >= 2 * fileCount);
+  }
+  const wholeFree = await step(free(true));
+  for (const { services, cache } of fleet.running)
+    t.deepEqual([await services!.order.catalog.count(), cache.usage().segmentCount], [0, 0]);
+  return { join, drain, plainFree, wholeFree };
+}
+
+for (const fileCount of [20, 200]) {
+  test.serial(
+    `shared snapshots: four cost a join, a drain and a free what one does, with ${fileCount} files`,
+    async (t) => {
+      const none = await costsWith(t, fileCount, 0);
+      const one = await costsWith(t, fileCount, 1);
+      const four = await costsWith(t, fileCount, 4);
+      for (const step of ['join', 'drain', 'plainFree', 'wholeFree'] as const)
+        for (const kind of ['read', 'written', 'sent'] as const)
+          t.true(four[step][kind] <= OVERLAP * one[step][kind] + NOTES_COUNT, `${step}: ${kind}`);
+      // A moved file travels as a plain record, as a joint one, and in the order to keep its segments.
+      for (const step of ['join', 'drain'] as const)
+        t.true(four[step].sent < 2.4 * none[step].sent, step);
+    },
+  );
+}
