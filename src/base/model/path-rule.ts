@@ -39,6 +39,15 @@ export interface PathRule {
 export const RULE_FIELDS = ['pinned', 'priority', 'ttlMs', 'quotaBytes', 'freshness'] as const;
 export type RuleField = (typeof RULE_FIELDS)[number];
 
+/** Of the rules at and above one path, the one whose value of the field applies there. */
+export function decidingRule<Rule extends { readonly path: string }>(
+  rules: readonly Rule[],
+  field: keyof Rule,
+): Rule | undefined {
+  const setting = rules.filter((rule) => rule[field] !== undefined);
+  return setting.sort((a, b) => b.path.length - a.path.length)[0];
+}
+
 /** A change of one rule. `null` removes a field. */
 export type RuleChanges = {
   readonly [Field in RuleField]?: PathRule[Field] | null;

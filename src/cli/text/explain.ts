@@ -20,6 +20,7 @@ import {
 } from './format.ts';
 import type { PathLoad } from '../../load/job/report/path-load.ts';
 import { hasAllFiles } from '../../load/job/spec/shortfall.ts';
+import { decidingRule } from '../../base/model/path-rule.ts';
 
 /**
  * `fully`: every segment is on all its owners; `readable`: every segment is on some peer;
@@ -149,17 +150,14 @@ function extentOf(placement: FilePlacement, counts: CopyCounts): CachedExtent {
   return unanswered.length > 0 ? 'unknown' : 'not';
 }
 
-/**
- * Effects of the rules for the path and the directories above it. The rule with the longest path
- * wins.
- */
+/** Effects of the rules for the path and the directories above it. */
 function ruleReasons(rules: readonly RuleAnswer[]): string[] {
   const sorted = rules.toSorted((a, b) => b.path.length - a.path.length);
   const first = <Field extends keyof RuleAnswer>(
     field: Field,
     tell: (value: NonNullable<RuleAnswer[Field]>, path: string) => string | undefined,
   ): string[] => {
-    const rule = sorted.find((candidate) => candidate[field] !== undefined);
+    const rule = decidingRule(rules, field);
     const value = rule?.[field];
     return rule && value !== undefined ? [tell(value, rule.path) ?? []].flat() : [];
   };

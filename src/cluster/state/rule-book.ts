@@ -3,7 +3,12 @@
  * whole names: a rule for `s3://b/a` does not apply to `s3://b/ab`. When several rules that apply set the
  * same field, the one with the longest path wins. Quotas are the exception: all of them apply.
  */
-import { type PathRule, parseFreshness, type Freshness } from '../../base/model/path-rule.ts';
+import {
+  decidingRule,
+  type PathRule,
+  parseFreshness,
+  type Freshness,
+} from '../../base/model/path-rule.ts';
 import { isAtOrBelow, canonicalRoot } from '../../stores/path.ts';
 
 export type Effective = Omit<PathRule, 'path' | 'quotaBytes'>;
@@ -40,10 +45,13 @@ export class RuleBook {
     const group = this.groupOf(path);
     const known = this.#effective.get(group);
     if (known) return known;
-    let merged: Effective = {};
-    for (const { path: _path, quotaBytes: _quota, ...fields } of this.#above(group)) {
-      merged = { ...fields, ...merged };
-    }
+    const rules = [...this.#above(group)];
+    const fields = rules.flatMap(({ path: _path, quotaBytes: _quota, ...rest }) =>
+      Object.keys(rest),
+    );
+    const merged: Effective = Object.fromEntries(
+      (fields as (keyof Effective)[]).map((field) => [field, decidingRule(rules, field)?.[field]]),
+    );
     this.#effective.set(group, merged);
     return merged;
   }

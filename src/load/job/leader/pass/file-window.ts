@@ -19,7 +19,6 @@ import {
 import { Fifo } from '../../fifo.ts';
 import type { JobCounters } from '../../report/job-status.ts';
 import type { OriginCheck } from './origin-check.ts';
-import type { SkippedFiles } from '../unchanged/skipped-files.ts';
 import { LeftOutFiles, type FilteredEntry } from '../../listing/left-out.ts';
 
 export interface FileFailure {
@@ -112,6 +111,16 @@ export interface PassFile {
   lacksRecord: boolean;
   /** Set if the load leaves it out. */
   filtered: FilteredEntry | undefined;
+}
+
+/** Files that follow each other, and that their owners hold for the pass. They settle together. */
+export interface SkippedFiles {
+  readonly first: UfsObject;
+  readonly last: UfsObject;
+  readonly counters: MutableCounters;
+  readonly held: ReadonlyMap<PeerId, InventorySum>;
+  /** One copy. */
+  readonly whole: InventorySum;
 }
 
 const NONE: readonly never[] = [];

@@ -28,7 +28,7 @@ import type {
   TaskBatch,
   TaskRecall,
 } from '../../protocol.ts';
-import type { SkippedFiles } from '../unchanged/skipped-files.ts';
+import type { SkippedFiles } from '../pass/file-window.ts';
 import type { Listed } from '../settled-listing.ts';
 import type { Inventories } from './pass-freeze.ts';
 

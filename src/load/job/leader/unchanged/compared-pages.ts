@@ -11,7 +11,8 @@ import type { JobLister } from '../job-lister.ts';
 import { Differences, type DifferencesOptions } from './differences.ts';
 import { rangesOf, type RangeRules } from './listed-ranges.ts';
 import type { EqualFiles } from './range-questions.ts';
-import { skippedOf, type SkippedFiles } from './skipped-files.ts';
+import { skippedOf } from './skipped-files.ts';
+import type { SkippedFiles } from '../pass/file-window.ts';
 
 export interface ComparedPagesOptions extends Omit<DifferencesOptions, 'isReachable'> {
   readonly lister: Pick<JobLister, 'next' | 'roots'>;

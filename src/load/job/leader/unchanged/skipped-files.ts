@@ -1,18 +1,7 @@
 /** Counts unchanged files as their tasks would have. Pure. */
-import type { PeerId } from '../../../../base/ids.ts';
-import type { UfsObject } from '../../../../stores/under-store.ts';
-import { zeroCounters, type InventorySum, type MutableCounters } from '../progress/counters.ts';
+import type { SkippedFiles } from '../pass/file-window.ts';
+import { zeroCounters } from '../progress/counters.ts';
 import { isHashed, type EqualFiles } from './range-questions.ts';
-
-/** Files that follow each other, and that their owners hold for the pass. They settle together. */
-export interface SkippedFiles {
-  readonly first: UfsObject;
-  readonly last: UfsObject;
-  readonly counters: MutableCounters;
-  readonly held: ReadonlyMap<PeerId, InventorySum>;
-  /** One copy. */
-  readonly whole: InventorySum;
-}
 
 export function skippedOf({ files, held, whole }: EqualFiles, pass: number): SkippedFiles[] {
   const counters = zeroCounters();
