@@ -215,7 +215,7 @@ test.serial(
     await comesTo(stage, 2 * 602);
     await expectBytesFromCache(t, stage, ['many/large', 'many/0', 'many/new', 'many/599']);
 
-    // An owner loses what it has inherited while the job runs.
+    // An owner loses the protection of unchanged files while the job runs.
     const release = stage.holdReadsAfter(0);
     const getCount = stage.origin.countOf('get');
     objects.put('many/1', 7);
