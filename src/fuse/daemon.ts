@@ -131,7 +131,11 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     isWatched,
     needsRelief,
   });
-  const tree = new Tree({ ...shared, onListed: (nodes) => local.locator.listed(nodes) });
+  const tree: Tree = new Tree({
+    ...shared,
+    onListed: (nodes) => local.locator.listed(nodes),
+    onStoreChanged: (path) => changes.dropListingsBelow(path),
+  });
   const changes = new Changes({ ...shared, tree, local, grants });
   const onReplaced = (path: string): void => changes.report(path);
   const versions = new KeptVersions({ ...shared, peers: local, onReplaced });

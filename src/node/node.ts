@@ -140,6 +140,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
       ...wiring,
       pauses,
       bytes: byteWorkOver(local.storeThreads),
+      cachedBelow: (directory) => files.cachedBelow(directory),
       isMixedSource: (directory) => files.isMixedSource(directory),
       shown: {
         isHidden: (file) => files.isHidden(file),

@@ -35,8 +35,8 @@ import { Lacks, type SavedLacks } from './lacks.ts';
 export interface RepairerOptions extends PageOptions {
   readonly network: CheckingNetwork;
   readonly ranges: RingRanges;
-  /** Called after each round. */
-  readonly onRound?: () => void;
+  /** Called when repair has done what it can for the moment. */
+  readonly onPause?: () => void;
   readonly clock: Clock;
   /** Undefined if that ring is forgotten. */
   readonly ownersAt: (epoch: number) => RingOwners | undefined;
@@ -200,7 +200,9 @@ export class Repairer {
     try {
       while (this.#isWanted()) {
         await this.#settle();
-        if (await this.#tryRound().finally(this.#options.onRound)) {
+        const isDone = await this.#tryRound();
+        if (!isDone || !this.#isWanted()) this.#options.onPause?.();
+        if (isDone) {
           failureCount = 0;
         } else {
           await this.#waitForRetry(backoff(++failureCount, RETRY_DELAY_MIN_MS, RETRY_DELAY_MAX_MS));

@@ -1,4 +1,4 @@
-/** The note of a clean stop, with a checksum. It only saves time, so it is not synced, and errors are ignored. */
+/** A note for the next start, with a checksum. It is not synced, and errors are ignored. */
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { hashOfText } from '../collections/change-marks.ts';
 import type { NoteFile } from '../model/note-file.ts';

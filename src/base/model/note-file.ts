@@ -1,4 +1,4 @@
-/** What a clean stop leaves for the next start. It never rejects: a start without a note only does more work. */
+/** What a process leaves for the next start, which can do without it. It never rejects. */
 export interface NoteFile<Note> {
   readonly found: Note | undefined;
   /** @param note undefined: the file is removed */

@@ -11,7 +11,8 @@
  * | of a file that was never loaded           | the same, and for `refreshMs` at most    |
  * | of a file with a bound on its freshness   | not at all: each use asks a peer         |
  *
- * A listing of loaded files is valid like their entries, unless `--refresh` was given.
+ * A listing of loaded files is valid like their entries, unless `--refresh` was given, or another listing has
+ * shown that the store has changed the names of their loaded path.
  *
  * Before Linux 6.2 a notification cannot let a name expire, but only remove it, and with the name of a
  * directory go working directories and mounts inside. There the kernel gets such names for a moment only,
@@ -44,6 +45,8 @@ export interface TreeOptions {
   readonly logger: Logger;
   /** Gets the nodes of each page that the peers have listed. */
   readonly onListed?: (nodes: readonly Node[]) => void;
+  /** The listings that are kept below this path may not fit a later one. */
+  readonly onStoreChanged?: (path: string) => void;
 }
 
 export interface Entry {
@@ -109,6 +112,8 @@ export class Tree {
   readonly #directories = new BoundedMap<string, { entry: Entry; stamp: Stamp }>(
     DIRECTORY_MAX_COUNT,
   );
+  /** Loaded paths whose names the store has changed. */
+  readonly #changedPaths = new BoundedMap<string, true>(CHANGE_MAX_COUNT);
   readonly #changes: string[] = [];
   readonly #isKernelOld: boolean;
   #changeCount = 0;
@@ -126,6 +131,8 @@ export class Tree {
   /** What was asked of the peers before now is not valid at and below the path. */
   changed(path: string): void {
     this.#changeCount++;
+    for (const root of this.#changedPaths.keys())
+      if (isAtOrBelow(path, root)) this.#changedPaths.delete(root);
     if (this.#changes.push(path) > CHANGE_MAX_COUNT) this.#changes.shift();
   }
 
@@ -172,7 +179,9 @@ export class Tree {
   listingValidMs(directory: Node, { entries, stamp, isCached }: Page): number {
     const files = entries.filter(({ node }) => !node.isDirectory);
     const isLoaded = files.length > 0 && files.every((file) => file.isLoaded);
-    const isKept = isLoaded && !isCached && this.#options.settings.refreshesLoaded !== true;
+    const isChanged = [...this.#changedPaths.keys()].some((it) => isAtOrBelow(it, directory.path));
+    const isKept =
+      isLoaded && !isCached && !isChanged && this.#options.settings.refreshesLoaded !== true;
     return this.#validMs(directory.path, isKept, stamp);
   }
 
@@ -344,7 +353,11 @@ export class Tree {
   async #askForPage(directory: Node, after: string | undefined, stamp: Stamp): Promise<KeptPage> {
     const { client, table, counters } = this.#options;
     const listed = await client.children({ path: directory.path, after, limit: PAGE_COUNT });
-    const { files, next, isCached } = listed;
+    const { files, next, isCached, changedPath } = listed;
+    if (changedPath !== undefined && !this.#changedPaths.use(changedPath)) {
+      this.#changedPaths.set(changedPath, true);
+      this.#options.onStoreChanged?.(changedPath);
+    }
     const paths = new Set(files.map(({ path }) => path));
     for (const path of listed.directories) {
       // A file with the name of the directory would be on an earlier page.

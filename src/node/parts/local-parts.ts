@@ -208,6 +208,7 @@ export async function openLocalParts(
     commitsOf: () => [],
   };
   const mountPoints = new MountPoints(systemClock.wallMs());
+  await mountPoints.rememberIn(await openNoteFile(join(dataDir, 'mount-points.json')));
   const bandwidth = new Bandwidth(systemClock, ufsLimitBps(config.ufs));
   const tls = tlsOf(config);
   const peerLimits = { tls: tls?.files, ...peerTimeouts(config.liveness.downAfterMs) };

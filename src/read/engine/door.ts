@@ -162,13 +162,16 @@ export interface Caveats {
   readonly isMixed?: true;
   /** Members that may have other loaded versions of some files do not respond. */
   readonly isUnsure?: true;
+  /** The page has other names than the load of this path, so it may not fit earlier pages from there. */
+  readonly changedPath?: string;
 }
 
-export function caveatsOf({ isCached, isMixed, isUnsure }: Caveats): Caveats {
+export function caveatsOf({ isCached, isMixed, isUnsure, changedPath }: Caveats): Caveats {
   return {
     ...(isCached && { isCached }),
     ...(isMixed && { isMixed }),
     ...(isUnsure && { isUnsure }),
+    ...(changedPath !== undefined && { changedPath }),
   };
 }
 

@@ -34,6 +34,7 @@ import { Lister, type ListerParts } from './listing/lister.ts';
 import { decide } from '../../versions/decide.ts';
 import type { MixedListings } from './listing/mixed-listings.ts';
 import { uncachedAmong } from './listing/cached-files.ts';
+import { pagesOf } from '../../stores/browse.ts';
 
 export interface FileReaderOptions extends FileFinderOptions, RangeWatch, ListerParts {
   readonly catalog: Pick<FileCatalog, 'get' | 'scan'>;
@@ -234,6 +235,13 @@ export class FileReader extends FileFinder implements FileService {
   /** The same as the catalogues have them, whatever readers see. */
   listRecords(asked: ScanRequest, leftOut?: LeftOut): Promise<FilePage> {
     return listFiles(this.#options, asked, leftOut);
+  }
+
+  /** The paths of those records, page by page. */
+  async *cachedBelow(directory: string): AsyncGenerator<readonly string[]> {
+    const read = (after?: string) =>
+      this.listRecords({ root: `${directory}/`, after, limit: Infinity });
+    for await (const { files } of pagesOf(read)) yield files.map(({ path }) => path);
   }
 
   /** As {@link hasRecords}. */

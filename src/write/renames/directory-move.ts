@@ -101,6 +101,19 @@ export async function checkDirectory(
 export class DirectoryMove extends Move {
   /** @param isFirst no earlier attempt has deleted a file, so a failed copy can be taken back */
   async run(isFirst: boolean): Promise<void> {
+    await this.#move(isFirst);
+    // The caches may have files that the store had dropped. A change of their names makes the peers look them up.
+    await this.ask(async () => {
+      for await (const paths of this.parts.cachedBelow?.(this.rename.source) ?? [])
+        await this.#each(
+          paths,
+          (path) => path,
+          () => Promise.resolve(),
+        );
+    });
+  }
+
+  async #move(isFirst: boolean): Promise<void> {
     const { source, target } = this.rename;
     const list = () => treeOf(source, (request) => this.ask(request), Infinity);
     let tree = await list();

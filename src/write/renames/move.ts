@@ -20,6 +20,8 @@ export interface MoveParts {
   /** Asked for each request, because the settings of a mount may change. */
   readonly store: () => WritableStore;
   readonly bytes: ByteWork;
+  /** The paths of the cached files below a directory, page by page. Absent: nothing is loaded. */
+  readonly cachedBelow?: ((directory: string) => AsyncIterable<readonly string[]>) | undefined;
   readonly writes: Pick<WriteOrder, 'begin'>;
   /** Whether the rename is still this attempt's at some time after the call. False without a quorum. */
   readonly confirm: () => Promise<boolean>;

@@ -37,7 +37,7 @@ import type { MoveParts, NewVersion, WritableStore } from './move.ts';
 import { WorkLimit } from '../../base/limits/work-limit.ts';
 import { isPrincipal } from '../../cluster/state/shares.ts';
 
-export interface RenamerOptions extends Pick<MoveParts, 'writes' | 'bytes'> {
+export interface RenamerOptions extends Pick<MoveParts, 'writes' | 'bytes' | 'cachedBelow'> {
   readonly runner: Runner;
   readonly state: { readonly current: ClusterState; onChange(listener: () => void): () => void };
   /** @param arrivedMs of the client's request, which a pause of this peer refuses */
@@ -225,7 +225,7 @@ export class Renamer {
   }
 
   async #run(renameRecord: RenameRecord, signal: AbortSignal): Promise<void> {
-    const { writes, bytes, catchUp, clock, logger } = this.#options;
+    const { writes, bytes, cachedBelow, catchUp, clock, logger } = this.#options;
     const { id, source, target, version, number, attempt } = renameRecord;
     // A newer attempt in the state aborts the signal.
     const confirm = async (): Promise<boolean> => {
@@ -234,7 +234,7 @@ export class Renamer {
       return isCurrent;
     };
     const store = () => this.#storeOf(renameRecord);
-    const parts = { store, writes, bytes, confirm, signal, clock, logger };
+    const parts = { store, writes, bytes, cachedBelow, confirm, signal, clock, logger };
     const [kind, Move] = isOfDirectory(renameRecord)
       ? ['directory', DirectoryMove]
       : ['file', FileMove];

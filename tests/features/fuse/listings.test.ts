@@ -1,5 +1,5 @@
 /** What a mount lists in a loaded directory. */
-import { mkdir, writeFile } from 'node:fs/promises';
+import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { Folder, load, ringload } from '../../fuse/folder.ts';
 import { cluster, disk, outage, peer, store, withFuse } from './cluster.ts';
 import type { ClusterChecks } from '../../../src/http/contract/services.ts';
@@ -75,7 +75,9 @@ withFuse('a copy or rename of rewritten files says that it takes those of the st
     await mkdir(`${directory}/${name}`, { recursive: true });
     await writeFile(`${directory}/${name}/f`, 'old');
   }
+  await writeFile(`${directory}/other/dropped`, 'old');
   await load(cluster, `file://${directory}`);
+  await rm(`${directory}/other/dropped`);
   await writeFile(`${directory}/other/f`, 'newer');
   await using folder = await Folder.mount(peer(), `file://${directory}`, ['--write']);
   for (const [name, mark] of [
@@ -99,5 +101,25 @@ withFuse('a copy or rename of rewritten files says that it takes those of the st
   await cluster.waitFor(async () => /rename takes.*other/.test(folder.log()), 'the warning');
   t.notRegex(folder.log(), /rename takes.*same/);
   t.is(await folder.sh('cat "$M"/other.moved/f'), 'newer');
+  t.is((await fetch(`${peer()}/v1/files?path=file://${directory}/other/dropped`)).status, 404);
   t.regex(await (await fetch(`${peer()}/metrics`)).text(), /^ringload_mixed_copies_total [1-9]/m);
+});
+
+withFuse('a kept listing ends when another one shows that a file has moved', async (t) => {
+  for (const [first, second] of [
+    ['from', 'to'],
+    ['to', 'from'],
+  ]) {
+    const key = `moving-${first}`;
+    for (const name of ['from/a', 'from/b', 'to/a'])
+      await store.put(`${key}/${name}`, Buffer.from('x'));
+    await load(cluster, `${store.root}/${key}`);
+    await using folder = await Folder.mount(peer(), `${store.root}/${key}`);
+    await folder.sh(`ls "$M"/${first}`);
+    await store.delete(`${key}/from/b`);
+    await store.put(`${key}/to/b`, Buffer.from('x'));
+    await folder.sh(`ls "$M"/${second}`);
+    await cluster.waitFor(async () => folder.log().includes('may not fit'), 'the warning');
+    t.is((await folder.sh('cd "$M" && echo */*')).trim(), 'from/a to/a to/b');
+  }
 });

@@ -8,6 +8,7 @@ import { leftUntouched } from '../../../src/stores/write-outcome.ts';
 import { requires } from '../../support/requires.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
 import { ufsDependencies } from '../../support/ufs-dependencies.ts';
+import { openNoteFile } from '../../../src/base/io/note-file.ts';
 
 const never = new AbortController().signal;
 const CONTENT = { body: Uint8Array.of(1), sizeBytes: 1, fields: [] };
@@ -96,7 +97,12 @@ requires(process.geteuid!() === 0 ? undefined : 'root')(
     await utimes(point, 1, 1);
     execFileSync('mount', ['-t', 'tmpfs', 'none', point]);
     const store = storeOf(t, folder.path);
-    execFileSync('umount', ['-l', point]);
+    const start = async (points = new MountPoints(STARTED_AT_MS)) =>
+      points.rememberIn(await openNoteFile(`${folder.path}/seen`)).then(() => points);
+    await start().finally(() => execFileSync('umount', ['-l', point]));
+    const entry = { path: root, location: point, device: 0, mtimeMs: 1000, isForWrite: false };
+    for (const isEmpty of [false, true])
+      t.is(await (await start()).unmountedAt({ ...entry, isEmpty }), isEmpty ? point : undefined);
     await t.throwsAsync(store.stat(`${root}/a/b`, never), REFUSAL);
     await t.throwsAsync(
       store.browse({ prefix: `${root}/`, delimiter: '/', limit: 9 }, never),

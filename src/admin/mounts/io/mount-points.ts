@@ -1,6 +1,6 @@
 /**
  * Judges whether a directory of a `file://` store is what remains of a file system that is not mounted. It is if
- * this process has seen a file system at or above it that is gone, and nobody has changed that mount point since.
+ * this peer has seen a file system at or above it that is gone, and nobody has changed that mount point since.
  * Of a file system that it has never seen, there are three signs at an empty directory: fstab names it, or it has
  * been empty all along although files below it are cached, or although another member has a shared one there.
  * Those are enough to refuse a write, but not to hide from readers that files are deleted.
@@ -10,9 +10,11 @@ import { dirname } from 'node:path';
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { declaredMountPoints, listMounts } from '../../../base/io/mount-table.ts';
 import type { NearestEntry } from '../../../stores/dependencies.ts';
+import type { NoteFile } from '../../../base/model/note-file.ts';
 
 /** A host of containers has ever new mount points. */
 const SEEN_MAX_COUNT = 20_000;
+const SAVED_MAX_COUNT = 2000;
 /** File systems that hosts do not share. */
 const LOCAL_TYPE = /^(?:ext[234]|xfs|btrfs|zfs|f2fs|overlay|tmpfs)$/;
 
@@ -34,10 +36,20 @@ export class MountPoints {
   #mounted = new Map<string, string>();
   /** By mount point, the device that a write has found there since the last look. */
   readonly #devices = new Map<string, number>();
+  /** As {@link #seen}. The host may be set up in another way, so they count only while they are empty. */
+  #earlier = new Map<string, number>();
+  #save: (() => Promise<void>) | undefined;
 
   constructor(startedAtMs: number) {
     this.#startedAtMs = startedAtMs;
     this.look();
+  }
+
+  /** Takes over the mount points of earlier starts, and notes new ones in the file. */
+  rememberIn(file: NoteFile<[string, number][]>): Promise<void> {
+    const earlier = (this.#earlier = new Map(file.found?.filter(([at]) => !this.#seen.has(at))));
+    this.#save = () => file.write([...earlier, ...this.#seen].slice(-SAVED_MAX_COUNT));
+    return this.#save();
   }
 
   look(): void {
@@ -51,7 +63,9 @@ export class MountPoints {
     } catch {
       // Without `/proc`, or a free descriptor, the last look stands.
     }
+    const hasNew = [...this.#mounted.keys()].some((location) => !this.#seen.has(location));
     for (const location of this.#mounted.keys()) this.#seen.set(location, Date.now());
+    if (hasNew) void this.#save?.();
   }
 
   /** Of the file system that is mounted exactly there. */
@@ -63,6 +77,8 @@ export class MountPoints {
   /** Resolves with the mount point, or with undefined if the directory is in order. */
   async unmountedAt(directory: NearestEntry): Promise<string | undefined> {
     const { location, device, isEmpty, isForWrite } = directory;
+    const earlierMs = isEmpty && !this.#seen.has(location) && this.#earlier.get(location);
+    if (earlierMs) this.#seen.set(location, earlierMs);
     let point = location;
     while (!this.#seen.has(point) && point !== dirname(point)) point = dirname(point);
     // A bind mount can have the device of the directory below it.

@@ -124,6 +124,10 @@ export const children = named('Children', {
     'the store has changed the directory since its load, and the listing may mix both states',
   ),
   isUnsure,
+  changedPath: optional(
+    text,
+    'a loaded path whose names have changed in the store, so that earlier listings below it may not fit this one',
+  ),
   next: optional(text),
 });
 

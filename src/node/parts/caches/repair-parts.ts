@@ -82,7 +82,7 @@ export function openRepairParts(context: Context): RepairParts {
   calls.sums.handle((request) => sums.respond(request));
   const repairer = new Repairer({
     ranges: ringRangesOf(cluster),
-    onRound: () => void sums.readAhead(),
+    onPause: () => void sums.readAhead(),
     self,
     witnesses,
     catalog: local.catalog,

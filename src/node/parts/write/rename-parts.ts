@@ -21,6 +21,7 @@ interface Context extends Pick<Wiring, 'closer' | 'logger'> {
   readonly cluster: ClusterParts;
   readonly bytes: RenamerOptions['bytes'];
   readonly pauses: Pauses;
+  readonly cachedBelow?: RenamerOptions['cachedBelow'];
   readonly shown?: RenamerOptions['shown'];
   readonly isMixedSource?: RenamerOptions['isMixedSource'];
 }
@@ -61,7 +62,7 @@ export function openRenameParts(
 }
 
 function openRenamer(
-  { local, cluster, pauses, bytes, shown, isMixedSource, closer, logger }: Context,
+  { local, cluster, pauses, bytes, shown, cachedBelow, isMixedSource, closer, logger }: Context,
   writes: WriteOrder,
   kept: Pick<KeptWrites, 'stored'>,
 ): Renamer {
@@ -77,6 +78,7 @@ function openRenamer(
     writes,
     bytes,
     shown,
+    cachedBelow,
     isMixedSource,
     onMoved: (files) => kept.stored(files),
     clock,

@@ -102,13 +102,21 @@ export class ServedLevels {
     if (isLoading && page.objects.some(({ path }) => !found.records.has(path)))
       found = await this.#changes.recordsOf(page, request, { asksRing: true });
     const level = await this.#asRead(page, found);
-    const [replaced] = this.#changes.replacedIn(page, found);
+    const older = this.#changes.replacedIn(page, found);
+    const [replaced] = older;
     const [dropped] = found.dropped.values();
-    if (!replaced && !dropped) return level;
+    const asStored = (): NameLevel => {
+      const changedPath = this.#changes.changedPathOf(page, found, dropped?.path);
+      return changedPath === undefined ? level : { ...level, changedPath };
+    };
+    if (!replaced && !dropped) return asStored();
     const mixture = { replaced: replaced?.path, dropped: dropped?.path };
     const { showsDropped, isMixed } = await this.#rewrites.judge(page, found, request);
-    const shown = showsDropped ? await this.#withDropped(level, found, request) : level;
-    return isMixed || shown.isMixed ? { ...shown, isMixed: true, mixture } : shown;
+    const shown = showsDropped ? await this.#withDropped(level, found, request) : asStored();
+    // A read of a replaced file whose bytes are missing may bring the store's version.
+    const isOfOneState =
+      !isMixed && !shown.isMixed && (await this.#options.uncachedAmong(older)).size === 0;
+    return isOfOneState ? shown : { ...shown, isMixed: true, mixture };
   }
 
   /** Leaves in `records` those with which the objects are read. */

@@ -20,6 +20,9 @@ import { cursorOf } from '../permitted-files.ts';
 import type { LevelScan } from '../records/level-scan.ts';
 import { isMarker } from '../records/markers.ts';
 import { recordsOfPage, type ListRecords, type PageRecords } from './page-records.ts';
+import { laterNamesOf } from './later-names.ts';
+import { isMarked } from '../../../cluster/state/records/changes.ts';
+import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 
 const PAGE_MAX_COUNT = 1000;
 /** So many directories without records are looked into, to see whether they have files. */
@@ -28,7 +31,7 @@ const GROUP_MAX_COUNT = 8;
 export interface StoreChangesOptions {
   readonly stores: UnderStores;
   /** Absent: any file may be loaded. */
-  readonly loaded?: () => LoadedState;
+  readonly loaded?: () => ClusterState;
   readonly list: ListRecords;
   readonly browse: (mount: string, request: BrowseRequest) => Promise<BrowsePage>;
   /** As `FileFinder` has it. */
@@ -134,6 +137,24 @@ export class StoreChanges {
     };
   }
 
+  /** The loaded path, if the page surely has a name that no load or write has brought, or lacks this file. */
+  changedPathOf(
+    page: BrowsePage,
+    { records, silent }: PageRecords,
+    lacking?: string,
+  ): string | undefined {
+    const state = this.#options.loaded?.();
+    if (!state || lacking !== undefined) return state && loadedPathOf(state, lacking ?? '');
+    const others = silent.size > 0 ? [] : page.objects.filter(({ path }) => !records.has(path));
+    const load = others[0] && provedLoadOf(state, directoryIn(others[0].path));
+    if (!load?.proof.leftOut || load.proof.lastFree > 0) return undefined;
+    const { written, marks } = laterNamesOf(load, state.changes);
+    const isWritten = (path: string): boolean =>
+      written.has(path) || marks.some((mark) => isMarked(mark, path));
+    const added = others.find((object) => !isWritten(object.path) && this.#isAdded(object));
+    return added && loadedPathOf(state, added.path);
+  }
+
   /** Lists from the beginning, until the end or until `isEnough`. @throws ufs_* */
   async ofListing(
     { mount, ...level }: Scope,
@@ -177,7 +198,7 @@ export class StoreChanges {
   #wasGoneAtLoad({ path, loadNumber = 0 }: FileRecord): boolean {
     const { loaded } = this.#options;
     const load = loaded && provedLoadOf(loaded(), path);
-    // A run that has inherited files has left them their numbers.
+    // A run of 0.5.0 that has inherited files has left them their numbers.
     if (!load || !takesAllFiles(load) || load.proof.afterChange !== load.number) return false;
     return loadNumber < load.number;
   }

@@ -213,3 +213,13 @@ test('rewrites: only a current search that has ended lets doctor pass', async (t
   t.is(await levelsAt(stage, true), 'wrong', 'a page contradicts the search');
   t.is(await levelsAt(stage.failStore()), 'wrong');
 });
+
+test.serial('rewrites: a replaced file whose bytes are lost makes the listing mixed', async (t) => {
+  const { fleet, change, list } = await open(t, 'a b');
+  change('a -b');
+  t.is(await list(), 'a1 b1');
+  for (const { cache } of fleet.peers)
+    for await (const { key } of cache.segments())
+      if (key.path.endsWith('/a')) await cache.drop(key);
+  t.is(await list(), 'a1 b1 mixed');
+});
