@@ -48,6 +48,8 @@ export interface ChangeNotice extends LaterChanges {
   readonly unsure: readonly string[];
   /** The paths of frees, steps, and loads that this peer has missed. Empty text: any path. */
   readonly roots: readonly string[];
+  /** The same without the steps, which change no plain record. Default: `roots`. */
+  readonly plainRoots?: readonly string[];
 }
 
 /** Changes that no quorum has ordered yet. */
@@ -239,8 +241,11 @@ export class ChangesInForce {
   keepCurrent(memory: {
     forget(path: string, removed?: string): void;
     forgetBelow(root: string): void;
+    /** It has nothing of snapshots. Default false. */
+    readonly isPlain?: boolean;
   }): void {
-    this.onChange(({ files, unsure, marks, roots }) => {
+    this.onChange(({ files, unsure, marks, roots: all, plainRoots = all }) => {
+      const roots = memory.isPlain ? plainRoots : all;
       for (const path of unsure) memory.forget(path);
       for (const { path, version } of files) memory.forget(path, version);
       for (const path of [...marks.map((mark) => mark.path), ...roots]) memory.forgetBelow(path);
@@ -298,10 +303,12 @@ export class ChangesInForce {
     const unsure = open.filter((path) => !this.#open.has(path));
     this.#open = new Set(open);
     const added = this.#recentSince(before.last);
-    const roots = added.flatMap((change) => (isOfFiles(change) ? [] : change.path));
+    const steps = added.flatMap(({ kind, path }) => (kind === 'step' ? path : []));
+    const roots = added.flatMap((it) => (isOfFiles(it) || it.kind === 'step' ? [] : it.path));
     // A fold leaves nothing of the frees and steps that this peer has missed.
     if (before.recent.length > 0 && added.length === log.recent.length) roots.push('');
     for (const root of missed) roots.push(root);
-    for (const listener of this.#listeners) listener({ ...later, unsure, roots });
+    const news = { ...later, unsure, roots: [...roots, ...steps], plainRoots: roots };
+    for (const listener of this.#listeners) listener(news);
   }
 }

@@ -63,6 +63,7 @@ export class OwnSums {
     this.#epoch = state.current.epoch;
     catalog.onChange((names) => shelves.forget(names));
     changes.keepCurrent({
+      isPlain: true,
       forget: (path) => shelves.forget([path]),
       forgetBelow: (root) => shelves.forgetBelow(root),
     });
