@@ -1,5 +1,5 @@
 /**
- * Tells when the copies of snapshots have to be looked at: a member has gone away, come back or restarted.
+ * Tells when the copies of snapshots have to be looked at: a member has gone away or come back, or this one has started.
  * A join and a drain cost no copy, and repair moves what they concern. It looks only while the cluster has snapshots.
  *
  * A member is *away* by the leader's verdict. Without a leader there is none, so a member is also away when
@@ -18,7 +18,7 @@ export interface SnapshotCausesOptions extends Pick<ClusterParts, 'self' | 'stat
   /** Start generation of this process. */
   readonly generation: number;
   readonly suspectAfterMs: number;
-  /** @param isInOrder the cause is a join, a drain, or a first snapshot, whose verdict has proved its copies */
+  /** @param isInOrder the cause is a join, a drain, another peer's restart, or a first snapshot, whose verdict has proved its copies */
   readonly onCause: (isInOrder: boolean) => void;
   readonly clock: Clock;
 }
@@ -98,7 +98,8 @@ export class SnapshotCauses {
       const now = members.get(id);
       if (!before) return this.isAway(id);
       if (before.state === 'draining' && !(now && isPresent(now))) return true;
-      return !this.isAway(id) && now?.generation === before.generation;
+      // Another one that has restarted tells of its losses itself (`own-start.ts`).
+      return id === this.#options.self ? now?.generation === before.generation : !this.isAway(id);
     });
   }
 }

@@ -7,15 +7,15 @@ import { PATHS, ROOT, Story } from '../../versions/support/story.ts';
 
 const SNAPSHOT = { replicaCount: 2, snapshot: true, keepSnapshots: 3 } as const;
 
-/** No peer has another version in the current snapshot, and each file has its two records. */
+/** No peer has another version in the current snapshot, and each file has its records. */
 async function expectStored(t: ExecutionContext, story: Story): Promise<void> {
-  const { space } = currentOf(story.state.snapshots.get(ROOT)!);
+  const { space, replicaCount } = currentOf(story.state.snapshots.get(ROOT)!);
   const catalogs = story.fleet.running.map(({ services }) => services!.order.catalog);
   for (const [at, path] of PATHS.entries()) {
     const records = await Promise.all(catalogs.map((it) => it.get(nameOf({ path, space }))));
     const versions = records.flatMap((record) => record?.version ?? []);
     t.deepEqual([...new Set(versions)], [story.stored[at]], path);
-    t.true(versions.length >= 2, path);
+    t.true(versions.length >= replicaCount, path);
   }
   await story.expect(t);
 }
@@ -45,6 +45,13 @@ test('freezes: a record that is replaced after the proof causes another pass', a
   await expectStored(t, story);
 });
 
+test('freezes: an order that is lost is given again', async (t) => {
+  const story = await Story.open(t);
+  aroundFreeze(story, () => Promise.reject(new Error('lost')));
+  await story.load(SNAPSHOT);
+  await expectStored(t, story);
+});
+
 test('freezes: a member that froze for a dead leader has no part in what the next one publishes', async (t) => {
   const story = await Story.open(t);
   const { fleet, leader, third } = story;
@@ -52,9 +59,11 @@ test('freezes: a member that froze for a dead leader has no part in what the nex
     await freeze();
     for (const peer of [leader, third]) peer.powerOff();
   });
-  const id = await story.submit(SNAPSHOT);
+  const id = await story.submit({ ...SNAPSHOT, replicaCount: 1 });
   await fleet.until('the freeze', () => fleet.running.length === 1);
-  story.change();
+  // The inventories of the others do not show this change.
+  for (const { path } of await third.catalog.scan({ root: ROOT, limit: 1 }))
+    story.ufs.put(path, Buffer.from('changed'));
   leader.start([]);
   await fleet.until('a leader', () => !!fleet.leader && !!leader.services);
   await story.succeeded(id);

@@ -100,3 +100,24 @@ for (const fileCount of [20, 200]) {
     },
   );
 }
+
+test.serial(
+  'shared snapshots: after a clean restart only that member looks at its copies',
+  async (t) => {
+    const story = await loaded(t, 20);
+    const { fleet, leader, second, third } = story;
+    await story.load(SNAPSHOT);
+    await fleet.pass(5000);
+    const receivers = new Set<string>();
+    const request = Reflect.get(PeerLinks.prototype, 'request');
+    t.teardown(() => void (PeerLinks.prototype.request = request));
+    PeerLinks.prototype.request = function (...given) {
+      if (given[1] === 'repair.handOver') receivers.add(given[0]);
+      return request.apply(this, given);
+    };
+    await fleet.settle('a stop', third.stop());
+    third.start([]);
+    await fleet.pass(10_000);
+    t.deepEqual([...receivers].sort(), [leader.id, second.id].sort());
+  },
+);
