@@ -365,6 +365,7 @@ export class RunWorld {
         throw new Error('the objects of this world have no hashes');
       case 'remove-deleted':
         throw new Error('the runs of this world keep deleted files');
+      case 'freeze':
       case 'list-again':
         throw new Error('the runs of this world make no snapshots');
       case 'send':
