@@ -35,16 +35,18 @@ async function loaded(t: ExecutionContext, fileCount: number): Promise<Story> {
 
 test.serial('shared snapshots: one costs the same beside ten times as many files', async (t) => {
   const costs = [];
+  const readCounts = [];
   for (const fileCount of [60, 600]) {
     const story = await loaded(t, fileCount);
     const publish = () => measured(story, () => story.load({ ...SNAPSHOT, keepSnapshots: 1 }));
     const first = await publish();
     story.ufs.put(`${PATH}/7`, Buffer.from('newer'));
-    const next = await publish();
-    story.ufs.put(`${PATH}/7`, Buffer.from('newest'));
-    const plain = await measured(story, () => story.load(PLAIN));
-    costs.push([first, { ...next, read: next.read - plain.read }]);
+    const { read, ...next } = await publish();
+    costs.push([first, next]);
+    readCounts.push(read);
   }
+  // Only the range around the change is read, whose size depends on the names.
+  t.true(readCounts[1]! < 2 * readCounts[0]!, readCounts.join());
   t.deepEqual(costs[1], costs[0]);
   t.is(costs[0]?.[0]?.sent, 0);
 });
