@@ -71,8 +71,14 @@ export class Shelves<Sum, Item extends FileRecord = FileRecord> {
   /** Must be called before and after records change. @param names absent: any */
   forget(names?: readonly string[]): void {
     if (this.#kept.all.length + this.#reads.size === 0) return;
-    if (names) for (const name of names) this.#forget({ from: name, to: nameAfter(name) });
-    else this.#forget(spanBelow(''));
+    if (!names) this.#forget(spanBelow(''));
+    // The names of a change mostly lie close together, so few of them need a search.
+    let bare: Span | undefined;
+    for (const name of names ?? []) {
+      if (bare && this.#reads.size === 0 && isInSpan(bare, name)) continue;
+      this.#forget({ from: name, to: nameAfter(name) });
+      bare = { from: name, to: this.#kept.from(name)?.from ?? spanBelow('').to };
+    }
   }
 
   forgetBelow(root: string): void {

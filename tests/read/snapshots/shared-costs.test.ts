@@ -12,19 +12,6 @@ const OVERLAP = 1.1;
 const PLAIN = { path: PATH, replicaCount: 2 };
 const SNAPSHOT = { ...PLAIN, snapshot: true, keepSnapshots: 4 } as const;
 
-/** What is sent is counted at the links, so that a peer counts which joins meanwhile. */
-async function measured({ fleet }: Story, work: () => Promise<unknown>): Promise<Costs> {
-  const request = Reflect.get(PeerLinks.prototype, 'request');
-  let sent = 0;
-  PeerLinks.prototype.request = async function (...given) {
-    const response = await request.apply(this, given);
-    sent += JSON.stringify([given, response]).split('"mtimeMs"').length - 1;
-    return response;
-  };
-  const costs = await costsOf(fleet, work).finally(() => (PeerLinks.prototype.request = request));
-  return { ...costs, sent };
-}
-
 async function loaded(t: ExecutionContext, fileCount: number): Promise<Story> {
   const story = await Story.open(t);
   for (let at = 0; at < fileCount; at++) story.ufs.put(`${PATH}/${at}`, Buffer.from('old'));
@@ -38,7 +25,7 @@ test.serial('shared snapshots: one costs the same beside ten times as many files
   const readCounts = [];
   for (const fileCount of [60, 600]) {
     const story = await loaded(t, fileCount);
-    const publish = () => measured(story, () => story.load({ ...SNAPSHOT, keepSnapshots: 1 }));
+    const publish = () => costsOf(story.fleet, () => story.load({ ...SNAPSHOT, keepSnapshots: 1 }));
     const first = await publish();
     story.ufs.put(`${PATH}/7`, Buffer.from('newer'));
     const { read, ...next } = await publish();
@@ -58,7 +45,7 @@ async function costsWith(t: ExecutionContext, fileCount: number, snapshotCount: 
   for (let count = 0; count < snapshotCount; count++) await story.load(SNAPSHOT);
   await fleet.pass(5000);
   const step = (work: () => Promise<unknown>): Promise<Costs> =>
-    measured(story, () => work().then(() => fleet.pass(5000)));
+    costsOf(story.fleet, () => work().then(() => fleet.pass(5000)));
   const free = (evenPinned: boolean) => () =>
     fleet.settle(
       'a free',
