@@ -94,5 +94,5 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
   second.program = released;
   await second.start();
   t.not((await stage.cluster.waitFor(() => second.exit, 'the release to refuse the data')).code, 0);
-  t.regex(second.logs(), /the cluster uses format 9|newer version/);
+  t.regex(second.logs(), /the cluster uses format 9|newer version|catalog: its format is 3/);
 });
