@@ -153,6 +153,7 @@ export async function storeOffered(
       isCorrupt(merged) !== isCorrupt(offered) ||
       merged.mtimeMs !== offered.mtimeMs ||
       merged.part !== offered.part ||
+      merged.loadNumber !== offered.loadNumber ||
       merged.afterFree !== offered.afterFree;
     if (isStale) kept.push(merged);
   }

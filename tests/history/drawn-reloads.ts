@@ -57,7 +57,9 @@ function reload(it: Reloads): Promise<void> {
       return it.load({ directory: directory === OUTER ? INNER : OUTER, copies });
     },
   ];
-  if (2 * (present.length - 1) > scene.peerCount) events.push(() => it.strike(it.pick(FAULTS)));
+  const strikeSpare = (fault = it.pick(FAULTS), peer = it.pick(it.present)) =>
+    it.isNeeded(peer) || it.strike(fault, peer);
+  if (2 * (present.length - 1) > scene.peerCount) events.push(strikeSpare);
   if (away.length > 0) events.push(() => it.bringBack(it.pick(away)));
   const meanwhile = async (): Promise<void> => {
     await scene.sleep(400 * it.tally.random.next());

@@ -177,11 +177,17 @@ export class Reloads {
     });
   }
 
+  /** Whether the quorum goes with it. For some seconds after a return, three of five members have the votes. */
+  isNeeded(peer: number): boolean {
+    const others = this.present.filter((it) => it !== peer);
+    return 2 * others.length <= this.scene.peerCount || this.scene.areQuorum?.(others) === false;
+  }
+
   async strike(fault: PeerFault, peer = this.pick(this.present)): Promise<number> {
     this.#note(`faults.${fault}`, `of peer ${peer}`);
     this.#faultCount++;
     this.#eventCounts.now++;
-    const tookQuorum = 2 * this.present.filter((it) => it !== peer).length <= this.scene.peerCount;
+    const tookQuorum = this.isNeeded(peer);
     this.#away.set(peer, { fault, tookQuorum, undo: await this.scene.strike(fault, peer) });
     return peer;
   }

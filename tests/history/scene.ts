@@ -83,6 +83,8 @@ export interface Scene {
   store(key: string, bytes: Buffer | undefined, age?: 'older' | 'newer'): void;
   /** The listener hears of each change at the moment when the store makes it. */
   onStored(listener: (key: string, bytes: Uint8Array | undefined) => void): void;
+  /** Whether these members have most of the votes. Absent: all members vote. */
+  areQuorum?(peers: readonly number[]): boolean;
   /** The store lists the file, and refuses its bytes with that status. */
   refuse(key: string, status: 403 | 503): Undo;
   takeStoreAway(): Undo | Promise<Undo>;

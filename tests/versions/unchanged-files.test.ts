@@ -102,3 +102,16 @@ test.serial('unchanged files: none gets a task under a new leader, after a resta
   await fleet.pass(8000);
   t.like(await countersOf(story), { pass: 1, taskCount: 0, skippedFiles: PATHS.length });
 });
+
+test.serial(
+  'unchanged files: the copies that a load does not ask for get its number',
+  async (t) => {
+    const story = await Story.open(t);
+    for (const spec of [TWO, {}]) {
+      await story.load(spec);
+      await story.fleet.pass(5000);
+    }
+    const number = [...story.state.jobs.values()].at(-1)!.numbers!.last;
+    t.like(await recordsOf(story, FIRST), [{ loadNumber: number }, { loadNumber: number }]);
+  },
+);

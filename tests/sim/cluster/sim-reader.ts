@@ -21,6 +21,7 @@ import { type SimConfig, REGION_BYTES } from './sim-config.ts';
 import { openGuestParts } from '../../../src/node/parts/guest-parts.ts';
 import { openLostParts } from '../../../src/node/parts/lost-parts.ts';
 import { openNames } from '../../../src/node/parts/caches/name-parts.ts';
+import { newestRecord } from '../../../src/versions/record-order.ts';
 
 export interface ReadingParts {
   readonly local: LocalParts;
@@ -77,7 +78,7 @@ export function openReading(parts: ReadingParts): Reading {
 }
 
 function openReader(
-  { local, cluster, readLink: network, order, snapshots, config, closer }: ReadingParts,
+  { local, cluster, readLink: network, order, repair, snapshots, config, closer }: ReadingParts,
   rules: RulesInForce,
 ) {
   const { ring } = cluster;
@@ -130,6 +131,7 @@ function openReader(
         metrics: { count: () => undefined },
       }),
       loaded: () => cluster.state.current,
+      newestOf: (records) => newestRecord(records, repair.jobOrder),
       sources,
       ...guest?.reads,
       ...{ network, placement, clock },

@@ -222,6 +222,16 @@ export class SimScene extends SimCluster implements Scene {
     this.#listener(key, bytes);
   }
 
+  areQuorum(peers: readonly number[]): boolean {
+    const cluster = this.leader()?.services?.cluster;
+    if (!cluster) return true;
+    const { voters } = cluster.consensus.status();
+    const members = peers.flatMap(
+      (at) => cluster.state.current.members.get(this.#hosts[at]!.id) ?? [],
+    );
+    return 2 * members.filter(({ raftId }) => voters.includes(raftId)).length > voters.length;
+  }
+
   onStored(listener: (key: string, bytes: Uint8Array | undefined) => void): void {
     this.#listener = listener;
   }

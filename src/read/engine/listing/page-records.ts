@@ -7,7 +7,7 @@ import type { BrowsePage, BrowseRequest } from '../../../stores/under-store.ts';
 import type { FilePage } from '../door.ts';
 import { cursorOf, isInOrder } from '../permitted-files.ts';
 import type { LevelScan } from '../records/level-scan.ts';
-import type { LeftOut } from '../records/names.ts';
+import type { Disputed, LeftOut } from '../records/names.ts';
 import { justBefore } from '../../../cache/sums/spans.ts';
 
 const SCAN_MAX_COUNT = 1000;
@@ -16,7 +16,7 @@ const SCAN_MAX_COUNT = 1000;
 export type ListRecords = (
   request: LevelScan,
   leftOut: LeftOut,
-  disputed?: Set<string>,
+  disputed?: Disputed,
 ) => Promise<FilePage>;
 
 export interface PageRecords {
@@ -26,8 +26,7 @@ export interface PageRecords {
   readonly dropped: ReadonlyMap<string, FileRecord>;
   /** False if the store has an order of its own, so that the page covers no range. */
   readonly isRange: boolean;
-  /** The paths of which members have different versions. */
-  readonly disputed: ReadonlySet<string>;
+  readonly disputed: Disputed;
   /** The members that were not heard. */
   readonly silent: ReadonlySet<PeerId>;
 }
@@ -51,7 +50,7 @@ export async function recordsOfPage(
   const level = { prefix, delimiter, last: isRange ? end : names.at(-1) };
   const scan = { ...fields, root: directoryIn(prefix), level };
   const [records, dropped] = [new Map<string, FileRecord>(), new Map<string, FileRecord>()];
-  const [disputed, silent] = [new Set<string>(), new Set<PeerId>()];
+  const [disputed, silent]: [Disputed, Set<PeerId>] = [new Map(), new Set()];
   const seeksDropped = (): boolean => isRange && dropped.size <= request.limit;
   const startBehind = (last: string): string | undefined => {
     const from = beyond(last, request);
@@ -86,7 +85,7 @@ export async function listWithoutSilent(
   list: ListRecords,
   request: LevelScan,
   silent: Set<PeerId>,
-  disputed?: Set<string>,
+  disputed?: Disputed,
 ): Promise<FilePage> {
   for (;;) {
     const { size } = silent;

@@ -131,11 +131,15 @@ export class ServedLevels {
       if (decisionOf(path, undefined, { away }) === 'mark') marked.add(path);
     const differing = page.objects.filter((object) => {
       const { path } = object;
-      if (disputed.has(path)) return true;
+      const doubted = disputed.get(path);
+      if (doubted === 'differs') return true;
       const borrowed = guest?.borrowed(path);
       const record = records.get(path) ?? borrowed;
       if (borrowed && borrowed.version !== record?.version) return true;
       if (record) return !(hasSameBytes(record, object) && record.mtimeMs === object.mtimeMs);
+      // A read that confirms a doubted record has its time.
+      if (doubted && hasSameBytes(doubted, object) && doubted.mtimeMs !== object.mtimeMs)
+        return true;
       const away = others?.get(path)?.away ?? 'unknown';
       return away !== 'unknown' || (loaded && atLoadedCommit(loaded(), path));
     });

@@ -37,6 +37,9 @@ export interface LeftOut {
   add(peer: PeerId, thrown: unknown): void;
 }
 
+/** By path: that members have different versions or times, or else a record that is not in force. */
+export type Disputed = Map<string, 'differs' | FileRecord>;
+
 /** What one peer has sent for a page. */
 interface Share {
   readonly peer: PeerId;
@@ -47,13 +50,13 @@ interface Share {
 
 /**
  * Cached files of the cluster at or below `root`, in order of UTF-8 bytes, 1,000 at most.
- * @param disputed gets the paths of which members have different versions or times
+ * @param disputed is added to
  */
 export async function listFiles(
   parts: ListParts,
   asked: LevelScan,
   leftOut?: LeftOut,
-  disputed?: Set<string>,
+  disputed?: Disputed,
 ): Promise<FilePage> {
   const { network, catalog, guestNames } = parts;
   const placement = parts.placement();
@@ -127,17 +130,21 @@ function hidesGroup({ changes }: ListParts, { records }: Share, { level }: Level
 function mergedRecords(
   { changes, newestOf, guestNames }: ListParts,
   shares: readonly Share[],
-  disputed?: Set<string>,
+  disputed?: Disputed,
 ): FileRecord[] {
   const byPath = new Map<string, FileRecord>();
   for (const record of shares.flatMap(({ records }) => records)) {
-    if (!isInForce(record, changes)) continue;
+    if (!isInForce(record, changes)) {
+      if (!disputed?.has(record.path)) disputed?.set(record.path, record);
+      continue;
+    }
     const known = byPath.get(record.path);
     if (known && guestNames?.isChecked(known)) continue;
     const differs =
       known !== undefined && (known.version !== record.version || known.mtimeMs !== record.mtimeMs);
-    if (differs) disputed?.add(record.path);
-    const hasRival = known && !known.isGuestCopy && (differs || !isSameCopies(known, record));
+    if (differs) disputed?.set(record.path, 'differs');
+    const isAlike = !differs && known?.loadNumber === record.loadNumber;
+    const hasRival = known && !known.isGuestCopy && !(isAlike && isSameCopies(known, record));
     const newest = hasRival ? newestOf?.([known, record]) : record;
     byPath.set(record.path, newest ?? record);
   }
