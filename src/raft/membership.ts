@@ -252,7 +252,7 @@ class PolicyView {
   #promotableLearners(): RaftId[] {
     const { learners, commitIndex, matchIndex } = this.#status;
     return learners
-      .filter((id) => this.#mayGetVote(id))
+      .filter((id) => this.#mayGetVote(id) && this.#follows(id))
       .filter((id) => commitIndex - (matchIndex.get(id) ?? 0) <= this.#limits.promoteLagEntries)
       .sort((a, b) => this.#zoneWeight(a) - this.#zoneWeight(b) || a - b);
   }
@@ -286,6 +286,11 @@ class PolicyView {
     return member?.alive === true && !member.leaving && member.stopping !== true;
   }
 
+  /** A new leader takes every member for alive at first. Only a confirmed entry shows that it is. */
+  #follows(id: RaftId): boolean {
+    return this.#members.get(id)?.alive === true && (this.#status.matchIndex.get(id) ?? 0) > 0;
+  }
+
   #mayGetVote(id: RaftId): boolean {
     return this.#isFit(id) && this.#members.get(id)?.unsteady !== true;
   }
@@ -298,9 +303,7 @@ class PolicyView {
   }
 
   #spareCount(voters: readonly RaftId[]): number {
-    const liveCount = voters.filter(
-      (id) => id === this.#status.id || this.#members.get(id)?.alive === true,
-    ).length;
+    const liveCount = voters.filter((id) => id === this.#status.id || this.#follows(id)).length;
     return spareVoterCount(voters.length, liveCount);
   }
 }

@@ -415,3 +415,18 @@ test('membership policy: nobody who leaves is left, unless it leads', (t) => {
     { seed: SEED, numRuns: 2_000 },
   );
 });
+
+test('a new leader counts only on members that have confirmed an entry', (t) => {
+  const planWithout = (world: World, silent: readonly number[]) => {
+    const matchIndex = new Map(FIVE.map((id) => [id, logIndex(silent.includes(id) ? 0 : 5)]));
+    const status = { ...statusOf(world), commitIndex: logIndex(5), matchIndex };
+    return planMembership(status, world.members, LIMITS);
+  };
+  const three = { voters: ids(1, 2, 3), learners: ids(4, 5), members: everybody(5) };
+  t.deepEqual(planWithout(three, [2]), { kind: 'add-voter', id: raftId(4) });
+  t.is(planWithout(three, [2, 4]), undefined);
+
+  const five = { voters: FIVE, learners: [], members: [...everybody(4), stopping(5)] };
+  t.deepEqual(planWithout(five, []), { kind: 'demote', id: raftId(5) });
+  t.notDeepEqual(planWithout(five, [2, 3]), { kind: 'demote', id: raftId(5) });
+});
