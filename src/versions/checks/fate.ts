@@ -4,18 +4,19 @@
  * | facts | the record |
  * |---|---|
  * | a peer has one that holds, with the same content or from a pass that is no earlier | is replaced by that |
+ * | a member checks a mark, and a peer near the file is silent but not down | waits |
  * | a guest checks a mark, and the first metadata owner does not respond | waits |
  * | a guest checks a mark, and a change of the file has followed | goes |
  * | the cause is `run` | stays |
  * | the cause is `frees` | stays if its path is still loaded |
  * | the store has its version, or cannot prove that the file is absent | stays |
  * | the cause is `change` | goes |
- * | a member checks a mark, and a peer near the file is silent but not down | waits |
  * | the store will never confirm it | goes |
  * | the store has another version | goes if the filters of a missed pass take that |
  * | the store has deleted the file | goes unless each missed pass would have kept it |
  *
- * A member removes a record through the log, which would also take the loaded version from that silent peer.
+ * That silent peer may have the loaded version, even if the store has gone back to the member's. And a member
+ * removes a record through the log, which would also take the loaded version from that peer.
  */
 import { isSameContent, type FileRecord } from '../../cache/file-catalog.ts';
 import type { LoadMark } from '../../cluster/state/records/load-marks.ts';
@@ -45,7 +46,8 @@ export function fateByPeers(facts: Facts): Fate | undefined {
   const { record, cause, other } = facts;
   const isNoEarlier = (other?.loadNumber ?? 0) >= (record.loadNumber ?? 0);
   if (other && (isNoEarlier || isSameContent(other, record))) return 'replaced';
-  if (!facts.isGuest || cause === 'change') return undefined;
+  if (cause === 'change') return undefined;
+  if (!facts.isGuest) return facts.hasSilentPeer ? 'waits' : undefined;
   if (other === null) return 'waits';
   if (facts.isOvertaken) return 'goes';
   if (cause === 'pass') return undefined;
@@ -57,7 +59,6 @@ export function fateByStore(facts: Facts, stored: Stored): Fate {
   if (stored === 'unproved') return 'stays';
   if (typeof stored === 'object' && stored.version === record.version) return 'stays';
   if (cause === 'change') return 'goes';
-  if (facts.hasSilentPeer && !facts.isGuest) return 'waits';
   if (stored === 'refused') return 'goes';
   if (stored !== 'absent') return passesOver(stored).length > 0 ? 'goes' : 'stays';
   const isKept = passesOver(record).every(
