@@ -237,6 +237,11 @@ export class FileReader extends FileFinder implements FileService {
     return listFiles(this.#options, asked, leftOut);
   }
 
+  /** The same, each as a read gets it. */
+  recordsAsRead(asked: ScanRequest, leftOut?: LeftOut): Promise<FilePage> {
+    return this.#lister.recordsAsRead(asked, leftOut);
+  }
+
   /** The paths of those records, page by page. */
   async *cachedBelow(directory: string): AsyncGenerator<readonly string[]> {
     const read = (after?: string) =>

@@ -41,6 +41,7 @@ export function openNames(context: Context): KnownNames {
     reachable,
     ranges: (query) => ranges({ ...query, peers: summedAmong(cluster, query) }),
     list: (request, leftOut) => files().listRecords(request, leftOut),
+    listAsRead: (request, leftOut) => files().recordsAsRead(request, leftOut),
     mayTell: (path) => files().mayTrustCaches(path),
     changes,
     mayLackWrites: ({ proof }, path) =>

@@ -53,6 +53,8 @@ export interface KnownNamesOptions {
   >;
   /** Records of the whole cluster below a path, in order, 1,000 at most. */
   readonly list: (request: LevelScan, leftOut?: LeftOut) => Promise<FilePage>;
+  /** The same for a page that a client is shown. Default: `list`. */
+  readonly listAsRead?: KnownNamesOptions['list'];
   /** Sums of the records that `list` gives. */
   readonly ranges: RingRanges;
   /** The members that `list` asks. */
@@ -172,9 +174,10 @@ export class KnownNames {
     level?: Level,
   ): Promise<ListPage> {
     const isShown = (file: UfsObject): boolean => isWithinLimit(file, { linksWithin });
+    const { list, listAsRead = list } = this.#options;
     const { files, next } = await keptPage(
       (from) =>
-        this.#options.list(
+        (level ? listAsRead : list)(
           { root, limit, after: from, level, needsEachGroup: true },
           later && this.#leftOut,
         ),

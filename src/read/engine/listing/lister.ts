@@ -11,6 +11,7 @@ import { kindOf } from '../../../stores/table.ts';
 import type { BrowseRequest, UfsObject } from '../../../stores/under-store.ts';
 import { parsedLevel, type LevelRequest, type NameLevel } from '../door.ts';
 import type { KnownNames } from './known-names.ts';
+import type { ListRecords } from './page-records.ts';
 import { ServedLevels, type ServedLevel, type ServedLevelsOptions } from './served-levels.ts';
 import { Walks, type WalksOptions } from './walks.ts';
 import { MixedListings, type Mixture } from './mixed-listings.ts';
@@ -105,6 +106,9 @@ export class Lister {
     const changes = await this.#changes.ofListing(scope, differs);
     return changes.isPartial || differs(changes);
   }
+
+  readonly recordsAsRead: ListRecords = (request, leftOut) =>
+    this.#served.recordsAsRead(request, leftOut);
 
   mayBeLoaded(path: string): Promise<boolean> {
     return this.#served.mayHaveLoaded(directoryIn(path));

@@ -15,7 +15,7 @@ const SCAN_MAX_COUNT = 1000;
 /** The records of the whole cluster that are in force. */
 export type ListRecords = (
   request: LevelScan,
-  leftOut: LeftOut,
+  leftOut?: LeftOut,
   disputed?: Disputed,
 ) => Promise<FilePage>;
 

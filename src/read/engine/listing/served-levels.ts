@@ -20,7 +20,9 @@ import { pathsUpwards } from '../../../cluster/state/rule-book.ts';
 import { directoryIn, groupOf } from '../../../stores/browse.ts';
 import { comparePaths } from '../../../stores/path.ts';
 import type { BrowsedObject, BrowseRequest } from '../../../stores/under-store.ts';
-import type { NameLevel, ShownObject } from '../door.ts';
+import type { FilePage, NameLevel, ShownObject } from '../door.ts';
+import type { LevelScan } from '../records/level-scan.ts';
+import type { Disputed, LeftOut } from '../records/names.ts';
 import type { RecordSearchOptions } from '../records/record-search.ts';
 import { atLoadedCommit } from '../../../versions/loads/loaded-commit.ts';
 import { isOwnFile } from '../../../stores/table.ts';
@@ -117,6 +119,16 @@ export class ServedLevels {
     const isOfOneState =
       !isMixed && !shown.isMixed && (await this.#options.uncachedAmong(older)).size === 0;
     return isOfOneState ? shown : { ...shown, isMixed: true, mixture };
+  }
+
+  /** The records of the members. Where those differ, the page has the one that a read gets. */
+  async recordsAsRead(request: LevelScan, leftOut?: LeftOut): Promise<FilePage> {
+    const disputed: Disputed = new Map();
+    const page = await this.#options.list(request, leftOut, disputed);
+    const read = await this.#findAll(
+      page.files.filter(({ path }) => disputed.get(path) === 'differs'),
+    );
+    return { ...page, files: page.files.map((record) => read.get(record.path) ?? record) };
   }
 
   /** Leaves in `records` those with which the objects are read. */
