@@ -51,9 +51,11 @@ export function mergeRecords(
     const part = Math.max(known.part ?? WHOLE_PART, offered.part ?? WHOLE_PART);
     const both = withPart(withCopiesOf(wider, other), part);
     const reported = withLinkTarget(withAttributesOf(both, other), linkTarget);
-    // The store has had this version twice.
-    const { mtimeMs } = other;
-    return withNumbersOf(mtimeMs > reported.mtimeMs ? { ...reported, mtimeMs } : reported, other);
+    // If the store has had this version twice, it has the time that the later pass has seen.
+    const { mtimeMs, loadNumber = 0 } = other;
+    const lead = loadNumber - (wider.loadNumber ?? 0) || mtimeMs - wider.mtimeMs;
+    const isRetimed = lead > 0 && mtimeMs !== wider.mtimeMs;
+    return withNumbersOf(isRetimed ? { ...reported, mtimeMs } : reported, other);
   }
   return compareAge(known, offered, orderOf) < 0 ? offered : known;
 }

@@ -88,9 +88,7 @@ export class LoadReaders {
         `${got.bytes.length} ${got.stamp}`,
       ];
       const message = () => `peer ${peer} lists ${key} as ${shown}, and serves it as ${read}`;
-      // A version that the store has had twice may get its other time between the two reads.
-      const isAsEarlier = shown === `${earlier.bytes?.length} ${earlier.stamp}`;
-      tally.verdict('listed as read', shown === read || isAsEarlier, message);
+      tally.verdict('listed as read', shown === read, message);
     }
   }
 

@@ -112,3 +112,12 @@ test('records: the mark of a corrupt file yields to a later load, and to a compa
     t.is(mergeRecords(other, mark, orderOf), wins ? other : mark);
   }
 });
+
+test('records: a version that has returned has the time of the later pass', (t) => {
+  const first = { ...old, loadNumber: 1 };
+  for (const mtimeMs of [400, 600]) {
+    const second = { ...old, loadNumber: 2, mtimeMs };
+    t.is(mergeRecords(first, second, orderOf).mtimeMs, mtimeMs);
+    t.is(mergeRecords(second, first, orderOf).mtimeMs, mtimeMs);
+  }
+});
