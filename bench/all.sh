@@ -41,7 +41,7 @@ runs=(
   # Ringload by itself.
   "writes --pairs 3 --against $released_0_2"
   'restart --pairs 3'
-  'day --counts 20000 --names nested --rounds 3'
+  'day --counts 64000 --names nested'
   'schedule --rounds 3'
   'listing --pairs 3'
   'fuse-changes --rounds 20'
