@@ -220,11 +220,10 @@ test.serial(
     await world.put(['moves/same/a', 'moves/other/a', 'moves/less/a', 'moves/less/b'], 'good');
     await cluster.waitForState(await cluster.submit({ path: root, snapshot: true }), 'SUCCEEDED');
     await world.put(['moves/other/a'], 'bad');
-    const rename = (name: string) =>
-      peer.api.json(
-        'POST',
-        `/v1/writes/rename?source=${root}/${name}&path=${root}/${name}2&id=${crypto.randomUUID()}`,
-      );
+    const rename = async (name: string) => {
+      const route = `/v1/writes/rename?source=${root}/${name}&path=${root}/${name}2&id=${crypto.randomUUID()}`;
+      while (!(await peer.api.json<{ isDone: boolean }>('POST', route)).isDone);
+    };
     await t.throwsAsync(rename('other'), { message: /snapshot does not show/ });
     await rm(world.fileOf('moves/less/b'));
     await t.throwsAsync(rename('less'), {
