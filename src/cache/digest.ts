@@ -62,7 +62,7 @@ function nameOf({ path, version }: { readonly path: string; readonly version: st
   return `${Buffer.byteLength(path)}\0${path}\0${Buffer.byteLength(version)}\0${version}\0`;
 }
 
-function digestOf(text: string): string {
+export function digestOf(text: string): string {
   return hash('sha256', text, 'hex').slice(0, DIGEST_LENGTH);
 }
 

@@ -235,7 +235,10 @@ export interface HashedSegment {
 export interface HashedSegments {
   /** Of all resident segments, also those that do not count as loaded. */
   readonly residentCount: number;
-  has(hash: Uint32Array): boolean;
+  /** While it stays the same, so do the results of {@link has}. */
+  readonly changeCount: number;
+  /** @param holder it counts only with this lease */
+  has(hash: Uint32Array, holder?: JobId): boolean;
   find(hash: Uint32Array): HashedSegment | undefined;
   /** Leases a segment that was just found. The lease ends with the process. */
   protect(hash: Uint32Array, holder: JobId): void;

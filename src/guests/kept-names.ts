@@ -11,8 +11,9 @@ import { touches } from '../cluster/state/records/loaded-paths.ts';
 import { isOnRing } from '../cluster/state/records/member.ts';
 import { isDeadSpace, snapshotSetAt } from '../cluster/state/records/snapshot-record.ts';
 import type { GuestNames } from '../read/engine/records/record-search.ts';
-import { isSpace, namesInSnapshots, recordsBelow, spacesIn } from '../read/snapshots/spaces.ts';
+import { namesInSnapshots, recordsBelow } from '../read/snapshots/spaces.ts';
 import type { GuestMarks, ListedRoot } from '../versions/loads/guest-marks.ts';
+import { isSpace, spacesIn } from '../cache/sharing/shared-spaces.ts';
 
 export interface KeptNamesOptions {
   readonly catalog: FileCatalog;
@@ -89,7 +90,7 @@ export class KeptNames implements GuestNames {
 
   async dropRemovedSnapshots(): Promise<void> {
     const { catalog, state } = this.#options;
-    for await (const space of spacesIn(catalog)) {
+    for await (const { space } of spacesIn(catalog)) {
       if (!isDeadSpace(state.current, space)) continue;
       for await (const page of this.below(space)) await this.drop(page);
       this.#counts.delete(space);

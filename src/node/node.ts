@@ -22,7 +22,6 @@ import { Closer } from './closer.ts';
 import { openAccess } from './parts/access-parts.ts';
 import { openClusterParts, type Wiring } from './parts/cluster/cluster-parts.ts';
 import { Rooms } from '../load/job/room/rooms.ts';
-import { isSpace } from '../read/snapshots/spaces.ts';
 import { openJobParts, releaseEndedJobLeases } from './parts/job-parts.ts';
 import { boundsOf, ownerLimits, runLimits, stopTimesOf } from './limits.ts';
 import { openKeptWrites } from './parts/write/kept-parts.ts';
@@ -45,6 +44,7 @@ import { openChangeParts } from './parts/write/change-parts.ts';
 import { openSnapshotParts } from './parts/snapshot-parts.ts';
 import { EARLIER_RELEASES } from './earlier-releases.ts';
 import { byteWorkOver } from '../write/renames/io/thread-work.ts';
+import { isSpace } from '../cache/sharing/shared-spaces.ts';
 
 export interface Node extends AsyncDisposable {
   readonly peerId: PeerId;

@@ -33,7 +33,6 @@ import type { ReadLink } from '../../read/engine/sources/read-link.ts';
 import type { PathRule, RuleChanges } from '../../base/model/path-rule.ts';
 import type { RulesInForce } from '../../cluster/state/rule-book.ts';
 import type { FileService } from '../../read/engine/door.ts';
-import { isSpace } from '../../read/snapshots/spaces.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import type { CommandOf } from '../../cluster/state/commands.ts';
 import { catchUp } from './catch-up.ts';
@@ -41,6 +40,7 @@ import type { PeerId } from '../../base/ids.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
 import { setsAround } from '../../cluster/state/records/snapshot-record.ts';
 import { ringRangesOf } from '../../versions/sums/ring-sums.ts';
+import { isSpace } from '../../cache/sharing/shared-spaces.ts';
 
 /** Longest time to wait until this peer has applied the change that the leader committed. */
 const APPLY_WAIT_MS = 2000;

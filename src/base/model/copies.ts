@@ -98,6 +98,14 @@ export function hasSeveralCopies({ replicaCount, on }: Copies): boolean {
   return replicaCount > 1 || on !== undefined;
 }
 
+/** Whether every segment of the file is meant to be on two peers or more. */
+export function hasSecondCopy(
+  { replicaCount, on }: Copies,
+  placement: Pick<Owners, 'selected'>,
+): boolean {
+  return replicaCount > 1 || (on !== undefined && (placement.selected?.(on).length ?? 0) > 1);
+}
+
 export function isSameCopies(a: Copies, b: Copies): boolean {
   return a.replicaCount === b.replicaCount && a.on?.join(' ') === b.on?.join(' ');
 }

@@ -74,6 +74,8 @@ export class SegmentTable {
   readonly index: SegmentIndex;
   readonly reads: ReadTimes;
   readonly cohorts: Cohorts;
+  /** Grows when a loaded segment comes or goes, or a lease does. */
+  changeCount = 0;
   watcher: TableWatcher | undefined;
   onRead: ((id: EntryId) => void) | undefined;
   readonly #leaseSets = new LeaseTable();
@@ -172,6 +174,7 @@ export class SegmentTable {
       stamp: segment.stamp ?? 0,
       standing: isLoaded ? LOADED : Number(segment.isOnTrial === true) * ON_TRIAL,
     });
+    if (isLoaded) this.changeCount++;
     this.reads.add(id);
     this.cohorts.enter(id, segment.label ?? '');
     this.#countRank(id, space);
@@ -180,6 +183,7 @@ export class SegmentTable {
 
   /** Makes the segment invisible. Its entry is freed with its region. */
   kill(id: EntryId): void {
+    if (this.isLoaded(id)) this.changeCount++;
     const leaseSet = this.index.leaseSetOf(id);
     const space = spaceOf(this.index.lengthOf(id));
     this.#countRank(id, -space);
@@ -317,11 +321,13 @@ export class SegmentTable {
 
   inheritLease(job: JobId, from: JobId): void {
     this.#leaseSets.inherit(job, from);
+    this.changeCount++;
   }
 
   #setLeaseSet(id: EntryId, to: number): void {
     const from = this.index.leaseSetOf(id);
     if (to === from) return;
+    this.changeCount++;
     const space = spaceOf(this.index.lengthOf(id));
     this.#leaseSets.enter(to, space);
     this.#leaseSets.leave(from, space);
@@ -338,6 +344,7 @@ export class SegmentTable {
 
   releaseLease(job: JobId): void {
     this.watcher?.released(job);
+    this.changeCount++;
     if (this.#leaseSets.release(job)) this.#releaseCount++;
   }
 

@@ -10,7 +10,11 @@ export function hashedSegmentsOf(table: SegmentTable): HashedSegments {
     id !== NO_ENTRY && (index.standingOf(id) & LOADED) !== 0 && !table.isRetired(id);
   return {
     residentCount: index.size,
-    has: (hash) => isLoaded(index.find(hash)),
+    changeCount: table.changeCount,
+    has: (hash, holder) => {
+      const id = index.find(hash);
+      return isLoaded(id) && (holder === undefined || table.isLeasedBy(id, holder));
+    },
     find: (hash) => {
       const id = index.find(hash);
       if (!isLoaded(id)) return undefined;

@@ -5,7 +5,7 @@
  * catalogue finds these in place of the records of each snapshot, and so deals with a file once.
  */
 import type { JobId } from '../../base/ids.ts';
-import { JOINT_END, JOINT_SPACE, type FileRecord } from '../file-catalog.ts';
+import { JOINT_END, JOINT_SPACE, type FileRecord, type FileCatalog } from '../file-catalog.ts';
 import { SHARED_END } from '../../base/model/snapshot-path.ts';
 
 export interface SharedName {
@@ -51,4 +51,24 @@ export function parseSharedName(name: string): SharedName | undefined {
   const end = space === JOINT_SPACE ? path.lastIndexOf(JOINT_END) : -1;
   if (end < 0) return { space, path };
   return { space, path: path.slice(0, end), spaces: path.slice(end + 1).split(',') };
+}
+
+export function isSpace(holder: string): boolean {
+  return holder.startsWith('@');
+}
+
+/** `@PASS` for both spaces of a pass. */
+export function passSpaceOf(space: string): string {
+  return space.replace(/\+$/, '');
+}
+
+/** The spaces of passes that have a record of their own here, with its path. It costs one look-up for each. */
+export async function* spacesIn(catalog: Pick<FileCatalog, 'scan'>): AsyncGenerator<SharedName> {
+  for (let after = '@0'; ;) {
+    const [first] = await catalog.scan({ root: '', after, limit: 1 });
+    if (first?.space === undefined) return;
+    const { space, path } = first;
+    yield { space, path };
+    after = `${space}/\u{10ffff}`;
+  }
 }

@@ -92,9 +92,9 @@ export class SnapshotView {
     return found.slice(0, limit);
   }
 
-  /** The files that these snapshots may have, in order. The first page is of about `limit`, later ones grow. */
-  async *pages(request: ScanRequest, isMeant: IsMeant): AsyncGenerator<readonly StoredFile[]> {
-    const roots = this.#frozenRoots(request.root, isMeant);
+  /** The files that these snapshots may have, or any, in order. The first page is of about `limit`, later ones grow. */
+  async *pages(request: ScanRequest, isMeant?: IsMeant): AsyncGenerator<readonly StoredFile[]> {
+    const roots = isMeant ? this.#frozenRoots(request.root, isMeant) : [request.root];
     const root = keptNameOf(request.root);
     for (let { after, limit } = request; ; limit *= 2) {
       limit = Math.max(1, Math.min(limit, PAGE_MAX_COUNT));

@@ -18,6 +18,7 @@ export interface Shelf<Sum> extends Span {
   readonly sum: Sum;
 }
 
+type Named = Pick<FileRecord, 'path' | 'space'>;
 type Scan<Item> = (request: ScanRequest) => Promise<readonly Item[]>;
 
 export interface ShelvesOptions<Sum, Item = FileRecord> {
@@ -31,7 +32,7 @@ const SHELF_COUNT = 256;
 /** Enough for fifty million records. More come only from requests for ever new ranges. */
 const SHELVES_MAX_COUNT = 400_000;
 
-export class Shelves<Sum, Item extends FileRecord = FileRecord> {
+export class Shelves<Sum, Item extends Named = FileRecord> {
   readonly #options: ShelvesOptions<Sum, Item>;
   readonly #kept = new SpanList<Shelf<Sum>>();
   /** For each read that is under way, what was forgotten since it began. */
@@ -112,7 +113,7 @@ export class Shelves<Sum, Item extends FileRecord = FileRecord> {
 }
 
 /** The first records of a span below the root. */
-export async function recordsIn<Item extends FileRecord>(
+export async function recordsIn<Item extends Named>(
   scan: Scan<Item>,
   root: string,
   span: Span,

@@ -39,12 +39,12 @@ import type { RepairParts } from './caches/repair-parts.ts';
 import { openDeadVersions, versionsAt } from './caches/version-parts.ts';
 import type { DeadVersions } from '../../retention/versions/dead-versions.ts';
 import { spaceOfPass } from '../../cluster/state/records/snapshot-record.ts';
-import { isSpace } from '../../read/snapshots/spaces.ts';
 import type { ChangeParts } from './write/change-parts.ts';
 import { openRemovals } from './write/removal-parts.ts';
 import { FormerHomes } from '../../versions/loads/former-homes.ts';
 import { RunNews } from '../../versions/loads/run-news.ts';
 import { UnfinishedRuns } from '../../versions/loads/unfinished-runs.ts';
+import { isSpace } from '../../cache/sharing/shared-spaces.ts';
 
 interface Context {
   readonly local: Pick<

@@ -24,8 +24,14 @@ import {
   snapshotSetAt,
   type SnapshotState,
 } from '../../cluster/state/records/snapshot-record.ts';
-import { isSpace, passSpaceOf, recordsBelow, spacesIn } from './spaces.ts';
-import { recordIn, spacesOf } from '../../cache/sharing/shared-spaces.ts';
+import { recordsBelow } from './spaces.ts';
+import {
+  recordIn,
+  spacesOf,
+  isSpace,
+  passSpaceOf,
+  spacesIn,
+} from '../../cache/sharing/shared-spaces.ts';
 import type { SharingParts } from '../../cache/sharing/sharing-catalog.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
 
@@ -157,7 +163,7 @@ export class SnapshotKeeper {
 
   async #leaseAll(): Promise<void> {
     const spaces = [JOINT_SPACE];
-    for await (const space of spacesIn(this.#options.catalog)) spaces.push(space);
+    for await (const { space } of spacesIn(this.#options.catalog)) spaces.push(space);
     for (const space of spaces) {
       for await (const page of this.#pagesOf(space))
         await this.#lease(page.map((record) => ({ record })));
@@ -204,7 +210,7 @@ export class SnapshotKeeper {
         () => this.#isClosed,
       );
     }
-    for await (const space of spacesIn(catalog)) {
+    for await (const { space } of spacesIn(catalog)) {
       if (!isDeadSpace(state.current, passSpaceOf(space))) continue;
       this.#release();
       for await (const page of this.#pagesOf(space)) {

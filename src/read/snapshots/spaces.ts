@@ -17,17 +17,9 @@ import {
   type SnapshotState,
 } from '../../cluster/state/records/snapshot-record.ts';
 import type { LevelScan } from '../engine/records/level-scan.ts';
+import { isSpace, passSpaceOf } from '../../cache/sharing/shared-spaces.ts';
 
 const PAGE_MAX_COUNT = 500;
-
-export function isSpace(holder: string): boolean {
-  return holder.startsWith('@');
-}
-
-/** `@PASS` for both spaces of a pass. */
-export function passSpaceOf(space: string): string {
-  return space.replace(/\+$/, '');
-}
 
 export function isRepaired(state: SnapshotState, space: string): boolean {
   return isSpace(space) && space === passSpaceOf(space) && !isDeadSpace(state, space);
@@ -36,16 +28,6 @@ export function isRepaired(state: SnapshotState, space: string): boolean {
 /** The names under which the snapshots would have the file. */
 export function namesInSnapshots(state: SnapshotState, path: string): string[] {
   return snapshotSetAt(state, path)?.snapshots.map(({ space }) => nameOf({ path, space })) ?? [];
-}
-
-/** The spaces of passes that have a record of their own here. It costs one look-up for each. */
-export async function* spacesIn(catalog: Pick<FileCatalog, 'scan'>): AsyncGenerator<string> {
-  for (let after = '@0'; ;) {
-    const [{ space } = {}] = await catalog.scan({ root: '', after, limit: 1 });
-    if (space === undefined) return;
-    yield space;
-    after = `${space}/\u{10ffff}`;
-  }
 }
 
 /** All records at and below a name, page by page. */

@@ -9,7 +9,7 @@ import { sleep, type Clock } from '../../base/clock.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
-import { ownersOfCopies } from '../../base/model/copies.ts';
+import { ownersOfCopies, hasSecondCopy } from '../../base/model/copies.ts';
 import { riskText, type SnapshotRisk } from '../../base/model/snapshot-risk.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
@@ -19,7 +19,6 @@ import { MergedCatalogue, type CatalogueNetwork } from '../verify/merged-catalog
 import { firstOnRing } from '../../base/model/stand-ins.ts';
 import {
   groupsOf,
-  hasSecondCopy,
   type SnapshotGroup,
   type KeptSnapshot,
   type SnapshotView,

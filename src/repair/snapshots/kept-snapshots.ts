@@ -1,7 +1,5 @@
 /** What the care for snapshots knows of them and of the members. */
 import type { PeerId } from '../../base/ids.ts';
-import type { Copies } from '../../base/model/copies.ts';
-import type { Owners } from '../../base/model/placement.ts';
 import type { RepairPlacement } from '../../base/model/repair-placement.ts';
 import { isSharedSpace } from '../../cache/sharing/shared-spaces.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
@@ -37,9 +35,4 @@ export function groupsOf(all: readonly KeptSnapshot[]): SnapshotGroup[] {
     isSharedSpace(space) ? nameOf({ path, space: JOINT_SPACE }) : space,
   ]);
   return Array.from(byName, ([name, snapshots]) => ({ name, snapshots }));
-}
-
-/** Whether every segment of the file is meant to be on two peers or more. */
-export function hasSecondCopy({ replicaCount, on }: Copies, placement: Owners): boolean {
-  return replicaCount > 1 || (on !== undefined && (placement.selected?.(on).length ?? 0) > 1);
 }

@@ -14,7 +14,7 @@ import { groupBy } from '../../base/collections/group-by.ts';
 import { errorFields } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
-import { ownersOfCopies } from '../../base/model/copies.ts';
+import { ownersOfCopies, hasSecondCopy } from '../../base/model/copies.ts';
 import type { FileSegment } from '../../base/model/placement.ts';
 import { unlessAborted, type StopSignal } from '../../base/stop-signal.ts';
 import {
@@ -31,7 +31,7 @@ import type { CopyOrder, RecordSegment, RepairNetwork } from '../repair-network.
 import type { RepairPlacement } from '../../base/model/repair-placement.ts';
 import { pagesOf, type Pages } from '../catalogue-pages.ts';
 import { firstOnRing } from '../../base/model/stand-ins.ts';
-import { groupsOf, hasSecondCopy, type KeptSnapshot, type SnapshotView } from './kept-snapshots.ts';
+import { groupsOf, type KeptSnapshot, type SnapshotView } from './kept-snapshots.ts';
 import { spacesOf } from '../../cache/sharing/shared-spaces.ts';
 
 export interface RescueOptions extends SnapshotView {

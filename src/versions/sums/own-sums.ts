@@ -1,5 +1,5 @@
 /**
- * The sums of this peer's plain records, under the ring and the changes that it knows. Loads compare them with a
+ * The sums of this peer's records, under the ring and the changes that it knows. Loads compare them with a
  * listing, and `ring-sums.ts` adds those of all members up.
  *
  * After a start, a load or a change of the ring it reads what it lacks of the loaded paths, so that no listing has
@@ -9,25 +9,23 @@ import { pollUntil, sleep, type Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { homesOf } from '../../base/model/copies.ts';
-import type { Owners } from '../../base/model/placement.ts';
 import type { FileCatalog, FileRecord, Span } from '../../cache/file-catalog.ts';
-import type { HashedSegments, SegmentCache } from '../../cache/segment-cache.ts';
+import type { SegmentCache } from '../../cache/segment-cache.ts';
 import { Shelves } from '../../cache/sums/shelves.ts';
 import { nameAfter } from '../../cache/sums/spans.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
 import { isInForce } from '../decide.ts';
-import { addSum, emptySum, type MemberSum, type SumsRequest } from './ring-sums.ts';
-import { hashesIn, kindOf, ShelfSum, type RecordKind } from './shelf-sum.ts';
+import { addSum, emptySum, type MemberSum, type SumsRequest, type RingSum } from './ring-sums.ts';
+import { kindOf, ShelfSum, type RecordKind } from './shelf-sum.ts';
+import { SnapshotShelves, type SnapshotShelvesOptions } from './snapshot-shelves.ts';
 
-export interface OwnSumsOptions {
-  readonly self: PeerId;
+export interface OwnSumsOptions extends SnapshotShelvesOptions {
   /** As `SweptCatalog` hands its records out. */
-  readonly catalog: Pick<FileCatalog, 'scan' | 'onChange'>;
+  readonly catalog: Pick<FileCatalog, 'scan' | 'onChange' | 'damageCount'>;
   readonly cache: Pick<SegmentCache, 'hashed'>;
   readonly changes: Pick<ChangesInForce, 'standingOf' | 'keepCurrent'>;
   readonly state: { readonly current: ClusterState; onChange(listener: () => void): unknown };
-  readonly placement: () => Pick<Owners, 'ownersOf' | 'selected'>;
   readonly clock: Clock;
 }
 
@@ -44,6 +42,7 @@ const LARGE_COUNT = 10_000;
 export class OwnSums {
   readonly shelves: Shelves<ShelfSum>;
   readonly #options: OwnSumsOptions;
+  readonly #snapshots: SnapshotShelves;
   readonly #homes = new Map<string, readonly PeerId[]>();
   #peers = { text: '', all: new Set<PeerId>() };
   #epoch: number;
@@ -67,11 +66,18 @@ export class OwnSums {
       forget: (path) => shelves.forget([path]),
       forgetBelow: (root) => shelves.forgetBelow(root),
     });
+    this.#snapshots = new SnapshotShelves(options);
+    let sets = state.current.snapshots;
     state.onChange(() => {
+      const { snapshots } = state.current;
+      for (const root of sets === snapshots ? [] : sets.keys())
+        if (!snapshots.has(root)) this.#snapshots.shelves.forgetBelow(root);
+      sets = snapshots;
       if (state.current.epoch === this.#epoch) return;
       this.#epoch = state.current.epoch;
       this.#homes.clear();
       shelves.forget();
+      this.#snapshots.forget();
     });
   }
 
@@ -81,12 +87,14 @@ export class OwnSums {
 
   /** @throws overloaded if this peer has another ring, or lacks changes that the caller knows */
   async respond(request: SumsRequest): Promise<MemberSum[]> {
-    const { state, cache, clock } = this.#options;
+    const { self, state, cache, catalog, clock } = this.#options;
+    const { damageCount } = catalog;
     const { epoch, lastChange, lastFree, peers } = request;
     const knowsAll = ({ current: now } = state): boolean =>
-      now.epoch >= epoch && now.changes.last >= lastChange && now.lastFree >= lastFree;
+      now.epoch >= epoch &&
+      (!!request.snapshots || (now.changes.last >= lastChange && now.lastFree >= lastFree));
     const check = (): void => {
-      if (!knowsAll() || this.#epoch !== epoch)
+      if (!knowsAll() || this.#epoch !== epoch || catalog.damageCount !== damageCount)
         throw new RingloadError('overloaded', 'this peer has another state of the cluster');
     };
     await pollUntil(clock, WORK_MAX_MS, knowsAll);
@@ -95,9 +103,19 @@ export class OwnSums {
       this.#peers = { text: peers.join(), all: new Set(peers) };
     const { all } = this.#peers;
     const segments = request.needsSegments ? await cache.hashed() : undefined;
-    const work = { root: request.root, peers: all, segments, untilMs: clock.nowMs() + WORK_MAX_MS };
+    const query = request.snapshots && (await this.#snapshots.queryOf(request, segments));
+    const work = { root: request.root, untilMs: clock.nowMs() + WORK_MAX_MS };
+    const plainShareOf = (sum: ShelfSum): RingSum => {
+      const { firstNumber, afterFree } = sum;
+      const lackCount = segments ? sum.lackCountIn(segments) : 0;
+      return { ...sum.shareOf(self, all), firstNumber, afterFree, lackCount, snapshots: [] };
+    };
+    const sumOf = (span: Span): Promise<MemberSum> =>
+      query
+        ? this.#sumOf(this.#snapshots.shelves, (sum) => sum.shareOf(query), span, work)
+        : this.#sumOf(this.shelves, plainShareOf, span, work);
     const sums: MemberSum[] = [];
-    for (const span of request.spans) sums.push(await this.#sumOf(span, work));
+    for (const span of request.spans) sums.push(await sumOf(span));
     check();
     return sums;
   }
@@ -129,22 +147,24 @@ export class OwnSums {
     this.#isClosed = true;
   }
 
-  async #sumOf(span: Span, { root, peers, segments, untilMs }: Work): Promise<MemberSum> {
-    const { self, clock } = this.#options;
-    const { shelves } = this;
+  async #sumOf<Sum extends { readonly recordCount: number }>(
+    shelves: Pick<Shelves<Sum>, 'at' | 'within'>,
+    shareOf: (sum: Sum) => Readonly<RingSum>,
+    span: Span,
+    { root, untilMs }: { readonly root: string; readonly untilMs: number },
+  ): Promise<MemberSum> {
+    const { clock } = this.#options;
     const total = emptySum();
     const ends: string[] = [];
     let recordCount = 0;
     const all = span.to === nameAfter(root) ? [await shelves.at(root)] : shelves.within(root, span);
     for await (const { to, sum } of all) {
-      const { firstNumber, afterFree } = sum;
-      addSum(total, { ...sum.shareOf(self, peers), firstNumber, afterFree });
-      total.isOdd ||= segments !== undefined && !hasAll(segments, sum);
+      addSum(total, shareOf(sum));
       recordCount += sum.recordCount;
       if (to === span.to) break;
       if (ends.push(to) % TURN_COUNT === 0) await sleep(clock, 0);
       if (recordCount <= FEW_COUNT || clock.nowMs() <= untilMs) continue;
-      return { ...total, isOdd: true, cuts: [to] };
+      return { ...total, isOdd: true, isPartial: true, cuts: [to] };
     }
     const step = Math.ceil(ends.length / PART_COUNT);
     const cuts = recordCount > FEW_COUNT ? ends.filter((_, at) => (at + 1) % step === 0) : [];
@@ -158,16 +178,4 @@ export class OwnSums {
     if (!known) this.#homes.set(name, homes);
     return known ?? homes;
   }
-}
-
-interface Work {
-  readonly root: string;
-  readonly peers: ReadonlySet<PeerId>;
-  readonly segments: HashedSegments | undefined;
-  readonly untilMs: number;
-}
-
-function hasAll(segments: HashedSegments, { keys }: ShelfSum): boolean {
-  for (const hash of hashesIn([keys])) if (!segments.has(hash)) return false;
-  return true;
 }

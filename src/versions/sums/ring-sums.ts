@@ -3,6 +3,9 @@
  * *equal* if all homes that take part have the same records, in force, and no other member has any. One that is
  * not is split until it has few files, and the caller looks at these by name.
  *
+ * A former home keeps the records of snapshots. These strays leave a range equal while the first keepers
+ * (`snapshot-shelf.ts`) have as many files as the whole snapshot.
+ *
  * What is unknown is never equal. So a member that fails, is behind, or runs 0.5.0 costs only time.
  */
 import type { Call } from '../../base/calls/peer-call.ts';
@@ -11,40 +14,72 @@ import { catalogRange, type Span } from '../../cache/file-catalog.ts';
 import { nameAfter, spanBelow } from '../../cache/sums/spans.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { Share } from './shelf-sum.ts';
+import { type Copies, copiesOf } from '../../base/model/copies.ts';
+import {
+  type SnapshotSet,
+  snapshotSetAt,
+  type SnapshotRecord,
+} from '../../cluster/state/records/snapshot-record.ts';
 
 export interface SumsRequest {
   readonly root: string;
   readonly spans: readonly Span[];
   readonly peers: readonly PeerId[];
-  /** A home that lacks the first segment of a file differs. */
   readonly needsSegments: boolean;
+  readonly snapshots?: readonly (Copies & { readonly space: string })[] | undefined;
   /** What the caller knows. */
   readonly epoch: number;
   readonly lastChange: number;
   readonly lastFree: number;
 }
 
+/** Of one snapshot. */
+export interface SnapshotCounts {
+  fileCount: number;
+  /** Files of which the record or the first segment has one keeper, and is not at its stand-in. */
+  singleCount: number;
+  /** Not 0 if that is so for a later segment. */
+  laterBalance: number;
+  /** Records and segments with one keeper. */
+  soleCount: number;
+  /** Records at other members than their keepers. */
+  strayCount: number;
+  /** Protected segments at members that are neither keeper nor stand-in. */
+  spareCount: number;
+}
+
 export interface RingSum extends Share {
   /** The highest ones among the records. */
   firstNumber: number;
   afterFree: number;
+  /** First segments of plain files that homes lack. */
+  lackCount: number;
+  /** In the order of the query. Empty for plain records. */
+  readonly snapshots: SnapshotCounts[];
 }
 
 export interface MemberSum extends RingSum {
   /** Where to split the span. Empty if the member has few records in it. */
   readonly cuts: readonly string[];
+  /** The member has summed only up to the cut. */
+  readonly isPartial?: true;
 }
 
 export interface RingRange extends Span {
   /** Absent: it is not equal. */
   readonly sum?: Readonly<RingSum>;
+  /** It is not, but only because plain files lack segments. */
+  readonly hasEqualRecords?: true;
 }
 
 export interface RangeQuery {
   readonly root: string;
   /** The members that take part. */
   readonly peers: readonly PeerId[];
+  /** The homes of a plain file need its first segment. The keepers of a snapshot need all, with its protection. */
   readonly needsSegments?: boolean;
+  /** The spaces of published snapshots at or above the root, whose files are meant. Root and ranges stay paths. */
+  readonly spaces?: readonly string[];
   /** Whether the caller needs the names of a range although it is equal. Default false. */
   readonly needsNames?: (span: Span, sum: Readonly<RingSum>) => boolean;
 }
@@ -60,49 +95,125 @@ export interface RingSumParts {
 /** A path begins with the letters of its scheme. All spaces come before these. */
 const FIRST_PATH = 'a';
 
+/** Where one of so many files lacks a segment, hardly a part of the range is without any. */
+const LACKING_EVERY_COUNT = 256;
+
 export function ringRangesOf(parts: RingSumParts): RingRanges {
   return async function* (query) {
-    const { root } = query;
-    const own = catalogRange(root).exact === undefined ? [] : [{ from: root, to: nameAfter(root) }];
-    const below = root === '' ? { ...spanBelow(root), from: FIRST_PATH } : spanBelow(root);
     let open: Span | undefined;
-    for await (const range of split(parts, query, [...own, below])) {
-      const from = !range.sum && open?.to === range.from ? open.from : range.from;
+    for await (const range of new Comparison(parts, query).split(spansOf(query.root))) {
+      const isKnown = range.sum ?? range.hasEqualRecords;
+      const from = !isKnown && open?.to === range.from ? open.from : range.from;
       if (open && from === range.from) yield open;
-      open = range.sum ? undefined : { from, to: range.to };
-      if (range.sum) yield range;
+      open = isKnown ? undefined : { from, to: range.to };
+      if (isKnown) yield range;
     }
     if (open) yield open;
   };
 }
 
-async function* split(
-  parts: RingSumParts,
-  query: RangeQuery,
-  spans: readonly Span[],
-): AsyncGenerator<RingRange> {
-  const { root, peers, needsSegments = false, needsNames } = query;
-  const { epoch, changes, lastFree } = parts.state.current;
-  const request = { root, spans, peers, needsSegments, epoch, lastFree, lastChange: changes.last };
-  const { responses, failed } = await parts.calls.sums.askAll(peers, request);
-  if (failed.length > 0 || peers.length === 0) return yield* spans;
-  for (const [at, span] of spans.entries()) {
-    const sum = emptySum();
-    let cuts: readonly string[] = [];
-    for (const own of [...responses.values()].flatMap((sums) => sums[at] ?? [])) {
-      addSum(sum, own);
-      if (own.cuts.length > cuts.length) cuts = own.cuts;
+/** All paths at and below the root. */
+export function spansOf(root: string): Span[] {
+  const own = catalogRange(root).exact === undefined ? [] : [{ from: root, to: nameAfter(root) }];
+  return [...own, root === '' ? { ...spanBelow(root), from: FIRST_PATH } : spanBelow(root)];
+}
+
+interface Summed {
+  readonly span: Span;
+  readonly sum: RingSum;
+  readonly isPartial: boolean;
+  /** Empty if it has few files. */
+  readonly smaller: readonly Span[];
+}
+
+class Comparison {
+  readonly #parts: RingSumParts;
+  readonly #query: RangeQuery;
+  readonly #set: SnapshotSet | undefined;
+  readonly #snapshots: readonly SnapshotRecord[] | undefined;
+  /** Sums under different rings do not add up. */
+  readonly #epoch: number;
+  #hasAllFiles: boolean | undefined;
+
+  constructor(parts: RingSumParts, query: RangeQuery) {
+    this.#parts = parts;
+    this.#query = query;
+    this.#epoch = parts.state.current.epoch;
+    this.#set = query.spaces && snapshotSetAt(parts.state.current, query.root);
+    this.#snapshots = query.spaces?.flatMap(
+      (space) => this.#set?.snapshots.find((it) => it.space === space) ?? [],
+    );
+  }
+
+  async *split(spans: readonly Span[]): AsyncGenerator<RingRange> {
+    const { root, needsNames } = this.#query;
+    const all = await this.#ask(root, spans);
+    if (!all) return yield* spans;
+    for (const { span, sum, smaller } of all) {
+      const isBalanced = !sum.isOdd && sum.balance.every((word) => word === 0);
+      const isEqual = isBalanced && needsNames?.(span, sum) !== true;
+      const isLast = smaller.length === 0 || sum.lackCount * LACKING_EVERY_COUNT > sum.fileCount;
+      if (isEqual && sum.lackCount === 0)
+        yield (await this.#mayHideFiles(sum)) ? span : { ...span, sum };
+      else if (isEqual && isLast) yield { ...span, hasEqualRecords: true };
+      else if (smaller.length > 0) yield* this.split(smaller);
+      else yield span;
     }
-    const isEqual = !sum.isOdd && sum.balance.every((word) => word === 0);
-    const smaller = [span.from, ...cuts].map((from, cut) => ({ from, to: cuts[cut] ?? span.to }));
-    if (isEqual && needsNames?.(span, sum) !== true) yield { ...span, sum };
-    else if (cuts.length > 0) yield* split(parts, query, smaller);
-    else yield span;
+  }
+
+  async #mayHideFiles({ snapshots }: RingSum): Promise<boolean> {
+    if (!this.#set || snapshots.every(({ strayCount }) => strayCount === 0)) return false;
+    const { root } = this.#set;
+    const expected = this.#snapshots?.reduce((sum, { fileCount }) => sum + fileCount, 0);
+    this.#hasAllFiles ??= (await this.#count(root, spansOf(root))) === expected;
+    return !this.#hasAllFiles || this.#epoch !== this.#parts.state.current.epoch;
+  }
+
+  async #count(root: string, spans: readonly Span[]): Promise<number> {
+    let count = 0;
+    for (const { sum, isPartial, smaller } of (await this.#ask(root, spans)) ?? [])
+      count += isPartial ? await this.#count(root, smaller) : sum.fileCount;
+    return count;
+  }
+
+  async #ask(root: string, spans: readonly Span[]): Promise<Summed[] | undefined> {
+    const { peers, needsSegments = false, spaces } = this.#query;
+    const { epoch, changes, lastFree } = this.#parts.state.current;
+    const snapshots = this.#snapshots?.map((it) => ({ space: it.space, ...copiesOf(it) }));
+    if (snapshots?.length !== spaces?.length || peers.length === 0) return undefined;
+    const known = { epoch, lastFree, lastChange: changes.last };
+    const request = { root, spans, peers, needsSegments, snapshots, ...known };
+    const { responses, failed } = await this.#parts.calls.sums.askAll(peers, request);
+    if (failed.length > 0) return undefined;
+    return spans.map((span, at) => {
+      const sum = emptySum();
+      const all = [...responses.values()].flatMap((sums) => sums[at] ?? []);
+      let cuts: readonly string[] = [];
+      for (const own of all) {
+        addSum(sum, own);
+        if (own.cuts.length > cuts.length) cuts = own.cuts;
+      }
+      const starts = cuts.length > 0 ? [span.from, ...cuts] : [];
+      const smaller = starts.map((from, cut) => ({ from, to: cuts[cut] ?? span.to }));
+      return { span, sum, smaller, isPartial: all.some(({ isPartial }) => isPartial) };
+    });
   }
 }
 
 export function emptySum(): RingSum {
-  return { fileCount: 0, balance: [0, 0], isOdd: false, firstNumber: 0, afterFree: 0 };
+  const counts = { fileCount: 0, lackCount: 0, firstNumber: 0, afterFree: 0 };
+  return { ...counts, balance: [0, 0], isOdd: false, snapshots: [] };
+}
+
+export function emptyCounts(): SnapshotCounts {
+  return {
+    fileCount: 0,
+    singleCount: 0,
+    laterBalance: 0,
+    soleCount: 0,
+    strayCount: 0,
+    spareCount: 0,
+  };
 }
 
 export function addSum(sum: RingSum, other: Readonly<RingSum>): void {
@@ -110,6 +221,12 @@ export function addSum(sum: RingSum, other: Readonly<RingSum>): void {
   for (const word of [0, 1] as const)
     sum.balance[word] = (sum.balance[word] + other.balance[word]) | 0;
   sum.isOdd ||= other.isOdd;
+  sum.lackCount += other.lackCount;
+  for (const [at, added] of other.snapshots.entries()) {
+    const counts = (sum.snapshots[at] ??= emptyCounts());
+    for (const name of Object.keys(counts) as (keyof SnapshotCounts)[])
+      counts[name] = (counts[name] + added[name]) | 0;
+  }
   sum.firstNumber = Math.max(sum.firstNumber, other.firstNumber);
   sum.afterFree = Math.max(sum.afterFree, other.afterFree);
 }

@@ -4,7 +4,7 @@ import { copiesOf, isSameCopies, type Copies } from '../../base/model/copies.ts'
 import { DigestSum, halfOf, listedDigestText } from '../../cache/digest.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import { hashSegmentKey, type KeyHash } from '../../cache/index/key-hash.ts';
-import { segmentKeyOf } from '../../cache/segment-cache.ts';
+import { segmentKeyOf, type HashedSegments } from '../../cache/segment-cache.ts';
 import { firstNumberOf } from '../record-order.ts';
 
 /** What counts of a record besides its digest. */
@@ -45,16 +45,21 @@ export class ShelfSum {
   /** The highest ones among the records. */
   readonly firstNumber: number = 0;
   readonly afterFree: number = 0;
+  /** Some file has more than one segment. */
+  readonly hasLaterSegments: boolean;
   /** Two words for each record. */
   readonly #digests: Uint32Array;
   readonly #homes: readonly (readonly PeerId[])[];
   #last: { readonly peers: ReadonlySet<PeerId>; readonly share: Share } | undefined;
+
+  #lacks = { changeCount: NaN, count: 0 };
 
   constructor(records: readonly FileRecord[], { kindOf, homesOf }: RecordJudge) {
     const filledCount = records.filter(({ sizeBytes }) => sizeBytes > 0).length;
     const words = new Uint32Array(KEY_WORDS * filledCount + 2 * records.length);
     this.keys = words.subarray(0, KEY_WORDS * filledCount);
     this.#digests = words.subarray(this.keys.length);
+    this.hasLaterSegments = records.some((it) => it.sizeBytes > it.segmentSizeBytes);
     this.#homes = records.map(homesOf);
     let [count, keyCount] = [0, 0];
     for (const record of records) {
@@ -73,6 +78,15 @@ export class ShelfSum {
 
   get recordCount(): number {
     return this.#homes.length;
+  }
+
+  /** First segments that are not here. */
+  lackCountIn(segments: HashedSegments): number {
+    const { changeCount } = segments;
+    if (this.#lacks.changeCount === changeCount) return this.#lacks.count;
+    this.#lacks = { changeCount, count: 0 };
+    for (const hash of hashesIn([this.keys])) if (!segments.has(hash)) this.#lacks.count++;
+    return this.#lacks.count;
   }
 
   /** Reads no record, whoever is absent. @param peers those that take part; the same object saves the count */

@@ -219,13 +219,18 @@ export class MemorySegmentCache implements SegmentCache {
     return held !== undefined;
   }
 
+  #hashedCount = 0;
+
   async hashed(): Promise<HashedSegments> {
     const keys = new Map(
       [...this.#contents.segments.values()].map(({ key }) => [hashOf(key).join(), key]),
     );
     const segments: HashedSegments = {
       residentCount: keys.size,
-      has: (hash) => segments.find(hash) !== undefined,
+      changeCount: ++this.#hashedCount,
+      has: (hash, holder) =>
+        segments.find(hash) !== undefined &&
+        (!holder || this.leasesOf(keys.get(hash.join())!).includes(holder)),
       find: (hash) => {
         const key = keys.get(hash.join());
         const held = key && this.#contents.find(key);
@@ -249,6 +254,10 @@ export class MemorySegmentCache implements SegmentCache {
 
   releaseLease(job: JobId): void {
     for (const held of this.#contents.segments.values()) held.leases.delete(job);
+  }
+
+  endLease(key: SegmentKey, job: JobId): void {
+    this.#contents.find(key)?.leases.delete(job);
   }
 
   leasesOf(key: SegmentKey): JobId[] {

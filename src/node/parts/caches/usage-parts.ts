@@ -7,10 +7,10 @@ import { PinMeter } from '../../../retention/usage/pin-meter.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 import type { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import { NodeUsageService } from '../../../admin/services/usage-service.ts';
-import { isSpace } from '../../../read/snapshots/spaces.ts';
 import { readTotalsOf, type NodeHistoryService } from '../../../admin/services/history-service.ts';
 import { presentIds } from '../../../cluster/state/records/member.ts';
 import { USE_CALLS, UseCollector, UseReporter } from '../../../retention/usage/guest-use.ts';
+import { isSpace } from '../../../cache/sharing/shared-spaces.ts';
 
 export function openReadBook(
   { local, cluster: { state }, access, metrics }: Wiring,

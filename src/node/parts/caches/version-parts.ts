@@ -15,8 +15,8 @@ import type { UnderStore, UnderStores } from '../../../stores/under-store.ts';
 import type { Closer } from '../../closer.ts';
 import type { LocalParts, OpenedLocalParts } from '../local-parts.ts';
 import type { RepairParts } from './repair-parts.ts';
-import { isSpace } from '../../../read/snapshots/spaces.ts';
 import { segmentKeyOf } from '../../../cache/segment-cache.ts';
+import { isSpace } from '../../../cache/sharing/shared-spaces.ts';
 
 const NO_MOUNTS: readonly never[] = [];
 const STAT_TIMEOUT_MS = 5000;

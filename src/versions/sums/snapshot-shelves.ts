@@ -1,0 +1,169 @@
+/**
+ * The shelves of all that this member holds of snapshots, by the paths of the files: the shared records, those
+ * that a snapshot stores for itself, and the notes of segments. One walk serves all snapshots of a root.
+ */
+import { RingloadError } from '../../base/errors.ts';
+import type { PeerId } from '../../base/ids.ts';
+import { type Copies, hasSecondCopy, homesOf } from '../../base/model/copies.ts';
+import type { FileSegment } from '../../base/model/placement.ts';
+import type { RingOwners } from '../../base/model/stand-ins.ts';
+import { compareUtf8 } from '../../base/text/utf8-order.ts';
+import { digestOf } from '../../cache/digest.ts';
+import { type FileCatalog, type ScanRequest, nameOf } from '../../cache/file-catalog.ts';
+import type { HashedSegments } from '../../cache/segment-cache.ts';
+import { isSpace, passSpaceOf, spacesIn } from '../../cache/sharing/shared-spaces.ts';
+import type { SnapshotRecords } from '../../cache/sharing/snapshot-records.ts';
+import { type SnapshotView, isUnder } from '../../cache/sharing/snapshot-view.ts';
+import { Shelves } from '../../cache/sums/shelves.ts';
+import { nameAfter } from '../../cache/sums/spans.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { isDeadSpace, snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
+import type { SumsRequest } from './ring-sums.ts';
+import { type Role, type ShelfQuery, type SnapshotFile, SnapshotShelf } from './snapshot-shelf.ts';
+
+export interface SnapshotShelvesOptions {
+  readonly self: PeerId;
+  readonly catalog: Pick<FileCatalog, 'scan' | 'onChange'>;
+  readonly snapshotRecords?: Pick<SnapshotRecords, 'read'>;
+  readonly state: { readonly current: ClusterState };
+  readonly placement: () => RingOwners;
+}
+
+/** Peers after the owners that a place tells. Where more are absent, files are looked at by name. */
+const NEAR_COUNT = 3;
+
+export class SnapshotShelves {
+  readonly shelves: Shelves<SnapshotShelf, SnapshotFile>;
+  readonly #options: SnapshotShelvesOptions;
+  /** The spaces with entries of their own, and the path of one. */
+  readonly #spaces = new Map<string, string>();
+  #hasAllSpaces = false;
+  readonly #places = new Map<string, number>();
+  #peersAt: (readonly PeerId[])[] = [];
+  #peerCount = 0;
+
+  constructor(options: SnapshotShelvesOptions) {
+    this.#options = options;
+    this.shelves = new Shelves({
+      scan: (request) => this.#scan(request),
+      sumOf: (files) => new SnapshotShelf(files, this.#placeOf),
+    });
+    options.catalog.onChange((names) => {
+      if (!names) this.#hasAllSpaces = false;
+      this.shelves.forget(names?.map(this.#noteName));
+    });
+  }
+
+  /** Must be called when the ring has changed. */
+  forget(): void {
+    this.shelves.forget();
+    this.#places.clear();
+    this.#peersAt = [];
+  }
+
+  async queryOf(
+    { snapshots = [], peers }: SumsRequest,
+    segments: HashedSegments | undefined,
+  ): Promise<ShelfQuery> {
+    const peerCount = Math.max(...snapshots.map((it) => it.replicaCount + NEAR_COUNT));
+    if (peerCount > this.#peerCount) this.shelves.forget();
+    this.#peerCount = Math.max(this.#peerCount, peerCount);
+    const freezes =
+      (await this.#options.snapshotRecords?.read(async (view) => view.freezes.all)) ?? [];
+    const present = new Set(peers);
+    const asked = snapshots.map(({ space, ...copies }) => {
+      const own = freezes.filter((it) => it.space === space && !it.isBroken);
+      const roles: Role[] = [];
+      const roleAt = (place: number): Role =>
+        (roles[place] ??= this.#roleOf(place, copies, present));
+      return { space, counter: Math.max(0, ...own.map(({ counter }) => counter)), roleAt };
+    });
+    const name = digestOf(JSON.stringify([asked, peers, segments?.changeCount]));
+    return { name, snapshots: asked, segments };
+  }
+
+  #roleOf(place: number, copies: Copies, present: ReadonlySet<PeerId>): Role {
+    const { self, placement } = this.#options;
+    const order = this.#peersAt[place]?.slice(0, copies.replicaCount + NEAR_COUNT) ?? [];
+    const ring: RingOwners = { ...placement(), ownersOf: (_, count) => order.slice(0, count) };
+    const near = order.filter((peer) => present.has(peer));
+    const owners = homesOf(ring, '', copies).filter((peer) => present.has(peer));
+    const keepers = owners.length > 0 ? owners : near.slice(0, 1);
+    const needsStandIn = keepers.length === 1 && hasSecondCopy(copies, ring);
+    const role = { keeperCount: keepers.length, needsStandIn };
+    if (keepers.includes(self)) return { ...role, is: keepers[0] === self ? 'first' : 'keeper' };
+    const standIn = needsStandIn && near.find((peer) => peer !== keepers[0]);
+    return { ...role, is: standIn === self ? 'stand-in' : 'none' };
+  }
+
+  readonly #placeOf = (segment: FileSegment): number => {
+    const peers = this.#options.placement().ownersOf(segment, this.#peerCount);
+    const name = peers.join();
+    const place = this.#places.get(name) ?? this.#peersAt.push(peers) - 1;
+    this.#places.set(name, place);
+    return place;
+  };
+
+  /** Returns the path. */
+  readonly #noteName = (name: string): string => {
+    if (!isSpace(name)) return name;
+    const end = name.indexOf('/');
+    const path = name.slice(end + 1);
+    if (/^@\d/.test(name)) this.#spaces.set(name.slice(0, end), path);
+    return path;
+  };
+
+  async #scan({ root, after, before, limit }: ScanRequest): Promise<SnapshotFile[]> {
+    const { catalog, snapshotRecords } = this.#options;
+    const spaces = await this.#spacesAt(root);
+    const shared =
+      (await snapshotRecords?.read((view) => sharedIn(view, { root, after, limit }))) ?? [];
+    if (spaces.length === 0) return shared;
+    const last = shared[limit - 1];
+    const end = last ? nameAfter(last.path) : before;
+    const files = new Map(shared.map((file) => [file.path, file]));
+    for (const space of spaces) {
+      const of = { spaces: [passSpaceOf(space)], isNote: space !== passSpaceOf(space) };
+      const named = (path: string): string => nameOf({ path, space });
+      const range = { after: after && named(after), ...(end && { before: named(end) }) };
+      for (const file of await catalog.scan({ root: named(root), limit, ...range })) {
+        const { path } = file;
+        files.set(path, { path, versions: [...(files.get(path)?.versions ?? []), { file, of }] });
+      }
+    }
+    return [...files.values()].sort((a, b) => compareUtf8(a.path, b.path)).slice(0, limit);
+  }
+
+  /** A space comes before its notes. */
+  async #spacesAt(root: string): Promise<string[]> {
+    const { catalog, state } = this.#options;
+    if (!this.#hasAllSpaces)
+      for await (const { space, path } of spacesIn(catalog)) this.#spaces.set(space, path);
+    this.#hasAllSpaces = true;
+    const set = snapshotSetAt(state.current, root);
+    if (!set) throw new RingloadError('not_found', `${root} has no snapshot`);
+    const spaces: string[] = [];
+    for (const [space, path] of this.#spaces) {
+      if (!isUnder(set.root, path)) continue;
+      if (isDeadSpace(state.current, passSpaceOf(space))) this.#spaces.delete(space);
+      else spaces.push(space);
+    }
+    return spaces.sort();
+  }
+}
+
+/** Also with the plain records that no snapshot has: the next one may. */
+async function sharedIn(view: SnapshotView, request: ScanRequest): Promise<SnapshotFile[]> {
+  const first = await view.pages(request).next();
+  return (first.done ? [] : first.value)
+    .slice(0, request.limit)
+    .map(({ path, plain, kept = [] }) => {
+      const versions: SnapshotFile['versions'] = kept.map((version) => ({
+        file: version.file,
+        of: { spaces: view.freezes.membersOf(version).map(({ space }) => space) },
+      }));
+      if (plain)
+        versions.push({ file: plain, of: { spaces: [], afterFreeze: plain.afterFreeze ?? 0 } });
+      return { path, versions };
+    });
+}

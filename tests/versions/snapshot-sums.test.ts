@@ -1,0 +1,69 @@
+/** The sums of the members cover the records of snapshots and all their segments. */
+import test, { type ExecutionContext } from 'ava';
+import { costsOf } from './support/costs.ts';
+import { ROOT, Story } from './support/story.ts';
+import type { JobId } from '../../src/base/ids.ts';
+import { ringRangesOf } from '../../src/versions/sums/ring-sums.ts';
+
+const path = `${ROOT}-set`;
+const SPEC = {
+  path,
+  replicaCount: 2,
+  snapshot: true,
+  keepSnapshots: 3,
+  segmentSizeBytes: 4,
+} as const;
+
+/** One file in ten has three segments. */
+async function published(t: ExecutionContext, count: number): Promise<Story> {
+  const story = await Story.open(t);
+  for (let at = 0; at < count; at++)
+    story.ufs.put(`${path}/${at}`, Buffer.alloc(at % 10 ? at % 3 : 10));
+  await story.load(SPEC);
+  await story.fleet.pass(5000);
+  return story;
+}
+
+/** The files of all snapshots that are in equal ranges. */
+function equalCountOf({ fleet, leader, state }: Story, members = fleet.running): Promise<number> {
+  const spaces = state.snapshots.get(path)!.snapshots.map(({ space }) => space);
+  const query = { root: path, spaces, peers: members.map(({ id }) => id), needsSegments: true };
+  const count = async (total = 0): Promise<number> => {
+    for await (const { sum } of ringRangesOf(leader.services!.cluster)(query))
+      total += sum?.fileCount ?? 0;
+    return total;
+  };
+  return fleet.settle('a sum', count());
+}
+
+test.serial('snapshot sums: they follow new snapshots, absent members and a join', async (t) => {
+  const story = await published(t, 30);
+  const { fleet, leader, second } = story;
+  t.is(await equalCountOf(story), 30);
+  story.ufs.put(`${path}/7`, Buffer.from('new'));
+  await story.load(SPEC);
+  t.is(await equalCountOf(story), 60);
+  await fleet.pass(5000);
+  const without = await costsOf(fleet, async () =>
+    t.is(await equalCountOf(story, [leader, second]), 60),
+  );
+  t.true(without.read < 20 && without.sent === 0, JSON.stringify(without));
+  fleet.add().start([leader.address]);
+  await fleet.pass(15_000);
+  t.is(await equalCountOf(story), 60);
+});
+
+test.serial('snapshot sums: a segment without its protection makes a difference', async (t) => {
+  const story = await published(t, 30);
+  const space = story.state.snapshots.get(path)!.snapshots[0]!.space as JobId;
+  const { version } = story.ufs.current(`${path}/10`)!;
+  for (const index of [0, 2]) {
+    const key = { path: `${path}/10`, version, segmentSizeBytes: 4, index };
+    for (const { cache } of story.fleet.peers.filter((peer) => !peer.cache.lacks(key))) {
+      t.is(await equalCountOf(story), 30);
+      cache.endLease(key, space);
+      t.is(await equalCountOf(story), 0);
+      cache.lease(key, space);
+    }
+  }
+});
