@@ -51,10 +51,12 @@ export interface FileRecord extends Copies {
   readonly attributes?: ObjectAttributes;
   /**
    * What a load has found when it compared this version with the checksum or hash of its store:
-   * {@link CORRUPT}; the sum of the digests of the segments that had the hash; or `sound`, which only
+   * {@link CORRUPT}; the sum of the digests of the segments that have matched; or `sound`, which only
    * replaces the former.
    */
   readonly comparison?: string;
+  /** A load has asked the store, which has no checksum that cached segments can be compared with. */
+  readonly isUncomparable?: true;
   /**
    * Present in the records that snapshots need (`src/read/snapshots/spaces.ts`), and in those of files that
    * were read through. They stand beside the plain record of the same path, under the name that {@link nameOf} gives.

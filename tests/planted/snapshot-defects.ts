@@ -83,8 +83,8 @@ export const SNAPSHOT_DEFECTS = [
   {
     name: 'shared snapshots: an unchanged file of several segments leaves no notes',
     breaks: 'rules',
-    file: 'load/job/leader/unchanged/listed-ranges.ts',
-    find: 'spec.snapshot && segmented && count > 1',
+    file: 'load/job/leader/unchanged/differences.ts',
+    find: 'holds && spec.snapshot',
     replace: 'false',
     tests: ['read/snapshots/freezes.test.js'],
   },

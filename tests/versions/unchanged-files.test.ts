@@ -4,6 +4,7 @@ import { segmentKeyOf } from '../../src/cache/segment-cache.ts';
 import type { JobSpec } from '../../src/load/job/spec/spec.ts';
 import { costsOf } from './support/costs.ts';
 import { PATHS, ROOT, Story } from './support/story.ts';
+import { nativeCrc32c } from '../../src/cache/io/checksums/native-crc32c.ts';
 
 const TWO = { replicaCount: 2 };
 const FIRST = PATHS[0]!;
@@ -91,16 +92,108 @@ test.serial('unchanged files: whatever a task would change gets one', async (t) 
   t.like(await home.catalog.get(FIRST), { replicaCount: 2, mtimeMs: mtimeMs + 5000 });
 });
 
-test.serial('unchanged files: none gets a task under a new leader, after a restart', async (t) => {
+/** Puts so many files of three segments. @returns their load */
+function manyIn({ ufs }: Story, count: number): Partial<JobSpec> {
+  const path = `${ROOT}-${count}`;
+  for (let at = 0; at < count; at++) ufs.put(`${path}/${at}`, Buffer.from('0123456789'));
+  return { ...TWO, path, segmentSizeBytes: 4 };
+}
+
+/** @param isWrong whether the store has another checksum than that of the bytes */
+function withChecksums(story: Story, isWrong = () => false): string[] {
+  const asked: string[] = [];
+  story.aroundPage = async (_, list) => {
+    const page = await list();
+    return { ...page, objects: page.objects.map((it) => ({ ...it, mayHaveChecksum: true })) };
+  };
+  story.checksumOf = (path) => {
+    asked.push(path);
+    const sum = isWrong() ? 1 : nativeCrc32c(story.ufs.current(path)!.bytes);
+    const value = sum.toString(16).padStart(8, '0');
+    return path.endsWith('1') && !isWrong() ? undefined : { algorithm: 'crc32c', value };
+  };
+  return asked;
+}
+
+test.serial('unchanged files: no cost with checksums, a new leader and a restart', async (t) => {
   const story = await Story.open(t);
   const { fleet, leader } = story;
   story.leader = story.second;
-  await story.load(TWO);
+  const asked = withChecksums(story);
+  const specs = [12, 120].map((count) => manyIn(story, count));
+  for (const spec of specs) await story.load(spec);
+  t.is(asked.splice(0).length, 132);
   leader.powerOff();
   await fleet.until('another leader', () => fleet.leader !== undefined);
   leader.start([]);
-  await fleet.pass(8000);
-  t.like(await countersOf(story), { pass: 1, taskCount: 0, skippedFiles: PATHS.length });
+  await fleet.pass(30_000);
+  for (const spec of specs) {
+    const load = async () => t.like(await countersOf(story, spec), { pass: 1, taskCount: 0 });
+    t.like(await costsOf(fleet, load), { written: 0, sent: 0 });
+  }
+  t.deepEqual(asked, []);
+});
+
+test.serial('unchanged files: a checksum is compared unless a load has done that', async (t) => {
+  const story = await Story.open(t);
+  const spec = manyIn(story, 2);
+  await story.load(spec);
+  let isWrong = false;
+  const asked = withChecksums(story, () => isWrong);
+  await story.load(spec);
+  t.is(asked.splice(0).length, 2);
+
+  // The file without a checksum is written again with one. Only a load of metadata sees its new time.
+  const { path, bytes, version, mtimeMs } = story.ufs.current(`${spec.path}/1`)!;
+  story.ufs.put(path, bytes, mtimeMs + 5000, version);
+  await story.load({ ...spec, metadataOnly: true });
+  isWrong = true;
+  const id = await story.submit(spec);
+  await story.fleet.until('its end', () => story.state.jobs.get(id)?.endedAtMs !== undefined);
+  t.like(story.state.jobs.get(id)!.checkpoint!.failures, [{ path, code: 'ufs_corrupt' }]);
+});
+
+test.serial('unchanged files: no task in a snapshot, nor among many others', async (t) => {
+  const story = await Story.open(t);
+  const large = manyIn(story, 12);
+  await story.load(large);
+  const snapshot = { ...large, snapshot: true, keepSnapshots: 2, owner: '' } as const;
+  t.like(await countersOf(story, snapshot), { pass: 1, taskCount: 0, skippedFiles: 12 });
+  const all = { ...manyIn(story, 1700), metadataOnly: true };
+  await story.load(all);
+  const few = { ...all, include: ['999'] };
+  t.like(await countersOf(story, few), { pass: 1, taskCount: 0, skippedFiles: 1 });
+});
+
+test.serial('unchanged files: a resumed job sends none that it has loaded', async (t) => {
+  const story = await Story.open(t);
+  const { fleet, leader } = story;
+  const costs = [];
+  for (const count of [12, 120]) {
+    const spec = manyIn(story, count);
+    let pageCount = 0;
+    story.aroundPage = async (_, list) =>
+      pageCount++ > 0 ? new Promise(() => undefined) : { ...(await list()), done: false };
+    const id = await story.submit(spec);
+    const counters = () => story.state.jobs.get(id)?.checkpoint?.counters;
+    await fleet.until('a checkpoint', () => counters()?.['loadedFiles'] === count);
+    await fleet.settle('a stop', leader.services!.jobs.stop({ id }));
+    await fleet.pass(10_000);
+    story.aroundPage = (_, list) => list();
+    const { cache } = leader;
+    for await (const { key } of cache.segments()) {
+      if (key.index === 0 || !key.path.startsWith(`${spec.path}/`)) continue;
+      await cache.drop(key);
+      break;
+    }
+    const resume = async () =>
+      t.like(await countersOf(story, spec), { pass: 1, loadedFiles: count });
+    costs.push(await costsOf(fleet, resume));
+  }
+  t.true(
+    costs.every(({ written, sent }) => written < 10 && sent < 20),
+    JSON.stringify(costs),
+  );
 });
 
 test.serial(

@@ -1,4 +1,5 @@
 /** Schedules, offered by every peer, and their runs while this peer leads. */
+import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { mayUse } from '../../read/rights/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { ScheduleResult } from '../../cluster/state/commands.ts';
@@ -17,14 +18,16 @@ import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { catchUp, type CatchUpOptions } from './catch-up.ts';
 import type { RecordedSpec } from '../../cluster/state/records/job-record.ts';
 import { NO_CLIENT } from '../../write/once/attempt.ts';
+import type { Coordinator } from '../../load/job/leader/coordinator.ts';
 
 export interface ScheduleServiceOptions
   extends
     PreflightOptions,
     CatchUpOptions,
-    Omit<SchedulerOptions, 'prepare' | 'commit'>,
+    Omit<SchedulerOptions, 'prepare' | 'commit' | 'pack'>,
     Pick<ClusterParts, 'proposer'> {
   readonly limits: SchedulerOptions['limits'];
+  readonly coordinator: Pick<Coordinator, 'checkedOf'>;
   readonly onChange: (listener: () => void) => void;
   /** Resolves when the acknowledged writes cannot overtake such a load any more. */
   readonly untilNumbered?: (spec: RecordedSpec) => Promise<void>;
@@ -41,9 +44,11 @@ export class NodeScheduleService implements ScheduleService {
     this.#scheduler = new Scheduler({
       ...options,
       limitsOf: options.proposer.limitsOf,
+      pack,
       prepare: (schedule) => this.#prepare(schedule),
       commit: (command) => options.proposer.commitAsLeader(command),
     });
+    options.coordinator.checkedOf = (job) => this.#scheduler.listingOf(job);
     options.onChange(() => this.#scheduler.follow());
     this.#scheduler.follow();
   }
@@ -120,4 +125,10 @@ export class NodeScheduleService implements ScheduleService {
       }),
     };
   }
+}
+
+function pack(text: string): ReturnType<SchedulerOptions['pack']> {
+  // The copy lets go of the larger buffer of zlib.
+  const packed = new Uint8Array(deflateRawSync(text, { level: 1 }));
+  return { bytes: packed.length, unpack: () => inflateRawSync(packed).toString() };
 }

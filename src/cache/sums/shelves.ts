@@ -29,6 +29,8 @@ export interface ShelvesOptions<Sum, Item = FileRecord> {
 }
 
 const SHELF_COUNT = 256;
+/** More than a shelf has, so that one page covers what was added to it meanwhile. */
+const PAGE_COUNT = 1000;
 /** Enough for fifty million records. More come only from requests for ever new ranges. */
 const SHELVES_MAX_COUNT = 400_000;
 
@@ -109,6 +111,21 @@ export class Shelves<Sum, Item extends Named = FileRecord> {
     } finally {
       this.#reads.delete(forgotten);
     }
+  }
+}
+
+/** All records of a span below the root. The spans of the pages make it up. */
+export async function* pagesIn<Item extends FileRecord>(
+  scan: Scan<Item>,
+  root: string,
+  span: Span,
+): AsyncGenerator<Span & { readonly records: readonly Item[] }> {
+  for (let { from } = span; from !== span.to;) {
+    const records = await recordsIn(scan, root, { from, to: span.to }, PAGE_COUNT);
+    const last = records[PAGE_COUNT - 1];
+    const to = last ? nameAfter(nameOf(last)) : span.to;
+    yield { from, to, records };
+    from = to;
   }
 }
 

@@ -3,7 +3,7 @@
  * one sum for a range of names. Only where sums differ does it send a digest for each file.
  */
 import type { Copies } from '../../base/model/copies.ts';
-import type { Span } from '../../cache/file-catalog.ts';
+import type { Span, FileRecord } from '../../cache/file-catalog.ts';
 import type { Inventory } from '../../cache/segment-cache.ts';
 import type { PassRef } from './protocol.ts';
 
@@ -11,14 +11,25 @@ export interface Comparison extends Copies {
   /** In order, and without overlaps. */
   readonly ranges: readonly (SummedRange | ItemizedRange)[];
   readonly metadataOnly: boolean;
-  /** What its job has stored differs, since tasks have to count and check that. */
   readonly pass: PassRef & { readonly loadNumber: number };
+  /** The pass has counted these files. If not, what its job has stored differs: tasks have to count that. */
+  readonly isCatchUp: boolean;
+  /** Of the snapshot that the pass makes. */
+  readonly space?: string | undefined;
+  /** Among the held segments, those that the snapshot has to keep by a note. */
+  readonly noted?: readonly LaterSegments[] | undefined;
   /** The owner holds what is equal for the pass, as tasks would. False: it changes nothing. */
   readonly holds: boolean;
   /** The first one of a listing. */
   readonly isFirst: boolean;
   /** Number of the newest free that the leader knows. Default 0. */
   readonly afterFree?: number;
+}
+
+/** Segments at a peer that is no home of their file. */
+export interface LaterSegments {
+  readonly file: Omit<FileRecord, keyof Copies>;
+  readonly indexes: readonly number[];
 }
 
 export interface ComparedSpan extends Span {
@@ -39,8 +50,6 @@ export interface ItemizedRange extends ComparedSpan {
   readonly digests: readonly string[];
   /** The key hashes of segments, four words each. */
   readonly keys: readonly number[];
-  /** With more records in the span, tasks cost less than to make exceptions of the others. */
-  readonly recordMaxCount: number;
 }
 
 /** Of an equal range. */
@@ -49,9 +58,11 @@ export interface RangeSums {
   readonly firsts: Inventory;
 }
 
+export const UNCOMPARABLE = 'none';
+
 /** Null stands for what is lacking. */
 export interface RangeItems {
-  /** The `comparison` of each record; empty if it has none. */
+  /** The `comparison` of each record, or {@link UNCOMPARABLE}; empty if it has neither. */
   readonly records: readonly (string | null)[];
   /** The digest of each segment. */
   readonly segments: readonly (string | null)[];

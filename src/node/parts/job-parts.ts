@@ -131,7 +131,11 @@ export function openJobParts(context: Context): {
   openComparer(context, executor);
   const coordinator = new Coordinator({
     compare: (to, request) =>
-      calls.taskCompare.ask(to, { ...request, afterFree: state.current.lastFree }),
+      calls.taskCompare.ask(to, {
+        ...request,
+        space: spaceOf(request.pass),
+        afterFree: state.current.lastFree,
+      }),
     stores: local.stores,
     ...(context.names && { cached: context.names }),
     ...(caches && { caches }),
@@ -303,6 +307,7 @@ function openComparer({ local, cluster, repair }: Context, executor: Executor): 
   const comparer = new RangeComparer({
     ...local,
     sums: repair.sums,
+    keep: repair.keep,
     owesFree: (root, afterFree) =>
       afterFree > state.current.lastFree ||
       state.current.frees.some((it) => it.waitsFor.includes(self) && touches([it.path], root)),

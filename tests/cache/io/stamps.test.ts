@@ -32,7 +32,7 @@ test('stamps: the catalogue shows what it would if each record were written agai
   await using folder = await temporaryFolder();
   const random = new SeededRandom(seedOf(t));
   const below = (count: number): number => Math.floor(random.next() * count);
-  const names = ['r', 'r!', ...Array.from({ length: 24 }, (_, at) => `r/${at % 3}/${at}`)];
+  const names = ['r', 'r!', ...Array.from({ length: 48 }, (_, at) => `r/${at % 3}/${at}`)];
   const some = (): string[] => names.filter(() => below(6) === 0);
   const model = new MemoryFileCatalog();
   let catalog = await LevelFileCatalog.open(folder.path);
@@ -42,8 +42,9 @@ test('stamps: the catalogue shows what it would if each record were written agai
     const records = paths.map((path) => ({ ...recordOf(path), version: `v${step}`, loadNumber }));
     const ends = some().sort().map(nameAfter);
     const spans = ends.slice(1).flatMap((to, at) => (below(4) ? { from: ends[at]!, to } : []));
+    const except = below(3) ? names.filter((_, at) => at % 4 !== (step >> 5) % 4) : paths;
     const confirm = (it: FileCatalog) =>
-      it.confirm({ holder, loadNumber, choose: () => ({ spans, except: paths }) });
+      it.confirm({ holder, loadNumber, choose: () => ({ spans, except }) });
     const changes: ((it: FileCatalog) => Promise<unknown>)[] = [
       confirm,
       confirm,
@@ -95,4 +96,26 @@ test('stamps: none applies to what a repair of the database may have brought bac
   await second.confirm(ALL);
   t.is((await second.heldInventory(ALL.holder, 'r')).recordCount, 2);
   await second.close();
+});
+
+test('stamps: loads with the same filters write no entry again', async (t) => {
+  for (const count of [200, 2000]) {
+    await using folder = await temporaryFolder();
+    const names = Array.from({ length: count }, (_, at) => `r/${at}`);
+    const entriesAfter = async (change: (catalog: FileCatalog) => Promise<void>) => {
+      const catalog = await LevelFileCatalog.open(folder.path);
+      await change(catalog).finally(() => catalog.close());
+      const stored = await storedIn(folder.path);
+      return names.map((name) => stored[`f${name}`]);
+    };
+    let before = await entriesAfter((it) => it.putAll(names.map((name) => recordOf(name))));
+    const written = [];
+    for (const taken of [/7$/, /7$/, /[^7]$/, /7$/]) {
+      const choose = () => ({ ...ALL.choose(), except: names.filter((it) => !taken.test(it)) });
+      const after = await entriesAfter((it) => it.confirm({ ...ALL, choose }));
+      written.push(new Set([...before, ...after]).size - count);
+      before = after;
+    }
+    t.deepEqual(written, [count / 10, 0, 0, 0]);
+  }
 });

@@ -348,7 +348,7 @@ export class SimPeer {
       onChange: (listener: () => void) => state.onChange(listener),
     };
     const schedules = new NodeScheduleService({
-      ...{ ...loads, caches, owners, logger },
+      ...{ ...loads, coordinator, caches, owners, logger },
       limits: config.run,
       random: local.random(),
       ...duties,

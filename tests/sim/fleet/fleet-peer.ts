@@ -51,6 +51,7 @@ import { SourceChoice } from '../../../src/base/calls/source-choice.ts';
 import type { NoteFile } from '../../../src/base/model/note-file.ts';
 import type { StopTotals } from '../../../src/peers/own-start.ts';
 import { withSharing } from '../../../src/cache/sharing/sharing-catalog.ts';
+import { NodeScheduleService } from '../../../src/admin/services/schedule-service.ts';
 
 export const { config: CONFIG } = await loadConfig({ searchPaths: [] });
 
@@ -69,6 +70,7 @@ export interface Surroundings {
 interface Services extends Reading {
   readonly cluster: ClusterParts;
   readonly jobs: NodeJobService;
+  readonly openSchedules: () => NodeScheduleService;
   readonly admin: NodeClusterService;
   readonly order: SimChanges;
   readonly isPlacementInOrder: () => boolean;
@@ -199,7 +201,7 @@ export class FleetPeer {
       closer,
     });
     const parts = { local, cluster, repair, closer, logger };
-    const { coordinator, times, isPlacementInOrder } = openJobParts({
+    const { coordinator, times, owners, caches, isPlacementInOrder } = openJobParts({
       ...parts,
       readers: reading.reader,
       order,
@@ -217,21 +219,31 @@ export class FleetPeer {
       return { version: 'simulated', startedAtMs: 0, settings: {}, mounts: [], troubles: [] };
     });
     const shared = { ...local, ...cluster, state: () => state.current, logger };
+    const { load } = this.#around.config;
+    const loads = {
+      ...shared,
+      coordinator,
+      newJobId: newIds(),
+      activeMaxCount: load.maxActiveJobs,
+      segmentMaxBytes: CAPACITY_BYTES,
+    };
     this.services = {
       ...reading,
       cluster,
       order,
       isPlacementInOrder,
       admin: new NodeClusterService(shared),
+      openSchedules: () =>
+        new NodeScheduleService({
+          ...{ ...loads, owners, caches, limits: runLimits(load), random: local.random() },
+          isLeading: () => coordinator.isLeading,
+          onChange: (listener) => state.onChange(listener),
+        }),
       jobs: new NodeJobService({
-        ...shared,
-        coordinator,
+        ...loads,
         times,
         untilNumbered: (spec) => order.writes.untilNumbered(spec),
         verifier: { verify: () => Promise.reject(new Error('no certificate is asked for')) },
-        newJobId: newIds(),
-        activeMaxCount: this.#around.config.load.maxActiveJobs,
-        segmentMaxBytes: CAPACITY_BYTES,
         failureListOf: (job) => job,
       }),
     };

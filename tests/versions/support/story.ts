@@ -7,6 +7,7 @@ import type { ListPage } from '../../../src/stores/under-store.ts';
 import { MOUNT } from '../../sim/cluster/sim-ufs.ts';
 import type { FleetPeer } from '../../sim/fleet/fleet-peer.ts';
 import { Fleet } from '../../sim/fleet/fleet.ts';
+import type { ObjectChecksum } from '../../../src/stores/object-sums.ts';
 
 export const ROOT = `${MOUNT}/data`;
 export const PATHS = Array.from(
@@ -22,6 +23,7 @@ export class Story {
   second!: FleetPeer;
   third!: FleetPeer;
   aroundPage = (_root: string, list: () => Promise<ListPage>): Promise<ListPage> => list();
+  checksumOf = (_path: string): ObjectChecksum | undefined => undefined;
   #count = 0;
 
   static async open(t: ExecutionContext): Promise<Story> {
@@ -37,6 +39,7 @@ export class Story {
         request.limit > 1
           ? story.aroundPage(request.root, () => list(request, signal))
           : list(request, signal);
+      store.checksum = async ({ path }) => story.checksumOf(path);
       return stores;
     };
     await fleet.startFormed(3);

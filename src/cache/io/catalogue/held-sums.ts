@@ -4,13 +4,8 @@
  */
 import type { JobId } from '../../../base/ids.ts';
 import { DigestSum, recordDigestText } from '../../digest.ts';
-import {
-  catalogRange,
-  nameOf,
-  type RecordInventory,
-  type ScanRequest,
-} from '../../file-catalog.ts';
-import { recordsIn, Shelves, type Shelf } from '../../sums/shelves.ts';
+import { catalogRange, type RecordInventory, type ScanRequest } from '../../file-catalog.ts';
+import { Shelves, type Shelf, pagesIn } from '../../sums/shelves.ts';
 import { isBefore, nameAfter, spanBelow } from '../../sums/spans.ts';
 import type { Entry } from './catalogue-format.ts';
 import { stampedHolders, type Stamp, type Stamps } from './stamps.ts';
@@ -25,9 +20,6 @@ interface Kind extends Holding {
 interface StampedShelf extends Shelf<readonly Kind[]> {
   readonly stamps: readonly Stamp[];
 }
-
-/** More than a shelf has, so that a read covers what was added to it meanwhile. */
-const READ_COUNT = 1000;
 
 export class HeldSums {
   readonly shelves: Shelves<readonly Kind[], Entry>;
@@ -59,12 +51,8 @@ export class HeldSums {
     for await (const { sum, stamps, ...span } of this.#shelvesOf(root, after)) {
       const isWanted = (entry: Holding): boolean => holds(holder, entry, stamps) === isHeld;
       if (!sum.some(isWanted)) continue;
-      for (let { from } = span; from !== span.to;) {
-        const page = await recordsIn(this.#scan, root, { from, to: span.to }, READ_COUNT);
-        const last = page[READ_COUNT - 1];
-        found.push(...page.filter(isWanted));
-        from = last ? nameAfter(nameOf(last)) : span.to;
-      }
+      for await (const { records } of pagesIn(this.#scan, root, span))
+        found.push(...records.filter(isWanted));
       if (found.length >= limit) break;
     }
     return found.slice(0, limit);

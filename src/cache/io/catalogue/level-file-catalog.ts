@@ -24,6 +24,8 @@ import {
   type RecordInventory,
   type ScanRequest,
   type Span,
+  withHolder,
+  withLoadNumber,
 } from '../../file-catalog.ts';
 import type { SharedRecords } from '../../index/shared-records.ts';
 import { compareUtf8 } from '../../../base/text/utf8-order.ts';
@@ -43,6 +45,7 @@ import { HeldSums } from './held-sums.ts';
 import { stampedHolders, type StampChange } from './stamps.ts';
 import { readPage, type Operation } from './open-level.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
+import { exceptionsOf } from './stamp-exceptions.ts';
 
 /** An entry as it was, and as it is stored now. Undefined: there is none. */
 interface EntryStep {
@@ -156,14 +159,22 @@ export class LevelFileCatalog implements FileCatalog {
     this.#onChange.push(listener);
   }
 
-  /** The exceptions are written again with the count of the new stamp, so that it does not apply to them. */
+  /** Entries that are written again get the count of the new stamp, so that it does not apply to them. */
   async confirm({ choose, ...pass }: Confirmation): Promise<void> {
     await this.#change(async () => {
-      const { spans, except: rewritten } = choose();
-      if (spans.length === 0) return undefined;
+      const unchanged = choose();
+      if (unchanged.spans.length === 0) return undefined;
+      const { spared, excepted, confirmed } = await exceptionsOf(unchanged, (it) => this.#scan(it));
       const count = this.#database.stamps.count + 1;
-      const operations = (await this.#entriesOf(rewritten)).map((entry) => putOf(entry, count));
-      const stamps = this.#database.stamps.plan(spans, { count, ...pass });
+      const stamp = { count, ...pass, ...(spared.length > 0 && { spared }) };
+      const stamped = (await this.#entriesOf(confirmed)).map(({ record, heldBy }) => ({
+        record: withLoadNumber(record, pass.loadNumber),
+        heldBy: withHolder(heldBy, pass.holder),
+      }));
+      const entries = stamped.concat(await this.#entriesOf(excepted));
+      const operations = entries.map((entry) => putOf(entry, count));
+      const rewritten = excepted.concat(confirmed);
+      const stamps = this.#database.stamps.plan(unchanged.spans, stamp);
       return {
         operations,
         paths: [],

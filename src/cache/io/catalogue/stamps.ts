@@ -2,8 +2,11 @@
  * A *stamp* says that a pass has found all records of a span unchanged. The catalogue shows these records with
  * the number of that pass and as held by it, as if the pass had written each of them again.
  *
- * Stamps are counted, and an entry has the count at the time of its writing. So a stamp applies exactly to the
+ * Stamps are counted, and an entry has the count at the time of its writing. So a stamp applies only to the
  * entries with a lower count than its own. An entry that is written again takes in what its stamps say.
+ *
+ * A stamp may also *spare* some counts. Entries that a filter has kept apart once have different counts, so the
+ * next load with that filter writes none of them.
  */
 import type { JobId } from '../../../base/ids.ts';
 import {
@@ -19,6 +22,8 @@ export interface Stamp {
   readonly count: number;
   readonly holder: JobId;
   readonly loadNumber: number;
+  /** It does not apply to entries with these counts. */
+  readonly spared?: readonly number[];
 }
 
 /** Names that have the same stamps. */
@@ -30,7 +35,7 @@ export interface StampedSpan extends Span {
 const NONE: readonly Stamp[] = [];
 
 export class Stamps {
-  /** Of all stamps so far. */
+  /** Above that of every stamp, whose own count is for the entries that are written with it. */
   count: number;
   readonly #spans = new SpanList<StampedSpan>();
 
@@ -70,7 +75,7 @@ export class Stamps {
       if (last && isBefore(span.to, last.to)) parts.push({ ...last, from: span.to });
       for (const part of parts) draft.#spans.put(part);
     }
-    return { count: stamp.count, removed, added: joined(draft.#spans.all) };
+    return { count: stamp.count + 1, removed, added: joined(draft.#spans.all) };
   }
 
   /** Once the change is stored. */
@@ -91,7 +96,7 @@ export interface StampChange {
 export function stampedRecord(record: FileRecord, stamps: readonly Stamp[], count = 0): FileRecord {
   let loadNumber = 0;
   for (const stamp of stamps)
-    if (stamp.count > count) loadNumber = Math.max(loadNumber, stamp.loadNumber);
+    if (applies(stamp, count)) loadNumber = Math.max(loadNumber, stamp.loadNumber);
   return withLoadNumber(record, loadNumber);
 }
 
@@ -100,13 +105,26 @@ export function stampedHolders(
   stamps: readonly Stamp[],
   count = 0,
 ): readonly JobId[] {
-  return stamps.reduce((all, it) => (it.count > count ? withHolder(all, it.holder) : all), heldBy);
+  return stamps.reduce(
+    (all, it) => (applies(it, count) ? withHolder(all, it.holder) : all),
+    heldBy,
+  );
 }
 
-/** An old stamp goes when a later one has as high a number: that one applies to all its entries. */
+function applies(stamp: Stamp, count: number): boolean {
+  return stamp.count > count && stamp.spared?.includes(count) !== true;
+}
+
+/** An old stamp goes when later ones with as high a number apply to all its entries. */
 function added({ stamps }: StampedSpan, stamp: Stamp): readonly Stamp[] {
-  const firstKept = stamps.length + 1 - HOLDER_MAX_COUNT;
-  return [...stamps.filter((it, at) => at >= firstKept || it.loadNumber > stamp.loadNumber), stamp];
+  const isNeeded = (old: Stamp, at: number): boolean => {
+    const later = stamps.slice(at + 1);
+    if (later.length + 1 < HOLDER_MAX_COUNT || old.loadNumber > stamp.loadNumber) return true;
+    const isCovered = (count: number): boolean =>
+      later.some((it) => it.loadNumber >= old.loadNumber && applies(it, count));
+    return (stamp.spared ?? []).some((count) => applies(old, count) && !isCovered(count));
+  };
+  return [...stamps.filter(isNeeded), stamp];
 }
 
 function joined(spans: readonly StampedSpan[]): StampedSpan[] {

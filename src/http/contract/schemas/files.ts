@@ -57,6 +57,10 @@ const record = {
     'header fields of the S3 object, such as content type and user metadata',
   ),
   snapshot: optional(text, 'id of the snapshot that has this version'),
+  isUncomparable: optional(
+    flag,
+    'the store has no checksum that its cached segments can be compared with',
+  ),
   comparison: optional(
     text,
     '`corrupt` if the file is refused because it did not match the checksum of its store; any other value if a load has found it to match',

@@ -29,6 +29,7 @@ import { sharesRecords } from '../../../cluster/state/cluster-format.ts';
 import { commonRootOf } from '../listing/roots.ts';
 import { recordsAround } from '../../../cluster/state/records/loaded-paths.ts';
 import { setsAround } from '../../../cluster/state/records/snapshot-record.ts';
+import type { CheckedListing } from './checked-listing.ts';
 
 export interface CoordinatorOptions extends Omit<
   DriverOptions,
@@ -55,6 +56,8 @@ const TASK_IDS_PER_DRIVER = 2 ** 32;
 const CHECKPOINT_MEMBER_COUNT = 50;
 
 export class Coordinator {
+  /** The listing of the check that starts this job right now. */
+  checkedOf: (job: JobRecord) => CheckedListing | undefined = () => undefined;
   readonly #options: CoordinatorOptions;
   readonly #drivers = new Map<JobId, JobDriver>();
   /** Jobs whose driver will be restarted, and how many of their drivers broke. */
@@ -127,7 +130,7 @@ export class Coordinator {
     }
     const { running, places } = this.queueOf(state);
     for (const jobId of places.keys()) if (this.#hasPlace(jobId)) this.#takePlaceFrom(jobId);
-    for (const job of running) if (!this.#hasPlace(job.id)) this.#drive(job);
+    for (const job of running) if (!this.#hasPlace(job.id)) this.#drive(job, state);
   }
 
   /** A peer that does not lead tells what it would do as the leader. */
@@ -163,7 +166,7 @@ export class Coordinator {
     this.#options.logger.info('job is preempted by one of a higher priority', { job: jobId });
   }
 
-  #drive(job: JobRecord): void {
+  #drive(job: JobRecord, state: ClusterState): void {
     const term = this.#term;
     const placement = this.#placement;
     if (term === undefined || !placement) return;
@@ -171,15 +174,17 @@ export class Coordinator {
     const { limits, limitsOf } = this.#options;
     const stretch = Math.max(1, placement.memberCount / CHECKPOINT_MEMBER_COUNT);
     const logger = this.#options.logger.child({ job: job.id });
+    const checked = this.checkedOf(job);
     try {
       failpoint('job.drive.begin');
       const driver = new JobDriver({
         ...this.#options,
         logger,
-        compare:
-          this.#state && comparesRanges(this.#state, job) ? this.#options.compare : undefined,
+        compare: comparesRanges(state, job) ? this.#options.compare : undefined,
+        isFirstLoad: isFirstLoad(state, spec),
+        checked: () => checked && this.#state && checked.pagesFor(job, this.#state),
         failures: this.#options.failuresOf(job.id),
-        afterChange: this.#state?.changes.last ?? 0,
+        afterChange: state.changes.last,
         takeNumber: () => this.#takeNumber(job, term),
         markMissed: async (paths, missed) => {
           if ((this.#state?.format ?? 0) < LOADS_FORMAT) return;
@@ -197,9 +202,10 @@ export class Coordinator {
           spec,
           checkpoint: job.checkpoint,
           freezes: job.isShared === true,
+          recordsChecksums: sharesRecords(state),
           accepts: compileFilters(spec),
           placement,
-          hasStandIns: [...(this.#state?.jobs.values() ?? [])].some(
+          hasStandIns: [...state.jobs.values()].some(
             (other) => other.checkpoint?.fullPeers !== undefined && isSameLoad(other.spec, spec),
           ),
           limits: { ...limits, checkpointIntervalMs: limits.checkpointIntervalMs * stretch },
@@ -299,13 +305,16 @@ export class Coordinator {
   }
 }
 
-/** Whether unchanged files go without tasks. The first load of a path does not wait for comparisons. */
+/** Whether unchanged files go without tasks. */
 function comparesRanges(state: ClusterState, job: JobRecord): boolean {
   const spec = job.spec as JobSpec;
   if (!sharesRecords(state) || spec.reload || spec.verify) return false;
-  if (spec.snapshot && !job.isShared) return false;
+  return !spec.snapshot || job.isShared === true;
+}
+
+function isFirstLoad(state: ClusterState, spec: JobSpec): boolean {
   const root = commonRootOf(spec);
-  return recordsAround(state, root).length + setsAround(state, root).length > 0;
+  return recordsAround(state, root).length + setsAround(state, root).length === 0;
 }
 
 /**

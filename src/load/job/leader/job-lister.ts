@@ -22,6 +22,7 @@ import type { TaskSignals } from '../task-signals.ts';
 import type { Attempts } from './attempts.ts';
 import { fewPathsAbove } from '../../../cluster/state/records/loaded-paths.ts';
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
+import type { KeptPages } from './checked-listing.ts';
 
 /** After so many attempts a load goes on with what the caches know, if they know everything. */
 const ATTEMPTS_BEFORE_CACHES = 3;
@@ -49,6 +50,7 @@ export interface CachedObjects {
 export class JobLister {
   /** The commits that were listed at a hub, by the path of the repository. */
   readonly commits = new BoundedMap<string, string>(COMMIT_MAX_COUNT);
+  onPage: ((after: string | undefined, page: ListPage) => void) | undefined;
   readonly #options: JobListerOptions;
   #pages: PageSource | undefined;
   /** Undefined until they are known. */
@@ -61,6 +63,7 @@ export class JobLister {
   #filtered: ((page: ListPage) => ListPage) | undefined;
   /** See {@link ListRequest.listing}. Each pass has its own. */
   #listing = {};
+  #kept: KeptPages['pages'] = [];
 
   /** @throws path_not_mounted when the job has one path and it lies outside all mounts. */
   constructor(options: JobListerOptions) {
@@ -116,6 +119,12 @@ export class JobLister {
     ));
   }
 
+  /** The next listing begins with these pages, and asks the store only for the rest. */
+  beginWith({ pages, commits }: KeptPages): void {
+    this.#kept = pages;
+    for (const [root, commit] of commits) this.commits.set(root, commit);
+  }
+
   /**
    * The next page.
    * @throws RingloadError when the store fails for good, too many attempts have failed, or nothing
@@ -124,7 +133,12 @@ export class JobLister {
   async next(after: string | undefined, limit: number): Promise<ListPage> {
     if (after === undefined) this.#listing = {};
     this.#pages ??= this.#pagesOfRoots(await this.roots());
-    const page = await this.#pages.next(after, limit);
+    if (this.#kept[0]?.after !== after) this.#kept = [];
+    const kept = this.#kept.shift();
+    const page = kept
+      ? (JSON.parse(kept.unpack()) as ListPage)
+      : await this.#pages.next(after, limit);
+    this.onPage?.(after, page);
     if (after === undefined) this.#checkExists(page);
     this.#unversioned ??= page.objects.find(({ isUnversioned }) => isUnversioned)?.path;
     return page.unlisted ? (this.#filtered ??= unlistedFilter(this.#options.spec))(page) : page;

@@ -45,9 +45,10 @@ export function unprovedError({ path }: JobSpec, file: string): RingloadError {
   return new RingloadError('conflict', message);
 }
 
-/** @throws RingloadError when the store fails for good */
-export async function untilMarker(parts: Parts): Promise<void> {
-  while (!(await hasMarker(parts))) {
+/** @returns whether it had to wait. @throws RingloadError when the store fails for good */
+export async function untilMarker(parts: Parts): Promise<boolean> {
+  for (let hasWaited = false; ; hasWaited = true) {
+    if (await hasMarker(parts)) return hasWaited;
     await parts.signals.runAbortable((signal) => sleep(parts.clock, MARKER_POLL_MS, signal));
   }
 }

@@ -1,13 +1,10 @@
 /**
- * The owner's side of a load: accepts tasks from leaders, runs them and reports the results. Keeps
- * track of the orders of each leader, and of orders that are not valid any more.
- *
- * Bounded: it grants the leader a window. Fenced: it refuses an order of a lower term, and an order
- * of a run that has ended.
+ * The owner's side of a load: accepts tasks from leaders, runs them and reports the results.
+ * It grants each leader a window, and works only for orders that are in force (`orders.ts`).
  */
 import { RingloadError, toWireError } from '../../../base/errors.ts';
 import type { Clock, Timer } from '../../../base/clock.ts';
-import type { JobId, PeerId, Term } from '../../../base/ids.ts';
+import type { JobId, PeerId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { StopController } from '../../../base/stop-signal.ts';
 import { inOneTurn } from '../../../base/threads/in-groups.ts';
@@ -41,10 +38,10 @@ import type { SurplusLeases } from './surplus-leases.ts';
 import { TaskPerformer, type PerformerOptions } from './task-performer.ts';
 import type { EndedTask } from './task-work.ts';
 import { TaskQueue, type Order } from './task-queue.ts';
-import { TaskSignals } from '../task-signals.ts';
 import { SharedCount } from './shared-count.ts';
 import type { RecordWriter } from './record-writer.ts';
 import { isSharedSpace, secondSpaceOf } from '../../../cache/sharing/shared-spaces.ts';
+import { Orders, type OrdersOptions } from './orders.ts';
 
 export interface ExecutorLimits extends IntakeLimits {
   /** How long a result waits for others, so that they are sent together. */
@@ -52,7 +49,8 @@ export interface ExecutorLimits extends IntakeLimits {
   readonly resultBatchMaxCount: number;
 }
 
-export interface ExecutorOptions extends PerformerOptions, HasherOptions, IntakeOptions {
+export interface ExecutorOptions
+  extends PerformerOptions, HasherOptions, IntakeOptions, OrdersOptions {
   readonly cache: SegmentCache & {
     /** Jobs that hold leases in this cache. */
     leaseHolders(): ReadonlySet<JobId>;
@@ -69,8 +67,6 @@ export interface ExecutorOptions extends PerformerOptions, HasherOptions, Intake
   readonly address?: () => string;
   /** Start generation of this process. */
   readonly generation: number;
-  /** Called for every batch that comes from a deposed leader or for an ended run. */
-  readonly onRefused?: () => void;
   /** Whether this peer has deleted everything that frees up to this number cover. */
   readonly hasLetGo?: (afterFree: number) => boolean;
   /** Whether this peer has been told to stop. It then finishes its tasks, and takes no more. */
@@ -79,24 +75,18 @@ export interface ExecutorOptions extends PerformerOptions, HasherOptions, Intake
   readonly countBeyondRing?: (
     request: InventoryRequest & Pick<MoveRequest, 'to' | 'options'>,
   ) => Promise<ExpectedInventory>;
-  /** Highest Raft term that this peer knows. */
-  readonly currentTerm: () => Term;
-  /** The run of the job in the replicated state. Undefined when this peer does not know the job. */
-  readonly runOf: (jobId: JobId) => { readonly run: number; readonly active: boolean } | undefined;
 }
 
 const SWEEP_MS = 1000;
 /** Number of sweeps between two signs of life to the leader. */
 const SWEEPS_PER_BEAT = 5;
-/** A leader that was unreachable for this time has given its tasks to other owners. */
-const LEADER_LOST_MS = 15_000;
 /** Waiting tasks of one job, in windows. A leader that sends more has lost count. */
 const PENDING_MAX_WINDOWS = 2;
 
 export class Executor {
   readonly chained: ChainedTasks;
   readonly #options: ExecutorOptions;
-  readonly #orders = new Map<JobId, Order>();
+  readonly #orders: Orders;
   readonly #performer: TaskPerformer;
   readonly #intake: Intake;
   readonly #queue: TaskQueue;
@@ -111,6 +101,7 @@ export class Executor {
 
   constructor(options: ExecutorOptions) {
     this.#options = options;
+    this.#orders = new Orders(options, this.#openOutbox.bind(this));
     this.#performer = new TaskPerformer(options);
     this.chained = new ChainedTasks(options);
     this.#intake = new Intake(options);
@@ -140,8 +131,8 @@ export class Executor {
   accept(from: PeerId, batch: TaskBatch): BatchAck {
     if (this.#closed || this.#options.isStopping?.())
       throw new RingloadError('cancelled', 'this peer is shutting down');
-    const known = this.#orders.get(batch.jobId);
-    const order = this.#orderFor(from, batch);
+    const known = this.#orders.byJob.get(batch.jobId);
+    const order = this.#orders.orderFor(from, batch);
     if (known && known !== order) this.#stopWaitingFetches(known, batch);
     this.#checkRoom(order, batch);
     order.pendingCount += batch.tasks.length;
@@ -219,8 +210,8 @@ export class Executor {
    * The leader does not know such fills: the segment would be fetched here and elsewhere.
    */
   recall(from: PeerId, { taskIds, alsoRunning, sources, ...pass }: TaskRecall): void {
-    const order = this.#orders.get(pass.jobId);
-    if (!order || order.abandoned || order.leader !== from || !samePass(order.pass, pass)) return;
+    const order = this.#orders.inForce(from, pass);
+    if (!order) return;
     const recalled = new Set(sources ? this.chained.move(order, taskIds, sources) : taskIds);
     const running = order.signals.running().flatMap(([, { order: of, batch, open }]) =>
       Array.from(open, ([task, signal]) => ({
@@ -247,17 +238,12 @@ export class Executor {
 
   /** Drops all waiting and running tasks of this run of the job. */
   cancel(pass: PassRef): void {
-    const order = this.#orders.get(pass.jobId);
-    if (order && order.pass.run <= pass.run && order.pass.term <= pass.term) this.#drop(order);
+    this.#orders.cancel(pass);
   }
 
   /** Ends work and leases of ended runs. Called after every change of the replicated state. */
   sweep(): void {
-    const nowMs = this.#options.clock.nowMs();
-    for (const order of this.#orders.values()) {
-      if (this.isOver(order.pass.jobId, order.pass.run)) this.#drop(order);
-      else if (order.outbox.silentForMs(nowMs) >= LEADER_LOST_MS) this.#abandon(order);
-    }
+    this.#orders.sweep();
     // A fill that was running when its run ended takes its lease afterwards, so the cache is asked
     // for all leases.
     for (const holder of this.#options.cache.leaseHolders()) {
@@ -269,56 +255,25 @@ export class Executor {
   close(): void {
     this.#closed = true;
     this.#sweepTimer?.cancel();
-    for (const order of [...this.#orders.values()]) this.#drop(order);
+    this.#orders.close();
     this.#queue.clear();
     this.chained.close();
   }
 
-  /** @param run undefined: the latest run, whichever it is. */
   isOver(jobId: JobId, run: number | undefined): boolean {
-    const known = this.#options.runOf(jobId);
-    if (!known || (run !== undefined && known.run < run)) return false;
-    return !known.active || (run !== undefined && known.run > run);
+    return this.#orders.isOver(jobId, run);
   }
 
-  #orderFor(from: PeerId, batch: TaskBatch): Order {
-    const known = this.#orders.get(batch.jobId);
-    this.#checkFence(batch, known);
-    const isSame = known && samePass(known.pass, batch) && known.leader === from;
-    if (isSame && !known.abandoned) return known;
-    const { jobId, run, term, pass } = batch;
-    const firstTaskId = batch.tasks[0]?.id ?? 0;
-    if (known?.pass.term === term && known.pass.run === run && firstTaskId < known.firstTaskId) {
-      throw new RingloadError(
-        'cancelled',
-        `pass ${String(pass)} of job ${jobId} was replaced by a newer one`,
-      );
-    }
-    // For another pass or leader of the same run, running work is not aborted: the new tasks join
-    // the running fills.
-    const isSameRun = known?.pass.run === run;
-    if (known && isSameRun) this.#abandon(known);
-    else if (known) this.#drop(known);
-    const order: Order = {
+  #openOutbox(to: PeerId, batch: TaskBatch, onRefused: () => void): ResultOutbox {
+    const { jobId, run, term, pass, options } = batch;
+    return new ResultOutbox({
+      ...this.#options,
       pass: { jobId, run, term, pass },
-      leader: from,
-      signals: known && isSameRun ? known.signals : new TaskSignals(),
-      outbox: new ResultOutbox({
-        ...this.#options,
-        pass: { jobId, run, term, pass },
-        to: from,
-        tally: () => this.#performer.tallies.of(jobId),
-        pace: () => this.#intake.paceOf(jobId, batch.options, this.#queue.isHeldBySetting(jobId)),
-        onRefused: () => {
-          this.#abandon(order);
-        },
-      }),
-      firstTaskId,
-      abandoned: false,
-      pendingCount: 0,
-    };
-    this.#orders.set(jobId, order);
-    return order;
+      to,
+      tally: () => this.#performer.tallies.of(jobId),
+      pace: () => this.#intake.paceOf(jobId, options, this.#queue.isHeldBySetting(jobId)),
+      onRefused,
+    });
   }
 
   /**
@@ -336,33 +291,11 @@ export class Executor {
     }
   }
 
-  #checkFence(batch: TaskBatch, known: Order | undefined): void {
-    const { jobId, run, term } = batch;
-    const isStale =
-      term < Math.max(this.#options.currentTerm(), known?.pass.term ?? 0) ||
-      (known !== undefined && known.pass.run > run);
-    if (!isStale && !this.isOver(jobId, run)) return;
-    this.#options.onRefused?.();
-    const message = `tasks of job ${jobId} refused: run ${String(run)} or term ${String(term)} has ended`;
-    throw new RingloadError('stale_term', message);
-  }
-
   #checkRoom(order: Order, batch: TaskBatch): void {
     const maxCount = PENDING_MAX_WINDOWS * this.#intake.windowMaxCount;
     if (order.pendingCount === 0 || order.pendingCount + batch.tasks.length <= maxCount) return;
     const message = `${String(order.pendingCount)} tasks of job ${batch.jobId} are already waiting here`;
     throw new RingloadError('overloaded', message);
-  }
-
-  #abandon(order: Order): void {
-    order.abandoned = true;
-    order.outbox.close();
-  }
-
-  #drop(order: Order): void {
-    this.#abandon(order);
-    order.signals.abort(new RingloadError('cancelled', 'the run of the job has ended'));
-    if (this.#orders.get(order.pass.jobId) === order) this.#orders.delete(order.pass.jobId);
   }
 
   #run(order: Order, batch: TaskBatch, tasks: readonly Task[]): void {
@@ -420,7 +353,8 @@ export class Executor {
 
   /** Tells the leaders that work goes on, because a large segment may take long. */
   #beat(): void {
-    for (const order of this.#orders.values()) if (order.pendingCount > 0) order.outbox.beat();
+    for (const order of this.#orders.byJob.values())
+      if (order.pendingCount > 0) order.outbox.beat();
   }
 
   /** Sweeps regularly, because the replicated state may change without another batch arriving. */
@@ -442,8 +376,4 @@ function segmentOf({ files }: TaskBatch, { file, index }: Task): string {
 
 function failureOf({ id }: Task, error: RingloadError): TaskResult {
   return { id, status: 'failed', error: toWireError(error) };
-}
-
-function samePass(a: PassRef, b: PassRef): boolean {
-  return a.jobId === b.jobId && a.run === b.run && a.term === b.term && a.pass === b.pass;
 }

@@ -6,17 +6,25 @@
  * in memory: after a restart the inventory differs, and the next pass compares again.
  */
 import { RingloadError } from '../../../base/errors.ts';
-import { withCopiesOf } from '../../../base/model/copies.ts';
+import { withCopiesOf, copiesOf } from '../../../base/model/copies.ts';
 import { DigestSum, listedDigestText } from '../../../cache/digest.ts';
 import type { FileCatalog, Span, Unchanged } from '../../../cache/file-catalog.ts';
 import type { HashedSegment, HashedSegments, SegmentCache } from '../../../cache/segment-cache.ts';
-import { recordsIn } from '../../../cache/sums/shelves.ts';
+import { pagesIn } from '../../../cache/sums/shelves.ts';
 import { isInSpan } from '../../../cache/sums/spans.ts';
 import type { OwnSums } from '../../../versions/sums/own-sums.ts';
 import { hashesIn, type RecordKind } from '../../../versions/sums/shelf-sum.ts';
-import type { Comparison, ItemizedRange, RangeReply, SummedRange } from '../comparison.ts';
+import {
+  type Comparison,
+  type ItemizedRange,
+  type RangeReply,
+  type SummedRange,
+  UNCOMPARABLE,
+} from '../comparison.ts';
 import { InventorySum } from '../leader/progress/counters.ts';
 import { leaseOf, type PassRef } from '../protocol.ts';
+import type { JobId } from '../../../base/ids.ts';
+import type { TakerParts } from './moves/offer-taker.ts';
 
 export interface RangeComparerOptions {
   readonly sums: Pick<OwnSums, 'shelves' | 'kindOf'>;
@@ -26,16 +34,15 @@ export interface RangeComparerOptions {
   readonly owesFree: (root: string, afterFree: number) => boolean;
   /** Whether the run has ended, or its leader is deposed. */
   readonly isStale: (pass: PassRef) => boolean;
+  readonly keep: TakerParts['keep'];
   /** Runs `work` while no task is between reading and writing a record. */
   readonly betweenTasks: (work: () => Promise<void>) => Promise<void>;
 }
 
 /** A range whose records were compared. */
-interface Found {
-  readonly span: Span;
+interface Found extends Unchanged {
+  readonly range: Span;
   readonly keys: readonly Uint32Array[];
-  readonly except: readonly string[];
-  readonly hasRecords: boolean;
   readonly replyTo: (segments: readonly (HashedSegment | undefined)[]) => RangeReply;
 }
 
@@ -73,16 +80,16 @@ export class RangeComparer {
       let replies: RangeReply[] = [];
       await this.#confirm(request.pass, () => {
         const current = found.map((it) =>
-          typeof it === 'string' || quiet.has(it.span) ? it : 'differs',
+          typeof it === 'string' || quiet.has(it.range) ? it : 'differs',
         );
         replies = current.map(replyOf);
         const held = current.filter(
-          (it, at): it is Found =>
-            typeof it !== 'string' && it.hasRecords && replies[at] !== 'differs',
+          (it, at): it is Found => typeof it !== 'string' && replies[at] !== 'differs',
         );
-        const spans = held.map(({ span: { from, to } }) => ({ from, to }));
+        const spans = held.flatMap((it) => it.spans);
         return { spans, except: held.flatMap(({ except }) => except) };
       });
+      await this.#note(request);
       return replies;
     } finally {
       this.#quiet.delete(quiet);
@@ -113,35 +120,52 @@ export class RangeComparer {
     if (!fits || recordCount < range.recordCount || digest.toString() !== range.digest)
       return 'differs';
     const replyTo: Found['replyTo'] = (segments) => sumsOf(segments, range);
-    return { span: range, keys, except: [], hasRecords: true, replyTo };
+    return { range, keys, spans: [{ from: range.from, to: range.to }], except: [], replyTo };
   }
 
-  async #byItems(range: ItemizedRange, request: Comparison): Promise<Found | 'lacking'> {
-    const { root, digests, recordMaxCount } = range;
-    const scan: FileCatalog['scan'] = (asked) => this.#options.catalog.scan(asked);
-    const all = digests.length > 0 ? await recordsIn(scan, root, range, recordMaxCount + 1) : [];
-    if (all.length > recordMaxCount) return 'lacking';
-    const fit = all.filter((record) => isFit(this.#options.sums.kindOf(record), request));
-    const byDigest = new Map(fit.map((record) => [listedDigestText(record), record]));
-    const equal = digests.map((digest) => byDigest.get(digest));
-    const kept = new Set(equal);
-    const except = all.filter((record) => !kept.has(record)).map(({ path }) => path);
-    return {
-      span: range,
-      keys: [Uint32Array.from(range.keys)],
-      except,
-      hasRecords: except.length < all.length,
-      replyTo: (segments) => ({
-        records: equal.map((record) => (record ? (record.comparison ?? '') : null)),
-        segments: segments.map((segment) => segment?.digest ?? null),
-      }),
-    };
+  async #byItems(range: ItemizedRange, request: Comparison): Promise<Found> {
+    const { catalog, sums } = this.#options;
+    const found = new Map<string, string | null>(range.digests.map((digest) => [digest, null]));
+    const [spans, except]: [Span[], string[]] = [[], []];
+    const pages = found.size > 0 ? pagesIn((asked) => catalog.scan(asked), range.root, range) : [];
+    for await (const { records: page, ...span } of pages) {
+      const others: string[] = [];
+      for (const record of page) {
+        const digest = listedDigestText(record);
+        if (found.has(digest) && isFit(sums.kindOf(record), request))
+          found.set(digest, record.isUncomparable ? UNCOMPARABLE : (record.comparison ?? ''));
+        else others.push(record.path);
+      }
+      if (others.length === page.length) continue;
+      spans.push(span);
+      except.push(...others);
+    }
+    const replyTo: Found['replyTo'] = (segments) => ({
+      records: range.digests.map((digest) => found.get(digest) ?? null),
+      segments: segments.map((segment) => segment?.digest ?? null),
+    });
+    return { range, keys: [Uint32Array.from(range.keys)], spans, except, replyTo };
   }
+
+  /** After a start, a snapshot finds its segments by records. So it needs a note where a peer has none. */
+  async #note(request: Comparison): Promise<void> {
+    const { noted, space, pass } = request;
+    if (!noted) return;
+    if (space === undefined) throw new RingloadError('stale_term', `job ${pass.jobId} has gone on`);
+    const common = { ...copiesOf(request), space };
+    await this.#options.keep(
+      noted.map(({ file, indexes }) => ({ record: { ...file, ...common }, indexes })),
+    );
+  }
+}
+
+function isUncounted(loadedBy: JobId | undefined, { pass, isCatchUp }: Comparison): boolean {
+  return loadedBy === pass.jobId && !isCatchUp;
 }
 
 /** A record without a number has no witness yet. */
 function isFit(kind: RecordKind, request: Comparison): boolean {
-  if (!kind.isInForce || !kind.hasNumber || kind.loadedBy === request.pass.jobId) return false;
+  if (!kind.isInForce || !kind.hasNumber || isUncounted(kind.loadedBy, request)) return false;
   return withCopiesOf(kind, request) === kind;
 }
 
@@ -150,7 +174,7 @@ function takeSegments(found: Found, request: Comparison, cached: HashedSegments)
   const segments: (HashedSegment | undefined)[] = [];
   for (const hash of hashesIn(found.keys)) {
     const segment = cached.find(hash);
-    segments.push(segment?.loadedBy === request.pass.jobId ? undefined : segment);
+    segments.push(isUncounted(segment?.loadedBy, request) ? undefined : segment);
   }
   const reply = found.replyTo(segments);
   if (!request.holds || reply === 'differs') return reply;

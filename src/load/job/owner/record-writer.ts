@@ -108,7 +108,7 @@ export class RecordWriter {
           return;
         }
         const found = confirmed(changed(before, wanted, reload), wanted);
-        const merged = numbered(found, before, wanted);
+        const merged = numbered(withComparability(found, before, wanted), before, wanted);
         const record = compared(merged, wanted.comparison ?? lastingComparison(before, wanted));
         written.set(nameOf(wanted), record);
         stored.push(record);
@@ -153,6 +153,19 @@ function numbered(
   const loadNumber = Math.max(known?.loadNumber ?? 0, wanted.loadNumber ?? 0);
   const raised = loadNumber > (record.loadNumber ?? 0) ? { ...record, loadNumber } : record;
   return withFirstNumber(raised, firstNumberOf(known?.version === wanted.version ? known : wanted));
+}
+
+/** An object that is written again may get a checksum without a new version. */
+function withComparability(
+  record: FileRecord,
+  known: FileRecord | undefined,
+  wanted: FileRecord,
+): FileRecord {
+  if (wanted.isUncomparable)
+    return record.isUncomparable ? record : { ...record, isUncomparable: true };
+  if (!record.isUncomparable) return record;
+  const { isUncomparable: _, ...rest } = record;
+  return wanted.comparison === undefined && record.mtimeMs === known?.mtimeMs ? record : rest;
 }
 
 /** The mark of a corrupt version holds however the file is cut. */

@@ -2,7 +2,7 @@
  * A *catch-up* loads what the owners lack of the files that a pass has settled: the segments of a dead host
  * that had no other copy, or what was evicted while the job was stopped. Pure.
  *
- * The leader remembers no settled file, so it lists these files again and asks their owners
+ * The leader remembers no settled file, so it lists these files again and compares them
  * (`lacking-page.ts`). Only what is lacking gets tasks. They run in a pass of their own, which has the number
  * of the real pass and adds nothing to its sums. So the verdict proves that they have brought the same bytes.
  * If the store has other files by now, the inventories differ, and another pass follows.

@@ -1,6 +1,6 @@
 /**
- * Makes a page of a catch-up: asks the owners which segments and records of the listed files they lack. An
- * owner that does not respond counts as lacking all of its own, so the tasks find out the rest.
+ * Makes a page of a catch-up. It is compared like that of any pass. Of the files that remain, the owners tell by
+ * name which segments and records they lack. One that does not respond counts as lacking all of its own.
  */
 import type { PeerId } from '../../../../base/ids.ts';
 import { forEachAtOnce } from '../../../../base/limits/work-limit.ts';
@@ -13,6 +13,7 @@ import type { FileFilter } from '../../spec/file-filter.ts';
 import type { JobSpec } from '../../spec/spec.ts';
 import type { LackingUnits } from '../run/run-events.ts';
 import { partOf, unitCountOf } from '../tasks/unit.ts';
+import type { EqualFiles } from '../unchanged/range-questions.ts';
 
 export interface LackingPageOptions {
   readonly spec: JobSpec;
@@ -22,6 +23,8 @@ export interface LackingPageOptions {
   /** The last file that the pass has settled. */
   readonly last: string;
   readonly placement: () => Placement;
+  /** Absent: all files go by name. */
+  readonly holdEqual?: (page: ListPage) => Promise<readonly EqualFiles[]>;
   /** Undefined if the peer does not respond. Never rejects. */
   readonly ask: (to: PeerId, files: readonly AskedFile[]) => Promise<LackingReply | undefined>;
 }
@@ -53,8 +56,10 @@ export async function lackingPage(
     const indexes = found.get(path) ?? new Set();
     found.set(path, indexes.add(index === METADATA_ONLY_INDEX ? first : index));
   };
-  for (const pieces of groupsOf(page.objects.filter(options.accepts), options))
-    await askOwners(pieces, options, add);
+  const equal = await options.holdEqual?.(page);
+  const held = new Set(equal?.flatMap(({ files }) => files.map(({ object }) => object)));
+  const open = page.objects.filter((object) => options.accepts(object) && !held.has(object));
+  for (const pieces of groupsOf(open, options)) await askOwners(pieces, options, add);
   const objects = page.objects.filter(
     ({ path, refusal }, at, all) => found.has(path) || refusal || at === all.length - 1,
   );

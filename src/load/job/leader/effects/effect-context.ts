@@ -28,6 +28,7 @@ import type { DifferencesOptions } from '../unchanged/differences.ts';
 import type { AwaitGuests, GuestWait } from './guest-wait.ts';
 import type { PassNumbers } from './pass-numbers.ts';
 import type { PassNumber } from '../../../../versions/loads/pass-number.ts';
+import type { KeptPages } from '../checked-listing.ts';
 
 /** Stores all failed files of a job. The run only appends to it and never reads it. */
 export interface FailureSink {
@@ -58,6 +59,10 @@ export interface DriverOptions {
   readonly cached?: CachedObjects;
   /** Absent: every file gets tasks. */
   readonly compare?: DifferencesOptions['compare'] | undefined;
+  /** Its passes do not wait for comparisons. Default false. */
+  readonly isFirstLoad?: boolean;
+  /** What the first pass need not list, once it has its number. */
+  readonly checked?: () => KeptPages | undefined;
   /** Where files that the store has deleted are removed. Absent: they stay. */
   readonly caches?: Caches;
   /** Whether a current snapshot has the file. Absent: none has. */

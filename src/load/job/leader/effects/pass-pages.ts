@@ -27,7 +27,7 @@ export class PassPages {
     const { options, run, lister, placement, dispatch } = this.#context;
     try {
       this.isListing = true;
-      if (after === undefined && options.start.spec.when) await untilMarker(this.#listing());
+      if (after === undefined) await this.#begin();
       if (options.start.spec.fit !== undefined && !run.fit) await fitPart(this.#context);
       const compared = this.#comparedOf(after);
       const page = await (compared ?? lister).next(after, limit);
@@ -40,6 +40,13 @@ export class PassPages {
     } catch (thrown) {
       listFailed(this.#context, thrown);
     }
+  }
+
+  async #begin(): Promise<void> {
+    const { options, lister } = this.#context;
+    const checked = options.checked?.();
+    const hasWaited = await untilMarker(this.#listing());
+    if (checked && !hasWaited) lister.beginWith(checked);
   }
 
   /** The files were checked and claimed when the pass listed them. */
@@ -55,6 +62,8 @@ export class PassPages {
         spec,
         accepts,
         last,
+        holdEqual: async (page) =>
+          (await this.#comparedOf(after, true)?.holdEqual(page, after)) ?? [],
         part: run.fit?.part,
         placement: () => run.placement,
         ask: (to, files) => options.askLacking(to, { ...asked, files }).catch(() => undefined),
@@ -65,17 +74,15 @@ export class PassPages {
     }
   }
 
-  #comparedOf(after: string | undefined): ComparedPages | undefined {
+  #comparedOf(after: string | undefined, isCatchUp = false): ComparedPages | undefined {
     const { options, run, lister, numbers } = this.#context;
     const [{ compare, start }, loadNumber] = [options, numbers.current?.own];
-    if (!compare || loadNumber === undefined) return undefined;
-    if (after === undefined) this.#compared = undefined;
+    if (!compare || loadNumber === undefined || (options.isFirstLoad && !isCatchUp))
+      return undefined;
+    if (after === undefined || this.#compared?.isCatchUp !== isCatchUp) this.#compared = undefined;
     const own = { lister, compare, pass: { ...run.passRef, loadNumber }, part: run.fit?.part };
-    return (this.#compared ??= new ComparedPages({
-      ...start,
-      ...own,
-      placement: () => run.placement,
-    }));
+    const placement = () => run.placement;
+    return (this.#compared ??= new ComparedPages({ ...start, ...own, isCatchUp, placement }));
   }
 
   #checkOf(after: string | undefined): RoomCheck | undefined {

@@ -27,6 +27,7 @@ import type { RunEffect } from '../run/run-events.ts';
 export interface OriginChecksOptions {
   readonly jobId: JobId;
   readonly spec: JobSpec;
+  readonly recordsChecksums: boolean | undefined;
   readonly hashes: Pick<HashChecks, 'verdictOn'>;
   readonly placement: () => Placement;
   /** Objects that did not match their checksums in earlier passes. This class adds to the set. */
@@ -45,6 +46,8 @@ export interface ChecksumResponse {
   readonly found: ObjectChecksum | undefined;
   readonly hasFailed?: boolean;
 }
+
+type Finding = Pick<FileRecord, 'comparison' | 'isUncomparable'>;
 
 export class OriginChecks {
   readonly #options: OriginChecksOptions;
@@ -112,13 +115,23 @@ export class OriginChecks {
     return false;
   }
 
-  /** Tells the homes that the file is sound, if it was hashed or is marked. True if it told any. */
+  /** What the homes do not know yet of a sound file. With it, a later load need not compare the file. */
+  #newsOf(file: PassFile): Finding | undefined {
+    const { hashCheck, isMarked, recorded } = file;
+    const sound = { comparison: hashCheck?.sum.toString() ?? 'sound' };
+    const news = hashCheck?.value !== undefined || isMarked ? sound : undefined;
+    const isAsked = this.#options.recordsChecksums && file.checksumState === 'known';
+    const comparison = isAsked && file.whole?.toJSON().digest;
+    if (!comparison || recorded.includes(comparison)) return news;
+    return file.isChecked ? { comparison } : { ...news, isUncomparable: true };
+  }
+
+  /** True if it told any home. */
   #recordComparison(file: PassFile): boolean {
-    const { hashCheck, isMarked } = file;
-    const isNews = hashCheck?.value !== undefined || isMarked;
-    if (!isNews || file.isRecorded || this.#options.spec.metadataOnly) return false;
+    const news = this.#newsOf(file);
+    if (!news || file.isRecorded || this.#options.spec.metadataOnly) return false;
     file.isRecorded = true;
-    const record = this.#recordOf(file, hashCheck?.sum.toString() ?? 'sound');
+    const record = this.#recordOf(file, news);
     const homes = file.acknowledged.filter(({ sum }) => sum.hasRecords);
     this.#await(file, homes.length);
     for (const { owner: to } of homes) this.#options.emit({ kind: 'record', to, record });
@@ -135,7 +148,7 @@ export class OriginChecks {
     const homes = homesOf(placement, path, spec);
     const peers = new Set<PeerId>(ring.filter((peer) => placement.isReachable(peer)));
     for (const { owner } of file.acknowledged) peers.add(owner);
-    const mark = this.#recordOf(file, CORRUPT);
+    const mark = this.#recordOf(file, { comparison: CORRUPT });
     this.#await(file, peers.size);
     for (const to of peers) {
       emit({ kind: 'discard', to, file: homes.includes(to) ? { ...discarded, mark } : discarded });
@@ -148,11 +161,11 @@ export class OriginChecks {
     if (orderCount > 0) this.#ordered.set(file.object.path, file);
   }
 
-  #recordOf({ object }: PassFile, comparison: string): FileRecord {
+  #recordOf({ object }: PassFile, finding: Finding): FileRecord {
     const { path, version, sizeBytes, mtimeMs, linkTarget } = object;
     const { segmentSizeBytes, segmented } = this.#options.spec;
     const layout = { segmentSizeBytes, segmented, ...copiesOf(this.#options.spec) };
-    const record = { path, version, sizeBytes, mtimeMs, ...layout, comparison };
+    const record = { path, version, sizeBytes, mtimeMs, ...layout, ...finding };
     const loadedBy = this.#options.jobId;
     return { ...record, loadedBy, ...(linkTarget !== undefined && { linkTarget }) };
   }

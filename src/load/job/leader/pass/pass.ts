@@ -8,13 +8,10 @@
 import type { WireError } from '../../../../base/errors.ts';
 import type { PeerId } from '../../../../base/ids.ts';
 import { hasSeveralCopies } from '../../../../base/model/copies.ts';
-import type { UfsObject, UnlistedPath } from '../../../../stores/under-store.ts';
-import { comparePaths } from '../../../../stores/path.ts';
-import type { Fit } from '../../../../cluster/state/records/job-record.ts';
+import type { UfsObject } from '../../../../stores/under-store.ts';
 import { Assigner } from '../tasks/assigner.ts';
 import { FileRestarts } from './file-restarts.ts';
-import { countedOf, openFile, type PassFile, type FileWindow } from './file-window.ts';
-import { Fifo } from '../../fifo.ts';
+import { countedOf, type PassFile, type FileWindow } from './file-window.ts';
 import { HashChecks } from './hash-checks.ts';
 import type { IncidentLog } from '../progress/incident-log.ts';
 import { OriginChecks, type ChecksumResponse } from './origin-checks.ts';
@@ -30,32 +27,15 @@ import {
 } from '../../protocol.ts';
 import { Replacements } from './replacements.ts';
 import type { RunStart } from '../run/run-contract.ts';
-import { isWireError, type ListedPage, type RunEffect } from '../run/run-events.ts';
+import { isWireError, type ListedPage } from '../run/run-events.ts';
 import { buildBatch } from '../tasks/task-batch.ts';
 import { TaskFailures } from '../tasks/task-failures.ts';
-import {
-  cutUnit,
-  isFirstCopy,
-  partOf,
-  someUnitsOf,
-  unitCountOf,
-  type PassTask,
-  type Unit,
-} from '../tasks/unit.ts';
-import { entryOf } from '../../listing/left-out.ts';
+import { isFirstCopy, type PassTask, type Unit } from '../tasks/unit.ts';
+import { PassListing, type PassListingOptions } from './pass-listing.ts';
 
-const LIST_PAGE_MAX_COUNT = 1000;
-
-export interface PassOptions extends Pick<
-  RunStart,
-  'spec' | 'limits' | 'accepts' | 'placement' | 'random'
-> {
+export interface PassOptions
+  extends PassListingOptions, Pick<RunStart, 'placement' | 'random' | 'recordsChecksums'> {
   readonly ref: PassRef;
-  /** The files that are settled already, when the pass continues from a checkpoint. */
-  readonly window: FileWindow;
-  readonly listingDone: boolean;
-  /** Of a load with `fit`. It is known before the first page. */
-  readonly fit?: () => Fit | undefined;
   readonly firstTaskId: number;
   /** Segments may be on non-owners, so peers are asked before the under store. */
   readonly askPeersFirst: boolean;
@@ -66,7 +46,6 @@ export interface PassOptions extends Pick<
   readonly isCatchUp?: boolean;
   /** Called when a cache is full. True: spare copies give their room back. Absent: there are none. */
   readonly endsSpares?: () => boolean;
-  readonly emit: (effect: RunEffect) => void;
   /** Called when the job cannot succeed, whatever happens to its other files. */
   readonly failJob: (error: WireError) => void;
 }
@@ -78,15 +57,12 @@ export class Pass {
   readonly #assigner: Assigner;
   readonly #account: PassAccount;
   readonly #restarts = new FileRestarts();
-  readonly #toOpen = new Fifo<PassFile>();
+  readonly #listing: PassListing;
   readonly #checks: OriginChecks;
   readonly #hashes: HashChecks;
   readonly #failures: TaskFailures;
   readonly #replacements: Replacements;
   #placement: Placement;
-  #listed: string | undefined;
-  #listing = false;
-  #listingDone: boolean;
   #nowMs = 0;
 
   constructor(options: PassOptions) {
@@ -101,8 +77,6 @@ export class Pass {
       countsChecks: options.ref.pass === 1 && !spec.metadataOnly && !options.isCatchUp,
       isSound: (file) => this.#checks.isSound(file),
     });
-    this.#listed = options.window.cursor;
-    this.#listingDone = options.listingDone;
     this.#assigner = new Assigner({
       limits,
       placement,
@@ -116,6 +90,13 @@ export class Pass {
       onMoved: (unit) => {
         this.#account.countMoved(unit.file);
       },
+    });
+    const fail = this.#failFile.bind(this);
+    this.#listing = new PassListing({
+      ...options,
+      assigner: this.#assigner,
+      checks: this.#checks,
+      fail,
     });
     this.#failures = this.#openFailures();
     this.#replacements = new Replacements({
@@ -149,7 +130,7 @@ export class Pass {
   }
 
   #openChecks(): [HashChecks, OriginChecks] {
-    const { ref, spec, limits, corrupt, emit, firstTaskId } = this.#options;
+    const { ref, spec, limits, corrupt, emit, firstTaskId, recordsChecksums } = this.#options;
     const placement = (): Placement => this.#placement;
     const restart = this.#startOver.bind(this);
     const fail = this.#failFile.bind(this);
@@ -157,7 +138,7 @@ export class Pass {
     const hashes = new HashChecks({ name, shape: spec, limits, placement, emit, restart, fail });
     const parts = { jobId: ref.jobId, spec, hashes, placement, corrupt, emit, fail };
     const isInForce = (file: PassFile): boolean => this.#replacements.isInForce(file);
-    return [hashes, new OriginChecks({ ...parts, isInForce, refetch: restart })];
+    return [hashes, new OriginChecks({ ...parts, recordsChecksums, isInForce, refetch: restart })];
   }
 
   #unitSettled(unit: Unit): void {
@@ -173,11 +154,11 @@ export class Pass {
     return this.#options.window;
   }
   get listingDone(): boolean {
-    return this.#listingDone;
+    return this.#listing.isDone;
   }
   /** Every listed file is settled, and the listing is complete. */
   get isSettled(): boolean {
-    return this.#listingDone && this.window.length === 0;
+    return this.#listing.isDone && this.window.length === 0;
   }
   get retryQueueLength(): number {
     return this.#assigner.retryQueueLength;
@@ -201,7 +182,7 @@ export class Pass {
 
   /** The silent owners that the pass waits for. Empty when it can go on without them. */
   get awaitedPeers(): readonly PeerId[] {
-    return this.#listing ? [] : this.#assigner.awaitedPeers;
+    return this.#listing.isAsking ? [] : this.#assigner.awaitedPeers;
   }
 
   setPlacement(placement: Placement): void {
@@ -217,8 +198,7 @@ export class Pass {
   pump(nowMs: number): void {
     this.#nowMs = nowMs;
     this.settleWhatIsOver();
-    this.#openUnits();
-    this.#listMore();
+    this.#listing.pump();
     this.#hashes.pump();
     if (!this.#hashes.isBusy) this.#replacements.pump();
     if (nowMs >= this.pausedUntilMs) this.#sendBatches();
@@ -242,122 +222,13 @@ export class Pass {
     }
   }
 
-  // --- listing ---
-
-  /** Twice what the owners take, because files leave the window only in their order. */
-  #widened(leastCount: number): number {
-    const { windowMaxCount = 0 } = this.#options.limits;
-    return Math.max(leastCount, Math.min(windowMaxCount, 2 * this.#assigner.grantedTaskCount));
-  }
-
-  #listMore(): void {
-    if (this.#listing || this.#listingDone) return;
-    // Each page costs a request, so a page is requested only when there is room for many files.
-    const { windowFiles } = this.#options.limits;
-    const limit = Math.min(LIST_PAGE_MAX_COUNT, Math.max(1, Math.floor(windowFiles / 4)));
-    if (this.window.length + limit > this.#widened(windowFiles)) return;
-    this.#listing = true;
-    this.#options.emit({ kind: 'list', after: this.#listed, limit });
-  }
-
-  takePage({ page, lacking, skipped = [] }: ListedPage): void {
-    if (!this.#listing) return;
-    this.#listing = false;
-    const { unlisted = [] } = page;
-    let [unlistedCount, skippedCount, isSkipping] = [0, 0, false];
-    for (const object of page.objects) {
-      for (let root = unlisted[unlistedCount]; root; root = unlisted[unlistedCount]) {
-        if (comparePaths(root.path, object.path) > 0) break;
-        this.#addUnlisted(root);
-        unlistedCount += 1;
-      }
-      const files = skipped[skippedCount];
-      isSkipping ||= object === files?.first;
-      if (object === files?.last) {
-        this.window.addSkipped(files);
-        [skippedCount, isSkipping] = [skippedCount + 1, false];
-      } else if (!isSkipping || !this.#options.accepts(object)) {
-        this.#addFile(object, lacking && (lacking.get(object.path) ?? []));
-      }
-    }
-    for (const root of unlisted.slice(unlistedCount)) this.#addUnlisted(root);
-    if (page.cursor !== undefined) this.#listed = page.cursor;
-    this.#listingDone = page.done;
-  }
-
-  /**
-   * Adds a path that cannot be listed, at its place in the order. It counts as a failed file, or as
-   * filtered if a rule of the store excludes it.
-   */
-  #addUnlisted(unlisted: UnlistedPath): void {
-    const { path, error, isExcluded } = unlisted;
-    const object = { path, sizeBytes: 0, version: '', mtimeMs: 0 };
-    if (isExcluded) {
-      this.window.addFiltered(object, entryOf(unlisted));
-      return;
-    }
-    const file = openFile(object, 0);
-    this.window.add(file);
-    this.#failFile(file, error);
-  }
-
-  #addFile(object: UfsObject, lacking: readonly number[] | undefined): void {
-    if (!this.#options.accepts(object) || (lacking?.length === 0 && !object.refusal)) {
-      this.window.addFiltered(object);
-      return;
-    }
-    const file = openFile(object, 0);
-    this.#cut(file, object, lacking);
-    if (file.partial) countedOf(file).listedBytes = file.partial.bytes;
-    this.window.add(file);
-    // The file is not fetched once more: it is unknown now which of its copies were deleted.
-    const refusal = object.refusal ?? this.#checks.corruptionOf(file);
-    if (refusal) this.#failFile(file, refusal);
-    else this.#toOpen.push(file);
-  }
-
-  /** Gives the file this object, and the units that the load needs of it. */
-  #cut(file: PassFile, object: UfsObject, lacking?: readonly number[]): void {
-    const { spec, fit } = this.#options;
-    const { segmentSizeBytes, metadataOnly } = spec;
-    file.object = object;
-    file.partial = partOf(object, segmentSizeBytes, fit?.()?.part);
-    file.unitCount =
-      file.partial?.indexes.length ?? unitCountOf(object.sizeBytes, segmentSizeBytes, metadataOnly);
-    if (lacking && lacking.length < file.unitCount) {
-      file.partial = someUnitsOf(object, segmentSizeBytes, lacking, file.partial?.part);
-      file.unitCount = lacking.length;
-    }
-    if (!file.partial) return;
-    // A checksum needs all bytes.
-    const { hash: _hash, mayHaveChecksum: _sum, ...unchecked } = object;
-    file.object = unchecked;
-  }
-
-  #openUnits(): void {
-    const { segmentSizeBytes, metadataOnly } = this.#options.spec;
-    const maxCount = this.#widened(this.#options.limits.windowUnits);
-    while (this.#assigner.openUnitCount < maxCount) {
-      const file = this.#toOpen.peek();
-      if (!file) return;
-      if (file.failure !== undefined || file.openedCount >= file.unitCount) {
-        this.#toOpen.shift();
-        continue;
-      }
-      if (this.#checks.awaitsChecksum(file)) {
-        // The file is added to the queue again when the response arrives.
-        this.#toOpen.shift();
-        continue;
-      }
-      const unit = cutUnit(file, file.openedCount, segmentSizeBytes, metadataOnly);
-      file.openedCount += 1;
-      this.#assigner.open(unit);
-    }
+  takePage(page: ListedPage): void {
+    this.#listing.takePage(page);
   }
 
   takeChecksum(response: ChecksumResponse): void {
     const file = this.#checks.takeChecksum(response);
-    if (file) this.#toOpen.push(file);
+    if (file) this.#listing.toOpen.push(file);
   }
 
   takeDiscarded(path: string): void {
@@ -490,7 +361,7 @@ export class Pass {
       // that is already done counts.
       this.#restarts.end(path);
       file.openedCount = openedCount;
-      this.#toOpen.push(file);
+      this.#listing.toOpen.push(file);
       for (const { task, error } of reports) {
         if (!task.unit.closed) this.#failures.retry(task, error, this.#nowMs);
       }
@@ -512,9 +383,9 @@ export class Pass {
     file.recorded = [];
     // Its counters begin with the size that it was listed with.
     countedOf(file);
-    this.#cut(file, found);
+    this.#listing.cut(file, found);
     this.#account.restart(file);
-    this.#toOpen.push(file);
+    this.#listing.toOpen.push(file);
   }
 }
 

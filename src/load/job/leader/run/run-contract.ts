@@ -41,6 +41,8 @@ export interface RunLimits extends AssignerLimits {
 export interface RunStart {
   /** The run makes a snapshot that shares its records. Default false. */
   readonly freezes?: boolean;
+  /** Records get the result of a comparison with a checksum. Default false, as before cluster format 9. */
+  readonly recordsChecksums?: boolean | undefined;
   readonly ref: Omit<PassRef, 'pass'>;
   readonly spec: JobSpec;
   readonly checkpoint: JobCheckpoint | undefined;

@@ -238,12 +238,13 @@ export class RunPasses {
 
   #open(options: Partial<PassOptions> & Pick<PassOptions, 'listingDone' | 'firstTaskId'>): Pass {
     const { start, owners, emit, failJob } = this.#options;
-    const { ref, spec, limits, accepts, random } = start;
+    const { ref, spec, limits, accepts, random, recordsChecksums } = start;
     const { placement } = owners;
     return new Pass({
       spec,
       accepts,
       random,
+      recordsChecksums,
       limits,
       placement,
       window: this.window,

@@ -31,6 +31,7 @@ import { JobLister, type JobListerOptions } from '../job-lister.ts';
 import { sumListing, type Listed } from '../settled-listing.ts';
 import { compileFilters } from '../../spec/file-filter.ts';
 import { currentOf } from '../../../../cluster/state/records/snapshot-record.ts';
+import type { ListPage } from '../../../../stores/under-store.ts';
 
 export interface RunCheckOptions
   extends AttemptsOptions, Pick<JobListerOptions, 'stores' | 'logger'> {
@@ -40,11 +41,16 @@ export interface RunCheckOptions
   readonly caches: Caches | undefined;
 }
 
-interface CheckedRun {
+export interface CheckedRun {
   /** The last one of the schedule. */
   readonly job: JobRecord;
   /** What would be loaded now. */
   readonly spec: JobSpec;
+  readonly onPage: (
+    after: string | undefined,
+    page: ListPage,
+    commits: JobLister['commits'],
+  ) => void;
 }
 
 /**
@@ -52,7 +58,7 @@ interface CheckedRun {
  * @throws RingloadError when the store cannot be listed
  */
 export async function isStillCurrent(
-  { job, spec }: CheckedRun,
+  { job, spec, onPage }: CheckedRun,
   options: RunCheckOptions,
   signals: TaskSignals,
 ): Promise<boolean> {
@@ -66,11 +72,13 @@ export async function isStillCurrent(
   const pass = { jobId, run, term, pass: checkpoint.pass };
   const parts = { ...options, spec, signals, attempts: new Attempts(options) };
   const lister = new JobLister(parts);
+  lister.onPage = (after, page) => onPage(after, page, lister.commits);
   // Rights depend on the target of a link, which no digest has.
   const listed = await sumListing(
     { spec, lister, accepts: compileFilters(spec) },
     ({ refusal, linkTarget }) => !!refusal || !!linkTarget,
   );
+  lister.onPage = undefined;
   if (!listed || !isCertified(listed, spec, checkpoint)) return false;
   // After the listing, which may take long: the counts are of the time of the success.
   if (!(await holdTheSame(pass, spec, checkpoint, options))) return false;

@@ -7,21 +7,23 @@
  * can make one run early, and can delay none by more than its interval.
  *
  * A run first checks whether anything has changed since the last job (`run-check.ts`), and starts a job
- * only if so. Nothing of a check is in the state: a new leader begins it again.
+ * only if so. That job gets its listing (`checked-listing.ts`).
+ * Nothing of a check is in the state: a new leader begins it again.
  */
 import { repeat, type Timer } from '../../../../base/clock.ts';
 import { errorFields, RingloadError, toRingloadError } from '../../../../base/errors.ts';
 import type { JobId } from '../../../../base/ids.ts';
 import { newestJobOf } from '../../../../cluster/state/cluster-state.ts';
 import type { Command, CommandOf } from '../../../../cluster/state/commands.ts';
-import { isActiveState } from '../../../../cluster/state/records/job-record.ts';
-import type { ScheduleRecord } from '../../../../cluster/state/records/schedule-record.ts';
+import { isActiveState, type JobRecord } from '../../../../cluster/state/records/job-record.ts';
+import { type ScheduleRecord, runIdOf } from '../../../../cluster/state/records/schedule-record.ts';
 import { mountOf } from '../../../../stores/path.ts';
 import type { JobSpec } from '../../spec/spec.ts';
 import { TaskSignals } from '../../task-signals.ts';
-import { isStillCurrent, type RunCheckOptions } from './run-check.ts';
+import { isStillCurrent, type RunCheckOptions, type CheckedRun } from './run-check.ts';
 import type { LimitsOf } from '../../../../base/model/principal-limits.ts';
 import { activeJobsOf } from '../../../../cluster/state/apply/owner-limits.ts';
+import { CheckedListing, type Pack } from '../checked-listing.ts';
 
 export interface SchedulerOptions extends RunCheckOptions {
   /** True once this peer leads and has applied all that was committed before. */
@@ -30,6 +32,7 @@ export interface SchedulerOptions extends RunCheckOptions {
   readonly commit: (command: Command) => Promise<void>;
   /** The spec of a job that may be submitted now. @throws what a submit would be refused with */
   readonly prepare: (schedule: Schedule) => Promise<JobSpec>;
+  readonly pack: Pack;
   readonly newJobId: () => JobId;
   readonly activeMaxCount: number;
   /** Absent: no principal has limits. */
@@ -44,6 +47,9 @@ interface Check {
   readonly revision: number;
   readonly mount: string | undefined;
   readonly signals: TaskSignals;
+  readonly listing: CheckedListing;
+  /** The id from which that of its job is made. */
+  jobId?: JobId;
 }
 
 const TICK_MS = 250;
@@ -52,6 +58,8 @@ const TICK_MS = 250;
  * not hold up the schedules of others.
  */
 const CHECK_MAX_COUNT = 4;
+/** Of the packed listings of all checks. */
+const LISTINGS_MAX_BYTES = 384 * 1024 * 1024;
 
 export class Scheduler {
   readonly #options: SchedulerOptions;
@@ -71,6 +79,12 @@ export class Scheduler {
     const { state, clock } = this.#options;
     if (state().schedules.size === 0 || this.#isClosed) this.#stop();
     else this.#timer ??= repeat(clock, TICK_MS, () => this.#tick());
+  }
+
+  /** Only while its check commits the job. One that has waited for its place lists the store as it is by then. */
+  listingOf({ id, scheduleId = '', afterRun = 0 }: JobRecord): CheckedListing | undefined {
+    const { jobId, listing } = this.#checks.get(scheduleId) ?? {};
+    return jobId && runIdOf(jobId, afterRun) === id ? listing : undefined;
   }
 
   close(): void {
@@ -134,18 +148,20 @@ export class Scheduler {
   }
 
   async #run(schedule: Schedule, mount: string | undefined): Promise<void> {
-    const { commit, clock, logger, onJob } = this.#options;
+    const { commit, clock, logger, onJob, state, pack } = this.#options;
     const { id, revision, spec } = schedule;
     const signals = new TaskSignals();
-    this.#checks.set(id, { revision, mount, signals });
+    const check: Check = { revision, mount, signals, listing: new CheckedListing(state(), pack) };
+    this.#checks.set(id, check);
     try {
-      const outcome = await this.#check(schedule, signals).catch((thrown: unknown) => {
+      const outcome = await this.#check(schedule, check).catch((thrown: unknown) => {
         signals.throwIfAborted();
         const { code, message } = toRingloadError(thrown);
         logger.warn('run of a schedule failed', { path: spec.path, code, reason: message });
         return { failure: { code, message } };
       });
       signals.throwIfAborted();
+      if ('start' in outcome) check.jobId = outcome.start.jobId;
       await commit({ kind: 'schedule.run', id, revision, outcome, atMs: clock.wallMs() });
       if ('start' in outcome) onJob?.(spec);
     } catch (thrown) {
@@ -158,13 +174,17 @@ export class Scheduler {
 
   async #check(
     schedule: Schedule,
-    signals: TaskSignals,
+    { signals, listing }: Check,
   ): Promise<CommandOf<'schedule.run'>['outcome']> {
     const { prepare, state, clock, newJobId, activeMaxCount } = this.#options;
     const beganMs = clock.nowMs();
     const spec = await prepare(schedule);
     const last = schedule.jobId && state().jobs.get(schedule.jobId);
-    if (last && (await isStillCurrent({ job: last, spec }, this.#options, signals))) {
+    const onPage: CheckedRun['onPage'] = (...listed) => {
+      const bytes = [...this.#checks.values()].reduce((sum, it) => sum + it.listing.bytes, 0);
+      listing.add(...listed, bytes < LISTINGS_MAX_BYTES);
+    };
+    if (last && (await isStillCurrent({ job: last, spec, onPage }, this.#options, signals))) {
       return { elapsedMs: Math.round(clock.nowMs() - beganMs) };
     }
     return { start: { spec, jobId: newJobId(), activeMaxCount } };

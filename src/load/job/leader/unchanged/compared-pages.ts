@@ -36,6 +36,10 @@ export class ComparedPages {
     this.#differences = new Differences({ ...options, isReachable });
   }
 
+  get isCatchUp(): boolean {
+    return this.#options.isCatchUp;
+  }
+
   /** @throws as the lister does */
   async next(after: string | undefined, limit: number): Promise<ListPage> {
     const { lister } = this.#options;
@@ -50,6 +54,12 @@ export class ComparedPages {
 
   /** The files of the page that need no tasks, in order. @param after as `next` has got it */
   async skip(page: ListPage, after: string | undefined): Promise<SkippedFiles[]> {
+    const equal = await this.holdEqual(page, after);
+    return equal.flatMap((files) => skippedOf(files, this.#options.pass.pass));
+  }
+
+  /** The same files, not counted. */
+  async holdEqual(page: ListPage, after: string | undefined): Promise<EqualFiles[]> {
     const { accepts, placement } = this.#options;
     const objects: readonly UfsObject[] = page.hasOwnOrder ? [] : page.objects.filter(accepts);
     const rules = { ...this.#options, placement: placement(), rootOf: await this.#rootFinder() };
@@ -59,7 +69,7 @@ export class ComparedPages {
     const changedCount = equal.reduce((left, { files }) => left - files.length, objects.length);
     const isQuiet = JOINED_MAX_COUNT * changedCount < objects.length;
     this.#joinedCount = isQuiet ? Math.min(JOINED_MAX_COUNT, 2 * this.#joinedCount) : 1;
-    return equal.flatMap((files) => skippedOf(files, this.#options.pass.pass));
+    return equal;
   }
 
   async #rootFinder(): Promise<RangeRules['rootOf']> {

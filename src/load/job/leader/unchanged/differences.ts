@@ -12,13 +12,14 @@ import { copiesOf } from '../../../../base/model/copies.ts';
 import type { Comparison, RangeReply } from '../../comparison.ts';
 import type { JobSpec } from '../../spec/spec.ts';
 import type { ListedRange } from './listed-ranges.ts';
-import { questionOf, type EqualFiles, type Question } from './range-questions.ts';
+import { questionOf, type EqualFiles, type Question, laterSegmentsOf } from './range-questions.ts';
 
 export interface DifferencesOptions {
   readonly spec: JobSpec;
   readonly compare: (to: PeerId, request: Comparison) => Promise<readonly RangeReply[]>;
   readonly isReachable: (peer: PeerId) => boolean;
   readonly pass: Comparison['pass'];
+  readonly isCatchUp: boolean;
 }
 
 interface Answer {
@@ -65,15 +66,22 @@ export class Differences {
     silent: Set<PeerId>,
     holds = false,
   ): Promise<Answer[]> {
-    const { spec, compare, pass, isReachable } = this.#options;
+    const { spec, compare, pass, isCatchUp, isReachable } = this.#options;
     const all = questions.map((question) => ({ question, replies: new Map<PeerId, RangeReply>() }));
     const byOwner = groupBy(all, ({ question }) => [...question.asked.keys()]);
-    const common = { ...copiesOf(spec), metadataOnly: spec.metadataOnly, pass, holds };
+    const common = { ...copiesOf(spec), metadataOnly: spec.metadataOnly, pass, isCatchUp, holds };
+    const kept = holds && spec.snapshot ? questions.flatMap(({ range }) => range.files) : [];
+    const noted = laterSegmentsOf(kept, spec);
     const peers = [...byOwner.keys()].filter((peer) => isReachable(peer) && !silent.has(peer));
     const { failed } = await gather(peers, async (peer) => {
       const own = byOwner.get(peer) ?? [];
       const ranges = own.flatMap(({ question }) => question.asked.get(peer) ?? []);
-      const got = await compare(peer, { ...common, ranges, isFirst: !this.#asked.has(peer) });
+      const got = await compare(peer, {
+        ...common,
+        ranges,
+        noted: noted.get(peer),
+        isFirst: !this.#asked.has(peer),
+      });
       this.#asked.add(peer);
       for (const [at, reply] of got.entries()) own[at]?.replies.set(peer, reply);
     });

@@ -25,9 +25,7 @@ export interface ListedFile {
 
 export interface ListedRange extends ComparedSpan {
   readonly files: readonly ListedFile[];
-  /** Of all files of the load in the span. */
-  readonly listedCount: number;
-  /** These are all of them, and each has at most one segment and no hash. */
+  /** These are all files of the load in the span, and each has at most one segment and no hash. */
   readonly isSummed: boolean;
 }
 
@@ -99,12 +97,7 @@ function placed(object: UfsObject, rules: RangeRules): ListedFile | undefined {
   const { segmentSizeBytes, segmented } = spec;
   const { path, version, sizeBytes, mtimeMs, linkTarget } = object;
   const count = spec.metadataOnly ? 0 : Math.ceil(sizeBytes / segmentSizeBytes);
-  // No record says that the segments have matched the checksum of the whole file, so each load compares them.
-  const hasChecksum = object.mayHaveChecksum === true && !object.hash && count > 1;
-  if (count > UNIT_MAX_COUNT || hasChecksum || object.refusal || object.isRemembered)
-    return undefined;
-  // A snapshot needs a note at each peer that has segments of the file without its record.
-  if (spec.snapshot && segmented && count > 1) return undefined;
+  if (count > UNIT_MAX_COUNT || object.refusal || object.isRemembered) return undefined;
   const partial = partOf(object, segmentSizeBytes, rules.part);
   const part = partial?.part;
   const record = {

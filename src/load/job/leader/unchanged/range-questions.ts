@@ -4,9 +4,16 @@ import type { PeerId } from '../../../../base/ids.ts';
 import { DigestSum } from '../../../../cache/digest.ts';
 import { hashSegmentKey } from '../../../../cache/index/key-hash.ts';
 import { segmentLengthOf } from '../../../../cache/segment-cache.ts';
-import type { ItemizedRange, RangeReply, SummedRange } from '../../comparison.ts';
+import {
+  type ItemizedRange,
+  type RangeReply,
+  type SummedRange,
+  UNCOMPARABLE,
+  type LaterSegments,
+} from '../../comparison.ts';
 import { InventorySum, sumOf } from '../progress/counters.ts';
 import type { ListedFile, ListedRange } from './listed-ranges.ts';
+import type { JobSpec } from '../../spec/spec.ts';
 
 /** Files that all their owners have. No other file of the load lies between them. */
 export interface EqualFiles {
@@ -21,9 +28,6 @@ export interface Question {
   readonly asked: ReadonlyMap<PeerId, SummedRange | ItemizedRange>;
   readonly judge: (replies: ReadonlyMap<PeerId, RangeReply>) => EqualFiles[];
 }
-
-/** Records of deleted and filtered files that may lie in any range. */
-const OTHER_COUNT = 256;
 
 export function questionOf(range: ListedRange, segmentSizeBytes: number): Question {
   return range.isSummed ? bySums(range) : byItems(range, segmentSizeBytes);
@@ -66,10 +70,9 @@ function bySums(range: ListedRange): Question {
 
 function byItems(range: ListedRange, segmentSizeBytes: number): Question {
   const { root, from, to, files } = range;
-  const recordMaxCount = 2 * range.listedCount + OTHER_COUNT;
   const asked = new Map<PeerId, ItemizedRange & { digests: string[]; keys: number[] }>();
   const askedAt = (peer: PeerId): { digests: string[]; keys: number[] } => {
-    const own = asked.get(peer) ?? { root, from, to, recordMaxCount, digests: [], keys: [] };
+    const own = asked.get(peer) ?? { root, from, to, digests: [], keys: [] };
     asked.set(peer, own);
     return own;
   };
@@ -94,7 +97,7 @@ function byItems(range: ListedRange, segmentSizeBytes: number): Question {
 /** What is left of a reply. */
 type Items = Record<'records' | 'segments', Iterator<string | null, undefined>>;
 
-/** Undefined if anything is lacking, if copies differ, or if no record says that these bytes have the file's hash. */
+/** Undefined if anything is lacking, if copies differ, or if no record says that these bytes were compared. */
 function takeFile(
   file: ListedFile,
   items: ReadonlyMap<PeerId, Items>,
@@ -116,10 +119,39 @@ function takeFile(
     if (digest) for (const sum of sumsAt(owners)) sum.add(length, digest);
   }
   if (isHashed(file)) isEqual &&= comparisons.includes(equal.whole.toJSON().digest);
+  else if (object.mayHaveChecksum && segments.length > 1 && file.partBytes === undefined)
+    isEqual &&= [equal.whole.toJSON().digest, UNCOMPARABLE].some((it) => comparisons.includes(it));
   return isEqual ? equal : undefined;
 }
 
 /** Whether a load compares the file with a hash of its listing. */
 export function isHashed({ object, segments, partBytes }: ListedFile): boolean {
   return object.hash !== undefined && segments.length > 0 && partBytes === undefined;
+}
+
+/** The segments that their owners have without the record of the file, by owner. */
+export function laterSegmentsOf(
+  files: readonly ListedFile[],
+  { segmentSizeBytes, segmented }: JobSpec,
+): Map<PeerId, LaterSegments[]> {
+  const byOwner = new Map<PeerId, LaterSegments[]>();
+  for (const { object, homes, segments } of files.filter((it) => it.segments.length > 1)) {
+    const { path, version, sizeBytes, mtimeMs, linkTarget } = object;
+    const file = {
+      path,
+      version,
+      sizeBytes,
+      mtimeMs,
+      segmentSizeBytes,
+      segmented,
+      ...(linkTarget !== undefined && { linkTarget }),
+    };
+    for (const [owner, own] of groupBy(segments, ({ owners }) => owners)) {
+      if (homes.includes(owner)) continue;
+      const known = byOwner.get(owner) ?? [];
+      known.push({ file, indexes: own.map(({ index }) => index) });
+      byOwner.set(owner, known);
+    }
+  }
+  return byOwner;
 }
