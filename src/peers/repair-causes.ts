@@ -88,9 +88,9 @@ function hasRestart(before: ClusterState['members'], after: ClusterState['member
  * in the certificate may have been silent, with other peers in its place.
  */
 export function isCertified(
-  { state, run, checkpoint }: JobRecord,
+  { state, checkpoint }: JobRecord,
   { epoch, members }: ClusterState,
 ): boolean {
-  if (state !== 'SUCCEEDED' || run > 1 || checkpoint?.epoch !== epoch) return false;
+  if (state !== 'SUCCEEDED' || checkpoint?.epoch !== epoch) return false;
   return [...members.values()].filter(isOnRing).every(({ id }) => id in checkpoint.expected);
 }
