@@ -115,6 +115,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     find: 'applies(old, count) &&',
     replace: 'false &&',
     tests: ['cache/io/stamps.test.js'],
+    match: '*spare it',
   },
   {
     name: 'skipped: the listing after a later load',

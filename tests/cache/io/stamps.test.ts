@@ -119,3 +119,15 @@ test('stamps: loads with the same filters write no entry again', async (t) => {
     t.deepEqual(written, [count / 10, 0, 0, 0]);
   }
 });
+
+test('stamps: a record keeps its number, however many later stamps spare it', async (t) => {
+  await using folder = await temporaryFolder();
+  const catalog = await LevelFileCatalog.open(folder.path);
+  const except = Array.from({ length: 20 }, (_, at) => `r/${at}`);
+  await catalog.putAll([...except, 'r/taken'].map((name) => recordOf(name)));
+  await catalog.confirm(ALL);
+  for (let loadNumber = 10; loadNumber <= 50; loadNumber++)
+    await catalog.confirm({ ...ALL, loadNumber, choose: () => ({ ...ALL.choose(), except }) });
+  t.like(await catalog.getAll(['r/0', 'r/taken']), [{ loadNumber: 9 }, { loadNumber: 50 }]);
+  await catalog.close();
+});
