@@ -201,7 +201,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     }
     for (const { path } of news.marks) {
       changes.changed(path);
-      jobs.deadVersions.sweep(path);
+      cluster.changes.afterFrees(path, () => jobs.deadVersions.sweep(path));
     }
   });
   if (!cluster.guests.follower) {

@@ -58,9 +58,13 @@ export function memberPoints(id: PeerId, weight: number): readonly number[] {
   return points;
 }
 
+/** The same key is often placed several times in a row, as on two rings. */
+let last: { readonly key: string; readonly point: number } | undefined;
+
 /** The point of a key: the first four bytes of its MD5, little-endian. */
 export function pointOf(key: string): number {
-  return readUint32Le(hash('md5', key, 'binary'), 0);
+  if (last?.key !== key) last = { key, point: readUint32Le(hash('md5', key, 'binary'), 0) };
+  return last.point;
 }
 
 function md5(key: string): Buffer {

@@ -219,6 +219,12 @@ export class ChangesInForce {
     });
   }
 
+  /** Calls `walk` once this peer owes no free of the root, so that it does not look at what is about to go. */
+  afterFrees(path: string, walk: () => void): void {
+    if (this.mayStore({ path })) walk();
+    else void this.whenMayStore({ path }, new AbortController().signal).then(walk);
+  }
+
   /** Whether this peer knows the free with that number, and has carried out all frees up to it. */
   hasLetGo(number: number): boolean {
     const { lastFree, frees } = this.#source.current;

@@ -123,8 +123,10 @@ export class RecordSweep {
   }
 
   async #sweepMarks(marks: LaterChanges['marks']): Promise<void> {
-    const { catalog } = this.#options;
+    const { catalog, changes } = this.#options;
     for (const root of new Set(marks.map(({ path }) => path))) {
+      // What a free deletes need not be flagged first.
+      await changes.whenMayStore({ path: root }, this.#closed.signal);
       let page: readonly FileRecord[] = [];
       do {
         page = await catalog.scan({ root, after: page.at(-1)?.path, limit: PAGE_MAX_COUNT });

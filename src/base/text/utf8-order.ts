@@ -4,6 +4,7 @@
  */
 export function compareUtf8(left: string, right: string): number {
   if (left === right) return 0;
+  if (!HIGH_UNIT.test(left)) return left < right ? -1 : 1;
   const length = Math.min(left.length, right.length);
   for (let position = 0; position < length; position++) {
     const a = left.charCodeAt(position);
@@ -12,6 +13,9 @@ export function compareUtf8(left: string, right: string): number {
   }
   return left.length - right.length;
 }
+
+/** The orders agree unless both texts have one of these. */
+const HIGH_UNIT = /[\ud800-\uffff]/;
 
 /** Orders surrogates after all other code units. */
 function rank(codeUnit: number): number {

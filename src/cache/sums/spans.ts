@@ -5,6 +5,9 @@ import { catalogRange, endOfPrefix, type Span } from '../file-catalog.ts';
 /** Each name begins with a scheme or a space, in ASCII. */
 const END_OF_NAMES = '\x7f';
 
+/** A path begins with the letters of its scheme. All spaces come before these. */
+export const FIRST_PATH = 'a';
+
 /** The smallest text above the name. */
 export function nameAfter(name: string): string {
   return `${name}\0`;

@@ -33,6 +33,7 @@ import { newestRecord } from '../../versions/record-order.ts';
 import { loadedVersionsOf, openLostParts } from './lost-parts.ts';
 import type { GuestReadiness } from '../../admin/services/path-readiness.ts';
 import { MIXED_SOURCE } from '../../base/http/mixed-source.ts';
+import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
 
 /** Time to copy one segment. It is long because readers have priority. */
 const HOT_COPY_TIMEOUT_MS = 60_000;
@@ -270,7 +271,9 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
   );
   const served: ServedRecords = new ServedRecords({
     ...local,
+    changes,
     isServed: (record) => files.isServed(record),
+    snapshotRootOf: (path) => snapshotSetAt(cluster.state.current, path)?.root,
     hasAttributes: (path) => stores.storeOf(path).hasAttributes === true,
     linesOf: usualLinesOf,
   });

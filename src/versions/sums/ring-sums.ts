@@ -11,7 +11,7 @@
 import type { Call } from '../../base/calls/peer-call.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { catalogRange, type Span } from '../../cache/file-catalog.ts';
-import { nameAfter, spanBelow } from '../../cache/sums/spans.ts';
+import { FIRST_PATH, nameAfter, spanBelow } from '../../cache/sums/spans.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { Share } from './shelf-sum.ts';
 import { type Copies, copiesOf } from '../../base/model/copies.ts';
@@ -91,9 +91,6 @@ export interface RingSumParts {
   readonly calls: { readonly sums: Pick<Call<SumsRequest, readonly MemberSum[]>, 'askAll'> };
   readonly state: { readonly current: ClusterState };
 }
-
-/** A path begins with the letters of its scheme. All spaces come before these. */
-const FIRST_PATH = 'a';
 
 /** Where one of so many files lacks a segment, hardly a part of the range is without any. */
 const LACKING_EVERY_COUNT = 256;

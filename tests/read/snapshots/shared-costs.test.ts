@@ -38,6 +38,20 @@ test.serial('shared snapshots: one costs the same beside ten times as many files
   t.is(costs[0]?.[0]?.sent, 0);
 });
 
+test.serial(
+  'shared snapshots: their free deletes each record, and writes it no further',
+  async (t) => {
+    const story = await loaded(t, 200);
+    const { fleet, leader } = story;
+    await story.load(SNAPSHOT);
+    const free = { kind: 'cache.free', path: PATH, evenPinned: true } as const;
+    const { written } = await costsOf(fleet, () =>
+      fleet.settle('a free', leader.services!.cluster.proposer.commitAsLeader(free)),
+    );
+    t.true(written <= 2 * 200 + NOTES_COUNT, String(written));
+  },
+);
+
 async function costsWith(t: ExecutionContext, fileCount: number, snapshotCount: number) {
   const story = await loaded(t, fileCount);
   const { fleet, leader, third } = story;

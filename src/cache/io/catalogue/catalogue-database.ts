@@ -5,6 +5,7 @@ import { cacheIoError } from '../regions/disk.ts';
 import { COUNT_KEY, openDatabase, type Opened } from './catalogue-format.ts';
 import { isCorruption, lockLevel, writeBatch, type Level, type Operation } from './open-level.ts';
 import { RepairNote } from './repair-note.ts';
+import { DeletedRuns } from './deleted-runs.ts';
 
 const REPAIR_INTERVAL_MS = 1_000;
 
@@ -19,6 +20,7 @@ export class CatalogueDatabase {
   /** Called before the database is reopened, which can lose entries. */
   onRepair: () => void = () => undefined;
   readonly #parts: Parts;
+  readonly #deleted = new DeletedRuns();
   #opened: Opened;
   /** Set while the database is being reopened. */
   #repairing: Promise<void> | undefined;
@@ -106,6 +108,7 @@ export class CatalogueDatabase {
       throw error;
     }
     opened.count = count;
+    if (addedCount < 0) this.#deleted.note(opened.level, operations);
   }
 
   async close(): Promise<void> {

@@ -242,7 +242,15 @@ export class LevelFileCatalog implements FileCatalog {
   async #stampsEndingWith(deleted: readonly string[]): Promise<StampChange | undefined> {
     const { stamps, level } = this.#database;
     const removed: Span[] = [];
-    for (const [span, paths] of groupBy(deleted, (path) => [stamps.spanAt(path) ?? []].flat())) {
+    const spansAt = (path: string): Span[] => {
+      const span = stamps.spanAt(path);
+      return span ? [span] : [];
+    };
+    for (const [span, paths] of groupBy(deleted, spansAt)) {
+      // A walk has entries ahead of it, and behind it only deleted ones, which are slow to step over.
+      const last = paths.reduce((a, b) => (isAfter(a, b) ? a : b));
+      const ahead = await level.keys({ gt: FILE + last, lt: FILE + span.to, limit: 1 }).all();
+      if (ahead.length > 0) continue;
       const range = { gte: FILE + span.from, lt: FILE + span.to, limit: paths.length + 1 };
       const gone = new Set(paths.map((path) => FILE + path));
       if ((await level.keys(range).all()).every((key) => gone.has(key))) removed.push(span);

@@ -13,12 +13,17 @@ import {
 } from '../../../cache/file-catalog.ts';
 import type { SharedRecords } from '../../../cache/index/shared-records.ts';
 import type { MarkedFile } from './file-finder.ts';
+import type { ChangesInForce } from '../../../versions/changes-in-force.ts';
+import { FIRST_PATH, spanBelow } from '../../../cache/sums/spans.ts';
 
 export interface ServedRecordsOptions {
   readonly shared: SharedRecords;
   readonly catalog: Pick<FileCatalog, 'scan'>;
   /** As `FileReader` has it. */
   readonly isServed: (record: FileRecord) => boolean;
+  /** The snapshot directory that has the path, and so serves no plain record. Default: none has. */
+  readonly snapshotRootOf?: (path: string) => string | undefined;
+  readonly changes?: Pick<ChangesInForce, 'afterFrees'>;
   /** Whether the under store of a path keeps attributes of objects. */
   readonly hasAttributes: (path: string) => boolean;
   /** The header lines that most responses with the file have. Undefined: they cannot be sent. */
@@ -80,9 +85,11 @@ export class ServedRecords {
 
   /** The same for the records at and below a path. Empty: any path. */
   changedBelow(root: string): void {
-    this.#options.shared.forgetBelow(root);
-    if (this.#walks.size < WALK_MAX_COUNT) this.#walk(root);
-    else this.#walk('');
+    const { shared, changes } = this.#options;
+    const walk = (): void => this.#walk(this.#walks.size < WALK_MAX_COUNT ? root : '');
+    shared.forgetBelow(root);
+    if (changes) changes.afterFrees(root, walk);
+    else walk();
   }
 
   close(): void {
@@ -107,7 +114,7 @@ export class ServedRecords {
   }
 
   #walk(root: string): void {
-    this.#walks.set(root, {});
+    this.#walks.set(root, root === '' ? { after: FIRST_PATH } : {});
     this.#goOn();
   }
 
@@ -135,7 +142,11 @@ export class ServedRecords {
     this.#walks.delete(root);
     this.#count(page);
     const last = page[PAGE_COUNT - 1];
-    if (last) this.#walks.set(root, { after: nameOf(last) });
+    if (!last) return;
+    const isSampling = this.#onMany !== undefined && this.#smallCount < MANY_COUNT;
+    const passed = isSampling ? undefined : this.#options.snapshotRootOf?.(last.path);
+    const isInside = passed !== undefined && passed !== last.path;
+    this.#walks.set(root, { after: isInside ? spanBelow(passed).to : nameOf(last) });
   }
 
   #putIfServed(record: FileRecord): void {
