@@ -130,6 +130,7 @@ export const PEER_CALLS = {
   holds: call<readonly SegmentKey[], readonly boolean[]>('segments.held', 5000),
   isLoading: call<SegmentKey, boolean>('segments.loading', 2000),
   freed: call<{ number: number }, FreedAmounts>('cache.freed', 30_000),
+  freeSteps: call<null, number>('cache.freeSteps', 5000),
   freeStatus: call<{ path: string }, FreeStatus | undefined>('cache.freeStatus', 3000),
 
   // Usage

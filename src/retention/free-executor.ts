@@ -29,6 +29,8 @@ const HEAR_MAX_MS = 5000;
 const AMOUNTS_MAX_COUNT = 1000;
 
 export class FreeExecutor {
+  /** Grows while this peer deletes. */
+  stepCount = 0;
   readonly #options: FreeExecutorOptions;
   readonly #owed: OwedChanges<FreeRecord>;
   readonly #amounts = new BoundedMap<number, FreedAmounts>(AMOUNTS_MAX_COUNT);
@@ -82,7 +84,10 @@ export class FreeExecutor {
 
   async #letGo(due: readonly FreeRecord[]): Promise<void> {
     const { parts, notify, clock } = this.#options;
-    const amounts = await freeLocally(parts, due, this.#owed.signal);
+    const amounts = await freeLocally(parts, due, () => {
+      this.#owed.signal.throwIfAborted();
+      this.stepCount += 1;
+    });
     for (const [position, { number }] of due.entries())
       this.#remember(number, amounts[position] ?? NOTHING_FREED);
     const last = due.at(-1)?.number ?? 0;
@@ -128,38 +133,39 @@ interface FreeSum {
  * Invariant: files that jobs were loading when the cluster agreed on the free, leased segments, and
  * segments that rules pin, are kept.
  * @param frees sorted by number. Resolves with the amounts of each free, in the same order.
+ * @param step throws to end the work
  */
 async function freeLocally(
   parts: FreeingParts,
   frees: readonly FreeRecord[],
-  signal: AbortSignal,
+  step: () => void,
 ): Promise<readonly FreedAmounts[]> {
   const sums: FreeSum[] = [];
   for (const free of frees) {
-    const records = await freeRecords(parts, free, signal);
-    for (const space of LIVE_SPACES) await freeRecords(parts, free, signal, space);
+    const records = await freeRecords(parts, free, step);
+    for (const space of LIVE_SPACES) await freeRecords(parts, free, step, space);
     sums.push({ free, amounts: { ...NOTHING_FREED, records } });
   }
-  await freeSegments(parts, sums, signal);
+  await freeSegments(parts, sums, step);
   return sums.map(({ amounts }) => amounts);
 }
 
 async function freeRecords(
   { catalog }: FreeingParts,
   free: FreeRecord,
-  signal: AbortSignal,
+  step: () => void,
   space?: string,
 ): Promise<number> {
   const root = space === undefined ? free.path : nameOf({ path: free.path, space });
   let count = 0;
   for (let after: string | undefined; ;) {
-    signal.throwIfAborted();
     const request = { root, limit: PAGE_MAX_COUNT };
     const page = await catalog.scan(after === undefined ? request : { ...request, after });
     after = page.map(nameOf).at(-1);
     const freed = page.filter(({ space: _, ...record }) => coversRecord(free, record));
     await catalog.deleteAll(freed.map(nameOf));
     count += freed.length;
+    if (page.length > 0) step();
     if (after === undefined || page.length < PAGE_MAX_COUNT) return count;
   }
 }
@@ -167,7 +173,7 @@ async function freeRecords(
 async function freeSegments(
   parts: FreeingParts,
   sums: readonly FreeSum[],
-  signal: AbortSignal,
+  step: () => void,
 ): Promise<void> {
   let batch: Promise<void>[] = [];
   const roots = sums.map(({ free }) => free.path);
@@ -176,7 +182,7 @@ async function freeSegments(
   for await (const { key, lengthBytes } of parts.cache.segments(roots, isFreed)) {
     const meant = sums.filter(({ free }) => isAtOrBelow(free.path, key.path));
     if (meant.length === 0) continue;
-    signal.throwIfAborted();
+    step();
     batch.push(freeOne(parts, { key, lengthBytes }, meant));
     if (batch.length < BATCH_MAX_COUNT) continue;
     await Promise.all(batch);

@@ -30,6 +30,8 @@ export interface FreeParts extends CountParts {
   readonly network: CountParts['network'] & {
     /** Resolves with what the peer deleted for this free, once it has. @throws peer_unreachable, … */
     freed(peer: PeerId, number: number): Promise<FreedAmounts>;
+    /** A number that grows while the peer deletes. */
+    freeSteps(peer: PeerId): Promise<number>;
   };
   /** Such a member holds up no free. Default: none is. */
   readonly isDown?: (peer: PeerId) => boolean;
@@ -45,7 +47,7 @@ export interface FreeParts extends CountParts {
 
 /** Number of files between two progress messages. */
 const PROGRESS_FILE_COUNT = 10_000;
-/** A peer may take minutes for its whole cache. It is asked anew meanwhile, since a response may get lost. */
+/** A peer is asked anew while it deletes, since a response may get lost, and so often after its last progress. */
 const ASK_MAX_COUNT = 20;
 
 export async function* freePath(
@@ -89,11 +91,14 @@ async function freedAt(
   { network, placement }: FreeParts,
 ): Promise<FreedAtPeer> {
   if (!placement.isReachable(id)) return { id, ...NOTHING_FREED, error: 'not linked' };
-  for (let count = 1; ; count++) {
+  for (let count = 1, steps = 0; ; count++) {
     try {
       return { id, ...(await network.freed(id, number)) };
     } catch (thrown) {
-      if (toRingloadError(thrown).code === 'deadline_exceeded' && count < ASK_MAX_COUNT) continue;
+      const isLate = toRingloadError(thrown).code === 'deadline_exceeded';
+      const now = isLate ? await network.freeSteps(id).catch(() => 0) : 0;
+      if (now > steps) [count, steps] = [0, now];
+      if (isLate && count < ASK_MAX_COUNT) continue;
       return { id, ...NOTHING_FREED, error: errorText(thrown) };
     }
   }

@@ -9,10 +9,15 @@ import type { FreeReport } from '../../src/retention/cache-report.ts';
 import { isAtOrBelow } from '../../src/stores/path.ts';
 import { JOB, PEERS, CacheWorld } from './support.ts';
 import { seeds } from '../support/seed.ts';
+import { RingloadError } from '../../src/base/errors.ts';
 
 const [P1, P2, P3] = PEERS as [(typeof PEERS)[0], (typeof PEERS)[0], (typeof PEERS)[0]];
 
-async function free(world: CacheWorld, path: string, evenPinned = false): Promise<FreeReport> {
+async function free(
+  world: Pick<CacheWorld, 'freeing'>,
+  path: string,
+  evenPinned = false,
+): Promise<FreeReport> {
   const { signal } = new AbortController();
   let report: FreeReport | undefined;
   for await (const event of freePath({ path, evenPinned }, world.freeing, signal))
@@ -128,6 +133,27 @@ test('free: a member that is down is named, and holds up no free', async (t) => 
   t.like(events.at(-1), {
     report: { complete: true, peers: [{ id: P1 }, { id: P2, error: 'not linked' }] },
   });
+});
+
+test('free: a peer is waited for while it deletes, and given up when it stands still', async (t) => {
+  const world = new CacheWorld();
+  await world.load('s3://b/a/1', 10, PEERS);
+  const { freeing } = world;
+  let lateCount = 0;
+  const network: typeof freeing.network = {
+    ...freeing.network,
+    freed: (peer, number) =>
+      peer === P3 || (peer === P2 && ++lateCount < 100)
+        ? Promise.reject(new RingloadError('deadline_exceeded', 'late'))
+        : freeing.network.freed(peer, number),
+    freeSteps: (peer) => Promise.resolve(peer === P2 ? lateCount : 1),
+  };
+  const { peers } = await free({ freeing: { ...freeing, network } }, 's3://b/a');
+  t.deepEqual(
+    peers.map(({ error }) => error !== undefined),
+    [false, false, true],
+  );
+  t.true((await freeing.network.freeSteps(P1)) > 0);
 });
 
 /** What a peer holds of files and segments, after all that was begun has ended. */

@@ -198,6 +198,7 @@ export class CacheWorld {
         const found = await Promise.all(keys.map((key) => at(peer).cache.lookup(key)));
         return found.map((segment) => segment !== undefined);
       },
+      freeSteps: (peer) => Promise.resolve(at(peer).duty.stepCount),
       freed: async (peer, number) => at(peer).duty.freed(number, new AbortController().signal),
     };
   }

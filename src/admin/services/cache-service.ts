@@ -83,6 +83,7 @@ export class NodeCacheService implements CacheService {
       this.#duty.check();
     });
     this.#duty.check();
+    calls.freeSteps.handle(() => this.#duty.stepCount);
     calls.freed.handle(async ({ number }) => {
       const amounts = await this.#duty.freed(number, new AbortController().signal);
       // A guest that has applied the free serves none of its files.
@@ -241,6 +242,7 @@ export class NodeCacheService implements CacheService {
       // A lone peer that has sorted a listing would check all of it without a pause.
       holds: (peer, keys) => sleep(clock, 0).then(() => readLink.holds(peer, keys)),
       freed: (peer, number) => calls.freed.askTogether(peer, { number }),
+      freeSteps: (peer) => calls.freeSteps.ask(peer, null),
     };
   }
 
