@@ -44,6 +44,13 @@ test.serial(
     const story = await loaded(t, 200);
     const { fleet, leader } = story;
     await story.load(SNAPSHOT);
+    // The free of this peer is late, as it is for the last ones of many files.
+    const deleteAll = leader.catalog.deleteAll.bind(leader.catalog);
+    let failureCount = 0;
+    leader.catalog.deleteAll = (names) =>
+      names.length > NOTES_COUNT && failureCount++ === 0
+        ? Promise.reject(new Error('not yet'))
+        : deleteAll(names);
     const free = { kind: 'cache.free', path: PATH, evenPinned: true } as const;
     const { written } = await costsOf(fleet, () =>
       fleet.settle('a free', leader.services!.cluster.proposer.commitAsLeader(free)),
