@@ -242,6 +242,8 @@ export interface HashedSegments {
   find(hash: Uint32Array): HashedSegment | undefined;
   /** Leases a segment that was just found. The lease ends with the process. */
   protect(hash: Uint32Array, holder: JobId): void;
+  /** Whether the holder leases a segment that was just found. */
+  isProtected(hash: Uint32Array, holder: JobId): boolean;
 }
 
 /** For `inventory`: names the segments that the job had leased and that are still resident. */

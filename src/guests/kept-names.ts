@@ -1,22 +1,39 @@
 /**
  * The records of the selected files, in the catalogue of a guest. Where they are all names of a path, a listing
- * asks no member. They are counted once after a start, because the catalogue may have lost some.
+ * asks no member. Their sums are compared with the saved totals once after a start,
+ * because the catalogue may have lost some.
  */
-import type { PeerId } from '../base/ids.ts';
-import { nameOf, type FileCatalog, type FileRecord } from '../cache/file-catalog.ts';
+import { groupBy } from '../base/collections/group-by.ts';
+import type { PeerId, JobId } from '../base/ids.ts';
+import { isSelected, sortedSet } from '../base/model/copies.ts';
+import {
+  nameOf,
+  type FileCatalog,
+  type FileRecord,
+  type ScanRequest,
+  type Span,
+} from '../cache/file-catalog.ts';
 import type { SegmentKey } from '../cache/segment-cache.ts';
+import { appendSpan } from '../cache/sums/spans.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
-import { isWithin } from '../cluster/state/records/guests.ts';
-import { touches } from '../cluster/state/records/loaded-paths.ts';
+import { isWithin, type Selection } from '../cluster/state/records/guests.ts';
+import { touches, selectionsOf } from '../cluster/state/records/loaded-paths.ts';
 import { isOnRing } from '../cluster/state/records/member.ts';
 import { isDeadSpace, snapshotSetAt } from '../cluster/state/records/snapshot-record.ts';
 import type { GuestNames } from '../read/engine/records/record-search.ts';
 import { namesInSnapshots, recordsBelow } from '../read/snapshots/spaces.ts';
-import type { GuestMarks, ListedRoot } from '../versions/loads/guest-marks.ts';
 import { isSpace, spacesIn } from '../cache/sharing/shared-spaces.ts';
+import type { FileChoice } from '../versions/copies/copy-responder.ts';
+import type { CopyShelf } from '../versions/copies/copy-shelf.ts';
+import type { CopyQuery, OwnCopy, Differences } from '../versions/copies/own-copy.ts';
+import { type Subtree, requestIn } from '../versions/copies/views.ts';
+import type { GuestMarks, ListedRoot } from '../versions/loads/guest-marks.ts';
+import { type NameQuery, listedIn, type NameHolders } from '../versions/loads/whole-names.ts';
 
 export interface KeptNamesOptions {
   readonly catalog: FileCatalog;
+  readonly ownCopy: OwnCopy;
+  readonly labels: readonly string[];
   readonly marks: GuestMarks;
   readonly state: { readonly current: ClusterState };
 }
@@ -31,7 +48,50 @@ export class KeptNames implements GuestNames {
     this.#options = options;
   }
 
+  /** Those of this guest, the newest first. */
+  selections(state = this.#options.state.current): Selection[] {
+    return selectionsOf(state)
+      .filter(({ on }) => isSelected(this.#options.labels, on))
+      .reverse();
+  }
+
+  /** Undefined: all files there. It is the same for all guests that have the same files. */
+  choiceAt(root: string, selections = this.selections()): FileChoice | undefined {
+    const near = selections.filter(({ paths }) => touches(paths, root));
+    const followed = near.flatMap(({ paths, follows }) =>
+      follows ? { paths, filters: follows } : [],
+    );
+    const takesAll = ({ paths, filters }: (typeof followed)[number]): boolean =>
+      Object.keys(filters).length === 0 && paths.some((path) => isWithin(path, root));
+    if (followed.some(takesAll)) return undefined;
+    const named = near.flatMap(({ on }) => on.flatMap((selector) => selector.split(',')));
+    return { labels: sortedSet(named.filter((it) => this.#options.labels.includes(it))), followed };
+  }
+
+  /** Sums of the names that this guest lists. */
+  async *ranges(query: CopyQuery): ReturnType<NameHolders['ranges']> {
+    if (await this.wholeAt(query.root)) yield* this.ownRanges(query);
+    else yield* this.#options.ownCopy.ranges({ ...query, choice: this.choiceAt(query.root) });
+  }
+
+  async *ownRanges(query: Subtree & NameQuery): ReturnType<NameHolders['ranges']> {
+    for await (const { sum, ...span } of this.#options.ownCopy.shelvesOf(query))
+      yield sum.isSound && !query.needsNames?.(span, sum.names)
+        ? { ...span, sum: sum.names }
+        : span;
+  }
+
+  /** The stored records in a span of paths. */
+  pagesIn({ root, space }: Subtree, span: Span): AsyncGenerator<readonly FileRecord[]> {
+    const list = async (request: ScanRequest) => {
+      const files = await this.#options.catalog.scan(requestIn(space, request));
+      return { files, next: files[request.limit - 1]?.path ?? span.to };
+    };
+    return listedIn(list, root, span);
+  }
+
   isChecked(record: FileRecord): boolean {
+    if (isSpace(record.space ?? '')) return true;
     return record.isGuestCopy === true && this.#options.marks.over(record).length === 0;
   }
 
@@ -41,7 +101,8 @@ export class KeptNames implements GuestNames {
       const [space = ''] = name.split('/', 1);
       const set = snapshotSetAt(state.current, name.slice(space.length + 1));
       const snapshot = set?.snapshots.find((each) => each.space === space);
-      return snapshot && snapshot.fileCount === (await this.#countOf(space))
+      return snapshot &&
+        snapshot.fileCount === (await this.#countOf({ root: set?.root ?? '', space }))
         ? { unanswered: [] }
         : undefined;
     }
@@ -50,13 +111,19 @@ export class KeptNames implements GuestNames {
       const { root, except, unanswered, recordCount } = listed;
       if (!isWithin(root, name) || touches(except, name)) continue;
       if (onRingAmong(state.current, unanswered).length > 0) continue;
-      if (recordCount <= (await this.#countOf(root))) return listed;
+      if (recordCount <= (await this.#countOf({ root }))) return listed;
     }
     return undefined;
   }
 
-  noteListed(listed: ListedRoot): void {
+  /** The snapshot has got records. */
+  recount(space: string): void {
+    this.#counts.delete(space);
+  }
+
+  async noteListed(names: Omit<ListedRoot, 'recordCount'>): Promise<void> {
     const { marks } = this.#options;
+    const listed = { ...names, recordCount: await this.#total(names, (it) => it.names.fileCount) };
     const others = marks.progress.listed.filter(({ root }) => root !== listed.root);
     this.#counts.set(listed.root, Promise.resolve(listed.recordCount));
     marks.update({ listed: [...others, listed] });
@@ -81,6 +148,19 @@ export class KeptNames implements GuestNames {
     for (const { space } of records) if (space) this.#counts.delete(space);
   }
 
+  /** Gives the records of the spans their numbers, and writes none of them. */
+  async confirm(numbered: Differences['numbered']): Promise<void> {
+    for (const [loadNumber, all] of groupBy(numbered, (span) => [span.loadNumber])) {
+      const spans: Span[] = [];
+      for (const span of all) appendSpan(spans, span);
+      await this.#options.catalog.confirm({
+        holder: 'ring' as JobId,
+        loadNumber,
+        choose: () => ({ spans, except: [] }),
+      });
+    }
+  }
+
   async drop(records: readonly FileRecord[]): Promise<void> {
     if (records.length === 0) return;
     const { catalog, marks } = this.#options;
@@ -97,19 +177,20 @@ export class KeptNames implements GuestNames {
     }
   }
 
-  #countOf(name: string): Promise<number> {
+  #countOf(tree: Subtree): Promise<number> {
+    const name = tree.space ?? tree.root;
     const { damageCount } = this.#options.catalog;
     if (damageCount !== this.#damageCount) this.#counts.clear();
     this.#damageCount = damageCount;
-    const count = this.#counts.get(name) ?? this.#count(name);
+    const count = this.#counts.get(name) ?? this.#total(tree, (it) => it.recordCount);
     this.#counts.set(name, count);
     count.catch(() => this.#counts.delete(name));
     return count;
   }
 
-  async #count(name: string): Promise<number> {
+  async #total(tree: Subtree, countOf: (shelf: CopyShelf) => number): Promise<number> {
     let count = 0;
-    for await (const page of this.below(name)) count += page.length;
+    for await (const { sum } of this.#options.ownCopy.shelvesOf(tree)) count += countOf(sum);
     return count;
   }
 }

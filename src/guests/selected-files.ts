@@ -1,10 +1,11 @@
 /**
- * Says which files select a guest, and brings their records into its catalogue. They come from the ring, and
- * from other guests unless the count of the load shows that the ring has them all.
+ * Says which files select a guest, and brings those records into its catalogue in which its sums differ from the
+ * ring's. Other guests are asked if the ring may have lost names.
  */
 import { RingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
-import { isSelected } from '../base/model/copies.ts';
+import { isSelected, type Copies, copiesOf } from '../base/model/copies.ts';
+import type { Owners } from '../base/model/placement.ts';
 import type { StopSignal } from '../base/stop-signal.ts';
 import {
   nameOf,
@@ -12,37 +13,38 @@ import {
   type FileRecord,
   type ScanRequest,
 } from '../cache/file-catalog.ts';
+import { isBefore, isInSpan, spanBelow } from '../cache/sums/spans.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
-import { isWithin, type Selection } from '../cluster/state/records/guests.ts';
-import { isActiveState, type LastingFilters } from '../cluster/state/records/job-record.ts';
-import {
-  activeJobsAround,
-  fewPathsAbove,
-  loadedPathsOf,
-  selectionsOf,
-} from '../cluster/state/records/loaded-paths.ts';
+import type { Selection } from '../cluster/state/records/guests.ts';
+import { isActiveState } from '../cluster/state/records/job-record.ts';
+import { fewPathsAbove, mayHaveLost, provedLoadOf } from '../cluster/state/records/loaded-paths.ts';
 import { currentOf, setsAround, snapshotSetAt } from '../cluster/state/records/snapshot-record.ts';
 import type { FilePage } from '../read/engine/door.ts';
-import { scanIn } from '../read/snapshots/spaces.ts';
 import type { LaterWrites } from '../read/snapshots/written-files.ts';
-import { pagesOf } from '../stores/browse.ts';
 import { isAtOrBelow } from '../stores/path.ts';
 import type { ChangesInForce } from '../versions/changes-in-force.ts';
-import type { GuestMarks, ListedRoot } from '../versions/loads/guest-marks.ts';
+import { type CompileChoice, chooserOf } from '../versions/copies/copy-responder.ts';
+import type { CopyShelf } from '../versions/copies/copy-shelf.ts';
+import type { CopyQuery, OwnCopy } from '../versions/copies/own-copy.ts';
+import { requestIn } from '../versions/copies/views.ts';
+import type { GuestMarks } from '../versions/loads/guest-marks.ts';
+import { listedIn } from '../versions/loads/whole-names.ts';
+import { spansOf } from '../versions/sums/ring-sums.ts';
 import { onRingAmong, type KeptNames } from './kept-names.ts';
+import { type TakenRoot, namesStateOf } from './names-state.ts';
 import type { OtherGuests } from './other-guests.ts';
 import type { RingCopies } from './ring-copies.ts';
 import type { CopyProgress } from './copy-progress.ts';
-
-const PAGE_MAX_COUNT = 1000;
+import type { SnapshotSharing } from './snapshot-sharing.ts';
 
 /** The plain records at some paths, or those of one snapshot. */
 export interface Scope {
   /** An empty text stands for all mounts. */
   readonly paths: readonly string[];
   readonly space?: string | undefined;
-  /** It has at least so many files. Undefined: unknown. */
-  readonly fileCount?: number | undefined;
+  /** Of the snapshot. The count is known once it is published. */
+  readonly copies?: Copies;
+  readonly fileCount?: number;
   /** A load waits for these files. It has checked them, and has stood in for silent owners. */
   readonly isOfFill?: true;
 }
@@ -50,9 +52,12 @@ export interface Scope {
 export interface SelectedFilesOptions {
   readonly progress: Pick<CopyProgress, 'stepped'>;
   readonly state: { readonly current: ClusterState };
-  readonly changes: Pick<ChangesInForce, 'isWrittenSince' | 'isFreed'>;
+  readonly changes: Pick<ChangesInForce, 'standingOf' | 'isWrittenSince' | 'isFreed'>;
   readonly labels: readonly string[];
-  readonly compileFilters: (filters: LastingFilters) => (record: FileRecord) => boolean;
+  readonly compileFilters: CompileChoice;
+  readonly ownCopy: OwnCopy;
+  readonly sharing: SnapshotSharing;
+  readonly placement: () => Pick<Owners, 'members' | 'isReachable'>;
   readonly catalog: Pick<FileCatalog, 'getAll'>;
   readonly names: KeptNames;
   readonly marks: GuestMarks;
@@ -64,30 +69,21 @@ export interface SelectedFilesOptions {
   readonly mounts: () => readonly string[];
 }
 
-/** The newest first. */
-export function selectionsFor(labels: readonly string[], state: ClusterState): Selection[] {
-  return selectionsOf(state)
-    .filter(({ on }) => isSelected(labels, on))
-    .reverse();
-}
-
 /** For one walk. */
 export class SelectedFiles {
   readonly #options: SelectedFilesOptions;
   readonly #signal: StopSignal;
-  readonly #selections: readonly Selection[];
-  readonly #followed: readonly ((record: FileRecord) => boolean)[];
+  readonly #selections: Selection[];
+  readonly #isChosen: (record: FileRecord) => boolean;
 
   constructor(options: SelectedFilesOptions, signal: StopSignal) {
     this.#options = options;
     this.#signal = signal;
-    this.#selections = selectionsFor(options.labels, options.state.current);
-    this.#followed = this.#selections.flatMap(({ paths, follows }) => {
-      if (!follows) return [];
-      const accepts = options.compileFilters(follows);
-      return (record: FileRecord) =>
-        paths.some((path) => isWithin(path, record.path)) && accepts(record);
-    });
+    this.#selections = options.names.selections();
+    this.#isChosen = chooserOf(
+      options.names.choiceAt('', this.#selections),
+      options.compileFilters,
+    );
   }
 
   /** What readers see at the selected paths, the newest selection first. */
@@ -99,11 +95,11 @@ export class SelectedFiles {
       for (const root of this.#rootsOf(selection)) {
         for (const set of setsAround(state, root)) {
           const { space, fileCount } = currentOf(set);
-          scopes.push({ paths: [set.root], space, fileCount });
+          scopes.push({ paths: [set.root], space, fileCount, copies: copiesOf(currentOf(set)) });
         }
         if (await this.#mayShowPlainFiles(root)) paths.push(root);
       }
-      if (paths.length > 0) scopes.push({ paths, fileCount: this.#loadedCountOf(paths) });
+      if (paths.length > 0) scopes.push({ paths });
     }
     return [...new Map(scopes.map((scope) => [JSON.stringify(scope), scope])).values()];
   }
@@ -111,35 +107,56 @@ export class SelectedFiles {
   /** Asks nobody if the guest has all names. @throws if it may still lack some */
   async fetchNames(scope: Scope): Promise<void> {
     const { state, names } = this.#options;
-    const { space, fileCount, isOfFill } = scope;
+    const { space, isOfFill } = scope;
     const roots = this.#rootsOf(scope);
     const known = await Promise.all(
       roots.map((path) => names.wholeAt(nameOf(placeIn(scope, path)))),
     );
     if (known.every(Boolean)) return;
-    let { listed, count, unanswered } = await this.#takeFromRing(scope);
-    const mayLack = !isOfFill && (count < (fileCount ?? Infinity) || unanswered.length > 0);
-    if (mayLack && (await this.#takeFromGuests(scope)))
-      ({ listed, count, unanswered } = await this.#takeFromRing(scope));
-    const silent = onRingAmong(state.current, unanswered);
+    const hadRecords = await this.#hasRecords(scope);
+    await this.#share(scope);
+    let listed = await this.#takeFromRing(scope);
+    const stateOf = () => namesStateOf(this.#options, scope, listed, (it) => this.#queryOf(it));
+    let found = isOfFill ? 'whole' : await stateOf();
+    const absent = (): PeerId[] => [...new Set(listed.flatMap((each) => each.unanswered))];
+    const hasGone = absent().length > 0 || roots.some((root) => hasLostMember(state.current, root));
+    const mayLack = found === 'short' || (found === 'unproved' && (hasGone || !hadRecords));
+    if (mayLack && (await this.#takeFromGuests(scope))) {
+      listed = await this.#takeFromRing(scope);
+      found = await stateOf();
+    }
+    const silent = onRingAmong(state.current, absent());
     if (silent.length > 0 && isOfFill) return;
     if (silent.length > 0)
       throw new RingloadError('peer_unreachable', `no response from ${silent.join(', ')}`);
-    if (count < (fileCount ?? 0))
+    if (found === 'short')
       throw new RingloadError(
         'not_found',
         `no peer knows some of the files of ${roots.join(', ')}`,
       );
-    if (space === undefined) for (const each of listed) names.noteListed(each);
+    if (space === undefined) for (const each of listed) await names.noteListed(each);
   }
 
-  /** From the catalogue. @throws after the last page, if the guest cannot serve a file */
-  async *pagesOf(scope: Scope): AsyncGenerator<readonly FileRecord[]> {
-    const { names, mounts, marks, ring } = this.#options;
+  /**
+   * From the catalogue.
+   * @param takesAll is offered each shelf whose files are all selected. True: their records are not needed.
+   * @throws after the last page, if the guest cannot serve a file
+   */
+  async *pagesOf(
+    scope: Scope,
+    takesAll: (shelf: CopyShelf) => boolean,
+  ): AsyncGenerator<readonly FileRecord[]> {
+    const { names, mounts, marks, ring, ownCopy } = this.#options;
     let outside: FileRecord | undefined;
     for (const root of this.#rootsOf(scope)) {
-      for await (const page of names.below(nameOf(placeIn(scope, root)))) {
-        const records = await this.#selectedAmong(page, scope);
+      const tree = { root, space: scope.space };
+      const isUniform = this.#uniformAt(root, scope);
+      for await (const { sum, ...span } of ownCopy.shelvesOf(tree)) {
+        this.#step();
+        if (sum.recordCount === 0 || (isUniform(sum) && takesAll(sum))) continue;
+        const records: FileRecord[] = [];
+        for await (const page of names.pagesIn(tree, span))
+          records.push(...(await this.#shownAmong(this.#selectedAmong(page, scope), scope)));
         outside ??= records.find(({ path }) => !mounts().some((mount) => isAtOrBelow(mount, path)));
         if (marks.progress.hasUnknownBytes) await ring.compareFiles(records);
         yield records;
@@ -151,74 +168,128 @@ export class SelectedFiles {
     throw new RingloadError('path_not_mounted', message);
   }
 
-  async #takeFromRing(scope: Scope) {
-    const { listRecords, names } = this.#options;
+  /** Tells the shelves of which {@link pagesOf} would give each record, and check none. */
+  #uniformAt(root: string, { space, isOfFill }: Scope): (shelf: CopyShelf) => boolean {
+    const { state, names, labels, marks, mounts } = this.#options;
+    const takesAll = space !== undefined || (!isOfFill && !names.choiceAt(root, this.#selections));
+    const sets = space === undefined && !isOfFill ? setsAround(state.current, root) : [];
+    const covered = sets.flatMap((set) => spansOf(set.root));
+    return ({ isSound, origins, firstPath, lastPath }) =>
+      isSound &&
+      !marks.progress.hasUnknownBytes &&
+      (takesAll || origins.every(({ on = [] }) => isSelected(labels, on))) &&
+      !covered.some(({ from, to }) => !isBefore(lastPath, from) && isBefore(firstPath, to)) &&
+      mounts().some((it) => [firstPath, lastPath].every((path) => isInSpan(spanBelow(it), path)));
+  }
+
+  async #hasRecords(scope: Scope): Promise<boolean> {
+    for (const root of this.#rootsOf(scope))
+      for await (const { sum } of this.#options.ownCopy.shelvesOf({ root, space: scope.space }))
+        if (sum.recordCount > 0) return true;
+    return false;
+  }
+
+  /** The plain records below a snapshot's root are kept only to be shared. */
+  async #share(scope: Scope): Promise<void> {
+    const { sharing, names } = this.#options;
+    const {
+      space,
+      copies,
+      paths: [root = ''],
+    } = scope;
+    if (!space || !copies || !(await sharing.mayShare(space, root))) return;
+    await this.#takeFromRing({ ...scope, space: undefined });
+    await sharing.share({ ...this.#queryOf(root), space }, copies);
+    names.recount(space);
+  }
+
+  async #takeFromRing(scope: Scope): Promise<TakenRoot[]> {
+    const { listRecords, names, ownCopy, placement } = this.#options;
     const { space, isOfFill } = scope;
-    const listed: ListedRoot[] = [];
-    let count = 0;
+    const listed: TakenRoot[] = [];
     for (const root of this.#rootsOf(scope)) {
-      const unanswered = new Set<PeerId>();
-      let [recordCount, except] = [0, [] as string[]];
-      const list = (after?: string): Promise<FilePage> => {
-        const request = { root, after, limit: PAGE_MAX_COUNT };
-        return listRecords(space ? scanIn(space, request) : request);
-      };
-      for await (const page of pagesOf(list)) {
-        const others = page.files.filter((record) => !names.isChecked(record));
-        const ready = others.filter(
-          (record) => !record.isGuestCopy && (isOfFill ?? !this.#isLoading(record)),
-        );
-        const taken = new Set(await this.#take(ready, scope));
-        const left = others.flatMap((record) => (taken.has(record) ? [] : record.path));
-        if (left.length > 0) except = fewPathsAbove([...except, ...left]);
-        count += page.files.length;
-        recordCount += page.files.length - left.length;
+      const { members, isReachable } = placement();
+      const unanswered = new Set(members.filter((peer) => !isReachable(peer)));
+      const { unequal, others } = await ownCopy.differences({ ...this.#queryOf(root), space });
+      let except = others;
+      const list = async (request: ScanRequest): Promise<FilePage> => {
+        const page = await listRecords(requestIn(space, request));
         for (const peer of page.unanswered ?? []) unanswered.add(peer);
+        return page;
+      };
+      for (const span of unequal) {
+        for await (const files of listedIn(list, root, span)) {
+          const lacking = space
+            ? await this.#lackingAmong(files)
+            : files.filter((it) => !names.isChecked(it));
+          const ready = lacking.filter(
+            (record) => !record.isGuestCopy && (isOfFill ?? !this.#isLoading(record)),
+          );
+          const taken = new Set(await this.#take(ready, scope));
+          const left = lacking.flatMap((record) => (taken.has(record) ? [] : record.path));
+          if (left.length > 0) except = fewPathsAbove([...except, ...left]);
+        }
       }
-      listed.push({ root, recordCount, except, unanswered: [...unanswered] });
+      listed.push({ root, except, unanswered: [...unanswered] });
     }
-    return { listed, count, unanswered: [...new Set(listed.flatMap((each) => each.unanswered))] };
+    return listed;
+  }
+
+  #queryOf(root: string): CopyQuery {
+    return {
+      root,
+      choice: this.#options.names.choiceAt(root, this.#selections),
+      onStep: this.#step,
+    };
+  }
+
+  readonly #step = (): void => {
+    this.#signal.throwIfAborted();
+    this.#options.progress.stepped();
+  };
+
+  async #lackingAmong(records: readonly FileRecord[]): Promise<FileRecord[]> {
+    const own = await this.#options.catalog.getAll(records.map(nameOf));
+    return records.filter((_, at) => !own[at]);
   }
 
   /** @returns whether they had further names */
   async #takeFromGuests(scope: Scope): Promise<boolean> {
-    const { others, catalog } = this.#options;
+    const { others } = this.#options;
     let count = 0;
     for (const root of this.#rootsOf(scope)) {
-      for await (const offered of others.recordsBelow(placeIn(scope, root))) {
-        const own = await catalog.getAll(offered.map(nameOf));
-        count += (
-          await this.#take(
-            offered.filter((_, at) => !own[at]),
-            scope,
-          )
-        ).length;
-      }
+      for await (const offered of others.recordsBelow(placeIn(scope, root)))
+        count += (await this.#take(await this.#lackingAmong(offered), scope)).length;
     }
     return count > 0;
   }
 
   async #take(records: readonly FileRecord[], scope: Scope): Promise<FileRecord[]> {
-    this.#signal.throwIfAborted();
-    const selected = await this.#selectedAmong(records, scope);
+    this.#step();
+    const selected = this.#selectedAmong(records, scope);
     await this.#options.ring.compareFiles(selected);
     await this.#options.names.keep(selected);
     return selected;
   }
 
   /** A file selects this guest by its record, or is one that a selection follows. */
-  async #selectedAmong(records: readonly FileRecord[], { isOfFill }: Scope): Promise<FileRecord[]> {
-    const { labels, state, changes, laterWrites, progress } = this.#options;
-    progress.stepped();
-    const selected: FileRecord[] = [];
+  #selectedAmong(records: readonly FileRecord[], { isOfFill }: Scope): FileRecord[] {
+    const { labels, changes } = this.#options;
+    const selects = (record: FileRecord): boolean =>
+      isSelected(labels, record.on ?? []) || (!isOfFill && this.#isChosen(record));
+    return records.filter((record) => selects(record) && !changes.isFreed(record));
+  }
+
+  /** Without the plain records that a snapshot hides. */
+  async #shownAmong(records: FileRecord[], { space, isOfFill }: Scope): Promise<FileRecord[]> {
+    const { state, laterWrites } = this.#options;
+    if (space ?? isOfFill) return records;
+    const shown: FileRecord[] = [];
     for (const record of records) {
-      const { path, space, on = [] } = record;
-      const isFollowed = !isOfFill && this.#followed.some((follows) => follows(record));
-      if (!(isFollowed || isSelected(labels, on)) || changes.isFreed(record)) continue;
-      const set = space === undefined && !isOfFill ? snapshotSetAt(state.current, path) : undefined;
-      if (!set || (await laterWrites.has(currentOf(set), path))) selected.push(record);
+      const set = snapshotSetAt(state.current, record.path);
+      if (!set || (await laterWrites.has(currentOf(set), record.path))) shown.push(record);
     }
-    return selected;
+    return shown;
   }
 
   async #mayShowPlainFiles(root: string): Promise<boolean> {
@@ -226,20 +297,6 @@ export class SelectedFiles {
     const set = snapshotSetAt(state.current, root);
     const later = set && (await laterWrites.list(currentOf(set), { root, limit: 1 }));
     return !later || later.items.length + later.trees.length > 0;
-  }
-
-  /** Undefined unless a load has counted the files of exactly these paths, and none may have gone since. */
-  #loadedCountOf(paths: readonly string[]): number | undefined {
-    const { state, changes } = this.#options;
-    const isSame = (others: readonly string[]): boolean =>
-      others.length === paths.length && others.every((path) => paths.includes(path));
-    const load = loadedPathsOf(state.current).findLast((each) => each.proof && isSame(each.paths));
-    if (!load?.proof || load.proof.lastFree > 0) return undefined;
-    const { proof, fileCount } = load;
-    const mayDiffer = (path: string): boolean =>
-      changes.isWrittenSince(proof, path) ||
-      activeJobsAround(state.current, path).some(({ spec }) => spec.index === undefined);
-    return paths.some(mayDiffer) ? undefined : fileCount - proof.removedCount;
   }
 
   /** Its load may yet find it damaged. */
@@ -255,4 +312,9 @@ export class SelectedFiles {
 
 function placeIn({ space }: Scope, path: string): Pick<FileRecord, 'path' | 'space'> {
   return { path, ...(space && { space }) };
+}
+
+function hasLostMember(state: ClusterState, root: string): boolean {
+  const load = provedLoadOf(state, root);
+  return load !== undefined && mayHaveLost(load, state);
 }

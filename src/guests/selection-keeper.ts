@@ -6,6 +6,7 @@
  * One loop carries out frees, checks marks, fetches names and copies. So a record that was asked for before a
  * mark or a free is in the catalogue when these are dealt with.
  */
+import { copiesOf } from '../base/model/copies.ts';
 import { StopController, type StopSignal } from '../base/stop-signal.ts';
 import type { Call } from '../base/calls/peer-call.ts';
 import { backoff, within, type Clock } from '../base/clock.ts';
@@ -13,27 +14,23 @@ import { errorFields, RingloadError, toRingloadError } from '../base/errors.ts';
 import type { JobId, PeerId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
 import { formatSize } from '../base/units.ts';
+import type { SegmentCache } from '../cache/segment-cache.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import { reachOf, selectionOf } from '../cluster/state/records/guests.ts';
 import { isActiveState } from '../cluster/state/records/job-record.ts';
 import { isOnRing } from '../cluster/state/records/member.ts';
 import { carryOutFrees, carryOutMissedFrees, type GuestFreesOptions } from './guest-frees.ts';
+import { checkMarks } from './mark-checks.ts';
 import type { RingCopies } from './ring-copies.ts';
 import { SelectionWalk, type SelectionWalkOptions, type WalkTally } from './selection-walk.ts';
 import { touches } from '../cluster/state/records/loaded-paths.ts';
 import { spaceOfPass } from '../cluster/state/records/snapshot-record.ts';
 import type { FollowedState, GuestMarks } from '../versions/loads/guest-marks.ts';
-import { isCorrupt } from '../cache/file-catalog.ts';
 import type { ChangesInForce } from '../versions/changes-in-force.ts';
-import type { Check, RecordChecker } from '../versions/checks/record-checker.ts';
+import type { RecordChecker } from '../versions/checks/record-checker.ts';
 import type { RepairedCatalog } from '../versions/checks/repaired-catalog.ts';
 import type { KeptNames } from './kept-names.ts';
-import {
-  SelectedFiles,
-  selectionsFor,
-  type Scope,
-  type SelectedFilesOptions,
-} from './selected-files.ts';
+import { SelectedFiles, type Scope, type SelectedFilesOptions } from './selected-files.ts';
 import type { CopyProgress } from './copy-progress.ts';
 
 const RETRY_MIN_MS = 500;
@@ -56,7 +53,9 @@ export interface SelectionKeeperOptions extends SelectionWalkOptions, SelectedFi
   readonly marks: GuestMarks;
   readonly names: KeptNames;
   readonly progress: CopyProgress;
-  readonly cache: SelectionWalkOptions['cache'] & GuestFreesOptions['cache'];
+  readonly cache: SelectionWalkOptions['cache'] &
+    GuestFreesOptions['cache'] &
+    Pick<SegmentCache, 'hashed'>;
   readonly ring: RingCopies;
   readonly changes: ChangesInForce;
   readonly state: FollowedState & { readonly lastEntry: number };
@@ -183,7 +182,12 @@ export class SelectionKeeper {
     if (!paths) return undefined;
     let end = (): void => undefined;
     const ended = new Promise<void>((resolve) => (end = resolve));
-    const scope: Scope = { paths, space: spaceOfPass(job, pass), isOfFill: true };
+    const scope: Scope = {
+      paths,
+      space: spaceOfPass(job, pass),
+      copies: copiesOf(job.spec),
+      isOfFill: true,
+    };
     const fill: Fill = {
       name,
       scope,
@@ -210,7 +214,7 @@ export class SelectionKeeper {
   }
 
   #changed(state: ClusterState, roots: readonly string[]): void {
-    const own = selectionsFor(this.#options.labels, state).flatMap(({ paths }) => paths);
+    const own = this.#options.names.selections(state).flatMap(({ paths }) => paths);
     if (own.some((path) => touches(roots, path))) this.#walkAgain();
     else this.#wake();
   }
@@ -243,7 +247,7 @@ export class SelectionKeeper {
     const { marks, names, logger } = this.#options;
     await carryOutFrees(this.#options);
     await names.dropRemovedSnapshots();
-    const failures = await this.#checkMarks();
+    const failures = await checkMarks(this.#options);
     const isChecked = failures.length === 0;
     signal.throwIfAborted();
     if (!isChecked)
@@ -261,48 +265,6 @@ export class SelectionKeeper {
     return isChecked && !this.#isWalkDue && !marks.progress.hasUnknownBytes;
   }
 
-  /** Ends the marks that can be checked. @returns why the others stay */
-  async #checkMarks(): Promise<unknown[]> {
-    const { self, marks, changes, repaired } = this.#options;
-    const failures: unknown[] = [];
-    const fail = (thrown: unknown): number => failures.push(thrown);
-    for (const mark of marks.progress.marks.filter((each) => !marks.isOpen(each))) {
-      const over: Check['marksOver'] = (record) =>
-        changes.loadMarks.names(mark, record) ? [mark] : [];
-      await this.#check(mark.cause, mark.paths, over).then(() => marks.end(mark), fail);
-    }
-    const checking = repaired.check((table) => {
-      const roots = table.marks.flatMap(({ paths }) => paths);
-      return this.#check('pass', roots, (record) => table.over(self, record));
-    });
-    await checking.catch(fail);
-    return failures;
-  }
-
-  /** @throws when a member or the store fails */
-  #check(
-    cause: Check['cause'],
-    roots: readonly string[],
-    marksOver: Check['marksOver'],
-  ): Promise<void> {
-    const { checker, names, ring, progress } = this.#options;
-    return checker.run({
-      cause,
-      roots,
-      marksOver,
-      async *pagesBelow(root) {
-        for await (const page of names.below(root))
-          yield page.filter((record) => !record.space && marksOver(record).length > 0);
-      },
-      async settle({ taken, going }, isHeldUp) {
-        const sound = taken.filter((record) => !isCorrupt(record));
-        await ring.compareFiles(sound);
-        await Promise.all([names.keep(sound), names.drop([...going, ...taken.filter(isCorrupt)])]);
-        if (!isHeldUp) progress.stepped();
-      },
-    });
-  }
-
   async #walkAll(signal: StopSignal): Promise<boolean> {
     const { progress, logger } = this.#options;
     const selected = new SelectedFiles(this.#options, signal);
@@ -315,13 +277,14 @@ export class SelectionKeeper {
         .catch((thrown: unknown) => unlisted.set(scope, toRingloadError(thrown)));
       signal.throwIfAborted();
     }
+    const segments = await this.#options.cache.hashed();
     const walk = (this.#walk = new SelectionWalk(this.#options, signal));
     const failures: string[] = [];
     /** Resolves with why files are missing that the cache would take. */
     const take = async (scope: Scope) => {
       const { missedBytes } = walk.tally;
       const thrown = await walk
-        .take(selected.pagesOf(scope))
+        .take(selected.pagesOf(scope, (shelf) => walk.takesAll(shelf, segments)))
         .then(() => unlisted.get(scope), toRingloadError);
       signal.throwIfAborted();
       // A member that is silent is no fault of this guest, which may well have all files.

@@ -10,14 +10,19 @@ import type { RingloadError } from '../base/errors.ts';
 import type { JobId } from '../base/ids.ts';
 import { isInPart } from '../base/model/part.ts';
 import { formatSize } from '../base/units.ts';
-import type { FileRecord } from '../cache/file-catalog.ts';
+import type { FileRecord, Span } from '../cache/file-catalog.ts';
 import {
   segmentKeysOf,
   segmentLengthOf,
   type SegmentCache,
   type SegmentKey,
+  type HashedSegments,
 } from '../cache/segment-cache.ts';
+import { SpanList, nameAfter } from '../cache/sums/spans.ts';
 import type { Copier } from '../load/fill/copier.ts';
+import type { CopyShelf } from '../versions/copies/copy-shelf.ts';
+import { spansOf } from '../versions/sums/ring-sums.ts';
+import { hashesIn } from '../versions/sums/shelf-sum.ts';
 import type { GuestCopies, WantedSegment } from './guest-copies.ts';
 import { KEY_MAX_COUNT, type RingCopies } from './ring-copies.ts';
 import type { CopyProgress } from './copy-progress.ts';
@@ -44,6 +49,8 @@ export interface SelectionWalkOptions {
   readonly diskFault: () => string | undefined;
   /** Whether a rule lets the file's bytes expire. */
   readonly expires: (path: string) => boolean;
+  /** The paths at which that may change. */
+  readonly rulePaths: () => readonly string[];
   readonly hasQuota: (path: string) => boolean;
 }
 
@@ -80,6 +87,8 @@ export class SelectionWalk {
   readonly #signal: StopSignal;
   readonly #lease: JobId;
   readonly #earlier: JobId[];
+  /** Where rules begin and end. */
+  readonly #ruleEdges = new SpanList<Span>();
   #takenBytes = 0;
   #isFull = false;
 
@@ -93,12 +102,41 @@ export class SelectionWalk {
     let number = 0;
     while (this.#earlier.includes(leaseOf(number))) number += 1;
     this.#lease = leaseOf(number);
+    for (const { from, to } of options.rulePaths().flatMap(spansOf))
+      for (const edge of [from, to]) this.#ruleEdges.put({ from: edge, to: nameAfter(edge) });
   }
 
   /** Resolves when no copy runs any more. @throws what `pages` throws, and the signal's reason */
   async take(pages: AsyncIterable<readonly FileRecord[]>): Promise<void> {
     await this.#options.copier.inUnits(this.#missingIn(pages), (unit) => this.#copy(unit));
     this.#signal.throwIfAborted();
+  }
+
+  /** Deals with a shelf in memory, if all its files fare alike and none needs a copy. False: they do not. */
+  takesAll({ keys, bytes, firstPath, lastPath }: CopyShelf, segments: HashedSegments): boolean {
+    const { roomBytes, regionSizeBytes, expires } = this.#options;
+    const inside = { from: nameAfter(firstPath), to: nameAfter(lastPath) };
+    if (this.#ruleEdges.overlapping(inside).length > 0) return false;
+    const lease = expires(firstPath) ? EXPIRING : this.#lease;
+    let [count, hereCount, leasedCount] = [0, 0, 0];
+    for (const hash of hashesIn([keys])) {
+      count += 1;
+      if (!segments.has(hash)) continue;
+      hereCount += 1;
+      leasedCount += Number(segments.isProtected(hash, lease));
+    }
+    // Another selection of this walk has the files too.
+    if (leasedCount > 0) return leasedCount === count;
+    const leftBytes = roomBytes(true) - this.#takenBytes;
+    if (hereCount === count && bytes.all <= leftBytes) {
+      for (const hash of hashesIn([keys])) segments.protect(hash, lease);
+      this.hasExpiring ||= lease === EXPIRING;
+      this.#takenBytes += bytes.all;
+      this.tally.keptBytes += bytes.all;
+    } else if (bytes.min > leftBytes && bytes.max <= regionSizeBytes) this.#leaveOut(bytes.all);
+    else return false;
+    this.tally.selectedBytes += bytes.all;
+    return true;
   }
 
   /** Lets the cache evict what only earlier walks have taken, such as the version that servers still use. */

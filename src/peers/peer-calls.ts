@@ -32,6 +32,12 @@ import type { PlacementKind } from '../base/model/placement.ts';
 import type { ChangeGroup } from '../cluster/state/records/changes.ts';
 import type { JobRef } from '../cluster/state/records/job-record.ts';
 import type { MountRecord } from '../cluster/state/records/mount-record.ts';
+import type {
+  CopyItems,
+  CopyItemsRequest,
+  CopySum,
+  CopySumsRequest,
+} from '../versions/copies/copy-responder.ts';
 import type { KeptNote } from '../write/objects/kept-writes.ts';
 import { type Lease, LEASE_DEADLINE_MS, type LeaseRequest } from './lease-book.ts';
 import type { LargestParts, PartDemand } from '../cache/plan/part-room.ts';
@@ -121,6 +127,8 @@ export const PEER_CALLS = {
   versionsSettled: call<Start>('versions.settled', 1000),
   /** For each version, whether a response of the peer has yet to open segments of it. */
   versionsRead: call<readonly VersionName[], readonly boolean[]>('versions.read', 5000),
+  copySums: call<CopySumsRequest, readonly CopySum[]>('copy.sums', 5000),
+  copyItems: call<CopyItemsRequest, CopyItems | null>('copy.items', 5000),
   scan: call<LevelScan, Records>('catalog.scan', 5000),
   sums: call<SumsRequest, readonly MemberSum[]>('catalog.sums', 5000),
   /** The peer may have to read its records of the snapshot. */

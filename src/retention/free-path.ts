@@ -7,7 +7,8 @@ import type { Clock } from '../base/clock.ts';
 import { errorText, toRingloadError } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import { unlessAborted } from '../base/stop-signal.ts';
-import { countFiles, type CountParts } from '../repair/verify/file-count.ts';
+import { type CountParts, ringNamesOf } from '../repair/verify/ring-names.ts';
+import { countNames } from '../versions/loads/whole-names.ts';
 import {
   type FreedAmounts,
   NOTHING_FREED,
@@ -58,7 +59,7 @@ export async function* freePath(
   const { placement, agree } = parts;
   const { members } = placement;
   let [files, toldFiles] = [0, 0];
-  for await ({ fileCount: files } of countFiles([request.path], parts)) {
+  for await ({ fileCount: files } of countNames([request.path], ringNamesOf(parts))) {
     signal.throwIfAborted();
     if (files < toldFiles + PROGRESS_FILE_COUNT) continue;
     toldFiles = files;

@@ -48,7 +48,7 @@ export interface ChangeNotice extends LaterChanges {
   readonly unsure: readonly string[];
   /** The paths of frees, steps, and loads that this peer has missed. Empty text: any path. */
   readonly roots: readonly string[];
-  /** The same without the steps, which change no plain record. Default: `roots`. */
+  /** The same without the steps and the marks of a guest, which change no plain record. Default: `roots`. */
   readonly plainRoots?: readonly string[];
 }
 
@@ -259,8 +259,9 @@ export class ChangesInForce {
   }
 
   /** Tells the listeners of changes that have no number in the log. */
-  notice({ unsure = [], roots = [], marks = [] }: Partial<Omit<ChangeNotice, 'files'>>): void {
-    for (const listener of this.#listeners) listener({ files: [], marks, unsure, roots });
+  notice(news: Partial<Omit<ChangeNotice, 'files'>>): void {
+    for (const listener of this.#listeners)
+      listener({ files: [], marks: [], unsure: [], roots: [], ...news });
   }
 
   #numberOfFile(path: string, isGuestCopy = false): number {

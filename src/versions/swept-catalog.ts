@@ -17,12 +17,15 @@ import type {
   HeldRecord,
   RecordInventory,
   ScanRequest,
+  Unchanged,
 } from '../cache/file-catalog.ts';
 import type { ChangesInForce } from './changes-in-force.ts';
 
 export class SweptCatalog implements FileCatalog {
   /** Called when a doubted record is stored or read, unless a free removes it anyway. */
   onDoubted: (path: string) => void = () => undefined;
+  /** Called when records have got the number of a pass without a write. */
+  onConfirmed: (unchanged: Unchanged, loadNumber: number) => void = () => undefined;
   swept: number;
   readonly #inner: FileCatalog;
   readonly #changes: ChangesInForce;
@@ -64,6 +67,12 @@ export class SweptCatalog implements FileCatalog {
     return (await this.#inner.scan(request)).map((record) => this.judged(record, swept));
   }
 
+  /** As if this peer had missed no load. */
+  async scanUnmarked(request: ScanRequest): Promise<readonly FileRecord[]> {
+    const { swept } = this;
+    return (await this.#inner.scan(request)).map((record) => this.#underChanges(record, swept));
+  }
+
   putAll(records: readonly FileRecord[]): Promise<void> {
     return this.#write(() => this.#inner.putAll(records.map((each) => this.#admitted(each))));
   }
@@ -85,7 +94,14 @@ export class SweptCatalog implements FileCatalog {
   }
 
   confirm(confirmation: Confirmation): Promise<void> {
-    return this.#write(() => this.#inner.confirm(confirmation));
+    return this.#write(async () => {
+      let unchanged: Unchanged = { spans: [], except: [] };
+      await this.#inner.confirm({
+        ...confirmation,
+        choose: () => (unchanged = confirmation.choose()),
+      });
+      this.onConfirmed(unchanged, confirmation.loadNumber);
+    });
   }
 
   release(holder: JobId, paths: readonly string[]): Promise<void> {
@@ -117,6 +133,11 @@ export class SweptCatalog implements FileCatalog {
       (changes.isUnordered(record.path) || changes.isBehind(record))
     )
       return { ...record, isDoubted: true };
+    return this.#underChanges(record, swept);
+  }
+
+  #underChanges(record: FileRecord, swept: number): FileRecord {
+    const changes = this.#changes;
     if (!changes.doubts(record)) return record;
     if (record.isDoubted ?? changes.doubtsTarget(record)) this.#report(record);
     else if (changes.numberOf(record.path, record.isGuestCopy) <= Math.min(swept, this.swept))

@@ -5,6 +5,7 @@
  * cannot outlive the code that it breaks. `breaks` names the promise: S and L as in
  * tests/PROMISES.md, `rules` for what users ask of the cache.
  */
+import { GUEST_DEFECTS } from './guest-defects.ts';
 import { SNAPSHOT_DEFECTS } from './snapshot-defects.ts';
 
 export interface PlantedDefect {
@@ -21,6 +22,7 @@ export interface PlantedDefect {
 }
 
 export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
+  ...GUEST_DEFECTS,
   ...SNAPSHOT_DEFECTS,
   {
     name: 'raft: an entry is acknowledged before it is synced',

@@ -1,7 +1,8 @@
 /** Listings without the store, counts and repair look only at the ranges in which the members differ. */
 import test, { type ExecutionContext } from 'ava';
 import { segmentKeyOf } from '../../src/cache/segment-cache.ts';
-import { countFiles, countPartsOf } from '../../src/repair/verify/file-count.ts';
+import { countPartsOf, ringNamesOf } from '../../src/repair/verify/ring-names.ts';
+import { countNames } from '../../src/versions/loads/whole-names.ts';
 import { costsOf } from './support/costs.ts';
 import { ROOT, Story } from './support/story.ts';
 
@@ -18,7 +19,10 @@ async function loaded(t: ExecutionContext, count: number): Promise<Story> {
 
 function countOf({ fleet, leader }: Story): Promise<number> {
   const count = async (fileCount = 0): Promise<number> => {
-    for await ({ fileCount } of countFiles([path], countPartsOf(leader.services!.cluster)));
+    for await ({ fileCount } of countNames(
+      [path],
+      ringNamesOf(countPartsOf(leader.services!.cluster)),
+    ));
     return fileCount;
   };
   return fleet.settle('a count', count());

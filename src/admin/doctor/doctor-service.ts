@@ -16,14 +16,14 @@ import type { ScheduleStatus } from '../../http/contract/setup-services.ts';
 import { inTime, note, type Finding } from './check.ts';
 import { checkCluster, checkSchedules, leastOffset } from './cluster-checks.ts';
 import { withHostCheck } from './host-checks.ts';
-import { checkLostFiles } from './lost-files.ts';
+import { checkLostFiles } from './loss-watch.ts';
 import { checkReach } from './peer-checks.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { gather } from '../../base/calls/peer-call.ts';
 import type { DoctorReport } from '../../peers/peer-calls.ts';
 import type { Principal } from '../../read/rights/principal.ts';
 import { checkTeams } from './team-checks.ts';
-import { countPartsOf } from '../../repair/verify/file-count.ts';
+import { countPartsOf } from '../../repair/verify/ring-names.ts';
 
 /** For each group of checks. */
 const GROUP_MAX_MS = 6000;

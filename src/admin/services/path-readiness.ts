@@ -1,8 +1,9 @@
 /**
  * Whether this peer has all files of a path on its own disk, for the readiness probe of a program beside it.
  *
- * The ring's listing names the files, and the count of their load shows whether it lacks some. If the listing
- * is slow or may lack files, the names that this peer had before count, unless a change has touched the path.
+ * The ring's listing names the files, and skips the ranges that sums prove (`held-spans.ts`). The count of their
+ * load shows whether it lacks some. The cache watches the segments that were found. A path stays ready while none
+ * of them has gone and no change has touched it, also if the listing is slow or may lack files.
  *
  * A mixture of two loads is never ready (`unfinished-files.ts`). A guest that had all of a snapshot directory
  * stays ready for it while it copies another snapshot: its readers get the missing bytes from the ring.
@@ -10,8 +11,17 @@
 import { pollUntil, within, type Clock } from '../../base/clock.ts';
 import { isInPart } from '../../base/model/part.ts';
 import { errorText } from '../../base/errors.ts';
-import type { FileRecord } from '../../cache/file-catalog.ts';
+import type { FileRecord, Span } from '../../cache/file-catalog.ts';
+import { hashSegmentKey } from '../../cache/index/key-hash.ts';
 import type { SegmentCache } from '../../cache/segment-cache.ts';
+import {
+  type SpanList,
+  isBefore,
+  isInSpan,
+  justBefore,
+  nameAfter,
+  spanBelow,
+} from '../../cache/sums/spans.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { isWithin, reachOf } from '../../cluster/state/records/guests.ts';
 import {
@@ -22,28 +32,26 @@ import {
   recordsAround,
   touches,
   unfinishedLoadOf,
+  type ProvedRecord,
 } from '../../cluster/state/records/loaded-paths.ts';
 import { isOnRing } from '../../cluster/state/records/member.ts';
-import {
-  currentOf,
-  setsAround,
-  snapshotSetAt,
-} from '../../cluster/state/records/snapshot-record.ts';
-import type { FileService } from '../../read/engine/door.ts';
+import { setsAround, snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
+import type { FileService, FilePage } from '../../read/engine/door.ts';
+import type { KnownNames } from '../../read/engine/listing/known-names.ts';
 import { keyOf } from '../../read/engine/sources/segment-slice.ts';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { livePathOf, snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
 import type { ChangesInForce } from '../../versions/changes-in-force.ts';
-import type { LaterWrites } from '../../read/snapshots/written-files.ts';
+import { HeldSpans, type HeldSpansOptions, type WatchedCache } from './held-spans.ts';
 import { unfinishedAmong } from './unfinished-files.ts';
 import type { MissedWrites } from '../../versions/leases/missed-writes.ts';
 import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 
-const PAGE_MAX_COUNT = 1000;
-/** Of the paths that are remembered, and of the files of one of them. */
+/** The first page tells who responds, and mostly whether this peer has nothing to do with the path. */
+const PAGE = { firstCount: 4, factor: 8, maxCount: 1000 };
+/** Of the paths that are remembered. */
 const PATH_MAX_COUNT = 100;
-const FILE_MAX_COUNT = 10_000;
 /** Kubernetes gives a probe one second. */
 const PATIENCE_MS = 300;
 const LOOKUP_MAX_COUNT = 16;
@@ -54,15 +62,14 @@ export interface GuestReadiness {
   readonly hasAllNames: (path: string) => Promise<boolean>;
 }
 
-export interface PathReadinessOptions {
+export interface PathReadinessOptions extends HeldSpansOptions {
+  readonly names: Pick<KnownNames, 'wholenessOf'>;
   readonly files: Pick<FileService, 'list' | 'find'>;
   readonly currency: { readonly isCutOff: boolean };
   readonly missedWrites: Pick<MissedWrites, 'isCurrent'>;
-  readonly cache: Pick<SegmentCache, 'lookup' | 'confirmFiles'>;
+  readonly cache: Pick<SegmentCache, 'lookup' | 'confirmFiles'> & WatchedCache;
   readonly stores: Pick<UnderStores, 'storeOf'>;
-  readonly state: () => ClusterState;
   readonly changes: Pick<ChangesInForce, 'keepCurrent' | 'isWrittenSince'>;
-  readonly laterWrites: Pick<LaterWrites, 'list'>;
   /** Absent on a member. */
   readonly guest?: GuestReadiness | undefined;
   readonly clock: Clock;
@@ -75,12 +82,6 @@ interface Finding {
   readonly isUnsure?: true;
 }
 
-/** How many files a path has at least, and the job that has counted them. */
-interface Loaded {
-  readonly jobId: string;
-  readonly fileCount: number;
-}
-
 interface Probed {
   search?: Promise<Finding> | undefined;
   changeCount: number;
@@ -88,16 +89,18 @@ interface Probed {
   wasWhole: boolean;
   /** The snapshots that the path showed then. */
   wholeSnapshots?: string;
-  /** What that search has found, and when. */
-  whole?: { readonly files: readonly FileRecord[]; readonly view: string } | undefined;
+  /** The view in which that search began, and the members then. */
+  whole?: { readonly view: string; readonly members: unknown } | undefined;
 }
 
 export class PathReadiness {
   readonly #options: PathReadinessOptions;
+  readonly #held: HeldSpans;
   readonly #probed = new BoundedMap<string, Probed>(PATH_MAX_COUNT);
 
   constructor(options: PathReadinessOptions) {
     this.#options = options;
+    this.#held = new HeldSpans(options);
     const touch = (changed: string): void => {
       for (const [root, probed] of this.#probed)
         if (touches([changed], livePathOf(root))) probed.changeCount += 1;
@@ -127,7 +130,7 @@ export class PathReadiness {
       .finally(() => (probed.search = undefined)));
     const first = await within(clock, PATIENCE_MS, search);
     if (first && !first.isUnsure) return first.lack;
-    return (await this.#hasKnownFiles(root, probed)) ? undefined : (await search).lack;
+    return this.#isUnchanged(root, probed) ? undefined : (await search).lack;
   }
 
   /** A search across a switch of snapshots may have compared the files of one with the count of another. */
@@ -140,14 +143,14 @@ export class PathReadiness {
   }
 
   async #search(root: string, probed: Probed): Promise<Finding> {
-    const { files, state } = this.#options;
+    const { state } = this.#options;
     const shown = this.#snapshotsAt(root);
-    const [view, loaded] = [this.#viewOf(root, probed), await this.#loadedAt(root)];
-    const found: FileRecord[] = [];
-    let [count, hasGaps, isSwitching] = [0, false, false];
-    for (let after: string | undefined, isDone = false; !isDone;) {
-      const { wasWhole } = probed;
-      const page = await files.list({ root, after, limit: PAGE_MAX_COUNT, check: !wasWhole });
+    const whole = { view: this.#viewOf(root, probed), members: state().members };
+    const { wasWhole } = probed;
+    let [isEmpty, hasCopies, hasGaps, isSwitching] = [true, false, false, false];
+    for await (const page of this.#pagesOf(root, !wasWhole)) {
+      // A member that returns may bring further names.
+      if (probed.whole?.members === whole.members && this.#isUnchanged(root, probed)) return {};
       const silent = page.unanswered?.map((id) => state().members.get(id));
       const member = page.isComplete ? undefined : silent?.find((each) => each && isOnRing(each));
       const mixture =
@@ -157,7 +160,6 @@ export class PathReadiness {
         return { lack: mixture };
       }
       for (const record of page.files) {
-        if (++count <= FILE_MAX_COUNT) found.push(record);
         if (await this.#has(record)) continue;
         isSwitching = record.snapshot !== undefined && this.#isSwitching(root, probed);
         if (isSwitching) continue;
@@ -169,29 +171,51 @@ export class PathReadiness {
         return { lack, isUnsure: true };
       }
       hasGaps ||= member !== undefined;
-      after = page.next;
-      isDone = after === undefined;
+      isEmpty &&= page.files.length === 0;
+      hasCopies ||= page.files.some(({ isGuestCopy }) => isGuestCopy);
     }
-    if (count === 0) return { lack: `no file of ${root} is loaded`, isUnsure: true };
-    if (loaded && count < loaded.fileCount) {
-      const lack = `only ${String(count)} of the ${String(loaded.fileCount)} files that job ${loaded.jobId} has loaded are still cached: load ${root} again`;
-      return { lack, isUnsure: true };
-    }
-    const loss = loaded ? undefined : await this.#lossAt(root, found, probed);
+    if (isEmpty) return { lack: `no file of ${root} is loaded`, isUnsure: true };
+    const loss = await this.#lossAt(root, hasCopies, probed);
     if (loss !== undefined) return { lack: `${loss}: load ${root} again`, isUnsure: true };
     if (isSwitching) return {};
     [probed.wasWhole, probed.wholeSnapshots] = [true, shown];
-    if (!hasGaps && count === found.length) probed.whole = { files: found, view };
+    if (!hasGaps) probed.whole = whole;
     return {};
   }
 
-  /** For a path whose files no load has counted by themselves. */
+  /** The files that have to be looked at by name, and a few more. */
+  async *#pagesOf(root: string, check: boolean): AsyncGenerator<FilePage> {
+    const live = livePathOf(root);
+    let held: SpanList<Span> | undefined;
+    for (let after: string | undefined, limit = PAGE.firstCount; ;) {
+      const page = await this.#options.files.list({ root, after, limit, check });
+      yield page;
+      if (page.next === undefined) return;
+      if (page.files.length > 0 && !this.#asksStore(root)) held ??= await this.#held.below(root);
+      const next = nameAfter(live + page.next.slice(root.length));
+      const span = held?.from(next);
+      [after, limit] = [page.next, Math.min(PAGE.maxCount, PAGE.factor * limit)];
+      if (!span || !isInSpan(span, next)) continue;
+      if (span.to === spanBelow(live).to) return;
+      const end = root + justBefore(span.to).slice(live.length);
+      if (isBefore(after, end)) [after, limit] = [end, PAGE.firstCount];
+    }
+  }
+
+  /** The listing of a snapshot is whole, or fails. */
   async #lossAt(
     root: string,
-    found: readonly FileRecord[],
+    hasCopies: boolean,
     { wasWhole }: Probed,
   ): Promise<string | undefined> {
-    const { state: stateNow, guest } = this.#options;
+    const { state: stateNow, guest, names } = this.#options;
+    const counted = this.#countedLoadAt(root);
+    if (counted) {
+      const found = await names.wholenessOf(counted);
+      if (found.state !== 'short') return undefined;
+      const { fileCount, jobId } = counted;
+      return `only ${String(fileCount - found.lackingCount)} of the ${String(fileCount)} files that job ${jobId} has loaded are still cached`;
+    }
     const state = stateNow();
     const load = snapshotSetAt(state, livePathOf(root)) ? undefined : provedLoadOf(state, root);
     if (!load) return undefined;
@@ -199,7 +223,7 @@ export class PathReadiness {
       ({ isLoss, path, number }) =>
         isLoss && isWithin(root, path) && number > (provedLoadOf(state, path)?.number ?? 0),
     );
-    if (!guest || !found.some(({ isGuestCopy }) => isGuestCopy))
+    if (!guest || !hasCopies)
       return lost[0] && `the caches have lost the loaded version of ${lost[0].path}`;
     const mayLack = !wasWhole && (lost.length > 0 || mayHaveLost(load, state));
     if (!mayLack || (await guest.hasAllNames(root))) return undefined;
@@ -246,50 +270,47 @@ export class PathReadiness {
       .join();
   }
 
-  /** Needs no listing of the ring. */
-  async #hasKnownFiles(root: string, probed: Probed): Promise<boolean> {
+  /** Whether what the last search has found still holds. It asks nobody. */
+  #isUnchanged(root: string, probed: Probed): boolean {
     const state = this.#options.state();
     // A load replaces files without a change of the state.
     if (!snapshotSetAt(state, root) && activeJobsAround(state, root).length > 0) return false;
-    const { whole } = probed;
-    const files = whole?.view === this.#viewOf(root, probed) ? whole.files : [];
-    for (const record of files) if (!(await this.#has(record))) return false;
-    return files.length > 0 && (await this.#changeAmong(files)) === undefined;
+    return probed.whole?.view === this.#viewOf(root, probed) && !this.#asksStore(root);
   }
 
-  /** Changes with each load, write, free and snapshot that touches the path. */
+  /** Whether {@link #changeAmong} needs each record. */
+  #asksStore(root: string): boolean {
+    const { currency, missedWrites, state } = this.#options;
+    return currency.isCutOff && !missedWrites.isCurrent(root) && !snapshotSetAt(state(), root);
+  }
+
+  /** Changes with each load, write, free and snapshot that touches the path, and when a watched segment goes. */
   #viewOf(root: string, { changeCount }: Probed): string {
     const state = this.#options.state();
     const live = livePathOf(root);
     const jobs = activeJobsAround(state, live).flatMap((job) => [job.id, job.run, job.state]);
     const loads = recordsAround(state, live).flatMap((it) => [it.jobId, it.number, it.state]);
-    return [changeCount, ...jobs, ...loads, this.#snapshotsAt(root)].join();
+    const { watchedLossCount } = this.#options.cache;
+    return [changeCount, watchedLossCount, ...jobs, ...loads, this.#snapshotsAt(root)].join();
   }
 
   /** Undefined if the last load has also counted files outside the path, or a client has written there since. */
-  async #loadedAt(root: string): Promise<Loaded | undefined> {
-    const { state: stateNow, changes, laterWrites } = this.#options;
-    const state = stateNow();
-    const [set] = setsAround(state, root);
-    if (set) {
-      const snapshot = currentOf(set);
-      const { items, trees } = await laterWrites.list(snapshot, { root, limit: 1 });
-      const holds = set.root === root && items.length + trees.length === 0;
-      return holds ? snapshot : undefined;
-    }
+  #countedLoadAt(root: string): ProvedRecord | undefined {
+    const state = this.#options.state();
+    if (setsAround(state, root).length > 0) return undefined;
     const around = recordsAround(state, root).filter((each) => each.state === 'SUCCEEDED');
     const load = provedLoadOf(state, root) ?? around.findLast(isProved);
     if (!load?.paths.every((path) => isWithin(root, path))) return undefined;
-    const { jobId, fileCount, proof } = load;
-    if (changes.isWrittenSince(proof, root)) return undefined;
-    // Files that an unfinished load has removed are missing.
-    return { jobId, fileCount: fileCount - (load === around.at(-1) ? 0 : proof.removedCount) };
+    return this.#options.changes.isWrittenSince(load.proof, root) ? undefined : load;
   }
 
   async #has(record: FileRecord): Promise<boolean> {
+    const { cache } = this.#options;
     for (let index = 0; index * record.segmentSizeBytes < record.sizeBytes; index++) {
-      const isWanted = isInPart(record, index);
-      if (isWanted && !(await this.#options.cache.lookup(keyOf({ record, index })))) return false;
+      if (!isInPart(record, index)) continue;
+      const key = keyOf({ record, index });
+      // After a start, a look-up brings the segment into the index.
+      if (!(await cache.lookup(key)) || !cache.watch(hashSegmentKey(key))) return false;
     }
     return true;
   }

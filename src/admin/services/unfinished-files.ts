@@ -16,6 +16,7 @@ import {
 import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
 import { RootSet } from '../../cluster/state/root-set.ts';
 import { compileFilters } from '../../load/job/spec/file-filter.ts';
+import type { RecordOrigin } from '../../versions/copies/copy-shelf.ts';
 import { firstNumberOf } from '../../versions/record-order.ts';
 
 type Load = Pick<PathRecord, 'jobId' | 'state' | 'paths' | 'number'>;
@@ -33,14 +34,7 @@ export function unfinishedAmong(
   files: readonly FileRecord[],
 ): UnfinishedFile | undefined {
   const ended = recordsAround(state, root);
-  const lastWhole = ended.findLastIndex(
-    (load) => load.state === 'SUCCEEDED' && takesAllFiles(load) && covers(load, root),
-  );
-  // Loads without numbers are only known by the order of their ends.
-  const unfinished = [
-    ...ended.filter(({ number }, at) => number > 0 || at > lastWhole),
-    ...withoutRecord(state, root),
-  ].filter((load) => load.state !== 'SUCCEEDED');
+  const unfinished = unfinishedAround(state, root);
   const finders = ended
     .filter((load) => unfinished.length > 0 && load.state === 'SUCCEEDED')
     .map(finderOf);
@@ -52,6 +46,35 @@ export function unfinishedAmong(
     if (firstNumberOf(file) > state.changes.last) return { path };
   }
   return undefined;
+}
+
+/** Tells the origins with which {@link unfinishedAmong} may find a file, whatever its path is. */
+export function mayBeUnfinished(
+  state: ClusterState,
+  root: string,
+): (origin: RecordOrigin) => boolean {
+  const unfinished = unfinishedAround(state, root);
+  const foundUpTo = recordsAround(state, root).findLast((load) => isWhole(load, root))?.number ?? 0;
+  return ({ loadedBy, loadNumber = 0, firstNumber = loadNumber }) => {
+    const mayBeOf = (load: Load): boolean =>
+      load.jobId === loadedBy || (!isActiveState(load.state) && firstNumber <= load.number);
+    const isFound = foundUpTo > 0 && foundUpTo >= firstNumber;
+    return firstNumber > state.changes.last || (!isFound && unfinished.some(mayBeOf));
+  };
+}
+
+function unfinishedAround(state: ClusterState, root: string): Load[] {
+  const ended = recordsAround(state, root);
+  const lastWhole = ended.findLastIndex((load) => isWhole(load, root));
+  // Loads without numbers are only known by the order of their ends.
+  return [
+    ...ended.filter(({ number }, at) => number > 0 || at > lastWhole),
+    ...withoutRecord(state, root),
+  ].filter((load) => load.state !== 'SUCCEEDED');
+}
+
+function isWhole(load: PathRecord, root: string): boolean {
+  return load.state === 'SUCCEEDED' && takesAllFiles(load) && covers(load, root);
 }
 
 /** Active jobs have no record of their paths yet, and those of snapshots never get one. */

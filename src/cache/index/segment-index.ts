@@ -59,6 +59,7 @@ export const HEAT_MAX = HEAT_MASK;
 export class SegmentIndex {
   readonly #memory: SegmentMemory;
   readonly #regionHeads: EntryId[] = [];
+  readonly #takeCounts: number[] = [];
   #freeHead: EntryId = NO_ENTRY;
   #highestId: EntryId = 0;
   #liveCount = 0;
@@ -192,6 +193,7 @@ export class SegmentIndex {
     const ids: EntryId[] = [];
     this.forEachInRegion(slot, (id) => ids.push(id));
     this.#regionHeads[slot] = NO_ENTRY;
+    this.#takeCounts[slot] = this.takeCountOf(slot) + 1;
     return ids.reverse();
   }
 
@@ -203,6 +205,21 @@ export class SegmentIndex {
       visit(id);
       id = next;
     }
+  }
+
+  /** The same one by one. The region's list must not be taken meanwhile. */
+  *inRegion(slot: number): Generator<EntryId> {
+    for (
+      let id = this.#regionHeads[slot] ?? NO_ENTRY;
+      id !== NO_ENTRY;
+      id = this.#word(id, REGION_NEXT)
+    )
+      yield id;
+  }
+
+  /** Grows when the region's list is taken. */
+  takeCountOf(slot: number): number {
+    return this.#takeCounts[slot] ?? 0;
   }
 
   isLive(id: EntryId): boolean {

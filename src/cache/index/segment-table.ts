@@ -10,7 +10,7 @@
  * padding. `usedBytes` leaves out the retired ones.
  */
 import type { JobId } from '../../base/ids.ts';
-import { type KeyHash } from './key-hash.ts';
+import type { KeyHash } from './key-hash.ts';
 import { DigestSum } from '../digest.ts';
 import { spaceOf } from '../regions/layout.ts';
 import {
@@ -39,6 +39,7 @@ import { Cohorts } from './cohorts.ts';
 import { LeaseTable } from './lease-table.ts';
 import { ReadTimes } from './read-times.ts';
 import { IDLE, LOADED, ON_TRIAL } from './segment-memory.ts';
+import { WatchedEntries } from './watched-entries.ts';
 
 /** Number of entries that a scan examines between two pauses: a few milliseconds of work. */
 export const SCAN_SLICE_ENTRIES = 8 * 1024;
@@ -76,6 +77,7 @@ export class SegmentTable {
   readonly cohorts: Cohorts;
   /** Grows when a loaded segment comes or goes, or a lease does. */
   changeCount = 0;
+  readonly watched = new WatchedEntries();
   watcher: TableWatcher | undefined;
   onRead: ((id: EntryId) => void) | undefined;
   readonly #leaseSets = new LeaseTable();
@@ -193,6 +195,7 @@ export class SegmentTable {
     this.#usedBytes -= space;
     this.#countSpace(this.index.slotOf(id), -space);
     this.watcher?.dropped(this.index.hashOf(id));
+    this.watched.leave(id);
     this.index.kill(id);
   }
 

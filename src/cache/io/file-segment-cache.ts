@@ -458,6 +458,18 @@ export class FileSegmentCache implements SegmentCache {
     return hashedSegmentsOf(this.#parts.table);
   }
 
+  /** False: the segment is not in the index. Otherwise its loss will raise {@link watchedLossCount}. */
+  watch(hash: Uint32Array): boolean {
+    const { index, watched } = this.#parts.table;
+    const id = index.find(hash);
+    if (id !== NO_ENTRY) watched.add(id);
+    return id !== NO_ENTRY;
+  }
+
+  get watchedLossCount(): number {
+    return this.#parts.table.watched.lossCount;
+  }
+
   /** Empty when the segment is not in the index. */
   leasesOf(key: SegmentKey): JobId[] {
     const id = this.#find(key);

@@ -21,6 +21,7 @@ export function hashedSegmentsOf(table: SegmentTable): HashedSegments {
       const digest = hexOfWord(index.digestHighOf(id)) + hexOfWord(index.digestLowOf(id));
       return { lengthBytes: index.lengthOf(id), digest, loadedBy: table.loadedByOf(id) };
     },
+    isProtected: (hash, holder) => table.isLeasedBy(index.find(hash), holder),
     protect: (hash, holder) => table.lease(index.find(hash), holder),
   };
 }

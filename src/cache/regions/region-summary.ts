@@ -5,8 +5,10 @@
  * The file, little-endian: a header, then for each segment the offset of its record and the first
  * word of its hash. It only saves time: a region without a valid summary is read as a whole.
  */
+import { SCAN_SLICE_ENTRIES, type SegmentTable } from '../index/segment-table.ts';
 import type { Crc32c } from '../segment-cache.ts';
 import type { KeyHash } from '../index/key-hash.ts';
+import type { Region } from './region.ts';
 
 const MAGIC = 0x534c_5231;
 const FORMAT_VERSION = 1;
@@ -56,18 +58,48 @@ export class RegionSummary {
   }
 }
 
-/** @param entries for each segment the offset of its record, and the first word of its hash */
-export function encodeSummary(
+/** The bytes of the summary, made with pauses. Undefined: the region is emptied meanwhile. */
+export async function summaryOf(
+  { id, sequence, salt, indexTail, slot }: SummarizedRegion & Pick<Region, 'indexTail' | 'slot'>,
+  { table: { index }, crc32c, pause }: SummaryParts,
+): Promise<Uint8Array | undefined> {
+  const takeCount = index.takeCountOf(slot);
+  const isEmptied = (): boolean => takeCount !== index.takeCountOf(slot);
+  // By the highest byte of the hash, so each part is sorted by itself.
+  const parts = Array.from({ length: 256 }, (): number[] => []);
+  let stepCount = 0;
+  for (const entry of index.inRegion(slot)) {
+    const word = index.hashStartOf(entry);
+    if (index.isLive(entry)) parts[word >>> 24]?.push(index.indexOffsetOf(entry), word);
+    if (++stepCount % SCAN_SLICE_ENTRIES === 0 && (await pause().then(isEmptied))) return undefined;
+  }
+  const words = new Uint32Array(parts.reduce((sum, { length }) => sum + length, HEADER_WORDS));
+  let [at, pausedAt] = [HEADER_WORDS, 0];
+  for (const part of parts) {
+    words.set(part, at);
+    // As numbers of 64 bits, of which the hash is the higher half, they are sorted without a call for
+    // each comparison.
+    new BigUint64Array(words.buffer, 4 * at, part.length / 2).sort();
+    at += part.length;
+    if (at - pausedAt < 2 * SCAN_SLICE_ENTRIES) continue;
+    if (await pause().then(isEmptied)) return undefined;
+    pausedAt = at;
+  }
+  return withHeader({ id, sequence, salt, indexTail }, new Uint8Array(words.buffer), crc32c);
+}
+
+interface SummaryParts {
+  readonly table: Pick<SegmentTable, 'index'>;
+  readonly crc32c: Crc32c;
+  readonly pause: () => Promise<void>;
+}
+
+function withHeader(
   region: SummarizedRegion & { readonly indexTail: number },
-  entries: readonly number[],
+  bytes: Uint8Array,
   crc32c: Crc32c,
 ): Uint8Array {
-  // As numbers of 64 bits, of which the hash is the higher half, they are sorted without a call for
-  // each comparison.
-  const sorted = new BigUint64Array(new Uint32Array(entries).buffer).sort();
-  const content = new Uint8Array(sorted.buffer);
-  const bytes = new Uint8Array(HEADER_BYTES + content.length);
-  bytes.set(content, HEADER_BYTES);
+  const content = bytes.subarray(HEADER_BYTES);
   const header = new Uint32Array(bytes.buffer, 0, HEADER_WORDS);
   header.set([MAGIC, FORMAT_VERSION, region.id, region.salt]);
   header[SEQUENCE] = region.sequence;

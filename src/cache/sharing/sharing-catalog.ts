@@ -1,5 +1,5 @@
 /**
- * The catalogue of a member, in which snapshots share the plain records (`snapshot-records.ts`). Every write
+ * The catalogue of a peer, in which snapshots share the plain records (`snapshot-records.ts`). Every write
  * has to pass here.
  *
  * The space of such a snapshot is a view. Records can be added to it, and are neither replaced nor deleted by
@@ -30,7 +30,6 @@ const AFTER_INTERNAL = endOfPrefix(`${JOINT_SPACE}/`);
 
 export interface SharingParts {
   readonly catalog: FileCatalog;
-  /** Absent on a guest, which stores the records of each snapshot that it keeps. */
   readonly snapshotRecords?: SnapshotRecords;
 }
 

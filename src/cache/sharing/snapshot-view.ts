@@ -89,7 +89,8 @@ export class SnapshotView {
       const last = nameOf({ path: files.at(-1)?.path ?? '', space });
       if (found.length >= limit || (before !== undefined && compareUtf8(last, before) >= 0)) break;
     }
-    return found.slice(0, limit);
+    const isWanted = (it: FileRecord): boolean => !before || compareUtf8(nameOf(it), before) < 0;
+    return found.slice(0, limit).filter(isWanted);
   }
 
   /** The files that these snapshots may have, or any, in order. The first page is of about `limit`, later ones grow. */

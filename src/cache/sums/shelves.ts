@@ -84,6 +84,21 @@ export class Shelves<Sum, Item extends Named = FileRecord> {
     }
   }
 
+  /** All records of the span have changed alike. `change` mends the sums that lie within it. */
+  update(span: Span, change: (sum: Sum) => void): void {
+    for (const shelf of this.#kept.overlapping(span)) {
+      if (isBefore(shelf.from, span.from) || isBefore(span.to, shelf.to)) this.#kept.remove(shelf);
+      else change(shelf.sum);
+    }
+    for (const forgotten of this.#reads) forgotten.push(span);
+  }
+
+  /** All records have changed. These shelves have the new ones. */
+  replace(shelves: readonly Shelf<Sum>[]): void {
+    this.forget();
+    for (const shelf of shelves) this.#kept.put(shelf);
+  }
+
   forgetBelow(root: string): void {
     this.forget([root]);
     this.#forget(spanBelow(root));

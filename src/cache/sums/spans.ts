@@ -41,6 +41,19 @@ export function isInSpan({ from, to }: Span, name: string): boolean {
   return !isBefore(name, from) && isBefore(name, to);
 }
 
+/** What is left of a span without some spans within it, which are in order. */
+export function gapsIn({ from, to }: Span, taken: readonly Span[]): Span[] {
+  return [from, ...taken.map((span) => span.to)]
+    .map((start, at) => ({ from: start, to: taken[at]?.from ?? to }))
+    .filter((gap) => isBefore(gap.from, gap.to));
+}
+
+/** Joins it with the last one if they meet. */
+export function appendSpan(spans: Span[], { from, to }: Span): void {
+  const last = spans.at(-1)?.to === from ? spans.pop() : undefined;
+  spans.push({ from: last?.from ?? from, to });
+}
+
 /** Spans that do not overlap, in order. */
 export class SpanList<Item extends Span> {
   readonly #items: Item[] = [];

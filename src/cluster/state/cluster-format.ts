@@ -40,7 +40,7 @@ export const PREVIOUS_RELEASE = { version: '0.5.0', format: 8 } as const;
 export const COPIES_FORMAT = 5;
 
 /** The first format in which passes and snapshots share the records of unchanged files. */
-const SHARED_RECORDS_FORMAT = 9;
+export const SHARED_RECORDS_FORMAT = 9;
 
 /** While it is false, a peer stores nothing that 0.5.0 cannot read. */
 export function sharesRecords({ format }: Pick<State, 'format'>): boolean {

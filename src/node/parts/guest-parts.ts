@@ -1,5 +1,6 @@
 /** Opens what a guest has beside the parts of a member, and what a member does for the copies of guests. */
 import type { PeerId } from '../../base/ids.ts';
+import { SnapshotSharing } from '../../guests/snapshot-sharing.ts';
 import { fillOf } from '../../read/engine/sources/segment-slice.ts';
 import type { WaitMeter } from '../../base/waits/wait-meter.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -30,11 +31,14 @@ const SPARE_SHARE = 0.05;
 const SPARE_REGION_COUNT = 2;
 
 interface Context {
-  readonly local: Pick<LocalParts, 'clock' | 'cache' | 'loader' | 'copier' | 'stores' | 'ailments'>;
+  readonly local: Pick<
+    LocalParts,
+    'clock' | 'cache' | 'loader' | 'copier' | 'stores' | 'ailments' | 'snapshotRecords'
+  >;
   readonly cluster: ClusterParts;
   readonly order: Pick<
     ChangeParts,
-    'checker' | 'repaired' | 'catalog' | 'guestNames' | 'laterWrites' | 'currency'
+    'checker' | 'repaired' | 'catalog' | 'guestNames' | 'laterWrites' | 'currency' | 'ownCopy'
   >;
   readonly readLink: ReadLink;
   readonly regionSizeBytes: number;
@@ -68,7 +72,7 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
   const { clock, cache, loader, copier, stores } = local;
   const calls = { ...cluster.bindCalls(COPY_CALLS), records: cluster.calls.records };
   const { follower, marks, host } = guests;
-  const { catalog, guestNames: names, laterWrites } = context.order;
+  const { catalog, guestNames: names, laterWrites, ownCopy } = context.order;
   if (!follower || !marks || !names) {
     relayOffers(calls, state, () => host?.list() ?? []);
     const isLinked = (guest: PeerId): boolean => network.linkTo(guest)?.connected === true;
@@ -115,6 +119,8 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     laterWrites,
     labels,
     compileFilters,
+    ownCopy,
+    sharing: new SnapshotSharing({ ...local, catalog, ownCopy }),
     fillCall: guests.calls.fill,
     listRecords: (request) => files().listRecords(request),
     self: cluster.self,
@@ -129,6 +135,7 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
       return failed && `its cache directory ${failed.path} has failed`;
     },
     expires,
+    rulePaths: () => rules.book.rules.map(({ path }) => path),
     hasQuota: (path) => rules.book.quotasOf(path).length > 0,
     clock,
     logger,

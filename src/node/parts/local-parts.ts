@@ -315,7 +315,7 @@ export async function openLocalParts(
     stalls: closer.own('stall watch', new StallWatch(systemClock, processorTimes)),
     ailments,
     identity,
-    ...(config.peer.guest ? { catalog } : withSharing(catalog, systemClock)),
+    ...withSharing(catalog, systemClock),
     cache,
     stores: limitStores(stores, bandwidth),
     openStoreRange: (range, signal) => openThreadRange(storeThreads, range, signal),

@@ -170,6 +170,8 @@ export function openServices(context: Context): Services {
     laterWrites: context.order.laterWrites,
     currency: context.order.currency,
     missedWrites: context.order.missedWrites,
+    ownCopy: context.order.ownCopy,
+    names: context.names,
     guest: reads.guest,
     clock,
   });

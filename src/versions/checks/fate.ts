@@ -6,7 +6,7 @@
  * | a peer has one that holds, with the same content or from a pass that is no earlier | is replaced by that |
  * | a member checks a mark, and a peer near the file is silent but not down | waits |
  * | a guest checks a mark, and the first metadata owner does not respond | waits |
- * | a guest checks a mark, and a change of the file has followed | goes |
+ * | a guest checks a mark, and a change of the file has followed, or a snapshot covers it | goes |
  * | the cause is `run` | stays |
  * | the cause is `frees` | stays if its path is still loaded |
  * | the store has its version, or cannot prove that the file is absent | stays |
@@ -35,6 +35,7 @@ export interface Facts {
   readonly hasSilentPeer: boolean;
   readonly isGuest: boolean;
   readonly isOvertaken: boolean;
+  readonly isCovered: boolean;
   readonly isPinned: () => boolean;
   readonly isStillLoaded: () => boolean;
   /** The missed passes whose filters take such a file. */
@@ -49,7 +50,7 @@ export function fateByPeers(facts: Facts): Fate | undefined {
   if (cause === 'change') return undefined;
   if (!facts.isGuest) return facts.hasSilentPeer ? 'waits' : undefined;
   if (other === null) return 'waits';
-  if (facts.isOvertaken) return 'goes';
+  if (facts.isOvertaken || facts.isCovered) return 'goes';
   if (cause === 'pass') return undefined;
   return cause === 'run' || facts.isStillLoaded() ? 'stays' : 'goes';
 }

@@ -10,6 +10,7 @@ import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { LoadMark } from '../../cluster/state/records/load-marks.ts';
 import { provedLoadOf } from '../../cluster/state/records/loaded-paths.ts';
+import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
 import { adminPinsOf, type RuleBook } from '../../cluster/state/rule-book.ts';
 import { Absences } from '../../stores/absence.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
@@ -137,6 +138,7 @@ export class RecordChecker {
       cause,
       isGuest: isGuestId(self),
       isOvertaken: changes.isOvertaken(record),
+      isCovered: snapshotSetAt(state.current, path) !== undefined,
       isPinned: () => pins.effective(path).pinned === true,
       isStillLoaded: () =>
         (provedLoadOf(state.current, path)?.proof.lastFree ?? Infinity) <= afterFree,

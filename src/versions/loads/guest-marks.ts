@@ -25,6 +25,7 @@ import {
   touches,
   type PathRecord,
 } from '../../cluster/state/records/loaded-paths.ts';
+import { snapshotRoots } from '../../cluster/state/records/snapshot-record.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
 import { scopeOfRun } from './mark-table.ts';
 
@@ -36,6 +37,10 @@ export interface GuestMark extends Pick<LoadMark, 'paths' | 'filters' | 'keeps'>
   readonly cause: 'pass' | 'run' | 'frees';
   /** The mark lasts while this job is active: before `LOADS_FORMAT` the log lacks the ends of passes. */
   readonly during?: JobId;
+  /** Absent: a load may have fetched other bytes for a version, so checksums have to be compared. */
+  readonly keepsBytes?: true;
+  /** No pass of the mark has a lower number. Absent: 0. */
+  readonly fromPass?: number;
 }
 
 /** A path of which the guest has all names that the ring had. */
@@ -95,9 +100,9 @@ export class GuestMarks {
     });
     state.onCommand((command) => {
       if (command.kind !== 'job.missed' || command.isUnfinished) return;
-      const spec = state.current.jobs.get(command.jobId)?.spec;
+      const job = state.current.jobs.get(command.jobId);
       this.#marked.add(command.jobId);
-      this.#add({ cause: 'pass', paths: command.paths, ...(spec ? rulesOfMark(spec) : ANY_FILE) });
+      this.#add({ cause: 'pass', paths: command.paths, ...(job ? rulesOf(job) : ANY_FILE) });
     });
   }
 
@@ -133,17 +138,20 @@ export class GuestMarks {
     this.onProgress();
   }
 
-  #add(added: GuestMark): void {
-    const { cause } = added;
-    const text = JSON.stringify(added);
-    const others = this.progress.marks.filter((each) => JSON.stringify(each) !== text);
+  #add(mark: GuestMark): void {
+    const { cause } = mark;
+    const textOf = (each: GuestMark): string => JSON.stringify({ ...each, fromPass: undefined });
+    const same = this.progress.marks.find((each) => textOf(each) === textOf(mark));
+    const added = { ...mark, fromPass: Math.min(mark.fromPass ?? 0, (same ?? mark).fromPass ?? 0) };
+    const others = this.progress.marks.filter((each) => each !== same);
     const alike = others.filter((each) => each.cause === cause && !this.isOpen(each));
     const isFull = alike.length >= MARK_MAX_COUNT;
     const marks = isFull ? others.filter((each) => !alike.includes(each)) : others;
     if (isFull)
       marks.push({ cause, paths: fewPathsAbove(alike.flatMap(({ paths }) => paths)), ...ANY_FILE });
     this.update({ marks: [...marks, added] });
-    if (added.paths.length > 0) this.#changes.notice({ roots: fewPathsAbove(added.paths) });
+    if (added.paths.length > 0)
+      this.#changes.notice({ roots: fewPathsAbove(added.paths), plainRoots: [] });
     this.onMark(added);
   }
 
@@ -164,6 +172,12 @@ export class GuestMarks {
     for (const run of loadedPathsOf(state).filter((each) => !known.has(keyOf(each)))) {
       this.#add({ cause: run.state === 'SUCCEEDED' ? 'pass' : 'run', ...scopeOfRun(state, run) });
     }
+    // The loads of snapshots leave no record of their paths.
+    const newestAt = (root: string, { snapshots }: ClusterState) =>
+      snapshots.get(root)?.snapshots.at(-1)?.id;
+    for (const root of new Set([...snapshotRoots(before), ...snapshotRoots(state)]))
+      if (newestAt(root, before) !== newestAt(root, state))
+        this.#add({ cause: 'pass', paths: [root], ...ANY_FILE });
     this.#marked.clear();
     for (const job of [...state.jobs.values()].filter(isActive)) this.#add(markOf(job, 'run'));
     this.#changes.notice({ roots: [''] });
@@ -187,6 +201,14 @@ function isActive(job: JobRecord | undefined): boolean {
   return job !== undefined && isActiveState(job.state);
 }
 
-function markOf({ spec, checkpoint }: JobRecord, cause: GuestMark['cause']): GuestMark {
-  return { cause, paths: checkpoint?.indexWithin ?? reachOf(spec), ...rulesOfMark(spec) };
+function markOf(job: JobRecord, cause: GuestMark['cause']): GuestMark {
+  return { cause, paths: job.checkpoint?.indexWithin ?? reachOf(job.spec), ...rulesOf(job) };
+}
+
+function rulesOf({ spec, numbers }: JobRecord): Omit<GuestMark, 'cause' | 'paths'> {
+  return {
+    ...rulesOfMark(spec),
+    fromPass: numbers?.first ?? 0,
+    ...(!spec.reload && { keepsBytes: true }),
+  };
 }

@@ -1,6 +1,6 @@
 /**
  * Finds out what a write into a loaded path has done to the names there. The log carries that, so that the
- * path can be listed without its store (`read/engine/listing/later-names.ts`). Other writes cost nothing here.
+ * path can be listed without its store (`versions/loads/later-names.ts`). Other writes cost nothing here.
  */
 import type { Clock } from '../../base/clock.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';

@@ -1,8 +1,10 @@
 import test from 'ava';
-import { checkLostFiles } from '../../../src/admin/doctor/lost-files.ts';
+import { checkLostFiles } from '../../../src/admin/doctor/loss-watch.ts';
 import { epoch, jobId, peerId } from '../../../src/base/ids.ts';
 import type { FileRecord } from '../../../src/cache/file-catalog.ts';
+import { withChanges } from '../../../src/cluster/state/apply/apply-change.ts';
 import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/state/cluster-state.ts';
+import { LOADS_FORMAT } from '../../../src/cluster/state/records/changes.ts';
 import type { JobRecord } from '../../../src/cluster/state/records/job-record.ts';
 import type { Member } from '../../../src/cluster/state/records/member.ts';
 import { recordsOfJobs } from '../../../src/cluster/state/records/loaded-paths.ts';
@@ -38,6 +40,7 @@ async function found({ knownCount = 3, stateOfB = 'down', stepMs = 0, ...change 
   const records = Array.from({ length: knownCount }, (_, at) => ({
     path: `${ROOT}/${at}`,
     afterFree: 1,
+    loadedBy: JOB.id,
   }));
   let nowMs = 0;
   const checks = await checkLostFiles({
@@ -60,12 +63,26 @@ const freeOf = (number: number, path: string): Scene => ({
   frees: [{ number, path, inUse: [], jobs: [], pins: [], waitsFor: [] }],
 });
 
+function written(kind: 'write' | 'delete', names: number[], result = {}): Scene {
+  const drafts = names.map((name) => ({
+    kind,
+    path: `${ROOT}/${name}`,
+    result: { afterChange: 0, ...result },
+  }));
+  const { changes } = withChanges({ ...EMPTY_STATE, format: LOADS_FORMAT }, drafts);
+  return {
+    changes,
+    loadedPaths: recordsOfJobs({ ...EMPTY_STATE, jobs: new Map([[JOB.id, JOB]]) }),
+  };
+}
+
 test('lost files: a load that has lost files with members is noted, with their number', async (t) => {
   const loadedPaths = recordsOfJobs({ ...EMPTY_STATE, jobs: new Map([[JOB.id, JOB]]) });
   const expired = { jobs: new Map(), loadedPaths };
   const lost = /^note: s3:\/\/b\/r: no running member has 2 of the 5 files .* lost with members/;
   for (const scene of [{}, expired, freeOf(1, ROOT), freeOf(2, 's3://b/other')])
     t.regex(await found(scene), lost);
+  t.regex(await found(written('delete', [4], { wasLoaded: true })), /has 1 of the 5 files/);
 });
 
 test('lost files: nothing is called lost that is there, was freed, or may be on a silent member', async (t) => {
@@ -73,12 +90,9 @@ test('lost files: nothing is called lost that is there, was freed, or may be on 
     { knownCount: 5 },
     { stateOfB: 'suspect' },
     { epoch: epoch(1) },
-    {
-      changes: {
-        ...EMPTY_STATE.changes,
-        recent: [{ kind: 'delete', path: `${ROOT}/4`, number: 1, lastWrite: 1 }],
-      },
-    },
+    written('delete', [3, 4]),
+    written('write', [3, 4]),
+    written('write', [3, 4], { wasLoaded: true }),
     freeOf(2, 's3://b'),
     freeOf(2, `${ROOT}/4`),
   ];

@@ -287,7 +287,7 @@ export class SimPeer {
       timers: DEFAULT_TIMERS,
       random: () => this.#chance.random,
       identity: this.identity,
-      ...(this.#options.guestLabels ? { catalog } : withSharing(catalog, clock)),
+      ...withSharing(catalog, clock),
       cache,
       stores,
       reach: new StoreReach({ stores, clock }),

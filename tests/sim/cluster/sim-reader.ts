@@ -56,7 +56,7 @@ export function openReading(parts: ReadingParts): Reading {
     ignoresPins: cluster.guests.follower !== undefined,
   });
   closer.add('retention', () => keeper.close());
-  const { reader, guest } = openReader(parts, rules);
+  const { reader, guest, names } = openReader(parts, rules);
   const readiness = new PathReadiness({
     ...local,
     files: reader,
@@ -65,6 +65,8 @@ export function openReading(parts: ReadingParts): Reading {
     laterWrites: parts.snapshots.writes,
     currency: parts.order.currency,
     missedWrites: parts.order.missedWrites,
+    ownCopy: parts.order.ownCopy,
+    names,
     guest,
   });
   const cache = new NodeCacheService({
@@ -113,6 +115,14 @@ function openReader(
     logger: silentLogger,
   });
   const lost = openLostParts({ local, cluster, readLink: network, order, logger: silentLogger });
+  const names = openNames({
+    local,
+    cluster,
+    order,
+    files: () => reader,
+    compat: undefined,
+    metrics: { count: () => undefined },
+  });
   const reader: FileReader = new SnapshotReader(
     {
       catalog: drainAwareCatalog({
@@ -122,14 +132,7 @@ function openReader(
       }),
       stores,
       reach: local.reach,
-      names: openNames({
-        local,
-        cluster,
-        order,
-        files: () => reader,
-        compat: undefined,
-        metrics: { count: () => undefined },
-      }),
+      names,
       loaded: () => cluster.state.current,
       newestOf: (records) => newestRecord(records, repair.jobOrder),
       sources,
@@ -147,5 +150,5 @@ function openReader(
   );
   cluster.changes.keepCurrent(reader);
   guest?.start();
-  return { reader, guest: guest?.readiness };
+  return { reader, names, guest: guest?.readiness };
 }

@@ -284,7 +284,7 @@ export class FleetPeer {
       timers: DEFAULT_TIMERS,
       random: () => this.#chance.random,
       identity,
-      ...(this.guestLabels ? { catalog } : withSharing(catalog, clock)),
+      ...withSharing(catalog, clock),
       cache: cache as unknown as FileSegmentCache,
       stores,
       reach: new StoreReach({ stores, clock }),

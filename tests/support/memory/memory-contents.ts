@@ -39,6 +39,8 @@ export class MemoryContents {
    * read.
    */
   takenBytes = 0;
+  readonly watched = new WeakSet<HeldSegment>();
+  watchedLossCount = 0;
 
   constructor(capacityBytes: number) {
     this.capacityBytes = capacityBytes;
@@ -54,6 +56,7 @@ export class MemoryContents {
 
   remove(held: HeldSegment): void {
     this.segments.delete(segmentName(held.key));
+    if (this.watched.delete(held)) this.watchedLossCount += 1;
     if (held.readerCount === 0) this.takenBytes -= spaceOf(held.lengthBytes);
   }
 }

@@ -36,7 +36,7 @@ import { checkKey, hashSegmentKey, memoized } from '../../../src/cache/index/key
 import { spaceOf } from '../../../src/cache/regions/layout.ts';
 import { HEAT_MAX, MemoryEviction } from './memory-eviction.ts';
 import { MemoryContents, type HeldSegment } from './memory-contents.ts';
-import { type Retention } from '../../../src/cache/index/retention.ts';
+import type { Retention } from '../../../src/cache/index/retention.ts';
 
 const hashOf = memoized(hashSegmentKey);
 const READ_CHUNK_BYTES = 1024 * 1024;
@@ -220,6 +220,21 @@ export class MemorySegmentCache implements SegmentCache {
   }
 
   #hashedCount = 0;
+  readonly #keysByHash = new Map<string, SegmentKey>();
+
+  watch(hash: Uint32Array): boolean {
+    const keys = this.#keysByHash;
+    if (!keys.has(hash.join()))
+      for (const { key } of this.#contents.segments.values()) keys.set(hashOf(key).join(), key);
+    const key = keys.get(hash.join());
+    const held = key && this.#contents.find(key);
+    if (held) this.#contents.watched.add(held);
+    return held !== undefined;
+  }
+
+  get watchedLossCount(): number {
+    return this.#contents.watchedLossCount;
+  }
 
   async hashed(): Promise<HashedSegments> {
     const keys = new Map(
@@ -242,6 +257,7 @@ export class MemorySegmentCache implements SegmentCache {
           digest: segmentDigestText(key, lengthBytes, checksums.crc32c),
         };
       },
+      isProtected: (hash, holder) => this.leasesOf(keys.get(hash.join())!).includes(holder),
       protect: (hash, holder) => this.lease(keys.get(hash.join())!, holder),
     };
     return segments;

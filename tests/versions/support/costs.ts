@@ -14,6 +14,7 @@ export async function costsOf(
   fleet: Fleet,
   work: () => Promise<unknown>,
   peers = fleet.peers,
+  onResponse?: (at: object, text: string) => void,
 ): Promise<Costs> {
   const costs = { read: 0, written: 0, sent: 0 };
   const undos: (() => void)[] = [];
@@ -23,6 +24,7 @@ export async function costsOf(
     Reflect.set(target, name, async function (this: object, ...args: never[]) {
       const result = await original.apply(this, args);
       count(args, result);
+      if (name === 'request') onResponse?.(this, JSON.stringify([result]));
       return result;
     });
   };

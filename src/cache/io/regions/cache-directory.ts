@@ -17,7 +17,7 @@ import { isSameHash, type KeyHash } from '../../index/key-hash.ts';
 import type { Region } from '../../regions/region.ts';
 import type { RegionBoard } from '../../regions/region-board.ts';
 import type { RegionSet } from '../../regions/region-set.ts';
-import { encodeSummary } from '../../regions/region-summary.ts';
+import { summaryOf } from '../../regions/region-summary.ts';
 import { SCAN_SLICE_ENTRIES, type SegmentTable } from '../../index/segment-table.ts';
 import { cacheIoError, isDiskFull, isShortOfFiles } from './disk.ts';
 import { DiskHealth, isOfDisk } from './disk-health.ts';
@@ -236,14 +236,8 @@ export class CacheDirectory implements CommitTarget {
     if (region.state !== 'sealed' || region.isSummarized || region.pinCount > 0) return;
     if (this.state !== 'ok') return;
     region.isSummarized = true;
-    const { index } = this.table;
-    const entries: number[] = [];
-    index.forEachInRegion(region.slot, (id) => {
-      if (!index.isLive(id)) return;
-      entries.push(index.indexOffsetOf(id), index.hashStartOf(id));
-    });
-    const written = this.files
-      .writeSummary(region, encodeSummary(region, entries, this.crc32c))
+    const written = summaryOf(region, this)
+      .then((bytes) => bytes && this.files.writeSummary(region, bytes))
       // It only saves time.
       .catch(() => undefined)
       .finally(() => this.#summaries.delete(written));

@@ -7,9 +7,10 @@ import type { Wiring } from '../cluster/cluster-parts.ts';
 import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import { reachesMajority } from '../cluster/quorum.ts';
 import type { Translations } from '../../earlier-releases.ts';
-import { ringRangesOf, type RangeQuery } from '../../../versions/sums/ring-sums.ts';
+import { ringRangesOf } from '../../../versions/sums/ring-sums.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import { selectionsOf, touches } from '../../../cluster/state/records/loaded-paths.ts';
+import { touches } from '../../../cluster/state/records/loaded-paths.ts';
+import { summedAmong } from './copy-parts.ts';
 
 interface Context {
   readonly cluster: ClusterParts;
@@ -18,7 +19,7 @@ interface Context {
   /** The reader of files is opened after the parts that use the names. */
   readonly files: () => FileReader;
   readonly compat: Translations | undefined;
-  readonly order: Pick<ChangeParts, 'currency' | 'lease' | 'missedWrites'>;
+  readonly order: Pick<ChangeParts, 'currency' | 'lease' | 'missedWrites' | 'guestNames'>;
 }
 
 export function openNames(context: Context): KnownNames {
@@ -39,7 +40,17 @@ export function openNames(context: Context): KnownNames {
   const names = new KnownNames({
     state,
     reachable,
-    ranges: (query) => ranges({ ...query, peers: summedAmong(cluster, query) }),
+    ranges: (asked) => {
+      const query = { ...asked, peers: summedAmong(cluster, asked.root, asked.peers) };
+      // A guest also lists its own records.
+      const hasCopies = order.guestNames?.selections().some((it) => touches(it.paths, asked.root));
+      return (hasCopies && order.guestNames?.ranges(query)) || ranges(query);
+    },
+    absentAt: async (path, asked) => {
+      const whole = await order.guestNames?.wholeAt(path);
+      const isAbsent = (peer: PeerId) => whole?.unanswered.includes(peer) ?? !asked.includes(peer);
+      return ring.readPlacement().members.filter(isAbsent);
+    },
     list: (request, leftOut) => files().listRecords(request, leftOut),
     listAsRead: (request, leftOut) => files().recordsAsRead(request, leftOut),
     mayTell: (path) => files().mayTrustCaches(path),
@@ -56,18 +67,4 @@ export function openNames(context: Context): KnownNames {
     if (connected) names.noteAlive(peerId);
   });
   return names;
-}
-
-/** The members whose sums stand for a listing. None: its records have to be counted by name. */
-function summedAmong(cluster: ClusterParts, { root, peers }: RangeQuery): readonly PeerId[] {
-  const { isDispensable, members } = cluster.ring.readPlacement();
-  // This peer may doubt records that their member has checked already.
-  const isMarked = (peer: PeerId): boolean =>
-    cluster.changes.loadMarks.of(peer).some(({ paths }) => touches(paths, root));
-  // A guest also lists its own records.
-  const hasCopies =
-    cluster.guests.follower &&
-    selectionsOf(cluster.state.current).some((it) => touches(it.paths, root));
-  if (hasCopies || peers.some(isMarked)) return [];
-  return peers.filter((peer) => !isDispensable?.(peer, root, members));
 }

@@ -67,7 +67,7 @@ export interface FormOptions extends EnterOptions {
   readonly config: Pick<RingloadConfig, 'raft' | 'liveness' | 'tls'>;
   readonly local: Pick<
     LocalParts,
-    'clock' | 'random' | 'identity' | 'cluster' | 'stalls' | 'catalog'
+    'clock' | 'random' | 'identity' | 'cluster' | 'stalls' | 'catalog' | 'snapshotRecords'
   >;
   readonly ground: ClusterBackend;
   /** Must be new. */

@@ -151,7 +151,7 @@ async function findCluster(
   options: VisitOptions,
   calls: GuestCalls,
 ): Promise<Welcome & { readonly saved?: SavedState }> {
-  const { clock, catalog } = options.local;
+  const { clock, catalog, snapshotRecords } = options.local;
   const saved = await options.stateFile.read();
   const askOnce = () =>
     askForWelcome(options, calls).catch((thrown: unknown) => {
@@ -165,6 +165,8 @@ async function findCluster(
       })
     : await untilWelcome(options, calls);
   if (welcome.clusterId === saved?.clusterId) return { ...welcome, saved };
+  if (snapshotRecords) snapshotRecords.isDead = () => true;
+  await snapshotRecords?.sweep('', () => Promise.resolve());
   for await (const page of recordsBelow((request) => catalog.scan(request), ''))
     await catalog.deleteAll(page.map(nameOf));
   return welcome;

@@ -17,6 +17,7 @@ import { ReadLease, type ReadLeaseOptions } from '../../../versions/leases/read-
 import { FlaggedRecords } from '../../../versions/checks/flagged-records.ts';
 import { RecordChecker } from '../../../versions/checks/record-checker.ts';
 import { RepairedCatalog } from '../../../versions/checks/repaired-catalog.ts';
+import { type CopyParts, openCopyParts } from '../caches/copy-parts.ts';
 import { jobOrderOf } from '../caches/repair-parts.ts';
 import { RecordSweep } from '../../../versions/record-sweep.ts';
 import { SnapshotWrites } from '../../../write/changes/snapshot-writes.ts';
@@ -43,7 +44,6 @@ import { knowsStart } from '../../../cluster/state/records/member.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
 import { firstOnRing } from '../../../base/model/stand-ins.ts';
 import type { WriteResultsOptions } from '../../../write/changes/write-results.ts';
-import { KeptNames } from '../../../guests/kept-names.ts';
 
 const STAT_TIMEOUT_MS = 20_000;
 
@@ -64,13 +64,11 @@ interface Context {
   readonly logger: Logger;
 }
 
-export interface ChangeParts {
+export interface ChangeParts extends CopyParts {
   /** All other parts have to use it in place of the catalogue that was given. */
   readonly catalog: SweptCatalog;
   readonly checker: RecordChecker;
   readonly repaired: RepairedCatalog;
-  /** Undefined on a member. */
-  readonly guestNames: KeptNames | undefined;
   readonly lease: ReadLease;
   readonly currency: Currency;
   readonly missedWrites: MissedWrites;
@@ -137,12 +135,11 @@ export function openChangeParts(context: Context): ChangeParts {
   });
   const laterWrites = new SnapshotWrites(changes, logger);
   compat?.orderUnsent(queue);
-  const { marks } = cluster.guests;
   return {
     catalog,
     checker,
     repaired,
-    guestNames: marks && new KeptNames({ catalog, marks, state }),
+    ...openCopyParts({ cluster, catalog, repaired, clock }),
     lease,
     currency,
     missedWrites,

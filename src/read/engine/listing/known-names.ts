@@ -9,7 +9,6 @@
  */
 import type { Clock } from '../../../base/clock.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import type { Span } from '../../../cache/file-catalog.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import { isMarked } from '../../../cluster/state/records/changes.ts';
 import {
@@ -25,7 +24,6 @@ import {
   HIGHEST,
   isWithinLimit,
   keptPage,
-  pagesOf,
 } from '../../../stores/browse.ts';
 import { comparePaths, isAtOrBelow } from '../../../stores/path.ts';
 import { hasLinks } from '../../../stores/table.ts';
@@ -38,11 +36,15 @@ import type {
 import type { ChangesInForce } from '../../../versions/changes-in-force.ts';
 import type { FilePage, NameLevel } from '../door.ts';
 import type { LeftOut } from '../records/names.ts';
-import { firstNumberOf } from '../../../versions/record-order.ts';
-import { laterNamesOf, type LaterNames } from './later-names.ts';
+import {
+  wholenessOf,
+  type NameQuery,
+  type Wholeness,
+  listedIn,
+  type NameHolders,
+} from '../../../versions/loads/whole-names.ts';
+import { laterNamesOf, type LaterNames } from '../../../versions/loads/later-names.ts';
 import { cursorOf } from '../permitted-files.ts';
-import type { RingRanges, RingSum } from '../../../versions/sums/ring-sums.ts';
-import { cursorBefore, isBefore, isInSpan } from '../../../cache/sums/spans.ts';
 import type { Level, LevelScan } from '../records/level-scan.ts';
 
 export interface KnownNamesOptions {
@@ -56,7 +58,11 @@ export interface KnownNamesOptions {
   /** The same for a page that a client is shown. Default: `list`. */
   readonly listAsRead?: KnownNamesOptions['list'];
   /** Sums of the records that `list` gives. */
-  readonly ranges: RingRanges;
+  readonly ranges: (
+    query: NameQuery & { readonly peers: readonly PeerId[] },
+  ) => ReturnType<NameHolders['ranges']>;
+  /** The members whose names `list` would lack at a path, if it asks only these. */
+  readonly absentAt: (path: string, asked: readonly PeerId[]) => Promise<readonly PeerId[]>;
   /** The members that `list` asks. */
   readonly reachable: () => readonly PeerId[];
   /** Whether `changes` may lack a write at or below the path that came after the load. */
@@ -74,7 +80,6 @@ export interface KnownNamesOptions {
 const COUNT_KEPT_MS = 30_000;
 /** How often a listing begins, if members fail or come back during it. */
 const ATTEMPT_MAX_COUNT = 3;
-const PAGE_MAX_COUNT = 1_000;
 
 interface Count {
   readonly view: string;
@@ -160,6 +165,18 @@ export class KnownNames {
   /** Whether {@link list} has every name at and below a path. */
   async areKnown(path: string): Promise<boolean> {
     return (await this.ifKnown(path, () => Promise.resolve(true))) === true;
+  }
+
+  /** Of the names that this peer would list. @throws when a member fails */
+  async wholenessOf(load: ProvedRecord): Promise<Wholeness> {
+    const { state, ranges, list, absentAt } = this.#options;
+    const peers = this.#asked();
+    const absent = await Promise.all(load.paths.map((path) => absentAt(path, peers)));
+    return wholenessOf(load, state(), {
+      ranges: (query) => ranges({ ...query, peers }),
+      pagesIn: (root, span) => listedIn((request) => list(request, this.#leftOut), root, span),
+      absent: () => absent.flat(),
+    });
   }
 
   /** The files at and below a path that have records. */
@@ -262,58 +279,17 @@ export class KnownNames {
       .changingPaths()
       .some((path) => touches(load.paths, path));
     // A member that has come back meanwhile may have had some of the records.
-    const isComplete = this.#count(load).then(
-      (count) => count === load.fileCount && this.#view(load) === view,
-      () => false,
-    );
+    const isComplete = this.#options
+      .askForWrites()
+      .then(() => this.wholenessOf(load))
+      .then(
+        ({ state }) => state === 'whole' && this.#view(load) === view,
+        () => false,
+      );
     this.#counts.set(load, { view, atMs, isComplete });
     // A write hides its record while it is under way, also if the store refuses it in the end.
     if (isWritten) void isComplete.then((is) => is || this.#counts.delete(load));
     return isComplete;
-  }
-
-  /** The files of the load that have a record, or that a write has replaced. Others could hide a lost one. */
-  async #count(load: ProvedRecord): Promise<number> {
-    await this.#options.askForWrites();
-    const { written, replaced } = this.#later(load);
-    const filtered = new Set(load.proof.leftOut?.map(({ path }) => path));
-    const counts = ({ path, loadedBy }: FilePage['files'][number]): boolean =>
-      !filtered.has(path) &&
-      !replaced.has(path) &&
-      (written.has(path) ? loadedBy === load.jobId : loadedBy !== undefined);
-    // Only a run that succeeds tells how many names it has added.
-    const isLater = (record: FilePage['files'][number]): boolean =>
-      firstNumberOf(record) > load.number;
-    let count = [...replaced].filter((path) => !filtered.has(path)).length;
-    const named = [...filtered, ...replaced, ...written.keys()];
-    const needsNames = (span: Span, { firstNumber, fileCount }: RingSum): boolean =>
-      fileCount > 0 && (firstNumber > load.number || named.some((path) => isInSpan(span, path)));
-    const peers = this.#asked();
-    for (const root of load.paths) {
-      const hasUnfinished = recordsAround(this.#options.state(), root).some(
-        ({ number, state }) => number > load.number && state !== 'SUCCEEDED',
-      );
-      for await (const { sum, ...span } of this.#options.ranges({ root, peers, needsNames })) {
-        count += sum?.fileCount ?? 0;
-        for await (const page of sum ? [] : this.#pagesIn(root, span)) {
-          const counted = page.files.filter(counts);
-          if ((page.unanswered ?? hasUnfinished) && counted.some(isLater)) return NaN;
-          count += counted.length;
-          if (count > load.fileCount) return count;
-        }
-      }
-    }
-    return count;
-  }
-
-  async *#pagesIn(root: string, span: Span): AsyncGenerator<FilePage> {
-    const request = { root, limit: PAGE_MAX_COUNT, before: span.to };
-    const read = (after = cursorBefore(root, span)) =>
-      this.#options.list({ ...request, after }, this.#leftOut);
-    for await (const page of pagesOf(read)) {
-      yield { ...page, files: page.files.filter(({ path }) => isInSpan(span, path)) };
-      if (!isBefore(page.next ?? span.to, span.to)) return;
-    }
   }
 
   #asked(): PeerId[] {

@@ -20,7 +20,7 @@ import { cursorOf } from '../permitted-files.ts';
 import type { LevelScan } from '../records/level-scan.ts';
 import { isMarker } from '../records/markers.ts';
 import { recordsOfPage, type ListRecords, type PageRecords } from './page-records.ts';
-import { laterNamesOf } from './later-names.ts';
+import { laterNamesOf } from '../../../versions/loads/later-names.ts';
 import { isMarked } from '../../../cluster/state/records/changes.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 

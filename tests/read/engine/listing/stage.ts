@@ -69,6 +69,7 @@ export class ListingStage {
       ...{ list, clock, state: () => this.current },
       changes: new ChangesInForce('self' as PeerId, this),
       ranges: noSums,
+      absentAt: () => Promise.resolve([]),
       reachable: () => [],
       mayLackWrites: () => false,
       askForWrites: () => Promise.resolve(),

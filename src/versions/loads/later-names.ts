@@ -1,16 +1,16 @@
 /** What the log of changes says about the names that were written since a load has listed them. */
-import { groupBy } from '../../../base/collections/group-by.ts';
+import { groupBy } from '../../base/collections/group-by.ts';
 import {
   isOfFiles,
   isWrittenAfter,
   type Change,
   type ChangeLog,
   type ChangeMark,
-} from '../../../cluster/state/records/changes.ts';
-import { touches, type ProvedRecord } from '../../../cluster/state/records/loaded-paths.ts';
-import { RootSet } from '../../../cluster/state/root-set.ts';
-import { comparePaths } from '../../../stores/path.ts';
-import type { UfsObject } from '../../../stores/under-store.ts';
+} from '../../cluster/state/records/changes.ts';
+import { touches, type ProvedRecord } from '../../cluster/state/records/loaded-paths.ts';
+import { RootSet } from '../../cluster/state/root-set.ts';
+import { comparePaths } from '../../stores/path.ts';
+import type { UfsObject } from '../../stores/under-store.ts';
 
 export interface LaterNames {
   /** By path, what the writes have left. Null: no file. Undefined: nobody knows. */

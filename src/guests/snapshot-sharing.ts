@@ -1,0 +1,72 @@
+/**
+ * Lets a snapshot share the plain records of a guest, as it does on members (`cache/sharing`). Exactly those are
+ * frozen that the ring has in the snapshot. So the next snapshot costs a guest only the records that differ.
+ */
+import type { JobId } from '../base/ids.ts';
+import type { Copies } from '../base/model/copies.ts';
+import type { Span } from '../cache/file-catalog.ts';
+import { isSharedSpace } from '../cache/sharing/shared-spaces.ts';
+import type { SharingParts } from '../cache/sharing/sharing-catalog.ts';
+import type { Shelf } from '../cache/sums/shelves.ts';
+import { SpanList, nameAfter, spanBelow } from '../cache/sums/spans.ts';
+import type { CopyShelf } from '../versions/copies/copy-shelf.ts';
+import type { CopyQuery, OwnCopy } from '../versions/copies/own-copy.ts';
+import { requestIn } from '../versions/copies/views.ts';
+
+export interface SnapshotSharingOptions extends SharingParts {
+  readonly ownCopy: OwnCopy;
+}
+
+export class SnapshotSharing {
+  readonly #options: SnapshotSharingOptions;
+  /** Since the comparison began. */
+  #changed: Span[] | undefined;
+
+  constructor(options: SnapshotSharingOptions) {
+    this.#options = options;
+    options.catalog.onChange((names) => {
+      if (!this.#changed) return;
+      if (!names) this.#changed.push(spanBelow(''));
+      for (const name of names ?? []) this.#changed.push({ from: name, to: nameAfter(name) });
+    });
+  }
+
+  /** A snapshot is frozen once, before it has any record here. */
+  async mayShare(space: string, root: string): Promise<boolean> {
+    const request = requestIn(space, { root, limit: 1 });
+    return isSharedSpace(space) && (await this.#options.catalog.scan(request)).length === 0;
+  }
+
+  /** Does nothing if an equal record changes meanwhile. Calls must not overlap. */
+  async share(query: CopyQuery & { readonly space: string }, copies: Copies): Promise<void> {
+    const { ownCopy, catalog, snapshotRecords } = this.#options;
+    const { space, root } = query;
+    const holder = `guest/${space}` as JobId;
+    const changed: Span[] = (this.#changed = []);
+    try {
+      const { equal } = await ownCopy.differences({ ...query, isOfPlain: true });
+      const shelves: Shelf<CopyShelf>[] = [];
+      for await (const shelf of ownCopy.shelvesOf({ root }, equal)) shelves.push(shelf);
+      const recordCount = shelves.reduce((count, { sum }) => count + sum.recordCount, 0);
+      if (recordCount === 0) return;
+      await catalog.confirm({
+        holder,
+        loadNumber: 0,
+        choose: () => ({ spans: equal, except: [] }),
+      });
+      const sum = await catalog.heldInventory(holder, root);
+      const spans = new SpanList<Span>();
+      for (const span of equal) spans.put(span);
+      // An earlier attempt may still hold other records.
+      if (sum.recordCount !== recordCount) return;
+      if (changed.some((span) => spans.overlapping(span).length > 0)) return;
+      if (await snapshotRecords?.freeze({ space, root, copies, sum, holder }))
+        ownCopy.share(
+          space,
+          shelves.filter((shelf) => shelf.sum.isSound),
+        );
+    } finally {
+      this.#changed = undefined;
+    }
+  }
+}

@@ -1,0 +1,161 @@
+/**
+ * The one place that says whether a loaded path has all its names. It counts them by sums, and by name where
+ * records differ or files were written, and compares that with the count of the load.
+ */
+import type { PeerId } from '../../base/ids.ts';
+import type { FileRecord, ScanRequest, Span } from '../../cache/file-catalog.ts';
+import { SpanList, cursorBefore, isBefore, isInSpan, nameAfter } from '../../cache/sums/spans.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import {
+  type ProvedRecord,
+  activeJobsAround,
+  loadedPathsOf,
+  mayHaveLost,
+  touches,
+} from '../../cluster/state/records/loaded-paths.ts';
+import { isOnRing } from '../../cluster/state/records/member.ts';
+import { firstNumberOf } from '../record-order.ts';
+import { laterNamesOf } from './later-names.ts';
+
+/** Some peers that know names. */
+export interface NameHolders {
+  /** All names at and below the root. Those of a range without a sum are read. */
+  ranges(query: NameQuery): AsyncIterable<Span & { readonly sum?: NameSum }>;
+  /** One record for each file. */
+  pagesIn(root: string, span: Span): AsyncIterable<readonly FileRecord[]>;
+  /** The members that it has done without so far. */
+  absent(): Iterable<PeerId>;
+}
+
+export interface NameQuery {
+  readonly root: string;
+  /** Such a range has to come without a sum. */
+  readonly needsNames?: (span: Span, sum: NameSum) => boolean;
+}
+
+export interface NameSum {
+  readonly fileCount: number;
+  /** The highest ones among the records. */
+  readonly firstNumber: number;
+  readonly afterFree: number;
+}
+
+/**
+ * Why names are missing.
+ * - `silence`: a member that is not down has not responded.
+ * - `load`: a load that has not succeeded yet may have removed them, because the store has deleted them.
+ * - `free`: a free may have taken them.
+ * - `loss`: none of these.
+ */
+type Cause = 'silence' | 'load' | 'free' | 'loss';
+
+/** `unproved`: later writes or loads may explain the difference, or hide one. */
+export type Wholeness =
+  | { readonly state: 'whole' | 'unproved' }
+  | { readonly state: 'short'; readonly lackingCount: number; readonly cause: Cause };
+
+const UNPROVED: Wholeness = { state: 'unproved' };
+const NO_NAMES: NameSum = { fileCount: 0, firstNumber: 0, afterFree: 0 };
+/** Most spans that differ have a single name, so pages begin small. */
+const PAGE = { firstCount: 32, factor: 8, maxCount: 1000 };
+
+/**
+ * A file that was written through a peer since the load counts as there.
+ * @param isOver ends the count as `unproved`
+ * @throws what the source throws
+ */
+export async function wholenessOf(
+  load: ProvedRecord,
+  state: ClusterState,
+  source: NameHolders,
+  isOver?: () => boolean,
+): Promise<Wholeness> {
+  const { paths, proof } = load;
+  const { written, replaced, marks } = laterNamesOf(load, state.changes);
+  const leftOut = new Set(proof.leftOut?.map(({ path }) => path));
+  // Any other file could hide a lost one.
+  const counts = ({ path, loadedBy }: FileRecord): boolean =>
+    !leftOut.has(path) &&
+    !replaced.has(path) &&
+    (written.has(path) ? loadedBy === load.jobId : loadedBy !== undefined);
+  const wantedCount = load.fileCount - [...replaced].filter((path) => !leftOut.has(path)).length;
+  let found = NO_NAMES;
+  for await (found of countNames(paths, source, [...leftOut, ...written.keys()], counts))
+    if (found.fileCount > wantedCount || isOver?.()) return UNPROVED;
+  const later = loadedPathsOf(state).filter(
+    (other) => other.number > load.number && paths.some((path) => touches(other.paths, path)),
+  );
+  const unfinished = later.filter((other) => other.state !== 'SUCCEEDED');
+  const absent = [...source.absent()];
+  if (found.fileCount === wantedCount) {
+    // Only a run that succeeds tells how many names it has added.
+    const mayHide =
+      absent.length + unfinished.length > 0 || (proof.addedCount > 0 && mayHaveLost(load, state));
+    return mayHide && found.firstNumber > load.number ? UNPROVED : { state: 'whole' };
+  }
+  const isRemovalUnfinished = later.length > 0 && later.length === unfinished.length;
+  const missingCount = wantedCount - found.fileCount;
+  const lackingCount = missingCount - (isRemovalUnfinished ? 0 : proof.removedCount);
+  // A write does not always learn that it has met a loaded file.
+  if (marks.length > 0 || lackingCount <= written.size - replaced.size) return UNPROVED;
+  const short = (cause: Cause): Wholeness => ({ state: 'short', lackingCount, cause });
+  if (absent.flatMap((id) => state.members.get(id) ?? []).some(isOnRing)) return short('silence');
+  const mayRemove = (path: string): boolean =>
+    activeJobsAround(state, path).some(({ spec }) => spec.index === undefined);
+  if (missingCount <= proof.removedCount || paths.some(mayRemove)) return short('load');
+  return short(proof.lastFree > found.afterFree ? 'free' : 'loss');
+}
+
+/**
+ * Gives the sum so far. The last one is the result.
+ * @param named the paths of loaded files for which `counts` may be false
+ */
+export async function* countNames(
+  roots: readonly string[],
+  source: NameHolders,
+  named: readonly string[] = [],
+  counts: (record: FileRecord) => boolean = () => true,
+): AsyncGenerator<NameSum> {
+  const exceptions = new SpanList<Span>();
+  for (const path of named) exceptions.put({ from: path, to: nameAfter(path) });
+  const needsNames = (span: Span, { fileCount }: NameSum): boolean =>
+    fileCount > 0 && exceptions.overlapping(span).length > 0;
+  let total = NO_NAMES;
+  for (const root of roots) {
+    for await (const range of source.ranges({ root, needsNames })) {
+      if (range.sum) yield (total = plus(total, range.sum));
+      for await (const page of range.sum ? [] : source.pagesIn(root, range))
+        yield (total = plus(total, nameSumOf(page.filter(counts))));
+    }
+  }
+}
+
+export function nameSumOf(records: readonly FileRecord[]): NameSum {
+  return {
+    fileCount: records.length,
+    firstNumber: Math.max(0, ...records.map(firstNumberOf)),
+    afterFree: Math.max(0, ...records.map(({ afterFree = 0 }) => afterFree)),
+  };
+}
+
+/** The pages of a listing whose paths are in a span. */
+export async function* listedIn(
+  list: (request: ScanRequest) => Promise<{ files: readonly FileRecord[]; next?: string }>,
+  root: string,
+  span: Span,
+): AsyncGenerator<readonly FileRecord[]> {
+  for (let after = cursorBefore(root, span), limit = PAGE.firstCount; ;) {
+    const { files, next = span.to } = await list({ root, after, before: span.to, limit });
+    yield files.filter(({ path }) => isInSpan(span, path));
+    if (!isBefore(next, span.to)) return;
+    [after, limit] = [next, Math.min(PAGE.maxCount, PAGE.factor * limit)];
+  }
+}
+
+function plus(a: NameSum, b: NameSum): NameSum {
+  return {
+    fileCount: a.fileCount + b.fileCount,
+    firstNumber: Math.max(a.firstNumber, b.firstNumber),
+    afterFree: Math.max(a.afterFree, b.afterFree),
+  };
+}
