@@ -70,6 +70,45 @@ export interface FileRecord extends Copies {
   readonly ifMissing?: WireError;
 }
 
+/** What a peer needs of a record to copy and protect its segments. */
+export type FileRef = Pick<
+  FileRecord,
+  | 'path'
+  | 'version'
+  | 'sizeBytes'
+  | 'segmentSizeBytes'
+  | 'loadedBy'
+  | 'afterFree'
+  | 'afterChange'
+  | 'space'
+  | 'spaces'
+>;
+
+export function refOf(record: FileRecord): FileRef {
+  const {
+    path,
+    version,
+    sizeBytes,
+    segmentSizeBytes,
+    loadedBy,
+    afterFree,
+    afterChange,
+    space,
+    spaces,
+  } = record;
+  return {
+    path,
+    version,
+    sizeBytes,
+    segmentSizeBytes,
+    loadedBy,
+    afterFree,
+    afterChange,
+    space,
+    spaces,
+  } as FileRef;
+}
+
 /** The key of a record in the catalogue. Where the catalogue takes a path, it takes any such name. */
 export function nameOf(record: Pick<FileRecord, 'path' | 'space' | 'spaces'>): string {
   const { path, space } = record;

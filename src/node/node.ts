@@ -150,7 +150,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     order.writes,
     openKeptWrites(wiring),
   );
-  const snapshots = openSnapshotParts({ ...wiring, readLink, order });
+  const snapshots = openSnapshotParts({ ...wiring, readLink, order, repair });
   const jobs = openJobParts({
     ...wiring,
     local: { ...local, stores: renames.stores },

@@ -8,11 +8,11 @@ import type { FileCatalog } from '../cache/file-catalog.ts';
 import type { SegmentCache } from '../cache/segment-cache.ts';
 import { sharesRecords } from '../cluster/state/cluster-format.ts';
 import { isActiveState } from '../cluster/state/records/job-record.ts';
-import type { DiskNews } from '../repair/disk-news.ts';
 import type { Repairer, RepairRest } from '../repair/repairer.ts';
 import type { ClusterParts } from './cluster-parts.ts';
 import { lateFreeOf, RepairCauses } from './repair-causes.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
+import type { LossNews } from '../repair/loss-news.ts';
 
 export interface StopTotals {
   /** The note holds only for the start that describes itself with this text. */
@@ -28,7 +28,7 @@ export interface OwnStartOptions extends Pick<ClusterParts, 'self' | 'state'> {
   readonly isDamaged: boolean;
   readonly cache: Pick<SegmentCache, 'hashed'>;
   readonly repairer: Repairer;
-  readonly news: Pick<DiskNews, 'tell' | 'isTelling'>;
+  readonly news: Pick<LossNews, 'tell' | 'isTelling'>;
   /** Absent: every start may have lost data. */
   readonly file: NoteFile<StopTotals> | undefined;
 }

@@ -22,7 +22,6 @@ import type { FileRecord, ScanRequest } from '../cache/file-catalog.ts';
 import type { CacheUsage, SegmentCheck, SegmentKey } from '../cache/segment-cache.ts';
 import type { VersionName } from '../cache/index/open-reads.ts';
 import type { LevelScan } from '../read/engine/records/level-scan.ts';
-import type { SpaceSum, SumRequest } from '../read/snapshots/snapshot-sums.ts';
 import type { Start } from '../retention/versions/restarts.ts';
 import type { ReplacedReport } from '../retention/versions/dead-versions.ts';
 import type { PeerUsage } from '../retention/usage/read-book.ts';
@@ -58,6 +57,7 @@ import type { Untold } from '../versions/loads/run-news.ts';
 import type { Reload } from '../versions/loads/reloaded-bytes.ts';
 import type { LostFiles } from '../base/model/lost-files.ts';
 import type { MemberSum, SumsRequest } from '../versions/sums/ring-sums.ts';
+import type { ProofRequest } from '../read/snapshots/name-proofs.ts';
 
 type Records = readonly FileRecord[];
 /** The peer may have to read the records of ten million files, or all index files of its cache. */
@@ -131,8 +131,9 @@ export const PEER_CALLS = {
   copyItems: call<CopyItemsRequest, CopyItems | null>('copy.items', 5000),
   scan: call<LevelScan, Records>('catalog.scan', 5000),
   sums: call<SumsRequest, readonly MemberSum[]>('catalog.sums', 5000),
-  /** The peer may have to read its records of the snapshot. */
-  snapshotSum: call<SumRequest, SpaceSum>('snapshot.sum', 120_000),
+  /** Names the start of the peer, and the damage to its catalogue since. */
+  catalogLife: call<null, string>('catalog.life', 5000),
+  snapshotProved: call<ProofRequest, boolean>('snapshot.proved', 5000),
   /** Has the peer count its snapshots again. */
   snapshotRecount: call<null>('snapshot.recount', 5000),
   holds: call<readonly SegmentKey[], readonly boolean[]>('segments.held', 5000),
@@ -174,6 +175,8 @@ export const PEER_CALLS = {
   repairDisks: call<null>('repair.disks', 5000),
   repairCopy: call<readonly CopyOrder[], Results<CopyResult>>('repair.copyAll', 300_000),
   repairHandOver: call<Records, Records>('repair.handOver', 10_000),
+  /** The same after a change of the ring: the caller also sees to the segments. */
+  repairMove: call<Records, Records>('repair.takeMoved', 10_000),
   repairKeepSegments: call<readonly FileSegments[], readonly (readonly number[])[]>(
     'repair.keepSegments',
     10_000,

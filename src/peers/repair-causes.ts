@@ -4,7 +4,6 @@ import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import { isActiveState, rootsOf, type JobRecord } from '../cluster/state/records/job-record.ts';
 import { isOnRing } from '../cluster/state/records/member.ts';
 import type { Repairer } from '../repair/repairer.ts';
-import { spaceOfPass } from '../cluster/state/records/snapshot-record.ts';
 import { sharesRecords } from '../cluster/state/cluster-format.ts';
 
 type Repair = Pick<Repairer, 'request' | 'requestMoves' | 'requestAfterJob'> & {
@@ -50,12 +49,11 @@ export class RepairCauses {
       // Repair leaves the files of active jobs out, so a request of that time is still open for them.
       const wasQuiet = requestCount === repair.status.requestCount;
       const isSound = wasQuiet && job !== undefined && isCertified(job, state);
-      const space = job && !isSound ? spaceOfPass(job, job.checkpoint?.pass ?? 1) : undefined;
       const paths = job?.checkpoint?.indexWithin ?? roots;
       const proved = isSound
         ? leaseOf({ ...job, jobId: id, pass: job.checkpoint?.pass ?? 1 })
         : undefined;
-      repair.requestAfterJob(space ? [...paths, space] : paths, proved);
+      repair.requestAfterJob(paths, proved);
     }
   }
 }
@@ -87,7 +85,7 @@ function hasRestart(before: ClusterState['members'], after: ClusterState['member
  * Whether the verdict proves that the owners of this ring hold all of the job. A member that is not
  * in the certificate may have been silent, with other peers in its place.
  */
-export function isCertified(
+function isCertified(
   { state, checkpoint }: JobRecord,
   { epoch, members }: ClusterState,
 ): boolean {

@@ -6,10 +6,14 @@ import {
   type FileRecord,
   type NameRange,
   type ScanRequest,
+  type Span,
 } from '../cache/file-catalog.ts';
 import type { Pins } from './repair-page.ts';
+import { recordsIn } from '../cache/sums/shelves.ts';
+import { type SpanList, isBefore, nameAfter, spanBelow } from '../cache/sums/spans.ts';
 
 export type Pages = AsyncIterable<readonly FileRecord[]>;
+type Scanned = Pick<FileCatalog, 'scan'>;
 
 const PAGE_LIMIT = 1000;
 /** Names that wait one by one. They take about 15 MB. */
@@ -17,7 +21,7 @@ const NAME_MAX_COUNT = 100_000;
 
 /** @param root empty: the whole catalogue */
 export async function* pagesOf(
-  catalog: FileCatalog,
+  catalog: Scanned,
   root = '',
   range: NameRange & Pick<ScanRequest, 'notHeldBy'> = {},
 ): Pages {
@@ -33,32 +37,50 @@ export async function* pagesOf(
   }
 }
 
+/** The catalogue with only the names in these spans. It reads no others. */
+export function within(catalog: Scanned, spans: SpanList<Span>): Scanned {
+  const scan: Scanned['scan'] = async ({ root, after, limit }) => {
+    const found: FileRecord[] = [];
+    let next = after === undefined ? root : nameAfter(after);
+    for (let span; found.length < limit && (span = spans.from(next)); next = span.to) {
+      const from = isBefore(next, span.from) ? span.from : next;
+      if (!isBefore(from, spanBelow(root).to)) break;
+      found.push(
+        ...(await recordsIn(
+          (it) => catalog.scan(it),
+          root,
+          { from, to: span.to },
+          limit - found.length,
+        )),
+      );
+    }
+    return found;
+  };
+  return { scan };
+}
+
 /**
  * Walks through the whole catalogue, the pinned files first. A walk begins where the one before it was given
  * up, and goes round from there. So every file has its turn, however often the ring changes.
  */
 export class CatalogueWalks {
-  readonly #catalog: FileCatalog;
   /** By root, the last name of an unfinished walk. */
   readonly #cursors = new Map<string, string>();
 
-  constructor(catalog: FileCatalog) {
-    this.#catalog = catalog;
-  }
-
   /** A page counts as done when the next one is taken. */
-  async *pages(pins: Pins): Pages {
+  async *pages(catalog: Scanned, pins: Pins): Pages {
     const isPinned = ({ path, space }: FileRecord): boolean => !space && pins.has(path);
     for (const root of pins.roots)
-      for await (const page of this.#round(root)) yield page.filter(isPinned);
-    for await (const page of this.#round('')) yield page.filter((record) => !isPinned(record));
+      for await (const page of this.#round(catalog, root)) yield page.filter(isPinned);
+    for await (const page of this.#round(catalog, ''))
+      yield page.filter((record) => !isPinned(record));
     this.#cursors.clear();
   }
 
-  async *#round(root: string): Pages {
+  async *#round(catalog: Scanned, root: string): Pages {
     const start = this.#cursors.get(root);
     for (const range of start === undefined ? [{}] : [{ after: start }, { last: start }]) {
-      for await (const page of pagesOf(this.#catalog, root, range)) {
+      for await (const page of pagesOf(catalog, root, range)) {
         yield page;
         for (const record of page.slice(-1)) this.#cursors.set(root, nameOf(record));
       }

@@ -10,11 +10,11 @@ import type { PeerId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
 import { isDiskFull } from '../base/model/disk-shortage.ts';
 import { StopController, type StopSignal } from '../base/stop-signal.ts';
-import type { FileRecord } from '../cache/file-catalog.ts';
 import { segmentKeyOf, segmentLengthOf } from '../cache/segment-cache.ts';
 import type { Copier } from '../load/fill/copier.ts';
 import type { Loaded, LoadRequest } from '../load/fill/load-request.ts';
 import type { CopyOrder, CopyResult, FileSegments, Results } from './repair-network.ts';
+import type { FileRef } from '../cache/file-catalog.ts';
 
 /** A peer begins orders for so long, and ends them before the deadline of the call. */
 const BEGIN_MS = 3000;
@@ -50,7 +50,7 @@ export interface OrderTaker {
 }
 
 /** It does not allow the store. */
-type OrderedRequest = LoadRequest & { readonly record: FileRecord; readonly at: number };
+type OrderedRequest = LoadRequest & { readonly record: FileRef; readonly at: number };
 
 /** @param copy resolves with a result for each request of a unit */
 export async function takeOrders<Result>(
@@ -84,7 +84,7 @@ export async function takeOrders<Result>(
 
 export interface CopyOptions extends OrderTaker {
   /** Whether this peer may store segments of the file now. */
-  readonly mayStore: (record: FileRecord) => boolean;
+  readonly mayStore: (record: FileRef) => boolean;
   readonly logger: Logger;
   /** Called for each segment that was not on this peer before. */
   readonly onCopied: () => void;

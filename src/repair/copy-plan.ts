@@ -59,7 +59,7 @@ export function* batchesOf(records: readonly FileRecord[]): Generator<RecordSegm
   if (batch.length > 0) yield batch;
 }
 
-export function byFile(segments: readonly RecordSegment[]): FileSegments[] {
+export function byFile(segments: readonly RecordSegment[]): FileSegments<FileRecord>[] {
   return [...groupBy(segments, ({ record }) => [record])].map(([record, ofFile]) => ({
     record,
     indexes: ofFile.map(({ index }) => index),

@@ -27,11 +27,6 @@ export class Lacks {
     return { missingCount, leftOutCount, byName: [...byName] };
   }
 
-  /** Whether it has the name of each file that lacks anything. */
-  get areNamed(): boolean {
-    return this.leftOutCount === 0 && this.byName.size < NAME_MAX_COUNT;
-  }
-
   /** A file that is checked again must not count twice. */
   noteMissing(name: string, count: number, isFirstCheck: boolean): void {
     const { byName } = this;

@@ -1,11 +1,11 @@
 /** How a repairing peer reaches the other peers. */
 import type { PeerId } from '../base/ids.ts';
-import type { FileRecord } from '../cache/file-catalog.ts';
+import type { FileRecord, FileRef } from '../cache/file-catalog.ts';
 import type { SegmentKey } from '../cache/segment-cache.ts';
 
-/** Some segments of one file. */
-export interface FileSegments {
-  readonly record: FileRecord;
+/** Some segments of one file. A peer that lacks the record of a snapshot has to get all of it. */
+export interface FileSegments<File = FileRecord | FileRef> {
+  readonly record: File;
   readonly indexes: readonly number[];
 }
 
@@ -15,7 +15,8 @@ export interface RecordSegment {
 }
 
 /** Asks a peer to copy a segment. */
-export interface CopyOrder extends RecordSegment {
+export interface CopyOrder extends Pick<FileSegments, 'record'> {
+  readonly index: number;
   /** Peers to copy from, in the order in which they are tried. */
   readonly sources: readonly PeerId[];
   /** Another owner has the segment or gets it, so a copy that finds no room is left out. */
@@ -38,6 +39,8 @@ export interface RepairNetwork {
    * the peer has instead.
    */
   handOver(peer: PeerId, records: readonly FileRecord[]): Promise<readonly FileRecord[]>;
+  /** The same, but the peer leaves these files to the caller. */
+  move(peer: PeerId, records: readonly FileRecord[]): Promise<readonly FileRecord[]>;
   /**
    * Lets the peer keep those of these segments of snapshots that it has. Resolves with their indexes,
    * for each file. Absent: there are no snapshots.

@@ -2,7 +2,7 @@
  * Repairs the files of one page of the catalogue: first their records, so that every home knows the
  * files, then their segments.
  *
- * A home of a file offers its record to the first reachable home, and the first home offers it to
+ * In a check, a home of a file offers its record to the first reachable home, and the first home offers it to
  * all other homes. A home with an outdated record learns this from the response. Only the first home
  * checks where the segments are. A peer that is not a home any more offers the record to all homes,
  * and deletes it when all of them have it.
@@ -14,15 +14,21 @@ import { errorFields } from '../base/errors.ts';
 import { groupBy } from '../base/collections/group-by.ts';
 import type { JobId, PeerId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
-import { nameOf, type FileCatalog, type FileRecord } from '../cache/file-catalog.ts';
-import { expectedCopies, type RepairProgress } from './repair-progress.ts';
+import {
+  nameOf,
+  type FileCatalog,
+  type FileRecord,
+  type FileRef,
+  refOf,
+} from '../cache/file-catalog.ts';
+import type { RepairProgress } from './repair-progress.ts';
 import { segmentLengthOf } from '../cache/segment-cache.ts';
 import { sendOrders } from './copy-orders.ts';
-import { batchesOf, byFile, planCopies, type SegmentPlan } from './copy-plan.ts';
+import { batchesOf, byFile, planCopies, type SegmentPlan, segmentCountOf } from './copy-plan.ts';
 import type { CopyOrder, RecordSegment, RepairNetwork } from './repair-network.ts';
 import type { RepairPlacement } from '../base/model/repair-placement.ts';
 import { type JobOrder, storeOffered } from '../versions/record-order.ts';
-import type { Witnesses } from '../versions/loads/witnesses.ts';
+import type { StopSignal } from '../base/stop-signal.ts';
 
 export interface PageOptions {
   readonly self: PeerId;
@@ -36,7 +42,6 @@ export interface PageOptions {
   readonly isFreed: (record: FileRecord) => boolean;
   /** Whether this peer has yet to check the record, because it has missed a load. Default false. */
   readonly isBehind?: (record: FileRecord) => boolean;
-  readonly witnesses?: Pick<Witnesses, 'repair'>;
   readonly pins: () => Pins;
   readonly logger: Logger;
 }
@@ -51,12 +56,15 @@ export interface Pins {
 
 /**
  * What is done about the segments of files. `restore`: owners copy what they lack. `count`: what is
- * lacking is counted, and nothing is copied. `none`: only the records are repaired.
+ * lacking is counted, and nothing is copied. `none`: only the records are repaired. `move`: as `restore`,
+ * but the peers that get a record do nothing about it.
  */
-export type SegmentCare = 'restore' | 'count' | 'none';
+export type SegmentCare = 'restore' | 'move' | 'count' | 'none';
 
-/** What the pages of one round share. */
-export interface RoundFindings {
+export interface PageRound {
+  readonly ring: RepairPlacement;
+  /** Stops the repair between two steps. */
+  readonly signal: StopSignal;
   readonly progress: RepairProgress;
   /** Peers that have refused a copy because their disks are full. */
   readonly fullPeers: Set<PeerId>;
@@ -72,12 +80,29 @@ export interface PageOutcome {
   readonly handedOverCount: number;
 }
 
-/** One file of the page, and the role of this peer: first home, other home, or not a home. */
-interface PagedFile {
+/** What this peer does for one file. */
+export interface FileTask {
   readonly record: FileRecord;
-  readonly role: 'first' | 'home' | 'none';
   /** Peers that must know the record, reachable or not. */
   readonly targets: readonly PeerId[];
+  /** It sees to the segments. */
+  readonly plans?: boolean;
+  /** It is no home. */
+  readonly leaves?: boolean;
+  /** The file has to be checked again. */
+  readonly waits?: boolean;
+}
+
+export function checkOf(record: FileRecord, ring: RepairPlacement, self: PeerId): FileTask {
+  const homes = homesOf(ring, record.path, record);
+  if (!homes.includes(self)) {
+    // If the ring has no members, or readers would find the record only at slow ones, it stays here.
+    const waits = homes.every((home) => ring.isSlow?.(home));
+    return { record, targets: waits ? [] : homes, leaves: true, waits };
+  }
+  const first = homes.find((home) => home === self || ring.isReachable(home)) ?? self;
+  if (first !== self) return { record, targets: [first] };
+  return { record, targets: homes.filter((home) => home !== self), plans: true };
 }
 
 export class PageRepair {
@@ -85,47 +110,45 @@ export class PageRepair {
   readonly #care: SegmentCare;
   readonly #progress: RepairProgress;
   readonly #fullPeers: Set<PeerId>;
-  readonly #signal: AbortSignal;
+  readonly #signal: StopSignal;
   readonly #ring: RepairPlacement;
   readonly #unfinished = new Set<string>();
   /** Files with a newer record elsewhere: the record here says nothing about their segments. */
   readonly #outdated = new Set<string>();
+  /** The new homes of the files that move. */
+  readonly #movedTo = new Map<FileRecord, readonly PeerId[]>();
   readonly #missingCounts = new Map<FileRecord, number>();
   #leftOutCount = 0;
   #handedOverCount = 0;
 
-  /** @param signal stops the repair between two steps. */
   constructor(
     options: PageOptions,
     care: SegmentCare,
-    { progress, fullPeers }: RoundFindings,
-    signal: AbortSignal,
+    { progress, fullPeers, ring, signal }: PageRound,
   ) {
     this.#fullPeers = fullPeers;
     this.#options = options;
     this.#care = care;
     this.#progress = progress;
     this.#signal = signal;
-    this.#ring = options.placement();
+    this.#ring = ring;
   }
 
-  async run(records: readonly FileRecord[]): Promise<PageOutcome> {
+  async run(tasks: readonly FileTask[]): Promise<PageOutcome> {
     const { isJobActive, isFreed, isBehind } = this.#options;
-    for (const record of records) if (isBehind?.(record)) this.#unfinished.add(record.path);
-    const files = records
-      .filter(({ loadedBy }) => loadedBy === undefined || !isJobActive(loadedBy))
-      .filter((record) => !isFreed(record) && !this.#unfinished.has(nameOf(record)))
-      .map((record) => this.#place(record));
+    for (const { record } of tasks) if (isBehind?.(record)) this.#unfinished.add(record.path);
+    const files = tasks
+      .filter(({ record: { loadedBy } }) => loadedBy === undefined || !isJobActive(loadedBy))
+      .filter(({ record }) => !isFreed(record) && !this.#unfinished.has(nameOf(record)));
+    for (const { record, targets, waits } of files) {
+      if (waits) this.#unfinished.add(nameOf(record));
+      if (this.#care === 'move' && record.space) this.#movedTo.set(record, targets);
+    }
     const offers = groupBy(files, ({ targets }) => targets);
     await this.#askEach(offers, (peer, offered) => this.#offer(peer, offered));
-    if (this.#care === 'restore') {
-      const leaving = new Set(files.flatMap(({ role, record }) => (role === 'none' ? record : [])));
-      await this.#options.witnesses?.repair(records.filter((record) => !leaving.has(record)));
-    }
-    if (this.#care !== 'none')
-      await this.#repairSegments(files.filter(({ role }) => role === 'first'));
+    if (this.#care !== 'none') await this.#repairSegments(files.filter(({ plans }) => plans));
     // The record of a snapshot is never outdated, and keeps the segments here until they are copied.
-    await this.#forget(files.filter(({ role, record }) => role === 'none' && !record.space));
+    await this.#forget(files.filter(({ leaves, record }) => leaves && !record.space));
     return {
       unfinished: this.#unfinished,
       missingCounts: this.#missingCounts,
@@ -134,29 +157,14 @@ export class PageRepair {
     };
   }
 
-  #place(record: FileRecord): PagedFile {
-    const { path } = record;
-    const homes = homesOf(this.#ring, path, record);
-    const { self } = this.#options;
-    if (!homes.includes(self)) {
-      // If the ring has no members, or readers would find the record only at slow ones, it stays here.
-      const stays = homes.every((home) => this.#ring.isSlow?.(home));
-      if (stays) this.#unfinished.add(nameOf(record));
-      return { record, role: 'none', targets: stays ? [] : homes };
-    }
-    const first = homes.find((home) => home === self || this.#ring.isReachable(home)) ?? self;
-    if (first !== self) return { record, role: 'home', targets: [first] };
-    return { record, role: 'first', targets: homes.filter((home) => home !== self) };
-  }
-
-  async #offer(peer: PeerId, files: readonly PagedFile[]): Promise<void> {
+  async #offer(peer: PeerId, files: readonly FileTask[]): Promise<void> {
     const records = files.map(({ record }) => record);
     const { network, catalog, jobOrder, isFreed } = this.#options;
     if (!this.#ring.isReachable(peer)) {
       for (const record of records) this.#unfinished.add(nameOf(record));
       return;
     }
-    const newer = await network.handOver(peer, records);
+    const newer = await network[this.#care === 'move' ? 'move' : 'handOver'](peer, records);
     for (const path of newer.map(nameOf)) {
       this.#outdated.add(path);
       this.#unfinished.add(path);
@@ -164,16 +172,15 @@ export class PageRepair {
     await storeOffered(catalog, newer, jobOrder, isFreed);
   }
 
-  async #repairSegments(files: readonly PagedFile[]): Promise<void> {
+  async #repairSegments(files: readonly FileTask[]): Promise<void> {
     const records = files
       .map(({ record }) => record)
       .filter((record) => !this.#outdated.has(nameOf(record)));
+    const segmentCount = records.reduce((sum, record) => sum + segmentCountOf(record), 0);
     for (const batch of batchesOf(records)) {
       this.#signal.throwIfAborted();
       if (!this.#isCurrent()) return;
-      for (const { record, index } of batch)
-        if (index === 0)
-          this.#progress.replaceForecast(expectedCopies(record, this.#ring, this.#options.self));
+      this.#progress.addShareOfPage(batch.length / segmentCount);
       await this.#repairBatch(batch);
     }
   }
@@ -191,7 +198,7 @@ export class PageRepair {
     }
     for (const { record, isMissing, isWaiting } of plans) {
       this.#missingCounts.set(record, (this.#missingCounts.get(record) ?? 0) + Number(isMissing));
-      if (isWaiting && this.#care === 'restore') this.#unfinished.add(nameOf(record));
+      if (isWaiting && this.#care !== 'count') this.#unfinished.add(nameOf(record));
     }
     await this.#keep(plans.filter(({ record, isMissing }) => record.space && !isMissing));
   }
@@ -202,7 +209,13 @@ export class PageRepair {
     const steps = plans.flatMap(({ record, index, steps }) =>
       steps.map(({ to, wave, sources, isFurther = false }) => {
         const risk = pins().has(record.path) && ({ risk: 'pinned' } as const);
-        const order: CopyOrder = { record, index, sources, isFurther, ...risk };
+        const order: CopyOrder = {
+          record: this.#sentTo(to, record),
+          index,
+          sources,
+          isFurther,
+          ...risk,
+        };
         const amount = { segments: 1, bytes: segmentLengthOf(record, index) };
         this.#progress.addMissing(amount);
         return { to, wave, order, amount, record };
@@ -246,18 +259,32 @@ export class PageRepair {
     const { keep } = this.#options.network;
     if (!keep) return;
     // The file of an unreachable owner is unfinished already.
-    const byOwner = groupBy(plans, ({ owners }) => owners.filter(this.#ring.isReachable));
+    const byOwner = groupBy(plans, ({ owners, steps, record, index }) => {
+      const newHomes = this.#movedTo.get(record);
+      if (!newHomes) return owners.filter(this.#ring.isReachable);
+      // A copy is protected as it is made.
+      return (index === 0 ? newHomes : owners).filter(
+        (peer) => this.#ring.isReachable(peer) && !steps.some(({ to }) => to === peer),
+      );
+    });
     await this.#askEach(byOwner, async (owner, owned) => {
       const files = byFile(owned);
-      const kept = await keep(owner, files);
+      const kept = await keep(
+        owner,
+        files.map(({ record, indexes }) => ({ record: this.#sentTo(owner, record), indexes })),
+      );
       for (const [at, { record, indexes }] of files.entries())
         if (this.#care === 'restore' && kept[at]?.length !== indexes.length)
           this.#unfinished.add(nameOf(record));
     });
   }
 
+  #sentTo(peer: PeerId, record: FileRecord): FileRecord | FileRef {
+    return !record.space || this.#movedTo.get(record)?.includes(peer) ? refOf(record) : record;
+  }
+
   /** Deletes the records that were handed over. Readers must not find them when outdated. */
-  async #forget(files: readonly PagedFile[]): Promise<void> {
+  async #forget(files: readonly FileTask[]): Promise<void> {
     const paths = files.map(({ record }) => record.path).filter((it) => !this.#unfinished.has(it));
     if (paths.length === 0 || !this.#isCurrent()) return;
     await this.#options.catalog.deleteAll(paths);

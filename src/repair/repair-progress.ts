@@ -1,9 +1,8 @@
 /**
- * Progress of the repair on this peer: the copies that the ring change is expected to need, the
- * copies that were found missing in checked files, and the copies that were made.
+ * Progress of the repair on this peer: the copies that were found missing in checked files, and the copies that
+ * were made. The other files of a walk are expected to need as many for their number.
  *
- * For unchecked files there is only a forecast. When a file is checked, the real number replaces
- * its forecast. Work begins when there is something to do after an idle time. Its figures stay
+ * Work begins when there is something to do after an idle time. Its figures stay
  * until the next work begins.
  */
 import { homesOf, ownersOfCopies } from '../base/model/copies.ts';
@@ -24,6 +23,10 @@ const NOTHING: Amount = { segments: 0, bytes: 0 };
 
 function plus(a: Amount, b: Amount): Amount {
   return { segments: a.segments + b.segments, bytes: a.bytes + b.bytes };
+}
+
+function times({ segments, bytes }: Amount, factor: number): Amount {
+  return { segments: Math.round(segments * factor), bytes: Math.round(bytes * factor) };
 }
 
 /** `a` minus `b`, never below zero. */
@@ -53,9 +56,11 @@ export class RepairProgress {
   #moved = NOTHING;
   /** Copies that the owners of the checked files lacked. */
   #found = NOTHING;
-  /** Forecast for all files, and the part of it that belongs to checked files. */
-  #forecast = NOTHING;
-  #settled = NOTHING;
+  /** Copies made before this round. */
+  #earlier = NOTHING;
+  #checkedFiles = 0;
+  /** The page under way, and the share of its segments that were looked for. */
+  #page = { fileCount: 0, share: 0 };
   #leftFiles = 0;
 
   begin(nowMs: number): void {
@@ -72,24 +77,24 @@ export class RepairProgress {
 
   /** All files will be checked again, so the earlier findings do not count any more. */
   startRound(fileCount: number): void {
-    this.#found = this.#moved;
-    this.#forecast = NOTHING;
-    this.#settled = NOTHING;
-    this.#leftFiles = fileCount;
+    this.#found = this.#earlier = this.#moved;
+    [this.#checkedFiles, this.#leftFiles] = [0, fileCount];
+    this.startPage(0);
   }
 
-  addForecast(amount: Amount): void {
-    this.#forecast = plus(this.#forecast, amount);
+  startPage(fileCount: number): void {
+    this.#page = { fileCount, share: 0 };
   }
 
-  /** A file is being checked: its part of the forecast does not count any more. */
-  replaceForecast(expected: Amount): void {
-    this.#settled = plus(this.#settled, expected);
+  addShareOfPage(share: number): void {
+    this.#page.share += share;
   }
 
-  /** The files of a page were checked, with any result. */
-  filesChecked(fileCount: number): void {
-    this.#leftFiles = Math.max(0, this.#leftFiles - fileCount);
+  /** Its files were checked, with any result. */
+  endPage(): void {
+    this.#checkedFiles += this.#page.fileCount;
+    this.#leftFiles = Math.max(0, this.#leftFiles - this.#page.fileCount);
+    this.startPage(0);
   }
 
   addMissing(amount: Amount): void {
@@ -106,7 +111,12 @@ export class RepairProgress {
   }
 
   work(nowMs: number): RepairWork {
-    const left = plus(without(this.#forecast, this.#settled), without(this.#found, this.#moved));
+    const inPage = this.#page.fileCount * this.#page.share;
+    const factor = Math.max(0, this.#leftFiles - inPage) / (this.#checkedFiles + inPage || 1);
+    const left = plus(
+      times(without(this.#found, this.#earlier), factor),
+      without(this.#found, this.#moved),
+    );
     const elapsedMs = (this.#endedMs ?? nowMs) - this.#beganMs;
     return {
       movedSegments: this.#moved.segments,
@@ -142,9 +152,7 @@ export function expectedCopies(
     const gained = isInPart(record, index) ? gainedCount(record, index, placement) : 0;
     sum = plus(sum, { segments: gained, bytes: gained * segmentLengthOf(record, index) });
   }
-  if (sampleCount === count) return sum;
-  const factor = count / sampleCount;
-  return { segments: Math.round(sum.segments * factor), bytes: Math.round(sum.bytes * factor) };
+  return times(sum, count / (sampleCount || 1));
 }
 
 function gainedCount(record: FileRecord, index: number, placement: RepairPlacement): number {

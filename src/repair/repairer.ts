@@ -2,11 +2,10 @@
  * Restores placement after a ring change: every file gets its homes, and every resident segment its
  * R owners. Data is copied between peers. The under store is never read.
  *
- * Each peer walks its own catalogue, page by page (see `repair-page.ts`). Files that could not be
- * finished, and files that other peers handed over, are checked one by one. After a change of the ring,
- * the walk passes over the files that stay where they are (`ring-moves.ts`), and otherwise over those that sums
- * show to be in order (`in-order.ts`). If the ring changes during the walk, a new one begins at that place.
- * Files of running jobs are left to the job, whose
+ * After a change of the ring each peer walks its catalogue, and moves the files that fall to it (`ring-moves.ts`).
+ * When all have done so, and after any other cause, it checks what the sums of the members leave open
+ * (`differences.ts`). Files that could not be finished, or that other peers name, are checked one by one. If the
+ * ring changes during a walk, the next one begins at that place. Files of running jobs are left to the job, whose
  * next pass restores and counts them.
  *
  * Repair goes by risk. It rests while this peer rescues last copies of snapshots (`snapshots/rescue.ts`),
@@ -19,22 +18,38 @@
  * owners ask the peers near a segment before they fetch it from the store. Copies of repair share no lane
  * with copies that follow a fetch, so a slow store does not hold them up.
  */
-import { backoff, sleep, type Clock } from '../base/clock.ts';
-import { toRingloadError, errorFields } from '../base/errors.ts';
+import { sleep, type Clock } from '../base/clock.ts';
 import type { Epoch, JobId, PeerId } from '../base/ids.ts';
 import { nameOf, type FileRecord } from '../cache/file-catalog.ts';
-import { expectedCopies, RepairProgress, type RepairWork } from './repair-progress.ts';
-import { PageRepair, type PageOptions, type SegmentCare } from './repair-page.ts';
-import { CatalogueWalks, pagesOf, WaitingNames, type Pages } from './catalogue-pages.ts';
-import { movesIn, type RingMoves } from './ring-moves.ts';
+import { RepairProgress, type RepairWork } from './repair-progress.ts';
+import {
+  PageRepair,
+  type PageOptions,
+  type SegmentCare,
+  type FileTask,
+  checkOf,
+} from './repair-page.ts';
+import { CatalogueWalks, pagesOf, WaitingNames, type Pages, within } from './catalogue-pages.ts';
+import { movesIn, peersOn, withTwins } from './ring-moves.ts';
 import type { RingOwners } from '../base/model/stand-ins.ts';
-import { equalAmong, reportLacking, type CheckingNetwork, type RecordTest } from './in-order.ts';
-import type { RingRanges } from '../versions/sums/ring-sums.ts';
 import { Lacks, type SavedLacks } from './lacks.ts';
+import { withoutSlow } from '../base/model/placement.ts';
+import type { RepairPlacement } from '../base/model/repair-placement.ts';
+import type { StopSignal } from '../base/stop-signal.ts';
+import { SpanList } from '../cache/sums/spans.ts';
+import type { Witnesses } from '../versions/loads/witnesses.ts';
+import { segmentCountOf } from './copy-plan.ts';
+import { type Difference, type DifferenceQuery, hasFewRecords } from './differences.ts';
+import type { Duty, RepairLoop } from './repair-loop.ts';
 
 export interface RepairerOptions extends PageOptions {
-  readonly network: CheckingNetwork;
-  readonly ranges: RingRanges;
+  readonly loop: RepairLoop;
+  readonly differences: (query: DifferenceQuery) => Promise<readonly Difference[]>;
+  /** Those of these peers that say that they still move files. */
+  readonly movingAmong: (peers: readonly PeerId[]) => Promise<PeerId[]>;
+  readonly witnesses?: Pick<Witnesses, 'repair'>;
+  /** Called when it has seen to differences. */
+  readonly onCompared?: () => void;
   /** Called when repair has done what it can for the moment. */
   readonly onPause?: () => void;
   readonly clock: Clock;
@@ -42,8 +57,6 @@ export interface RepairerOptions extends PageOptions {
   readonly ownersAt: (epoch: number) => RingOwners | undefined;
   /** Waiting time after a ring change before a round begins. */
   readonly settleDelayMs: number;
-  /** Settles when more urgent work of this peer has ended. */
-  readonly giveWay: () => Promise<unknown>;
 }
 
 export interface RepairStatus extends RepairWork {
@@ -51,6 +64,8 @@ export interface RepairStatus extends RepairWork {
   readonly epoch: Epoch | undefined;
   /** Nothing runs, waits or must be repeated: placement was in order at the last check. */
   readonly idle: boolean;
+  /** It has yet to move its files to their owners under the present ring. */
+  readonly isMoving?: boolean;
   /**
    * Grows with every request for work. If two status values are idle and have the same count, the
    * peer was idle between them.
@@ -74,6 +89,8 @@ type ProvedPass = JobId;
 /** What has to be checked besides the files that the ring moves. */
 class Requests {
   isAll = false;
+  /** The witness of this peer may have lost its records too. */
+  isLoss = false;
   readonly names = new WaitingNames();
   /** Paths of ended jobs. Without a pass, the segments below them have to be restored. */
   readonly roots = new Map<string, ProvedPass | undefined>();
@@ -82,7 +99,8 @@ class Requests {
     if (!this.roots.has(root) || this.roots.get(root)) this.roots.set(root, pass);
   }
 
-  addAll({ isAll, names, roots }: Requests): void {
+  addAll({ isAll, isLoss, names, roots }: Requests): void {
+    this.isLoss ||= isLoss;
     this.isAll ||= isAll;
     this.names.addAll(names);
     for (const [root, pass] of roots) this.addRoot(root, pass);
@@ -92,8 +110,7 @@ class Requests {
 /** One attempt to bring placement in order, under the ring of one epoch. */
 interface Round {
   readonly epoch: Epoch;
-  /** It checks every file. */
-  readonly isAll: boolean;
+  readonly signal: StopSignal;
   /** Files that must be checked again. */
   readonly unfinished: WaitingNames;
   /** Each round finds them anew, since a disk may have room again. */
@@ -102,20 +119,21 @@ interface Round {
 
 /** A ring that never rests is repaired after so many settle delays. */
 const SETTLE_MAX_COUNT = 30;
-/** After more changes of the ring, it costs less to check every file. */
+/** After more changes of the ring, it costs less to check every file that differs. */
 const CHANGE_MAX_COUNT = 8;
-/** Waiting time before unfinished files are tried again. It doubles each time. */
-const RETRY_DELAY_MIN_MS = 1000;
-const RETRY_DELAY_MAX_MS = 15_000;
+/** How often a round asks a peer that still moves files, within two settle delays. */
+const POLL_COUNT = 8;
 
 export class Repairer {
   readonly #options: RepairerOptions;
-  readonly #stop = new AbortController();
-  readonly #walks: CatalogueWalks;
+  readonly #duty: Duty;
+  readonly #walks = { moves: new CatalogueWalks(), differences: new CatalogueWalks() };
   #requests = new Requests();
-  #hasNewRing = false;
-  #pause: AbortController | undefined;
-  #running = false;
+  /** Segments that were missing when the work began. Undefined: there is none. */
+  #missingBefore: number | undefined;
+  #movedEpoch: Epoch | undefined;
+  /** Other peers that may still move files. Undefined: any. */
+  #movers: PeerId[] | undefined;
   #requestCount = 0;
   #walkedEpoch: Epoch | undefined;
   readonly #progress = new RepairProgress();
@@ -124,13 +142,14 @@ export class Repairer {
 
   constructor(options: RepairerOptions) {
     this.#options = options;
-    this.#walks = new CatalogueWalks(options.catalog);
+    this.#duty = options.loop.add({ round: (_, signal) => this.#run(signal) });
   }
 
   get status(): RepairStatus {
     return {
       epoch: this.#walkedEpoch,
-      idle: !this.#running && !this.#isWanted(),
+      idle: this.#duty.isAtRest(),
+      isMoving: (this.#movedEpoch ?? Infinity) < this.#options.placement().epoch,
       requestCount: this.#requestCount,
       ...this.#progress.work(this.#options.clock.nowMs()),
       missingSegmentCount: this.#lacks.missingCount,
@@ -147,7 +166,7 @@ export class Repairer {
   /** Goes on from where an earlier process has rested. */
   resume({ epoch, lacks }: RepairRest): void {
     if (this.#requestCount > 0 || epoch !== this.#options.placement().epoch) return;
-    [this.#walkedEpoch, this.#lacks] = [epoch, new Lacks(lacks)];
+    [this.#movedEpoch, this.#walkedEpoch, this.#lacks] = [epoch, epoch, new Lacks(lacks)];
   }
 
   /**
@@ -155,14 +174,15 @@ export class Repairer {
    * @param paths files that were handed over to this peer. Absent: all files, since any copy may be lost.
    */
   request(paths?: Iterable<string>): void {
-    if (paths === undefined) this.#requests.isAll = true;
+    if (paths === undefined) this.#requests.isAll = this.#requests.isLoss = true;
     else for (const path of paths) this.#requests.names.add(path);
     this.#wake();
   }
 
-  /** Requests a check of the files that a change of the ring concerns. */
-  requestMoves(): void {
-    this.#hasNewRing = true;
+  /** After a change of the ring. @param mover it has just moved files to this peer */
+  requestMoves(mover?: PeerId): void {
+    if (mover) this.#requests.isAll = true;
+    if (mover && !this.#movers?.includes(mover)) this.#movers?.push(mover);
     this.#wake();
   }
 
@@ -177,186 +197,201 @@ export class Repairer {
 
   #wake(): void {
     this.#requestCount += 1;
-    this.#pause?.abort();
-    if (!this.#running && !this.#stop.signal.aborted) void this.#run();
+    this.#duty.request();
   }
 
-  close(): void {
-    this.#stop.abort(new Error('this peer is shutting down'));
+  /** False when something has to be tried again later. */
+  async #run(signal: StopSignal): Promise<boolean> {
+    const { clock, placement, onPause } = this.#options;
+    // A round also sees to the requests that come while it waits for the ring.
+    if (!this.#isWanted()) {
+      onPause?.();
+      return true;
+    }
+    if (this.#missingBefore === undefined) this.#progress.begin(clock.nowMs());
+    const missingBefore = (this.#missingBefore ??= this.#lacks.missingCount);
+    await this.#settle(signal);
+    const { epoch } = placement();
+    const round: Round = { epoch, signal, unfinished: new WaitingNames(), fullPeers: new Set() };
+    let requests: Requests | undefined;
+    try {
+      await this.#move(round);
+      const mayCompare = await this.#awaitMoves(round);
+      [requests, this.#requests] = [this.#requests, new Requests()];
+      await this.#check(round, requests, mayCompare);
+      if (!this.#isCurrent(round)) return false;
+      requests = undefined;
+      if (mayCompare) onPause?.();
+    } finally {
+      if (requests) this.#requests.addAll(requests);
+      this.#requests.names.addAll(round.unfinished);
+    }
+    return !this.#isWanted() && this.#end(missingBefore);
   }
 
   #isWanted(): boolean {
     const { isAll, names, roots } = this.#requests;
-    return this.#hasNewRing || isAll || names.size + roots.size > 0;
+    return (
+      isAll || names.size + roots.size > 0 || this.#movedEpoch !== this.#options.placement().epoch
+    );
   }
 
-  async #run(): Promise<void> {
+  #end(missingBefore: number): true {
     const { clock, logger } = this.#options;
-    const { signal } = this.#stop;
-    this.#running = true;
-    this.#progress.begin(clock.nowMs());
-    let failureCount = 0;
-    const missingBefore = this.#lacks.missingCount;
-    try {
-      while (this.#isWanted()) {
-        await this.#settle();
-        const isDone = await this.#tryRound();
-        if (!isDone || !this.#isWanted()) this.#options.onPause?.();
-        if (isDone) {
-          failureCount = 0;
-        } else {
-          await this.#waitForRetry(backoff(++failureCount, RETRY_DELAY_MIN_MS, RETRY_DELAY_MAX_MS));
-        }
-      }
-      this.#progress.end(clock.nowMs());
-      if (this.#lacks.missingCount > missingBefore)
-        logger.warn('repair has ended without segments that were lost or evicted everywhere', {
-          segments: this.#lacks.missingCount,
-          firstFile: [...this.#lacks.byName].find(([, count]) => count > 0)?.[0],
-        });
-      logger.debug('repair has ended', {
-        epoch: this.#walkedEpoch,
-        copied: this.#progress.work(clock.nowMs()).movedSegments,
-        missing: this.#lacks.missingCount,
+    this.#missingBefore = undefined;
+    this.#progress.end(clock.nowMs());
+    if (this.#lacks.missingCount > missingBefore)
+      logger.warn('repair has ended without segments that were lost or evicted everywhere', {
+        segments: this.#lacks.missingCount,
+        firstFile: [...this.#lacks.byName].find(([, count]) => count > 0)?.[0],
       });
-    } catch (thrown) {
-      if (!signal.aborted)
-        logger.error('repair stopped by an error', { reason: toRingloadError(thrown).message });
-    } finally {
-      this.#running = false;
-    }
+    logger.debug('repair has ended', {
+      epoch: this.#walkedEpoch,
+      copied: this.#progress.work(clock.nowMs()).movedSegments,
+      missing: this.#lacks.missingCount,
+    });
+    return true;
   }
 
   /** Waits until the ring rests, so that peers which join one after the other cause one walk. */
-  async #settle(): Promise<void> {
+  async #settle(signal: StopSignal): Promise<void> {
     const { clock, settleDelayMs, placement } = this.#options;
     for (let count = 0; count < SETTLE_MAX_COUNT; count++) {
       const { epoch } = placement();
-      await sleep(clock, settleDelayMs, this.#stop.signal);
+      await sleep(clock, settleDelayMs, signal);
       if (placement().epoch === epoch) return;
     }
   }
 
-  /** Waits before the next attempt. Ends early when there is a new request. */
-  async #waitForRetry(delayMs: number): Promise<void> {
-    const { signal } = this.#stop;
-    this.#pause = new AbortController();
-    try {
-      await sleep(this.#options.clock, delayMs, AbortSignal.any([signal, this.#pause.signal]));
-    } catch {
-      signal.throwIfAborted();
-    } finally {
-      this.#pause = undefined;
-    }
-  }
-
-  /** False when something has to be tried again later. */
-  async #tryRound(): Promise<boolean> {
-    const { placement, logger } = this.#options;
-    const { epoch } = placement();
-    const requests = this.#requests;
-    [this.#requests, this.#hasNewRing] = [new Requests(), false];
-    const isNewRing = this.#walkedEpoch !== epoch;
-    const moves = isNewRing && !requests.isAll ? this.#movesUntil(epoch) : undefined;
-    const isAll = (requests.isAll ||= isNewRing && !moves);
-    const round: Round = { epoch, isAll, unfinished: new WaitingNames(), fullPeers: new Set() };
-    let hasFailed = false;
-    try {
-      if (isAll || isNewRing) await this.#walk(round, moves);
-      if (!isAll) await this.#checkParts(round, requests);
-    } catch (thrown) {
-      this.#stop.signal.throwIfAborted();
-      logger.warn('repair round not finished', errorFields(thrown));
-      hasFailed = true;
-    }
-    this.#requests.names.addAll(round.unfinished);
-    if (hasFailed || !this.#isCurrent(round)) {
-      this.#requests.addAll(requests);
-      this.#hasNewRing = true;
-      return !hasFailed;
-    }
-    const files = round.unfinished.size;
-    if (files > 0) logger.debug('placement is not in order yet', { epoch, files });
-    return files === 0;
-  }
-
-  /** Undefined also if the counts need a check of every file: a new member brings room for left-out copies. */
-  #movesUntil(epoch: Epoch): RingMoves | undefined {
-    const { self, ownersAt } = this.#options;
-    const length = epoch - (this.#walkedEpoch ?? -Infinity) + 1;
-    if (!this.#lacks.areNamed || length < 2 || length > CHANGE_MAX_COUNT + 1) return undefined;
-    return movesIn(
-      self,
-      Array.from({ length }, (_, at) => ownersAt(epoch - length + 1 + at)),
-    );
-  }
-
-  /** Goes through the whole catalogue. */
-  async #walk(round: Round, moves?: RingMoves): Promise<void> {
-    const { catalog, pins, ranges, placement, witnesses } = this.#options;
+  async #move(round: Round): Promise<void> {
+    const { self, catalog, pins, ownersAt, placement, witnesses } = this.#options;
     const { epoch } = round;
-    // A member that returns may have what was missing.
-    const missing = new Set(this.#lacks.byName.keys());
-    if (round.isAll) this.#lacks = new Lacks();
-    else for (const name of missing) this.#lacks.noteMissing(name, 0, false);
-    const count = await catalog.count();
-    this.#progress.startRound(count);
-    const hasRingChanged = this.#walkedEpoch !== undefined && this.#walkedEpoch !== epoch;
-    if (hasRingChanged) this.#forecast(epoch);
-    // While files move, no range is equal.
-    const isInOrder: RecordTest | undefined = hasRingChanged
-      ? moves && ((it) => !missing.has(nameOf(it)) && moves.isUnmoved(it))
-      : await equalAmong(ranges, placement(), count);
-    await this.#repair(round, this.#walks.pages(pins()), 'restore', async (page) => {
-      const passed = new Set(isInOrder && page.filter(isInOrder));
-      if (moves?.hasLoss) await reportLacking(this.#options, placement(), [...passed]);
-      // The member that has lost its data may have been their witness.
-      if (!moves) await witnesses?.repair([...passed]);
-      return page.filter((record) => !passed.has(record));
-    });
-    if (this.#isCurrent(round)) this.#walkedEpoch = epoch;
+    const length = epoch - (this.#movedEpoch ?? -Infinity);
+    if (length === 0) return;
+    const rings =
+      length <= CHANGE_MAX_COUNT &&
+      Array.from({ length }, (_, at) => ownersAt(epoch - length + at));
+    const moves = rings && movesIn(self, rings, placement());
+    this.#movers = undefined;
+    this.#requests.isAll = true;
+    this.#requests.isLoss ||= !moves;
+    try {
+      if (!moves) return;
+      this.#progress.startRound(await catalog.count());
+      await this.#repair(
+        round,
+        this.#walks.moves.pages(catalog, pins()),
+        'move',
+        async (page, ring) => {
+          const tasks = await withTwins(catalog, page, (record) => moves.taskOf(record, ring));
+          await witnesses?.repair(
+            staying(moves.hasNewWitness ? page : page.filter(({ space }) => space), tasks),
+          );
+          return tasks;
+        },
+      );
+    } finally {
+      // No other peer waits for a walk that fails.
+      if (this.#isCurrent(round)) this.#movedEpoch = epoch;
+    }
   }
 
-  /** Checks single files, and the files of ended jobs. */
-  async #checkParts(round: Round, { names, roots }: Requests): Promise<void> {
+  /** While files move, no range is equal. False: some still do. A ring that never rests is not waited for. */
+  async #awaitMoves(round: Round): Promise<boolean> {
+    const { clock, placement, movingAmong, settleDelayMs, catalog } = this.#options;
+    const { epoch, members, isReachable } = withoutSlow(placement());
+    if (!this.#isCurrent(round)) return false;
+    if (epoch - (this.#walkedEpoch ?? epoch) > CHANGE_MAX_COUNT) return true;
+    if (!this.#requests.isAll || (await hasFewRecords(catalog, '', members))) return true;
+    const movers = (this.#movers ??= await movingAmong(members.filter(isReachable)));
+    for (let count = 0; movers.length > 0 && count < POLL_COUNT; count++) {
+      await sleep(clock, (2 * settleDelayMs) / POLL_COUNT, round.signal);
+      while (movers.length > 0 && (await movingAmong(movers.slice(0, 1))).length === 0)
+        movers.shift();
+    }
+    return movers.length === 0;
+  }
+
+  /** Requests again what it cannot finish. */
+  async #check(round: Round, requests: Requests, mayCompare: boolean): Promise<void> {
     const { catalog } = this.#options;
-    // A job may have loaded what was missing.
-    const isCountOld = roots.size > 0 && this.#lacks.missingCount + this.#lacks.leftOutCount > 0;
-    const leftOutCount = this.#lacks.leftOutCount;
+    const { isAll, isLoss, names, roots } = requests;
+    const { missingCount, leftOutCount } = this.#lacks;
     if (names.size + roots.size > 0) this.#progress.startRound(names.size);
     await this.#repair(round, names.pages(catalog), 'restore');
-    for (const [root, pass] of roots) {
-      const care = pass ? 'none' : 'restore';
-      await this.#repair(round, pagesOf(catalog, root, pass && { notHeldBy: pass }), care);
+    if (isAll) {
+      const isDone = mayCompare && (await this.#compare(round, '', 'restore', isLoss));
+      if (mayCompare && this.#isCurrent(round)) this.#walkedEpoch = round.epoch;
+      this.#requests.isAll ||= !isDone;
+      this.#requests.isLoss ||= isLoss && !mayCompare;
+      if (mayCompare) return;
     }
-    // What was left out just now may have been counted before.
-    if (!isCountOld && this.#lacks.leftOutCount === leftOutCount) return;
-    this.#lacks = new Lacks();
-    await this.#repair(round, pagesOf(catalog), 'count');
+    for (const [root, pass] of roots) {
+      if (pass) await this.#repair(round, pagesOf(catalog, root, { notHeldBy: pass }), 'none');
+      else if (!(await this.#compare(round, root, 'restore'))) this.#requests.addRoot(root, pass);
+    }
+    // A job may have loaded what was missing, and what was left out just now may have been counted before.
+    const isCountOld =
+      (roots.size > 0 && missingCount + leftOutCount > 0) ||
+      this.#lacks.leftOutCount !== leftOutCount;
+    if (isCountOld && !isAll) await this.#compare(round, '', 'count');
   }
 
-  /** Ends early when the ring has changed. */
-  async #repair(
+  /** False if an owner has not taken part. */
+  async #compare(
     round: Round,
+    root: string,
+    care: SegmentCare,
+    withWitnessed = false,
+  ): Promise<boolean> {
+    const { self, catalog, pins, placement, differences, witnesses, onCompared } = this.#options;
+    if (!this.#isCurrent(round)) return false;
+    const now = placement();
+    const peers = now.members.filter(now.isReachable);
+    const open = new SpanList(await differences({ root, peers, withWitnessed }));
+    if (root === '') this.#lacks = new Lacks();
+    if (root === '') this.#progress.startRound(await catalog.count());
+    const pages = this.#walks.differences.pages(within(catalog, open), pins());
+    await this.#repair({ ...round, isAll: root === '' }, pages, care, async (page, ring) => {
+      const tasks = page.flatMap((record) => {
+        const doubt = open.from(nameOf(record))?.doubt;
+        if (doubt === 'later segments' && segmentCountOf(record) <= 1) return [];
+        const task = checkOf(record, ring, self);
+        return doubt === 'records' || task.leaves ? task : { ...task, targets: [] };
+      });
+      if (withWitnessed) await witnesses?.repair(staying(page, tasks));
+      return tasks;
+    });
+    if (care === 'restore') onCompared?.();
+    return peersOn(now).every((peer) => peers.includes(peer));
+  }
+
+  /** Ends early when the ring has changed. @param tasksIn by default all files are checked */
+  async #repair(
+    round: Round & { readonly isAll?: boolean },
     pages: Pages,
     care: SegmentCare,
-    openIn?: (page: readonly FileRecord[]) => Promise<readonly FileRecord[]>,
+    tasksIn?: (page: readonly FileRecord[], ring: RepairPlacement) => Promise<readonly FileTask[]>,
   ): Promise<void> {
-    const { signal } = this.#stop;
-    const { unfinished, fullPeers } = round;
-    const findings = { progress: this.#progress, fullPeers };
+    const { self, loop, placement } = this.#options;
     for await (const page of pages) {
-      await this.#options.giveWay();
-      signal.throwIfAborted();
+      await loop.giveWay();
+      round.signal.throwIfAborted();
       if (!this.#isCurrent(round)) break;
-      const open = openIn ? await openIn(page) : page;
-      const outcome = await new PageRepair(this.#options, care, findings, signal).run(open);
-      this.#progress.filesChecked(page.length);
+      const ring = placement();
+      const tasks = (await tasksIn?.(page, ring)) ?? page.map((it) => checkOf(it, ring, self));
+      this.#progress.startPage(page.length);
+      const outcome = await new PageRepair(this.#options, care, {
+        ...round,
+        ring,
+        progress: this.#progress,
+      }).run(tasks);
+      this.#progress.endPage();
       for (const [record, count] of outcome.missingCounts)
-        this.#lacks.noteMissing(nameOf(record), count, round.isAll || care === 'count');
+        this.#lacks.noteMissing(nameOf(record), count, round.isAll === true);
       this.#lacks.leftOutCount += outcome.leftOutCount;
       this.#handedOverFileCount += outcome.handedOverCount;
-      for (const name of outcome.unfinished) unfinished.add(name);
+      for (const name of outcome.unfinished) round.unfinished.add(name);
       // The next walk begins with a page that the change has cut short.
       if (!this.#isCurrent(round)) break;
     }
@@ -365,24 +400,9 @@ export class Repairer {
   #isCurrent({ epoch }: Round): boolean {
     return this.#options.placement().epoch === epoch;
   }
+}
 
-  /** Estimates from the rings what has to be copied. The walk does not wait for it. */
-  #forecast(epoch: Epoch): void {
-    const { catalog, placement, self, clock, logger } = this.#options;
-    const { signal } = this.#stop;
-    const survey = async (): Promise<void> => {
-      for await (const page of pagesOf(catalog)) {
-        if (placement().epoch !== epoch) return;
-        for (const record of page) {
-          this.#progress.addForecast(expectedCopies(record, placement(), self));
-        }
-        // The estimate is pure calculation, so it pauses after each page to let other work run.
-        await sleep(clock, 0, signal);
-      }
-    };
-    survey().catch((thrown: unknown) => {
-      if (signal.aborted) return;
-      logger.debug('forecast of repair failed', { reason: toRingloadError(thrown).message });
-    });
-  }
+function staying(page: readonly FileRecord[], tasks: readonly FileTask[]): FileRecord[] {
+  const leaving = new Set(tasks.flatMap(({ leaves, record }) => (leaves ? record : [])));
+  return page.filter((record) => !leaving.has(record));
 }

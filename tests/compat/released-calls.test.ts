@@ -10,6 +10,7 @@ import { COPY_CALLS } from '../../src/guests/copy-calls.ts';
 import { USE_CALLS } from '../../src/retention/usage/guest-use.ts';
 import { idOf } from '../cluster/links/support/world.ts';
 import { FakeNetwork } from '../node/support/fakes.ts';
+import { SUM_CALLS } from '../../src/compat/old-sums.ts';
 
 /** What peers of 0.5.0 need. */
 const RELEASED_CALLS = `
@@ -40,6 +41,7 @@ const TABLES: Record<string, { readonly name: string }>[] = [
   COPY_CALLS,
   NOTE_CALLS,
   READER_CALLS,
+  SUM_CALLS,
   USE_CALLS,
 ];
 const RETIRED_NAMES = [

@@ -191,9 +191,11 @@ test('repair: last copies of snapshots go first, then pinned files, then the res
   for (const record of records) await world.load(record);
   await world.settle();
   let endRescue = (): void => undefined;
-  world.rescue = new Promise<void>((resolve) => (endRescue = resolve));
+  const rescue = new Promise<boolean>((resolve) => (endRescue = () => resolve(true)));
+  for (const { loop } of world.peers.values())
+    loop.add({ isUrgent: true, round: () => rescue }).request();
   Object.assign(world.peer('c'), { state: 'down', reachable: false });
-  world.peer('c').repairer.close();
+  world.peer('c').loop.close();
   world.changeRing();
   await world.pass(500);
   t.is(world.copies.length, 0);
@@ -500,8 +502,7 @@ for (const fileCount of [40, 400]) {
     world.changeRing();
     await world.settle();
     const movedCount = records.filter(({ path }) => world.ownersOf(path, 0, 2).includes(id)).length;
-    // Two offers of the former home, one of the home that stays, and up to two of the new one.
-    t.true(sentCountOf(world) <= 5 * movedCount);
+    t.is(sentCountOf(world), movedCount);
     await assertInOrder(t, world, records);
     // The member that leaves has stood in for the second home of a file that stays.
     const staying = records.find(({ path }) => !world.ownersOf(path, 0, 2).includes(id))!;
@@ -512,7 +513,7 @@ for (const fileCount of [40, 400]) {
     world.peer(id).state = 'draining';
     world.changeRing();
     await world.settle();
-    t.true(sentCountOf(world) <= 5 * movedCount + 1);
+    t.is(sentCountOf(world), movedCount);
     world.peers.delete(id);
     await assertInOrder(t, world, records);
     world.close();
@@ -533,7 +534,7 @@ test('repair: the last files get their copies although the ring changes in each 
   };
   let copiedAt = 0;
   world.onCopy = () => void (copiedAt = pageCount);
-  world.add('b').repairer.close();
+  world.add('b').loop.close();
   world.changeRing();
   await world.until('a copy', () => world.holdersOf(last, 0).length === 2 || pageCount > 12);
   t.is(copiedAt, 7, 'five pages, two of which a change has cut short');
@@ -622,6 +623,7 @@ test('repair: tells beforehand what has to be moved, and counts it down', async 
   world.onCopy = () => new Promise((resolve) => void release.push(() => resolve(undefined)));
   world.peer('c').state = 'down';
   world.peer('c').reachable = false;
+  world.peer('c').loop.close();
   world.changeRing();
   await world.until('the first copies', () => release.length > 0);
   await world.pass(50);

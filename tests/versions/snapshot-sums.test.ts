@@ -67,3 +67,27 @@ test.serial('snapshot sums: a segment without its protection makes a difference'
     }
   }
 });
+
+for (const count of [40, 400]) {
+  test.serial(`snapshot sums: of ${count} files, a restart and a count send none`, async (t) => {
+    const story = await published(t, count);
+    const { fleet, leader, second, third } = story;
+    await equalCountOf(story);
+    for (const end of [() => third.stop(), async () => third.powerOff()]) {
+      const restart = async (): Promise<void> => {
+        await fleet.settle<unknown>('a stop', end());
+        third.start([]);
+        await fleet.pass(5000);
+      };
+      t.like(await costsOf(fleet, restart, [leader, second]), { written: 0, sent: 0 });
+    }
+    const look = async (): Promise<void> => {
+      for (const { services } of fleet.peers)
+        for (const { duty } of [services!.repair.rescue, services!.repair.risks]) duty.request();
+    };
+    const { read, ...rest } = await costsOf(fleet, look);
+    t.deepEqual(rest, { written: 0, sent: 0 });
+    // Each request reads the name of the root.
+    t.true(read < 40, `${read} records are read`);
+  });
+}

@@ -17,10 +17,10 @@ import {
   provedLoadOf,
 } from '../../cluster/state/records/loaded-paths.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
-import { Patrol } from '../../repair/snapshots/patrol.ts';
 import { wholenessOf } from '../../versions/loads/whole-names.ts';
 import { note } from './check.ts';
 import type { CheckResult } from '../../http/contract/services.ts';
+import type { Duty, RepairLoop } from '../../repair/repair-loop.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import type { RepairReport } from '../../peers/peer-calls.ts';
 import { countPartsOf, type CountParts, ringNamesOf } from '../../repair/verify/ring-names.ts';
@@ -31,13 +31,14 @@ const REST_FACTOR = 30;
 const CHECK_MAX_MS = 3000;
 
 interface Options extends Pick<ClusterParts, 'self' | 'state' | 'calls' | 'ring' | 'leader'> {
+  readonly loop: RepairLoop;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 export class LossWatch {
   readonly #options: Options;
-  readonly #patrol: Patrol;
+  readonly #duty: Duty;
   /** The last epoch in which this peer has begun to watch as the leader. */
   #epoch: number | undefined;
   #losses: readonly LostFiles[] = [];
@@ -46,7 +47,7 @@ export class LossWatch {
 
   constructor(options: Options) {
     this.#options = options;
-    this.#patrol = new Patrol({ ...options, round: (_, signal) => this.#count(signal) });
+    this.#duty = options.loop.add({ isRoutine: true, round: (_, signal) => this.#count(signal) });
     options.state.onChange(() => this.#follow());
   }
 
@@ -56,17 +57,13 @@ export class LossWatch {
     return { losses: this.#losses, ...(!this.#isCounted && { lossesUncounted: true }) };
   }
 
-  close(): void {
-    this.#patrol.close();
-  }
-
   #follow(): void {
     const { self, state, leader } = this.#options;
     const epoch = leader() === self ? state.current.epoch : undefined;
     if (epoch === this.#epoch) return;
     [this.#epoch, this.#losses, this.#dueMs] = [epoch, [], 0];
     this.#isCounted = epoch === undefined || loadsToCount(state.current).length === 0;
-    if (!this.#isCounted) this.#patrol.request();
+    if (!this.#isCounted) this.#duty.request();
   }
 
   /** False: it has to be repeated. */

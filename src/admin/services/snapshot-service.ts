@@ -12,15 +12,15 @@ import {
 import type { Command, StepCommand } from '../../cluster/state/commands.ts';
 import type { SnapshotService, SnapshotStatus } from '../../http/contract/snapshot-services.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
-import type { Census } from '../../repair/snapshots/census.ts';
 import type { StepParts } from '../../write/changes/steps.ts';
 import { catchUp, type CatchUpOptions } from './catch-up.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
+import type { Risks } from '../../repair/snapshots/risks.ts';
 
 export interface SnapshotServiceOptions extends CatchUpOptions, Pick<ClusterParts, 'proposer'> {
   readonly state: () => ClusterState;
-  readonly census: Pick<Census, 'count'>;
+  readonly risks: Pick<Risks, 'count'>;
   readonly isLeading: () => boolean;
   readonly onChange: (listener: () => void) => void;
   readonly newId: () => string;
@@ -60,12 +60,12 @@ export class NodeSnapshotService implements SnapshotService {
   }
 
   async missing({ root, id }: SnapshotStatus): ReturnType<SnapshotService['missing']> {
-    const { state, census } = this.#options;
+    const { state, risks } = this.#options;
     const snapshot = state()
       .snapshots.get(root)
       ?.snapshots.find((each) => each.id === id);
     if (!snapshot) throw new RingloadError('not_found', `${root} has no snapshot ${id}`);
-    const { lostFiles, examples } = await census.count(snapshot);
+    const { lostFiles, examples } = await risks.count({ ...snapshot, root });
     return { count: lostFiles, examples };
   }
 

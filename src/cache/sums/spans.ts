@@ -56,7 +56,11 @@ export function appendSpan(spans: Span[], { from, to }: Span): void {
 
 /** Spans that do not overlap, in order. */
 export class SpanList<Item extends Span> {
-  readonly #items: Item[] = [];
+  readonly #items: Item[];
+
+  constructor(items: readonly Item[] = []) {
+    this.#items = [...items].sort((a, b) => compareUtf8(a.from, b.from));
+  }
 
   get all(): readonly Item[] {
     return this.#items;

@@ -255,7 +255,7 @@ export function openServices(context: Context): Services {
       'holds of snapshots',
       new NodeSnapshotService({
         ...parts,
-        census: repair.census,
+        risks: repair.risks,
         isLeading: () => context.coordinator.isLeading,
         onChange: (listener) => state.onChange(listener),
         newId: randomUUID,
@@ -349,7 +349,7 @@ export function openServices(context: Context): Services {
       hostedCount: cluster.guests.host?.list().length ?? 0,
       own: follower?.usage(),
     }),
-    snapshotsAtRisk: () => repair.census.risks(),
+    snapshotsAtRisk: () => repair.risks.all(),
     isCutOff: () => currency.isCutOff,
     isRestOpen: () => repair.report().isRestOpen === true,
   });

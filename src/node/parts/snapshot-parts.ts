@@ -3,13 +3,14 @@ import type { ReadLink } from '../../read/engine/sources/read-link.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { SnapshotNames } from '../../read/snapshots/snapshot-names.ts';
 import type { SnapshotParts } from '../../read/snapshots/snapshot-reader.ts';
-import { SnapshotSums } from '../../read/snapshots/snapshot-sums.ts';
 import type { LocalParts } from './local-parts.ts';
 import type { ChangeParts } from './write/change-parts.ts';
+import type { RepairParts } from './caches/repair-parts.ts';
 
 interface Context {
   readonly cluster: ClusterParts;
-  readonly local: Pick<LocalParts, 'clock' | 'catalog' | 'identity'>;
+  readonly local: Pick<LocalParts, 'clock' | 'catalog'>;
+  readonly repair: Pick<RepairParts, 'proofs'>;
   readonly readLink: ReadLink;
   readonly order: Pick<ChangeParts, 'currency' | 'steps' | 'laterWrites' | 'guestNames'>;
 }
@@ -18,21 +19,22 @@ export interface OpenSnapshotParts extends SnapshotParts {
   readonly names: SnapshotNames;
 }
 
-export function openSnapshotParts({ local, cluster, readLink, order }: Context): OpenSnapshotParts {
+export function openSnapshotParts({
+  local,
+  cluster,
+  readLink,
+  order,
+  repair,
+}: Context): OpenSnapshotParts {
   const { clock, catalog } = local;
   const state = () => cluster.state.current;
   const placement = () => cluster.ring.readPlacement();
-  const { self, calls } = cluster;
-  const { generation } = local.identity;
-  const sums = new SnapshotSums({ self, generation, state, catalog, calls });
-  cluster.state.onChange(() => sums.follow());
-  sums.follow();
   const names = new SnapshotNames({
     state,
     catalog,
     network: readLink,
     placement,
-    sums,
+    proofs: repair.proofs,
     kept: order.guestNames,
     clock,
   });

@@ -9,7 +9,13 @@
 import { errorFields } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
-import { nameOf, partsSpaceOf, JOINT_SPACE, type FileRecord } from '../../cache/file-catalog.ts';
+import {
+  nameOf,
+  partsSpaceOf,
+  JOINT_SPACE,
+  type FileRecord,
+  type FileRef,
+} from '../../cache/file-catalog.ts';
 import {
   segmentKeyOf,
   segmentKeysOf,
@@ -49,7 +55,8 @@ export interface SnapshotKeeperOptions extends SharingParts {
 }
 
 interface KeptFile {
-  readonly record: FileRecord;
+  /** Only a whole record is noted. */
+  readonly record: FileRecord | FileRef;
   /** Of its segments. Absent: all. */
   readonly indexes?: readonly number[];
 }
@@ -87,7 +94,10 @@ export class SnapshotKeeper {
   async keep(files: readonly Required<KeptFile>[]): Promise<number[][]> {
     const { catalog } = this.#options;
     const kept = await this.#lease(files);
-    const records = files.filter((_, at) => kept[at]?.length).map(({ record }) => record);
+    const records = files.flatMap(({ record }, at) =>
+      kept[at]?.length && 'mtimeMs' in record ? record : [],
+    );
+    if (records.length === 0) return kept;
     const here = await catalog.getAll(records.map(nameOf));
     const held = records
       .filter((_, at) => !here[at])
@@ -193,7 +203,7 @@ export class SnapshotKeeper {
     return all.map(({ keys }) => keys.map(({ index }) => index));
   }
 
-  #holdersOf(record: FileRecord): JobId[] {
+  #holdersOf(record: FileRef): JobId[] {
     const spaces = spacesOf(record).map(passSpaceOf) as JobId[];
     return spaces.filter((space) => !isDeadSpace(this.#options.state.current, space));
   }

@@ -3,8 +3,7 @@
  *
  * A listing is whole or fails, and a file is missing only if the snapshot never had it. The certificate
  * proves that while fewer members are silent than there are copies, and none has come, gone or started
- * again. Otherwise the sums of the members prove it (`snapshot-sums.ts`), once for each set of them. Only
- * if they cannot, the records are counted.
+ * again. Otherwise the sums of the members prove it (`name-proofs.ts`), once for each set of them.
  *
  * A member that has removed the snapshot counts as silent. A cut-off peer does not know of that removal.
  */
@@ -23,24 +22,22 @@ import type { LevelScan } from '../engine/records/level-scan.ts';
 import { listFiles, type LeftOut } from '../engine/records/names.ts';
 import { recordAtHomes, type ReadNetwork } from '../engine/sources/read-network.ts';
 import type { ReadPlacement } from '../../base/model/placement.ts';
-import { pagesOf } from '../../stores/browse.ts';
 import type { Run } from './runs.ts';
-import { sureCopiesOf, type SnapshotSums } from './snapshot-sums.ts';
 import { scanIn } from './spaces.ts';
 import type { GuestNames } from '../engine/records/record-search.ts';
+import { type NameProofs, sureCopiesOf } from './name-proofs.ts';
 
 export interface SnapshotNamesOptions {
   readonly state: () => ClusterState;
   readonly catalog: Pick<FileCatalog, 'get' | 'scan'>;
   readonly network: ReadNetwork;
   readonly placement: () => ReadPlacement;
-  readonly sums: Pick<SnapshotSums, 'prove' | 'noteCount'>;
+  readonly proofs: Pick<NameProofs, 'prove'>;
   /** Present on a guest. Its records count only if they are all, because the proofs are about members. */
   readonly kept?: GuestNames | undefined;
   readonly clock: Clock;
 }
 
-const PAGE_MAX_COUNT = 1000;
 const PROOF_MAX_COUNT = 1000;
 /** A member that has failed to list is left out for this time. */
 const LEFT_OUT_MS = 5000;
@@ -153,27 +150,9 @@ export class SnapshotNames {
     path: string,
     without: readonly PeerId[],
   ): Promise<number | undefined> {
-    const { state, placement, sums } = this.#options;
-    const before = state();
+    const { placement, proofs } = this.#options;
     const peers = placement().members.filter((peer) => !without.includes(peer));
-    if (await sums.prove(snapshot, peers)) return ++this.#proofCount;
-    let count = 0;
-    const scheme = path.slice(0, path.indexOf('://') + 3);
-    for await (const { files } of this.#pagesOf(snapshot, scheme, without)) count += files.length;
-    if (count !== snapshot.fileCount) return undefined;
-    if (startsDigestOf(state()) === startsDigestOf(before))
-      void sums.noteCount(snapshot, peers, before.members);
-    return ++this.#proofCount;
-  }
-
-  #pagesOf(
-    snapshot: SnapshotRecord,
-    root: string,
-    without?: readonly PeerId[],
-  ): AsyncGenerator<FilePage> {
-    return pagesOf((after) =>
-      this.#scan(snapshot, { root, after, limit: PAGE_MAX_COUNT }, without),
-    );
+    return (await proofs.prove(snapshot.space, path, peers)) ? ++this.#proofCount : undefined;
   }
 
   /** A member that has just fallen silent still counts as reachable: the next attempt is without it. */

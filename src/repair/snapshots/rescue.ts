@@ -1,8 +1,10 @@
 /**
- * Keeps this peer from being the only one with a part of a snapshot, which the store may not have any more.
+ * The most urgent duty of repair: this peer must not be the only one with a part of a snapshot, which the store
+ * may not have any more.
  *
- * Repair waits for a new ring and for the first home of a file. A rescue waits for neither: each peer looks
- * after what it holds itself (`rescue-round.ts`), so it works after any sequence of losses that has left
+ * Owners get their copies under a new ring, through the first home of a file.
+ * A rescue waits for neither: each peer looks
+ * after what it holds itself (`last-copies.ts`), so it works after any sequence of losses that has left
  * one copy, and without a quorum.
  *
  * A peer that stops refuses to keep anything from the moment of its signal, and only then looks for other
@@ -10,9 +12,9 @@
  */
 import { errorFields, RingloadError } from '../../base/errors.ts';
 import { StopController, unlessAborted } from '../../base/stop-signal.ts';
-import type { KeptSnapshot } from './kept-snapshots.ts';
-import { Patrol } from './patrol.ts';
-import { RescueRound, type RescueOptions, type Tally } from './rescue-round.ts';
+import type { KeptSnapshot } from '../differences.ts';
+import type { Duty } from '../repair-loop.ts';
+import { LastCopies, type RescueOptions, type Tally } from './last-copies.ts';
 
 /** So many rounds wait for an owner that does not respond and is not suspect: it may be restarting. */
 const PATIENT_ROUND_COUNT = 4;
@@ -20,18 +22,23 @@ const PATIENT_ROUND_COUNT = 4;
 const COPYING_SHARE = 0.9;
 
 export class Rescue {
+  readonly duty: Duty;
   readonly #options: RescueOptions;
-  readonly #patrol: Patrol;
-  #isStopping = false;
+  readonly #stopping = new StopController();
+  #takenCount = 0;
 
   constructor(options: RescueOptions) {
     this.#options = options;
-    this.#patrol = new Patrol({
-      ...options,
-      round: async (failureCount, signal) => {
-        const isPatient = failureCount < PATIENT_ROUND_COUNT;
-        const round = new RescueRound(options, { isPatient, signal, copying: signal });
-        await round.run(options.snapshots());
+    this.duty = options.loop.add({
+      isUrgent: true,
+      isRoutine: true,
+      round: async (failureCount) => {
+        const [signal, isPatient] = [this.#stopping, failureCount < PATIENT_ROUND_COUNT];
+        const takenCount = (): number => this.#takenCount;
+        const round = new LastCopies(options, { isPatient, signal, copying: signal, takenCount });
+        await round.run(signal.aborted ? [] : options.snapshots()).catch((thrown: unknown) => {
+          if (!signal.aborted) throw thrown;
+        });
         for (const [{ root, id }, { savedCount }] of round.tallies) {
           const fields = { path: root, snapshot: id, segments: savedCount };
           if (savedCount > 0) options.logger.info('last copies of a snapshot doubled', fields);
@@ -41,28 +48,25 @@ export class Rescue {
     });
   }
 
-  /** Settles when the round that runs has ended. */
-  get round(): Promise<unknown> {
-    return this.#patrol.round;
-  }
-
-  request(isInOrder?: boolean): void {
-    this.#patrol.request(isInOrder);
-  }
-
   close(): void {
-    this.#patrol.close();
+    this.#stopping.abort();
   }
 
   /**
    * Runs a request on which another peer will count as a copy.
    * @throws overloaded if this peer is stopping by the end of it: its handover may have missed the copy
    */
-  async take<T>(store: () => Promise<T>): Promise<T> {
+  async vouch<T>(work: () => Promise<T>): Promise<T> {
     this.#refuseIfStopping();
-    const result = await store();
+    const result = await work();
     this.#refuseIfStopping();
     return result;
+  }
+
+  /** The same for one that stores or protects the copy. */
+  take<T>(store: () => Promise<T>): Promise<T> {
+    this.#takenCount += 1;
+    return this.vouch(store);
   }
 
   /**
@@ -71,7 +75,6 @@ export class Rescue {
    */
   async handOver(limitMs: number): Promise<KeptSnapshot[]> {
     const { clock, snapshots, placement, logger } = this.#options;
-    this.#isStopping = true;
     this.close();
     if (placement().members.length < 2) return [];
     const [signal, copying] = [new StopController(), new StopController()];
@@ -79,7 +82,12 @@ export class Rescue {
       clock.setTimer(COPYING_SHARE * limitMs, () => copying.abort()),
       clock.setTimer(limitMs, () => signal.abort()),
     ];
-    const round = new RescueRound(this.#options, { isLeaving: true, signal, copying });
+    const round = new LastCopies(this.#options, {
+      isLeaving: true,
+      signal,
+      copying,
+      takenCount: () => 0,
+    });
     const seen = new Set<string>();
     try {
       // A load may publish a further one meanwhile.
@@ -114,7 +122,7 @@ export class Rescue {
   }
 
   #refuseIfStopping(): void {
-    if (this.#isStopping) throw new RingloadError('overloaded', 'this peer is stopping');
+    if (this.#stopping.aborted) throw new RingloadError('overloaded', 'this peer is stopping');
   }
 }
 

@@ -37,8 +37,9 @@ export class MergedCatalogue {
 
   async *filesIn(root: string, span: Span): AsyncGenerator<KnownFile> {
     for await (const file of this.#filesBelow(root, span)) {
-      if (!isBefore(file.path, span.to)) return;
-      if (!isBefore(file.path, span.from)) yield file;
+      const [record = file] = file.records.values();
+      if (!isBefore(nameOf(record), span.to)) return;
+      if (!isBefore(nameOf(record), span.from)) yield file;
     }
   }
 

@@ -17,6 +17,7 @@ interface RecordCalls<Scan> {
   readonly records: Call<readonly string[], Records>;
   readonly scan: Call<Scan, Records>;
   readonly repairHandOver: Call<Records, Records>;
+  readonly repairMove: Call<Records, Records>;
 }
 
 export function judgedCalls<Scan>(
@@ -62,12 +63,9 @@ export function judgedCalls<Scan>(
       `peer ${from} must first check the files of a load that it has missed`,
     );
   };
-  const handOver = judging(calls.repairHandOver, toStore);
-  return {
-    record: judging(calls.record, (record, from, marks) => record && one(record, from, marks)),
-    records: judging(calls.records, all),
-    scan: judging(calls.scan, all),
-    repairHandOver: {
+  const offering = (call: Call<Records, Records>): Call<Records, Records> => {
+    const handOver = judging(call, toStore);
+    return {
       ...handOver,
       handle: (take) =>
         handOver.handle((offered, from) => take(toStore(offered, from, changes.loadMarks), from)),
@@ -78,6 +76,13 @@ export function judgedCalls<Scan>(
         );
         return handOver.ask(to, confirmed, deadlineMs);
       },
-    },
+    };
+  };
+  return {
+    record: judging(calls.record, (record, from, marks) => record && one(record, from, marks)),
+    records: judging(calls.records, all),
+    scan: judging(calls.scan, all),
+    repairHandOver: offering(calls.repairHandOver),
+    repairMove: offering(calls.repairMove),
   };
 }

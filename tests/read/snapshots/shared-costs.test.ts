@@ -1,6 +1,5 @@
 /** Snapshots cost their changes, and their number multiplies nothing. Records are counted on virtual time. */
 import test, { type ExecutionContext } from 'ava';
-import { PeerLinks } from '../../../src/cluster/links/peer-links.ts';
 import { costsOf, type Costs } from '../../versions/support/costs.ts';
 import { ROOT, Story } from '../../versions/support/story.ts';
 
@@ -72,8 +71,11 @@ async function costsWith(t: ExecutionContext, fileCount: number, snapshotCount: 
       'a free',
       cluster.proposer.commitAsLeader({ kind: 'cache.free', path: PATH, evenPinned }),
     );
+  const countAt = async ({ catalog }: typeof third) =>
+    (await catalog.scan({ root: PATH, limit: Infinity })).length;
   const joiner = fleet.add();
   const join = await step(async () => joiner.start([leader.address]));
+  const movedCounts = { join: await countAt(joiner), drain: await countAt(third) };
   const drain = await step(async () => {
     await fleet.settle('a drain', admin.remove(third.id, { force: false }));
     await fleet.until('its end', () => story.state.members.get(third.id)?.state === 'left');
@@ -91,7 +93,7 @@ async function costsWith(t: ExecutionContext, fileCount: number, snapshotCount: 
   const wholeFree = await step(free(true));
   for (const { services, cache } of fleet.running)
     t.deepEqual([await services!.order.catalog.count(), cache.usage().segmentCount], [0, 0]);
-  return { join, drain, plainFree, wholeFree };
+  return { join, drain, plainFree, wholeFree, movedCounts };
 }
 
 for (const fileCount of [20, 200]) {
@@ -104,30 +106,12 @@ for (const fileCount of [20, 200]) {
       for (const step of ['join', 'drain', 'plainFree', 'wholeFree'] as const)
         for (const kind of ['read', 'written', 'sent'] as const)
           t.true(four[step][kind] <= OVERLAP * one[step][kind] + NOTES_COUNT, `${step}: ${kind}`);
-      // A moved file travels as a plain record, as a joint one, and in the order to keep its segments.
-      for (const step of ['join', 'drain'] as const)
-        t.true(four[step].sent < 2.4 * none[step].sent, step);
+      // A moved file travels once, as one record for the plain load and all snapshots.
+      t.log(JSON.stringify({ none, four }));
+      for (const step of ['join', 'drain'] as const) {
+        t.is(four[step].sent, none[step].sent, step);
+        t.is(none[step].sent, none.movedCounts[step], step);
+      }
     },
   );
 }
-
-test.serial(
-  'shared snapshots: after a clean restart only that member looks at its copies',
-  async (t) => {
-    const story = await loaded(t, 20);
-    const { fleet, leader, second, third } = story;
-    await story.load(SNAPSHOT);
-    await fleet.pass(5000);
-    const receivers = new Set<string>();
-    const request = Reflect.get(PeerLinks.prototype, 'request');
-    t.teardown(() => void (PeerLinks.prototype.request = request));
-    PeerLinks.prototype.request = function (...given) {
-      if (given[1] === 'repair.handOver') receivers.add(given[0]);
-      return request.apply(this, given);
-    };
-    await fleet.settle('a stop', third.stop());
-    third.start([]);
-    await fleet.pass(10_000);
-    t.deepEqual([...receivers].sort(), [leader.id, second.id].sort());
-  },
-);

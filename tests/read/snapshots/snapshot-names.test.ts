@@ -39,7 +39,7 @@ function namesAfterAPause(): { names: SnapshotNames; link: { isUp: boolean } } {
     },
     network: { listAt: () => Promise.resolve([RECORD]) } as unknown as ReadNetwork,
     placement: () => placement,
-    sums: { prove: () => Promise.resolve(false), noteCount: () => Promise.resolve() },
+    proofs: { prove: async (_space, _path, peers) => peers.includes(OTHER) },
     clock: new ManualClock(),
   });
   return { names, link };

@@ -15,7 +15,10 @@ import { Repairer } from '../../../src/repair/repairer.ts';
 import { storeOffered } from '../../../src/versions/record-order.ts';
 import { placementKey } from '../../../src/ring/hash-points.ts';
 import { Ring } from '../../../src/ring/ring.ts';
-import { noSums } from '../../support/no-sums.ts';
+import { homesOf } from '../../../src/base/model/copies.ts';
+import type { Difference, DifferenceQuery } from '../../../src/repair/differences.ts';
+import { RepairLoop } from '../../../src/repair/repair-loop.ts';
+import { spansOf } from '../../../src/versions/sums/ring-sums.ts';
 
 export const SEGMENT_BYTES = 100;
 
@@ -39,6 +42,7 @@ export interface ModelPeer {
   readonly id: PeerId;
   readonly catalog: MemoryFileCatalog;
   readonly segments: Set<string>;
+  readonly loop: RepairLoop;
   readonly repairer: Repairer;
   state: 'up' | 'down' | 'draining';
   reachable: boolean;
@@ -53,8 +57,6 @@ export class RepairWorld {
   readonly copies: { readonly to: PeerId; readonly order: CopyOrder }[] = [];
   readonly handOvers: { readonly from: PeerId; readonly to: PeerId; readonly count: number }[] = [];
   readonly pinned: string[] = [];
-  /** Repair rests until it has settled. */
-  rescue: Promise<unknown> = Promise.resolve();
   /** Orders of a batch that a peer gets to. */
   takenCount = Infinity;
   batchCount = 0;
@@ -80,12 +82,23 @@ export class RepairWorld {
   add(name: string): ModelPeer {
     const id = peerId(name);
     const catalog = new MemoryFileCatalog();
+    const loop = new RepairLoop(this.clock, silentLogger);
+    const offer = async (peer: PeerId, records: readonly FileRecord[]) => {
+      await this.#visit(id, peer);
+      await this.onHandOver(peer);
+      this.handOvers.push({ from: id, to: peer, count: records.length });
+      return storeOffered(this.peer(peer).catalog, records, this.#jobOrder);
+    };
     const repairer = new Repairer({
       self: id,
       catalog,
-      ranges: noSums,
+      loop,
+      differences: (query) => this.#differences(id, query),
+      movingAmong: async (peers) =>
+        peers.filter(
+          (it) => this.peers.get(it)?.reachable && this.peer(it).repairer.status.isMoving,
+        ),
       network: {
-        check: async (peer, paths) => this.peer(peer).repairer.request(paths),
         holds: async (peer, keys) => {
           await this.#visit(id, peer);
           await this.onHolds(peer);
@@ -98,13 +111,14 @@ export class RepairWorld {
             orders.slice(0, this.takenCount).map((order) => this.#copy(peer, order)),
           );
         },
+        move: async (peer, records) => {
+          const { kept } = await offer(peer, records);
+          this.peer(peer).repairer.requestMoves(id);
+          return kept;
+        },
         handOver: async (peer, records) => {
-          await this.#visit(id, peer);
-          await this.onHandOver(peer);
-          this.handOvers.push({ from: id, to: peer, count: records.length });
-          const target = this.peer(peer);
-          const { taken, kept } = await storeOffered(target.catalog, records, this.#jobOrder);
-          if (taken.length > 0) target.repairer.request(taken.map(({ path }) => path));
+          const { taken, kept } = await offer(peer, records);
+          if (taken.length > 0) this.peer(peer).repairer.request(taken.map(({ path }) => path));
           return kept;
         },
       },
@@ -117,7 +131,6 @@ export class RepairWorld {
         roots: this.pinned,
         has: (path) => this.pinned.some((root) => path.startsWith(root)),
       }),
-      giveWay: () => this.rescue,
       clock: this.clock,
       logger: silentLogger,
       settleDelayMs: 10,
@@ -126,6 +139,7 @@ export class RepairWorld {
       id,
       catalog,
       segments: new Set(),
+      loop,
       repairer,
       state: 'up',
       reachable: true,
@@ -241,13 +255,30 @@ export class RepairWorld {
   }
 
   close(): void {
-    for (const { repairer } of this.peers.values()) repairer.close();
+    for (const { loop } of this.peers.values()) loop.close();
   }
 
   readonly #jobOrder = (job: string): number | undefined => {
     const position = this.jobs.indexOf(job);
     return position < 0 ? undefined : position;
   };
+
+  /** All files below the root are one range, whose records are equal if just their homes have them. */
+  async #differences(self: PeerId, { root, peers }: DifferenceQuery): Promise<Difference[]> {
+    const ring = this.placementOf(self);
+    const pages = await Promise.all(
+      peers.map((peer) => this.peer(peer).catalog.scan({ root, limit: Infinity })),
+    );
+    const texts = pages.map((page) => new Set(page.map((record) => JSON.stringify(record))));
+    const isEqual = pages.flat().every((record) => {
+      const [homes, text] = [homesOf(ring, record.path, record), JSON.stringify(record)];
+      return peers.every((peer, at) => texts[at]!.has(text) === homes.includes(peer));
+    });
+    return spansOf(root || '/').map((span) => ({
+      ...span,
+      doubt: isEqual ? 'segments' : 'records',
+    }));
+  }
 
   async #visit(from: PeerId, to: PeerId): Promise<void> {
     await Promise.resolve();

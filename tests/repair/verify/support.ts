@@ -6,7 +6,7 @@ import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
 import type { FileRecord } from '../../../src/cache/file-catalog.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
 import { MemorySegmentCache } from '../../support/memory/memory-segment-cache.ts';
-import type { SegmentKey } from '../../../src/cache/segment-cache.ts';
+import { type SegmentKey, segmentKeyOf } from '../../../src/cache/segment-cache.ts';
 import { Checksummer } from '../../../src/cache/io/checksums/checksummer.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
 import { Findings } from '../../../src/repair/verify/findings.ts';
@@ -70,7 +70,7 @@ export class VerifyWorld {
     for (const owner of this.owners.slice(0, replicaCount)) {
       await this.at(owner).catalog.putAll([record]);
       for (let index = 0; index * SEGMENT_BYTES < sizeBytes; index += 1) {
-        await this.put(owner, keyOf(record, index), sliceOf(bytes, index));
+        await this.put(owner, segmentKeyOf(record, index), sliceOf(bytes, index));
       }
     }
     return record;
@@ -139,7 +139,7 @@ export class VerifyWorld {
       check: async (peer, lists) => {
         const { cache } = reach(peer);
         const keys = lists.flatMap(({ record, indexes }) =>
-          indexes.map((index) => keyOf(record, index)),
+          indexes.map((index) => segmentKeyOf(record, index)),
         );
         this.largestRequest = Math.max(this.largestRequest, keys.length);
         return Promise.all(keys.map((key) => cache.check(key)));
@@ -158,7 +158,7 @@ export class VerifyWorld {
 
   async #restore(peer: PeerId, order: CopyOrder): Promise<Restored> {
     const { record, index, sources } = order;
-    const key = keyOf(record, index);
+    const key = segmentKeyOf(record, index);
     for (const source of sources) {
       const reader = await this.at(source).cache.open(key);
       if (!reader) continue;

@@ -314,9 +314,9 @@ export class SimPeer {
     const readLink = openReadLink(local, cluster, closer);
     loader.drainingEndpoints = () =>
       cluster.ring.drainingPeers().flatMap((peer) => cluster.endpointOf(peer) ?? []);
-    const snapshots = openSnapshotParts({ local, cluster, readLink, order });
     const { suspectAfterMs } = config.config.liveness;
     const repair = openRepairParts({ local, cluster, readLink, suspectAfterMs, closer, logger });
+    const snapshots = openSnapshotParts({ local, cluster, readLink, order, repair });
     const { coordinator, times, caches, owners } = openJobParts({
       ...{ local, cluster, repair, closer, logger },
       order,
@@ -365,7 +365,7 @@ export class SimPeer {
         new NodeSnapshotService({
           ...shared,
           ...duties,
-          census: repair.census,
+          risks: repair.risks,
           steps: order.steps,
           newId: loads.newJobId,
         }),

@@ -28,7 +28,7 @@ import { formCluster, type LinkRules } from '../../../src/node/parts/cluster/for
 import { openJobParts } from '../../../src/node/parts/job-parts.ts';
 import type { LocalParts } from '../../../src/node/parts/local-parts.ts';
 import { openSegment } from '../../../src/node/parts/open-segment.ts';
-import { openRepairParts } from '../../../src/node/parts/caches/repair-parts.ts';
+import { openRepairParts, type RepairParts } from '../../../src/node/parts/caches/repair-parts.ts';
 import { NodeClusterService } from '../../../src/admin/services/cluster-service.ts';
 import { NodeJobService } from '../../../src/admin/services/job-service.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
@@ -73,6 +73,7 @@ interface Services extends Reading {
   readonly openSchedules: () => NodeScheduleService;
   readonly admin: NodeClusterService;
   readonly order: SimChanges;
+  readonly repair: RepairParts;
   readonly isPlacementInOrder: () => boolean;
 }
 
@@ -191,7 +192,7 @@ export class FleetPeer {
       logger,
     });
     const reading = openReading({
-      snapshots: openSnapshotParts({ local, cluster, readLink, order }),
+      snapshots: openSnapshotParts({ local, cluster, readLink, order, repair }),
       local,
       cluster,
       readLink,
@@ -231,6 +232,7 @@ export class FleetPeer {
       ...reading,
       cluster,
       order,
+      repair,
       isPlacementInOrder,
       admin: new NodeClusterService(shared),
       openSchedules: () =>

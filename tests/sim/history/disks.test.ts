@@ -1,6 +1,6 @@
 /** All promises hold while disks are sick, and the stories notice if repair does not hear of it. */
 import test from 'ava';
-import { DiskNews } from '../../../src/repair/disk-news.ts';
+import { LossNews } from '../../../src/repair/loss-news.ts';
 import { IS_CAMPAIGN, sampleOf } from '../../support/depth.ts';
 import { seeds } from '../../support/seed.ts';
 import { replaced } from '../cluster/planted-bugs.ts';
@@ -24,7 +24,7 @@ if (IS_CAMPAIGN)
     'disks: the checker finds that the copies of a sick disk are not restored',
     async (t) => {
       t.timeout(600_000);
-      t.teardown(replaced(DiskNews.prototype, 'tell', () => () => undefined)());
+      t.teardown(replaced(LossNews.prototype, 'tell', () => () => undefined)());
       const { failures } = await runDiskStory(1, LOSSES);
       t.regex(failures[0] ?? 'nothing', /^loaded stays readable:/);
     },

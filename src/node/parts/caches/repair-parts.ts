@@ -2,13 +2,11 @@
 import { RingloadError } from '../../../base/errors.ts';
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { hasNoDisk } from '../../../cache/segment-cache.ts';
-import { DiskNews } from '../../../repair/disk-news.ts';
-import { nameOf, type FileRecord } from '../../../cache/file-catalog.ts';
+import { nameOf, type FileRecord, type FileRef } from '../../../cache/file-catalog.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import { isActiveState } from '../../../cluster/state/records/job-record.ts';
 import { RuleBook } from '../../../cluster/state/rule-book.ts';
 import type { RepairReport } from '../../../peers/peer-calls.ts';
-import { DamageWatch } from '../../../repair/damage-watch.ts';
 import { type JobOrder, type OfferOutcome, storeOffered } from '../../../versions/record-order.ts';
 import { Repairer } from '../../../repair/repairer.ts';
 import type { Pins } from '../../../repair/repair-page.ts';
@@ -19,9 +17,14 @@ import { openSnapshotCare, type CareContext, type SnapshotCare } from './snapsho
 import { EARLIER_RELEASES } from '../../earlier-releases.ts';
 import { Witnesses } from '../../../versions/loads/witnesses.ts';
 import { LossWatch } from '../../../admin/doctor/loss-watch.ts';
-import { ringRangesOf } from '../../../versions/sums/ring-sums.ts';
 import { OwnSums } from '../../../versions/sums/own-sums.ts';
 import { spacesOf } from '../../../cache/sharing/shared-spaces.ts';
+import type { PeerId } from '../../../base/ids.ts';
+import { sharesRecords } from '../../../cluster/state/cluster-format.ts';
+import { differencesOf } from '../../../repair/differences.ts';
+import { LossNews } from '../../../repair/loss-news.ts';
+import { RepairLoop } from '../../../repair/repair-loop.ts';
+import { unfolded } from '../../../repair/ring-moves.ts';
 
 const SETTLE_DELAY_MS = 1000;
 const SUPERSEDED_MAX_COUNT = 20_000;
@@ -34,7 +37,8 @@ interface Context extends CareContext {
   readonly isCatalogDamaged?: boolean;
 }
 
-export interface RepairParts extends Pick<SnapshotCare, 'rescue' | 'census'> {
+export interface RepairParts extends Pick<SnapshotCare, 'rescue' | 'risks' | 'proofs'> {
+  readonly news: LossNews;
   readonly repairer: Repairer;
   readonly sums: OwnSums;
   readonly witnesses: Witnesses;
@@ -53,11 +57,13 @@ export function openRepairParts(context: Context): RepairParts {
   const { local, cluster, closer, logger } = context;
   const { self, state, ring, calls, consensus, changes } = cluster;
   const jobOrder = jobOrderOf(() => state.current);
-  const isFreed = (record: FileRecord): boolean =>
+  const isFreed = (record: FileRef): boolean =>
     record.space === undefined
       ? changes.isOvertaken(record)
       : !spacesOf(record).some((space) => isRepaired(state.current, space));
-  const { keeper, rescue, census, network } = openSnapshotCare(context);
+  const loop = new RepairLoop(local.clock, logger);
+  const care = openSnapshotCare(context, loop);
+  const { keeper, rescue, risks, proofs, network } = care;
   let copiedSegmentCount = 0;
   const keep: RepairParts['keep'] = (files) => keeper.keep(files);
   const copying = {
@@ -65,7 +71,7 @@ export function openRepairParts(context: Context): RepairParts {
     endpointOf: cluster.endpointOf,
     clock: local.clock,
     logger,
-    mayStore: (record: FileRecord) => changes.mayStore(record) && !isFreed(record),
+    mayStore: (record: FileRef) => changes.mayStore(record) && !isFreed(record),
     keep,
     onCopied: () => {
       copiedSegmentCount += 1;
@@ -79,16 +85,28 @@ export function openRepairParts(context: Context): RepairParts {
   });
   const placement = () => ring.readPlacement();
   const sums = closer.own('sums', new OwnSums({ ...local, ...cluster, placement }));
-  calls.sums.handle((request) => sums.respond(request));
+  calls.sums.handle((request, from) => {
+    const respond = () => sums.respond(request);
+    return request.snapshots && request.needsSegments && from !== self
+      ? rescue.vouch(respond)
+      : respond();
+  });
   const repairer = new Repairer({
-    ranges: ringRangesOf(cluster),
+    loop,
+    differences: (query) => differencesOf({ ...care.view, shelves: sums.shelves }, query),
+    movingAmong: async (peers) => {
+      const { responses } = await calls.repairStatus.askAll(peers, null);
+      return peers.filter((peer) => responses.get(peer)?.isMoving);
+    },
+    onCompared: risks.duty.request,
     onPause: () => void sums.readAhead(),
     self,
     witnesses,
     catalog: local.catalog,
-    network: { ...network, check: calls.repairPaths.ask },
+    network,
     placement: () => ring.repairPlacement(),
-    ownersAt: (epoch) => ring.ownersAt(epoch),
+    // A peer of 0.5.0 takes no moves.
+    ownersAt: (epoch) => (sharesRecords(state.current) ? ring.ownersAt(epoch) : undefined),
     isJobActive: (jobId) => {
       const job = state.current.jobs.get(jobId);
       return job !== undefined && isActiveState(job.state);
@@ -97,25 +115,23 @@ export function openRepairParts(context: Context): RepairParts {
     isFreed,
     isBehind: (record) => changes.isBehind(record),
     pins: pinsOf(() => state.current),
-    giveWay: () => rescue.round,
     clock: local.clock,
     logger,
     settleDelayMs: SETTLE_DELAY_MS,
   });
-  closer.add('repair', () => repairer.close());
-  // The copies of a guest are none of the ring's, so it hands nothing on.
-  if (cluster.guests.follower) for (const part of [repairer, rescue, keeper]) void part.close();
+  closer.own('repair', loop);
   calls.repairPaths.handle((paths) => {
     repairer.request(paths.flatMap((path) => [path, ...namesInSnapshots(state.current, path)]));
   });
-  watchDamage(context);
+  const isDown = (peer: PeerId): boolean => state.current.members.get(peer)?.state === 'down';
+  const news = new LossNews({ loop, calls, placement, isDown });
+  local.cache.onDamaged = ({ path }) => news.tell(path);
   calls.repairDisks.handle(() => {
     repairer.request();
-    if (state.current.snapshots.size > 0) for (const part of [rescue, census]) part.request();
+    care.request();
   });
-  const start = cluster.guests.follower ? undefined : openOwnStart(context, repairer);
-  const lossWatch = new LossWatch({ ...cluster, clock: local.clock, logger });
-  closer.own('count of lost files', lossWatch);
+  const start = cluster.guests.follower ? undefined : openOwnStart(context, repairer, news);
+  const lossWatch = new LossWatch({ ...cluster, loop, clock: local.clock, logger });
   const report = (): RepairReport => ({
     ...repairer.status,
     ...(start?.isTold === false && { idle: false }),
@@ -125,7 +141,7 @@ export function openRepairParts(context: Context): RepairParts {
       .directories.flatMap(({ path, shortage }) => (shortage ? [{ path, ...shortage }] : [])),
     ...(hasNoDisk(local.cache.usage()) && { hasNoDisk: true }),
     isRestOpen: context.isRestOpen === true,
-    snapshotsAtRisk: census.risks(),
+    snapshotsAtRisk: risks.all(),
     ...lossWatch.report(),
   });
   calls.repairStatus.handle(report);
@@ -137,24 +153,33 @@ export function openRepairParts(context: Context): RepairParts {
     witnesses.tell(outcome.taken);
     return outcome;
   };
-  const takeOver = async (offered: readonly FileRecord[]): Promise<readonly FileRecord[]> => {
+  const takeOver = async (offered: readonly FileRecord[]): Promise<OfferOutcome> => {
     if (!offered.every((record) => changes.mayStore(record)))
       throw new RingloadError(
         'overloaded',
         'this peer must first remove freed files from its cache',
       );
-    const { taken, kept } = await storeRecords(offered);
+    return storeRecords(offered);
+  };
+  calls.repairHandOver.handle(async (offered) => {
+    const { taken, kept } = await rescue.take(() => takeOver(offered));
     if (taken.length > 0) repairer.request(taken.map(nameOf));
     return kept;
-  };
-  calls.repairHandOver.handle((offered) => rescue.take(() => takeOver(offered)));
+  });
+  calls.repairMove.handle(async (moved, from) => {
+    const { kept } = await rescue.take(() => takeOver(unfolded(moved)));
+    repairer.requestMoves(from);
+    return kept;
+  });
   calls.repairCopy.handle((orders) => rescue.take(() => copySegments(copying, orders)));
   return {
     repairer,
     sums,
     witnesses,
     rescue,
-    census,
+    risks,
+    proofs,
+    news,
     report,
     jobOrder,
     storeRecords,
@@ -177,31 +202,10 @@ function pinsOf(state: () => ClusterState): () => Pins {
   };
 }
 
-/** Starts repair when a read finds a damaged copy. */
-function watchDamage({ local, cluster, closer, logger }: Context): void {
-  const { ring, calls } = cluster;
-  const watch = new DamageWatch({
-    placement: () => ring.repairPlacement(),
-    checkPaths: calls.repairPaths.ask,
-    isHere: async (key) => (await local.cache.lookup(key)) !== undefined,
-    clock: local.clock,
-    logger,
-  });
-  local.cache.onDamaged = (key) => {
-    watch.dropped(key);
-  };
-  closer.add('watch for damage', () => watch.close());
-}
-
 /** Starts repair after changes of the cluster, and tells all members what this one may have lost. */
-function openOwnStart(context: Context, repairer: Repairer): OwnStart {
+function openOwnStart(context: Context, repairer: Repairer, news: LossNews): OwnStart {
   const { local, cluster, closer, stopTotals: file, isCatalogDamaged: isDamaged = false } = context;
-  const { ring, calls, state } = cluster;
-  const members = () =>
-    ring.repairPlacement().members.filter((id) => state.current.members.get(id)?.state !== 'down');
-  const news = new DiskNews({ call: calls.repairDisks, members, clock: local.clock });
   local.cache.disks.onChange(() => news.tell());
-  closer.own('news of disks', news);
   const own = { generation: cluster.announcement.generation, repairer, news, file, isDamaged };
   return closer.own('totals of the stop', new OwnStart({ ...local, ...cluster, ...own }));
 }

@@ -3,18 +3,23 @@ import type { PeerId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import { WHOLE_CACHE_MS } from '../../../peers/peer-calls.ts';
-import { SnapshotCauses } from '../../../peers/snapshot-causes.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import type { ReadLink } from '../../../read/engine/sources/read-link.ts';
 import { SnapshotKeeper } from '../../../read/snapshots/snapshot-keeper.ts';
 import type { FileSegments, RepairNetwork } from '../../../repair/repair-network.ts';
-import { Census } from '../../../repair/snapshots/census.ts';
-import type { KeptSnapshot } from '../../../repair/snapshots/kept-snapshots.ts';
 import { Rescue } from '../../../repair/snapshots/rescue.ts';
 import type { Closer } from '../../closer.ts';
 import type { LocalParts } from '../local-parts.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { leaseOf, type FreezeRequest } from '../../../load/job/protocol.ts';
+import { NameProofs } from '../../../read/snapshots/name-proofs.ts';
+import type { DifferenceParts, KeptSnapshot } from '../../../repair/differences.ts';
+import type { RepairLoop } from '../../../repair/repair-loop.ts';
+import { folded } from '../../../repair/ring-moves.ts';
+import { type CopyCountParts, countCopies } from '../../../repair/snapshots/copy-counts.ts';
+import { Risks } from '../../../repair/snapshots/risks.ts';
+import { ringRangesOf } from '../../../versions/sums/ring-sums.ts';
+import { AwayMembers, type AwayMembersOptions } from '../../../peers/away-members.ts';
 
 export interface CareContext {
   readonly local: Pick<
@@ -31,12 +36,16 @@ export interface CareContext {
 export interface SnapshotCare {
   readonly keeper: SnapshotKeeper;
   readonly rescue: Rescue;
-  readonly census: Census;
+  readonly risks: Risks;
+  readonly proofs: NameProofs;
+  readonly view: DifferenceParts;
+  /** Any copy may be lost. */
+  readonly request: () => void;
   /** For repair, which asks about all segments of a page of files at once. */
   readonly network: RepairNetwork;
 }
 
-export function openSnapshotCare(context: CareContext): SnapshotCare {
+export function openSnapshotCare(context: CareContext, loop: RepairLoop): SnapshotCare {
   const { local, cluster, readLink, suspectAfterMs, closer, logger } = context;
   const { self, state, ring, calls, changes } = cluster;
   const { clock, catalog } = local;
@@ -58,6 +67,7 @@ export function openSnapshotCare(context: CareContext): SnapshotCare {
     holds: (peer, keys) => readLink.holds(peer, keys),
     copy: calls.repairCopy.ask,
     handOver: calls.repairHandOver.ask,
+    move: (peer, records) => calls.repairMove.ask(peer, folded(records)),
     keep: (peer: PeerId, files: readonly FileSegments[]) =>
       peer === self
         ? keeper.keep(files)
@@ -65,43 +75,69 @@ export function openSnapshotCare(context: CareContext): SnapshotCare {
   });
   const view = {
     self,
+    loop,
+    catalog,
+    ranges: ringRangesOf(cluster),
     snapshots: () => keptSnapshots(state.current),
     placement: () => ring.repairPlacement(),
-    isAway: (peer: PeerId) => causes.isAway(peer),
+    isAway: (peer: PeerId) => away.isAway(peer),
     clock,
     logger,
   };
   const rescue = new Rescue({
     ...view,
-    catalog,
     network: { ...networkWith(calls.repairKeepSegments.deadlineMs), records: calls.records.ask },
     isStopping: (peer) => cluster.stopping.isStopping(peer),
     release: (findSpare) => keeper.release(findSpare),
   });
   const network = networkWith(WHOLE_CACHE_MS);
-  const census = new Census({
+  const counting: CopyCountParts = {
     ...view,
     network: { ...network, scan: (peer, request) => readLink.listAt(peer, request) },
-    recountEverywhere: () => void calls.snapshotRecount.askAll(view.placement().members, null),
-  });
-  const onCause = (isInOrder: boolean): void => {
-    rescue.request(isInOrder);
-    census.request(isInOrder);
   };
-  const causes: SnapshotCauses = new SnapshotCauses({
+  const { generation } = local.identity;
+  const proofs = new NameProofs({
     ...cluster,
-    generation: local.identity.generation,
+    ...view,
+    generation,
+    hasAllNames: async (space, peers) => {
+      const meant = view.snapshots().filter((it) => it.space === space);
+      const [count] = await countCopies(counting, meant, { peers, needsSegments: false });
+      return count?.lostFiles === 0;
+    },
+  });
+  const risks = new Risks({
+    ...view,
+    ...counting,
+    // The proof is ready before the next change of the ring.
+    onWhole: ({ space, root }) => {
+      const { members, isReachable } = view.placement();
+      return proofs.prove(space, root, members.filter(isReachable));
+    },
+  });
+  const onChange: AwayMembersOptions['onChange'] = (what) => {
+    if (what === 'copies' || !rescue.duty.isAtRest()) rescue.duty.request();
+    // Another peer may count these snapshots from now on, and has to find what this one has found.
+    if (what !== 'copies' && !risks.duty.isAtRest())
+      void calls.snapshotRecount.askAll(view.placement().members, null);
+    if (what !== 'ring') risks.duty.request();
+  };
+  const away: AwayMembers = new AwayMembers({
+    ...cluster,
+    generation,
     suspectAfterMs,
-    onCause,
+    onChange,
     clock,
   });
   closer.add('care for snapshots', () => {
-    for (const part of [causes, rescue, census]) part.close();
+    for (const part of [away, rescue]) part.close();
   });
+  // The copies of a guest are none of the ring's, so it hands nothing on.
+  if (cluster.guests.follower) for (const part of [loop, away, keeper]) void part.close();
   calls.repairKeepSegments.handle((files) => rescue.take(() => keeper.keep(files)));
-  calls.snapshotRecount.handle(() => census.request());
+  calls.snapshotRecount.handle(risks.duty.request);
   calls.taskFreeze.handle((request) => freeze(local, request));
-  return { keeper, rescue, census, network };
+  return { keeper, rescue, risks, proofs, view, network, request: () => onChange('copies') };
 }
 
 async function freeze(

@@ -5,7 +5,6 @@ import { withoutSlow } from '../../../base/model/placement.ts';
 import type { LoadMark } from '../../../cluster/state/records/load-marks.ts';
 import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import { COPY_CALLS } from '../../../guests/copy-calls.ts';
-import { DiskNews } from '../../../repair/disk-news.ts';
 import {
   dropOutdatedBytes,
   reloadsIn,
@@ -28,7 +27,7 @@ const CHECK_RETRY_MS = 10_000;
 interface Context {
   readonly local: Pick<LocalParts, 'clock' | 'identity' | 'cache' | 'catalog' | 'stores'>;
   readonly cluster: ClusterParts;
-  readonly repair: Pick<RepairParts, 'jobOrder' | 'storeRecords'>;
+  readonly repair: Pick<RepairParts, 'jobOrder' | 'storeRecords' | 'news'>;
   readonly order: Pick<ChangeParts, 'writes' | 'catalog' | 'checker' | 'repaired'>;
   readonly closer: Closer;
   readonly logger: Logger;
@@ -110,20 +109,17 @@ function checkAfterRepair(
 
 /** Copies are compared at the end of a reload, and whenever a disk may have brought old ones back. */
 function openReloadedBytes(
-  { local, cluster, closer, logger }: Context,
+  { repair, local, cluster, closer, logger }: Context,
   debtor: Debtor,
 ): ReloadedBytesOptions {
   const { self, state, ring, calls } = cluster;
-  const { cache, clock } = local;
-  const members = () => ring.repairPlacement().members;
-  const news = new DiskNews({ call: calls.repairDisks, members, clock });
-  closer.own('news of outdated copies', news);
+  const { cache } = local;
   const options: ReloadedBytesOptions = {
     self,
     cache,
     sums: cluster.bindCalls(COPY_CALLS).sums,
     placement: () => ring.readPlacement(),
-    onDropped: () => news.tell(),
+    onDropped: () => repair.news.tell(),
   };
   calls.reloadEnded.handle((reload) => dropOutdatedBytes(options, [reload], 'now'));
   let unchecked = [{ waitsFor: [self] }];

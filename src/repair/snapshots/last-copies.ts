@@ -6,8 +6,8 @@
  * missing one goes down, so the copy is not made twice, and readers and repair find it near the owners. When
  * all owners keep a segment again, a peer that is none of them lets its own copy be evicted.
  *
- * A peer counts only by its own word that it keeps the copy. One that fails to respond is not asked again in
- * this round.
+ * A peer counts only by its own word that it keeps the copy: by its sum of an equal range, or else by name. One
+ * that fails to respond is not asked again in this round.
  */
 import type { Clock } from '../../base/clock.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
@@ -23,20 +23,38 @@ import {
   partsSpaceOf,
   type FileCatalog,
   type FileRecord,
+  type FileRef,
+  refOf,
 } from '../../cache/file-catalog.ts';
 import { segmentKeyOf, type SegmentKey } from '../../cache/segment-cache.ts';
 import { sendOrders } from '../copy-orders.ts';
 import { batchesOf, byFile } from '../copy-plan.ts';
 import type { CopyOrder, RecordSegment, RepairNetwork } from '../repair-network.ts';
 import type { RepairPlacement } from '../../base/model/repair-placement.ts';
-import { pagesOf, type Pages } from '../catalogue-pages.ts';
+import { pagesOf, type Pages, within } from '../catalogue-pages.ts';
 import { firstOnRing } from '../../base/model/stand-ins.ts';
-import { groupsOf, type KeptSnapshot, type SnapshotView } from './kept-snapshots.ts';
 import { spacesOf } from '../../cache/sharing/shared-spaces.ts';
+import { SpanList } from '../../cache/sums/spans.ts';
+import type { RingRange, SnapshotCounts } from '../../versions/sums/ring-sums.ts';
+import {
+  type DifferenceParts,
+  type KeptSnapshot,
+  type SnapshotGroup,
+  groupsOf,
+  rangesOf,
+  spanIn,
+} from '../differences.ts';
+import type { RepairLoop } from '../repair-loop.ts';
+import { peersOn } from '../ring-moves.ts';
 
-export interface RescueOptions extends SnapshotView {
+export interface RescueOptions extends DifferenceParts {
+  readonly self: PeerId;
+  readonly loop: RepairLoop;
+  readonly placement: () => RepairPlacement;
+  /** Whether the member is suspect or worse. Its copies do not count, though it may be on the ring. */
+  readonly isAway: (peer: PeerId) => boolean;
   readonly catalog: FileCatalog;
-  readonly network: Required<RepairNetwork> & {
+  readonly network: Required<Omit<RepairNetwork, 'move'>> & {
     /** Those of these records that the peer has. */
     records(peer: PeerId, names: readonly string[]): Promise<readonly FileRecord[]>;
   };
@@ -56,6 +74,8 @@ interface Manner {
   readonly signal: StopSignal;
   /** When it aborts, the round only counts. */
   readonly copying: StopSignal;
+  /** Grows when another peer may come to count on a copy here. */
+  readonly takenCount: () => number;
 }
 
 /** What a round has found of one snapshot. */
@@ -79,12 +99,20 @@ interface Held extends RecordSegment {
   readonly keepers: Set<PeerId>;
 }
 
+/** The paths of a group that have to be read, and the circumstances of their sums. */
+interface Compared extends SnapshotGroup {
+  readonly open: SpanList<RingRange>;
+  readonly peers: ReadonlySet<PeerId>;
+  readonly epoch: number;
+  readonly takenCount: number;
+}
+
 /** Peers after the owners that may have stood in before. As many are offered a copy, one after the other. */
 const NEAR_COUNT = 3;
 /** Selected peers that are asked beside the owners on the ring. */
 const SELECTED_MAX_COUNT = 2;
 
-export class RescueRound {
+export class LastCopies {
   readonly tallies = new Map<KeptSnapshot, Tally>();
   readonly #bySpace = new Map<string, Tally>();
   readonly #options: RescueOptions;
@@ -100,17 +128,20 @@ export class RescueRound {
 
   /** Ends early when no other peer is left to ask. */
   async run(snapshots: readonly KeptSnapshot[]): Promise<void> {
-    const { catalog } = this.#options;
     for (const snapshot of snapshots) {
       const tally = { savedCount: 0, leftCount: 0, leftRecordCount: 0, isChecked: false };
       this.tallies.set(snapshot, tally);
       this.#bySpace.set(snapshot.space, tally);
     }
-    const groups = groupsOf(snapshots);
-    for (const { name } of groups) {
-      for await (const page of pagesOf(catalog, name)) {
+    const groups: Compared[] = [];
+    for (const each of groupsOf(snapshots)) {
+      const group = await this.#compare(each);
+      groups.push(group);
+      for await (const page of this.#pagesIn(group)) {
         if (!this.#mayGoOn()) return;
-        await this.#saveRecords(page.filter(isOfAny([...this.#bySpace.keys()])));
+        await this.#saveRecords(
+          page.filter(isOfAny(group.spaces)).map((it) => this.#heldOf(it, 0, group)),
+        );
       }
     }
     // The segments of the first snapshot of each group go before those that only the others have.
@@ -118,19 +149,43 @@ export class RescueRound {
       [0, 1],
       [1, Infinity],
     ] as const) {
-      for (const { name, snapshots: ofGroup } of groups) {
-        const all = ofGroup.map(({ space }) => space);
-        const spaces = all.slice(from, to);
+      for (const group of groups) {
+        const spaces = group.spaces.slice(from, to);
         if (spaces.length === 0) continue;
-        for await (const batch of this.#segmentsOf(
-          this.#filesIn(name, spaces, all.slice(0, from)),
-        )) {
+        const files = this.#filesIn(group, spaces, group.spaces.slice(0, from));
+        for await (const batch of this.#segmentsOf(files)) {
           if (!this.#mayGoOn()) return;
-          await this.#saveSegments(batch);
+          await this.#saveSegments(
+            batch.map((it) => this.#heldOf(it.record, it.index, group)),
+            group,
+          );
         }
         for (const tally of this.#talliesOf(spaces)) tally.isChecked = true;
       }
     }
+  }
+
+  async #compare(group: SnapshotGroup): Promise<Compared> {
+    const { epoch, members } = (this.#ring = this.#options.placement());
+    const peers = members.filter((peer) => peer === this.#options.self || this.#mayAsk(peer));
+    const takenCount = this.#manner.takenCount();
+    const isDue = (it: SnapshotCounts): boolean =>
+      this.#manner.isLeaving
+        ? it.soleCount > 0
+        : it.singleCount + it.spareCount > 0 || it.laterBalance !== 0;
+    const open = new SpanList<RingRange>();
+    // The sums would leave out a peer that is no member any more.
+    const asked = { peers: peers.includes(this.#options.self) ? peers : [] };
+    for await (const range of rangesOf(this.#options, group, asked)) {
+      this.#manner.signal.throwIfAborted();
+      if (range.sum?.snapshots.some(isDue) ?? true) open.put(range);
+    }
+    return { ...group, open, peers: new Set(peers), epoch, takenCount };
+  }
+
+  #pagesIn(group: Compared, space = group.space): Pages {
+    const spans = new SpanList(group.open.all.map((span) => spanIn(space, span)));
+    return pagesOf(within(this.#options.catalog, spans), nameOf({ path: group.root, space }));
   }
 
   #talliesOf(spaces: readonly string[]): Tally[] {
@@ -148,8 +203,7 @@ export class RescueRound {
     return this.#ring.members.some(this.#mayAsk);
   }
 
-  async #saveRecords(page: readonly FileRecord[]): Promise<void> {
-    const records = page.map((record) => this.#heldOf(record, 0));
+  async #saveRecords(records: readonly Held[]): Promise<void> {
     for (let open = records; open.length > 0;) {
       open = open.filter((held) => this.#needsCopy(held) && this.#near(held).length > 0);
       const byPeer = groupBy(open, (held) => this.#near(held).slice(0, 1));
@@ -165,12 +219,12 @@ export class RescueRound {
   }
 
   /** The segments that this peer has of these files. */
-  async *#segmentsOf(pages: Pages): AsyncGenerator<Held[]> {
+  async *#segmentsOf(pages: Pages): AsyncGenerator<RecordSegment[]> {
     const { self, network } = this.#options;
     for await (const page of pages) {
       for (const batch of batchesOf(page)) {
         const isHeld = await network.holds(self, batch.map(keyOf));
-        yield batch.filter((_, at) => isHeld[at]).map((it) => this.#heldOf(it.record, it.index));
+        yield batch.filter((_, at) => isHeld[at]);
       }
     }
   }
@@ -182,20 +236,26 @@ export class RescueRound {
    * Notes come first. The rounds of other peers bring records meanwhile, and a note with a record is skipped.
    * @param done spaces whose records are left out
    */
-  async *#filesIn(name: string, spaces: readonly string[], done: readonly string[]): Pages {
-    for (const space of spaces) yield* this.#notedIn(space);
+  async *#filesIn(group: Compared, spaces: readonly string[], done: readonly string[]): Pages {
+    for (const space of spaces) yield* this.#notedIn(group, space);
     const [isMeant, isDone] = [isOfAny(spaces), isOfAny(done)];
-    for await (const page of pagesOf(this.#options.catalog, name))
+    for await (const page of this.#pagesIn(group))
       yield page.filter((record) => isMeant(record) && !isDone(record));
   }
 
-  async *#notedIn(space: string): Pages {
+  async *#notedIn(group: Compared, space: string): Pages {
     const { catalog, network } = this.#options;
-    for await (const page of pagesOf(catalog, partsSpaceOf(space))) {
+    for await (const page of this.#pagesIn(group, partsSpaceOf(space))) {
       const noted = page.map((record): FileRecord => ({ ...record, space }));
       const here = await catalog.getAll(noted.map(nameOf));
       const files = new Set(noted.filter((_, at) => !here[at]));
-      const named = [...files].map((record) => this.#heldOf(record, 0));
+      const absentCount = peersOn(this.#ring).filter((peer) => !group.peers.has(peer)).length;
+      // In an equal range, only an owner gives a segment away while one takes part, and its note is right.
+      const isProved = (record: FileRecord): boolean =>
+        absentCount < record.replicaCount && this.#isEqual(group, record);
+      const named = [...files]
+        .filter((it) => !isProved(it))
+        .map((record) => this.#heldOf(record, 0, group));
       const byHome = groupBy(named, (held) => this.#near(held).slice(0, 1));
       await this.#askEach(byHome, async (home, asked) => {
         const names = asked.map(({ record }) => nameOf(record));
@@ -207,11 +267,19 @@ export class RescueRound {
     }
   }
 
-  async #saveSegments(batch: readonly Held[]): Promise<void> {
-    const { self, network, release } = this.#options;
+  async #saveSegments(batch: readonly Held[], group: Compared): Promise<void> {
+    const { self, network, release, placement } = this.#options;
     await release(async () => {
-      await this.#askToKeep(batch, ({ owners }) => owners);
-      return batch.filter(isSpare);
+      await this.#askToKeep(batch, ({ owners, keepers }) =>
+        owners.filter((it) => !keepers.has(it)),
+      );
+      let spare = batch.filter(isSpare);
+      // Since its sum, an owner with a later ring may have let go in trust of this peer.
+      if (group.takenCount !== this.#manner.takenCount()) {
+        spare = spare.map((held) => ({ ...held, keepers: new Set() }));
+        await this.#askToKeep(spare, ({ owners }) => owners, refOf);
+      }
+      return placement().epoch === this.#ring.epoch ? spare.filter(isSpare) : [];
     });
     await network.keep(self, byFile(batch.filter((held) => !isSpare(held))));
     await this.#askToKeep(batch.filter(this.#needsCopy), (held) => [
@@ -262,11 +330,18 @@ export class RescueRound {
     });
   }
 
-  #askToKeep(segments: readonly Held[], peersOf: (held: Held) => readonly PeerId[]): Promise<void> {
+  #askToKeep(
+    segments: readonly Held[],
+    peersOf: (held: Held) => readonly PeerId[],
+    sentOf = (record: FileRecord): FileRef => record,
+  ): Promise<void> {
     const byPeer = groupBy(segments, (held) => [...new Set(peersOf(held))].filter(this.#mayAsk));
     return this.#askEach(byPeer, async (peer, asked) => {
       const files = byFile(asked);
-      const kept = await this.#options.network.keep(peer, files);
+      const kept = await this.#options.network.keep(
+        peer,
+        files.map(({ record, indexes }) => ({ record: sentOf(record), indexes })),
+      );
       const indexesOf = new Map(files.map(({ record }, at) => [record, new Set(kept[at])]));
       for (const { record, index, keepers } of asked)
         if (indexesOf.get(record)?.has(index)) keepers.add(peer);
@@ -291,13 +366,21 @@ export class RescueRound {
     this.#manner.signal.throwIfAborted();
   }
 
-  #heldOf(record: FileRecord, index: number): Held {
+  #heldOf(record: FileRecord, index: number, group: Compared): Held {
     const { self } = this.#options;
     const place = { path: record.path, index, segmented: record.segmented };
     const all = ownersOfCopies(this.#ring, place, record);
     const others = all.filter((peer) => peer !== self);
     const owners = others.slice(0, record.replicaCount + SELECTED_MAX_COUNT);
-    return { record, index, place, isOwn: others.length < all.length, owners, keepers: new Set() };
+    const isEqual = this.#isEqual(group, record);
+    const keepers = new Set(
+      owners.filter((it) => isEqual && group.peers.has(it) && this.#mayAsk(it)),
+    );
+    return { record, index, place, isOwn: others.length < all.length, owners, keepers };
+  }
+
+  #isEqual({ epoch, open }: Compared, { path }: FileRecord): boolean {
+    return epoch === this.#ring.epoch && open.from(path)?.sum !== undefined;
   }
 
   /** The peers to give a copy to, the best one first. */

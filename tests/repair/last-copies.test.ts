@@ -3,16 +3,17 @@ import { peerId } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/base/logger.ts';
 import { StopController } from '../../src/base/stop-signal.ts';
 import { partsSpaceOf } from '../../src/cache/file-catalog.ts';
-import { RescueRound } from '../../src/repair/snapshots/rescue-round.ts';
 import { MemoryFileCatalog } from '../support/memory/memory-file-catalog.ts';
+import { noSums } from '../support/no-sums.ts';
 import { recordOf, RepairWorld } from './support/world.ts';
+import { LastCopies } from '../../src/repair/snapshots/last-copies.ts';
 
 test('rescue: a file whose record arrives in the middle of a round is not passed over', async (t) => {
   const world = new RepairWorld(['a', 'b']);
   world.close();
   const [self, space, signal] = [peerId('a'), '@1', new StopController()];
   const record = recordOf('/set/file', { space });
-  for (const arrivesAfter of [1, 2, 3]) {
+  for (const arrivesAfter of [1, 2, 3, 4, 5, 6]) {
     const catalog = new MemoryFileCatalog();
     await catalog.putAll([{ ...record, space: partsSpaceOf(space) }]);
     const scan = catalog.scan.bind(catalog);
@@ -23,10 +24,12 @@ test('rescue: a file whose record arrives in the middle of a round is not passed
       return page;
     };
     const copied: number[] = [];
-    const round = new RescueRound(
+    const round = new LastCopies(
       {
         self,
         catalog,
+        loop: world.peer('a').loop,
+        ranges: noSums,
         snapshots: () => [],
         placement: () => world.placementOf(self),
         isAway: () => false,
@@ -47,7 +50,7 @@ test('rescue: a file whose record arrives in the middle of a round is not passed
         clock: world.clock,
         logger: silentLogger,
       },
-      { signal, copying: signal },
+      { signal, copying: signal, takenCount: () => 0 },
     );
     await round.run([{ root: '/set', id: '1', space, fileCount: 1 }]);
     t.deepEqual(copied, [0, 1, 2], `after scan ${arrivesAfter}`);

@@ -1,0 +1,90 @@
+/**
+ * Tells which members are away, while the cluster has snapshots.
+ *
+ * A member is *away* by the leader's verdict. Without a leader there is none, so a member is also away when
+ * this peer has not reached it for the time after which it would be suspect.
+ */
+import { type Clock, type Timer, repeat } from '../base/clock.ts';
+import type { PeerId } from '../base/ids.ts';
+import { sharesRecords } from '../cluster/state/cluster-format.ts';
+import { isOnRing, isPresent } from '../cluster/state/records/member.ts';
+import type { ClusterParts } from './cluster-parts.ts';
+
+export interface AwayMembersOptions extends Pick<ClusterParts, 'self' | 'state' | 'network'> {
+  /** Start generation of this process. */
+  readonly generation: number;
+  readonly suspectAfterMs: number;
+  /**
+   * `copies`: a member has gone away or come back, or this one has started again. `starts`: another one has, and
+   * tells of its losses itself (`own-start.ts`). `ring`: a join or a drain, which costs no copy.
+   */
+  readonly onChange: (what: (typeof CHANGES)[number]) => void;
+  readonly clock: Clock;
+}
+
+const CHANGES = ['copies', 'starts', 'ring'] as const;
+const TICK_MS = 250;
+
+export class AwayMembers {
+  readonly #options: AwayMembersOptions;
+  readonly #unsubscribe: () => void;
+  #timer: Timer | undefined;
+  /** For how many ticks in a row each member was not reached. A stall of this peer is one tick. */
+  #silentCounts = new Map<PeerId, number>();
+  #seen: Partial<Record<(typeof CHANGES)[number], unknown>>;
+
+  constructor(options: AwayMembersOptions) {
+    const { self, state, generation, clock } = options;
+    this.#options = options;
+    this.#seen = { copies: generation > 1 ? 'unknown' : '' };
+    const follow = (): void => {
+      const { snapshots, members } = state.current;
+      if (snapshots.size > 0)
+        return void (this.#timer ??= repeat(clock, TICK_MS, () => this.#look()));
+      this.#timer?.cancel();
+      this.#timer = undefined;
+      this.#silentCounts.clear();
+      if (members.get(self)?.generation === generation) this.#seen = { copies: '' };
+    };
+    this.#unsubscribe = state.onChange(follow);
+    follow();
+  }
+
+  isAway(peer: PeerId): boolean {
+    const { self, state, suspectAfterMs } = this.#options;
+    if (peer === self) return false;
+    const standing = state.current.members.get(peer)?.state;
+    if (standing !== 'up' && standing !== 'draining') return true;
+    return (this.#silentCounts.get(peer) ?? 0) * TICK_MS > suspectAfterMs;
+  }
+
+  close(): void {
+    this.#unsubscribe();
+    this.#timer?.cancel();
+  }
+
+  #look(): void {
+    const { self, state, network, generation, onChange } = this.#options;
+    const { epoch, members, snapshots } = state.current;
+    const present = [...members.values()].filter((it) => isPresent(it) && it.state !== 'joining');
+    const silent = present.filter(({ id }) => id !== self && !network.linkTo(id)?.reachable);
+    this.#silentCounts = new Map(
+      silent.map(({ id }) => [id, (this.#silentCounts.get(id) ?? 0) + 1]),
+    );
+    const away = present.filter((it) =>
+      it.id === self ? it.generation !== generation : this.isAway(it.id),
+    );
+    const starts = present.flatMap((it) => (it.generation > 1 ? it.generation : [])).join();
+    const copies = [
+      ...away.map(({ id }) => id),
+      // A new snapshot has all its copies, unless one of their peers has just gone.
+      ...(away.some(isOnRing) ? Array.from(snapshots.values(), ({ current }) => current) : []),
+      // A peer of 0.5.0 tells neither of its losses, nor what it has counted.
+      ...(sharesRecords(state.current) ? [] : [epoch, starts]),
+    ];
+    const now = { copies: copies.join(), starts, ring: epoch };
+    const changed = CHANGES.find((what) => (this.#seen[what] ?? now[what]) !== now[what]);
+    this.#seen = now;
+    if (changed) onChange(changed);
+  }
+}

@@ -1,0 +1,119 @@
+/** Finds by the sums of the members which names of this peer repair has to read. */
+import { groupBy } from '../base/collections/group-by.ts';
+import type { PeerId } from '../base/ids.ts';
+import {
+  type FileCatalog,
+  JOINT_END,
+  JOINT_SPACE,
+  type Span,
+  WITNESS_SPACE,
+  nameOf,
+} from '../cache/file-catalog.ts';
+import { isSharedSpace } from '../cache/sharing/shared-spaces.ts';
+import { isUnder } from '../cache/sharing/snapshot-view.ts';
+import { nameAfter, spanBelow } from '../cache/sums/spans.ts';
+import type { OwnSums } from '../versions/sums/own-sums.ts';
+import {
+  type RangeQuery,
+  type RingRange,
+  type RingRanges,
+  spansOf,
+} from '../versions/sums/ring-sums.ts';
+
+export interface KeptSnapshot {
+  readonly root: string;
+  readonly id: string;
+  /** Of its records in the catalogues. */
+  readonly space: string;
+  readonly fileCount: number;
+}
+
+/** Snapshots that one walk covers: it finds their records in `space`. */
+export interface SnapshotGroup extends Pick<KeptSnapshot, 'root' | 'space'> {
+  readonly spaces: readonly string[];
+  readonly snapshots: readonly KeptSnapshot[];
+}
+
+export interface Difference extends Span {
+  /** What the sums leave open. Each includes the later ones. */
+  readonly doubt: 'records' | 'segments' | 'later segments';
+}
+
+export interface DifferenceParts {
+  readonly catalog: Pick<FileCatalog, 'scan'>;
+  readonly ranges: RingRanges;
+  /** Those that their roots show come first. */
+  readonly snapshots: () => readonly KeptSnapshot[];
+}
+
+export interface DifferenceQuery extends Pick<RangeQuery, 'root' | 'peers'> {
+  /** With the records that need a witness, and those of which this peer is one. */
+  readonly withWitnessed: boolean;
+}
+
+/** With fewer records for each member beyond a few, it costs less to send them than to ask all members. */
+const RECORDS_PER_REQUEST = 2;
+const FEW_MEMBERS_COUNT = 8;
+
+/** Those of one root that share their records are one group. */
+export function groupsOf(all: readonly KeptSnapshot[]): SnapshotGroup[] {
+  return [...groupBy(all, ({ root }) => [root])].flatMap(([root, ofRoot]) => {
+    const bySpace = groupBy(ofRoot, ({ space }) => [isSharedSpace(space) ? JOINT_SPACE : space]);
+    return Array.from(bySpace, ([space, snapshots]) => ({
+      root,
+      space,
+      snapshots,
+      spaces: snapshots.map((it) => it.space),
+    }));
+  });
+}
+
+/** The names of these paths in a space. That of a joint record goes on after its path, with a zero. */
+export function spanIn(space: string, { from, to }: Span): Span {
+  const named = (path: string): string =>
+    nameOf({ space, path: path.endsWith(JOINT_END) ? `${path.slice(0, -1)}\x01` : path });
+  return { from: named(from), to: named(to) };
+}
+
+export async function hasFewRecords(
+  catalog: DifferenceParts['catalog'],
+  root: string,
+  peers: readonly PeerId[],
+): Promise<boolean> {
+  const limit = RECORDS_PER_REQUEST * (peers.length - FEW_MEMBERS_COUNT);
+  return limit > 0 && (await catalog.scan({ root, limit })).length < limit;
+}
+
+/** With their segments. @param files plain ones below a root, or those of snapshots */
+export async function* rangesOf(
+  { catalog, ranges }: DifferenceParts,
+  files: Partial<SnapshotGroup> & { readonly root: string },
+  query: Pick<RangeQuery, 'peers'>,
+): AsyncGenerator<RingRange> {
+  const root = files.space ? nameOf({ space: files.space, path: files.root }) : files.root;
+  const hasFew = await hasFewRecords(catalog, root, query.peers);
+  yield* hasFew ? spansOf(files.root) : ranges({ ...query, ...files, needsSegments: true });
+}
+
+/** Of plain files and snapshots at and below the root. Members know later segments only of snapshots. */
+export async function differencesOf(
+  parts: DifferenceParts & Pick<OwnSums, 'shelves'>,
+  query: DifferenceQuery,
+): Promise<Difference[]> {
+  const { root, withWitnessed } = query;
+  const found: Difference[] = [];
+  if (withWitnessed) found.push({ ...spanBelow(WITNESS_SPACE), doubt: 'later segments' });
+  for (const group of groupsOf(parts.snapshots()).filter((it) => isUnder(root, it.root)))
+    for await (const range of rangesOf(parts, group, query))
+      if (!range.sum) found.push({ ...spanIn(group.space, range), doubt: 'records' });
+  for await (const { sum, hasEqualRecords, ...span } of rangesOf(parts, { root }, query)) {
+    if (!sum) found.push({ ...span, doubt: hasEqualRecords ? 'segments' : 'records' });
+    else if (span.to === nameAfter(root)) found.push({ ...span, doubt: 'later segments' });
+    else
+      for await (const { sum: own, ...shelf } of parts.shelves.within(root, span)) {
+        const needsWitness = withWitnessed && own.kinds.some((it) => it.replicaCount === 1);
+        if (own.hasLaterSegments || needsWitness) found.push({ ...shelf, doubt: 'later segments' });
+      }
+  }
+  return found;
+}

@@ -1,0 +1,153 @@
+/** Counts the files of snapshots that are lost or have one copy: by sums, and by name where the members differ. */
+import { groupBy } from '../../base/collections/group-by.ts';
+import type { PeerId } from '../../base/ids.ts';
+import { hasSecondCopy, ownersOfCopies } from '../../base/model/copies.ts';
+import type { Owners } from '../../base/model/placement.ts';
+import type { StopSignal } from '../../base/stop-signal.ts';
+import { type FileRecord, type Span, nameOf } from '../../cache/file-catalog.ts';
+import { segmentKeyOf } from '../../cache/segment-cache.ts';
+import { spacesOf } from '../../cache/sharing/shared-spaces.ts';
+import type { RangeQuery, RingRanges, RingSum } from '../../versions/sums/ring-sums.ts';
+import { batchesOf } from '../copy-plan.ts';
+import { type KeptSnapshot, groupsOf, spanIn } from '../differences.ts';
+import type { RepairNetwork } from '../repair-network.ts';
+import {
+  type CatalogueNetwork,
+  type KnownFile,
+  MergedCatalogue,
+} from '../verify/merged-catalogue.ts';
+
+export interface CopyCountParts {
+  readonly ranges: RingRanges;
+  readonly network: CatalogueNetwork & Pick<RepairNetwork, 'holds'>;
+  readonly placement: () => Owners;
+}
+
+export interface CopyCount {
+  readonly snapshot: KeptSnapshot;
+  lostFiles: number;
+  singleCopyFiles: number;
+  /** Some of the lost files whose names are known. */
+  readonly examples: string[];
+  /** Members that were left out, or have failed to respond. */
+  readonly unasked: ReadonlySet<PeerId>;
+}
+
+interface CountQuery extends Partial<Pick<RangeQuery, 'peers' | 'needsSegments'>> {
+  readonly signal?: StopSignal;
+}
+
+/** A version of a file, and by the space of a snapshot the number of peers that have its record. */
+type Homes = Map<FileRecord, Map<string, number>>;
+
+const BATCH_MAX_COUNT = 1000;
+const EXAMPLE_MAX_COUNT = 10;
+
+/** @param query by default with the segments, at the reachable members */
+export async function countCopies(
+  parts: CopyCountParts,
+  snapshots: readonly KeptSnapshot[],
+  query: CountQuery = {},
+): Promise<CopyCount[]> {
+  const ring = parts.placement();
+  const { peers = ring.members.filter(ring.isReachable), needsSegments = true, signal } = query;
+  const catalogue = new MergedCatalogue([], parts.network, { ...ring, members: peers });
+  const { unread: unasked } = catalogue;
+  for (const peer of ring.members) if (!peers.includes(peer)) unasked.add(peer);
+  const counts = new Map(
+    snapshots.map((snapshot): [string, CopyCount] => [
+      snapshot.space,
+      { snapshot, lostFiles: snapshot.fileCount, singleCopyFiles: 0, examples: [], unasked },
+    ]),
+  );
+  const add = (space: string, fileCount: number, singleCount: number, lostPath?: string): void => {
+    const count = counts.get(space);
+    if (!count) return;
+    count.lostFiles -= fileCount;
+    count.singleCopyFiles += singleCount;
+    if (lostPath && count.examples.length < EXAMPLE_MAX_COUNT) count.examples.push(lostPath);
+  };
+  const addByName = async (batch: Homes): Promise<void> => {
+    signal?.throwIfAborted();
+    const holderCounts = await countHolders(parts, needsSegments ? [...batch.keys()] : [], unasked);
+    for (const [record, bySpace] of batch)
+      for (const [space, homeCount] of bySpace) {
+        const least = Math.min(homeCount, holderCounts.get(record) ?? Infinity);
+        if (least === 0) add(space, 0, 0, record.path);
+        else add(space, 1, Number(least === 1 && hasSecondCopy(record, ring)));
+      }
+  };
+  for (const { root, space, spaces } of groupsOf(snapshots)) {
+    for await (const range of parts.ranges({ root, spaces, peers, needsSegments, needsNames })) {
+      range.sum?.snapshots.forEach((it, at) => add(spaces[at] ?? '', it.fileCount, it.singleCount));
+      if (range.sum) continue;
+      const files = catalogue.filesIn(nameOf({ path: root, space }), spanIn(space, range));
+      for await (const batch of homesIn(files, spaces)) await addByName(batch);
+    }
+  }
+  return [...counts.values()];
+}
+
+/** Sums tell neither the file of a later segment, nor that of a spare copy. */
+function needsNames(_: Span, { snapshots }: Readonly<RingSum>): boolean {
+  return snapshots.some((it) => it.laterBalance !== 0 || (it.singleCount > 0 && it.spareCount > 0));
+}
+
+async function* homesIn(
+  files: AsyncIterable<KnownFile>,
+  spaces: readonly string[],
+): AsyncGenerator<Homes> {
+  const batch: Homes = new Map();
+  let lastPath: string | undefined;
+  /** Of that path, by space. It comes again while some peer has a further joint record of it. */
+  const versions = new Map<string, FileRecord>();
+  for await (const { path, records } of files) {
+    if (path !== lastPath) versions.clear();
+    if (path !== lastPath && batch.size >= BATCH_MAX_COUNT) {
+      yield batch;
+      batch.clear();
+    }
+    lastPath = path;
+    for (const record of records.values())
+      for (const space of spacesOf(record).filter((it) => spaces.includes(it))) {
+        const version = versions.get(space) ?? record;
+        const bySpace = batch.get(version) ?? new Map<string, number>();
+        versions.set(space, version);
+        batch.set(version, bySpace.set(space, (bySpace.get(space) ?? 0) + 1));
+      }
+  }
+  yield batch;
+}
+
+/**
+ * Of each file's rarest segment. The owners are asked first, and all others only for what these lack.
+ * @param unasked gets the peers that fail
+ */
+async function countHolders(
+  { network, placement }: CopyCountParts,
+  records: readonly FileRecord[],
+  unasked: Set<PeerId>,
+): Promise<Map<FileRecord, number>> {
+  const ring = placement();
+  const counts = new Map<FileRecord, number>();
+  for (const batch of batchesOf(records)) {
+    const segments = batch.map((segment) => ({ ...segment, holders: new Set<PeerId>() }));
+    const ask = async (peer: PeerId, asked: typeof segments): Promise<void> => {
+      if (unasked.has(peer) || asked.length === 0) return;
+      const keys = asked.map(({ record, index }) => segmentKeyOf(record, index));
+      const held = await network.holds(peer, keys).catch(() => void unasked.add(peer));
+      for (const [at, { holders }] of asked.entries()) if (held?.[at] === true) holders.add(peer);
+    };
+    const byOwner = groupBy(segments, ({ record, index }) =>
+      ownersOfCopies(ring, { ...record, index }, record).slice(0, record.replicaCount + 1),
+    );
+    await Promise.all([...byOwner].map(([peer, owned]) => ask(peer, owned)));
+    const short = segments.filter(
+      (it) => it.holders.size <= Number(hasSecondCopy(it.record, ring)),
+    );
+    await Promise.all(ring.members.map((peer) => ask(peer, short)));
+    for (const { record, holders } of segments)
+      counts.set(record, Math.min(holders.size, counts.get(record) ?? Infinity));
+  }
+  return counts;
+}

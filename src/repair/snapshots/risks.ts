@@ -1,0 +1,78 @@
+/**
+ * The duty to know which snapshots are at risk. One peer counts each snapshot: the first on the ring from its root
+ * that is not away. Its report has the result, so a status costs no count.
+ */
+import { sleep } from '../../base/clock.ts';
+import { type SnapshotRisk, riskText } from '../../base/model/snapshot-risk.ts';
+import { firstOnRing } from '../../base/model/stand-ins.ts';
+import type { StopSignal } from '../../base/stop-signal.ts';
+import type { KeptSnapshot } from '../differences.ts';
+import type { Duty } from '../repair-loop.ts';
+import { type CopyCount, type CopyCountParts, countCopies } from './copy-counts.ts';
+import type { RescueOptions } from './last-copies.ts';
+
+export interface RisksOptions
+  extends
+    CopyCountParts,
+    Pick<RescueOptions, 'self' | 'snapshots' | 'isAway' | 'loop' | 'clock' | 'logger'> {
+  /** No file of it is lost. */
+  readonly onWhole: (snapshot: KeptSnapshot) => Promise<unknown>;
+}
+
+/** The rescue of a small snapshot is over by then. */
+const SETTLE_MS = 1000;
+/** So many rounds wait for a member that does not respond and is not suspect: it may be restarting. */
+const PATIENT_ROUND_COUNT = 3;
+
+export class Risks {
+  readonly duty: Duty;
+  readonly #options: RisksOptions;
+  /** By space. */
+  readonly #risks = new Map<string, SnapshotRisk>();
+
+  constructor(options: RisksOptions) {
+    this.#options = options;
+    this.duty = options.loop.add({ isRoutine: true, round: (...given) => this.#round(...given) });
+  }
+
+  /** Of the snapshots that this peer counts. */
+  all(): SnapshotRisk[] {
+    if (this.#risks.size === 0) return [];
+    return this.#own().flatMap(({ space }) => this.#risks.get(space) ?? []);
+  }
+
+  async count(snapshot: KeptSnapshot): Promise<CopyCount> {
+    return (await countCopies(this.#options, [snapshot]))[0] as CopyCount;
+  }
+
+  async #round(failureCount: number, signal: StopSignal): Promise<boolean> {
+    const { clock, isAway, snapshots, onWhole, logger } = this.#options;
+    if (this.#own().length > 0) await sleep(clock, SETTLE_MS, signal);
+    const own = this.#own();
+    for (const space of this.#risks.keys())
+      if (!own.some((snapshot) => snapshot.space === space)) this.#risks.delete(space);
+    if (own.length === 0) return true;
+    const counts = await countCopies(this.#options, own, { signal });
+    for (const { snapshot, lostFiles, singleCopyFiles, unasked } of counts) {
+      const { root, id, fileCount, space } = snapshot;
+      const risk = { root, id, fileCount, lostFiles, singleCopyFiles };
+      // The records of a snapshot that was removed during the count are gone.
+      if (lostFiles + singleCopyFiles === 0 || !snapshots().some((it) => it.space === space)) {
+        this.#risks.delete(space);
+      } else if (failureCount >= PATIENT_ROUND_COUNT || [...unasked].every(isAway)) {
+        if (lostFiles > (this.#risks.get(space)?.lostFiles ?? 0)) logger.warn(riskText(risk));
+        this.#risks.set(space, risk);
+      }
+    }
+    for (const { snapshot, lostFiles } of counts) if (lostFiles === 0) await onWhole(snapshot);
+    return counts.every(({ lostFiles, singleCopyFiles }) => lostFiles + singleCopyFiles === 0);
+  }
+
+  #own(): KeptSnapshot[] {
+    const { self, snapshots, isAway, placement } = this.#options;
+    return snapshots().filter(({ root }) => {
+      const place = { path: root, index: 0, segmented: true };
+      return firstOnRing(placement(), place, 1, (peer) => !isAway(peer))[0] === self;
+    });
+  }
+}
