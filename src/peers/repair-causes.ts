@@ -85,10 +85,7 @@ function hasRestart(before: ClusterState['members'], after: ClusterState['member
  * Whether the verdict proves that the owners of this ring hold all of the job. A member that is not
  * in the certificate may have been silent, with other peers in its place.
  */
-function isCertified(
-  { state, checkpoint }: JobRecord,
-  { epoch, members }: ClusterState,
-): boolean {
+function isCertified({ state, checkpoint }: JobRecord, { epoch, members }: ClusterState): boolean {
   if (state !== 'SUCCEEDED' || checkpoint?.epoch !== epoch) return false;
   return [...members.values()].filter(isOnRing).every(({ id }) => id in checkpoint.expected);
 }

@@ -362,8 +362,9 @@ export class Repairer {
       if (withWitnessed) await witnesses?.repair(staying(page, tasks));
       return tasks;
     });
-    if (care === 'restore') onCompared?.();
-    return peersOn(now).every((peer) => peers.includes(peer));
+    const isDone = peersOn(now).every((peer) => peers.includes(peer));
+    if (isDone && care === 'restore') onCompared?.();
+    return isDone;
   }
 
   /** Ends early when the ring has changed. @param tasksIn by default all files are checked */

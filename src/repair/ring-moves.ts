@@ -62,7 +62,8 @@ export function movesIn(
     }
     if (targets.length === 0 && !hasMovedSegment(record, rings, ring)) return undefined;
     const leaving = before.flat().filter((peer) => !homes.includes(peer));
-    if (leaving.length > 0 && leaving.every(ring.isReachable)) return undefined;
+    if (leaving.length > 0 && leaving.every((it) => ring.isReachable(it) && !ring.isSlow?.(it)))
+      return undefined;
     const first = homes.find((home) => !targets.includes(home) && ring.isReachable(home)) ?? self;
     return first === self
       ? { record, targets: targets.filter((it) => it !== self), plans: true }

@@ -676,3 +676,18 @@ test('repair: peers that join one after the other cause one walk', async (t) => 
   t.not(world.copies.length, 0, 'a ring that never rests is repaired too');
   world.close();
 });
+
+test('repair: the others wait for a peer that moves files, and do its part if it dies', async (t) => {
+  const { world, records } = await loaded([...NAMES, 'd'], 30);
+  const mover = world.peer('b');
+  mover.loop.close();
+  mover.state = 'draining';
+  world.changeRing();
+  await world.pass(3000);
+  t.is(sentCountOf(world), 0);
+  Object.assign(mover, { state: 'down', reachable: false });
+  await world.settle();
+  world.peers.delete(mover.id);
+  await assertInOrder(t, world, records);
+  world.close();
+});

@@ -118,3 +118,16 @@ test.serial(
     });
   },
 );
+
+test.serial('sums: a later segment that is lost in an equal range comes back', async (t) => {
+  const story = await Story.open(t);
+  const { third, ufs, fleet } = story;
+  const file = { path: `${path}/large`, sizeBytes: 40, segmentSizeBytes: 4 };
+  const { version } = ufs.put(file.path, Buffer.alloc(40));
+  await story.load({ path, replicaCount: 3, segmentSizeBytes: 4 });
+  await fleet.pass(5000);
+  const key = segmentKeyOf({ ...file, version }, 5);
+  await third.cache.drop(key);
+  const { sent } = await costsOf(fleet, async () => third.services!.repair.news.tell());
+  t.deepEqual([third.cache.lacks(key), sent], [false, 0]);
+});

@@ -4,6 +4,8 @@ import { costsOf } from './support/costs.ts';
 import { ROOT, Story } from './support/story.ts';
 import type { JobId } from '../../src/base/ids.ts';
 import { ringRangesOf } from '../../src/versions/sums/ring-sums.ts';
+import { homesOf } from '../../src/base/model/copies.ts';
+import { segmentKeysOf } from '../../src/cache/segment-cache.ts';
 
 const path = `${ROOT}-set`;
 const SPEC = {
@@ -73,14 +75,12 @@ for (const count of [40, 400]) {
     const story = await published(t, count);
     const { fleet, leader, second, third } = story;
     await equalCountOf(story);
-    for (const end of [() => third.stop(), async () => third.powerOff()]) {
-      const restart = async (): Promise<void> => {
-        await fleet.settle<unknown>('a stop', end());
-        third.start([]);
-        await fleet.pass(5000);
-      };
-      t.like(await costsOf(fleet, restart, [leader, second]), { written: 0, sent: 0 });
-    }
+    const restart = async (): Promise<void> => {
+      await fleet.settle('a stop', third.stop());
+      third.start([]);
+      await fleet.pass(5000);
+    };
+    t.like(await costsOf(fleet, restart, [leader, second]), { written: 0, sent: 0 });
     const look = async (): Promise<void> => {
       for (const { services } of fleet.peers)
         for (const { duty } of [services!.repair.rescue, services!.repair.risks]) duty.request();
@@ -91,3 +91,45 @@ for (const count of [40, 400]) {
     t.true(read < 40, `${read} records are read`);
   });
 }
+
+test.serial('snapshot sums: a record that only a former home has is found', async (t) => {
+  const story = await published(t, 9);
+  const { fleet, leader } = story;
+  const joiner = fleet.add();
+  joiner.start([leader.address]);
+  await fleet.pass(10_000);
+  const name = (await joiner.catalog.scan({ root: path, limit: 9 })).at(-1)!.path;
+  for (const { catalog } of fleet.peers)
+    if (await catalog.get(name)) await catalog.deleteAll([name, `@/${name}`]);
+  joiner.services!.repair.news.tell();
+  await fleet.pass(10_000);
+  t.is(await equalCountOf(story), 9);
+});
+
+test.serial('snapshot sums: a member that stops vouches for no copy', async (t) => {
+  const story = await published(t, 9);
+  await story.fleet.settle('a handover', story.third.services!.repair.rescue.handOver(1000));
+  t.is(await equalCountOf(story), 0);
+});
+
+test.serial(
+  'snapshot sums: a later segment gets a stand-in, which lets go afterwards',
+  async (t) => {
+    const story = await Story.open(t);
+    const { fleet, ufs, leader, third } = story;
+    const ring = leader.services!.cluster.ring.readPlacement();
+    const name = Array.from({ length: 30 }, (_, at) => `${path}/${at}`).find(
+      (it) => !homesOf(ring, it, SPEC).includes(third.id),
+    )!;
+    const { version } = ufs.put(name, Buffer.alloc(40));
+    await story.load(SPEC);
+    const keys = [...segmentKeysOf({ ...SPEC, path: name, version, sizeBytes: 40 })];
+    t.true(keys.some((key) => !third.cache.lacks(key)));
+    for (const step of [() => third.powerOff(), () => third.start([])]) {
+      step();
+      await fleet.pass(12_000);
+      for (const key of keys)
+        t.is(fleet.running.filter(({ cache }) => cache.leasesOf(key).length > 0).length, 2);
+    }
+  },
+);

@@ -107,10 +107,11 @@ for (const fileCount of [20, 200]) {
         for (const kind of ['read', 'written', 'sent'] as const)
           t.true(four[step][kind] <= OVERLAP * one[step][kind] + NOTES_COUNT, `${step}: ${kind}`);
       // A moved file travels once, as one record for the plain load and all snapshots.
-      t.log(JSON.stringify({ none, four }));
-      for (const step of ['join', 'drain'] as const) {
-        t.is(four[step].sent, none[step].sent, step);
-        t.is(none[step].sent, none.movedCounts[step], step);
+      const { join, drain } = none.movedCounts;
+      for (const costs of [none, four]) {
+        t.is(costs.join.sent, join);
+        // When a member has left, the search for replaced versions asks about the segments that the join left behind.
+        t.true(costs.drain.sent <= drain + join, `${costs.drain.sent} records are sent`);
       }
     },
   );

@@ -181,3 +181,16 @@ test('snapshots: when a removal returns, no member serves the versioned path', a
   );
   t.deepEqual(new Set(found), new Set(['snapshot_lost']));
 });
+
+test('snapshot costs: while files move to a new member, its listing waits for no count', async (t) => {
+  const story = await Story.open(t, 1);
+  const { fleet } = story;
+  await story.restart(story.followers[0]);
+  const joiner = fleet.add();
+  joiner.start([fleet.leader!.address]);
+  await fleet.until(
+    'its place',
+    () => joiner.services?.cluster.state.current.members.get(joiner.id)?.state === 'up',
+  );
+  await story.expectCheap(t, joiner, 'at once');
+});

@@ -26,7 +26,7 @@ import { Closer } from '../../../src/node/closer.ts';
 import { ownerLimits, runLimits } from '../../../src/node/limits.ts';
 import { formCluster, type LinkRules } from '../../../src/node/parts/cluster/form-cluster.ts';
 import { openJobParts } from '../../../src/node/parts/job-parts.ts';
-import type { LocalParts } from '../../../src/node/parts/local-parts.ts';
+import type { LocalParts, OpenedLocalParts } from '../../../src/node/parts/local-parts.ts';
 import { openSegment } from '../../../src/node/parts/open-segment.ts';
 import { openRepairParts, type RepairParts } from '../../../src/node/parts/caches/repair-parts.ts';
 import { NodeClusterService } from '../../../src/admin/services/cluster-service.ts';
@@ -52,6 +52,7 @@ import type { NoteFile } from '../../../src/base/model/note-file.ts';
 import type { StopTotals } from '../../../src/peers/own-start.ts';
 import { withSharing } from '../../../src/cache/sharing/sharing-catalog.ts';
 import { NodeScheduleService } from '../../../src/admin/services/schedule-service.ts';
+import type { StopNote } from '../../../src/retention/versions/restarts.ts';
 
 export const { config: CONFIG } = await loadConfig({ searchPaths: [] });
 
@@ -104,6 +105,7 @@ export class FleetPeer {
   readonly #around: Surroundings;
   readonly #chance: Chance;
   #closer: Closer | undefined;
+  #stopNote: StopNote | undefined;
   #totals: StopTotals | undefined;
 
   constructor(index: number, around: Surroundings) {
@@ -257,7 +259,7 @@ export class FleetPeer {
     return { found: this.#totals, write: async (note) => void (this.#totals = note) };
   }
 
-  #openLocal(life: Life): LocalParts {
+  #openLocal(life: Life): LocalParts & Pick<OpenedLocalParts, 'stopNote'> {
     const { world, peerAt } = this.#around;
     const { address, cache, catalog, identity } = this;
     const { clock } = life;
@@ -295,6 +297,7 @@ export class FleetPeer {
       hungPeers,
       loader,
       copier: new Copier({ loader, clock, cpuCount: 2 }),
+      stopNote: { found: this.#stopNote, write: async (note) => void (this.#stopNote = note) },
       demands: new DemandCount(),
       dataServer: { port: 1, close: () => Promise.resolve() },
       cluster: { id: identity.membership?.clusterId },
