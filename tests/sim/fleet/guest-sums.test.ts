@@ -73,6 +73,9 @@ for (const [kind, fields] of Object.entries(KINDS)) {
           (fields.on ? count : count / 2) + 18_000,
         );
 
+        // The log names no removal of a file whose records the ring has lost.
+        if (!fields.snapshot)
+          for (const { catalog } of scene.peers.slice(0, 3)) await catalog.delete(fileAt(0));
         scene.world.ufs.delete(fileAt(0));
         put(count, 4);
         t.deepEqual((await costsAt(scene, guest, load)).got, [fileAt(count)]);
@@ -132,6 +135,8 @@ test.serial(
     await scene.load({ path, on: ['*'], modifiedBeforeMs: 1 });
     await scene.pass(2000);
     t.is(await scene.lackAt(guest, path), undefined);
+    await scene.load({ path, on: ['*'] });
+    await scene.pass(5000);
     const record = (await scene.leader!.catalog.get(fileAt(1)))!;
     const other = scene.peers.find((peer) => peer !== scene.leader)!;
     await other.catalog.putAll([{ ...record, path: fileAt(41) }]);
