@@ -251,7 +251,17 @@ export function endedLease(job: JobId): JobId {
   return `~${job}` as JobId;
 }
 
+/** Relative to the segment. */
+export interface SegmentRange {
+  readonly offset: number;
+  readonly length: number;
+}
+
 export interface SegmentCache {
+  /**
+   * Whether a missed range is better read past the cache, which would not keep its segment.
+   */
+  declines(key: SegmentKey, lengthBytes: number, range: SegmentRange): boolean;
   /** Looks the segment up in memory. Undefined when it is not resident. */
   lookup(key: SegmentKey): Promise<ResidentSegment | undefined>;
   /**

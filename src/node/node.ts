@@ -7,9 +7,10 @@
  * peers need not wait for a timeout.
  */
 import { sleep } from '../base/clock.ts';
+import { expectedFilesOf } from '../load/job/room/expected-files.ts';
 import { watchDataDir } from './parts/data-dir-watch.ts';
 import { RingloadError } from '../base/errors.ts';
-import type { ClusterId, PeerId } from '../base/ids.ts';
+import type { ClusterId, PeerId, JobId } from '../base/ids.ts';
 import { openChangeFiles } from '../write/changes/io/change-files.ts';
 import { isRestOpen } from '../admin/config/trust.ts';
 import { FailureFile } from '../load/job/leader/io/failure-file.ts';
@@ -233,6 +234,10 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   });
   closer.add('bandwidth leases', () => leases.close());
   const { follower } = cluster.guests;
+  local.cache.expectedBy = (holder) => {
+    const job = state.current.jobs.get(holder.split('/')[0] as JobId);
+    return job && expectedFilesOf(state.current, job.spec);
+  };
   void local.cache.readRest().then(() => {
     if (follower) return;
     releaseEndedJobLeases(local.cache, state.current);

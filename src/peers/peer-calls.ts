@@ -17,6 +17,7 @@ import {
   type CallTransport,
 } from '../base/calls/peer-call.ts';
 import type { TreeOptions } from '../base/calls/relay-tree.ts';
+import type { ExpectedFiles } from '../cache/index/eviction-order.ts';
 import type { VersionRequest } from '../read/engine/records/read-through.ts';
 import type { FileRecord, ScanRequest } from '../cache/file-catalog.ts';
 import type { CacheUsage, SegmentCheck, SegmentKey } from '../cache/segment-cache.ts';
@@ -91,7 +92,10 @@ export const PEER_CALLS = {
   reloadEnded: call<Reload>('reload.ended', WHOLE_CACHE_MS),
   /** The owner may first have to give up a silent peer. */
   runUnfinished: call<JobId, Untold>('run.unfinished', 8000),
-  planTasks: call<{ id: string; batch: task.TaskBatch }, PlannedResponses>('plan.tasks', 30_000),
+  planTasks: call<
+    { id: string; batch: task.TaskBatch; expected?: ExpectedFiles | undefined },
+    PlannedResponses
+  >('plan.tasks', 30_000),
   /** The peer reads the names of what would be evicted from its disk. */
   planEnd: call<{ id: string }, PlannedOutcome>('plan.end', 60_000),
   roomLimit: call<{ paths: readonly string[] }, RoomLimit>('room.limit', 2000),

@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Random } from '../../base/random.ts';
+import type { ExpectedFiles } from '../../cache/index/eviction-order.ts';
 import { isActiveState, isSameLoad } from '../../cluster/state/records/job-record.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { PlanService } from '../../http/contract/services.ts';
@@ -12,6 +13,7 @@ import type { PlannedTasks } from '../../load/job/owner/planned-tasks.ts';
 import { planLoad } from '../../load/job/plan/load-planner.ts';
 import type { PlanTransport } from '../../load/job/plan/planned-owners.ts';
 import type { LoadPlan } from '../../load/job/report/load-plan.ts';
+import { expectedFilesOf } from '../../load/job/room/expected-files.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import type { RingView } from '../../cluster/membership/ring-view.ts';
@@ -39,7 +41,9 @@ export class NodePlanService implements PlanService {
     this.#options = options;
     this.#preflight = new JobPreflight(options);
     const { calls, tasks } = options;
-    calls.planTasks.handle(({ id, batch }, from) => tasks.respond(`${from} ${id}`, batch));
+    calls.planTasks.handle(({ id, batch, expected }, from) =>
+      tasks.respond(`${from} ${id}`, batch, expected),
+    );
     calls.planEnd.handle(({ id }, from) => tasks.end(`${from} ${id}`));
     calls.planDrop.handle(({ id }, from) => tasks.drop(`${from} ${id}`));
   }
@@ -71,7 +75,7 @@ export class NodePlanService implements PlanService {
         roomCalls: calls,
         state: state(),
         placement: { ...ring.placement(isInOrder), forGuests },
-        owners: this.#transportOf(randomUUID()),
+        owners: this.#transportOf(randomUUID(), expectedFilesOf(state(), spec)),
       },
       signal,
     );
@@ -80,13 +84,13 @@ export class NodePlanService implements PlanService {
   }
 
   /** @param id of the plan: no other one has it */
-  #transportOf(id: string): PlanTransport {
+  #transportOf(id: string, expected: ExpectedFiles | undefined): PlanTransport {
     const { self, calls, readLink } = this.#options;
     return {
       plan: async (to, batch) => {
         // Other work of this peer goes on between two batches.
         if (to === self) await new Promise((resolve) => setImmediate(resolve));
-        return calls.planTasks.ask(to, { id, batch });
+        return calls.planTasks.ask(to, { id, batch, expected });
       },
       outcome: (to) => calls.planEnd.ask(to, { id }),
       drop: (to) => calls.planDrop.send(to, { id }),

@@ -20,6 +20,10 @@ export interface Cohort {
   count: number;
   /** Without padding. */
   bytes: number;
+  /** With padding. */
+  space: number;
+  /** When one of its segments was last read, stored or protected, in ticks. 0: not since the start. */
+  usedAt: number;
   readonly digest: DigestSum;
 }
 
@@ -66,7 +70,7 @@ export class Cohorts {
     }
   }
 
-  enter(id: EntryId, label: string): void {
+  enter(id: EntryId, { label, usedAt }: Pick<Cohort, 'label' | 'usedAt'>): void {
     const index = this.#index;
     while (this.#chunks.length * CHUNK_ENTRIES <= id)
       this.#chunks.push(new Uint32Array(CHUNK_ENTRIES * WORDS));
@@ -76,18 +80,28 @@ export class Cohorts {
     this.#link(cohort, cohort.last, id);
     this.#link(cohort, id, NO_ENTRY);
     cohort.count++;
+    cohort.space += spaceOf(index.lengthOf(id));
+    cohort.usedAt = Math.max(cohort.usedAt, usedAt);
     cohort.bytes += index.lengthOf(id);
     cohort.digest.addHalves(index.digestHighOf(id), index.digestLowOf(id));
     this.countInRegion(id, 1);
   }
 
-  /** @returns its label */
-  leave(id: EntryId): string {
+  /** Makes it the last segment of its cohort. */
+  moveToEnd(id: EntryId): void {
+    const cohort = this.of(id);
+    this.#link(cohort, this.#word(id, BEFORE), this.#word(id, AFTER));
+    this.#link(cohort, cohort.last, id);
+    this.#link(cohort, id, NO_ENTRY);
+  }
+
+  leave(id: EntryId): Readonly<Cohort> {
     const index = this.#index;
     const cohort = this.of(id);
     this.countInRegion(id, -1);
     this.#setWord(id, COHORT, 0);
     this.#link(cohort, this.#word(id, BEFORE), this.#word(id, AFTER));
+    cohort.space -= spaceOf(index.lengthOf(id));
     cohort.bytes -= index.lengthOf(id);
     cohort.digest.subtractHalves(index.digestHighOf(id), index.digestLowOf(id));
     if (--cohort.count === 0) {
@@ -97,7 +111,7 @@ export class Cohorts {
       this.#byNumber[cohort.number] = undefined;
       this.#freeNumbers.push(cohort.number);
     }
-    return cohort.label;
+    return cohort;
   }
 
   /** Call it before and after a segment moves. */
@@ -115,8 +129,8 @@ export class Cohorts {
 
   #create(label: string, key: number): Cohort {
     const number = this.#freeNumbers.pop() ?? this.#byNumber.length;
-    const digest = new DigestSum();
-    const cohort = { number, label, first: NO_ENTRY, last: NO_ENTRY, count: 0, bytes: 0, digest };
+    const sums = { count: 0, bytes: 0, space: 0, usedAt: 0, digest: new DigestSum() };
+    const cohort = { number, label, first: NO_ENTRY, last: NO_ENTRY, ...sums };
     const alike = this.#byLabel.get(label) ?? new Map<number, Cohort>();
     this.#byLabel.set(label, alike.set(key, cohort));
     return (this.#byNumber[number] = cohort);

@@ -167,6 +167,12 @@ export class LeaseTable {
     return this.#get(number).loadedBy;
   }
 
+  /** The job that has loaded the segments, and those whose leases have ended last. */
+  loadsOf(number: number): JobId[] {
+    const { loadedBy = '', ended } = this.#get(number);
+    return [loadedBy, ...ended.map((it) => it.slice(1))].map((it) => it.split('/')[0] as JobId);
+  }
+
   groupOf(number: number): string {
     return this.#get(number).group;
   }

@@ -22,7 +22,9 @@ export const SLOT_MASK = 0xff_ffff;
 export const ON_TRIAL = 1 << 27;
 export const LOADED = 1 << 28;
 export const IDLE = 1 << 29;
-export const STANDING = ON_TRIAL | LOADED | IDLE;
+/** Loaded, and read since. */
+export const READ = 1 << 30;
+export const STANDING = ON_TRIAL | LOADED | IDLE | READ;
 
 const CHUNK_BITS = 11;
 const CHUNK_ENTRIES = 1 << CHUNK_BITS;

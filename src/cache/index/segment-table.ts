@@ -10,6 +10,13 @@
  * padding. `usedBytes` leaves out the retired ones.
  */
 import type { JobId } from '../../base/ids.ts';
+import {
+  type CohortTest,
+  type RankedCohort,
+  type Spared,
+  inEvictionOrder,
+  placeInOrder,
+} from './eviction-order.ts';
 import type { KeyHash } from './key-hash.ts';
 import { DigestSum } from '../digest.ts';
 import { spaceOf } from '../regions/layout.ts';
@@ -38,7 +45,7 @@ import {
 import { Cohorts } from './cohorts.ts';
 import { LeaseTable } from './lease-table.ts';
 import { ReadTimes } from './read-times.ts';
-import { IDLE, LOADED, ON_TRIAL } from './segment-memory.ts';
+import { IDLE, LOADED, ON_TRIAL, READ } from './segment-memory.ts';
 import { WatchedEntries } from './watched-entries.ts';
 
 /** Number of entries that a scan examines between two pauses: a few milliseconds of work. */
@@ -57,7 +64,7 @@ export interface NewSegment extends SegmentLocation {
   readonly group?: string;
   /** See `cohorts.ts`. */
   readonly label?: string;
-  /** Time of the commit, in seconds by the clock of the cache. */
+  /** Time of the commit, in seconds by the clock of the cache. Absent: it was found at the start. */
   readonly stamp?: number;
   /** A load has brought or used it, on this peer or another one. False: it was read through. */
   readonly isLoaded: boolean;
@@ -77,6 +84,8 @@ export class SegmentTable {
   readonly cohorts: Cohorts;
   /** Grows when a loaded segment comes or goes, or a lease does. */
   changeCount = 0;
+  /** For so long after its load, data that nobody has read counts as in use. */
+  startTicks = Infinity;
   readonly watched = new WatchedEntries();
   watcher: TableWatcher | undefined;
   onRead: ((id: EntryId) => void) | undefined;
@@ -178,7 +187,10 @@ export class SegmentTable {
     });
     if (isLoaded) this.changeCount++;
     this.reads.add(id);
-    this.cohorts.enter(id, segment.label ?? '');
+    this.cohorts.enter(id, {
+      label: segment.label ?? '',
+      usedAt: segment.stamp === undefined ? 0 : this.reads.now,
+    });
     this.#countRank(id, space);
     return { replaced };
   }
@@ -252,7 +264,10 @@ export class SegmentTable {
   touch(id: EntryId, isMarked = false): void {
     const standing = this.index.standingOf(id);
     if (!isMarked) this.reads.mark(id, standing === 0);
-    this.#setStanding(id, standing & ~IDLE);
+    // A first read also counts for the files of the load that the reader has yet to reach.
+    this.cohorts.of(id).usedAt = this.reads.now;
+    this.#setStanding(id, (standing & ~IDLE) | (standing & LOADED ? READ : 0));
+    if (standing === 0) this.cohorts.moveToEnd(id);
     const heat = this.index.heatOf(id);
     if (heat < HEAT_MAX) this.index.setHeat(id, heat + 1);
     this.onRead?.(id);
@@ -264,7 +279,7 @@ export class SegmentTable {
       if (!this.index.isLive(id)) continue;
       if (this.isLeased(id)) this.reads.mark(id, false);
       else if (this.reads.ageOf(id) >= ticks)
-        this.#setStanding(id, this.index.standingOf(id) | IDLE);
+        this.#setStanding(id, (this.index.standingOf(id) & ~READ) | IDLE);
     }
   }
 
@@ -277,9 +292,9 @@ export class SegmentTable {
     const space = spaceOf(this.index.lengthOf(id));
     const slot = this.index.slotOf(id);
     this.#countRank(id, -space);
-    const label = this.cohorts.leave(id);
+    const left = this.cohorts.leave(id);
     this.index.setStanding(id, standing);
-    this.cohorts.enter(id, label);
+    this.cohorts.enter(id, left);
     this.#countRank(id, space);
     this.#departureCounts[slot] = (this.#departureCounts[slot] ?? 0) + 1;
   }
@@ -312,8 +327,9 @@ export class SegmentTable {
       this.#changeGroup(id, this.#leaseSets.inGroup(this.index.leaseSetOf(id), group));
     }
     this.reads.mark(id, false);
-    this.#setStanding(id, LOADED);
+    this.#setStanding(id, LOADED | (this.index.standingOf(id) & READ));
     this.#setLeaseSet(id, this.#leaseSets.withLease(this.index.leaseSetOf(id), job));
+    this.cohorts.of(id).usedAt = this.reads.now;
   }
 
   /** The segment does not count for the ended lease either. */
@@ -334,19 +350,20 @@ export class SegmentTable {
     const space = spaceOf(this.index.lengthOf(id));
     this.#leaseSets.enter(to, space);
     this.#leaseSets.leave(from, space);
-    const label = this.cohorts.leave(id);
+    const left = this.cohorts.leave(id);
     this.index.setLeaseSet(id, to);
-    this.cohorts.enter(id, label);
+    this.cohorts.enter(id, left);
   }
 
   relabel(id: EntryId, label: string): void {
     if (this.cohorts.of(id).label === label) return;
-    this.cohorts.leave(id);
-    this.cohorts.enter(id, label);
+    this.cohorts.enter(id, { label, usedAt: this.cohorts.leave(id).usedAt });
   }
 
   releaseLease(job: JobId): void {
     this.watcher?.released(job);
+    for (const { first } of this.cohorts.where((id) => this.isLeasedBy(id, job)))
+      this.cohorts.of(first).usedAt &&= this.reads.now;
     this.changeCount++;
     if (this.#leaseSets.release(job)) this.#releaseCount++;
   }
@@ -435,6 +452,10 @@ export class SegmentTable {
   loadedByOf(id: EntryId): JobId | undefined {
     return this.#leaseSets.loadedByOf(this.index.leaseSetOf(id));
   }
+  loadsOf(id: EntryId): JobId[] {
+    return this.#leaseSets.loadsOf(this.index.leaseSetOf(id));
+  }
+
   leaseHolders(): ReadonlySet<JobId> {
     return this.#leaseSets.holders();
   }
@@ -448,30 +469,44 @@ export class SegmentTable {
   }
 
   /** Bytes of the region that must be kept when segments of these ranks are evicted. */
-  keptSpaceOf(slot: number, ranks: Ranks): number {
+  keptSpaceOf(slot: number, ranks: Ranks, spared?: Spared): number {
     let kept = 0;
     for (const [{ first }, space] of this.cohorts.inRegion(slot))
-      if (this.isKept(first, ranks)) kept += space;
+      if (this.isKept(first, ranks) || this.isSpared(first, spared)) kept += space;
     return kept;
   }
 
-  /** The segments below the quota of this path that may be evicted: the lowest rank and the oldest first. */
-  *evictable(quotaPath: string, ranks: Ranks): Generator<EntryId, undefined> {
-    const isMeant = (id: EntryId): boolean =>
-      !this.isKept(id, ranks) && this.policyOf(id).quotas.some(({ path }) => path === quotaPath);
-    const headOf = (rest: Iterator<EntryId, undefined>) => {
-      const id = rest.next().value;
-      return id === undefined
-        ? []
-        : [{ id, rest, order: this.rankOf(id) * 2 ** 32 + this.index.stampOf(id) }];
-    };
-    const heads = this.cohorts.where(isMeant).flatMap((it) => headOf(this.cohorts.segmentsOf(it)));
-    heads.sort((a, b) => b.order - a.order || b.id - a.id);
-    for (let head = heads.pop(); head; head = heads.pop()) {
-      if (this.index.isLive(head.id) && isMeant(head.id)) yield head.id;
-      for (const next of headOf(head.rest))
-        heads.splice(heads.findLastIndex(({ order }) => order >= next.order) + 1, 0, next);
-    }
+  isSpared(id: EntryId, spared: Spared | undefined): boolean {
+    return spared?.has(this.cohorts.of(id)) === true;
+  }
+
+  /** The cohorts without a lease. */
+  unleased(): RankedCohort[] {
+    return this.cohorts
+      .where((id) => !this.isLeased(id))
+      .map((cohort) => ({
+        cohort,
+        rank: this.rankOf(cohort.first),
+        space: cohort.space,
+        place: placeInOrder(this, cohort),
+      }));
+  }
+
+  isUnder(id: EntryId, quotaPath: string): boolean {
+    return this.policyOf(id).quotas.some(({ path }) => path === quotaPath);
+  }
+
+  /** The segments below the quota of this path that may be evicted, in their order. */
+  evictable(
+    quotaPath: string,
+    ranks: Ranks,
+    isExpected?: CohortTest,
+  ): Generator<EntryId, undefined> {
+    return inEvictionOrder(
+      this,
+      (id) => !this.isKept(id, ranks) && this.isUnder(id, quotaPath),
+      isExpected,
+    );
   }
 
   /** The segments that the job leases. */

@@ -4,7 +4,7 @@
  */
 import { setImmediate as pause } from 'node:timers/promises';
 
-import { QuotaRoom } from '../index/quota-room.ts';
+import { QuotaRoom, type QuotaEviction } from '../index/quota-room.ts';
 import {
   evictableBy,
   NO_RETENTION,
@@ -111,11 +111,16 @@ export class AppliedRetention {
   }
 
   /** As {@link QuotaRoom.reserve}. */
-  reserve(cache: CacheParts, path: string, space: number, ranks: Ranks): Quota | undefined {
+  reserve(
+    cache: CacheParts,
+    path: string,
+    space: number,
+    eviction: QuotaEviction,
+  ): Quota | undefined {
     const evict = (id: EntryId): void => {
       evictSegment(cache, id);
     };
-    return this.#quotas.reserve({ table: cache.table, evict }, path, space, ranks);
+    return this.#quotas.reserve({ table: cache.table, evict }, path, space, eviction);
   }
 
   /** As {@link QuotaRoom.giveBack}. */

@@ -1,4 +1,4 @@
-/** Looks after the disks of a cache: watches their health, and keeps the cache within its room. */
+/** Looks after the disks of a cache: watches their health, keeps the cache within its room, and gives unused room back. */
 import type { Ailments } from '../../base/ailments.ts';
 import type { Clock } from '../../base/clock.ts';
 import { EVICTABLE } from '../index/retention.ts';
@@ -26,6 +26,7 @@ export class DiskCare {
   watches: readonly DiskWatch[] = [];
   readonly #options: DiskCareOptions;
   readonly #listeners: (() => void)[] = [];
+  readonly #trimming = new Set<CacheDirectory>();
   #isClosed = false;
 
   constructor(options: DiskCareOptions) {
@@ -62,13 +63,34 @@ export class DiskCare {
     const common = { cache: parts, lease, stamp, clock, ailments, relock, onChange };
     this.watches = parts.directories.map(
       (directory) =>
-        new DiskWatch({ ...common, directory, restartPlaces: () => places.restart(directory) }),
+        new DiskWatch({
+          ...common,
+          directory,
+          restartPlaces: () => places.restart(directory),
+          onProbed: () => void this.#trim(directory),
+        }),
     );
   }
 
   /** Calls the listener when a directory has gone out of service with its segments, or is back. */
   onChange(listener: () => void): void {
     this.#listeners.push(listener);
+  }
+
+  /** One region at a time, so that fills get their turns in between. */
+  async #trim(directory: CacheDirectory): Promise<void> {
+    const { set, table } = directory;
+    if (this.#trimming.has(directory)) return;
+    this.#trimming.add(directory);
+    for (const region of set.regions) {
+      const isEmpty = region.state === 'sealed' && table.liveSpaceOf(region.slot) === 0;
+      if (this.#isClosed || !(isEmpty || set.isBeyondReserve(region))) continue;
+      // The directory has counted the error.
+      await this.#options.places
+        .trim(directory, region, () => directory.deallocate(region))
+        .catch(() => undefined);
+    }
+    this.#trimming.delete(directory);
   }
 
   async close(): Promise<void> {

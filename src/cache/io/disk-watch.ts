@@ -28,6 +28,8 @@ export interface DiskWatchOptions {
   readonly directory: CacheDirectory;
   /** Resolves when no search for a place uses the directory. */
   readonly restartPlaces: () => Promise<void>;
+  /** Called after each probe. */
+  readonly onProbed: () => void;
   /** Takes the leases that must outlast a fault. */
   readonly lease: () => Promise<unknown>;
   /** The directory has gone out of service, or is back. */
@@ -88,6 +90,7 @@ export class DiskWatch {
       .catch((thrown: unknown) => this.#options.directory.fail(cacheIoError('open', thrown)))
       .finally(() => {
         this.#looking = undefined;
+        this.#options.onProbed();
         this.#report();
       }));
   }

@@ -2,6 +2,7 @@
  * A plan on the segments of a cache on disk. Only the names of evicted segments are read from the disk:
  * the index in memory has none.
  */
+import type { ExpectedFiles } from '../index/eviction-order.ts';
 import type { Retention } from '../index/retention.ts';
 import type { EntryId } from '../index/segment-index.ts';
 import {
@@ -22,6 +23,7 @@ const NAMED_REGION_MAX_COUNT = 1000;
 export interface FileCachePlanOptions {
   readonly parts: CacheParts;
   readonly rules: Retention;
+  readonly expected: ExpectedFiles | undefined;
   /** The entry of a segment; NO_ENTRY when it is not resident. */
   readonly find: (key: SegmentKey) => Promise<EntryId>;
 }
@@ -30,7 +32,7 @@ export class FileCachePlan extends CachePlan implements SegmentPlan {
   readonly #options: FileCachePlanOptions;
 
   constructor(options: FileCachePlanOptions) {
-    super({ ...options.parts, rules: options.rules });
+    super({ ...options.parts, rules: options.rules, expected: options.expected });
     this.#options = options;
   }
 

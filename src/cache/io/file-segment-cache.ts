@@ -8,10 +8,10 @@
 import { within, type Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
+import type { ExpectedFiles } from '../index/eviction-order.ts';
 import { checkKey, type HashKey } from '../index/key-hash.ts';
 import { spaceOf } from '../regions/layout.ts';
 import { EVICTABLE, quotaFull, RANK_PINNED, type Retention } from '../index/retention.ts';
-import { LOAD_STEPS, stepsWithin, type EvictionSteps } from '../regions/eviction-steps.ts';
 import type { BeforeEviction } from '../regions/reclaimed-parts.ts';
 import type { ReadPolicy } from '../regions/read-policy.ts';
 import { NO_ENTRY, type EntryId } from '../index/segment-index.ts';
@@ -28,6 +28,7 @@ import {
   type SegmentCheck,
   type SegmentKey,
   type SegmentCache,
+  type SegmentRange,
 } from '../segment-cache.ts';
 import {
   type ChangeSignal,
@@ -35,6 +36,7 @@ import {
   PlaceFinder,
   type FoundPlace,
 } from '../regions/place-finder.ts';
+import { Admissions } from './admissions.ts';
 import {
   recordDrop,
   copyOf,
@@ -80,6 +82,9 @@ interface Wiring {
 
 export class FileSegmentCache implements SegmentCache {
   readonly disks: DiskCare;
+  /** The cached files that a job has yet to ask for. It is called only for an eviction. */
+  expectedBy: (job: JobId) => ExpectedFiles | undefined = () => undefined;
+  readonly #admissions: Admissions;
   readonly #wiring: Wiring;
   readonly #parts: CacheParts;
   readonly #places: PlaceFinder<CacheDirectory>;
@@ -93,6 +98,7 @@ export class FileSegmentCache implements SegmentCache {
   constructor(wiring: Wiring) {
     this.#wiring = wiring;
     this.#parts = wiring.parts;
+    this.#admissions = new Admissions(wiring, (job) => this.expectedBy(job));
     const openedMs = wiring.clock.nowMs();
     this.#reserver = {
       cache: wiring.parts,
@@ -160,7 +166,7 @@ export class FileSegmentCache implements SegmentCache {
       await this.#beforeQuotaEvicts(key, lengthBytes);
     }
     const segment = this.#reserveQuota(key, lengthBytes, loadedBy, admission);
-    const steps = this.#stepsOf(admission, key.path);
+    const steps = this.#admissions.stepsOf(admission, key.path, loadedBy);
     const found =
       this.#places.findNow(lengthBytes) ??
       (await this.#places.find(lengthBytes, steps).catch((error: unknown) => {
@@ -168,6 +174,10 @@ export class FileSegmentCache implements SegmentCache {
         throw error;
       }));
     return this.#reserveAt(found, segment);
+  }
+
+  declines(key: SegmentKey, lengthBytes: number, range: SegmentRange): boolean {
+    return this.lacks(key) && this.#admissions.declines(key, lengthBytes, range);
   }
 
   lacks(key: SegmentKey): boolean {
@@ -226,7 +236,7 @@ export class FileSegmentCache implements SegmentCache {
       this.#parts,
       key.path,
       spaceOf(lengthBytes),
-      retention.evictableBy(admission, key.path),
+      this.#admissions.underQuotas(admission, key, spaceOf(lengthBytes), loadedBy),
     );
     if (quota) throw quotaFull(key.path, lengthBytes, quota);
     return {
@@ -239,24 +249,12 @@ export class FileSegmentCache implements SegmentCache {
     };
   }
 
-  #stepsOf(admission: Admission, path: string): EvictionSteps {
-    const { policy, retention } = this.#wiring;
-    if (admission === 'further') return stepsWithin(retention.evictableBy(admission, path));
-    return admission === 'trial' ? policy.steps : LOAD_STEPS[admission];
-  }
-
   #giveBackQuota({ quotaGroup, lengthBytes }: ReservedSegment): void {
     this.#wiring.retention.giveBack(quotaGroup, spaceOf(lengthBytes));
   }
 
   #reserveAt(found: FoundPlace<CacheDirectory>, segment: ReservedSegment): Reservation {
-    const { directory, place } = found;
-    const { isLoaded, hash, lengthBytes } = segment;
-    if (
-      !isLoaded &&
-      this.#wiring.policy.admit(directory.set, place.region, hash, spaceOf(lengthBytes))
-    )
-      segment.stableIn = place.region;
+    if (this.#admissions.joinsStablePart(found, segment)) segment.stableIn = found.place.region;
     const reservation = new FileReservation(this.#reserver, found, segment);
     this.#reservations.set(reservation.extent, reservation);
     return reservation;
@@ -307,11 +305,12 @@ export class FileSegmentCache implements SegmentCache {
    * Begins a plan of a load: it tells what the cache would store and evict, and changes nothing. It
    * costs two bits for each resident segment while it is used.
    */
-  plan(): SegmentPlan {
+  plan(expected?: ExpectedFiles): SegmentPlan {
     this.#wiring.policy.findIdle();
     return new FileCachePlan({
       parts: this.#parts,
       rules: this.#wiring.retention.rules,
+      expected,
       find: async (key) => this.#find(key) || (await this.#findLater(key)),
     });
   }
@@ -502,6 +501,7 @@ export class FileSegmentCache implements SegmentCache {
   }
 
   releaseLease(job: JobId): void {
+    this.#wiring.policy.setTime();
     this.#parts.table.releaseLease(job);
     this.#wiring.changes.notify();
   }

@@ -7,12 +7,13 @@
  */
 import type { Clock } from '../../base/clock.ts';
 import { toRingloadError, RingloadError } from '../../base/errors.ts';
+import { type CohortTest, type ExpectedFiles, expectedAmong } from '../index/eviction-order.ts';
 import { QuotaRoom, type QuotaCache } from '../index/quota-room.ts';
 import { EVICTABLE, quotaFull, type Retention, type Rank } from '../index/retention.ts';
 import { NO_ENTRY, type EntryId } from '../index/segment-index.ts';
 import type { SegmentTable } from '../index/segment-table.ts';
 import { ChangeSignal, PlaceFinder } from '../regions/place-finder.ts';
-import { LOAD_STEPS } from '../regions/eviction-steps.ts';
+import { stepsOfLoad, stepsOfSparingLoad } from '../regions/eviction-steps.ts';
 import { spaceOf } from '../regions/layout.ts';
 import type { ReclaimedDirectory, ReclaimedTable } from '../regions/reclaimed-parts.ts';
 import type { RegionSet } from '../regions/region-set.ts';
@@ -58,6 +59,7 @@ const SCAN_MAX_COUNT = 16;
 
 export class CachePlan {
   protected readonly table: PlannedTable;
+  readonly #isExpected: CohortTest | undefined;
   readonly #quotas: QuotaRoom;
   readonly #cache: QuotaCache;
   readonly #places: PlaceFinder<PlannedDirectory>;
@@ -69,7 +71,9 @@ export class CachePlan {
     readonly table: SegmentTable;
     readonly directories: readonly ReclaimedDirectory[];
     readonly rules: Retention;
+    readonly expected?: ExpectedFiles | undefined;
   }) {
+    this.#isExpected = cache.expected && expectedAmong(cache.table, cache.expected);
     const table = new PlannedTable(cache.table);
     this.table = table;
     this.#quotas = new QuotaRoom(cache.rules);
@@ -131,19 +135,23 @@ export class CachePlan {
   async #store(
     path: string,
     lengthBytes: number,
-    admission: keyof typeof LOAD_STEPS,
+    admission: 'wanted' | 'sparing',
   ): Promise<boolean> {
     if (lengthBytes >= this.#fullFromBytes) return false;
     const { rules } = this.#quotas;
     const group = rules.groupOf(path);
     const space = spaceOf(lengthBytes);
-    const quota = this.#quotas.reserve(this.#cache, path, space, EVICTABLE[admission]);
+    const quota = this.#quotas.reserve(this.#cache, path, space, {
+      ranks: EVICTABLE[admission],
+      isExpected: this.#isExpected,
+    });
     if (quota) {
       this.#obstacle ??= quotaFull(path, lengthBytes, quota).message;
       return false;
     }
+    const steps = admission === 'wanted' ? stepsOfLoad(this.#isExpected) : stepsOfSparingLoad;
     try {
-      const { directory, place } = await this.#places.find(lengthBytes, LOAD_STEPS[admission]);
+      const { directory, place } = await this.#places.find(lengthBytes, steps);
       directory.unpin(place.region);
       this.table.put(place.region.slot, lengthBytes, { group, rank: rules.policyOf(group).rank });
       return true;

@@ -6,6 +6,8 @@
  * The real cache goes on meanwhile, so a segment may disappear under the plan. The plan is an
  * estimate then, and never fails for it.
  */
+import type { Cohort, Cohorts } from '../index/cohorts.ts';
+import type { CohortTest, RankedCohort, Spared } from '../index/eviction-order.ts';
 import { spaceOf } from '../regions/layout.ts';
 import type { ReclaimedTable } from '../regions/reclaimed-parts.ts';
 import { hasRank, type Rank, type Ranks } from '../index/retention.ts';
@@ -33,10 +35,18 @@ export class PlannedTable implements ReclaimedTable, QuotaTable {
   readonly #moved = new Map<EntryId, { readonly slot: number; readonly count: number }>();
   /** Changes of the live space, for each slot in which the plan has changed anything. */
   readonly #space = new Map<number, number>();
+  /** What the planned load leases, by slot. A region that has nothing else needs no look at its segments. */
+  readonly #leasedSpace = new Map<number, number>();
   readonly #releaseCounts = new Map<number, number>();
   readonly #spaceByGroup = new Map<string, number>();
   /** The real table keeps what the plan evicts, so each search goes on where the last one has ended. */
-  readonly #searches = new Map<string, Iterator<EntryId, undefined>>();
+  readonly #searches = new Map<
+    string,
+    { id?: EntryId | undefined; rest: Iterator<EntryId, undefined> }
+  >();
+  /** What the plan has evicted or leased of each cohort. */
+  readonly #takenSpace = new Map<Readonly<Cohort>, number>();
+  readonly cohorts: Pick<Cohorts, 'of'>;
   readonly spaceAtRank: number[];
   /** A plan takes retired segments for dead space. */
   readonly retiredSpace = new Map<number, number>();
@@ -61,6 +71,7 @@ export class PlannedTable implements ReclaimedTable, QuotaTable {
 
   constructor(table: SegmentTable) {
     this.#table = table;
+    this.cohorts = table.cohorts;
     this.spaceAtRank = [...table.spaceAtRank];
     for (const slot of table.retiredSpace.keys())
       for (const id of this.#contentsOf(slot)) if (table.isRetired(id)) this.replace(id);
@@ -90,12 +101,13 @@ export class PlannedTable implements ReclaimedTable, QuotaTable {
     return Math.max(0, resident + (this.#space.get(slot) ?? 0));
   }
 
-  keptSpaceOf(slot: number, ranks: Ranks): number {
+  keptSpaceOf(slot: number, ranks: Ranks, spared?: Spared): number {
+    if (this.#leasedSpace.get(slot) === this.liveSpaceOf(slot)) return this.liveSpaceOf(slot);
     if (!this.#space.has(slot) && !this.#emptied.has(slot))
-      return this.#table.keptSpaceOf(slot, ranks);
+      return this.#table.keptSpaceOf(slot, ranks, spared);
     let space = 0;
     for (const id of this.#contentsOf(slot))
-      if (this.index.isLive(id) && this.isKept(id, ranks))
+      if (this.index.isLive(id) && (this.isKept(id, ranks) || this.isSpared(id, spared)))
         space += spaceOf(this.index.lengthOf(id));
     return space;
   }
@@ -120,12 +132,33 @@ export class PlannedTable implements ReclaimedTable, QuotaTable {
     return this.#table.groupOf(id);
   }
 
-  *evictable(quotaPath: string, ranks: Ranks): Generator<EntryId, undefined> {
+  isSpared(id: EntryId, spared: Spared | undefined): boolean {
+    return id < FIRST_PLANNED && this.#table.isSpared(id, spared);
+  }
+
+  unleased(): RankedCohort[] {
+    return this.#table
+      .unleased()
+      .map((it) => ({ ...it, space: it.space - (this.#takenSpace.get(it.cohort) ?? 0) }))
+      .filter(({ space }) => space > 0);
+  }
+
+  *evictable(
+    quotaPath: string,
+    ranks: Ranks,
+    isExpected?: CohortTest,
+  ): Generator<EntryId, undefined> {
     const name = `${ranks} ${quotaPath}`;
-    const search = this.#searches.get(name) ?? this.#table.evictable(quotaPath, ranks);
+    const search = this.#searches.get(name) ?? {
+      rest: this.#table.evictable(quotaPath, ranks, isExpected),
+    };
     this.#searches.set(name, search);
-    for (let id = search.next().value; id !== undefined; id = search.next().value)
-      if (this.index.isLive(id) && !this.isLeased(id)) yield id;
+    for (
+      search.id ??= search.rest.next().value;
+      search.id !== undefined;
+      search.id = search.rest.next().value
+    )
+      if (this.index.isLive(search.id) && !this.isLeased(search.id)) yield search.id;
   }
 
   spaceByGroup(): ReadonlyMap<string, number> {
@@ -149,8 +182,11 @@ export class PlannedTable implements ReclaimedTable, QuotaTable {
   lease(id: EntryId): void {
     if (this.isLeased(id)) return;
     this.#leased.add(id);
+    const space = spaceOf(this.index.lengthOf(id));
+    add(this.#takenSpace, this.cohorts.of(id), space);
+    add(this.#leasedSpace, this.#moved.get(id)?.slot ?? this.#table.index.slotOf(id), space);
     add(this.#space, this.#table.index.slotOf(id), 0);
-    this.#leasedBytes += spaceOf(this.index.lengthOf(id));
+    this.#leasedBytes += space;
   }
 
   /** The planned load stores the segment again: this copy is dead space. */
@@ -193,6 +229,7 @@ export class PlannedTable implements ReclaimedTable, QuotaTable {
     this.spaceAtRank[rank] = (this.spaceAtRank[rank] ?? 0) - space;
     add(this.#spaceByGroup, this.groupOf(id), -space);
     this.#addedBytes -= space;
+    add(this.#takenSpace, this.cohorts.of(id), space);
     this.#gone.add(id);
     this.evictedSlots.add(this.#table.index.slotOf(id));
   }
@@ -202,6 +239,7 @@ export class PlannedTable implements ReclaimedTable, QuotaTable {
     this.#takenSlot = slot;
     this.#emptied.add(slot);
     this.#added.delete(slot);
+    this.#leasedSpace.delete(slot);
     this.#space.delete(slot);
     add(this.#releaseCounts, slot, 1);
     return ids;
@@ -225,6 +263,7 @@ export class PlannedTable implements ReclaimedTable, QuotaTable {
     if (ids) ids.push(id);
     else this.#added.set(slot, [id]);
     add(this.#space, slot, space);
+    if (this.isLeased(id)) add(this.#leasedSpace, slot, space);
   }
 }
 

@@ -1,4 +1,5 @@
 /** What a fill may evict, as steps that are tried in order until one of them gives a region. */
+import type { CohortTest, RankedCohort, Spared } from '../index/eviction-order.ts';
 import {
   EVICTABLE,
   hasRank,
@@ -9,7 +10,6 @@ import {
   RANK_STABLE,
   ranksUpTo,
   SPARE_RANKS,
-  type Rank,
   type Ranks,
 } from '../index/retention.ts';
 import type { EntryId } from '../index/segment-index.ts';
@@ -20,6 +20,8 @@ export interface EvictionStep {
   readonly ranks: Ranks;
   /** Take only a region of which at most half must be moved. */
   readonly isSparing: boolean;
+  /** These are moved too. Absent: none. */
+  readonly spared?: Spared | undefined;
   /** Absent: any region may be taken. */
   readonly takes?: (region: Region) => boolean;
   /** If its regions are in use, wait for them and do not go on to the next step. */
@@ -34,27 +36,54 @@ export type EvictionSteps = (
   isPressed: boolean,
 ) => Iterable<EvictionStep>;
 
-/** A load evicts rank by rank. Loaded segments that were read get another round. */
-export const stepsOfLoad: EvictionSteps = function* ({ table }) {
-  const has = (ranks: Ranks): boolean =>
-    table.spaceAtRank.some((space, rank) => space > 0 && hasRank(ranks, rank as Rank));
+/** Each step within a rank may evict so many times the bytes of the one before. */
+const STEP_FACTOR = 1.25;
+
+/** A load evicts rank by rank, and within a rank by `eviction-order.ts`. */
+export function stepsOfLoad(isExpected?: CohortTest): EvictionSteps {
+  return function* (directory) {
+    const all = directory.table.unleased();
+    const own = all.filter(({ cohort }) => isExpected?.(cohort));
+    if (own.length > 0) yield* stepsAmong(directory, all, new Set(own.map(({ cohort }) => cohort)));
+    yield* stepsAmong(directory, all);
+  };
+}
+
+/** Loaded segments that were read get another round. */
+function* stepsAmong(
+  { table, set }: ReclaimedDirectory,
+  all: readonly RankedCohort[],
+  spared?: Spared,
+): Generator<EvictionStep> {
+  const others = all.filter(({ cohort }) => !spared?.has(cohort));
+  const has = (ranks: Ranks): boolean => others.some(({ rank }) => hasRank(ranks, rank));
   const isHot = (id: EntryId): boolean => table.index.heatOf(id) > 0 && table.rankOf(id) > RANK_LOW;
-  if (has(SPARE_RANKS)) yield { ranks: SPARE_RANKS, isSparing: true };
-  if (has(1 << RANK_STABLE)) yield { ranks: ranksUpTo(RANK_IDLE), isSparing: true };
-  if (has(1 << RANK_LOW)) yield { ranks: ranksUpTo(RANK_LOW), isSparing: true };
-  yield { ranks: ranksUpTo(RANK_MEDIUM), isSparing: false, isHot };
-  if (has(1 << RANK_HIGH)) yield { ranks: ranksUpTo(RANK_HIGH), isSparing: false, isHot };
-};
+  if (has(SPARE_RANKS)) yield { ranks: SPARE_RANKS, isSparing: true, spared };
+  if (has(1 << RANK_STABLE)) yield { ranks: ranksUpTo(RANK_IDLE), isSparing: true, spared };
+  for (const rank of [RANK_LOW, RANK_MEDIUM, RANK_HIGH] as const) {
+    const step = { ranks: ranksUpTo(rank), isSparing: rank === RANK_LOW, isHot };
+    const inOrder = others.filter((it) => it.rank === rank).sort((a, b) => a.place - b.place);
+    let [space, neededSpace] = [0, set.regionSizeBytes / 4];
+    for (const [at, each] of inOrder.entries()) {
+      space += each.space;
+      if (space < neededSpace || each.place === (inOrder[at + 1] ?? each).place) continue;
+      neededSpace = STEP_FACTOR * space;
+      const later = inOrder.slice(at + 1).map(({ cohort }) => cohort);
+      yield { ...step, spared: new Set([...(spared ?? []), ...later]) };
+    }
+    if (inOrder.length > 0 || rank === RANK_MEDIUM) yield { ...step, spared };
+  }
+}
 
 /** The steps of a load that evicts only these ranks. */
 export function stepsWithin(ranks: Ranks): EvictionSteps {
   return function* (directory, isPressed) {
-    for (const step of stepsOfLoad(directory, isPressed))
+    for (const step of stepsOfLoad()(directory, isPressed))
       if ((step.ranks & ~ranks) === 0) yield step;
     yield { ranks, isSparing: false };
   };
 }
 
-const stepsOfSparingLoad: EvictionSteps = () => [{ ranks: EVICTABLE.sparing, isSparing: false }];
-
-export const LOAD_STEPS = { wanted: stepsOfLoad, sparing: stepsOfSparingLoad } as const;
+export const stepsOfSparingLoad: EvictionSteps = () => [
+  { ranks: EVICTABLE.sparing, isSparing: false },
+];

@@ -182,6 +182,11 @@ export class PlaceFinder<Directory extends ReclaimedDirectory> {
     return this.#places[index]?.shrink(request, misfit);
   }
 
+  /** See {@link RegionReclaimer.trim}. */
+  async trim({ index }: Directory, region: Region, deallocate: () => Promise<void>): Promise<void> {
+    await this.#places[index]?.trim(region, deallocate);
+  }
+
   /** See {@link RegionReclaimer.expect}. */
   expect(): void {
     if (this.#options.parts.reading.isDone) for (const places of this.#places) places.expect();

@@ -16,20 +16,23 @@
  *
  * A miss that finds the whole window in use takes a region of the stable part. The window keeps that
  * region: otherwise other misses would join the stable part in its place, again and again.
+ *
+ * A quota has a stable part and a window of its own, and a segment has to get into each stable part above it.
  */
 import type { Clock } from '../../base/clock.ts';
 import type { KeyHash } from '../index/key-hash.ts';
 import { TICK_MS } from '../index/read-times.ts';
-import { EVICTABLE, RANK_STABLE, SPARE_RANKS } from '../index/retention.ts';
+import { EVICTABLE, RANK_STABLE, SPARE_RANKS, type Quota } from '../index/retention.ts';
 import type { EntryId } from '../index/segment-index.ts';
 import { SCAN_SLICE_ENTRIES, type SegmentTable } from '../index/segment-table.ts';
 import type { EvictionStep, EvictionSteps } from './eviction-steps.ts';
 import { MissHistory } from './miss-history.ts';
+import { QuotaWindows, WINDOW_SHARE } from './quota-windows.ts';
 import type { RegionSet } from './region-set.ts';
 import type { Region } from './region.ts';
 
-/** The window has this share of a directory. */
-const WINDOW_SHARE = 1 / 64;
+/** After a load, its job has this share of the idle time to begin reading. */
+const START_SHARE = 1 / 24;
 /** In a larger directory it has two regions at least: one holds what readers have ordered ahead. */
 const SMALL_REGION_COUNT = 8;
 /** Segments whose times stand for a region. */
@@ -59,6 +62,7 @@ interface Search {
 }
 
 export class ReadPolicy {
+  readonly quotas: QuotaWindows;
   readonly #table: SegmentTable;
   readonly #clock: Clock;
   readonly #openedMs: number;
@@ -83,6 +87,8 @@ export class ReadPolicy {
     this.#clock = clock;
     this.#openedMs = clock.nowMs();
     this.#idleTicks = Math.ceil(idleMs / TICK_MS) + 1;
+    table.startTicks = START_SHARE * this.#idleTicks;
+    this.quotas = new QuotaWindows(table);
     this.setTime();
   }
 
@@ -98,6 +104,7 @@ export class ReadPolicy {
     if (reads.since(this.#sweptAt) < this.#idleTicks / SWEEP_COUNT) return;
     this.#sweptAt = reads.now;
     this.#neededCounts.clear();
+    this.quotas.forgetNeeds();
     if (!this.#isMarking) this.#markIdle(1);
   }
 
@@ -122,23 +129,40 @@ export class ReadPolicy {
    * Whether a missed segment, which has got its place in that region, joins the stable part. If so,
    * call {@link ended} after its commit or abort.
    */
-  admit(set: RegionSet, { slot }: Region, hash: KeyHash, space: number): boolean {
+  admit(
+    set: RegionSet,
+    { slot }: Region,
+    hash: KeyHash,
+    space: number,
+    quotas: readonly Quota[] = [],
+  ): boolean {
     this.setTime();
     const { reads } = this.#table;
-    const windowBytes = this.#windowBytes(set);
+    const windowBytes = Math.min(
+      this.#windowBytes(set),
+      ...quotas.map((it) => this.quotas.windowBytes(it)),
+    );
     this.#pass.bytes += space;
     if (this.#pass.bytes >= windowBytes / 2) {
       reads.passStart = this.#pass.start;
       this.#pass = { start: reads.now, bytes: 0 };
     }
+    const full = quotas.filter((quota) => !this.quotas.hasRoom(quota, space));
+    const coldAges = full.map((quota) => () => this.quotas.coldAge(quota));
+    if (!this.hasRoom(set, space)) coldAges.push(() => this.#coldAge(set));
+    const isAdmitted = coldAges.length === 0 || this.#hasProof(hash, coldAges);
+    if (isAdmitted) this.#coming[slot] = (this.#coming[slot] ?? 0) + space;
+    return isAdmitted;
+  }
+
+  /** Whether the stable part of the directory takes a missed segment without a proof. */
+  hasRoom(set: RegionSet, space: number): boolean {
     let spare = this.#spares.get(set);
     if (!spare || --spare.leftCount <= 0) {
       spare = { bytes: this.#spareBytes(set), leftCount: set.regions.length / REGIONS_PER_MISS };
       this.#spares.set(set, spare);
     }
-    const isAdmitted = spare.bytes - space >= windowBytes || this.#hasProof(set, hash);
-    if (isAdmitted) this.#coming[slot] = (this.#coming[slot] ?? 0) + space;
-    return isAdmitted;
+    return spare.bytes - space >= this.#windowBytes(set);
   }
 
   ended({ slot }: Region, space: number): void {
@@ -190,12 +214,17 @@ export class ReadPolicy {
     return this.#table.liveSpaceOf(slot) - this.#table.spaceIn(slot, SPARE_RANKS);
   }
 
-  #hasProof(set: RegionSet, hash: KeyHash): boolean {
+  #coldAge(set: RegionSet): number {
+    const cold = this.#coldest(set);
+    return cold ? this.#ageOf(cold) : 0;
+  }
+
+  /** @param coldAges of what would go from each stable part that is full */
+  #hasProof(hash: KeyHash, coldAges: readonly (() => number)[]): boolean {
     const { reads, index } = this.#table;
     const [last, beforeLast] = this.#history.add(hash, reads.now, index.size);
     const age = last < reads.since(reads.stableHit) ? last : beforeLast;
-    const cold = age < Infinity ? this.#coldest(set) : undefined;
-    if (!cold || age >= this.#ageOf(cold)) return false;
+    if (age === Infinity || coldAges.some((coldAge) => age >= coldAge())) return false;
     this.#proofStart = reads.now - age;
     return true;
   }

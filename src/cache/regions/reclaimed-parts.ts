@@ -17,6 +17,8 @@ export interface ReclaimedTable extends Pick<
   | 'spaceAtRank'
   | 'leasedBytes'
   | 'isKept'
+  | 'isSpared'
+  | 'unleased'
   | 'rankOf'
   | 'purge'
   | 'putBack'

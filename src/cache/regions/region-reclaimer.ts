@@ -16,7 +16,7 @@
 import type { RingloadError } from '../../base/errors.ts';
 import { spaceOf } from './layout.ts';
 import type { Place, Region } from './region.ts';
-import { GAIN_MIN_SHARE, paddingOf, type PlaceRequest } from './region-set.ts';
+import { GAIN_MIN_SHARE, paddingOf, type PlaceRequest, DEAD_MIN_SHARE } from './region-set.ts';
 import { NO_RANKS, RANK_ON_TRIAL, type Ranks } from '../index/retention.ts';
 import { stepsWithin, type EvictionStep } from './eviction-steps.ts';
 import type { EntryId } from '../index/segment-index.ts';
@@ -35,7 +35,7 @@ const ROUND_MAX_COUNT = 8;
 const MOVE_BATCH_COUNT = 64;
 
 /** A region to empty, and what may be evicted of it. */
-interface Victim extends Pick<EvictionStep, 'ranks' | 'isHot'> {
+interface Victim extends Pick<EvictionStep, 'ranks' | 'isHot' | 'spared'> {
   readonly region: Region;
 }
 
@@ -107,6 +107,21 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     return this.#inTurn(() =>
       misfit ? this.#emptyMisfit(misfit, request) : this.#shrink(request),
     );
+  }
+
+  /**
+   * Frees the region if it has no segment, and gives its blocks back if it is beyond the reserve.
+   * @throws cache_io
+   */
+  trim(region: Region, deallocate: () => Promise<void>): Promise<void> {
+    return this.#inTurn(async () => {
+      const { set, table, state } = this.#directory;
+      if (state !== 'ok' || !this.#parts.reading.isDone || region.pinCount > 0) return;
+      if (this.#isInterrupted || !this.#parts.retention.isKnown) return;
+      if (region.state === 'sealed' && table.liveSpaceOf(region.slot) === 0)
+        await this.#reclaim({ region, ranks: NO_RANKS }, 0);
+      if (set.isBeyondReserve(region)) await deallocate();
+    });
   }
 
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
@@ -201,7 +216,10 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
       const victim = this.#chooseVictim(this.#requestFor(0), steps, withTail);
       if (typeof victim === 'string') return victim;
       const reclaim = () =>
-        this.#reclaim({ region: victim.region, ranks: victim.ranks & ranks() }, 0);
+        this.#reclaim(
+          { region: victim.region, ranks: victim.ranks & ranks(), spared: victim.spared },
+          0,
+        );
       set.sealEarly(victim.region);
       // The open region is filled up before the free one is opened.
       if (await reclaim()) {
@@ -330,8 +348,18 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
   }
 
   #chooseAtStep(request: PlaceRequest, step: EvictionStep, cost: Cost): Victim | NoPlace {
-    const { set } = this.#directory;
-    const { ranks, isSparing, takes } = step;
+    const { set, table } = this.#directory;
+    const { ranks, isSparing, takes, spared } = step;
+    if (spared) {
+      const keptSpaceOf = (region: Region): number => {
+        const kept = table.keptSpaceOf(region.slot, ranks, spared);
+        return kept > region.sizeBytes * (1 - DEAD_MIN_SHARE)
+          ? region.sizeBytes
+          : cost(region, kept);
+      };
+      const choice = set.chooseVictim({ ...request, isSparing, keptSpaceOf });
+      return choice.kind === 'victim' ? { ...step, region: choice.region } : choice.kind;
+    }
     const count = (region: Region): number => this.#countKept(region, ranks);
     const known = (region: Region): number | undefined =>
       takes?.(region) === false ? region.sizeBytes : this.#knownKept(region, ranks);
@@ -368,7 +396,7 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
    * others and frees the region.
    */
   async #reclaim(
-    { region: victim, ranks, isHot }: Victim,
+    { region: victim, ranks, isHot, spared }: Victim,
     room: number,
   ): Promise<NoPlace | undefined> {
     const { table } = this.#directory;
@@ -379,6 +407,8 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     try {
       // Move twice, because a segment can get its first lease while others are being moved.
       if (await this.#moveKept(remaining, ranks)) {
+        const isSpared = (id: EntryId) => table.index.isLive(id) && table.isSpared(id, spared);
+        if (spared) await this.#moveAll([...remaining].filter(isSpared), remaining);
         if (isHot) await this.#moveHot(remaining, room, isHot);
         if (remaining.size > SCAN_SLICE_ENTRIES) await this.#evictInSlices(remaining, ranks);
         isEmptied = await this.#moveKept(remaining, ranks);

@@ -22,7 +22,10 @@ export const GAIN_MIN_SHARE = 1 / 16;
  * A region is emptied without evicting anything if at least this share of it is dead. So at most
  * three bytes are moved for each byte gained.
  */
-const DEAD_MIN_SHARE = 1 / 4;
+export const DEAD_MIN_SHARE = 1 / 4;
+
+/** So many free regions keep their blocks. */
+const RESERVE_COUNT = 2;
 
 export interface PlaceRequest {
   /** Bytes that must be free after the kept segments of the victim were moved. */
@@ -145,6 +148,16 @@ export class RegionSet {
       set.release(region);
     }
     return set;
+  }
+
+  /** Whether it is free and has its blocks, and enough other free regions have theirs. */
+  isBeyondReserve(region: Region): boolean {
+    if (region.state !== 'free' || !region.isAllocated) return false;
+    let count = 0;
+    return (
+      this.#free.find((it) => it === region || (it.isAllocated && ++count === RESERVE_COUNT)) !==
+      region
+    );
   }
 
   nextSequence(): number {

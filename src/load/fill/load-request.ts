@@ -1,11 +1,16 @@
 /** What is asked of the segment loader, and what it returns. */
 import type { Share } from '../../base/collections/fair-queue.ts';
 import type { CombinableSum } from '../../base/checksums/crc-combine.ts';
-import type { RingloadError } from '../../base/errors.ts';
+import { RingloadError, type WireError } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
 import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
-import type { Admission, ResidentSegment, SegmentKey } from '../../cache/segment-cache.ts';
+import type {
+  Admission,
+  ResidentSegment,
+  SegmentKey,
+  SegmentRange,
+} from '../../cache/segment-cache.ts';
 import type { FillSource } from './data-plane.ts';
 
 export interface LoadRequest {
@@ -13,6 +18,8 @@ export interface LoadRequest {
   readonly lengthBytes: number;
   /** Size of the whole file, as listed. */
   readonly fileSizeBytes: number;
+  /** A reader needs only this range, and gets it from the store itself if the fill is {@link DECLINED}. */
+  readonly range?: SegmentRange | undefined;
   /** Data endpoints of peers that may hold the segment, tried in order before the UFS. */
   readonly peerEndpoints: readonly string[];
   /** False: never touch the under store; `not_found` when no peer has the segment. */
@@ -106,4 +113,12 @@ export function admissionOf(request: LoadRequest): Admission {
   if (isFurther) return 'further';
   if (isSparing) return 'sparing';
   return job !== undefined || isWanted === true || isRepair === true ? 'wanted' : 'trial';
+}
+
+export const DECLINED = new RingloadError('cache_full', 'the cache would not keep this segment', {
+  details: { isDeclined: true },
+});
+
+export function isDeclined({ details }: WireError): boolean {
+  return details?.['isDeclined'] === true;
 }

@@ -30,6 +30,7 @@ import {
   type StoppableRequest,
   type Twin,
   type Twins,
+  DECLINED,
 } from './load-request.ts';
 import type { SourceChoice } from '../../base/calls/source-choice.ts';
 
@@ -136,6 +137,9 @@ export class SegmentLoader {
 
   /** @throws ufs_*, peer_unreachable, not_found, cache_full, cache_io, or the reason of the signal */
   load(request: LoadRequest, signal: StopSignal): Promise<LoadOutcome> {
+    const { key, lengthBytes, range } = request;
+    if (range && !this.isLoading(key) && this.#options.cache.declines(key, lengthBytes, range))
+      return Promise.reject(DECLINED);
     return new Promise((resolve, reject) => {
       this.loadAll([{ ...request, signal }], (loaded) => {
         for (const { outcome } of loaded) {

@@ -1,4 +1,5 @@
 /** Opens what a guest has beside the parts of a member, and what a member does for the copies of guests. */
+import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { SnapshotSharing } from '../../guests/snapshot-sharing.ts';
 import { fillOf } from '../../read/engine/sources/segment-slice.ts';
@@ -159,7 +160,14 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
   };
   return {
     reads: { guest: new BorrowedRecords(shared), guestNames: names },
-    copy: (slice, signal) => copies.forReader(slice, signal),
+    copy: async (slice, signal) => {
+      const { key, lengthBytes } = fillOf(slice);
+      // A loaded file may be only at other guests.
+      const mayPass = slice.record.loadedBy === undefined && !loader.isLoading(key);
+      if (mayPass && cache.declines(key, lengthBytes, slice))
+        throw new RingloadError('not_found', 'this guest would not keep the segment');
+      return copies.forReader(slice, signal);
+    },
     readiness: {
       isCopying: () => keeper.isCopying && !context.order.currency.isCutOff,
       hasAllNames: async (path) => (await names.wholeAt(path)) !== undefined,

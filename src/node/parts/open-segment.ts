@@ -10,11 +10,12 @@ import type { SegmentRequest } from '../../load/fill/peers/segment-request.ts';
 export async function openSegment<Opened>(
   cache: { open(key: SegmentKey): Promise<Opened | undefined> },
   loader: SegmentLoader,
-  { key, fill }: SegmentRequest,
+  { key, fill, mayDecline, offset, length }: SegmentRequest,
   signal: AbortSignal,
 ): Promise<Opened | undefined> {
   const resident = await cache.open(key);
   if (resident || !fill) return resident;
-  await loader.load({ key, ...fill, peerEndpoints: [], allowUfs: true }, signal);
+  const range = mayDecline && length !== undefined ? { offset, length } : undefined;
+  await loader.load({ key, ...fill, range, peerEndpoints: [], allowUfs: true }, signal);
   return cache.open(key);
 }

@@ -787,3 +787,10 @@ test.serial('reload: other bytes of the same version reach former owners and gue
   t.is(sums.size, 1, 'no segment has the old bytes');
   for (const peer of members) t.is(await scene.readAll(peer), '333333');
 });
+
+test.serial('guests: a miss that one would not keep is read at the ring', async (t) => {
+  const scene = await open(t);
+  const guest = await scene.guest();
+  guest.cache.declines = () => true;
+  t.deepEqual([await scene.read(guest), segmentsAt(guest)], [1, 0]);
+});

@@ -222,6 +222,10 @@ export class MemorySegmentCache implements SegmentCache {
   #hashedCount = 0;
   readonly #keysByHash = new Map<string, SegmentKey>();
 
+  declines(): boolean {
+    return false;
+  }
+
   watch(hash: Uint32Array): boolean {
     const keys = this.#keysByHash;
     if (!keys.has(hash.join()))

@@ -301,6 +301,11 @@ export class CacheDirectory implements CommitTarget {
   /** Shelves a free region, and gives its blocks back to the file system. @throws cache_io */
   async giveBack(region: Region): Promise<void> {
     this.set.shelve([region]);
+    await this.deallocate(region);
+  }
+
+  /** The region must not be opened meanwhile. @throws cache_io */
+  async deallocate(region: Region): Promise<void> {
     this.pin(region);
     try {
       if (this.#prepared?.region === region) await this.#wasPrepared(region);

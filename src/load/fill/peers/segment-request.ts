@@ -35,6 +35,8 @@ export interface SegmentRequest {
    * Fill the segment from the under store when it is missing: its length, and the size of its file.
    */
   readonly fill?: { readonly lengthBytes: number; readonly fileSizeBytes: number };
+  /** The peer may decline that fill. One of 0.5.0 ignores this. */
+  readonly mayDecline?: boolean;
   /** If a fill of the segment runs, send its bytes as they arrive. */
   readonly follows?: boolean;
 }
@@ -46,7 +48,9 @@ export function formatSegmentRequest(request: SegmentRequest): string {
   const parts = [start, `o=${String(request.offset)}`];
   if (request.length !== undefined) parts.push(`l=${String(request.length)}`);
   if (request.fill)
-    parts.push(`f=${String(request.fill.lengthBytes)}.${String(request.fill.fileSizeBytes)}`);
+    parts.push(
+      `f=${String(request.fill.lengthBytes)}.${String(request.fill.fileSizeBytes)}${request.mayDecline ? '.1' : ''}`,
+    );
   if (request.follows === true) parts.push('c=1');
   return parts.join('&');
 }
@@ -61,6 +65,7 @@ export function parseSegmentRequest(url: string): SegmentRequest {
     offset: parseCount(query.get('o') ?? '0'),
     ...(query.get('c') === '1' && { follows: true }),
     ...(length !== null && { length: parseCount(length) }),
+    ...(fill?.[2] === '1' && { mayDecline: true }),
     ...(fill && {
       fill: { lengthBytes: parseCount(fill[0] ?? ''), fileSizeBytes: parseCount(fill[1] ?? '') },
     }),

@@ -8,6 +8,7 @@ import { ownersOfCopies } from '../../../base/model/copies.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { Owners } from '../../../base/model/placement.ts';
 import { isCorrupt, isSameContent, type FileCatalog } from '../../../cache/file-catalog.ts';
+import type { ExpectedFiles } from '../../../cache/index/eviction-order.ts';
 import { RANK_HIGH, RANK_LOW, type Rank } from '../../../cache/index/retention.ts';
 import type { PlannedSegment, SegmentPlan } from '../../../cache/plan/cache-plan.ts';
 import { segmentKeyOf, segmentLengthOf, type CacheUsage } from '../../../cache/segment-cache.ts';
@@ -18,7 +19,7 @@ import { recordOf } from './task-work.ts';
 
 export interface PlannedTasksOptions {
   readonly cache: {
-    plan(): SegmentPlan;
+    plan(expected?: ExpectedFiles): SegmentPlan;
     usage(): Pick<CacheUsage, 'capacityBytes' | 'usedBytes'>;
   };
   readonly catalog: Pick<FileCatalog, 'get' | 'getAll'>;
@@ -58,8 +59,8 @@ export class PlannedTasks {
    * @param id of the plan; its first batch begins it
    * @throws overloaded while too many plans are made
    */
-  respond(id: string, batch: TaskBatch): Promise<PlannedResponses> {
-    const open = this.#open(id);
+  respond(id: string, batch: TaskBatch, expected?: ExpectedFiles): Promise<PlannedResponses> {
+    const open = this.#open(id, expected);
     const responses = open.last.then(async () => {
       let letters = '';
       for (const task of batch.tasks) letters += LETTERS[await this.#try(open.plan, batch, task)];
@@ -110,7 +111,7 @@ export class PlannedTasks {
     for (const id of [...this.#plans.keys()]) this.drop(id);
   }
 
-  #open(id: string): OpenPlan {
+  #open(id: string, expected: ExpectedFiles | undefined): OpenPlan {
     const timer = this.#options.clock.setTimer(IDLE_MAX_MS, () => {
       this.drop(id);
     });
@@ -124,7 +125,12 @@ export class PlannedTasks {
       timer.cancel();
       throw new RingloadError('overloaded', 'too many loads are being planned: try again');
     }
-    const open = { plan: this.#options.cache.plan(), replaced: {}, timer, last: Promise.resolve() };
+    const open = {
+      plan: this.#options.cache.plan(expected),
+      replaced: {},
+      timer,
+      last: Promise.resolve(),
+    };
     this.#plans.set(id, open);
     return open;
   }

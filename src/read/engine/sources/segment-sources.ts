@@ -9,6 +9,7 @@ import { isDiskFull } from '../../../base/model/disk-shortage.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { isInPart } from '../../../base/model/part.ts';
+import { isDeclined } from '../../../load/fill/load-request.ts';
 import type { Piece, PieceReport, Pieces } from '../../../load/fill/pieces.ts';
 import { Opening, WayQueue } from './opening.ts';
 import type { ReadPlacement } from '../../../base/model/placement.ts';
@@ -165,7 +166,8 @@ export class SegmentSources {
     const { code, message } = error;
     if (code.startsWith('ufs_') && peer === undefined) progress.hasStoreFailed = true;
     if (isDiskFull(error)) progress.hasDiskRefused = true;
-    if (code !== 'not_found') onTrouble?.('failure');
+    if (isDeclined(error)) progress.isDeclined = true;
+    else if (code !== 'not_found') onTrouble?.('failure');
     if (code === 'deadline_exceeded' && peer !== undefined) {
       progress.stalled.add(peer);
       const sinceMs = this.#options.clock.nowMs() - choice.bodyPatienceMs(peer);

@@ -8,10 +8,11 @@
  */
 import type { StopSignal } from '../../../base/stop-signal.ts';
 import type { Clock, Timer } from '../../../base/clock.ts';
-import { RingloadError } from '../../../base/errors.ts';
+import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import { segmentName, type SegmentKey } from '../../../cache/segment-cache.ts';
+import { segmentName, type SegmentKey, type SegmentRange } from '../../../cache/segment-cache.ts';
 import { SingleFlight } from '../../../cache/single-flight.ts';
+import { isDeclined } from '../../../load/fill/load-request.ts';
 import type { Piece } from '../../../load/fill/pieces.ts';
 import type { ReadNetwork } from './read-network.ts';
 import type { SourceChoice } from '../../../base/calls/source-choice.ts';
@@ -26,23 +27,20 @@ export interface FillRequest {
   readonly key: SegmentKey;
   readonly lengthBytes: number;
   readonly fileSizeBytes: number;
-}
-
-/** The range that a reader needs, relative to the segment. */
-export interface FilledRange {
-  readonly offset: number;
-  readonly length: number;
+  /** As in `LoadRequest`. */
+  readonly range?: SegmentRange;
 }
 
 /** One byte proves that the segment is filled. */
-const ANY_BYTE: FilledRange = { offset: 0, length: 1 };
+const ANY_BYTE: SegmentRange = { offset: 0, length: 1 };
 
 /** The reader that began a fill, and its bytes once they arrived. */
 interface Initiator {
-  readonly range: FilledRange;
+  readonly range: SegmentRange;
   /** Ends the request and the body of its response. */
   readonly controller: AbortController;
   piece?: Piece;
+  hasAsked?: true;
   hasLeft: boolean;
 }
 
@@ -81,7 +79,7 @@ export class SharedFills {
   async read(
     peer: PeerId,
     request: FillRequest,
-    range: FilledRange,
+    range: SegmentRange,
     signal: AbortSignal,
   ): Promise<Piece | undefined> {
     const name = `${peer}\0${segmentName(request.key)}`;
@@ -99,18 +97,22 @@ export class SharedFills {
     } catch (thrown) {
       initiator.hasLeft = true;
       initiator.piece?.close();
+      // The owner has judged only the range of another reader.
+      if (!initiator.hasAsked && isDeclined(toRingloadError(thrown)))
+        return this.read(peer, request, range, signal);
       throw thrown;
     }
   }
 
   async #fill(
     peer: PeerId,
-    { key, lengthBytes, fileSizeBytes }: FillRequest,
+    { key, lengthBytes, fileSizeBytes, range }: FillRequest,
     initiator: Initiator,
     signal: StopSignal,
   ): Promise<void> {
     const { choice, network } = this.#options;
     const { controller } = initiator;
+    initiator.hasAsked = true;
     const { offset, length } = initiator.range;
     const leave = (): void => {
       controller.abort(signal.reason);
@@ -118,7 +120,13 @@ export class SharedFills {
     signal.addEventListener('abort', leave, { once: true });
     const watch = this.#watch(peer, key, controller);
     try {
-      const request = { key, offset, length, fill: { lengthBytes, fileSizeBytes } };
+      const request = {
+        key,
+        offset,
+        length,
+        fill: { lengthBytes, fileSizeBytes },
+        ...(range && { mayDecline: true }),
+      };
       const piece = await network.openSegment(peer, request, controller.signal, {
         bodyPatienceMs: choice.bodyPatienceMs(peer),
         onAsked: () => {

@@ -6,6 +6,7 @@
  * 4. this peer's own fill,
  * 5. the under store, past all caches.
  *
+ * A cache may decline the fill for a small range, which then takes the last way.
  * Slow members fill nothing. They are asked after the second way for a loaded file, and otherwise last.
  *
  * A guest first copies the segment into its own cache. A segment outside the part that a load has chosen goes from the first way to the last one.
@@ -25,7 +26,7 @@ import type { SourceChoice } from '../../../base/calls/source-choice.ts';
 import type { SegmentNetwork } from './read-network.ts';
 import { peersNear, type FileSegment, type ReadPlacement } from '../../../base/model/placement.ts';
 import { fillOf, keyOf, type SegmentSlice } from './segment-slice.ts';
-import { SharedFills } from './shared-fills.ts';
+import { SharedFills, type FillRequest } from './shared-fills.ts';
 
 /** Peers that are asked one after another to fill a segment, before this peer fills it. */
 const FILLER_MAX_COUNT = 2;
@@ -37,6 +38,8 @@ const FILLER_MAX_COUNT = 2;
 const FORMER_OWNER_COUNT = 2;
 /** Selected peers that are asked in turn. The other ones are asked as any member is. */
 const SELECTED_MAX_COUNT = 3;
+/** A range of at most this share of its segment is small. */
+const SMALL_SHARE = 1 / 4;
 const MISSED_FILE_MAX_COUNT = 1000;
 
 export interface WaysOptions {
@@ -70,6 +73,7 @@ export interface ReadProgress {
   hasStoreFailed: boolean;
   /** A fill was refused by a disk that is full or does not work. */
   hasDiskRefused?: true;
+  isDeclined?: true;
   /**
    * Peers that stalled in a body. They are tried again, with more patience, when all else has
    * failed.
@@ -151,22 +155,34 @@ export class SourceWays {
       for (const peer of near) if (slow.includes(peer)) yield this.#peerWay(progress, peer);
       if (far.length > 0) yield this.#holderWay(progress, far, undefined);
     }
+    yield* this.#fillWays(progress);
+    if (progress.isDeclined) {
+      yield this.#storeWay(progress);
+      // A fill has retries, and its owner may reach the store where this peer does not.
+      yield* this.#fillWays(progress);
+    }
+    if (!progress.hasStoreFailed) yield this.#storeWay(progress);
+    for (const peer of [...quiet, ...progress.stalled, ...slow])
+      yield this.#peerWay(progress, peer, true);
+  }
+
+  /** They end when a fill is declined. */
+  *#fillWays(progress: ReadProgress): Generator<SourceWay> {
+    const { slice, placement, isDeclined } = progress;
     const fillers = this.fillersOf(slice, placement);
     for (const peer of fillers) {
       if (peer === placement.self) break;
       yield this.#fillWay(progress, peer);
+      if (progress.isDeclined !== isDeclined) return;
       if (progress.hasStoreFailed) break;
       // Before the next peer is asked to fill, this one is asked again for its copy. It may only be
       // slow, and the next peer would read the under store once more.
-      if (!choice.isQuiet(peer)) yield this.#peerWay(progress, peer);
+      if (!this.#options.choice.isQuiet(peer)) yield this.#peerWay(progress, peer);
     }
     yield this.#hereWay(progress);
     // The readers at other peers have the same peer stand in for this one.
     const standIn = fillers[0] === placement.self && progress.hasDiskRefused && fillers[1];
     if (standIn) yield this.#fillWay(progress, standIn);
-    if (!progress.hasStoreFailed) yield this.#storeWay(progress);
-    for (const peer of [...quiet, ...progress.stalled, ...slow])
-      yield this.#peerWay(progress, peer, true);
   }
 
   /**
@@ -279,7 +295,7 @@ export class SourceWays {
         this.#missed(progress);
         let filled: Piece | undefined;
         try {
-          filled = await this.#fills.read(peer, fillOf(progress.slice), rest(progress), signal);
+          filled = await this.#fills.read(peer, fillFor(progress), rest(progress), signal);
         } catch (thrown) {
           const isSilent = toRingloadError(thrown).code === 'deadline_exceeded';
           if (isSilent && !signal.aborted) choice.noteSilence(peer);
@@ -309,7 +325,7 @@ export class SourceWays {
     return {
       open: async (signal) => {
         this.#missed(progress);
-        await this.#options.cache.fill(fillOf(progress.slice), signal);
+        await this.#options.cache.fill(fillFor(progress), signal);
         const source = await this.local(progress.slice, progress.done, 'ufs');
         if (source) return source;
         throw new RingloadError('not_found', 'the segment was evicted right after it was cached');
@@ -350,6 +366,13 @@ async function received(piece: Piece): Promise<Piece> {
     if (failure) throw failure;
   }
   return { length: piece.length, chunks: again, close: () => undefined };
+}
+
+function fillFor({ slice, isDeclined }: ReadProgress): FillRequest {
+  const [fill, { offset, length }] = [fillOf(slice), slice];
+  return isDeclined || length > SMALL_SHARE * fill.lengthBytes
+    ? fill
+    : { ...fill, range: { offset, length } };
 }
 
 /** The part of the slice that was not given out yet. */

@@ -1,0 +1,104 @@
+/** Applies the policy to one fill: whether it is made, what it may evict, and whether it stays. */
+import type { JobId } from '../../base/ids.ts';
+import { type CohortTest, type ExpectedFiles, expectedAmong } from '../index/eviction-order.ts';
+import type { QuotaEviction } from '../index/quota-room.ts';
+import { type Admission, type GroupPolicy, RANK_HIGH } from '../index/retention.ts';
+import {
+  type EvictionSteps,
+  stepsOfLoad,
+  stepsOfSparingLoad,
+  stepsWithin,
+} from '../regions/eviction-steps.ts';
+import { spaceOf } from '../regions/layout.ts';
+import type { FoundPlace } from '../regions/place-finder.ts';
+import type { ReadPolicy } from '../regions/read-policy.ts';
+import { SmallMisses } from '../regions/small-misses.ts';
+import type { SegmentKey, SegmentRange } from '../segment-cache.ts';
+import type { AppliedRetention } from './applied-retention.ts';
+import type { CacheParts } from './cache-parts.ts';
+import type { ReservedSegment } from './file-reservation.ts';
+import type { CacheDirectory } from './regions/cache-directory.ts';
+
+interface AdmissionParts {
+  readonly parts: CacheParts;
+  readonly retention: AppliedRetention;
+  readonly policy: ReadPolicy;
+  readonly regionSizeBytes: number;
+}
+
+export class Admissions {
+  readonly #parts: AdmissionParts;
+  readonly #expectedBy: (job: JobId) => ExpectedFiles | undefined;
+  readonly #smallMisses = new SmallMisses();
+
+  constructor(parts: AdmissionParts, expectedBy: (job: JobId) => ExpectedFiles | undefined) {
+    this.#parts = parts;
+    this.#expectedBy = expectedBy;
+  }
+
+  /** As `SegmentCache.declines`. */
+  declines(key: SegmentKey, lengthBytes: number, range: SegmentRange): boolean {
+    const { parts, policy } = this.#parts;
+    const [{ rank, quotas }, space] = [this.#policyOf(key.path), spaceOf(lengthBytes)];
+    policy.findIdle();
+    this.#noteMiss(key, space);
+    const hasRoom =
+      parts.directories.some(({ state, set }) => state === 'ok' && policy.hasRoom(set, space)) &&
+      quotas.every((quota) => policy.quotas.hasRoom(quota, space));
+    return !hasRoom && rank < RANK_HIGH && !this.#smallMisses.isWorthFill(key, lengthBytes, range);
+  }
+
+  underQuotas(admission: Admission, key: SegmentKey, space: number, job?: JobId): QuotaEviction {
+    const { policy, retention } = this.#parts;
+    if (admission !== 'trial')
+      return { ranks: retention.evictableBy(admission, key.path), isExpected: this.#testOf(job) };
+    this.#noteMiss(key, space);
+    return (quota) => policy.quotas.steps(quota, space);
+  }
+
+  stepsOf(admission: Admission, path: string, job?: JobId): EvictionSteps {
+    const { policy, retention } = this.#parts;
+    if (admission === 'further') return stepsWithin(retention.evictableBy(admission, path));
+    if (admission === 'wanted') return stepsOfLoad(this.#testOf(job));
+    return admission === 'trial' ? policy.steps : stepsOfSparingLoad;
+  }
+
+  joinsStablePart(
+    { directory, place }: FoundPlace<CacheDirectory>,
+    { isLoaded, key, hash, lengthBytes }: ReservedSegment,
+  ): boolean {
+    if (isLoaded) return false;
+    const { quotas } = this.#policyOf(key.path);
+    return this.#parts.policy.admit(
+      directory.set,
+      place.region,
+      hash,
+      spaceOf(lengthBytes),
+      quotas,
+    );
+  }
+
+  #noteMiss(key: SegmentKey, space: number): void {
+    const { policy, regionSizeBytes } = this.#parts;
+    for (const quota of this.#policyOf(key.path).quotas)
+      policy.quotas.noteMiss(quota, key, space, regionSizeBytes);
+  }
+
+  /** Most fills evict nothing, and never ask. */
+  #testOf(job: JobId | undefined): CohortTest | undefined {
+    if (job === undefined) return undefined;
+    let test: CohortTest | undefined;
+    return (cohort) => {
+      test ??= expectedAmong(
+        this.#parts.parts.table,
+        this.#expectedBy(job) ?? { roots: [], jobs: [] },
+      );
+      return test(cohort);
+    };
+  }
+
+  #policyOf(path: string): GroupPolicy {
+    const { rules } = this.#parts.retention;
+    return rules.policyOf(rules.groupOf(path));
+  }
+}
