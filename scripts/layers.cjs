@@ -88,7 +88,7 @@ const WINGS = {
   base: ['*', 'tls', 'net'],
   cluster: ['*', 'state', 'links', 'membership'],
   load: ['*', 'fill', 'job'],
-  read: ['*', 'rights', 'server', 'engine', 'snapshots'],
+  read: ['*', 'rights', 'server', 'engine', 'snapshots', 'readiness'],
   repair: ['*', 'verify', 'snapshots'],
   write: ['changes', '*', 'renames'],
   http: ['auth', 'contract', 's3', '*'],

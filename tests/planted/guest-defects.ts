@@ -68,7 +68,7 @@ export const GUEST_DEFECTS = [
   {
     name: 'guest sums: a probe skips the files of a failed load',
     breaks: 'rules',
-    file: 'admin/services/held-spans.ts',
+    file: 'read/readiness/held-spans.ts',
     find: 'sum.origins.some(mayBeMixed)',
     replace: 'false',
     tests,
@@ -77,7 +77,7 @@ export const GUEST_DEFECTS = [
   {
     name: 'guest sums: a probe trusts a shelf after an eviction',
     breaks: 'S3',
-    file: 'admin/services/held-spans.ts',
+    file: 'read/readiness/held-spans.ts',
     find: '=== cache.watchedLossCount',
     replace: '!== undefined',
     tests,
@@ -86,7 +86,7 @@ export const GUEST_DEFECTS = [
   {
     name: 'guest sums: a probe skips what differs from the ring',
     breaks: 'S3',
-    file: 'admin/services/held-spans.ts',
+    file: 'read/readiness/held-spans.ts',
     find: 'if (range.sum) yield',
     replace: 'yield',
     tests,

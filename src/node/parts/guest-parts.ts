@@ -25,7 +25,7 @@ import { BorrowedRecords } from '../../guests/borrowed-records.ts';
 import { OtherGuests, relayOffers } from '../../guests/other-guests.ts';
 import { jobOrderOf } from './caches/repair-parts.ts';
 import type { ChangeParts } from './write/change-parts.ts';
-import type { GuestReadiness } from '../../admin/services/path-readiness.ts';
+import type { GuestReadiness } from '../../read/readiness/path-readiness.ts';
 
 /** Of the cache, at least, for what readers read and for the ends of regions. */
 const SPARE_SHARE = 0.05;

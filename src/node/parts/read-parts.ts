@@ -31,7 +31,7 @@ import { openGuestParts } from './guest-parts.ts';
 import { jobOrderOf } from './caches/repair-parts.ts';
 import { newestRecord } from '../../versions/record-order.ts';
 import { loadedVersionsOf, openLostParts } from './lost-parts.ts';
-import type { GuestReadiness } from '../../admin/services/path-readiness.ts';
+import type { GuestReadiness } from '../../read/readiness/path-readiness.ts';
 import { MIXED_SOURCE } from '../../base/http/mixed-source.ts';
 import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
 

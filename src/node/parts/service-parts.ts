@@ -1,4 +1,5 @@
 /** Opens the services that clients use over HTTP: files, jobs, the cluster, health and metrics. */
+import { compileFilters } from '../../load/job/spec/file-filter.ts';
 import { offerOf } from '../../read/server/io/place-offer.ts';
 import { openReaders } from './caches/wait-parts.ts';
 import { randomUUID } from 'node:crypto';
@@ -63,7 +64,7 @@ import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
 import { openGuestUse, openPinMeter, openUsage } from './caches/usage-parts.ts';
 import type { RecordedSpec } from '../../cluster/state/records/job-record.ts';
 import { StartSync } from '../../admin/services/start-sync.ts';
-import { PathReadiness } from '../../admin/services/path-readiness.ts';
+import { PathReadiness } from '../../read/readiness/path-readiness.ts';
 import { provenRevision } from '../proven-revision.ts';
 import { connectMountPoints } from './mount-signs.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
@@ -170,6 +171,7 @@ export function openServices(context: Context): Services {
     laterWrites: context.order.laterWrites,
     currency: context.order.currency,
     missedWrites: context.order.missedWrites,
+    compileFilters,
     ownCopy: context.order.ownCopy,
     names: context.names,
     guest: reads.guest,

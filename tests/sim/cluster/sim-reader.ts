@@ -1,10 +1,11 @@
 /** The reading side of a simulated peer, and its part in rules and frees, wired as production does. */
 import { silentLogger } from '../../../src/base/logger.ts';
+import { compileFilters } from '../../../src/load/job/spec/file-filter.ts';
 import type { ClusterParts } from '../../../src/peers/cluster-parts.ts';
 import { drainAwareCatalog } from '../../../src/node/parts/read-parts.ts';
 import { openKeptVersions } from '../../../src/node/parts/read-through-parts.ts';
 import type { Closer } from '../../../src/node/closer.ts';
-import { PathReadiness } from '../../../src/admin/services/path-readiness.ts';
+import { PathReadiness } from '../../../src/read/readiness/path-readiness.ts';
 import { RetentionKeeper } from '../../../src/retention/retention-keeper.ts';
 import type { LocalParts } from '../../../src/node/parts/local-parts.ts';
 import type { ReadLink } from '../../../src/read/engine/sources/read-link.ts';
@@ -65,6 +66,7 @@ export function openReading(parts: ReadingParts): Reading {
     laterWrites: parts.snapshots.writes,
     currency: parts.order.currency,
     missedWrites: parts.order.missedWrites,
+    compileFilters,
     ownCopy: parts.order.ownCopy,
     names,
     guest,

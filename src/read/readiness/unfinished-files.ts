@@ -15,7 +15,7 @@ import {
 } from '../../cluster/state/records/loaded-paths.ts';
 import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
 import { RootSet } from '../../cluster/state/root-set.ts';
-import { compileFilters } from '../../load/job/spec/file-filter.ts';
+import type { CompileChoice } from '../../versions/copies/copy-responder.ts';
 import type { RecordOrigin } from '../../versions/copies/copy-shelf.ts';
 import { firstNumberOf } from '../../versions/record-order.ts';
 
@@ -32,12 +32,13 @@ export function unfinishedAmong(
   state: ClusterState,
   root: string,
   files: readonly FileRecord[],
+  compileFilters: CompileChoice,
 ): UnfinishedFile | undefined {
   const ended = recordsAround(state, root);
   const unfinished = unfinishedAround(state, root);
   const finders = ended
     .filter((load) => unfinished.length > 0 && load.state === 'SUCCEEDED')
-    .map(finderOf);
+    .map((load) => finderOf(load, compileFilters));
   for (const file of files) {
     const { path } = file;
     if (snapshotSetAt(state, path)) continue;
@@ -101,7 +102,7 @@ function mayHaveBrought(load: Load, file: FileRecord): boolean {
 }
 
 /** Tells whether a load that has succeeded has found a file in its present version. */
-function finderOf(load: PathRecord): (file: FileRecord) => boolean {
+function finderOf(load: PathRecord, compileFilters: CompileChoice): (file: FileRecord) => boolean {
   const { filters, number } = load;
   const takes = filters
     ? compileFilters(filters)

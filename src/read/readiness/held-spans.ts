@@ -13,7 +13,7 @@ import {
   setsAround,
   snapshotSetAt,
 } from '../../cluster/state/records/snapshot-record.ts';
-import type { LaterWrites } from '../../read/snapshots/written-files.ts';
+import type { LaterWrites } from '../snapshots/written-files.ts';
 import type { CopyShelf } from '../../versions/copies/copy-shelf.ts';
 import type { OwnCopy } from '../../versions/copies/own-copy.ts';
 import type { Subtree } from '../../versions/copies/views.ts';

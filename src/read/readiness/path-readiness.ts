@@ -36,9 +36,10 @@ import {
 } from '../../cluster/state/records/loaded-paths.ts';
 import { isOnRing } from '../../cluster/state/records/member.ts';
 import { setsAround, snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
-import type { FileService, FilePage } from '../../read/engine/door.ts';
-import type { KnownNames } from '../../read/engine/listing/known-names.ts';
-import { keyOf } from '../../read/engine/sources/segment-slice.ts';
+import type { CompileChoice } from '../../versions/copies/copy-responder.ts';
+import type { FileService, FilePage } from '../engine/door.ts';
+import type { KnownNames } from '../engine/listing/known-names.ts';
+import { keyOf } from '../engine/sources/segment-slice.ts';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { livePathOf, snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
@@ -72,6 +73,7 @@ export interface PathReadinessOptions extends HeldSpansOptions {
   readonly changes: Pick<ChangesInForce, 'keepCurrent' | 'isWrittenSince'>;
   /** Absent on a member. */
   readonly guest?: GuestReadiness | undefined;
+  readonly compileFilters: CompileChoice;
   readonly clock: Clock;
 }
 
@@ -232,7 +234,7 @@ export class PathReadiness {
 
   async #mixtureAmong(root: string, files: readonly FileRecord[]): Promise<string | undefined> {
     const { state, clock } = this.#options;
-    const find = () => unfinishedAmong(state(), root, files);
+    const find = () => unfinishedAmong(state(), root, files, this.#options.compileFilters);
     const first = find();
     if (!first) return undefined;
     if (first.load?.state === 'VERIFYING') await pollUntil(clock, 2 * PATIENCE_MS, () => !find());
