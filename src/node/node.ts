@@ -45,7 +45,7 @@ import { openChangeParts } from './parts/write/change-parts.ts';
 import { openSnapshotParts } from './parts/snapshot-parts.ts';
 import { EARLIER_RELEASES } from './earlier-releases.ts';
 import { byteWorkOver } from '../write/renames/io/thread-work.ts';
-import { isSpace } from '../cache/sharing/shared-spaces.ts';
+import { isSpace } from '../base/model/snapshot-path.ts';
 
 export interface Node extends AsyncDisposable {
   readonly peerId: PeerId;

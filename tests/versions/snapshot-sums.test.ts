@@ -5,7 +5,7 @@ import { ROOT, Story } from './support/story.ts';
 import type { JobId } from '../../src/base/ids.ts';
 import { ringRangesOf } from '../../src/versions/sums/ring-sums.ts';
 import { homesOf } from '../../src/base/model/copies.ts';
-import { segmentKeysOf } from '../../src/cache/segment-cache.ts';
+import { segmentKeysOf, segmentKeyOf } from '../../src/cache/segment-cache.ts';
 
 const path = `${ROOT}-set`;
 const SPEC = {
@@ -133,3 +133,22 @@ test.serial(
     }
   },
 );
+
+for (const count of [200, 2000]) {
+  test.serial(`snapshot sums: of ${count} files, a lost copy costs only its range`, async (t) => {
+    const story = await Story.open(t);
+    const { fleet, ufs, third } = story;
+    for (let at = 0; at < count; at++) ufs.put(`${path}/${at}`, Buffer.from('x'));
+    await story.load(SPEC);
+    const tell = () => costsOf(fleet, async () => third.services!.repair.news.tell());
+    await tell();
+    const equal = await tell();
+    t.true(equal.read < 40 && equal.sent === 0, JSON.stringify(equal));
+    // The last file of a shelf, whose joint record has a name beyond that of the file.
+    const key = segmentKeyOf((await third.catalog.scan({ root: path, limit: 256 })).at(-1)!, 0);
+    await third.cache.drop(key);
+    const { sent } = await tell();
+    t.true(sent < 2000, `${sent} records are sent`);
+    t.is(await equalCountOf(story), count);
+  });
+}

@@ -12,7 +12,7 @@ import { compileFilters, type FilteredFile } from '../../load/job/spec/file-filt
 import { type Clock, pollUntil, sleep } from '../../base/clock.ts';
 import { invalidArgument } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
-import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
+import { snapshotPlaceOf, isSpace } from '../../base/model/snapshot-path.ts';
 import type { FileCatalog } from '../../cache/file-catalog.ts';
 import type { SegmentKey, SegmentCache } from '../../cache/segment-cache.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -40,7 +40,6 @@ import type { PeerId } from '../../base/ids.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
 import { setsAround } from '../../cluster/state/records/snapshot-record.ts';
 import { ringRangesOf } from '../../versions/sums/ring-sums.ts';
-import { isSpace } from '../../cache/sharing/shared-spaces.ts';
 
 /** Longest time to wait until this peer has applied the change that the leader committed. */
 const APPLY_WAIT_MS = 2000;

@@ -66,3 +66,8 @@ export function snapshotNamed<T extends { readonly id: string; readonly current:
 
 /** Ends the space of a snapshot that shares the plain records (`cache/sharing`). */
 export const SHARED_END = '.s';
+
+/** Whether the holder of a lease, or a name in a catalogue, belongs to a snapshot. */
+export function isSpace(holder: string): boolean {
+  return holder.startsWith('@');
+}

@@ -53,10 +53,6 @@ export function parseSharedName(name: string): SharedName | undefined {
   return { space, path: path.slice(0, end), spaces: path.slice(end + 1).split(',') };
 }
 
-export function isSpace(holder: string): boolean {
-  return holder.startsWith('@');
-}
-
 /** `@PASS` for both spaces of a pass. */
 export function passSpaceOf(space: string): string {
   return space.replace(/\+$/, '');

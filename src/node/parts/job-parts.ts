@@ -44,7 +44,7 @@ import { openRemovals } from './write/removal-parts.ts';
 import { FormerHomes } from '../../versions/loads/former-homes.ts';
 import { RunNews } from '../../versions/loads/run-news.ts';
 import { UnfinishedRuns } from '../../versions/loads/unfinished-runs.ts';
-import { isSpace } from '../../cache/sharing/shared-spaces.ts';
+import { isSpace } from '../../base/model/snapshot-path.ts';
 
 interface Context {
   readonly local: Pick<

@@ -31,15 +31,10 @@ import {
   type SnapshotState,
 } from '../../cluster/state/records/snapshot-record.ts';
 import { recordsBelow } from './spaces.ts';
-import {
-  recordIn,
-  spacesOf,
-  isSpace,
-  passSpaceOf,
-  spacesIn,
-} from '../../cache/sharing/shared-spaces.ts';
+import { recordIn, spacesOf, passSpaceOf, spacesIn } from '../../cache/sharing/shared-spaces.ts';
 import type { SharingParts } from '../../cache/sharing/sharing-catalog.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
+import { isSpace } from '../../base/model/snapshot-path.ts';
 
 export interface SnapshotKeeperOptions extends SharingParts {
   readonly state: { readonly current: SnapshotState; onChange(listener: () => void): () => void };

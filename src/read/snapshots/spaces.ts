@@ -17,7 +17,8 @@ import {
   type SnapshotState,
 } from '../../cluster/state/records/snapshot-record.ts';
 import type { LevelScan } from '../engine/records/level-scan.ts';
-import { isSpace, passSpaceOf } from '../../cache/sharing/shared-spaces.ts';
+import { passSpaceOf } from '../../cache/sharing/shared-spaces.ts';
+import { isSpace } from '../../base/model/snapshot-path.ts';
 
 const PAGE_MAX_COUNT = 500;
 

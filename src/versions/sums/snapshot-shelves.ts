@@ -11,7 +11,7 @@ import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import { digestOf } from '../../cache/digest.ts';
 import { type FileCatalog, type ScanRequest, nameOf } from '../../cache/file-catalog.ts';
 import type { HashedSegments } from '../../cache/segment-cache.ts';
-import { isSpace, passSpaceOf, spacesIn } from '../../cache/sharing/shared-spaces.ts';
+import { passSpaceOf, spacesIn } from '../../cache/sharing/shared-spaces.ts';
 import type { SnapshotRecords } from '../../cache/sharing/snapshot-records.ts';
 import { type SnapshotView, isUnder } from '../../cache/sharing/snapshot-view.ts';
 import { Shelves } from '../../cache/sums/shelves.ts';
@@ -20,6 +20,7 @@ import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { isDeadSpace, snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
 import type { SumsRequest } from './ring-sums.ts';
 import { type Role, type ShelfQuery, type SnapshotFile, SnapshotShelf } from './snapshot-shelf.ts';
+import { isSpace } from '../../base/model/snapshot-path.ts';
 
 export interface SnapshotShelvesOptions {
   readonly self: PeerId;

@@ -10,7 +10,7 @@ import { NodeUsageService } from '../../../admin/services/usage-service.ts';
 import { readTotalsOf, type NodeHistoryService } from '../../../admin/services/history-service.ts';
 import { presentIds } from '../../../cluster/state/records/member.ts';
 import { USE_CALLS, UseCollector, UseReporter } from '../../../retention/usage/guest-use.ts';
-import { isSpace } from '../../../cache/sharing/shared-spaces.ts';
+import { isSpace } from '../../../base/model/snapshot-path.ts';
 
 export function openReadBook(
   { local, cluster: { state }, access, metrics }: Wiring,

@@ -16,7 +16,7 @@ import type { Closer } from '../../closer.ts';
 import type { LocalParts, OpenedLocalParts } from '../local-parts.ts';
 import type { RepairParts } from './repair-parts.ts';
 import { segmentKeyOf } from '../../../cache/segment-cache.ts';
-import { isSpace } from '../../../cache/sharing/shared-spaces.ts';
+import { isSpace } from '../../../base/model/snapshot-path.ts';
 
 const NO_MOUNTS: readonly never[] = [];
 const STAT_TIMEOUT_MS = 5000;
