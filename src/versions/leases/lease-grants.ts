@@ -78,8 +78,9 @@ export class LeaseGrants {
         throw new RingloadError('overloaded', 'a slow member gets no lease');
       const isRenewal = clock.nowMs() < (this.#untilMs.get(from) ?? -Infinity);
       const mayWait = isRenewal || this.#confirmingCount >= CONFIRMING_MAX_COUNT;
-      await (mayWait ? this.#confirmTogether() : this.#confirmTerm());
+      // The holder counts from before its request. One write then outwaits all leases of a peer that is cut off.
       this.#untilMs.set(from, clock.nowMs() + GRANT_MS);
+      await (mayWait ? this.#confirmTogether() : this.#confirmTerm());
       return changes.log.revision;
     });
     calls.changesAdd.handle((group) => this.#order(group));
