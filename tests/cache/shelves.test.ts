@@ -45,3 +45,9 @@ test('shelves: a sum that a change has overtaken is not kept', async (t) => {
   t.is((await countOf('r/')).count, 1);
   t.is((await countOf('r/')).count, 2);
 });
+
+test('shelves: requests that come together read each record once', async (t) => {
+  const { countOf } = await counting(Array.from({ length: 1000 }, (_, at) => `r/${at}`));
+  const all = await Promise.all(['r', 'r', 'r'].map(countOf));
+  for (const each of all) t.deepEqual(each, { count: 1000, readCount: 1000 });
+});

@@ -39,6 +39,8 @@ export class Shelves<Sum, Item extends Named = FileRecord> {
   readonly #kept = new SpanList<Shelf<Sum>>();
   /** For each read that is under way, what was forgotten since it began. */
   readonly #reads = new Set<Span[]>();
+  /** By their first names. After a change of the ring all members ask for the same shelves at once. */
+  readonly #coming = new Map<string, Promise<unknown>>();
 
   constructor(options: ShelvesOptions<Sum, Item>) {
     this.#options = options;
@@ -61,11 +63,12 @@ export class Shelves<Sum, Item extends Named = FileRecord> {
   /** The shelves that make up a span below the root, in order. */
   async *within(root: string, { from, to }: Span): AsyncGenerator<Shelf<Sum>> {
     for (let next = from; isBefore(next, to);) {
+      if (this.#coming.has(next)) await Promise.allSettled([this.#coming.get(next)]);
       const near = this.#kept.from(next);
       const edge = near && (isBefore(next, near.from) ? near.from : near.to);
       const end = edge !== undefined && isBefore(edge, to) ? edge : to;
       const isKept = near?.from === next && near.to === end;
-      const shelf = isKept ? near : await this.#read(root, { from: next, to: end });
+      const shelf = isKept ? near : await this.#readOnce(root, { from: next, to: end });
       yield shelf;
       next = shelf.to;
     }
@@ -107,6 +110,12 @@ export class Shelves<Sum, Item extends Named = FileRecord> {
   #forget(span: Span): void {
     this.#kept.remove(span);
     for (const forgotten of this.#reads) forgotten.push(span);
+  }
+
+  #readOnce(root: string, span: Span): Promise<Shelf<Sum>> {
+    const coming = this.#read(root, span).finally(() => this.#coming.delete(span.from));
+    this.#coming.set(span.from, coming);
+    return coming;
   }
 
   /** The first shelf of the span. */

@@ -2,7 +2,7 @@
  * Decides which starts and stops call for a sweep of the segments (`dead-versions.ts`).
  *
  * - A process that ends may lose reports. So a member sweeps when another one has started again or left,
- *   unless that has said at its stop that it owes this member no report.
+ *   unless that has said at its stop, or in its drain, that it owes this member no report.
  * - A member forgets what it has retired, and what it had yet to look at. A clean stop leaves a note
  *   of these files. The next start then looks only at them, and at those that were written since.
  */
@@ -43,6 +43,7 @@ export class Restarts {
   readonly #options: RestartsOptions;
   #members: ClusterState['members'] | undefined;
   #starts: readonly Start[] | undefined;
+  readonly #drained = new Set<PeerId>();
   readonly #settled = new Map<PeerId, number>();
 
   constructor(options: RestartsOptions) {
@@ -72,12 +73,19 @@ export class Restarts {
     if (!hasAllReports && (jobs.size + rules.size > 0 || hasEndedLoads(state.current)))
       dead.sweep();
     for (const peer of this.#settled.keys()) if (!now.has(peer)) this.#settled.delete(peer);
+    const isDraining = (id: PeerId, all?: typeof members): boolean =>
+      all?.get(id)?.state === 'draining';
+    // One that takes its place again may owe reports again.
+    for (const { id, state: standing } of others)
+      if (standing === 'up' && this.#drained.delete(id)) this.#settled.delete(id);
+      else if (standing === 'draining') this.#drained.add(id);
+    if (isDraining(self, members) && !isDraining(self, this.#members)) void this.#tellSettled();
     this.#members = members;
     this.#starts = [...now];
   }
 
   async close(): Promise<void> {
-    const { dead, calls, start, state, file } = this.#options;
+    const { dead, start, state, file } = this.#options;
     const roots = dead.close(() => void file?.write(undefined));
     if (!this.#starts) return;
     const [holdsFor, lastChange] = [this.#describe(start[1] + 1), state.current.changes.last];
@@ -88,6 +96,11 @@ export class Restarts {
       lastChange,
       roots,
     });
+    await this.#tellSettled();
+  }
+
+  async #tellSettled(): Promise<void> {
+    const { calls, dead, start } = this.#options;
     await calls.versionsSettled.askAll(await dead.informed(), start);
   }
 

@@ -2,8 +2,8 @@
  * The sums of this peer's records, under the ring and the changes that it knows. Loads compare them with a
  * listing, and `ring-sums.ts` adds those of all members up.
  *
- * After a start, a load or a change of the ring it reads what it lacks of the loaded paths, so that no listing has
- * to wait for that when the store goes.
+ * After a start, a load or a change of the ring it reads what it lacks of the snapshots and loaded paths, so that
+ * no rescue has to wait for that when a host goes, and no listing when the store does.
  */
 import { pollUntil, sleep, type Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
@@ -129,8 +129,12 @@ export class OwnSums {
       for (let seen, count = 0; seen !== state.current.loadedPaths;) {
         seen = state.current.loadedPaths;
         const large = seen?.filter((it) => it.proof && it.fileCount > LARGE_COUNT) ?? [];
-        for (const root of large.flatMap(({ paths }) => paths)) {
-          for await (const _shelf of this.shelves.below(root)) {
+        const walks = [...state.current.snapshots.values()]
+          .filter(({ snapshots }) => snapshots.some((it) => it.fileCount > LARGE_COUNT))
+          .map((set) => this.#snapshots.of(set))
+          .concat(large.flatMap(({ paths }) => paths.map((root) => this.shelves.below(root))));
+        for (const walk of walks) {
+          for await (const _shelf of walk) {
             if (++count % TURN_COUNT === 0) await sleep(clock, 0);
             if (this.#isClosed) return;
           }

@@ -89,6 +89,8 @@ export type RingRanges = (query: RangeQuery) => AsyncIterable<RingRange>;
 
 export interface RingSumParts {
   readonly calls: { readonly sums: Pick<Call<SumsRequest, readonly MemberSum[]>, 'askAll'> };
+  /** How long to wait for sums with segments, which a member that starts has only after reading its index. */
+  readonly patienceMs?: () => Promise<number>;
   readonly state: { readonly current: ClusterState };
 }
 
@@ -175,12 +177,13 @@ class Comparison {
 
   async #ask(root: string, spans: readonly Span[]): Promise<Summed[] | undefined> {
     const { peers, needsSegments = false, spaces } = this.#query;
+    const deadlineMs = needsSegments ? await this.#parts.patienceMs?.() : undefined;
     const { epoch, changes, lastFree } = this.#parts.state.current;
     const snapshots = this.#snapshots?.map((it) => ({ space: it.space, ...copiesOf(it) }));
     if (snapshots?.length !== spaces?.length || peers.length === 0) return undefined;
     const known = { epoch, lastFree, lastChange: changes.last };
     const request = { root, spans, peers, needsSegments, snapshots, ...known };
-    const { responses, failed } = await this.#parts.calls.sums.askAll(peers, request);
+    const { responses, failed } = await this.#parts.calls.sums.askAll(peers, request, deadlineMs);
     if (failed.length > 0) return undefined;
     return spans.map((span, at) => {
       const sum = emptySum();

@@ -17,7 +17,11 @@ import { type SnapshotView, isUnder } from '../../cache/sharing/snapshot-view.ts
 import { Shelves } from '../../cache/sums/shelves.ts';
 import { nameAfter } from '../../cache/sums/spans.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { isDeadSpace, snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
+import {
+  isDeadSpace,
+  snapshotSetAt,
+  type SnapshotSet,
+} from '../../cluster/state/records/snapshot-record.ts';
 import type { SumsRequest } from './ring-sums.ts';
 import { type Role, type ShelfQuery, type SnapshotFile, SnapshotShelf } from './snapshot-shelf.ts';
 import { isSpace } from '../../base/model/snapshot-path.ts';
@@ -66,9 +70,7 @@ export class SnapshotShelves {
     { snapshots = [], peers }: SumsRequest,
     segments: HashedSegments | undefined,
   ): Promise<ShelfQuery> {
-    const peerCount = Math.max(...snapshots.map((it) => it.replicaCount + NEAR_COUNT));
-    if (peerCount > this.#peerCount) this.shelves.forget();
-    this.#peerCount = Math.max(this.#peerCount, peerCount);
+    this.#widenFor(snapshots);
     const freezes =
       (await this.#options.snapshotRecords?.read(async (view) => view.freezes.all)) ?? [];
     const present = new Set(peers);
@@ -81,6 +83,17 @@ export class SnapshotShelves {
     });
     const name = digestOf(JSON.stringify([asked, peers, segments?.changeCount]));
     return { name, snapshots: asked, segments };
+  }
+
+  of({ root, snapshots }: SnapshotSet): AsyncIterable<unknown> {
+    this.#widenFor(snapshots);
+    return this.shelves.below(root);
+  }
+
+  #widenFor(snapshots: readonly Copies[]): void {
+    const peerCount = Math.max(...snapshots.map((it) => it.replicaCount + NEAR_COUNT));
+    if (peerCount > this.#peerCount) this.shelves.forget();
+    this.#peerCount = Math.max(this.#peerCount, peerCount);
   }
 
   #roleOf(place: number, copies: Copies, present: ReadonlySet<PeerId>): Role {

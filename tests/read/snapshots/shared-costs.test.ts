@@ -110,9 +110,29 @@ for (const fileCount of [20, 200]) {
       const { join, drain } = none.movedCounts;
       for (const costs of [none, four]) {
         t.is(costs.join.sent, join);
-        // When a member has left, the search for replaced versions asks about the segments that the join left behind.
-        t.true(costs.drain.sent <= drain + join, `${costs.drain.sent} records are sent`);
+        t.is(costs.drain.sent, drain);
       }
     },
   );
 }
+
+test.serial(
+  'repair: with many records it waits for a member that still reads its index',
+  async (t) => {
+    const { fleet, leader, third } = await loaded(t, 20);
+    const sentWith = async (recordCount: number) => {
+      const hashed = third.cache.hashed.bind(third.cache);
+      let finish = (): void => undefined;
+      const read = new Promise<void>((resolve) => (finish = resolve));
+      third.cache.hashed = () => read.then(hashed);
+      leader.catalog.count = () => Promise.resolve(recordCount);
+      const { sent } = await costsOf(fleet, async () => {
+        await leader.services!.cluster.calls.repairDisks.ask(leader.id, null);
+        await fleet.pass(20_000).then(finish);
+      });
+      return sent;
+    };
+    t.is(await sentWith(1e6), 0);
+    t.true((await sentWith(20)) > 0);
+  },
+);

@@ -21,6 +21,9 @@ import { Risks } from '../../../repair/snapshots/risks.ts';
 import { ringRangesOf } from '../../../versions/sums/ring-sums.ts';
 import { AwayMembers, type AwayMembersOptions } from '../../../peers/away-members.ts';
 
+/** A sum is awaited for about as long as it would take to go by names. */
+const NAMES_PER_MS = 10;
+
 export interface CareContext {
   readonly local: Pick<
     LocalParts,
@@ -77,7 +80,12 @@ export function openSnapshotCare(context: CareContext, loop: RepairLoop): Snapsh
     self,
     loop,
     catalog,
-    ranges: ringRangesOf(cluster),
+    ranges: ringRangesOf({
+      calls,
+      state,
+      patienceMs: async () =>
+        calls.sums.deadlineMs + Math.floor((await catalog.count().catch(() => 0)) / NAMES_PER_MS),
+    }),
     snapshots: () => keptSnapshots(state.current),
     placement: () => ring.repairPlacement(),
     isAway: (peer: PeerId) => away.isAway(peer),
