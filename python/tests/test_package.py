@@ -48,9 +48,11 @@ def test_wait_does_not_take_a_job_with_a_filter_for_the_whole_load(work: str) ->
     # At this rate it runs until it is stopped.
     part = ringload.load(work, include=["*.a"], bandwidth=1024)
     whole = ringload.load(work)
-    assert whole.id == part.id
+    assert whole.id != part.id and part.id in whole.status()["warning"]
     assert part.stop()
-    counters = whole.wait(timeout=60, progress=False)["counters"]
+    with pytest.raises(ringload.LoadError, match="STOPPED"):
+        whole.wait(timeout=60, progress=False)
+    counters = ringload.load(work).wait(timeout=60, progress=False)["counters"]
     assert counters["loadedFiles"] + counters["skippedFiles"] == 2
 
 

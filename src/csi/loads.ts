@@ -1,7 +1,7 @@
 /**
  * Makes a pod wait for its load. Kubelet gives a call two minutes and then repeats it, so a call waits as
  * long as it may and then fails with the progress. The job of each target is remembered between calls. A
- * new driver submits once more, which joins a job that still runs.
+ * new driver submits once more, which follows a job that still runs.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
@@ -75,14 +75,14 @@ export class Loads {
   }
 
   /**
-   * A submit joins any active job of its path, also one that loads less. The record of the path tells, and
+   * Without a follow-up, the job may be one that loads less. The record of the path tells, and
    * outlives the job. Where there is none, as for a snapshot, the answer to the submit does.
    */
   async #isLoaded({ target, load, client }: LoadCall, job?: JobStatus): Promise<boolean> {
     if (job && job.state !== 'SUCCEEDED') return false;
     const { jobId, answer } = this.#waits.get(target) ?? {};
     const record = (await client.loadsOf(load.path)).find((each) => each.jobId === jobId);
-    return record?.isWhole ?? (!!job && !!answer && answer.shortfall === undefined);
+    return record?.isWhole ?? (!!job && !!answer && (!!answer.followUpJobId || !answer.shortfall));
   }
 
   /** Undefined: the job has left the list, or has failed long ago. */
@@ -96,7 +96,7 @@ export class Loads {
       let job = await client.job(wait.jobId, { waitMs: Math.min(waitMs, PROGRESS_MS) });
       if (job.state === 'FAILED' || job.state === 'STOPPED') wait.answer = undefined;
       // Somebody may have loaded the path since.
-      if (job.state === 'FAILED') job = await client.jobOf({ path });
+      if (!isActive(job.state) && job.state !== 'SUCCEEDED') job = await client.jobOf({ path });
       wait.jobId = job.id;
       if (job.state !== 'FAILED') {
         delete wait.failedAtMs;
@@ -114,7 +114,7 @@ export class Loads {
 async function submit(client: LoadCall['client'], load: LoadCall['load']): Promise<Wait> {
   try {
     const answer = await client.submit(load);
-    return { path: load.path, jobId: answer.jobId, answer, askedAtMs: 0 };
+    return { path: load.path, jobId: answer.followUpJobId ?? answer.jobId, answer, askedAtMs: 0 };
   } catch (cause) {
     const { code, message } = toRingloadError(cause);
     // For kubelet, a conflict is one of targets.

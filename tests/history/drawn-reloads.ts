@@ -68,7 +68,8 @@ function reload(it: Reloads): Promise<void> {
   const fates: Load['fate'][] = ['stop', 'stop', 'fail', 'retry'];
   const fate = it.tally.random.next() < 0.35 ? it.pick(fates) : undefined;
   change(it);
-  return it.load({ directory, copies, fate, meanwhile: it.pick([meanwhile, undefined]) });
+  const inherits = copies === 1 && it.pick([true, false]);
+  return it.load({ directory, copies, inherits, fate, meanwhile: it.pick([meanwhile, undefined]) });
 }
 
 /** A load of a table that has room for further files, and a rewrite of it. */

@@ -359,8 +359,8 @@ export class ProcessScene implements Scene, AsyncDisposable {
     cluster.partition(others, ...[...this.#cut].map((peer) => [peer]));
   }
 
-  #requestOf({ directory, copies, snapshot }: LoadRequest) {
-    const request = { path: `${this.#store.root}/${directory}`, replicas: copies };
+  #requestOf({ directory, copies, snapshot, inherits }: LoadRequest) {
+    const request = { path: `${this.#store.root}/${directory}`, ...(!inherits && { replicas: copies }) };
     if (snapshot) return { ...request, snapshot, keepSnapshots: 4 };
     return this.guestCount > 0 ? { ...request, on: [LABEL] } : request;
   }

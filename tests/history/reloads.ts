@@ -43,6 +43,7 @@ export interface Load {
   /** Default {@link OUTER}. */
   readonly directory?: string;
   readonly copies: number;
+  readonly inherits?: boolean;
   /** `retry`: the load fails first. The next load of the directory resumes a stopped one. */
   readonly fate?: 'stop' | 'fail' | 'retry' | undefined;
   /** Begins when the load is accepted. */
@@ -148,12 +149,12 @@ export class Reloads {
   }
 
   /** Clients read all through the load. */
-  async load({ directory = OUTER, copies, fate, meanwhile }: Load): Promise<void> {
+  async load({ directory = OUTER, copies, inherits, fate, meanwhile }: Load): Promise<void> {
     const { scene, tally } = this;
     tally.say(`a load of ${directory} with ${copies} copies${fate ? `, to ${fate}` : ''}`);
     if (fate) this.#store(LASTING, this.#contents.bytesOf(this.#contents.next()));
     const allow = fate && scene.refuse(LASTING, fate === 'stop' ? 503 : 403);
-    const submit = (peer: number) => scene.submit(peer, { directory, copies });
+    const submit = (peer: number) => scene.submit(peer, { directory, copies, inherits });
     const job = await this.#run({ directory, copies }, submit, async (id) => {
       const event = meanwhile?.() ?? Promise.resolve();
       if (fate !== 'stop') return event;

@@ -42,6 +42,8 @@ export interface LoadRequest {
   readonly directory: string;
   readonly copies: number;
   readonly snapshot?: true;
+  /** The request omits its one copy. */
+  readonly inherits?: boolean | undefined;
 }
 
 /** A request that fails throws. */

@@ -43,7 +43,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: 'cluster: a submit of a running path starts a second job',
     breaks: 'S4',
-    file: 'cluster/state/apply/apply-job.ts',
+    file: 'cluster/state/apply/apply-submit.ts',
     find: 'state.jobs.get(command.jobId) ?? newestJobOf(state, command.spec)',
     replace: 'state.jobs.get(command.jobId)',
     tests: ['cluster/state/apply/apply-job.test.js'],

@@ -11,7 +11,6 @@ import { usePlan } from '../state/plan.ts';
 import { cluster } from '../state/polled.ts';
 import { go, route, to } from '../state/route.ts';
 import { useDeed } from '../state/use-answer.ts';
-import { JOB_DEFAULTS } from '../../src/load/job/spec/spec.ts';
 
 interface Wish {
   readonly path: string;
@@ -52,8 +51,11 @@ export function NewLoadPage(): JSX.Element {
     event.preventDefault();
     run(async () => {
       const body = requestOf(wish);
-      const { jobId } = await ask<{ jobId: string }>('v1/jobs', { method: 'POST', body });
-      go(to(`loads/${jobId}`));
+      const { jobId, followUpJobId } = await ask<{ jobId: string; followUpJobId?: string }>(
+        'v1/jobs',
+        { method: 'POST', body },
+      );
+      go(to(`loads/${followUpJobId ?? jobId}`));
     });
   };
   return (
@@ -70,10 +72,7 @@ export function NewLoadPage(): JSX.Element {
               setWish({ ...wish, path });
             }}
           />
-          <Copies
-            value={wish.replicas || String(JOB_DEFAULTS.replicaCount)}
-            onInput={set('replicas')}
-          />
+          <Copies value={wish.replicas} onInput={set('replicas')} />
           <Label value={wish.on} onInput={set('on')} />
           <label>
             Readers see the change
@@ -162,6 +161,7 @@ function Label({ value, onInput }: Choice): JSX.Element | null {
 }
 
 function copiesHint(value: string): string {
+  if (value === '') return 'As many as in the earlier loads of these files, or else one.';
   if (value === 'all') return 'Peers that join later get their copies from the other peers.';
   if (value === '1') return 'If the disk of a copy is lost, the store is read again.';
   return `It stays readable without the store when ${value === '2' ? 'a peer' : `${Number(value) - 1} peers`} fail.`;
@@ -173,7 +173,7 @@ function Copies({ value, onInput }: Choice): JSX.Element {
   return (
     <fieldset class="copies">
       <legend>Copies, each on another peer</legend>
-      {[...counts, 'all'].map((copies) => (
+      {['', ...counts, 'all'].map((copies) => (
         <label key={copies}>
           <input
             type="radio"
@@ -182,7 +182,7 @@ function Copies({ value, onInput }: Choice): JSX.Element {
             checked={copies === value}
             onInput={onInput}
           />
-          <span>{copies}</span>
+          <span>{copies || 'auto'}</span>
         </label>
       ))}
       <p class="soft">{copiesHint(value)}</p>

@@ -38,8 +38,8 @@ class Job:
     def wait(self, timeout: float | None = None, progress: bool | None = None) -> dict[str, Any]:
         """Waits for the end and returns the status.
 
-        If the load has joined a job that does less, such as one with a filter, it is submitted
-        again after that job, and ``id`` changes.
+        Beside peers of 0.5.0, a load that has joined a job that does less, such as one with a
+        filter, is submitted again after that job, and ``id`` changes.
 
         :param timeout: seconds; the load goes on after it
         :param progress: whether to show a bar on stderr; default: in terminals and notebooks
@@ -86,9 +86,10 @@ def load(
 ) -> Job:
     """Loads a file, a directory or several of them into the caches.
 
-    If they are being loaded already, that load is returned.
+    If they are being loaded already, the job that is returned may wait for that load.
 
-    :param replicas: the number of copies, or ``all`` for one on every peer; default: 1
+    :param replicas: the number of copies, or ``all`` for one on every peer; default: as in the
+        earlier loads of the files, or 1
     :param on: such as ``team=vision``: a copy also on every peer with this label
     :param every: such as ``10m``: the cluster repeats the load with this pause, until
         :meth:`Schedule.end`. The first run is returned
@@ -131,6 +132,8 @@ def load(
 def _submit(peers: Peers, target: str, request: dict[str, object]) -> tuple[str, _Submit | None]:
     """The id of the job, and the submit if that job does not do all of it."""
     accepted = peers.call("POST", target, body=request)
+    if "followUpJobId" in accepted:
+        return accepted["followUpJobId"], None
     return accepted["jobId"], (target, request) if "shortfall" in accepted else None
 
 

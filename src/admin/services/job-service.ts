@@ -21,7 +21,7 @@ import { viewJob } from '../../load/job/leader/progress/job-view.ts';
 import type { RunTimes } from '../../load/job/leader/progress/run-times.ts';
 import { JobPreflight, type PreflightOptions } from '../../load/job/listing/job-preflight.ts';
 import type { JobState, JobStatus } from '../../load/job/report/job-status.ts';
-import { shortfallOf } from '../../load/job/spec/shortfall.ts';
+import { shortfallOf } from '../../base/model/shortfall.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { COMMIT_DEADLINE_MS } from '../../cluster/membership/consensus/proposer.ts';
@@ -104,7 +104,7 @@ export class NodeJobService implements JobService {
     const parsed = pausePoint('job.submit.parsed');
     if (parsed) await parsed;
     const { proposer, clock, activeMaxCount, newJobId } = this.#options;
-    const { keepMs, ...submitted } = checked;
+    const { keepMs, joinsOnly, ...submitted } = checked;
     if (keepMs !== undefined) await this.#options.refuseOversized?.(submitted);
     const isOwned = keepMs !== undefined && spec.owner !== undefined;
     await this.#options.untilNumbered?.(submitted);
@@ -113,6 +113,7 @@ export class NodeJobService implements JobService {
       jobId: newJobId(),
       spec: submitted,
       activeMaxCount,
+      ...(joinsOnly && { joinsOnly }),
       ...(isOwned && { keepUntilMs: clock.wallMs() + keepMs }),
       atMs: clock.wallMs(),
     } as const;
@@ -144,15 +145,15 @@ export class NodeJobService implements JobService {
     return this.#askLeader(jobList, filter).catch(() => this.#listed(filter, true));
   }
 
-  async stop(ref: JobRef, attempt = NO_CLIENT): Promise<boolean> {
-    return (await attempt.once(() => this.#stop(ref, attempt))).stopped;
+  async stop(ref: JobRef, attempt = NO_CLIENT, by?: string): Promise<boolean> {
+    return (await attempt.once(() => this.#stop(ref, attempt, by))).stopped;
   }
 
-  async #stop(ref: JobRef, attempt: Attempt): Promise<{ stopped: boolean }> {
+  async #stop(ref: JobRef, attempt: Attempt, by?: string): Promise<{ stopped: boolean }> {
     const jobId = await this.#jobIdOf(ref);
     if (jobId === undefined) return { stopped: false };
     const { proposer, clock, times } = this.#options;
-    const command = times.timed({ kind: 'job.stop', jobId, atMs: clock.wallMs() });
+    const command = times.timed({ kind: 'job.stop', jobId, by, atMs: clock.wallMs() });
     const result = (await attempt.commit(proposer, command)) as { stopped: boolean };
     failpoint('job.stop.committed');
     return result;

@@ -4,8 +4,8 @@ import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Random } from '../../base/random.ts';
 import type { ExpectedFiles } from '../../cache/index/eviction-order.ts';
-import { isActiveState, isSameLoad } from '../../cluster/state/records/job-record.ts';
-import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { isActiveState } from '../../cluster/state/records/job-record.ts';
+import { type ClusterState, newestJobOf } from '../../cluster/state/cluster-state.ts';
 import type { PlanService } from '../../http/contract/services.ts';
 import type { Caches } from '../../load/job/leader/deleted-files.ts';
 import type { RunLimits } from '../../load/job/leader/run/run-contract.ts';
@@ -14,11 +14,12 @@ import { planLoad } from '../../load/job/plan/load-planner.ts';
 import type { PlanTransport } from '../../load/job/plan/planned-owners.ts';
 import type { LoadPlan } from '../../load/job/report/load-plan.ts';
 import { expectedFilesOf } from '../../load/job/room/expected-files.ts';
-import type { JobSpec } from '../../load/job/spec/spec.ts';
+import { type JobSpec, JOB_LIMITS } from '../../load/job/spec/spec.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import type { RingView } from '../../cluster/membership/ring-view.ts';
 import type { ReadLink } from '../../read/engine/sources/read-link.ts';
 import { JobPreflight, type PreflightOptions } from '../../load/job/listing/job-preflight.ts';
+import { fewerCopies, inheriting } from '../../cluster/state/inherited-copies.ts';
 
 export interface PlanServiceOptions
   extends PreflightOptions, Pick<ClusterParts, 'self' | 'calls' | 'leader' | 'guests'> {
@@ -56,6 +57,22 @@ export class NodePlanService implements PlanService {
   ): Promise<LoadPlan> {
     const { keepMs: _, ...spec } = await this.#preflight.check(asked);
     if (mayLoad) await this.#preflight.checkIndex(spec, mayLoad);
+    const { clock, state } = this.#options;
+    const untilMs = clock.nowMs() + withinMs;
+    const inherited = inheriting(state(), spec);
+    let plan = await this.#planOf(inherited.spec, withinMs, signal);
+    for (;;) {
+      const fewer = !plan.fits && fewerCopies(plan.spec, inherited.ownCopies);
+      if (!fewer) return plan;
+      plan = await this.#planOf(
+        fewer,
+        Math.max(JOB_LIMITS.planMinMs, untilMs - clock.nowMs()),
+        signal,
+      );
+    }
+  }
+
+  async #planOf(spec: JobSpec, withinMs: number, signal: AbortSignal): Promise<LoadPlan> {
     const { calls, ring, state, stores, caches, limits, clock, random, logger } = this.#options;
     const leader = this.#options.leader();
     // If no leader can be asked, the plan looks for segments on more peers.
@@ -100,8 +117,7 @@ export class NodePlanService implements PlanService {
 
   /** What a submit would do instead of starting a new job. */
   #remarkOn(spec: JobSpec): string | undefined {
-    const jobs = [...this.#options.state().jobs.values()];
-    const job = jobs.findLast((each) => isSameLoad(each.spec, spec));
+    const job = newestJobOf(this.#options.state(), spec);
     if (job && isActiveState(job.state)) return `job ${job.id} loads this already`;
     if (job?.state !== 'STOPPED') return undefined;
     return `job ${job.id} was stopped: a new submit goes on where it ended`;

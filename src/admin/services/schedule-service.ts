@@ -12,7 +12,7 @@ import type {
 import { Scheduler, type SchedulerOptions } from '../../load/job/leader/schedules/scheduler.ts';
 import { JobPreflight, type PreflightOptions } from '../../load/job/listing/job-preflight.ts';
 import { hiddenWarnings } from '../../load/job/report/warnings.ts';
-import { shortfallOf } from '../../load/job/spec/shortfall.ts';
+import { shortfallOf } from '../../base/model/shortfall.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { catchUp, type CatchUpOptions } from './catch-up.ts';
@@ -69,7 +69,7 @@ export class NodeScheduleService implements ScheduleService {
     })) as Required<ScheduleResult>;
     onJob?.(spec);
     const joined = job.outcome === 'already-running' && this.#options.state().jobs.get(job.jobId);
-    const shortfall = joined && shortfallOf(joined.spec as JobSpec, spec);
+    const shortfall = joined && shortfallOf(joined.spec, spec);
     return { schedule: this.#statusOf(schedule), ...job, ...(shortfall && { shortfall }) };
   }
 

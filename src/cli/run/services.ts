@@ -144,13 +144,13 @@ export class Services {
 
   async #load(client: RingloadClient, request: SubmitRequest): Promise<void> {
     const { plan, signal, check, terminal } = this.#options;
-    const { jobId } = await client.submit(request);
+    const { jobId, followUpJobId } = await client.submit(request);
     const failed = new AbortController();
     const waiting = AbortSignal.any([signal, failed.signal]);
     poll(() => check(), waiting).catch((thrown: unknown) => failed.abort(thrown));
     const reporter = new ProgressReporter(terminal);
     try {
-      const status = await waitForJob(client, jobId, {
+      const status = await waitForJob(client, followUpJobId ?? jobId, {
         reporter,
         outageMaxMs: plan.startMaxMs,
         signal: waiting,

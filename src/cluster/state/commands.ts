@@ -82,6 +82,8 @@ type Change =
       readonly activeMaxCount: number;
       /** Pins the paths until then, on the account of the job's owner. */
       readonly keepUntilMs?: number;
+      /** It gets no follow-up. */
+      readonly joinsOnly?: true;
       readonly atMs: number;
     }
   /** The job will keep so many bytes from eviction: see `pin-record.ts`. */
@@ -94,6 +96,8 @@ type Change =
   | {
       readonly kind: 'job.stop';
       readonly jobId: JobId;
+      /** The principal, whose follow-ups end too. */
+      readonly by?: string | undefined;
       readonly atMs: number;
       /** Milliseconds that this run has taken, by the proposer's monotonic clock. */
       readonly elapsedMs?: number;
@@ -271,6 +275,8 @@ export type StepCommand = CommandOf<'job.finish' | 'snapshot.rollback' | 'snapsh
 export type SubmitResult = {
   readonly jobId: JobId;
   readonly outcome: 'created' | 'already-running' | 'resumed';
+  /** Does what the job that was joined does not cover. */
+  readonly followUpJobId?: JobId;
 };
 
 /** The job of a run. Its id is made from this random one: see `runIdOf`. */

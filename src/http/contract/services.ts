@@ -54,8 +54,8 @@ export interface JobService {
   /** The ended loads of the path and of directories above it, as this peer knows them; the newest first. */
   loadsOf(path: string): readonly PathLoad[];
   unfinishedAt(path: string): UnfinishedLoad | undefined;
-  /** Resolves after the stop is committed. False if the job was not running. */
-  stop(ref: JobRef, attempt?: Attempt): Promise<boolean>;
+  /** Resolves after the stop is committed. False if the job was not running. @param by the principal */
+  stop(ref: JobRef, attempt?: Attempt, by?: string): Promise<boolean>;
   /**
    * Loads the failed files again.
    * @param mayLoad as for {@link submit}

@@ -79,6 +79,8 @@ export interface PassRef {
 }
 
 export interface TaskBatch extends PassRef {
+  /** A record that replaces another one gets its copies too. Repair makes those that no task does. */
+  readonly keepsCopies?: true | undefined;
   readonly epoch: Epoch;
   readonly files: readonly TaskFile[];
   readonly tasks: readonly Task[];

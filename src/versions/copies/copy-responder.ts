@@ -13,12 +13,12 @@ import type { FileRecord, Span, Unchanged } from '../../cache/file-catalog.ts';
 import type { Shelf } from '../../cache/sums/shelves.ts';
 import { appendSpan } from '../../cache/sums/spans.ts';
 import { isWithin } from '../../cluster/state/records/guests.ts';
-import type { LastingFilters } from '../../cluster/state/records/job-record.ts';
 import { fewPathsAbove } from '../../cluster/state/records/loaded-paths.ts';
 import { nameSumOf } from '../loads/whole-names.ts';
 import { type MemberSum, type SumsRequest, addSum, emptySum } from '../sums/ring-sums.ts';
 import { addDigest, copyDigestOf } from './copy-shelf.ts';
 import { type Subtree, type ViewParts, Views } from './views.ts';
+import type { LastingFilters } from '../../base/model/shortfall.ts';
 
 /** A file is chosen if its record selects these labels, or if it passes the filters of one of these paths. */
 export interface FileChoice {

@@ -7,7 +7,7 @@
 import { gather, type Call } from '../../base/calls/peer-call.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
 import type { PeerId } from '../../base/ids.ts';
-import { homesOf } from '../../base/model/copies.ts';
+import { homesOf, type Copies } from '../../base/model/copies.ts';
 import type { Owners } from '../../base/model/placement.ts';
 import { nameOf, type FileCatalog, type FileRecord } from '../../cache/file-catalog.ts';
 import type { OfferOutcome } from '../record-order.ts';
@@ -18,6 +18,8 @@ type Records = readonly FileRecord[];
 export interface Narrowed {
   readonly old: FileRecord;
   readonly record: FileRecord;
+  /** The copies that tasks store. Further homes of the record get it from here, and keep it. */
+  readonly written: Copies;
 }
 
 export interface FormerHomesOptions {
@@ -43,8 +45,8 @@ export class FormerHomes {
   async tell(narrowed: readonly Narrowed[]): Promise<void> {
     const { call } = this.#options;
     const placement = this.#options.placement();
-    const byPeer = groupBy(narrowed, ({ old, record }) => {
-      const homes = homesOf(placement, record.path, record);
+    const byPeer = groupBy(narrowed, ({ old, record, written }) => {
+      const homes = homesOf(placement, record.path, written);
       const former = homesOf(placement, old.path, old).filter((peer) => !homes.includes(peer));
       return former.filter((peer) => placement.isReachable(peer));
     });

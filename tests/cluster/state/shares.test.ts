@@ -1,7 +1,7 @@
 /** One principal uses up a limit of the cluster, and another one still gets its share. */
 import test from 'ava';
 import { jobId } from '../../../src/base/ids.ts';
-import { ENDED_JOB_MAX_COUNT } from '../../../src/cluster/state/apply/apply-job.ts';
+import { ENDED_JOB_MAX_COUNT } from '../../../src/cluster/state/apply/apply-submit.ts';
 import { parseState, serializeState } from '../../../src/cluster/state/cluster-state.ts';
 import type { Command, CommandOf } from '../../../src/cluster/state/commands.ts';
 import type { RecordedSpec } from '../../../src/cluster/state/records/job-record.ts';

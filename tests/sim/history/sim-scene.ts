@@ -172,7 +172,7 @@ export class SimScene extends SimCluster implements Scene {
       peer,
       sending,
       async ({ jobs }, attempt) =>
-        (await jobs.submit(this.#specOf(load), undefined, attempt)).jobId,
+        jobs.submit(this.#specOf(load), undefined, attempt).then((it) => it.followUpJobId ?? it.jobId),
     );
   }
 
@@ -373,7 +373,7 @@ export class SimScene extends SimCluster implements Scene {
     if (job().state !== 'SUCCEEDED') throw new Error(`a load: ${JSON.stringify(job())}`);
   }
 
-  #specOf({ directory, copies: replicaCount, snapshot }: LoadRequest): JobSpec {
+  #specOf({ directory, copies: replicaCount, snapshot, inherits }: LoadRequest): JobSpec {
     const path = pathOf(directory);
     const spec = {
       ...JOB_DEFAULTS,
@@ -381,6 +381,7 @@ export class SimScene extends SimCluster implements Scene {
       segmentSizeBytes: SEGMENT_BYTES,
       batchSize: 2,
       replicaCount,
+      ...(replicaCount === 1 && !inherits && { hasOneCopy: true as const }),
     };
     if (snapshot) return { ...spec, ...SNAPSHOT };
     return this.guestCount > 0 ? { ...spec, on: [LABEL] } : spec;

@@ -24,6 +24,8 @@ export class Story {
   third!: FleetPeer;
   aroundPage = (_root: string, list: () => Promise<ListPage>): Promise<ListPage> => list();
   checksumOf = (_path: string): ObjectChecksum | undefined => undefined;
+  /** Whether a load without `replicaCount` omits its copies. */
+  inherits = false;
   #count = 0;
 
   static async open(t: ExecutionContext): Promise<Story> {
@@ -66,7 +68,12 @@ export class Story {
   }
 
   async submit(spec: Partial<JobSpec> = {}): Promise<JobId> {
-    const submitted = this.leader.services!.jobs.submit({ ...JOB_DEFAULTS, path: ROOT, ...spec });
+    const submitted = this.leader.services!.jobs.submit({
+      ...JOB_DEFAULTS,
+      path: ROOT,
+      ...(!this.inherits && { hasOneCopy: true }),
+      ...spec,
+    });
     return (await this.fleet.settle('a submit', submitted)).jobId;
   }
 

@@ -110,8 +110,9 @@ export function parseRuleEntry(entry: SetupEntry): PathRule {
 
 /** Leaves out what has its default, but for the segment size, whose default is a setting of each peer. */
 export function scheduleEntry({ spec, everyMs, indexWithin }: ScheduleRequest): SetupEntry {
-  const { path, paths, index, linksWithin, skipIfExists, reload, on, ...options } = spec;
-  const isAll = isSameCopies(spec, { replicaCount: 1, on: [EVERY_PEER] });
+  const { path, paths, index, linksWithin, skipIfExists, reload, on, hasOneCopy, ...options } =
+    spec;
+  const isAll = !hasOneCopy && isSameCopies(spec, { replicaCount: 1, on: [EVERY_PEER] });
   const defaults: SetupEntry = { ...JOB_DEFAULTS, segmentSizeBytes: undefined };
   const written = Object.entries(options)
     .filter(([name, value]) => value !== defaults[name])
@@ -125,6 +126,7 @@ export function scheduleEntry({ spec, everyMs, indexWithin }: ScheduleRequest): 
     ...(index ? { index: path } : paths ? { paths } : { path }),
     every: formatExactDuration(everyMs),
     ...(isAll ? { replicas: 'all' } : on && { on }),
+    ...(hasOneCopy && { replicas: 1 }),
     ...Object.fromEntries(written),
     ...(reload ? { reload } : !skipIfExists && { skipIfExists, reload }),
     ...(linksWithin && { linksWithin }),

@@ -40,7 +40,8 @@ export interface LoadRequest {
 const SUBMIT_OPTIONS: readonly OptionSpec[] = [
   {
     flags: '--replicas <count>',
-    description: 'number of copies, each on a different peer; all: one on every peer (default 1)',
+    description:
+      'number of copies, each on a different peer; all: one on every peer (default: as before, or 1)',
   },
   {
     flags: '--on <label=value>',

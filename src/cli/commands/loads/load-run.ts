@@ -73,23 +73,27 @@ export async function runOwnLoad(context: CliContext, request: LoadRequest): Pro
   const send = (): ReturnType<typeof submitAfterWait> => submitAfterWait(context, client, request);
   const { response, waitMaxMs } = await submitWhole(context, client, request, send);
   const path = printable(request.path);
+  const { followUpJobId } = response;
+  const jobId = followUpJobId ?? response.jobId;
   if (response.schedule) {
     const { id, everyMs } = response.schedule;
     const hint = `'ringload job unschedule ${id}${context.peerFlag}' ends that`;
     context.terminal.message(`${path} is loaded every ${formatExactDuration(everyMs)}: ${hint}`);
   }
   if (!request.wait) {
-    await context.print({ path: request.path, ...response }, () => [response.jobId]);
+    await context.print({ path: request.path, ...response }, () => [jobId]);
     return 0;
   }
-  context.terminal.message(`${OUTCOME_WORDS[response.outcome]} ${path}, job ${response.jobId}`);
+  context.terminal.message(
+    `${OUTCOME_WORDS[followUpJobId ? 'created' : response.outcome]} ${path}, job ${jobId}`,
+  );
   const { hasDetails = false } = request;
-  return waitAndReport(context, client, response.jobId, { waitMaxMs, mayBeShort: !hasDetails });
+  return waitAndReport(context, client, jobId, { waitMaxMs, mayBeShort: !hasDetails });
 }
 
 /**
- * A submit joins the active job of its path. If that job does less than was asked for, this waits for its
- * end and submits again.
+ * A submit joins the active job of its path. If that job does not cover the request, this waits for its
+ * end. It submits again only if the leader has named no follow-up.
  * @returns also what is left of `--max-wait` @throws conflict if the command does not wait
  */
 async function submitWhole<Response extends SubmitAnswer>(
@@ -101,14 +105,17 @@ async function submitWhole<Response extends SubmitAnswer>(
   const untilMs = performance.now() + waitMaxMs;
   for (let leftMs = waitMaxMs; ; leftMs = untilMs - performance.now()) {
     const response = await send();
-    const { jobId, shortfall } = response;
-    if (shortfall === undefined) return { response, waitMaxMs: leftMs };
-    const text = printable(`job ${jobId} is loading ${path}, but ${shortfall}`);
-    if (!wait) {
+    const { jobId, shortfall, followUpJobId } = response;
+    if ((shortfall ?? followUpJobId) === undefined) return { response, waitMaxMs: leftMs };
+    const text = printable(
+      `job ${jobId} is loading ${path}, but ${shortfall ?? 'it has begun before this load'}`,
+    );
+    if (!wait && !followUpJobId) {
       throw new RingloadError('conflict', `${text}; wait until that job has ended, or stop it`);
     }
     context.terminal.message(`${text}: this load follows it`);
-    await follow(context, client, jobId, leftMs);
+    if (wait) await follow(context, client, jobId, leftMs);
+    if (followUpJobId) return { response, waitMaxMs: untilMs - performance.now() };
   }
 }
 
@@ -175,7 +182,9 @@ async function submit(
     );
   }
   if (!request.wait) return 0;
-  const exitCode = await waitAndReport(context, client, response.jobId, { waitMaxMs });
+  const exitCode = await waitAndReport(context, client, response.followUpJobId ?? response.jobId, {
+    waitMaxMs,
+  });
   return exitCode === 0 ? 0 : ALLUXIO_FAILURE_EXIT_CODE;
 }
 

@@ -21,7 +21,10 @@ export function expectGuests(state: ClusterState, command: CommandOf<'guests.exp
 export function withSelections(before: ClusterState, state: ClusterState): ClusterState {
   const { guests, jobs } = state;
   if (!guests || jobs === before.jobs) return state;
-  const begun = [...jobs.values()].filter(({ id, run }) => before.jobs.get(id)?.run !== run);
+  const begun = [...jobs.values()].filter(({ id, run, spec }) => {
+    const old = before.jobs.get(id);
+    return old?.run !== run || old.spec.on !== spec.on;
+  });
   const added = begun.flatMap(({ spec }) => selectionOf(spec) ?? []);
   if (added.length === 0) return state;
   return { ...state, guests: { ...guests, selections: newest([...guests.selections, ...added]) } };

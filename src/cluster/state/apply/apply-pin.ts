@@ -1,6 +1,6 @@
 /** Commands about the owners of pins, and what they mean for the rules of the paths: see `pin-record.ts`. */
 import type { JobId } from '../../../base/ids.ts';
-import { submit } from './apply-job.ts';
+import { submit } from './apply-submit.ts';
 import { keepPath, setRule, withKeptRule } from './apply-rule.ts';
 import { done, refuse, type Applied, type ClusterState } from '../cluster-state.ts';
 import type { CommandOf, SubmitResult } from '../commands.ts';
@@ -13,7 +13,8 @@ export function submitAndKeep(state: ClusterState, command: CommandOf<'job.submi
   const { keepUntilMs: untilMs, spec, atMs } = command;
   const submitted = submit(state, command);
   if (untilMs === undefined || !submitted.result.ok) return submitted;
-  const { jobId } = submitted.result.value as SubmitResult;
+  const result = submitted.result.value as SubmitResult;
+  const jobId = result.followUpJobId ?? result.jobId;
   let next = submitted.state;
   for (const path of rootsOf(spec)) {
     const kept = keep(next, { kind: 'rule.keep', path, untilMs, atMs }, spec.owner, jobId);

@@ -3,7 +3,7 @@
  * makes sure that runs never overlap, whatever leaders propose.
  */
 import type { JobId } from '../../../base/ids.ts';
-import { submit } from './apply-job.ts';
+import { submit, join } from './apply-submit.ts';
 import { done, newestJobOf, refuse, type Applied, type ClusterState } from '../cluster-state.ts';
 import type { CommandOf, RunStart, ScheduleResult, SubmitResult } from '../commands.ts';
 import {
@@ -81,7 +81,7 @@ export function runSchedule(state: ClusterState, command: CommandOf<'schedule.ru
   const ended = (end: RunEnd): Applied =>
     done(withSchedule(state, withEnd(schedule, atMs, end)), null);
   if (!('start' in outcome)) return ended(outcome);
-  const started = startJob(state, schedule, outcome.start, atMs);
+  const started = startJob(state, schedule, { ...outcome.start, joinsOnly: true }, atMs);
   if (started.result.ok) return started;
   const { code, message } = started.result.error;
   return ended({ failure: { code, message } });
@@ -91,13 +91,16 @@ export function runSchedule(state: ClusterState, command: CommandOf<'schedule.ru
 function startJob(
   state: ClusterState,
   schedule: ScheduleRecord,
-  { spec, jobId: random, activeMaxCount }: RunStart,
+  { spec, jobId: random, activeMaxCount, joinsOnly }: RunStart & { readonly joinsOnly?: true },
   atMs: number,
 ): Applied {
   const active = newestJobOf(state, spec);
   if (active && isActiveState(active.state) && (active.spec.snapshot ?? !spec.snapshot)) {
-    const job: SubmitResult = { jobId: active.id, outcome: 'already-running' };
-    return done(state, { schedule, job } satisfies ScheduleResult);
+    const request = { kind: 'job.submit', jobId: random, spec, activeMaxCount, atMs } as const;
+    const joined = join(state, active, { ...request, ...(joinsOnly && { joinsOnly }) });
+    if (!joined.result.ok) return joined;
+    const job = joined.result.value as SubmitResult;
+    return done(joined.state, { schedule, job } satisfies ScheduleResult);
   }
   const lastRun = state.lastRun + 1;
   const jobId = runIdOf(random, lastRun);

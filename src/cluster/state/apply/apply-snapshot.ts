@@ -92,9 +92,9 @@ export function withNewRun(state: ClusterState, begun: JobRecord): ClusterState 
 }
 
 /**
- * Makes the snapshot of a job that has SUCCEEDED the current one. A run of a schedule that has found the
- * files of the current snapshot renews it, so that such runs push out no other. A principal renews and
- * pushes out only what it has made itself.
+ * Makes the snapshot of a job that has SUCCEEDED the current one. A run of a schedule or a follow-up that has
+ * found the files of the current snapshot renews it, so that such runs push out no other. A principal
+ * renews and pushes out only what it has made itself.
  */
 export function publish(
   state: ClusterState,
@@ -117,7 +117,7 @@ export function publish(
   };
   const current = set && currentOf(set);
   const isSame = current?.digest === listed.digest && current.madeBy === madeBy;
-  const same = job.scheduleId && isSame ? current : undefined;
+  const same = (job.scheduleId ?? job.follows) && isSame ? current : undefined;
   const { id, createdAtMs, holders } = same ?? {
     id: snapshotIdOf(root, number, jobId),
     createdAtMs: atMs,

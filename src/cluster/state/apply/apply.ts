@@ -5,7 +5,8 @@
 import { invariant, unreachable } from '../../../base/invariant.ts';
 import { addGroup, withoutLostWrites, forgetGuests } from './apply-change.ts';
 import { free, freed, withOvertakenFrees, withoutGoneMembers } from './apply-free.ts';
-import { checkpoint, finish, markMissed, numberPass, prune, retry, stop } from './apply-job.ts';
+import { checkpoint, finish, markMissed, numberPass, prune, stop } from './apply-job.ts';
+import { retry } from './apply-submit.ts';
 import {
   admitJoiner,
   announce,

@@ -8,7 +8,7 @@ import type { PrincipalLimits } from '../../../base/model/principal-limits.ts';
 import { formatSize } from '../../../base/units.ts';
 import { refuse, type Applied, type ClusterState } from '../cluster-state.ts';
 import type { Command } from '../commands.ts';
-import { isActiveState } from '../records/job-record.ts';
+import { isActiveState, countedJobs } from '../records/job-record.ts';
 import { keptItems, sumOfBytes } from '../kept-bytes.ts';
 
 /** With `maxKept`, a principal gets a quarter of the cluster's rules and roots, however small they are. */
@@ -37,8 +37,8 @@ export function accountOf(state: ClusterState, command: Command): string | undef
 
 /** The paths of the jobs that run or wait. */
 export function activeJobsOf({ jobs }: ClusterState, owner: string): string[] {
-  return [...jobs.values()]
-    .filter(({ state, spec }) => spec.owner === owner && isActiveState(state))
+  return countedJobs(jobs)
+    .filter(({ spec }) => spec.owner === owner)
     .map(({ spec }) => spec.path);
 }
 

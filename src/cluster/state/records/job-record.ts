@@ -2,24 +2,16 @@
  * A load job in the cluster state: what was asked for, the last checkpoint and the verdict; which loads
  * count as the same job, and how a request names a job.
  */
-import type { Copies } from '../../../base/model/copies.ts';
+import { type Copies, copiesOf } from '../../../base/model/copies.ts';
 import type { ErrorCode } from '../../../base/errors.ts';
 import type { JobId, PeerId, Term } from '../../../base/ids.ts';
-
-/** The filters of a load that do not depend on the time. */
-export interface LastingFilters {
-  readonly fileFilterRegex?: string;
-  readonly include?: readonly string[];
-  readonly exclude?: readonly string[];
-  readonly minSizeBytes?: number;
-  readonly maxSizeBytes?: number;
-}
+import type { Wanted } from '../../../base/model/shortfall.ts';
 
 /**
  * What a job has to load. The cluster state only stores it; `src/load/job/spec/spec.ts` defines what it
  * means. This type has the fields that `apply` looks at.
  */
-export interface RecordedSpec extends Copies, LastingFilters {
+export interface RecordedSpec extends Wanted {
   readonly path: string;
   /** All paths of a load of several; `path` is the first one. */
   readonly paths?: readonly string[];
@@ -32,12 +24,11 @@ export interface RecordedSpec extends Copies, LastingFilters {
   readonly priority?: 'high' | 'medium' | 'low';
   /** Size of the segments that files are cut into; the same for all active jobs of a path. */
   readonly segmentSizeBytes?: number;
-  readonly metadataOnly?: boolean;
-  readonly reload?: boolean;
+  readonly linksWithin?: readonly string[] | undefined;
+  /** The request has asked for one copy. Without this, a count of 1 is only the default. */
+  readonly hasOneCopy?: true;
   /** False: all segments of a file are placed together. */
   readonly segmented?: boolean;
-  readonly modifiedAfterMs?: number;
-  readonly modifiedBeforeMs?: number;
   /** The load caches the part that has room. */
   readonly fit?: true | number;
   /** The load makes a snapshot of `path`, of which so many are kept. */
@@ -236,7 +227,19 @@ export interface GuestTally {
   readonly selectsNoMember?: true;
 }
 
-export interface JobRecord<Spec extends RecordedSpec = RecordedSpec> {
+/** What a job takes from earlier loads: see `inherited-copies.ts`. */
+export interface Inheritance {
+  /** Present if earlier loads want more copies than the request, whose own these are. */
+  readonly ownCopies?: Copies | undefined;
+  /** The count of the request, or the inherited one. The spec has fewer if that is not possible. */
+  readonly wantedCount?: number | undefined;
+  /** Inherited selectors that would have failed the job. */
+  readonly droppedOn?: readonly string[];
+  /** A new version of a file also gets the further copies of the old one. */
+  readonly keepsCopies?: true | undefined;
+}
+
+export interface JobRecord<Spec extends RecordedSpec = RecordedSpec> extends Inheritance {
   readonly id: JobId;
   readonly spec: Spec;
   readonly state: RecordedState;
@@ -244,6 +247,8 @@ export interface JobRecord<Spec extends RecordedSpec = RecordedSpec> {
   readonly run: number;
   /** Term of the last leader that ran the job. Commands of a lower term change nothing. */
   readonly term: Term;
+  /** It is a follow-up, and its first request has joined that job: see `apply/follow-ups.ts`. */
+  readonly follows?: JobId;
   /** The schedule that has started the job. */
   readonly scheduleId?: string;
   /** `lastRun` of the state when the job was created; see `schedule-record.ts`. Absent: 0. */
@@ -318,9 +323,37 @@ export function isSameLoad(left: Loaded, right: Loaded): boolean {
   return left.path === right.path && (left.index !== undefined || left.paths === right.paths);
 }
 
-export function sameSpec(a: RecordedSpec, b: RecordedSpec): boolean {
+/** The active jobs that load the same. Only the first one may run. */
+export function lineOf(jobs: ReadonlyMap<JobId, JobRecord>, spec: Loaded): JobRecord[] {
+  return [...jobs.values()].filter((job) => isActiveState(job.state) && isSameLoad(job.spec, spec));
+}
+
+/** The active jobs that count toward limits: the first follow-up of a principal's own job is part of that job. */
+export function countedJobs(jobs: ReadonlyMap<JobId, JobRecord>): JobRecord[] {
+  const isSecond = (job: JobRecord): boolean =>
+    lineOf(jobs, job.spec).filter(({ spec }) => spec.owner === job.spec.owner)[1] === job;
+  return [...jobs.values()].filter(
+    (job) => isActiveState(job.state) && !(job.follows && isSecond(job)),
+  );
+}
+
+export function withCopies<Spec extends RecordedSpec>(spec: Spec, copies: Copies): Spec {
+  const { on: _, hasOneCopy: _one, ...rest } = spec;
+  return { ...rest, ...copiesOf(copies) } as Spec;
+}
+
+/** @param ignored names of fields */
+export function sameSpec(
+  a: RecordedSpec,
+  b: RecordedSpec,
+  ignored: readonly string[] = [],
+): boolean {
   const canonical = (spec: RecordedSpec): string =>
-    JSON.stringify(Object.entries(spec).sort(([left], [right]) => (left < right ? -1 : 1)));
+    JSON.stringify(
+      Object.entries(spec)
+        .filter(([name]) => !ignored.includes(name))
+        .sort(([left], [right]) => (left < right ? -1 : 1)),
+    );
   return canonical(a) === canonical(b);
 }
 

@@ -4,7 +4,8 @@
  * checked its records or has left.
  */
 import type { JobId, PeerId } from '../../../base/ids.ts';
-import type { LastingFilters, RecordedSpec } from './job-record.ts';
+import type { RecordedSpec } from './job-record.ts';
+import type { LastingFilters } from '../../../base/model/shortfall.ts';
 
 export type LoadFilters = LastingFilters &
   Pick<RecordedSpec, 'modifiedAfterMs' | 'modifiedBeforeMs'>;

@@ -27,12 +27,12 @@ import {
   isActiveState,
   leftOutBy,
   type JobRecord,
-  type LastingFilters,
   type LeftOutFile,
   type RecordedState,
 } from './job-record.ts';
 import { isOnRing, type Member } from './member.ts';
 import type { SnapshotState } from './snapshot-record.ts';
+import type { LastingFilters } from '../../../base/model/shortfall.ts';
 
 export interface PathRecord extends Copies {
   /** An empty text stands for all mounts. */
@@ -48,6 +48,8 @@ export interface PathRecord extends Copies {
   /** Absent if paths and filters do not say which files the load takes. */
   readonly filters?: LastingFilters;
   readonly metadataOnly?: true;
+  /** The count of copies that later loads inherit. Default: `replicaCount`, or none if the run has FAILED. */
+  readonly wantedCount?: number;
   /** Change number of the last pass; 0 if it had none. */
   readonly number: number;
   /** Of the files that the run has listed and not left out. */
@@ -272,7 +274,7 @@ export function withEndedRun(
   job: JobRecord,
   state: LoadedState,
 ): readonly PathRecord[] {
-  if (job.spec.snapshot) return records;
+  if (job.spec.snapshot || (job.follows && !job.numbers)) return records;
   const added = recordOf(job);
   const hasSucceeded = job.state === 'SUCCEEDED';
   const { loadedFiles = 0, skippedFiles = 0, removedFiles = 0 } = job.checkpoint?.counters ?? {};
@@ -292,7 +294,7 @@ export function withEndedRun(
       return { ...record, proof: { ...proof, addedCount, removedCount, replicaMinCount } };
     });
   // A file keeps the copies of earlier loads until it gets a new version.
-  const areAllNew = hasSucceeded && added.filters && skippedFiles === 0;
+  const areAllNew = hasSucceeded && added.filters && skippedFiles === 0 && !job.keepsCopies;
   const counts = [added, ...(areAllNew ? [] : replaced)].map(({ replicaCount }) => replicaCount);
   const proof =
     hasSucceeded && !added.isScattered && proofOf(job, added, replaced.find(isProved), state);
@@ -320,7 +322,14 @@ function replaces(added: PathRecord, old: PathRecord): boolean {
   return (isResumed || added.paths[0] === old.paths[0]) && textOf(added) === textOf(old);
 }
 
-function recordOf({ id, state, spec, numbers, checkpoint }: JobRecord): PathRecord {
+export function recordOf({
+  id,
+  state,
+  spec,
+  numbers,
+  checkpoint,
+  wantedCount,
+}: JobRecord): PathRecord {
   const { listedFiles = 0, listedBytes = 0 } = checkpoint?.counters ?? {};
   const { replicaCount, on, owner } = spec;
   const filters = filtersOf(spec);
@@ -333,6 +342,7 @@ function recordOf({ id, state, spec, numbers, checkpoint }: JobRecord): PathReco
     ...(filters && { filters }),
     ...(spec.metadataOnly === true && { metadataOnly: true }),
     replicaCount,
+    ...(wantedCount !== undefined && { wantedCount }),
     ...(on && { on }),
     number: numbers?.last ?? 0,
     fileCount: listedFiles - leftOutBy(checkpoint).count,

@@ -68,11 +68,8 @@ export const LOAD_FIELDS = {
   index: optional(path, 'a file in the under store that contains one path per line'),
   alias: optional({ ...text, minLength: 1, maxLength: JOB_LIMITS.aliasMaxLength }),
   replicas: optional(
-    {
-      ...either({ ...count, minimum: 1, maximum: JOB_LIMITS.replicaMaxCount }, choice(['all'])),
-      default: 1,
-    },
-    '`all`: a copy on every peer, also on those that join later',
+    either({ ...count, minimum: 1, maximum: JOB_LIMITS.replicaMaxCount }, choice(['all'])),
+    '`all`: a copy on every peer, also on those that join later. Default: as in the earlier loads of the files, or else 1',
   ),
   on: optional(
     either(text, listOf(text)),
@@ -146,13 +143,19 @@ export const outcome = choice(['created', 'already-running', 'resumed']);
 
 export const shortfall = optional(
   text,
-  'what the active job does not do of this load: submit again when it has ended',
+  'what the active job does not do of this load. Without `followUpJobId`, submit again when it has ended',
+);
+
+export const followUpJobId = optional(
+  jobId,
+  'the job to wait for. It follows the active one, which does less or has listed the store before this request',
 );
 
 export const jobAccepted = named('JobAccepted', {
   jobId,
   outcome: optional(outcome),
   shortfall,
+  followUpJobId,
 });
 
 export const stopped = named('Stopped', {

@@ -1,5 +1,13 @@
 /** Requests and responses of the routes for schedules and for the setup. */
-import { jobId, jobSpec, LOAD_FIELDS, ONE_SOURCE, outcome, shortfall } from './jobs.ts';
+import {
+  followUpJobId,
+  jobId,
+  jobSpec,
+  LOAD_FIELDS,
+  ONE_SOURCE,
+  outcome,
+  shortfall,
+} from './jobs.ts';
 import {
   choice,
   count,
@@ -42,7 +50,13 @@ export const schedule = named('Schedule', {
   lastSuccessElapsedMs: optional(count, 'how long that run took'),
 });
 
-export const scheduleAccepted = named('ScheduleAccepted', { schedule, jobId, outcome, shortfall });
+export const scheduleAccepted = named('ScheduleAccepted', {
+  schedule,
+  jobId,
+  outcome,
+  shortfall,
+  followUpJobId,
+});
 
 export const scheduleList = named('ScheduleList', {
   schedules: listOf(schedule),

@@ -35,9 +35,14 @@ export class CallerJobs implements JobService {
     const roots = rootsOf(spec);
     const own = { ...(await specFor(this.#use, spec)), ...indexLimitOf(this.#use, spec) };
     const response = await this.#jobs.submit(own, mayLoad(this.#use), this.#use.attempt());
-    if (response.outcome !== 'already-running') {
+    const { outcome, followUpJobId } = response;
+    if (outcome !== 'already-running' || followUpJobId) {
       const more = roots.length > 1 ? ` and ${String(roots.length - 1)} more` : '';
-      this.#use.note({ action: 'submit', subject: `${spec.path}${more}`, details: response.jobId });
+      this.#use.note({
+        action: 'submit',
+        subject: `${spec.path}${more}`,
+        details: followUpJobId ?? response.jobId,
+      });
     }
     return response;
   }
@@ -65,7 +70,8 @@ export class CallerJobs implements JobService {
 
   async stop(ref: JobRef): Promise<boolean> {
     const own = await this.#own(ref);
-    const stopped = own !== undefined && (await this.#jobs.stop(own, this.#use.attempt()));
+    const stopped =
+      own !== undefined && (await this.#jobs.stop(own, this.#use.attempt(), this.#use.caller.name));
     if (stopped) this.#use.note({ action: 'stop', subject: refText(ref) });
     return stopped;
   }
@@ -269,7 +275,12 @@ async function specFor(use: Use, spec: JobSpec): Promise<JobSpec> {
 }
 
 /** Others may see the job, and must not learn the paths of who submitted it. */
-function shownSpec({ linksWithin: _links, indexWithin: _index, ...spec }: JobSpec): JobSpec {
+function shownSpec({
+  linksWithin: _links,
+  indexWithin: _index,
+  hasOneCopy: _one,
+  ...spec
+}: JobSpec): JobSpec {
   return spec;
 }
 

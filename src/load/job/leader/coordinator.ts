@@ -181,6 +181,7 @@ export class Coordinator {
         ...this.#options,
         logger,
         compare: comparesRanges(state, job) ? this.#options.compare : undefined,
+        keepsCopies: job.keepsCopies,
         isFirstLoad: isFirstLoad(state, spec),
         checked: () => checked && this.#state && checked.pagesFor(job, this.#state),
         failures: this.#options.failuresOf(job.id),

@@ -1,7 +1,11 @@
 /** Which active jobs have a place to run, and in which order the others wait. */
 import type { JobId } from '../../../base/ids.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
-import { isActiveState, type JobRecord } from '../../../cluster/state/records/job-record.ts';
+import {
+  isActiveState,
+  type JobRecord,
+  lineOf,
+} from '../../../cluster/state/records/job-record.ts';
 import { isPrincipal } from '../../../cluster/state/shares.ts';
 import { JOB_PRIORITIES } from '../spec/spec.ts';
 
@@ -28,10 +32,12 @@ export function queueOf(
   for (const { spec, endedAtMs = 0 } of state.jobs.values()) {
     servedMs.set(spec.owner, Math.max(endedAtMs, servedMs.get(spec.owner) ?? 0));
   }
+  const active = [...state.jobs.values()].filter((job) => isActiveState(job.state));
+  const held = active.filter((job) => jobBefore(state, job));
   const turnCounts = new Map<string, number>();
   // The sorts are stable, so jobs of equal rank stay in the order of their submission.
-  const jobs = [...state.jobs.values()]
-    .filter((job) => isActiveState(job.state))
+  const jobs = active
+    .filter((job) => !held.includes(job))
     .map((job) => ({ job, claim: isDriven(job.id) ? 0 : job.state === 'WAITING' ? 2 : 1 }))
     .sort((a, b) => a.claim - b.claim)
     .map(({ job, claim }) => {
@@ -53,6 +59,14 @@ export function queueOf(
   }
   return {
     running: jobs.slice(0, runningMaxCount),
-    places: new Map(jobs.slice(runningMaxCount).map(({ id }, index) => [id, index + 1])),
+    places: new Map(
+      [...jobs.slice(runningMaxCount), ...held].map(({ id }, index) => [id, index + 1]),
+    ),
   };
+}
+
+/** The job of the same paths for whose end a follow-up waits. */
+export function jobBefore({ jobs }: ClusterState, job: JobRecord): JobRecord | undefined {
+  const line = job.follows ? lineOf(jobs, job.spec) : [];
+  return line[line.indexOf(job) - 1];
 }

@@ -20,12 +20,18 @@ import { isContested } from '../../../versions/loads/pass-number.ts';
 import { firstNumberOf, withFirstNumber } from '../../../versions/record-order.ts';
 import type { Narrowed } from '../../../versions/loads/former-homes.ts';
 
+interface Rules {
+  /** Another version with at least this number stays, and is returned in place of the record. */
+  readonly overlapsFrom?: number | undefined;
+  /** As in `TaskBatch`. */
+  readonly keepsCopies?: true | undefined;
+}
+
 /** Records that tasks want to store, and the pass that holds them. */
-interface Waiting {
+interface Waiting extends Rules {
   readonly records: readonly FileRecord[];
   readonly reload: boolean;
   readonly holder: JobId;
-  readonly overlapsFrom: number | undefined;
   readonly resolve: (stored: FileRecord[]) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -53,16 +59,15 @@ export class RecordWriter {
    * If another job has stored an equal record, the name of that job stays in it, and its copies
    * are never reduced. The attributes of both records are kept, and the known
    * comparison unless the record has one.
-   * @param overlapsFrom another version with at least this number stays, and is returned in place of the record
    */
   put(
     records: readonly FileRecord[],
     reload: boolean,
     holder: JobId,
-    overlapsFrom?: number,
+    rules: Rules = {},
   ): Promise<FileRecord[]> {
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ records, reload, holder, overlapsFrom, resolve, reject });
+      this.#waiting.push({ records, reload, holder, ...rules, resolve, reject });
       void this.#flush();
     });
   }
@@ -100,14 +105,15 @@ export class RecordWriter {
     const narrowed: Narrowed[] = [];
     const news: FileRecord[] = [];
     const brought: FileRecord[] = [];
-    for (const { records, reload, holder, overlapsFrom } of group) {
+    for (const { records, reload, holder, overlapsFrom, keepsCopies } of group) {
       records.forEach((wanted) => {
         const before = written.get(nameOf(wanted)) ?? known[stored.length];
         if (before && isContested(before, wanted, overlapsFrom)) {
           stored.push(before);
           return;
         }
-        const found = confirmed(changed(before, wanted, reload), wanted);
+        const wide = before && keepsCopies ? withCopiesOf(wanted, before) : wanted;
+        const found = confirmed(changed(before, wide, reload), wanted);
         const merged = numbered(withComparability(found, before, wanted), before, wanted);
         const record = compared(merged, wanted.comparison ?? lastingComparison(before, wanted));
         written.set(nameOf(wanted), record);
@@ -115,8 +121,8 @@ export class RecordWriter {
         if (found !== before || before.loadNumber === undefined) news.push(record);
         const isBrought = !before || !isSameContent(before, record);
         if (isBrought) brought.push(record);
-        if (before && isBrought && withCopiesOf(record, before) !== record)
-          narrowed.push({ old: before, record });
+        if (before && isBrought && withCopiesOf(wanted, before) !== wanted)
+          narrowed.push({ old: before, record, written: wanted });
         held.push({ holder, record, isNew: record !== before });
       });
     }

@@ -53,25 +53,30 @@ export class TaskRecords {
 
   /** Sets `stored` or `refusal` of each work. */
   async put(
-    { number }: TaskBatch,
+    { number, keepsCopies }: TaskBatch,
     works: readonly Work[],
     reload: boolean,
     holder: JobId,
   ): Promise<void> {
     const wanted = works.map(({ record }) => record);
-    const stored = await this.writer.put(wanted, reload, holder, number?.overlapsFrom);
+    const stored = await this.writer.put(wanted, reload, holder, { ...number, keepsCopies });
     works.forEach((work, position) => (work.stored = stored[position]));
     const contested = works.filter((work) => work.stored?.version !== work.record.version);
     if (contested.length === 0) return;
     await forEachAtOnce(contested, LOOKUPS_AT_ONCE, (work) =>
-      this.#letStoreDecide(work, reload, holder).catch((thrown: unknown) => {
+      this.#letStoreDecide(work, reload, holder, keepsCopies).catch((thrown: unknown) => {
         work.refusal = toRingloadError(thrown);
       }),
     );
   }
 
   /** @throws ufs_changed unless the store has the version of the work, so that the leader looks again */
-  async #letStoreDecide(work: Work, reload: boolean, holder: JobId): Promise<void> {
+  async #letStoreDecide(
+    work: Work,
+    reload: boolean,
+    holder: JobId,
+    keepsCopies?: true,
+  ): Promise<void> {
     const { path, version } = work.record;
     while (work.stored && work.stored.version !== version) {
       if ((await this.#options.versionAtStore?.(path)) !== version)
@@ -81,7 +86,7 @@ export class TaskRecords {
         [outranking(work.record, work.stored)],
         reload,
         holder,
-        later,
+        { overlapsFrom: later, keepsCopies },
       );
     }
   }

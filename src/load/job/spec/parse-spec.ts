@@ -34,6 +34,7 @@ export function parseJobSpec(
     ...fields.roots(),
     ...given('alias', fields.alias()),
     ...fields.copies(),
+    ...(dialect === 'alluxio' && { joinsOnly: true }),
     segmentSizeBytes: fields.segmentSizeBytes(bounds.defaultSegmentSizeBytes),
     segmented: fields.boolean('segmented') ?? JOB_DEFAULTS.segmented,
     ...skipOptions(fields, dialect),

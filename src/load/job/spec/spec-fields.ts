@@ -165,7 +165,7 @@ export class SpecFields {
   }
 
   /** `replicas: all` selects every peer, unless `on` selects some. */
-  copies(): Copies {
+  copies(): Copies & { readonly hasOneCopy?: true } {
     const replicas = this.#given.get('replicas');
     const isAll = typeof replicas?.value === 'string' && replicas.value.toLowerCase() === 'all';
     if (replicas && !isAll && wholeNumber(replicas.value) === undefined) {
@@ -174,8 +174,10 @@ export class SpecFields {
     const rule = { fallback: JOB_DEFAULTS.replicaCount, min: 1, max: JOB_LIMITS.replicaMaxCount };
     const replicaCount = isAll ? rule.fallback : this.integer('replicas', rule);
     const given = this.#given.get('on');
-    if (!given) return isAll ? { replicaCount, on: [EVERY_PEER] } : { replicaCount };
-    return { replicaCount, on: parseSelectors(given.name, texts(given)) };
+    const isOne = replicas && !isAll && replicaCount === 1;
+    const count = { replicaCount, ...(isOne && { hasOneCopy: true as const }) };
+    if (!given) return isAll ? { ...count, on: [EVERY_PEER] } : count;
+    return { ...count, on: parseSelectors(given.name, texts(given)) };
   }
 
   priority(): JobPriority | undefined {

@@ -20,6 +20,10 @@ export interface JobSpec extends Copies {
    * submitted the job. Clients neither send nor see it. Absent: no limit.
    */
   readonly linksWithin?: readonly string[] | undefined;
+  /** The request has asked for one copy, so it inherits no count. Clients do not see it. */
+  readonly hasOneCopy?: true;
+  /** The request gets no follow-up, as in Alluxio. A job that was submitted does not have it. */
+  readonly joinsOnly?: true;
   /** An alias for look-ups of the job. */
   readonly alias?: string;
   readonly segmentSizeBytes: number;

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { jobId, peerId } from '../../../../src/base/ids.ts';
-import { ENDED_JOB_MAX_COUNT } from '../../../../src/cluster/state/apply/apply-job.ts';
+import { ENDED_JOB_MAX_COUNT } from '../../../../src/cluster/state/apply/apply-submit.ts';
 import {
   jobOf,
   newestJobOf,

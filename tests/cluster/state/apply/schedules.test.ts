@@ -5,7 +5,7 @@ import test from 'ava';
 import { RingloadError } from '../../../../src/base/errors.ts';
 import { jobId, type JobId } from '../../../../src/base/ids.ts';
 import { silentLogger } from '../../../../src/base/logger.ts';
-import { ENDED_JOB_MAX_COUNT } from '../../../../src/cluster/state/apply/apply-job.ts';
+import { ENDED_JOB_MAX_COUNT } from '../../../../src/cluster/state/apply/apply-submit.ts';
 import { formatNeededBy } from '../../../../src/cluster/state/cluster-format.ts';
 import { parseState, serializeState } from '../../../../src/cluster/state/cluster-state.ts';
 import type { Command, RunStart } from '../../../../src/cluster/state/commands.ts';

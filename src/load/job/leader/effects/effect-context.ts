@@ -59,6 +59,7 @@ export interface DriverOptions {
   readonly cached?: CachedObjects;
   /** Absent: every file gets tasks. */
   readonly compare?: DifferencesOptions['compare'] | undefined;
+  readonly keepsCopies?: true | undefined;
   /** Its passes do not wait for comparisons. Default false. */
   readonly isFirstLoad?: boolean;
   /** What the first pass need not list, once it has its number. */

@@ -12,11 +12,14 @@ import type { EffectContext, EffectOf } from './effect-context.ts';
 import type { FileRecord } from '../../../../cache/file-catalog.ts';
 
 export async function send(context: EffectContext, { to, batch }: EffectOf<'send'>): Promise<void> {
-  const number = context.numbers.current;
+  const [number, { keepsCopies }] = [context.numbers.current, context.options];
   try {
     const assigned = pausePoint('job.batch.assigned');
     if (assigned) await assigned;
-    const acked = context.options.owners.sendBatch(to, stamped(context, { ...batch, number }));
+    const acked = context.options.owners.sendBatch(
+      to,
+      stamped(context, { ...batch, number, keepsCopies }),
+    );
     failpoint('job.batch.sent');
     const ack = await acked;
     failpoint('job.batch.acked');

@@ -31,6 +31,8 @@ import {
   storeWaitWarning,
 } from '../../report/warnings.ts';
 import type { JobSpec } from '../../spec/spec.ts';
+import { jobBefore } from '../job-queue.ts';
+import { selectionText } from '../../../../base/model/copies.ts';
 
 export interface ViewContext {
   readonly state: ClusterState;
@@ -89,6 +91,8 @@ export function viewJob(job: JobRecord, run: RunView | undefined, context: ViewC
     job.checkpoint?.listWarning ?? [],
     removalWarnings(job, context.state),
     earlyEndWarnings(job),
+    turnWarnings(job, context),
+    copyWarnings(job),
     guestWarnings(guests),
     fullDiskWarnings(job, context.state),
     hiddenWarnings(job.spec as JobSpec, context.state),
@@ -184,6 +188,23 @@ function warningOf(
 function earlyEndWarnings({ state, checkpoint }: JobRecord): string[] {
   if ((state !== 'FAILED' && state !== 'STOPPED') || checkpoint?.cursor === undefined) return [];
   return checkpoint.listingDone || checkpoint.pass > 1 ? [] : [earlyEndWarning(checkpoint.cursor)];
+}
+
+function turnWarnings(job: JobRecord, { state }: ViewContext): string[] {
+  const before = jobBefore(state, job);
+  return before ? [`the load waits for job ${before.id}, which loads the same`] : [];
+}
+
+function copyWarnings({ spec, wantedCount = 1, droppedOn }: JobRecord): string[] {
+  const why = 'for lack of peers or room';
+  return [
+    spec.replicaCount < wantedCount
+      ? `the load makes ${spec.replicaCount} of the ${wantedCount} copies of earlier loads, ${why}`
+      : [],
+    droppedOn
+      ? `unlike earlier loads it makes no copies on ${selectionText(droppedOn)}, ${why}`
+      : [],
+  ].flat();
 }
 
 function guestWarnings(guests: GuestTally | undefined): string[] {

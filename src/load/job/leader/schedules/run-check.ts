@@ -18,6 +18,7 @@ import {
   wholeCopyAmong,
   type JobCheckpoint,
   type JobRecord,
+  withCopies,
 } from '../../../../cluster/state/records/job-record.ts';
 import { leaseOf, type OwnerTransport, type PassRef } from '../../protocol.ts';
 import { commonRootOf } from '../../listing/roots.ts';
@@ -58,14 +59,16 @@ export interface CheckedRun {
  * @throws RingloadError when the store cannot be listed
  */
 export async function isStillCurrent(
-  { job, spec, onPage }: CheckedRun,
+  { job, spec: asked, onPage }: CheckedRun,
   options: RunCheckOptions,
   signals: TaskSignals,
 ): Promise<boolean> {
   const { checkpoint, id: jobId, run, term } = job;
   const { caches, state } = options;
   if (job.state !== 'SUCCEEDED' || checkpoint?.epoch !== state().epoch) return false;
-  if (spec.reload || spec.verify || !sameSpec(job.spec, spec)) return false;
+  const spec = job.spec as JobSpec;
+  const isSame = sameSpec(withCopies(spec, job.ownCopies ?? spec), withCopies(asked, asked));
+  if (spec.reload || spec.verify || !isSame) return false;
   // A load by hand may have published other files since.
   const set = state().snapshots.get(spec.path);
   if (spec.snapshot && (!set || currentOf(set).jobId !== jobId)) return false;

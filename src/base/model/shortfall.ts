@@ -1,9 +1,25 @@
 /** A submit joins the active job of its path, whatever that job's options are. This tells what it then misses. */
-import { EVERY_PEER, selectionText } from '../../../base/model/copies.ts';
-import type { JobSpec } from './spec.ts';
+import { EVERY_PEER, selectionText, type Copies } from './copies.ts';
+
+/** The filters of a load that do not depend on the time. */
+export interface LastingFilters {
+  readonly fileFilterRegex?: string;
+  readonly include?: readonly string[];
+  readonly exclude?: readonly string[];
+  readonly minSizeBytes?: number;
+  readonly maxSizeBytes?: number;
+}
+
+export interface Wanted extends Copies, LastingFilters {
+  readonly modifiedAfterMs?: number;
+  readonly modifiedBeforeMs?: number;
+  readonly metadataOnly?: boolean;
+  readonly reload?: boolean;
+  readonly verify?: boolean;
+}
 
 /** What the job does not do that was asked for; undefined if it does all of it. */
-export function shortfallOf(job: JobSpec, asked: JobSpec): string | undefined {
+export function shortfallOf(job: Wanted, asked: Wanted): string | undefined {
   const reasons = [
     !hasAllFiles(job, asked) && 'its filters leave out other files',
     job.metadataOnly && !asked.metadataOnly && 'it loads only metadata',
@@ -20,7 +36,7 @@ export function shortfallOf(job: JobSpec, asked: JobSpec): string | undefined {
 }
 
 /** False also where different patterns happen to mean the same. */
-export function hasAllFiles(job: JobSpec, asked: Partial<JobSpec>): boolean {
+export function hasAllFiles(job: Partial<Wanted>, asked: Partial<Wanted>): boolean {
   return (
     (job.fileFilterRegex === undefined || job.fileFilterRegex === asked.fileFilterRegex) &&
     (job.include === undefined ||

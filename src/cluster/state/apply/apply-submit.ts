@@ -1,0 +1,232 @@
+/** Commands that start a job or its next run: what they join, and why they are refused. */
+import { guestLabelsText, unmatchedText } from '../../../base/model/copies.ts';
+import { groupBy } from '../../../base/collections/group-by.ts';
+import { term, type JobId } from '../../../base/ids.ts';
+import {
+  done,
+  isScheduled,
+  refuse,
+  type Applied,
+  newestJobOf,
+  type ClusterState,
+} from '../cluster-state.ts';
+import type { CommandOf, SubmitResult } from '../commands.ts';
+import {
+  isActiveState,
+  rootsOf,
+  sameSpec,
+  type JobRecord,
+  type RecordedSpec,
+  countedJobs,
+  isSameLoad,
+} from '../records/job-record.ts';
+import { isOnRing } from '../records/member.ts';
+import { RootSearch } from '../root-set.ts';
+import { isUsedUp, SHARES_FORMAT } from '../shares.ts';
+import { snapshotObstacle, withNewRun } from './apply-snapshot.ts';
+import { covers, sharedFollowUp } from './follow-ups.ts';
+import { inheriting } from '../inherited-copies.ts';
+import { relatesJobs } from '../cluster-format.ts';
+import { restartPass, startRun, withJob } from './apply-job.ts';
+
+/** Most ended jobs that the state keeps; the oldest of the owner with the most are dropped first. */
+export const ENDED_JOB_MAX_COUNT = 1000;
+
+/**
+ * While a job of the same path is active, responds with that job. Resumes a stopped job of the path.
+ * Otherwise starts a new job. A schedule resumes no job, and no submit resumes the job of a schedule.
+ */
+export function submit(
+  state: ClusterState,
+  command: CommandOf<'job.submit'>,
+  scheduleId?: string,
+): Applied {
+  const known = state.jobs.get(command.jobId) ?? newestJobOf(state, command.spec);
+  if (known?.id === command.jobId && known.follows) return joined(state, known.follows, known.id);
+  if (known && isActiveState(known.state)) {
+    if (command.spec.snapshot && !known.spec.snapshot) {
+      const message = `snapshot of ${known.spec.path}: job ${known.id} is loading it without a snapshot; wait until that job has ended, or stop it`;
+      return refuse(state, 'conflict', message);
+    }
+    if (command.spec.fit !== known.spec.fit) {
+      const how = known.spec.fit === undefined ? 'all of it' : 'a part of it (fit)';
+      const message = `load ${known.spec.path}: job ${known.id} is loading ${how}; wait until that job has ended, or stop it`;
+      return refuse(state, 'conflict', message);
+    }
+    return join(state, known, command);
+  }
+  if (known?.id === command.jobId)
+    return done(state, { jobId: known.id, outcome: 'created' } satisfies SubmitResult);
+  const refusal = refuseFurtherJob(state, command) ?? refuseSubmission(state, command);
+  if (refusal) return refusal;
+  if (known?.state === 'STOPPED' && (scheduleId ?? known.scheduleId) === undefined) {
+    const { ownCopies: _, keepsCopies: _keeps, droppedOn: _on, ...stopped } = known;
+    const { spec, ...inheritance } = inheriting(state, command.spec);
+    const resumed = startRun(withSpec({ ...stopped, ...inheritance }, spec), command.atMs);
+    return done(withNewRun(state, resumed), {
+      jobId: known.id,
+      outcome: 'resumed',
+    } satisfies SubmitResult);
+  }
+  const created = newJob(state, command, scheduleId);
+  return done(withNewRun(scheduleId === undefined ? forgetOldest(state) : state, created), {
+    jobId: created.id,
+    outcome: 'created',
+  } satisfies SubmitResult);
+}
+
+function newJob(
+  state: ClusterState,
+  command: CommandOf<'job.submit'>,
+  scheduleId?: string,
+): JobRecord {
+  return {
+    id: command.jobId,
+    ...inheriting(state, command.spec),
+    state: 'WAITING',
+    run: 1,
+    term: term(0),
+    createdAtMs: command.atMs,
+    runStartedAtMs: command.atMs,
+    elapsedBeforeMs: 0,
+    ...(scheduleId !== undefined && { scheduleId }),
+    ...(state.lastRun > 0 && { afterRun: state.lastRun }),
+  };
+}
+
+/** Responds with the active job, and with a follow-up for what that does not cover (`follow-ups.ts`). */
+export function join(
+  state: ClusterState,
+  active: JobRecord,
+  command: CommandOf<'job.submit'>,
+): Applied {
+  const isDone = active.id === command.jobId || covers(active, command.spec);
+  if (isDone || command.joinsOnly || !relatesJobs(state)) return joined(state, active.id);
+  const own = { ...newJob(state, command), follows: active.id };
+  const shared = sharedFollowUp(state, own);
+  const next = shared ? withJob(state, shared) : withNewRun(forgetOldest(state), own);
+  const isFurther = countedJobs(next.jobs).length > countedJobs(state.jobs).length;
+  return (
+    (isFurther ? refuseFurtherJob(state, command) : undefined) ??
+    refuseSubmission(state, command) ??
+    joined(next, active.id, (shared ?? own).id)
+  );
+}
+
+function joined(state: ClusterState, jobId: JobId, followUpJobId?: JobId): Applied {
+  const followUp = followUpJobId && { followUpJobId };
+  return done(state, { jobId, outcome: 'already-running', ...followUp } satisfies SubmitResult);
+}
+
+/** The job with the spec of this request. Under another spec it lists again from the start. */
+function withSpec(job: JobRecord, spec: RecordedSpec): JobRecord {
+  if (sameSpec(job.spec, spec)) return job;
+  const { checkpoint, ...rest } = job;
+  return { ...rest, spec, ...(checkpoint && { checkpoint: restartPass(checkpoint) }) };
+}
+
+/** Makes room for one more job: the number of jobs is bounded even when the retention is long. */
+function forgetOldest(state: ClusterState): ClusterState {
+  const ended = [...state.jobs.values()].filter(
+    (job) => !isActiveState(job.state) && !isScheduled(state, job),
+  );
+  if (ended.length < ENDED_JOB_MAX_COUNT) return state;
+  const jobs = new Map(state.jobs);
+  // Why by order of submission and not by time: a clock may have been wrong.
+  const byOwner = [...groupBy(ended, ({ spec }) => [spec.owner ?? '']).values()];
+  const lists = state.format >= SHARES_FORMAT ? byOwner : [ended];
+  for (let count = ended.length; count >= ENDED_JOB_MAX_COUNT; count--) {
+    const oldest = lists.reduce((most, own) => (own.length > most.length ? own : most)).shift();
+    if (oldest) jobs.delete(oldest.id);
+  }
+  return { ...state, jobs };
+}
+
+function refuseFurtherJob(
+  state: ClusterState,
+  command: CommandOf<'job.submit'>,
+): Applied | undefined {
+  const active = countedJobs(state.jobs);
+  const { owner } = command.spec;
+  const jobs = { taken: active, maxCount: command.activeMaxCount };
+  if (isUsedUp(state, jobs, owner, ({ spec }) => spec.owner === owner)) {
+    const message = `Too many jobs running, please submit later. ${String(active.length)} run or wait, the limit is ${String(command.activeMaxCount)}.`;
+    return refuse(state, 'overloaded', message);
+  }
+  return undefined;
+}
+
+function refuseSubmission(
+  state: ClusterState,
+  command: CommandOf<'job.submit'>,
+): Applied | undefined {
+  const live = [...state.members.values()].filter(isOnRing);
+  const owners = live.length;
+  if (command.spec.replicaCount > owners) {
+    return refuse(
+      state,
+      'invalid_argument',
+      `replicas ${String(command.spec.replicaCount)}: the cluster has ${String(owners)} live peer${owners === 1 ? '' : 's'}, and each copy needs its own`,
+    );
+  }
+  const forMembers = command.spec.on?.filter((each) => !state.guests?.selectors.includes(each));
+  const unmatched = unmatchedText(forMembers ?? [], live);
+  if (unmatched !== undefined)
+    return refuse(state, 'invalid_argument', `${unmatched}; ${guestLabelsText()}`);
+  const rival = rivalOf(state, command.spec);
+  const obstacle = rival ? rivalText(rival) : snapshotObstacle(state, command.spec);
+  return obstacle === undefined ? undefined : refuse(state, 'conflict', obstacle);
+}
+
+/**
+ * An active job that cuts files of the same path into segments in another way. Why the two cannot run
+ * together: a file has one record, so each job would replace the records that the other one needs for
+ * its verdict, in every pass.
+ */
+function rivalOf(state: ClusterState, spec: RecordedSpec): JobRecord | undefined {
+  // The state does not hold the paths of a load by index file, so they may be any of its principal.
+  const reachOf = (load: RecordedSpec): readonly string[] | undefined => {
+    if (load.index === undefined) return rootsOf(load);
+    return state.format >= SHARES_FORMAT ? load.indexWithin : undefined;
+  };
+  const own = reachOf(spec);
+  const search = own && new RootSearch(own);
+  const overlaps = (other: readonly string[] | undefined): boolean =>
+    !search || !other || search.overlaps(other);
+  return [...state.jobs.values()].find(
+    (job) =>
+      isActiveState(job.state) &&
+      (job.spec.segmentSizeBytes !== spec.segmentSizeBytes ||
+        job.spec.segmented !== spec.segmented) &&
+      !isSameLoad(job.spec, spec) &&
+      overlaps(reachOf(job.spec)),
+  );
+}
+
+function rivalText({ id, spec }: JobRecord): string {
+  const size = String(spec.segmentSizeBytes);
+  const how = spec.segmented === false ? 'placed by file' : 'placed by segment';
+  return `job ${id} is loading ${loadedText(spec)} in segments of ${size} bytes, ${how}: use the same segment size and placement, or wait until that job has ended`;
+}
+
+function loadedText({ path, paths, index }: RecordedSpec): string {
+  if (index !== undefined) return `what ${path} lists`;
+  return paths === undefined ? path : `${String(paths.length)} paths from ${path} on`;
+}
+
+export function retry(state: ClusterState, command: CommandOf<'job.retry'>): Applied {
+  const job = state.jobs.get(command.jobId);
+  if (!job) return refuse(state, 'not_found', `no job has the id ${command.jobId}`);
+  if (isActiveState(job.state)) return done(state, { jobId: job.id });
+  if (job.state === 'SUCCEEDED') {
+    return refuse(state, 'conflict', `retry job ${job.id}: it SUCCEEDED, nothing is left to retry`);
+  }
+  const other = newestJobOf(state, job.spec);
+  if (other && isActiveState(other.state)) {
+    return refuse(state, 'conflict', `retry job ${job.id}: job ${other.id} is loading the same`);
+  }
+  const rival = rivalOf(state, job.spec);
+  const obstacle = rival ? rivalText(rival) : snapshotObstacle(state, job.spec);
+  if (obstacle !== undefined) return refuse(state, 'conflict', `retry job ${job.id}: ${obstacle}`);
+  return done(withNewRun(state, startRun(job, command.atMs)), { jobId: job.id });
+}

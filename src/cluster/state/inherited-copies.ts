@@ -1,0 +1,119 @@
+/**
+ * A load that omits copies or selectors inherits them.
+ *
+ * Its job takes them from the earlier loads that had all its files. Of the runs of one load the newest count
+ * holds, and of different loads the highest. Selectors add up. A load of only some of the files, such as a small
+ * directory on every peer, must not multiply the others. So its copies stay with each file (`keepsCopies`), and
+ * repair makes them.
+ *
+ * What is inherited gives way: to the members that there are, and then to whatever would fail the job.
+ */
+import type { ErrorCode } from '../../base/errors.ts';
+import {
+  copiesOf,
+  EVERY_PEER,
+  isSameCopies,
+  LABEL_MAX_COUNT,
+  sortedSet,
+  unmatchedText,
+  withCopiesOf,
+  type Copies,
+} from '../../base/model/copies.ts';
+import { relatesJobs } from './cluster-format.ts';
+import type { ClusterState } from './cluster-state.ts';
+import { filtersOf, isWithin, reachOf } from './records/guests.ts';
+import {
+  lineOf,
+  withCopies,
+  type Inheritance,
+  type JobRecord,
+  type RecordedSpec,
+} from './records/job-record.ts';
+import { loadedPathsOf, recordOf, type PathRecord } from './records/loaded-paths.ts';
+import { isOnRing } from './records/member.ts';
+import { hasAllFiles } from '../../base/model/shortfall.ts';
+import { currentOf } from './records/snapshot-record.ts';
+import { RootSet } from './root-set.ts';
+
+/** More copies can cause these failures. */
+const CODES_OF_COPIES: readonly ErrorCode[] = ['cache_full', 'limit_exceeded', 'conflict'];
+
+export function inheriting<Spec extends RecordedSpec>(
+  state: ClusterState,
+  asked: Spec,
+): Inheritance & { readonly spec: Spec } {
+  if (!relatesJobs(state)) return { spec: asked };
+  const omitsCount = asked.replicaCount === 1 && !asked.hasOneCopy;
+  const earlier = earlierCopies(state, asked);
+  const live = [...state.members.values()].filter(isOnRing);
+  // `all` is a count in a request.
+  const isUsable = (it: string): boolean =>
+    it === EVERY_PEER
+      ? omitsCount
+      : state.guests?.selectors.includes(it) === true || unmatchedText([it], live) === undefined;
+  const on = asked.on
+    ? []
+    : sortedSet(earlier.on?.filter(isUsable) ?? []).slice(0, LABEL_MAX_COUNT);
+  const wantedCount = omitsCount ? earlier.replicaCount : asked.replicaCount;
+  const replicaCount = Math.min(wantedCount, live.length);
+  const inherits = on.length > 0 || wantedCount > asked.replicaCount;
+  const isPlain = !asked.on && !asked.snapshot && !asked.metadataOnly && asked.fit === undefined;
+  return {
+    spec: withCopies(asked, withCopiesOf(asked, { replicaCount, ...(on.length > 0 && { on }) })),
+    wantedCount,
+    ...(inherits && { ownCopies: copiesOf(asked) }),
+    ...(omitsCount && isPlain && { keepsCopies: true }),
+  };
+}
+
+function earlierCopies(state: ClusterState, asked: RecordedSpec): Copies {
+  const reach = reachOf(asked);
+  const isAbove = (path: string): boolean => reach.every((root) => isWithin(path, root));
+  const lastFree = state.frees.findLast(
+    ({ path, pins, inUse }) =>
+      isAbove(path) && inUse.length === 0 && !pins.some(({ pinned }) => pinned),
+  );
+  const ended = loadedPathsOf(state).filter(
+    (it) =>
+      (it.state !== 'FAILED' || it.wantedCount !== undefined) &&
+      it.number >= (lastFree?.number ?? 0),
+  );
+  const active = lineOf(state.jobs, asked).map(recordOf);
+  const loads = [...ended, ...active].filter((record) => hadAllFiles(record, asked));
+  const newest = new Map(loads.map((it) => [JSON.stringify([it.paths, it.filters]), it]));
+  const snapshots = [...state.snapshots.values()]
+    .filter(({ root }) => isAbove(root))
+    .map(currentOf);
+  const all: (Copies & Pick<PathRecord, 'wantedCount'>)[] = [...newest.values(), ...snapshots];
+  const labels = loads.flatMap(({ on = [] }) => on).filter((it) => it !== EVERY_PEER);
+  return {
+    replicaCount: Math.max(1, ...all.map((it) => it.wantedCount ?? it.replicaCount)),
+    on: [...labels, ...all.flatMap(({ on = [] }) => on)],
+  };
+}
+
+function hadAllFiles(record: PathRecord, asked: RecordedSpec): boolean {
+  const { paths, filters, index } = record;
+  if (record.metadataOnly && !asked.metadataOnly) return false;
+  if (record.isScattered) return asked.index !== undefined && index === asked.path;
+  const roots = RootSet.of(paths);
+  // A filter by time and a part differ from run to run.
+  const takesAll = filters ? hasAllFiles(filters, asked) : !filtersOf(asked);
+  return takesAll && reachOf(asked).every((root) => roots.covers(root));
+}
+
+/** The next step from the copies of the spec toward those of the request. Undefined: there is none. */
+export function fewerCopies<Spec extends RecordedSpec>(
+  spec: Spec,
+  own: Copies | undefined,
+): Spec | undefined {
+  if (!own || isSameCopies(spec, own)) return undefined;
+  const unselected = { ...own, replicaCount: spec.replicaCount };
+  const replicaCount = Math.floor((spec.replicaCount + own.replicaCount) / 2);
+  return withCopies(spec, isSameCopies(spec, unselected) ? { ...own, replicaCount } : unselected);
+}
+
+export function mayHaveFailedForCopies({ failure, checkpoint }: JobRecord): boolean {
+  const causes = failure ? [failure, ...(checkpoint?.failures ?? [])] : [];
+  return causes.some(({ code }) => CODES_OF_COPIES.includes(code));
+}

@@ -1,0 +1,191 @@
+/** Follow-ups, and copies that loads inherit. */
+import test from 'ava';
+import type { ErrorCode } from '../../../../src/base/errors.ts';
+import { jobId, term } from '../../../../src/base/ids.ts';
+import type { CommandOf, SubmitResult } from '../../../../src/cluster/state/commands.ts';
+import type { JobRecord, RecordedSpec } from '../../../../src/cluster/state/records/job-record.ts';
+import { queueOf } from '../../../../src/load/job/leader/job-queue.ts';
+import { World } from '../support.ts';
+
+const PATH = 's3://b/d';
+const SNAPSHOT = { snapshot: true, keepSnapshots: 2 } as const;
+
+class Loads extends World {
+  constructor(format = 9) {
+    super();
+    this.found('p1', 'p2', 'p3');
+    this.announce('p1', { labels: ['team=a'], generation: 2 });
+    this.state = { ...this.state, format, loadedPaths: [] };
+  }
+
+  request(id: string, spec: Partial<RecordedSpec> = {}): CommandOf<'job.submit'> {
+    const command = this.submit(id, PATH) as CommandOf<'job.submit'>;
+    return { ...command, spec: { ...command.spec, ...spec } };
+  }
+
+  /** The id of the follow-up. */
+  ask(id: string, spec?: Partial<RecordedSpec>, more?: object): string | undefined {
+    return (this.value({ ...this.request(id, spec), ...more }) as SubmitResult).followUpJobId;
+  }
+
+  job(id: string): JobRecord {
+    return this.state.jobs.get(jobId(id))!;
+  }
+
+  list(id: string): void {
+    this.value({ kind: 'job.pass', jobId: jobId(id), run: this.job(id).run, term: term(1) });
+  }
+
+  end(id: string, code?: ErrorCode, digest = id): void {
+    this.list(id);
+    const finish = this.finish(id, this.job(id).run, 1, code ? 'FAILED' : 'SUCCEEDED');
+    const end = code
+      ? { failure: { code, message: '' } }
+      : { listed: { fileCount: 1, bytes: 1, digest } };
+    this.value({ ...(finish as CommandOf<'job.finish'>), ...end });
+  }
+
+  /** The copies that it has made. */
+  load(spec?: Partial<RecordedSpec>, code?: ErrorCode): string {
+    const id = `load-${this.atMs}`;
+    this.ask(id, spec);
+    this.end(id, code);
+    return this.copiesOf(id);
+  }
+
+  copiesOf(id: string): string {
+    const { replicaCount, on = [] } = this.job(id).spec;
+    return [replicaCount, ...on].join(' ');
+  }
+
+  get running(): string[] {
+    return queueOf(this.state, 8).running.map(({ id }) => id);
+  }
+}
+
+test('follow-ups: compatible requests of a principal share one, and each waits its turn', (t) => {
+  const w = new Loads();
+  w.ask('a');
+  t.is(w.ask('early'), undefined);
+  w.list('a');
+  const first = w.job('a');
+  t.is(w.ask('alluxio', {}, { joinsOnly: true }), undefined);
+  t.deepEqual(
+    [w.ask('b'), w.ask('b'), w.ask('c', { replicaCount: 2, priority: 'high' })],
+    ['b', 'b', 'b'],
+  );
+  t.deepEqual([w.ask('d', { reload: true }), w.ask('e', { owner: 'other' })], ['d', 'e']);
+  t.like(w.job('b').spec, { replicaCount: 2, priority: 'high' });
+  t.is(w.code(w.request('f', { replicaCount: 4 })), 'invalid_argument');
+  t.is(w.job('a'), first);
+  t.deepEqual(w.running, ['a']);
+  w.end('a', 'ufs_unavailable');
+  t.deepEqual(w.running, ['b']);
+});
+
+test('follow-ups: there is none beside the previous release, and nothing is inherited', (t) => {
+  const w = new Loads(8);
+  w.load({ replicaCount: 2 });
+  w.ask('a');
+  t.deepEqual([w.copiesOf('a'), w.ask('b', { replicaCount: 3 })], ['1', undefined]);
+});
+
+test('follow-ups: all but the first of an own job count toward the limits', (t) => {
+  const w = new Loads();
+  const codeOf = (id: string, owner: string, spec?: Partial<RecordedSpec>) =>
+    w.code({ ...w.request(id, { owner, ...spec }), limits: { owner, maxJobs: 1 } });
+  codeOf('a', 'x');
+  codeOf('elsewhere', 'y', { path: 's3://b/e' });
+  w.list('a');
+  t.deepEqual(
+    [codeOf('b', 'x'), codeOf('c', 'x', { verify: true }), codeOf('d', 'y')],
+    [undefined, 'overloaded', 'overloaded'],
+  );
+});
+
+test('follow-ups: a stop spares those of others, and a submit resumes the job itself', (t) => {
+  const w = new Loads();
+  w.ask('a', { owner: 'x' });
+  w.list('a');
+  for (const owner of ['x', 'y', 'z']) w.ask(owner, { owner });
+  w.value({ kind: 'job.stop', jobId: jobId('a'), by: 'y', atMs: 9 });
+  t.deepEqual(
+    ['x', 'y', 'z'].map((id) => w.stateOf(id)),
+    ['STOPPED', 'STOPPED', 'WAITING'],
+  );
+  t.like(w.state.loadedPaths, [{ jobId: 'a' }]);
+  w.list('z');
+  w.ask('later', { owner: 'z' });
+  w.value(w.stop('z'));
+  t.deepEqual(w.value(w.request('again')), { jobId: 'z', outcome: 'resumed' });
+});
+
+test('follow-ups: one without a change pushes out no snapshot', (t) => {
+  const w = new Loads();
+  w.load(SNAPSHOT);
+  w.ask('a', SNAPSHOT);
+  w.list('a');
+  w.ask('b', SNAPSHOT);
+  w.end('a');
+  const ids = () => w.state.snapshots.get(PATH)!.snapshots.map(({ id }) => id);
+  const before = ids();
+  w.end('b', undefined, 'a');
+  t.deepEqual(ids(), before);
+});
+
+const TWO = { replicaCount: 2 };
+const CASES: [string, Partial<RecordedSpec>[], Partial<RecordedSpec>, string][] = [
+  ['the same path', [{ ...TWO, on: ['team=a'] }, {}], {}, '2 team=a'],
+  ['a directory above', [TWO], { path: `${PATH}/sub`, include: ['*.a'] }, '2'],
+  ['a snapshot', [{ ...TWO, ...SNAPSHOT }], SNAPSHOT, '2'],
+  ['the same index file', [{ ...TWO, index: {} }], { index: {} }, '2'],
+  ['every peer', [{ on: ['*'] }], {}, '1 *'],
+  ['a count in place of every peer', [{ on: ['*'] }, TWO], {}, '2'],
+  ['a count beside a selector', [{ on: ['team=a'] }], TWO, '2 team=a'],
+  ['a request for one copy', [TWO, { hasOneCopy: true }], {}, '1'],
+  [
+    'a load of some files',
+    [
+      { ...TWO, include: ['*.a'] },
+      { ...TWO, path: `${PATH}/sub` },
+    ],
+    {},
+    '1',
+  ],
+  ['a load of metadata', [{ ...TWO, metadataOnly: true }], {}, '1'],
+];
+for (const [name, earlier, spec, copies] of CASES) {
+  test(`inherited copies: ${name}`, (t) => {
+    const w = new Loads();
+    for (const each of earlier) w.load(each);
+    t.is(w.load(spec), copies);
+  });
+}
+
+test('inherited copies: a free ends them, and a load without room leaves none', (t) => {
+  const w = new Loads();
+  w.load(TWO, 'partially_failed');
+  w.load({ replicaCount: 3, path: 's3://b' }, 'cache_full');
+  t.is(w.load(), '2');
+  for (const path of [`${PATH}/sub`, PATH]) {
+    w.value(w.free(path));
+    t.is(w.load({ path }), '1');
+  }
+});
+
+test('inherited copies: they give way to members and room, and come back', (t) => {
+  const w = new Loads();
+  w.load({ replicaCount: 3, on: ['team=a'] });
+  w.value(w.judge('p1', 'down', 2));
+  t.is(w.load(), '2');
+  w.announce('p1', { labels: ['team=a'], generation: 3 });
+  w.ask('a');
+  const steps = (['cache_full', 'limit_exceeded', 'conflict', 'cache_full'] as const).map(
+    (code) => {
+      const copies = w.copiesOf('a');
+      w.end('a', code);
+      return `${copies}: ${w.stateOf('a')}`;
+    },
+  );
+  t.deepEqual(steps, ['3 team=a: WAITING', '3: WAITING', '2: WAITING', '1: FAILED']);
+});
