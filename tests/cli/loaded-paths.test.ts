@@ -9,6 +9,7 @@ import { TestPeer } from './support/test-peer.ts';
 import { specOf, statusOf, World } from './support/world.ts';
 import { EMPTY_STATE } from '../../src/cluster/state/cluster-state.ts';
 import { unfinishedLoadAt } from '../../src/load/job/report/path-load.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 const PATH = 's3://b/d';
 const LOAD = {
@@ -96,4 +97,27 @@ test('loaded paths: the peer refuses bad options of a load, as a mistake of usag
     t.regex(stderr, says);
   }
   t.deepEqual(world.submitted, []);
+});
+
+test('loaded paths: the command and a volume wait for their follow-up, and submit once', async (t) => {
+  const world = new World();
+  const first = statusOf(1, PATH, { spec: specOf(PATH, { exclude: ['a'] }) });
+  world.followUp = statusOf(2, PATH, { state: 'WAITING' });
+  world.jobs = [first, world.followUp];
+  const { id } = world.followUp;
+  await using peer = await TestPeer.start(world);
+  await using client = new RingloadClient({ peers: [`http://${peer.address}`], timeoutMs: 60_000 });
+  const run = (flag: string) => runInside(['load', PATH, flag, '--peer', peer.address]);
+  t.like(await run('--no-wait'), { exitCode: 0, stdout: `${id}\n` });
+  const loads = new Loads();
+  const wait = () =>
+    loads.wait({ target: 't', load: { path: PATH }, client, untilMs: 0, report: () => undefined });
+  await t.throwsAsync(wait, { message: new RegExp(id) });
+  const command = run('--json');
+  await waitFor(() => world.submitted.length === 3, { what: 'its submit' });
+  world.update(first.id, { state: 'FAILED' });
+  world.update(id, { state: 'SUCCEEDED' });
+  await wait();
+  t.like(JSON.parse((await command).stdout), { id });
+  t.is(world.submitted.length, 3);
 });

@@ -360,7 +360,10 @@ export class ProcessScene implements Scene, AsyncDisposable {
   }
 
   #requestOf({ directory, copies, snapshot, inherits }: LoadRequest) {
-    const request = { path: `${this.#store.root}/${directory}`, ...(!inherits && { replicas: copies }) };
+    const request = {
+      path: `${this.#store.root}/${directory}`,
+      ...(!inherits && { replicas: copies }),
+    };
     if (snapshot) return { ...request, snapshot, keepSnapshots: 4 };
     return this.guestCount > 0 ? { ...request, on: [LABEL] } : request;
   }

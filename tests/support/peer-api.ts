@@ -84,7 +84,9 @@ export class PeerApi {
     return this.json('GET', '/v1/cluster');
   }
 
-  submit(request: SubmitRequest): Promise<{ jobId: string; outcome: SubmitOutcome }> {
+  submit(
+    request: SubmitRequest,
+  ): Promise<{ jobId: string; outcome: SubmitOutcome; followUpJobId?: string }> {
     return this.json('POST', '/v1/jobs', request);
   }
 

@@ -76,6 +76,7 @@ const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
   'job.claim': OWNERS_FORMAT,
   'job.missed': LOADS_FORMAT,
   'job.pass': LOADS_FORMAT,
+  'job.yield': RELATED_JOBS_FORMAT,
   'pin.end': OWNERS_FORMAT,
   'pin.measure': OWNERS_FORMAT,
   'snapshot.announce': CHANGES_FORMAT,

@@ -103,6 +103,17 @@ type Change =
       readonly elapsedMs?: number;
     }
   | { readonly kind: 'job.retry'; readonly jobId: JobId; readonly atMs: number }
+  /** The run ends with its leases. The next one waits for the job `to`, which needs their room. */
+  | {
+      readonly kind: 'job.yield';
+      readonly jobId: JobId;
+      readonly run: number;
+      readonly term: Term;
+      readonly to: JobId;
+      readonly atMs: number;
+      /** As in `job.stop`. */
+      readonly elapsedMs?: number;
+    }
   /** A pass is about to ask the store, and takes the next number of the log of changes. */
   | { readonly kind: 'job.pass'; readonly jobId: JobId; readonly run: number; readonly term: Term }
   /** The newest pass has ended without reaching these members: see `load-marks.ts`. */

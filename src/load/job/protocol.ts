@@ -363,3 +363,10 @@ export function parseLease(holder: JobId): {
  * as long as it would for a busy store.
  */
 export type RoomWait = 'limited' | 'unlimited';
+
+/** In the details of `cache_full`, with the ids joined by commas: see `leader/room-turns.ts`. */
+export interface RoomRivals {
+  readonly rivals: readonly JobId[];
+  /** The principal of the task holds more than its `maxKept`. */
+  readonly hasSurplus: boolean;
+}

@@ -227,6 +227,9 @@ export class World {
     };
   }
 
+  /** A submit that joins a job names it. */
+  followUp: JobStatus | undefined;
+
   #submit(spec: JobSpec) {
     this.submitted.push(spec);
     const newest = this.#find({ path: spec.path });
@@ -236,6 +239,7 @@ export class World {
         jobId: newest.id,
         outcome: 'already-running' as const,
         ...(shortfall !== undefined && { shortfall }),
+        ...(this.followUp && { followUpJobId: this.followUp.id }),
       };
     }
     if (newest?.state === 'STOPPED') {

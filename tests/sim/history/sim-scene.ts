@@ -168,11 +168,10 @@ export class SimScene extends SimCluster implements Scene {
 
   submit(peer: number, load: LoadRequest, sending?: Sending): Promise<string> {
     for (const { catalog } of this.#hosts) catalog.beginTable();
-    return this.#change(
-      peer,
-      sending,
-      async ({ jobs }, attempt) =>
-        jobs.submit(this.#specOf(load), undefined, attempt).then((it) => it.followUpJobId ?? it.jobId),
+    return this.#change(peer, sending, async ({ jobs }, attempt) =>
+      jobs
+        .submit(this.#specOf(load), undefined, attempt)
+        .then((it) => it.followUpJobId ?? it.jobId),
     );
   }
 

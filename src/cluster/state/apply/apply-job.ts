@@ -47,8 +47,9 @@ export function markMissed(state: ClusterState, command: CommandOf<'job.missed'>
 export function checkpoint(state: ClusterState, command: CommandOf<'job.checkpoint'>): Applied {
   const job = state.jobs.get(command.jobId);
   if (!job || isStale(job, command)) return refuse(state, 'stale_term', staleMessage(command));
+  const { waitsFor: _, ...running } = timed(job, command);
   const next: JobRecord = {
-    ...timed(job, command),
+    ...running,
     state: command.state,
     term: command.term,
     checkpoint: command.checkpoint,
@@ -86,6 +87,18 @@ export function finish(state: ClusterState, command: CommandOf<'job.finish'>): A
     withNextRun({ ...state, claims }, { ...failed, ...dropped, spec }, command.atMs),
     null,
   );
+}
+
+export function yieldRoom(state: ClusterState, command: CommandOf<'job.yield'>): Applied {
+  const { jobId, to, atMs } = command;
+  const job = state.jobs.get(jobId);
+  if (!job || isStale(job, command) || state.jobs.get(to)?.waitsFor)
+    return refuse(state, 'stale_term', staleMessage(command));
+  const next = withNextRun(state, { ...timed(job, command), state: 'STOPPED' }, atMs);
+  const waiting = [...next.jobs.values()].filter(
+    ({ id, waitsFor }) => id === jobId || waitsFor === jobId,
+  );
+  return done(waiting.map((it) => ({ ...it, waitsFor: to })).reduce(withJob, next), null);
 }
 
 /** The job stays active. Its passes stay known, and the snapshots of its follow-ups stay later than its own. */
@@ -138,6 +151,7 @@ export function startRun(job: JobRecord, atMs: number): JobRecord {
     failure: _failure,
     digest: _digest,
     numbers: _numbers,
+    waitsFor: _waitsFor,
     checkpoint: before,
     ...rest
   } = job;

@@ -5,7 +5,7 @@
 import { invariant, unreachable } from '../../../base/invariant.ts';
 import { addGroup, withoutLostWrites, forgetGuests } from './apply-change.ts';
 import { free, freed, withOvertakenFrees, withoutGoneMembers } from './apply-free.ts';
-import { checkpoint, finish, markMissed, numberPass, prune, stop } from './apply-job.ts';
+import { checkpoint, finish, markMissed, numberPass, prune, stop, yieldRoom } from './apply-job.ts';
 import { retry } from './apply-submit.ts';
 import {
   admitJoiner,
@@ -95,6 +95,8 @@ function applyKind(state: ClusterState, command: Command): Applied {
       return followedBy(withOvertakenFrees, retry(state, command));
     case 'job.stop':
       return followedBy(withEndedRuns, stop(state, command));
+    case 'job.yield':
+      return yieldRoom(state, command);
     case 'job.pass':
       return numberPass(state, command);
     case 'job.missed':

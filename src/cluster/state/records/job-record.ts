@@ -249,6 +249,8 @@ export interface JobRecord<Spec extends RecordedSpec = RecordedSpec> extends Inh
   readonly term: Term;
   /** It is a follow-up, and its first request has joined that job: see `apply/follow-ups.ts`. */
   readonly follows?: JobId;
+  /** It has given its room to that job, and has not run since. That job waits for no other. */
+  readonly waitsFor?: JobId;
   /** The schedule that has started the job. */
   readonly scheduleId?: string;
   /** `lastRun` of the state when the job was created; see `schedule-record.ts`. Absent: 0. */

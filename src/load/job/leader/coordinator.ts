@@ -19,17 +19,18 @@ import type { DriverOptions, FailureSink } from './effects/effect-context.ts';
 import { JobDriver } from './job-driver.ts';
 import type { RunLimits } from './run/run-contract.ts';
 import type { Placement } from '../../../base/model/placement.ts';
-import type { ResultFrame } from '../protocol.ts';
+import type { ResultFrame, RoomRivals } from '../protocol.ts';
 import { queueOf, type JobQueue } from './job-queue.ts';
 import type { JobSpec } from '../spec/spec.ts';
 import { LOADS_FORMAT } from '../../../cluster/state/records/changes.ts';
 import { passNumberOf, type PassNumber } from '../../../versions/loads/pass-number.ts';
 import type { LimitsOf } from '../../../base/model/principal-limits.ts';
-import { sharesRecords } from '../../../cluster/state/cluster-format.ts';
+import { sharesRecords, relatesJobs } from '../../../cluster/state/cluster-format.ts';
 import { commonRootOf } from '../listing/roots.ts';
 import { recordsAround } from '../../../cluster/state/records/loaded-paths.ts';
 import { setsAround } from '../../../cluster/state/records/snapshot-record.ts';
 import type { CheckedListing } from './checked-listing.ts';
+import { nextYield } from './room-turns.ts';
 
 export interface CoordinatorOptions extends Omit<
   DriverOptions,
@@ -45,6 +46,7 @@ export interface CoordinatorOptions extends Omit<
 
 /** A job fails after so many of its drivers ended with an internal error. */
 const BREAK_MAX_COUNT = 3;
+const STALLED_MS = 60_000;
 const RESTART_DELAY_MS = 1000;
 /** Task ids reserved for one driver. The next driver of the same run starts above them. */
 const TASK_IDS_PER_DRIVER = 2 ** 32;
@@ -64,6 +66,7 @@ export class Coordinator {
   readonly #restarts = new Map<JobId, Timer>();
   readonly #breakCounts = new Map<JobId, number>();
   #driverCount = 0;
+  #isYielding = false;
   #state: ClusterState | undefined;
   #term: Term | undefined;
   #placement: Placement | undefined;
@@ -135,7 +138,12 @@ export class Coordinator {
 
   /** A peer that does not lead tells what it would do as the leader. */
   queueOf(state: ClusterState): JobQueue {
-    return queueOf(state, this.#options.runningMaxCount, (jobId) => this.#hasPlace(jobId));
+    return queueOf(
+      state,
+      this.#options.runningMaxCount,
+      (jobId) => this.#hasPlace(jobId),
+      (job) => this.#isStalled(job),
+    );
   }
 
   driverOf(jobId: JobId): JobDriver | undefined {
@@ -147,6 +155,39 @@ export class Coordinator {
     if (this.#drivers.get(frame.jobId)?.takeResults(from, frame)) return;
     const message = `results of job ${frame.jobId}, run ${String(frame.run)}, term ${String(frame.term)} refused: no driver here expects them`;
     throw new RingloadError('stale_term', message);
+  }
+
+  /** A last comparison may take long. Each run has more time, so two slow loads cannot take turns for ever. */
+  #isStalled({ id, run }: JobRecord): boolean {
+    const driver = this.#drivers.get(id);
+    if (!driver || (driver.view.state === 'VERIFYING' && driver.view.listingDone)) return false;
+    return (driver.standstill.ms ?? 0) >= run * STALLED_MS;
+  }
+
+  /** Never rejects: the task tries again, and names its rivals again. */
+  async #contend(id: JobId, rivals: RoomRivals): Promise<void> {
+    const { commit, clock, logger } = this.#options;
+    const [state, term] = [this.#state, this.#term];
+    if (!state || term === undefined || this.#isYielding) return;
+    const next = nextYield(
+      state,
+      id,
+      rivals,
+      (job) => !this.#hasPlace(job.id) || this.#isStalled(job),
+    );
+    if (!next) return;
+    const { job, to } = next;
+    this.#isYielding = true;
+    logger.info('job gives its room to another one', { job: job.id, to });
+    await commit({
+      kind: 'job.yield',
+      jobId: job.id,
+      run: job.run,
+      term,
+      to,
+      atMs: clock.wallMs(),
+    }).catch(() => undefined);
+    this.#isYielding = false;
   }
 
   #hasPlace(jobId: JobId): boolean {
@@ -203,6 +244,7 @@ export class Coordinator {
           spec,
           checkpoint: job.checkpoint,
           freezes: job.isShared === true,
+          takesTurns: relatesJobs(state),
           recordsChecksums: sharesRecords(state),
           accepts: compileFilters(spec),
           placement,
@@ -218,6 +260,7 @@ export class Coordinator {
           this.#state &&
           limitsOf &&
           claimOf(this.#state, { jobId: job.id, run: job.run }, limitsOf),
+        contend: (rivals) => this.#contend(job.id, rivals),
         onGiveUp: (error) => {
           this.#restart(job, term, error);
         },

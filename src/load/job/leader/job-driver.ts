@@ -242,6 +242,8 @@ export class JobDriver {
         return this.#signals.runAbortable((signal) => freeze(context, effect, signal));
       case 'ask-to-move':
         return askToMove(context, effect);
+      case 'contend':
+        return this.#options.contend?.(effect);
       case 'recall':
         owners.recall(effect.to, effect.recall);
         return;

@@ -8,6 +8,7 @@ import {
 } from '../../../cluster/state/records/job-record.ts';
 import { isPrincipal } from '../../../cluster/state/shares.ts';
 import { JOB_PRIORITIES } from '../spec/spec.ts';
+import { roomTakerOf } from './room-turns.ts';
 
 export interface JobQueue {
   readonly running: readonly JobRecord[];
@@ -22,18 +23,23 @@ export interface JobQueue {
  * fewer places, and the replicated state alone tells the next leader which jobs go on. No priority gives one
  * owner all of several places while another one waits.
  * @param isDriven whether the job runs on this peer. The state knows that only from its first checkpoint.
+ * @param isStalled no job waits for the room of such a one
  */
 export function queueOf(
   state: ClusterState,
   runningMaxCount: number,
   isDriven: (id: JobId) => boolean = () => false,
+  isStalled: (job: JobRecord) => boolean = () => false,
 ): JobQueue {
   const servedMs = new Map<string | undefined, number>();
   for (const { spec, endedAtMs = 0 } of state.jobs.values()) {
     servedMs.set(spec.owner, Math.max(endedAtMs, servedMs.get(spec.owner) ?? 0));
   }
   const active = [...state.jobs.values()].filter((job) => isActiveState(job.state));
-  const held = active.filter((job) => jobBefore(state, job));
+  const held = active.filter((job) => {
+    const taker = roomTakerOf(state, job);
+    return jobBefore(state, job) ?? (taker && !isDriven(job.id) && !isStalled(taker));
+  });
   const turnCounts = new Map<string, number>();
   // The sorts are stable, so jobs of equal rank stay in the order of their submission.
   const jobs = active

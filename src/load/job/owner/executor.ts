@@ -248,7 +248,9 @@ export class Executor {
     // for all leases.
     for (const holder of this.#options.cache.leaseHolders()) {
       const { jobId, run } = parseLease(holder);
-      if (this.isOver(jobId, run)) this.#options.cache.releaseLease(holder);
+      if (!this.isOver(jobId, run)) continue;
+      this.#options.cache.releaseLease(holder);
+      if (this.#options.surplus) this.#options.surplus.endCount++;
     }
   }
 
@@ -304,9 +306,18 @@ export class Executor {
     const endCount = surplus?.endCount ?? 0;
     const withWait = (error: RingloadError): RingloadError => {
       const { code, message, details } = error;
-      const roomWait = code === 'cache_full' && surplus?.makeRoom(order.pass.jobId, endCount);
-      if (!roomWait) return error;
-      return new RingloadError(code, message, { details: { ...details, roomWait } });
+      if (code !== 'cache_full' || !surplus) return error;
+      const roomWait = surplus.makeRoom(batch.jobId, endCount);
+      // A sparing load would not evict what its rivals have loaded.
+      const roomRivals =
+        !roomWait &&
+        !batch.options.isSparing &&
+        surplus.rivalsOf(batch.jobId, 'quotaBytes' in details);
+      const room = {
+        ...(roomWait && { roomWait }),
+        ...(roomRivals && { ...roomRivals, rivals: roomRivals.rivals.join() }),
+      };
+      return new RingloadError(code, message, { details: { ...details, ...room } });
     };
     const signal = order.signals.begin({ order, batch, open });
     const stopAll = (): void => open.forEach((own) => own.abort(signal.reason));

@@ -16,7 +16,10 @@ import type { LimitsOf } from '../../../base/model/principal-limits.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import { keptItems, sumOfBytes } from '../../../cluster/state/kept-bytes.ts';
 import { isActiveState } from '../../../cluster/state/records/job-record.ts';
-import { parseLease, type RoomWait } from '../protocol.ts';
+import { parseLease, type RoomWait, type RoomRivals } from '../protocol.ts';
+import { reachOf } from '../../../cluster/state/records/guests.ts';
+import { touches } from '../../../cluster/state/records/loaded-paths.ts';
+import { isSpace } from '../../../cache/sharing/shared-spaces.ts';
 
 type IsMeant = (lease: JobId) => boolean;
 
@@ -41,7 +44,7 @@ export interface SurplusLeasesOptions {
 const STALLED_MS = 60_000;
 
 export class SurplusLeases {
-  /** How often leases were ended. */
+  /** How often leases were ended, here or with their runs. */
   endCount = 0;
   readonly #options: SurplusLeasesOptions;
   /** By a lease that has lost segments: the principals that have got the room. */
@@ -94,6 +97,31 @@ export class SurplusLeases {
     return awaited.some((it) => isYounger(it) || this.#goesOn(it)) ? 'unlimited' : 'limited';
   }
 
+  /**
+   * The other jobs without whose leases there would be more room. Undefined if there is none.
+   * @param isQuota only the room under a quota is lacking
+   */
+  rivalsOf(jobId: JobId, isQuota: boolean): RoomRivals | undefined {
+    const { cache, state } = this.#options;
+    const { jobs, rules } = state();
+    const isAt = (id: JobId, path: string): boolean => {
+      const spec = jobs.get(id)?.spec;
+      return spec !== undefined && touches(reachOf(spec), path);
+    };
+    const quotas = [...rules.values()].filter(
+      (it) => it.quotaBytes !== undefined && isAt(jobId, it.path),
+    );
+    const others = [...new Set([...cache.leaseHolders()].map(jobOfLease))]
+      .filter((id) => id !== jobId && this.#ownerOf(id) !== undefined)
+      .filter((id) => !isQuota || quotas.some(({ path }) => isAt(id, path)));
+    const holdRoom = (ids: readonly JobId[]): boolean =>
+      cache.room().heldOnlyBy((lease) => ids.includes(jobOfLease(lease))) > 0;
+    if (others.length === 0 || !holdRoom(others)) return undefined;
+    const alone = others.filter((id) => holdRoom([id]));
+    const hasSurplus = this.#surplusOf(this.#ownerOf(jobId) ?? '') > 0;
+    return { rivals: alone.length > 0 ? alone : others, hasSurplus };
+  }
+
   #goesOn(lease: JobId): boolean {
     const { state, clock } = this.#options;
     const { jobId } = parseLease(lease);
@@ -130,4 +158,8 @@ export class SurplusLeases {
     const leftBytes = Math.max(0, maxKept - sumOfBytes(keptItems(state(), owner)));
     return Math.max(0, cache.room().heldOnlyBy(this.#isOf(owner)) - Math.ceil(leftBytes * share()));
   }
+}
+
+function jobOfLease(lease: JobId): JobId {
+  return isSpace(lease) ? (lease.split('.')[1] as JobId) : parseLease(lease).jobId;
 }

@@ -1,4 +1,4 @@
-/** Follow-ups, and copies that loads inherit. */
+/** Follow-ups, copies that loads inherit, and their turns for room. */
 import test from 'ava';
 import type { ErrorCode } from '../../../../src/base/errors.ts';
 import { jobId, term } from '../../../../src/base/ids.ts';
@@ -6,6 +6,7 @@ import type { CommandOf, SubmitResult } from '../../../../src/cluster/state/comm
 import type { JobRecord, RecordedSpec } from '../../../../src/cluster/state/records/job-record.ts';
 import { queueOf } from '../../../../src/load/job/leader/job-queue.ts';
 import { World } from '../support.ts';
+import { nextYield } from '../../../../src/load/job/leader/room-turns.ts';
 
 const PATH = 's3://b/d';
 const SNAPSHOT = { snapshot: true, keepSnapshots: 2 } as const;
@@ -188,4 +189,29 @@ test('inherited copies: they give way to members and room, and come back', (t) =
     },
   );
   t.deepEqual(steps, ['3 team=a: WAITING', '3: WAITING', '2: WAITING', '1: FAILED']);
+});
+
+test('room turns: the last load by priority and age yields, and waits for none that stalls', (t) => {
+  const w = new Loads();
+  const ids = ['old', 'young', 'urgent'].map(jobId);
+  for (const id of ids)
+    w.ask(id, { path: `${PATH}/${id}`, owner: id, ...(id === 'urgent' && { priority: 'high' }) });
+  const turnOf = (asking: string, stalled = '', hasSurplus = false) => {
+    const rivals = { rivals: ids.filter((id) => id !== asking), hasSurplus };
+    const next = nextYield(w.state, jobId(asking), rivals, ({ id }) => id === stalled);
+    return next && `${next.job.id} to ${next.to}`;
+  };
+  t.deepEqual(
+    [turnOf('urgent'), turnOf('young'), turnOf('young', 'urgent'), turnOf('urgent', '', true)],
+    ['young to urgent', 'young to old', 'urgent to young', 'urgent to young'],
+  );
+  const give = (id: string, to: string) =>
+    w.code({ kind: 'job.yield', jobId: jobId(id), run: 1, term: term(1), to: jobId(to), atMs: 9 });
+  give('young', 'old');
+  t.deepEqual([turnOf('old'), give('old', 'young')], [undefined, 'stale_term']);
+  give('old', 'urgent');
+  t.deepEqual(w.running, ['urgent']);
+  t.is(queueOf(w.state, 8, undefined, ({ id }) => id === 'urgent').running.length, 3);
+  w.end('urgent');
+  t.deepEqual(w.running, ['old', 'young']);
 });

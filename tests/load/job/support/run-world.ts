@@ -365,6 +365,8 @@ export class RunWorld {
         throw new Error('the objects of this world have no hashes');
       case 'remove-deleted':
         throw new Error('the runs of this world keep deleted files');
+      case 'contend':
+        throw new Error('this world has one job');
       case 'freeze':
       case 'list-again':
         throw new Error('the runs of this world make no snapshots');

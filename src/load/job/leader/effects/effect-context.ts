@@ -14,6 +14,7 @@ import type {
   MoveReply,
   MoveRequest,
   OwnerTransport,
+  RoomRivals,
 } from '../../protocol.ts';
 import type { FailedFile } from '../../report/job-status.ts';
 import type { Rooms } from '../../room/rooms.ts';
@@ -74,6 +75,7 @@ export interface DriverOptions {
   readonly claim?: () => ((listedBytes: number) => Command) | undefined;
   /** Takes note of the selected guests. Absent or undefined: the cluster has never had a guest. */
   readonly guests?: (spec: RunStart['spec']) => AwaitGuests | undefined;
+  readonly contend?: (rivals: RoomRivals) => Promise<void>;
   /** Called when peers that are not the owners hold copies, which repair has to move later. */
   readonly onDisplaced?: () => void;
   /** Called when the driver stops without a verdict: it was deposed, or its own state is broken. */

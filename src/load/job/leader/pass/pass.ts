@@ -34,7 +34,9 @@ import { isFirstCopy, type PassTask, type Unit } from '../tasks/unit.ts';
 import { PassListing, type PassListingOptions } from './pass-listing.ts';
 
 export interface PassOptions
-  extends PassListingOptions, Pick<RunStart, 'placement' | 'random' | 'recordsChecksums'> {
+  extends
+    PassListingOptions,
+    Pick<RunStart, 'placement' | 'random' | 'recordsChecksums' | 'takesTurns'> {
   readonly ref: PassRef;
   readonly firstTaskId: number;
   /** Segments may be on non-owners, so peers are asked before the under store. */
@@ -102,12 +104,12 @@ export class Pass {
     this.#replacements = new Replacements({
       assigner: this.#assigner,
       retry: (task, error) => this.#failures.retry(task, error, this.#nowMs),
-      fail: (task, error) => this.#failures.fail(task, error),
+      fail: (task, error) => this.#failures.fail(task, error, this.#nowMs),
     });
   }
 
   #openFailures(): TaskFailures {
-    const { limits, spec, incidents, failJob } = this.#options;
+    const { limits, spec, incidents, failJob, takesTurns, emit } = this.#options;
     return new TaskFailures({
       limits,
       assigner: this.#assigner,
@@ -115,6 +117,7 @@ export class Pass {
       incidents,
       fullPeers: this.fullPeers,
       failJob,
+      contend: takesTurns ? (rivals) => emit({ kind: 'contend', ...rivals }) : undefined,
       endsSpares: () => this.#options.endsSpares?.() ?? false,
       waitsForRoom: (task, error) => this.#replacements.waitsForRoom(task, error),
       failFile: (file, error) => {
@@ -336,7 +339,7 @@ export class Pass {
     const { file } = task.unit;
     const { restartMaxCount } = this.#options.limits;
     if (!this.#restarts.isUnderWay(file) && file.restartCount >= restartMaxCount) {
-      this.#failures.fail(task, error);
+      this.#failures.fail(task, error, this.#nowMs);
       return;
     }
     this.#assigner.park(task.unit);

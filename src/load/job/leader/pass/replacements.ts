@@ -108,9 +108,9 @@ export class Replacements {
   /** Files that replace nothing try once more in the room that the others have left. */
   #endWaits(waits: readonly Wait[]): void {
     for (const wait of waits) {
-      const [first] = wait.refused;
       if (this.#mayGainRoom) this.#resume(wait);
-      else if (first) this.#options.fail(first.task, first.error);
+      for (const { task, error } of wait.refused.splice(0))
+        if (!task.unit.closed) this.#options.fail(task, error);
     }
     this.#mayGainRoom = false;
   }

@@ -33,6 +33,7 @@ import {
 import type { JobSpec } from '../../spec/spec.ts';
 import { jobBefore } from '../job-queue.ts';
 import { selectionText } from '../../../../base/model/copies.ts';
+import { roomTakerOf } from '../room-turns.ts';
 
 export interface ViewContext {
   readonly state: ClusterState;
@@ -191,6 +192,9 @@ function earlyEndWarnings({ state, checkpoint }: JobRecord): string[] {
 }
 
 function turnWarnings(job: JobRecord, { state }: ViewContext): string[] {
+  const taker = roomTakerOf(state, job);
+  if (taker)
+    return [`the load waits for job ${taker.id}, because the caches have no room for both`];
   const before = jobBefore(state, job);
   return before ? [`the load waits for job ${before.id}, which loads the same`] : [];
 }

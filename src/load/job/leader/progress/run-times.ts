@@ -53,6 +53,7 @@ export class RunTimes {
     switch (command.kind) {
       case 'job.checkpoint':
       case 'job.finish':
+      case 'job.yield':
       case 'job.stop': {
         const job = this.#jobs?.get(command.jobId);
         return job ? { ...command, elapsedMs: this.#runOf(job) } : command;

@@ -43,6 +43,8 @@ export interface RunStart {
   readonly freezes?: boolean;
   /** Records get the result of a comparison with a checksum. Default false, as before cluster format 9. */
   readonly recordsChecksums?: boolean | undefined;
+  /** It waits for room that other jobs hold. Default false, likewise. */
+  readonly takesTurns?: boolean | undefined;
   readonly ref: Omit<PassRef, 'pass'>;
   readonly spec: JobSpec;
   readonly checkpoint: JobCheckpoint | undefined;

@@ -27,6 +27,7 @@ import type {
   ResultFrame,
   TaskBatch,
   TaskRecall,
+  RoomRivals,
 } from '../../protocol.ts';
 import type { SkippedFiles } from '../pass/file-window.ts';
 import type { Listed } from '../settled-listing.ts';
@@ -143,6 +144,8 @@ export type RunEffect =
       readonly state: 'RUNNING' | 'VERIFYING';
       readonly checkpoint: JobCheckpoint;
     }
+  /** A task waits for room that these jobs hold. */
+  | ({ readonly kind: 'contend' } & RoomRivals)
   | { readonly kind: 'file-failed'; readonly failure: FailedFile }
   /** Copies are on peers that stand in for these silent owners. Repair has to move them later. */
   | { readonly kind: 'displaced'; readonly missed: readonly PeerId[] }

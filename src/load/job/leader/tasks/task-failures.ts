@@ -1,6 +1,6 @@
 /** Decides what follows a failed task: another attempt, or the failure of its file or job. */
 import { announcedWaitMs, type WireError } from '../../../../base/errors.ts';
-import type { PeerId } from '../../../../base/ids.ts';
+import type { PeerId, JobId } from '../../../../base/ids.ts';
 import { isDiskFull } from '../../../../base/model/disk-shortage.ts';
 import type { Assigner } from './assigner.ts';
 import type { PassFile } from '../pass/file-window.ts';
@@ -9,6 +9,7 @@ import type { PassAccount } from '../pass/pass-account.ts';
 import { beyondPatience, classify, renewalPatienceMs } from '../../retry-policy.ts';
 import type { RunLimits } from '../run/run-contract.ts';
 import type { PassTask } from './unit.ts';
+import type { RoomRivals } from '../../protocol.ts';
 
 export interface TaskFailuresOptions {
   readonly limits: Pick<RunLimits, 'taskRetryMaxCount' | 'throttlePatienceMs' | 'silentAfterMs'>;
@@ -23,6 +24,8 @@ export interface TaskFailuresOptions {
   readonly endsSpares: () => boolean;
   /** Called when the owner's cache is full. True: the unit waits for room. */
   readonly waitsForRoom: (task: PassTask, error: WireError) => boolean;
+  /** Absent: a task fails for room that other jobs hold. */
+  readonly contend: ((rivals: RoomRivals) => void) | undefined;
   /** Called when the object has changed or is gone. */
   readonly restat: (task: PassTask, error: WireError) => void;
 }
@@ -78,7 +81,7 @@ export class TaskFailures {
     if (isFull && this.#options.waitsForRoom(task, error)) return;
     if (action === 'restat') restat(task, error);
     else if (action === 'fail-job') failJob(error);
-    else if (action === 'fail-file') this.fail(task, error);
+    else if (action === 'fail-file') this.fail(task, error, nowMs);
     else if (action === 'refetch') this.#refetch(task, error, nowMs);
     else if (action === 'wait') this.#waitForStore(task, error, nowMs);
     else if (action === 'renew') this.#waitForRenewal(task, error, nowMs);
@@ -103,15 +106,23 @@ export class TaskFailures {
     const { limits, assigner } = this.#options;
     const { unit } = task;
     if (unit.attempts >= limits.taskRetryMaxCount) {
-      this.fail(task, error);
+      this.fail(task, error, nowMs);
       return;
     }
     this.#note(task, error);
     assigner.retryLater(unit, nowMs, elsewhere);
   }
 
-  /** The task and its file fail. */
-  fail(task: PassTask, error: WireError): void {
+  /** The task and its file fail, unless other jobs hold the room that it lacks. */
+  fail(task: PassTask, error: WireError, nowMs: number): void {
+    const { contend, assigner } = this.#options;
+    const { rivals, hasSurplus } = error.details ?? {};
+    if (typeof rivals === 'string' && contend) {
+      contend({ rivals: rivals.split(',') as JobId[], hasSurplus: hasSurplus === true });
+      this.#note(task, error);
+      assigner.waitForStore(task.unit, nowMs);
+      return;
+    }
     this.#options.incidents.taskFailed(task, error);
     this.#options.failFile(task.unit.file, error);
   }
@@ -168,7 +179,7 @@ export class TaskFailures {
    * once more. A second mismatch is a failure.
    */
   #refetch(task: PassTask, error: WireError, nowMs: number): void {
-    if (task.unit.refetched) this.fail(task, error);
+    if (task.unit.refetched) this.fail(task, error, nowMs);
     else this.retry(task, error, nowMs);
     task.unit.refetched = true;
   }
