@@ -11,7 +11,7 @@ function copyCountOf({ fleet, ufs }: Story, path: string): number {
 
 test.serial('later loads: a follow-up brings a change and its copies', async (t) => {
   const story = await Story.open(t);
-  const { fleet, second } = story;
+  const { fleet, leader } = story;
   let release: (() => void) | undefined;
   story.aroundPage = async (_, list) => {
     const page = await list();
@@ -21,7 +21,7 @@ test.serial('later loads: a follow-up brings a change and its copies', async (t)
   const first = await story.submit();
   await fleet.until('its listing', () => release !== undefined);
   story.ufs.put(`${ROOT}/new`, Buffer.from('new'));
-  const { jobs } = second.services!;
+  const { jobs } = leader.services!;
   const late = await fleet.settle(
     'a submit',
     jobs.submit({ ...JOB_DEFAULTS, path: ROOT, replicaCount: 2 }),

@@ -45,6 +45,7 @@ import { FormerHomes } from '../../versions/loads/former-homes.ts';
 import { RunNews } from '../../versions/loads/run-news.ts';
 import { UnfinishedRuns } from '../../versions/loads/unfinished-runs.ts';
 import { isSpace } from '../../base/model/snapshot-path.ts';
+import { isSameCopies } from '../../base/model/copies.ts';
 
 interface Context {
   readonly local: Pick<
@@ -249,7 +250,12 @@ function openExecutor(
     ...(mayTrustCaches && { mayTrustCaches }),
     versionAtStore: versionsAt(local.stores, local.clock),
     onChanged: (records) => repair.witnesses.tell(records),
-    onNarrowed: (records) => formerHomes.tell(records),
+    onNarrowed: (records) => {
+      // After any such request, repair compares all files of the job when that ends.
+      const lacking = records.find(({ record, written }) => !isSameCopies(record, written));
+      if (lacking) repair.repairer.request([lacking.record.path]);
+      return formerHomes.tell(records);
+    },
     onNew: (records) => news.note(records),
     recordAt: (peer, path) => cluster.calls.record.ask(peer, { path }),
     logger,
@@ -283,7 +289,7 @@ function openExecutor(
     },
     runOf: (jobId) => {
       const job = state.current.jobs.get(jobId);
-      return job && { run: job.run, active: isActiveState(job.state) };
+      return job && { run: job.run, active: isActiveState(job.state), hasYielded: !!job.waitsFor };
     },
     onRefused: () => {
       metrics.count('load_batches_refused_total', {});

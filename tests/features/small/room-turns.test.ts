@@ -4,40 +4,47 @@ import type { JobStatus } from '../../../src/load/job/report/job-status.ts';
 import { cli, somePeer } from '../../fault/commands.ts';
 import { stage } from './cluster.ts';
 
-/** Files of 128 KiB, of which the caches hold 384. */
+const segmentSize = '256KiB';
+
+/** Files of 512 KiB, of which the caches hold 96. */
 function put(directory: string, count: number): string {
-  for (let at = 0; at < count; at++) stage.origin.objects.put(`${directory}/${at}`, 128 * 1024);
+  for (let at = 0; at < count; at++) stage.origin.objects.put(`${directory}/${at}`, 512 * 1024);
   return `s3://origin/${directory}`;
 }
 
 test.serial('room turns: a load waits for an older one with which it does not fit', async (t) => {
   const { api } = somePeer(stage);
-  const [older, younger] = [put('turn-a', 250), put('turn-b', 250)];
+  const [older, younger] = [put('turn-a', 60), put('turn-b', 60)];
   let release = (): void => undefined;
   const until = new Promise<void>((resolve) => (release = resolve));
   stage.script({
     operation: 'get',
-    when: ({ key }) => key === 'turn-a/99',
+    when: ({ key }) => key === 'turn-a/9',
     action: { kind: 'hold', until },
   });
-  const { jobId: first } = await api.submit({ path: older });
-  const { jobId: second } = await api.submit({ path: younger });
+  const { jobId: first } = await api.submit({ path: older, segmentSize });
+  const { jobId: second } = await api.submit({ path: younger, segmentSize });
   const warning = `the load waits for job ${first}, because the caches have no room for both`;
   await stage.cluster.waitFor(async () => (await api.job(second)).warning === warning, 'its turn');
   t.like(await api.job(second), { state: 'WAITING', queuePlace: 1 });
   release();
   for (const id of [first, second]) {
-    const { exitCode, stdout } = await cli(stage, 'job', 'status', id, '--wait');
-    t.is(exitCode, 0, stdout);
+    await stage.cluster.waitFor(async () => (await api.job(id)).endedAtMs !== undefined, 'its end');
+    t.like(await api.job(id), { state: 'SUCCEEDED', counters: { loadedFiles: 60 } });
   }
 });
 
 test.serial('room turns: inherited copies give way when the path has grown', async (t) => {
   const path = put('grown', 4);
-  t.is((await cli(stage, 'load', path, '--replicas', '3')).exitCode, 0);
-  put('grown', 140);
+  t.is(
+    (await cli(stage, 'load', path, '--replicas', '3', '--segment-size', segmentSize)).exitCode,
+    0,
+  );
+  put('grown', 35);
   const load = async (...flags: string[]) =>
-    JSON.parse((await cli(stage, 'load', path, '--json', ...flags)).stdout) as JobStatus;
+    JSON.parse(
+      (await cli(stage, 'load', path, '--json', '--segment-size', segmentSize, ...flags)).stdout,
+    ) as JobStatus;
   t.like(await load('--plan'), { fits: true, spec: { replicaCount: 2 } });
   const status = await load();
   t.like(status, { state: 'SUCCEEDED', spec: { replicaCount: 2 } });

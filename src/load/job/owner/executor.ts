@@ -246,11 +246,14 @@ export class Executor {
     this.#orders.sweep();
     // A fill that was running when its run ended takes its lease afterwards, so the cache is asked
     // for all leases.
-    for (const holder of this.#options.cache.leaseHolders()) {
+    const { cache, surplus, runOf } = this.#options;
+    for (const holder of cache.leaseHolders()) {
       const { jobId, run } = parseLease(holder);
-      if (!this.isOver(jobId, run)) continue;
-      this.#options.cache.releaseLease(holder);
-      if (this.#options.surplus) this.#options.surplus.endCount++;
+      const hasYielded = run === undefined && runOf(jobId)?.hasYielded === true;
+      if (!hasYielded && !this.isOver(jobId, run)) continue;
+      // The fills of a run take a lease of the job itself, which may go on with another run.
+      for (const lease of new Set([holder, jobId])) cache.releaseLease(lease);
+      if (surplus) surplus.endCount++;
     }
   }
 

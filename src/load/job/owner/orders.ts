@@ -17,7 +17,11 @@ export interface OrdersOptions {
   /** Highest Raft term that this peer knows. */
   readonly currentTerm: () => Term;
   /** The run of the job in the replicated state. Undefined when this peer does not know the job. */
-  readonly runOf: (jobId: JobId) => { readonly run: number; readonly active: boolean } | undefined;
+  readonly runOf: (
+    jobId: JobId,
+  ) =>
+    | { readonly run: number; readonly active: boolean; readonly hasYielded?: boolean }
+    | undefined;
 }
 
 type OpenOutbox = (to: PeerId, batch: TaskBatch, onRefused: () => void) => ResultOutbox;

@@ -15,8 +15,12 @@ class Loads extends World {
   constructor(format = 9) {
     super();
     this.found('p1', 'p2', 'p3');
-    this.announce('p1', { labels: ['team=a'], generation: 2 });
     this.state = { ...this.state, format, loadedPaths: [] };
+    this.startLabelled(2);
+  }
+
+  startLabelled(generation: number): void {
+    this.announce('p1', { labels: ['team=a'], generation, reads: { generation, format: 9 } });
   }
 
   request(id: string, spec: Partial<RecordedSpec> = {}): CommandOf<'job.submit'> {
@@ -179,7 +183,7 @@ test('inherited copies: they give way to members and room, and come back', (t) =
   w.load({ replicaCount: 3, on: ['team=a'] });
   w.value(w.judge('p1', 'down', 2));
   t.is(w.load(), '2');
-  w.announce('p1', { labels: ['team=a'], generation: 3 });
+  w.startLabelled(3);
   w.ask('a');
   const steps = (['cache_full', 'limit_exceeded', 'conflict', 'cache_full'] as const).map(
     (code) => {

@@ -40,7 +40,7 @@ test('spec: silence means the defaults, own and Alluxio', (t) => {
     batchSize: 200,
   };
   t.deepEqual(own({}), { ...common, skipIfExists: true });
-  t.deepEqual(alluxio({}), { ...common, skipIfExists: false });
+  t.deepEqual(alluxio({}), { ...common, skipIfExists: false, joinsOnly: true });
 });
 
 test('spec: quoted and typed values mean the same', (t) => {
@@ -71,9 +71,9 @@ test('spec: quoted and typed values mean the same', (t) => {
     bandwidthBps: 1024,
     batchSize: 7,
   };
-  for (const parse of [own, alluxio]) {
-    t.deepEqual(parse(typed), expected);
-    t.deepEqual(parse(quoted), expected);
+  for (const input of [typed, quoted]) {
+    t.deepEqual(own(input), expected);
+    t.deepEqual(alluxio(input), { ...expected, joinsOnly: true });
   }
 });
 
