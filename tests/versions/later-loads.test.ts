@@ -49,3 +49,14 @@ test.serial('later loads: changed files keep the copies of a load of only them',
     );
   }
 });
+
+test.serial('later loads: inherited copies do not wait for a silent member', async (t) => {
+  const story = await Story.open(t);
+  story.inherits = true;
+  await story.load({ replicaCount: 3 });
+  story.third.powerOff();
+  const id = await story.submit();
+  await story.succeeded(id);
+  t.like(story.state.jobs.get(id), { run: 2, wantedCount: 3, spec: { replicaCount: 2 } });
+  t.is(story.state.members.get(story.third.id)?.state, 'suspect');
+});

@@ -62,7 +62,7 @@ export class NodePlanService implements PlanService {
     const inherited = inheriting(state(), spec);
     let plan = await this.#planOf(inherited.spec, withinMs, signal);
     for (;;) {
-      const fewer = !plan.fits && fewerCopies(plan.spec, inherited.ownCopies);
+      const fewer = !plan.fits && fewerCopies(plan.spec, inherited.ownCopies, state());
       if (!fewer) return plan;
       plan = await this.#planOf(
         fewer,

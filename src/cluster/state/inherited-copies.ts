@@ -30,7 +30,7 @@ import {
   type RecordedSpec,
 } from './records/job-record.ts';
 import { loadedPathsOf, recordOf, type PathRecord } from './records/loaded-paths.ts';
-import { isOnRing } from './records/member.ts';
+import { isOnRing, isSuspected } from './records/member.ts';
 import { hasAllFiles } from '../../base/model/shortfall.ts';
 import { currentOf } from './records/snapshot-record.ts';
 import { RootSet } from './root-set.ts';
@@ -55,7 +55,7 @@ export function inheriting<Spec extends RecordedSpec>(
     ? []
     : sortedSet(earlier.on?.filter(isUsable) ?? []).slice(0, LABEL_MAX_COUNT);
   const wantedCount = omitsCount ? earlier.replicaCount : asked.replicaCount;
-  const replicaCount = Math.min(wantedCount, live.length);
+  const replicaCount = Math.min(wantedCount, respondingCount(state));
   const inherits = on.length > 0 || wantedCount > asked.replicaCount;
   const isPlain = !asked.on && !asked.snapshot && !asked.metadataOnly && asked.fit === undefined;
   return {
@@ -64,6 +64,10 @@ export function inheriting<Spec extends RecordedSpec>(
     ...(inherits && { ownCopies: copiesOf(asked) }),
     ...(omitsCount && isPlain && { keepsCopies: true }),
   };
+}
+
+function respondingCount({ members }: ClusterState): number {
+  return [...members.values()].filter((it) => isOnRing(it) && !isSuspected(it)).length;
 }
 
 function earlierCopies(state: ClusterState, asked: RecordedSpec): Copies {
@@ -106,8 +110,11 @@ function hadAllFiles(record: PathRecord, asked: RecordedSpec): boolean {
 export function fewerCopies<Spec extends RecordedSpec>(
   spec: Spec,
   own: Copies | undefined,
+  state: ClusterState,
 ): Spec | undefined {
   if (!own || isSameCopies(spec, own)) return undefined;
+  const mostCount = Math.max(own.replicaCount, respondingCount(state));
+  if (mostCount < spec.replicaCount) return { ...spec, replicaCount: mostCount };
   const unselected = { ...own, replicaCount: spec.replicaCount };
   const replicaCount = Math.floor((spec.replicaCount + own.replicaCount) / 2);
   return withCopies(spec, isSameCopies(spec, unselected) ? { ...own, replicaCount } : unselected);

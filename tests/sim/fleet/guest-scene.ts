@@ -75,6 +75,16 @@ export class Scene extends Fleet {
     return this.ended(await this.submit(fields));
   }
 
+  /** With one copy and another selector, so that it inherits nothing. */
+  async loadForOthers(fields: Partial<JobSpec> = {}) {
+    const on = ['pool=other'];
+    await this.settle(
+      'a label',
+      this.ring.cluster.proposer.commit({ kind: 'guests.expect', selectors: on }),
+    );
+    return this.load({ hasOneCopy: true, on, ...fields });
+  }
+
   async expire({ id }: Awaited<ReturnType<Scene['load']>>): Promise<void> {
     await this.settle(
       'a prune',

@@ -640,7 +640,7 @@ test.serial(
     cache.reserveNow = () => undefined;
     cache.reserve = (...asked) => held.then(() => reserve(...asked));
     scene.put(2);
-    await scene.load(kind);
+    await scene.loadForOthers(kind);
     await scene.pass(500);
     const versioned = `${ROOT}/.snapshot/${scene.ring.cluster.state.current.snapshots.get(ROOT)!.current}`;
     t.deepEqual([await scene.lackAt(guest), cache.usage().leasedBytes], [undefined, leasedBytes]);
@@ -764,7 +764,7 @@ test.serial('reload: other bytes of the same version reach former owners and gue
   const reload = (fill: number) => {
     for (let at = 0; at < FILE_COUNT; at++)
       scene.world.ufs.current(`${ROOT}/${at}`)!.bytes.fill(fill);
-    return scene.load({ reload: true, skipIfExists: false });
+    return scene.loadForOthers({ reload: true, skipIfExists: false });
   };
   const members = scene.peers.slice(0, 3);
   await scene.load({ replicaCount: 3, on: POOL });

@@ -77,7 +77,7 @@ export function finish(state: ClusterState, command: CommandOf<'job.finish'>): A
   };
   if (!mayHaveFailedForCopies(ended))
     return done(publish(withJob(state, ended), ended, command), null);
-  const spec = fewerCopies(job.spec, job.ownCopies);
+  const spec = fewerCopies(job.spec, job.ownCopies, state);
   const { wantedCount: _count, ...withoutHeirs } = ended;
   if (!spec) return done(withJob(state, withoutHeirs), null);
   const { keepsCopies: _, ...failed } = ended;

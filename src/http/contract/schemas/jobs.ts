@@ -68,8 +68,11 @@ export const LOAD_FIELDS = {
   index: optional(path, 'a file in the under store that contains one path per line'),
   alias: optional({ ...text, minLength: 1, maxLength: JOB_LIMITS.aliasMaxLength }),
   replicas: optional(
-    either({ ...count, minimum: 1, maximum: JOB_LIMITS.replicaMaxCount }, choice(['all'])),
-    '`all`: a copy on every peer, also on those that join later. Default: as in the earlier loads of the files, or else 1',
+    {
+      ...either({ ...count, minimum: 1, maximum: JOB_LIMITS.replicaMaxCount }, choice(['all'])),
+      default: 1,
+    },
+    '`all`: a copy on every peer, also on those that join later. If it is left out, the count of earlier loads of the files comes before the default',
   ),
   on: optional(
     either(text, listOf(text)),

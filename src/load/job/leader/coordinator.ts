@@ -244,6 +244,7 @@ export class Coordinator {
           spec,
           checkpoint: job.checkpoint,
           freezes: job.isShared === true,
+          inheritsCount: spec.replicaCount > (job.ownCopies ?? spec).replicaCount,
           takesTurns: relatesJobs(state),
           recordsChecksums: sharesRecords(state),
           accepts: compileFilters(spec),

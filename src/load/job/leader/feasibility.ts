@@ -10,9 +10,13 @@ import { noMatchWarning } from '../report/warnings.ts';
 import type { JobSpec } from '../spec/spec.ts';
 
 /** Undefined when there are enough peers for all replicas. */
-export function lackOfPeers(spec: JobSpec, placement: Placement): WireError | undefined {
+export function lackOfPeers(
+  spec: JobSpec,
+  placement: Placement,
+  withoutSilent = false,
+): WireError | undefined {
   const { replicaCount } = spec;
-  const { memberCount } = placement;
+  const memberCount = withoutSilent ? placement.reachableCount : placement.memberCount;
   if (memberCount >= replicaCount) return lackOfSelected(spec, placement);
   const message = `${String(replicaCount)} copies need ${String(replicaCount)} live peers, but only ${String(memberCount)} are left`;
   return { code: 'conflict', message };

@@ -33,6 +33,7 @@ import { isWireError, type RunEffect, type RunEvent } from './run-events.ts';
 import { RunOwners } from './run-owners.ts';
 import { RunPasses } from './run-passes.ts';
 import { PassFreeze } from './pass-freeze.ts';
+import { MOVE_AFTER_MS } from './pass-moves.ts';
 
 /** `succeeded`: the verdict is not committed yet, and is refused when a free comes first. */
 type Phase = 'loading' | 'listing-again' | 'removing' | 'comparing' | 'succeeded' | 'failed';
@@ -243,6 +244,7 @@ export class JobRun implements RunView {
     } else {
       this.#passes.current.settleWhatIsOver();
     }
+    if (this.#phase === 'comparing' && this.#start.inheritsCount) this.#checkFeasible();
     this.#move();
     if (this.#phase === 'comparing') this.#compare();
     if (!this.#isFinished() && this.#checkpoints.isDue(this.#nowMs))
@@ -260,11 +262,12 @@ export class JobRun implements RunView {
 
   /** Fails the job as soon as it is certain that it cannot succeed. */
   #checkFeasible(): void {
-    const { spec, limits } = this.#start;
+    const { spec, limits, inheritsCount } = this.#start;
     const { placement } = this.#owners;
-    const tooFew = lackOfPeers(spec, placement);
+    const tooFew = lackOfPeers(spec, placement, inheritsCount);
     if (!tooFew) this.#enoughPeersMs = this.#nowMs;
-    const hasWaited = this.#nowMs - this.#enoughPeersMs > limits.replicaWaitMs;
+    const hasWaited =
+      this.#nowMs - this.#enoughPeersMs > (inheritsCount ? MOVE_AFTER_MS : limits.replicaWaitMs);
     const error = tooFew && hasWaited ? tooFew : lackOfCapacity(spec, this.listedBytes, placement);
     if (error) this.#fail(error);
   }

@@ -45,6 +45,8 @@ export interface RunStart {
   readonly recordsChecksums?: boolean | undefined;
   /** It waits for room that other jobs hold. Default false, likewise. */
   readonly takesTurns?: boolean | undefined;
+  /** It does not wait for silent peers, because fewer copies would do. Default false. */
+  readonly inheritsCount?: boolean;
   readonly ref: Omit<PassRef, 'pass'>;
   readonly spec: JobSpec;
   readonly checkpoint: JobCheckpoint | undefined;
