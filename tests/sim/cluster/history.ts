@@ -34,6 +34,8 @@ export interface Applied {
 
 /** When a run of a job began and ended. */
 interface RunTimes {
+  /** The job of a schedule takes the listing of its check. */
+  readonly listsFromMs: number;
   readonly run: number;
   readonly fromMs: number;
   untilMs: number;
@@ -227,7 +229,14 @@ export class History {
     this.runs.set(job.id, runs);
     let last = runs.at(-1);
     if (last?.run !== job.run) {
-      last = { run: job.run, fromMs: this.#world.time.nowMs, untilMs: Infinity };
+      const { time, ufs } = this.#world;
+      const checkedMs = job.scheduleId && !last && ufs.listedMs.get(job.spec.path);
+      last = {
+        run: job.run,
+        fromMs: time.nowMs,
+        listsFromMs: checkedMs || time.nowMs,
+        untilMs: Infinity,
+      };
       runs.push(last);
     }
     if (!isActiveState(job.state)) last.untilMs = Math.min(last.untilMs, this.#world.time.nowMs);
@@ -252,7 +261,7 @@ export class History {
     world.count(`jobs.${job.state}`);
     if (job.state !== 'SUCCEEDED') return;
     const spec = job.spec as JobSpec;
-    const runFromMs = this.runs.get(job.id)?.at(-1)?.fromMs ?? 0;
+    const runFromMs = this.runs.get(job.id)?.at(-1)?.listsFromMs ?? 0;
     const accepts = compileFilters(spec);
     const there = this.stableFilesOf(spec, runFromMs);
     const listed = there.filter(({ path }) => !world.ufs.wasLiedAboutSince(path, runFromMs));
@@ -304,7 +313,7 @@ export class History {
     const spec = job.spec as JobSpec;
     const runs = this.runs.get(job.id) ?? [];
     const { counters = {} } = job.checkpoint ?? {};
-    const sinceMs = runs[0]?.fromMs ?? 0;
+    const sinceMs = runs[0]?.listsFromMs ?? 0;
     const roots = rootsOfJob(spec, this.#world.roots);
     if (roots.some((root) => this.#world.ufs.isDisturbedSince(root, sinceMs))) return;
     const passing = there.filter(accepts);

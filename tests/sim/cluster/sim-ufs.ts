@@ -147,6 +147,8 @@ export class SimUfs {
 
   /** Whether peers take the mount for writable. Clients change the objects here by themselves. */
   takesWrites = false;
+  /** By root, when its last listing began. */
+  readonly listedMs = new Map<string, number>();
   /** Makes the changes that peers ask for. Undefined bytes: a delete. */
   onWrite: (path: string, bytes: Uint8Array | undefined, life: Life) => void = () => undefined;
 
@@ -204,6 +206,7 @@ export class SimUfs {
   async #list(life: Life, request: ListRequest, signal: AbortSignal): Promise<ListPage> {
     await this.#reach(life, signal, `list ${request.root}`);
     this.#checkMount(request.root);
+    if (request.after === undefined) this.listedMs.set(request.root, this.#world.time.nowMs);
     const page = await this.#now.list(request, signal);
     if (!this.#chance.hit(this.weather.stale)) return page;
     this.#world.count('ufs.staleListing');
