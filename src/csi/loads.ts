@@ -61,7 +61,9 @@ export class Loads {
         report({ type: 'Warning', reason: 'LoadFailed', message });
         throw new RingloadError('partially_failed', message);
       }
-      const message = job ? progressOf('loading', job) : `loading ${call.load.path}`;
+      const message = job
+        ? progressOf('loading', await this.#shown(call, job))
+        : `loading ${call.load.path}`;
       report({ type: 'Normal', reason: 'Loading', message });
       if (performance.now() + ASK_MIN_MS >= untilMs) {
         throw new RingloadError('deadline_exceeded', message);
@@ -72,6 +74,14 @@ export class Loads {
 
   forget(target: string): void {
     this.#waits.delete(target);
+  }
+
+  /** While a follow-up waits, the progress is that of the job before it. */
+  async #shown({ target, client }: LoadCall, job: JobStatus): Promise<JobStatus> {
+    const answer = this.#waits.get(target)?.answer;
+    if (job.state !== 'WAITING' || answer?.followUpJobId !== job.id) return job;
+    const first = await client.job(answer.jobId).catch(() => job);
+    return isActive(first.state) ? first : job;
   }
 
   /**

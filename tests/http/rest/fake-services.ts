@@ -97,7 +97,8 @@ export class FakeJobs implements JobService {
         return { jobId: newest.id, outcome: 'resumed' };
       }
       const id = jobIdNumber(this.jobs.length + 1);
-      this.jobs.push(jobStatus(spec, { id }));
+      const { joinsOnly: _, ...stored } = spec;
+      this.jobs.push(jobStatus(stored, { id }));
       return { jobId: id, outcome: 'created' };
     });
   }
