@@ -134,10 +134,10 @@ step(
 step('everywhere: a load with fewer copies leaves no old version on selected peers', async (t) => {
   const key = ofTeam.keys[0]!;
   stage.origin.objects.put(key, SEGMENT_BYTES + 1);
-  await load(stage, ofTeam, {});
+  await load(stage, ofTeam, { replicas: 1, on: 'gpu=yes' });
   await waitUntilInOrder(stage);
   await expectBytes(t, stage, [key]);
-  t.is((await peer(stage, 1).api.placement(pathOf(key))).record.on, undefined);
+  t.deepEqual((await peer(stage, 1).api.placement(pathOf(key))).record.on, ['gpu=yes']);
 });
 
 step('everywhere: a free removes all copies, and a restart brings none back', async (t) => {
