@@ -50,10 +50,11 @@ export class RepairCauses {
       const wasQuiet = requestCount === repair.status.requestCount;
       const isSound = wasQuiet && job !== undefined && isCertified(job, state);
       const paths = job?.checkpoint?.indexWithin ?? roots;
-      const proved = isSound
-        ? leaseOf({ ...job, jobId: id, pass: job.checkpoint?.pass ?? 1 })
-        : undefined;
-      repair.requestAfterJob(paths, proved);
+      const pass =
+        job?.state === 'SUCCEEDED'
+          ? leaseOf({ ...job, jobId: id, pass: job.checkpoint?.pass ?? 1 })
+          : undefined;
+      repair.requestAfterJob(paths, pass, isSound);
     }
   }
 }

@@ -41,6 +41,7 @@ import type { Witnesses } from '../versions/loads/witnesses.ts';
 import { segmentCountOf } from './copy-plan.ts';
 import { type Difference, type DifferenceQuery, hasFewRecords } from './differences.ts';
 import type { Duty, RepairLoop } from './repair-loop.ts';
+import { Requests } from './requests.ts';
 
 export interface RepairerOptions extends PageOptions {
   readonly loop: RepairLoop;
@@ -81,30 +82,6 @@ export interface RepairStatus extends RepairWork {
 /** What repair knows while it has nothing to do. */
 export interface RepairRest extends Pick<RepairStatus, 'epoch'> {
   readonly lacks: SavedLacks;
-}
-
-/** A pass whose verdict has proved that the owners have all that it holds. */
-type ProvedPass = JobId;
-
-/** What has to be checked besides the files that the ring moves. */
-class Requests {
-  isAll = false;
-  /** The witness of this peer may have lost its records too. */
-  isLoss = false;
-  readonly names = new WaitingNames();
-  /** Paths of ended jobs. Without a pass, the segments below them have to be restored. */
-  readonly roots = new Map<string, ProvedPass | undefined>();
-
-  addRoot(root: string, pass: ProvedPass | undefined): void {
-    if (!this.roots.has(root) || this.roots.get(root)) this.roots.set(root, pass);
-  }
-
-  addAll({ isAll, isLoss, names, roots }: Requests): void {
-    this.isLoss ||= isLoss;
-    this.isAll ||= isAll;
-    this.names.addAll(names);
-    for (const [root, pass] of roots) this.addRoot(root, pass);
-  }
 }
 
 /** One attempt to bring placement in order, under the ring of one epoch. */
@@ -189,9 +166,14 @@ export class Repairer {
   /**
    * Requests a check of the files of a job that has ended. Former homes may have older records.
    * @param roots the paths of the job; an empty one stands for all files
+   * @param pass the one with which it has succeeded
+   * @param isProved its verdict shows that the owners have all that it holds
    */
-  requestAfterJob(roots: readonly string[], proved?: ProvedPass): void {
-    for (const root of roots) this.#requests.addRoot(root, proved);
+  requestAfterJob(roots: readonly string[], pass?: JobId, isProved = pass !== undefined): void {
+    for (const root of roots) {
+      if (!isProved) this.#requests.roots.add(root);
+      if (pass) this.#requests.passes.set(root, pass);
+    }
     this.#wake();
   }
 
@@ -230,10 +212,8 @@ export class Repairer {
   }
 
   #isWanted(): boolean {
-    const { isAll, names, roots } = this.#requests;
-    return (
-      isAll || names.size + roots.size > 0 || this.#movedEpoch !== this.#options.placement().epoch
-    );
+    const { isAll, size } = this.#requests;
+    return isAll || size > 0 || this.#movedEpoch !== this.#options.placement().epoch;
   }
 
   #end(missingBefore: number): true {
@@ -315,10 +295,12 @@ export class Repairer {
   /** Requests again what it cannot finish. */
   async #check(round: Round, requests: Requests, mayCompare: boolean): Promise<void> {
     const { catalog } = this.#options;
-    const { isAll, isLoss, names, roots } = requests;
+    const { isAll, isLoss, names, roots, passes } = requests;
     const { missingCount, leftOutCount } = this.#lacks;
-    if (names.size + roots.size > 0) this.#progress.startRound(names.size);
+    if (requests.size > 0) this.#progress.startRound(names.size);
     await this.#repair(round, names.pages(catalog), 'restore');
+    for (const [root, pass] of passes)
+      await this.#repair(round, pagesOf(catalog, root, { notHeldBy: pass }), 'none');
     if (isAll) {
       const isDone = mayCompare && (await this.#compare(round, '', 'restore', isLoss));
       if (mayCompare && this.#isCurrent(round)) this.#walkedEpoch = round.epoch;
@@ -326,13 +308,11 @@ export class Repairer {
       this.#requests.isLoss ||= isLoss && !mayCompare;
       if (mayCompare) return;
     }
-    for (const [root, pass] of roots) {
-      if (pass) await this.#repair(round, pagesOf(catalog, root, { notHeldBy: pass }), 'none');
-      else if (!(await this.#compare(round, root, 'restore'))) this.#requests.addRoot(root, pass);
-    }
+    for (const root of roots)
+      if (!(await this.#compare(round, root, 'restore'))) this.#requests.roots.add(root);
     // A job may have loaded what was missing, and what was left out just now may have been counted before.
     const isCountOld =
-      (roots.size > 0 && missingCount + leftOutCount > 0) ||
+      (roots.size + passes.size > 0 && missingCount + leftOutCount > 0) ||
       this.#lacks.leftOutCount !== leftOutCount;
     if (isCountOld && !isAll) await this.#compare(round, '', 'count');
   }

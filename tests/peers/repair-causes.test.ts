@@ -22,7 +22,7 @@ function requestsOf({
   const causes = new RepairCauses({
     request: () => void requests.push('all'),
     requestMoves: () => void requests.push('moves'),
-    requestAfterJob: (roots, isCertified) =>
+    requestAfterJob: (roots, _pass, isCertified) =>
       void requests.push(`${isCertified ? 'records' : 'segments'} below '${roots.join()}'`),
     get status() {
       return { requestCount: requests.length };

@@ -208,3 +208,22 @@ test.serial(
     t.like(await recordsOf(story, FIRST), [{ loadNumber: number }, { loadNumber: number }]);
   },
 );
+
+test.serial(
+  'unchanged files: further copies get the number of a load beside a repair',
+  async (t) => {
+    const story = await Story.open(t);
+    await story.load(TWO);
+    await story.fleet.pass(5000);
+    const id = await story.submit();
+    const peers = story.fleet.peers.map((peer) => peer.id);
+    void story.leader.services!.cluster.calls.repairDisks.askAll(peers, null);
+    await story.succeeded(id);
+    await story.fleet.pass(5000);
+    const { last } = story.state.jobs.get(id)!.numbers!;
+    t.deepEqual(
+      (await recordsOf(story, FIRST)).map(({ loadNumber }) => loadNumber),
+      [last, last],
+    );
+  },
+);
