@@ -36,8 +36,6 @@ export interface ViewParts {
 export interface CatalogView<Sum> {
   readonly space: string | undefined;
   readonly shelves: Shelves<Sum>;
-  /** Those who come together take turns, so each shelf is read once. */
-  turn: Promise<unknown>;
 }
 
 const VIEW_MAX_COUNT = 1024;
@@ -81,7 +79,6 @@ export class Views<Sum> {
     const name = `${space ?? ''} ${variant}`;
     const view = this.#all.get(name) ?? {
       space,
-      turn: Promise.resolve(),
       shelves: new Shelves({
         scan: this.#scanOf(space),
         sumOf,
@@ -99,13 +96,10 @@ export class Views<Sum> {
       yield await view.shelves.at(root);
       return;
     }
-    const shelves = view.shelves.within(root, span);
-    for (let count = 1; ; count++) {
-      const step = () => shelves.next();
-      const next = await (view.turn = view.turn.then(step, step));
-      if (next.done) return;
-      yield next.value;
-      if (count % TURN_COUNT === 0) await sleep(this.#parts.clock, 0);
+    let count = 0;
+    for await (const shelf of view.shelves.within(root, span)) {
+      yield shelf;
+      if (++count % TURN_COUNT === 0) await sleep(this.#parts.clock, 0);
     }
   }
 
