@@ -41,7 +41,8 @@ runs=(
   # Ringload by itself.
   "writes --pairs 3 --against $released_0_2"
   'restart --pairs 3'
-  'day --counts 64000 --names nested'
+  'day --counts 128000 --names flat'
+  'day --counts 1280000 --names nested'
   'schedule --rounds 3'
   'listing --pairs 3'
   'fuse-changes --rounds 20'
