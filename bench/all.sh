@@ -5,8 +5,9 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-# `TEST_DEPTH=all npm run test:released` builds it.
+# `TEST_DEPTH=all npm run test:released` builds them.
 released_0_2=.cache/released/7894ce9/dist
+released_0_5=.cache/released/7d370f4/dist
 # The data of read-sweep takes several GB of memory, so it is removed after each line.
 sweep=/dev/shm/ringload-sweep-$$
 trap 'rm -rf "$sweep"' EXIT
@@ -41,7 +42,7 @@ runs=(
   # Ringload by itself.
   "writes --pairs 3 --against $released_0_2"
   'restart --pairs 3'
-  'day --counts 128000 --names flat'
+  "day --counts 128000 --names flat --against $released_0_5"
   'day --counts 1280000 --names nested'
   'schedule --rounds 3'
   'listing --pairs 3'
