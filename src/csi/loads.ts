@@ -61,9 +61,7 @@ export class Loads {
         report({ type: 'Warning', reason: 'LoadFailed', message });
         throw new RingloadError('partially_failed', message);
       }
-      const message = job
-        ? progressOf('loading', await this.#shown(call, job))
-        : `loading ${call.load.path}`;
+      const message = job ? await this.#progress(call, job) : `loading ${call.load.path}`;
       report({ type: 'Normal', reason: 'Loading', message });
       if (performance.now() + ASK_MIN_MS >= untilMs) {
         throw new RingloadError('deadline_exceeded', message);
@@ -77,11 +75,13 @@ export class Loads {
   }
 
   /** While a follow-up waits, the progress is that of the job before it. */
-  async #shown({ target, client }: LoadCall, job: JobStatus): Promise<JobStatus> {
+  async #progress({ target, client }: LoadCall, job: JobStatus): Promise<string> {
     const answer = this.#waits.get(target)?.answer;
-    if (job.state !== 'WAITING' || answer?.followUpJobId !== job.id) return job;
-    const first = await client.job(answer.jobId).catch(() => job);
-    return isActive(first.state) ? first : job;
+    const isBehind = job.state === 'WAITING' && answer?.followUpJobId === job.id;
+    const first = isBehind ? await client.job(answer.jobId).catch(() => undefined) : undefined;
+    return first && isActive(first.state)
+      ? `${progressOf('loading', first)}, and then job ${job.id}`
+      : progressOf('loading', job);
   }
 
   /**
