@@ -7,6 +7,7 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { readdirSync, readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { setTimeout as delay } from 'node:timers/promises';
 import { SUITE_CLIENT } from './suite-token.ts';
@@ -95,6 +96,20 @@ export class Child {
   /** The last lines of stdout and stderr, oldest first. */
   logs(): string {
     return this.#lines.join('\n');
+  }
+
+  /** Where its threads wait in Linux, and their CPU time in ticks. It tells why a silent process stands still. */
+  threads(): string {
+    const tasks = `/proc/${this.pid}/task`;
+    const describe = (id: string): string => {
+      const fields = readFileSync(`${tasks}/${id}/stat`, 'latin1').split(') ')[1]?.split(' ');
+      return `${fields?.[0]} ${readFileSync(`${tasks}/${id}/wchan`, 'latin1')} ${fields?.[11]}`;
+    };
+    try {
+      return `threads: ${readdirSync(tasks).map(describe).join(', ')}`;
+    } catch {
+      return 'threads: unknown';
+    }
   }
 
   /** False when the process is gone. Signals this process alone, never by name or group. */

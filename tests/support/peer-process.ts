@@ -205,7 +205,7 @@ export class Peer {
       ended = this.#child?.exit;
       return ended !== undefined || (await this.api.ready());
     };
-    const context = (): string => this.logs();
+    const context = (): string => `${this.logs()}\n${this.#child?.threads()}`;
     await waitFor(isReady, { what: `peer ${this.index} to be ready`, deadlineMs, context });
     if (ended) {
       throw new Error(
