@@ -4,7 +4,7 @@
  */
 import type { PeerId } from '../base/ids.ts';
 import { type FileRecord, type Span, isCorrupt } from '../cache/file-catalog.ts';
-import { SpanList, gapsIn } from '../cache/sums/spans.ts';
+import { SpanList, gapsIn, spansOf } from '../cache/sums/spans.ts';
 import { SHARED_RECORDS_FORMAT } from '../cluster/state/cluster-format.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import { isWithin } from '../cluster/state/records/guests.ts';
@@ -14,7 +14,6 @@ import type { Check, RecordChecker } from '../versions/checks/record-checker.ts'
 import type { RepairedCatalog } from '../versions/checks/repaired-catalog.ts';
 import type { OwnCopy } from '../versions/copies/own-copy.ts';
 import type { GuestMark, GuestMarks } from '../versions/loads/guest-marks.ts';
-import { spansOf } from '../versions/sums/ring-sums.ts';
 import type { CopyProgress } from './copy-progress.ts';
 import type { KeptNames } from './kept-names.ts';
 import type { RingCopies } from './ring-copies.ts';

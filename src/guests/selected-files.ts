@@ -13,7 +13,7 @@ import {
   type FileRecord,
   type ScanRequest,
 } from '../cache/file-catalog.ts';
-import { isBefore, isInSpan, spanBelow } from '../cache/sums/spans.ts';
+import { isBefore, isInSpan, spanBelow, spansOf } from '../cache/sums/spans.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import type { Selection } from '../cluster/state/records/guests.ts';
 import { isActiveState } from '../cluster/state/records/job-record.ts';
@@ -29,7 +29,6 @@ import type { CopyQuery, OwnCopy } from '../versions/copies/own-copy.ts';
 import { requestIn } from '../versions/copies/views.ts';
 import type { GuestMarks } from '../versions/loads/guest-marks.ts';
 import { listedIn } from '../versions/loads/whole-names.ts';
-import { spansOf } from '../versions/sums/ring-sums.ts';
 import { onRingAmong, type KeptNames } from './kept-names.ts';
 import { type TakenRoot, namesStateOf } from './names-state.ts';
 import type { OtherGuests } from './other-guests.ts';

@@ -18,10 +18,9 @@ import {
   type SegmentKey,
   type HashedSegments,
 } from '../cache/segment-cache.ts';
-import { SpanList, nameAfter } from '../cache/sums/spans.ts';
+import { SpanList, nameAfter, spansOf } from '../cache/sums/spans.ts';
 import type { Copier } from '../load/fill/copier.ts';
 import type { CopyShelf } from '../versions/copies/copy-shelf.ts';
-import { spansOf } from '../versions/sums/ring-sums.ts';
 import { hashesIn } from '../versions/sums/shelf-sum.ts';
 import type { GuestCopies, WantedSegment } from './guest-copies.ts';
 import { KEY_MAX_COUNT, type RingCopies } from './ring-copies.ts';

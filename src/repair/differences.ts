@@ -11,14 +11,9 @@ import {
 } from '../cache/file-catalog.ts';
 import { isSharedSpace } from '../cache/sharing/shared-spaces.ts';
 import { isUnder } from '../cache/sharing/snapshot-view.ts';
-import { nameAfter, spanBelow } from '../cache/sums/spans.ts';
+import { nameAfter, spanBelow, spansOf } from '../cache/sums/spans.ts';
 import type { OwnSums } from '../versions/sums/own-sums.ts';
-import {
-  type RangeQuery,
-  type RingRange,
-  type RingRanges,
-  spansOf,
-} from '../versions/sums/ring-sums.ts';
+import type { RangeQuery, RingRange, RingRanges } from '../versions/sums/ring-sums.ts';
 
 export interface KeptSnapshot {
   readonly root: string;

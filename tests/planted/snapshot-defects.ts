@@ -83,9 +83,17 @@ export const SNAPSHOT_DEFECTS = [
   {
     name: 'shared snapshots: an unchanged file of several segments leaves no notes',
     breaks: 'rules',
-    file: 'load/job/leader/unchanged/differences.ts',
-    find: 'holds && spec.snapshot',
-    replace: 'false',
+    file: 'load/job/owner/range-comparer.ts',
+    find: 'new Set(range.notes)',
+    replace: 'new Set<string>()',
+    tests: ['read/snapshots/freezes.test.js'],
+  },
+  {
+    name: 'shared snapshots: a note belongs to all later snapshots',
+    breaks: 'rules',
+    file: 'cache/sharing/snapshot-records.ts',
+    find: 'await this.notes.freeze(freeze, isHeld);',
+    replace: '',
     tests: ['read/snapshots/freezes.test.js'],
   },
   {

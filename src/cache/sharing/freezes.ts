@@ -7,6 +7,7 @@ import {
   type Freeze,
   type FrozenFile,
   type KeptVersion,
+  type SegmentNote,
   type StoredRecord,
 } from './stored-forms.ts';
 
@@ -54,6 +55,15 @@ export class Freezes {
   keeping(version: KeptVersion): Freeze[] {
     if (!('counters' in version)) return [];
     return version.counters.flatMap((counter) => this.#byCounter.get(counter) ?? []);
+  }
+
+  /** The snapshots that have a note of the file. */
+  noting(path: string, note: SegmentNote): readonly Member[] {
+    const { afterFreeze, beforeFreeze = Infinity } = note;
+    const later = this.over(path).filter(
+      (it) => it.counter > afterFreeze && it.counter < beforeFreeze,
+    );
+    return [...this.membersOf(note), ...later];
   }
 
   membersOf(version: KeptVersion): readonly Member[] {

@@ -34,10 +34,13 @@ import {
   type Freeze,
   type StoredRecord,
 } from './stored-forms.ts';
+import { SegmentNotes } from './segment-notes.ts';
 
 export interface FreezeOrder extends Omit<Freeze, 'counter' | 'isBroken'> {
   /** The pass that holds the records. */
   readonly holder: JobId;
+  /** Whether it holds any segment of a noted file. Default false. */
+  readonly isHeld?: (file: FileRecord) => boolean;
 }
 
 export interface Change {
@@ -56,6 +59,7 @@ const PAGE_COUNT = 1000;
 export class SnapshotRecords {
   /** Whether no snapshot has this space, or ever will. */
   isDead: IsMeant = () => false;
+  readonly notes: SegmentNotes;
   readonly #inner: FileCatalog;
   readonly #clock: Pick<Clock, 'wallMs'>;
   #freezes = new Freezes([]);
@@ -73,6 +77,10 @@ export class SnapshotRecords {
   constructor(inner: FileCatalog, clock: Pick<Clock, 'wallMs'>) {
     this.#inner = inner;
     this.#clock = clock;
+    this.notes = new SegmentNotes(inner, {
+      read: (read) => this.read(read),
+      queue: (step) => this.#queue(step),
+    });
   }
 
   /** Entries that stand for no file. */
@@ -133,7 +141,8 @@ export class SnapshotRecords {
       await onDead(due.flatMap((entry) => view.freezes.jointsOf(entry, (it) => !view.isLive(it))));
       if (due.length > 0) await this.#queue(() => this.#dropDead(due.map(nameOf)));
     }
-    if (dead.length === 0) return;
+    await this.notes.sweep(root, onDead, isOver);
+    if (dead.length === 0 || isOver?.()) return;
     await this.#queue(async () => {
       await this.#inner.deleteAll(dead.map(noteOf).map(nameOf));
       this.#freezes = new Freezes(this.#freezes.all.filter((freeze) => !dead.includes(freeze)));
@@ -175,17 +184,17 @@ export class SnapshotRecords {
     await write((record) => withCounter(record, counters.get(nameOf(record))));
   }
 
-  async #freeze({ holder, ...order }: FreezeOrder): Promise<boolean> {
+  async #freeze({ holder, isHeld = () => false, ...order }: FreezeOrder): Promise<boolean> {
     const { space, root, sum } = order;
     await Promise.allSettled([...this.#passing]);
     await this.checked();
     const era = this.#checkedEra;
     const isProved = async (): Promise<boolean> =>
       isSameSum(await this.#inner.heldInventory(holder, root), sum) && era === this.#era;
-    if (
-      this.#freezes.all.some((it) => it.space === space && isSameSum(it.sum, sum) && !it.isBroken)
-    )
-      return true;
+    const done = this.#freezes.all.find(
+      (it) => it.space === space && isSameSum(it.sum, sum) && !it.isBroken,
+    );
+    if (done) return this.notes.freeze(done, isHeld).then(() => true);
     if (!(await isProved())) return false;
     // The time keeps it above the counters in the records if its own entry is lost.
     const counter = Math.max(this.#counter + 1, Math.floor(this.#clock.wallMs()));
@@ -196,8 +205,9 @@ export class SnapshotRecords {
       if (era !== this.#era) return false;
       await this.#inner.putAll([...entries, ...strays.map((it) => withCounter(it, counter))]);
     }
-    if (!(await isProved())) return false;
     const freeze = { ...order, counter };
+    await this.notes.freeze(freeze, isHeld);
+    if (!(await isProved())) return false;
     try {
       await this.#inner.putAll([noteOf(freeze)]);
     } catch (thrown) {

@@ -5,6 +5,7 @@
  * |--------------|----------------------------------------------------------------------------|
  * | `PATH`       | the plain record, with `afterFreeze` if its content came after a freeze    |
  * | `@/PATH`     | the *kept* versions: those that were copied out, or that peers handed over |
+ * | `@+/PATH`    | the notes of its segments here (`segment-notes.ts`), the newest first      |
  * | `@!/COUNTER` | a freeze                                                                   |
  * | `@!/counter` | the highest counter that was given out                                     |
  */
@@ -18,6 +19,7 @@ import {
 } from '../file-catalog.ts';
 
 export const NOTE_SPACE = '@!';
+export const SEGMENTS_SPACE = '@+';
 
 /** The plain records below a root belong to a snapshot, as they were at one moment. */
 export interface Freeze {
@@ -50,10 +52,20 @@ export type KeptVersion = { readonly file: FrozenFile } & (
   | { readonly spaces: readonly string[]; readonly copies: Copies }
 );
 
+/** It belongs to these spaces, and to the freezes above the file whose counters lie between these two. */
+export interface SegmentNote {
+  readonly file: FrozenFile;
+  readonly spaces: readonly string[];
+  readonly copies: Copies;
+  readonly afterFreeze: number;
+  readonly beforeFreeze?: number;
+}
+
 export interface StoredRecord extends FileRecord {
   /** The record belongs only to freezes with a higher counter. Absent: 0. */
   readonly afterFreeze?: number;
   readonly kept?: readonly KeptVersion[];
+  readonly notes?: readonly SegmentNote[];
   readonly freeze?: Freeze;
   readonly counter?: number;
 }
@@ -71,6 +83,10 @@ export function keptEntryOf(path: string, kept: readonly KeptVersion[]): StoredR
   return { path, space: JOINT_SPACE, kept, ...NO_FILE };
 }
 
+export function notesEntryOf(path: string, notes: readonly SegmentNote[]): StoredRecord {
+  return { path, space: SEGMENTS_SPACE, notes, ...NO_FILE };
+}
+
 export function noteOf(freeze: Freeze): StoredRecord {
   return { path: String(freeze.counter), space: NOTE_SPACE, freeze, ...NO_FILE };
 }
@@ -80,7 +96,7 @@ export function counterEntryOf(counter: number): StoredRecord {
 }
 
 export function isInternal({ space }: FileRecord): boolean {
-  return space === JOINT_SPACE || space === NOTE_SPACE;
+  return space === JOINT_SPACE || space === NOTE_SPACE || space === SEGMENTS_SPACE;
 }
 
 /** Returns the same object if it has that counter. */

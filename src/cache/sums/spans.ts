@@ -19,6 +19,12 @@ export function spanBelow(root: string): Span {
   return { from: prefix, to: prefix === '' ? END_OF_NAMES : endOfPrefix(prefix) };
 }
 
+/** All paths at and below the root. */
+export function spansOf(root: string): Span[] {
+  const own = catalogRange(root).exact === undefined ? [] : [{ from: root, to: nameAfter(root) }];
+  return [...own, root === '' ? { ...spanBelow(root), from: FIRST_PATH } : spanBelow(root)];
+}
+
 /** Where a scan of the root begins for a span. */
 export function cursorBefore(root: string, { from }: Span): string | undefined {
   return from === root ? undefined : justBefore(from);

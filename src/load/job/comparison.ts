@@ -16,20 +16,14 @@ export interface Comparison extends Copies {
   readonly isCatchUp: boolean;
   /** Of the snapshot that the pass makes. */
   readonly space?: string | undefined;
-  /** Among the held segments, those that the snapshot has to keep by a note. */
-  readonly noted?: readonly LaterSegments[] | undefined;
+  /** Files whose note the owner has found lacking. */
+  readonly noted?: readonly FileRecord[] | undefined;
   /** The owner holds what is equal for the pass, as tasks would. False: it changes nothing. */
   readonly holds: boolean;
   /** The first one of a listing. */
   readonly isFirst: boolean;
   /** Number of the newest free that the leader knows. Default 0. */
   readonly afterFree?: number;
-}
-
-/** Segments at a peer that is no home of their file. */
-export interface LaterSegments {
-  readonly file: Omit<FileRecord, keyof Copies>;
-  readonly indexes: readonly number[];
 }
 
 export interface ComparedSpan extends Span {
@@ -50,6 +44,8 @@ export interface ItemizedRange extends ComparedSpan {
   readonly digests: readonly string[];
   /** The key hashes of segments, four words each. */
   readonly keys: readonly number[];
+  /** For a snapshot, the `recordDigestText` of the files with segments here and their homes elsewhere. */
+  readonly notes?: readonly string[];
 }
 
 /** Of an equal range. */
@@ -66,6 +62,8 @@ export interface RangeItems {
   readonly records: readonly (string | null)[];
   /** The digest of each segment. */
   readonly segments: readonly (string | null)[];
+  /** The `notes` that are lacking. */
+  readonly unnoted?: readonly string[];
 }
 
 /** `lacking`: the owner vouches for nothing in the span. */

@@ -55,6 +55,7 @@ interface Context {
     | 'identity'
     | 'cache'
     | 'catalog'
+    | 'snapshotRecords'
     | 'loader'
     | 'copier'
     | 'hashSegment'
@@ -313,7 +314,6 @@ function openComparer({ local, cluster, repair }: Context, executor: Executor): 
   const comparer = new RangeComparer({
     ...local,
     sums: repair.sums,
-    keep: repair.keep,
     owesFree: (root, afterFree) =>
       afterFree > state.current.lastFree ||
       state.current.frees.some((it) => it.waitsFor.includes(self) && touches([it.path], root)),
@@ -396,6 +396,7 @@ function openMover({ local, cluster, repair, closer, logger }: Context, executor
     tallies: executor.tallies,
     storeRecords: repair.storeRecords,
     keep: repair.keep,
+    notes: local.snapshotRecords?.notes,
     mayStore: (file) => changes.mayStore(file),
     lastFree: () => state.current.lastFree,
     isOver: (jobId, run) => executor.isOver(jobId, run),

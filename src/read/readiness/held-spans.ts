@@ -6,7 +6,7 @@ import { snapshotPlaceOf } from '../../base/model/snapshot-path.ts';
 import { type Span, nameOf } from '../../cache/file-catalog.ts';
 import type { KeyHash } from '../../cache/index/key-hash.ts';
 import type { Shelf } from '../../cache/sums/shelves.ts';
-import { SpanList, isBefore, spanBelow } from '../../cache/sums/spans.ts';
+import { SpanList, isBefore, spanBelow, spansOf } from '../../cache/sums/spans.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import {
   currentOf,
@@ -17,7 +17,6 @@ import type { LaterWrites } from '../snapshots/written-files.ts';
 import type { CopyShelf } from '../../versions/copies/copy-shelf.ts';
 import type { OwnCopy } from '../../versions/copies/own-copy.ts';
 import type { Subtree } from '../../versions/copies/views.ts';
-import { spansOf } from '../../versions/sums/ring-sums.ts';
 import { hashesIn } from '../../versions/sums/shelf-sum.ts';
 import { mayBeUnfinished } from './unfinished-files.ts';
 

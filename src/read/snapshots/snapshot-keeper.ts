@@ -31,7 +31,13 @@ import {
   type SnapshotState,
 } from '../../cluster/state/records/snapshot-record.ts';
 import { recordsBelow } from './spaces.ts';
-import { recordIn, spacesOf, passSpaceOf, spacesIn } from '../../cache/sharing/shared-spaces.ts';
+import {
+  recordIn,
+  spacesOf,
+  isSharedSpace,
+  passSpaceOf,
+  spacesIn,
+} from '../../cache/sharing/shared-spaces.ts';
 import type { SharingParts } from '../../cache/sharing/sharing-catalog.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
 import { isSpace } from '../../base/model/snapshot-path.ts';
@@ -97,12 +103,8 @@ export class SnapshotKeeper {
     const held = records
       .filter((_, at) => !here[at])
       .flatMap((record) => this.#holdersOf(record).map((space) => recordIn(space, record)));
-    const parts = held.map((record) => ({ ...record, space: partsSpaceOf(record.space ?? '') }));
-    const known = await catalog.getAll([...held, ...parts].map(nameOf));
-    const unknown = parts.filter(
-      ({ version }, at) => !known[at] && known[held.length + at]?.version !== version,
-    );
-    if (unknown.length > 0) await catalog.putAll(unknown);
+    const known = await catalog.getAll(held.map(nameOf));
+    await this.#note(held.filter((_, at) => !known[at]));
     return kept;
   }
 
@@ -130,6 +132,17 @@ export class SnapshotKeeper {
     this.#isClosed = true;
     this.#unsubscribe();
     await this.#work;
+  }
+
+  async #note(records: readonly FileRecord[]): Promise<void> {
+    const { catalog, snapshotRecords } = this.#options;
+    await snapshotRecords?.notes.add(records.filter(({ space }) => isSharedSpace(space)));
+    const parts = records
+      .filter(({ space }) => !isSharedSpace(space))
+      .map((record) => ({ ...record, space: partsSpaceOf(record.space ?? '') }));
+    const known = await catalog.getAll(parts.map(nameOf));
+    const unknown = parts.filter(({ version }, at) => known[at]?.version !== version);
+    if (unknown.length > 0) await catalog.putAll(unknown);
   }
 
   #follow(): void {
@@ -167,11 +180,14 @@ export class SnapshotKeeper {
   }
 
   async #leaseAll(): Promise<void> {
-    const spaces = [JOINT_SPACE];
-    for await (const { space } of spacesIn(this.#options.catalog)) spaces.push(space);
-    for (const space of spaces) {
-      for await (const page of this.#pagesOf(space))
+    const { catalog, snapshotRecords } = this.#options;
+    const walks = [this.#pagesOf(JOINT_SPACE), snapshotRecords?.notes.joints('') ?? []];
+    for await (const { space } of spacesIn(catalog)) walks.push(this.#pagesOf(space));
+    for (const walk of walks) {
+      for await (const page of walk) {
+        if (this.#isClosed) return;
         await this.#lease(page.map((record) => ({ record })));
+      }
     }
   }
 

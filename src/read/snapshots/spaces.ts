@@ -7,7 +7,7 @@
  * | `@PASS`  | the files of a snapshot, which never change     | their homes; repair hands them on  |
  * | `@PASS+` | the same, where only their segments are         | the other owners of their segments |
  *
- * From cluster format 9 on, a member's `@PASS` is a view of records that snapshots share (`cache/sharing`).
+ * From cluster format 9 on, snapshots share both kinds (`cache/sharing`), and a member's `@PASS` is a view.
  * `@PASS` is also the holder of the leases that keep the segments of the snapshot.
  */
 import { nameOf, type FileCatalog, type FileRecord } from '../../cache/file-catalog.ts';

@@ -33,7 +33,7 @@ import type { CopyOrder, RecordSegment, RepairNetwork } from '../repair-network.
 import type { RepairPlacement } from '../../base/model/repair-placement.ts';
 import { pagesOf, type Pages, within } from '../catalogue-pages.ts';
 import { firstOnRing } from '../../base/model/stand-ins.ts';
-import { spacesOf } from '../../cache/sharing/shared-spaces.ts';
+import { isSharedSpace, recordIn, spacesOf } from '../../cache/sharing/shared-spaces.ts';
 import { SpanList } from '../../cache/sums/spans.ts';
 import type { RingRange, SnapshotCounts } from '../../versions/sums/ring-sums.ts';
 import {
@@ -46,6 +46,7 @@ import {
 } from '../differences.ts';
 import type { RepairLoop } from '../repair-loop.ts';
 import { peersOn } from '../ring-moves.ts';
+import type { SegmentNotes } from '../../cache/sharing/segment-notes.ts';
 
 export interface RescueOptions extends DifferenceParts {
   readonly self: PeerId;
@@ -54,6 +55,7 @@ export interface RescueOptions extends DifferenceParts {
   /** Whether the member is suspect or worse. Its copies do not count, though it may be on the ring. */
   readonly isAway: (peer: PeerId) => boolean;
   readonly catalog: FileCatalog;
+  readonly notes?: Pick<SegmentNotes, 'joints'> | undefined;
   readonly network: Required<Omit<RepairNetwork, 'move'>> & {
     /** Those of these records that the peer has. */
     records(peer: PeerId, names: readonly string[]): Promise<readonly FileRecord[]>;
@@ -237,34 +239,37 @@ export class LastCopies {
    * @param done spaces whose records are left out
    */
   async *#filesIn(group: Compared, spaces: readonly string[], done: readonly string[]): Pages {
-    for (const space of spaces) yield* this.#notedIn(group, space);
     const [isMeant, isDone] = [isOfAny(spaces), isOfAny(done)];
-    for await (const page of this.#pagesIn(group))
-      yield page.filter((record) => isMeant(record) && !isDone(record));
+    const isDue = (record: FileRecord): boolean => isMeant(record) && !isDone(record);
+    const { root, space, open } = group;
+    const notes = isSharedSpace(space)
+      ? this.#options.notes?.joints(root, open.all)
+      : this.#pagesIn(group, partsSpaceOf(space));
+    for await (const page of notes ?? [])
+      yield await this.#rightNotes(group, page.map((it) => ({ ...it, space })).filter(isDue));
+    for await (const page of this.#pagesIn(group)) yield page.filter(isDue);
   }
 
-  async *#notedIn(group: Compared, space: string): Pages {
+  async #rightNotes(group: Compared, joints: readonly FileRecord[]): Promise<FileRecord[]> {
     const { catalog, network } = this.#options;
-    for await (const page of this.#pagesIn(group, partsSpaceOf(space))) {
-      const noted = page.map((record): FileRecord => ({ ...record, space }));
-      const here = await catalog.getAll(noted.map(nameOf));
-      const files = new Set(noted.filter((_, at) => !here[at]));
-      const absentCount = peersOn(this.#ring).filter((peer) => !group.peers.has(peer)).length;
-      // In an equal range, only an owner gives a segment away while one takes part, and its note is right.
-      const isProved = (record: FileRecord): boolean =>
-        absentCount < record.replicaCount && this.#isEqual(group, record);
-      const named = [...files]
-        .filter((it) => !isProved(it))
-        .map((record) => this.#heldOf(record, 0, group));
-      const byHome = groupBy(named, (held) => this.#near(held).slice(0, 1));
-      await this.#askEach(byHome, async (home, asked) => {
-        const names = asked.map(({ record }) => nameOf(record));
-        const found = new Map((await network.records(home, names)).map((it) => [it.path, it]));
-        for (const { record } of asked)
-          if (!isSameContent(record, found.get(record.path) ?? record)) files.delete(record);
-      });
-      yield [...files];
-    }
+    const absentCount = peersOn(this.#ring).filter((peer) => !group.peers.has(peer)).length;
+    // In an equal range, only an owner gives a segment away while one takes part, and its note is right.
+    const isProved = (record: FileRecord): boolean =>
+      absentCount < record.replicaCount && this.#isEqual(group, record);
+    const noted = joints.flatMap((it) =>
+      it.spaces && !isProved(it) ? it.spaces.map((space) => recordIn(space, it)) : it,
+    );
+    const here = await catalog.getAll(noted.map(nameOf));
+    const files = new Set(noted.filter((_, at) => !here[at]));
+    const named = [...files].filter((it) => !isProved(it)).map((it) => this.#heldOf(it, 0, group));
+    const byHome = groupBy(named, (held) => this.#near(held).slice(0, 1));
+    await this.#askEach(byHome, async (home, asked) => {
+      const names = asked.map(({ record }) => nameOf(record));
+      const found = new Map((await network.records(home, names)).map((it) => [nameOf(it), it]));
+      for (const { record } of asked)
+        if (!isSameContent(record, found.get(nameOf(record)) ?? record)) files.delete(record);
+    });
+    return [...files];
   }
 
   async #saveSegments(batch: readonly Held[], group: Compared): Promise<void> {

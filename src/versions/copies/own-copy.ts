@@ -10,7 +10,7 @@ import type { PeerId } from '../../base/ids.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import type { Span, FileRecord } from '../../cache/file-catalog.ts';
 import type { Shelf } from '../../cache/sums/shelves.ts';
-import { nameAfter, appendSpan, gapsIn } from '../../cache/sums/spans.ts';
+import { nameAfter, appendSpan, gapsIn, spansOf } from '../../cache/sums/spans.ts';
 import { fewPathsAbove } from '../../cluster/state/records/loaded-paths.ts';
 import type { NameQuery } from '../loads/whole-names.ts';
 import {
@@ -19,7 +19,6 @@ import {
   type SumsRequest,
   emptySum,
   ringRangesOf,
-  spansOf,
 } from '../sums/ring-sums.ts';
 import {
   type ChosenFiles,

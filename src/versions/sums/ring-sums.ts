@@ -10,8 +10,8 @@
  */
 import type { Call } from '../../base/calls/peer-call.ts';
 import type { PeerId } from '../../base/ids.ts';
-import { catalogRange, type Span } from '../../cache/file-catalog.ts';
-import { FIRST_PATH, nameAfter, spanBelow } from '../../cache/sums/spans.ts';
+import type { Span } from '../../cache/file-catalog.ts';
+import { spansOf } from '../../cache/sums/spans.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { Share } from './shelf-sum.ts';
 import { type Copies, copiesOf } from '../../base/model/copies.ts';
@@ -109,12 +109,6 @@ export function ringRangesOf(parts: RingSumParts): RingRanges {
     }
     if (open) yield open;
   };
-}
-
-/** All paths at and below the root. */
-export function spansOf(root: string): Span[] {
-  const own = catalogRange(root).exact === undefined ? [] : [{ from: root, to: nameAfter(root) }];
-  return [...own, root === '' ? { ...spanBelow(root), from: FIRST_PATH } : spanBelow(root)];
 }
 
 interface Summed {

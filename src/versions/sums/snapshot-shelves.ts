@@ -29,7 +29,7 @@ import { isSpace } from '../../base/model/snapshot-path.ts';
 export interface SnapshotShelvesOptions {
   readonly self: PeerId;
   readonly catalog: Pick<FileCatalog, 'scan' | 'onChange'>;
-  readonly snapshotRecords?: Pick<SnapshotRecords, 'read'>;
+  readonly snapshotRecords?: Pick<SnapshotRecords, 'read' | 'notes'>;
   readonly state: { readonly current: ClusterState };
   readonly placement: () => RingOwners;
 }
@@ -132,18 +132,22 @@ export class SnapshotShelves {
     const spaces = await this.#spacesAt(root);
     const shared =
       (await snapshotRecords?.read((view) => sharedIn(view, { root, after, limit }))) ?? [];
-    if (spaces.length === 0) return shared;
     const last = shared[limit - 1];
     const end = last ? nameAfter(last.path) : before;
+    const asked = { root, after, limit, ...(end && { before: end }) };
+    const noted =
+      (await snapshotRecords?.read((view) => notedIn(view, snapshotRecords, asked))) ?? [];
+    if (spaces.length + noted.length === 0) return shared;
     const files = new Map(shared.map((file) => [file.path, file]));
+    const add = ({ path, versions }: SnapshotFile): void =>
+      void files.set(path, { path, versions: [...(files.get(path)?.versions ?? []), ...versions] });
+    noted.forEach(add);
     for (const space of spaces) {
       const of = { spaces: [passSpaceOf(space)], isNote: space !== passSpaceOf(space) };
       const named = (path: string): string => nameOf({ path, space });
       const range = { after: after && named(after), ...(end && { before: named(end) }) };
-      for (const file of await catalog.scan({ root: named(root), limit, ...range })) {
-        const { path } = file;
-        files.set(path, { path, versions: [...(files.get(path)?.versions ?? []), { file, of }] });
-      }
+      for (const file of await catalog.scan({ root: named(root), limit, ...range }))
+        add({ path: file.path, versions: [{ file, of }] });
     }
     return [...files.values()].sort((a, b) => compareUtf8(a.path, b.path)).slice(0, limit);
   }
@@ -180,4 +184,19 @@ async function sharedIn(view: SnapshotView, request: ScanRequest): Promise<Snaps
         versions.push({ file: plain, of: { spaces: [], afterFreeze: plain.afterFreeze ?? 0 } });
       return { path, versions };
     });
+}
+
+async function notedIn(
+  { freezes }: SnapshotView,
+  records: Pick<SnapshotRecords, 'notes'>,
+  request: ScanRequest,
+): Promise<SnapshotFile[]> {
+  return (await records.notes.scan(request)).map(({ path, notes = [] }) => ({
+    path,
+    versions: notes.map((note) => {
+      const spaces = freezes.noting(path, note).map(({ space }) => space);
+      const afterFreeze = note.beforeFreeze ? Infinity : note.afterFreeze;
+      return { file: note.file, of: { spaces, afterFreeze, isNote: true } };
+    }),
+  }));
 }

@@ -81,18 +81,40 @@ test('freezes: a member that has missed a snapshot shares none of its older reco
   await expectStored(t, story);
 });
 
-test('freezes: each segment of an unchanged file is protected, and has a record or a note beside it', async (t) => {
+test('freezes: after a start each snapshot protects exactly its segments, also where their record is not', async (t) => {
   const story = await Story.open(t);
-  const layout = { replicaCount: 1, segmentSizeBytes: 65_536 };
-  story.ufs.put(PATHS[0]!, Buffer.alloc(8 * layout.segmentSizeBytes));
-  await story.load(layout);
-  await story.load({ ...SNAPSHOT, ...layout });
-  const { space } = currentOf(story.state.snapshots.get(ROOT)!);
-  for (const { cache, services } of story.fleet.peers) {
-    for await (const { key } of cache.segments()) {
-      const names = [space, `${space}+`].map((it) => `${it}/${key.path}`);
-      t.true((await services!.order.catalog.getAll(names)).some(Boolean));
-      t.true(cache.leasesOf(key).includes(space as JobId));
-    }
+  const { fleet, ufs } = story;
+  const spec = { path: `${ROOT}-large`, replicaCount: 1, segmentSizeBytes: 65_536 };
+  const put = (name: string, fill: number) =>
+    ufs.put(`${spec.path}/${name}`, Buffer.alloc(8 * spec.segmentSizeBytes, fill));
+  const publish = (more = {}) => story.load({ ...SNAPSHOT, ...spec, keepSnapshots: 4, ...more });
+  // With two files, some peer has no record at all.
+  for (const name of ['a', 'b']) put(name, 0);
+  await story.load(spec);
+  await publish();
+  await publish();
+  await publish({ exclude: ['a'] });
+  await publish();
+  put('b', 1);
+  await publish();
+  await fleet.pass(5000);
+  const spaces = story.state.snapshots.get(spec.path)!.snapshots.map((it) => it.space as JobId);
+  const inventories = () =>
+    Promise.all(fleet.peers.flatMap(({ cache }) => spaces.map((it) => cache.inventory(it))));
+  const before = await inventories();
+  t.is(
+    before.reduce((sum, it) => sum + it.segmentCount, 0),
+    7 * 8,
+  );
+  for (const peer of fleet.peers) {
+    peer.powerOff();
+    for (const space of spaces) peer.cache.releaseLease(space);
   }
+  // Alone, so that no repair helps.
+  for (const peer of fleet.peers) {
+    peer.start([]);
+    await fleet.pass(10_000);
+    peer.powerOff();
+  }
+  t.deepEqual(await inventories(), before);
 });

@@ -8,12 +8,13 @@ const PATH = `${ROOT}-set`;
 const NOTES_COUNT = 40;
 /** A peer checks a received record twice if it arrives before its own walk. */
 const OVERLAP = 1.1;
-const PLAIN = { path: PATH, replicaCount: 2 };
+const PLAIN = { path: PATH, replicaCount: 2, segmentSizeBytes: 1024 };
 const SNAPSHOT = { ...PLAIN, snapshot: true, keepSnapshots: 4 } as const;
 
-async function loaded(t: ExecutionContext, fileCount: number): Promise<Story> {
+async function loaded(t: ExecutionContext, fileCount: number, segmentCount = 1): Promise<Story> {
   const story = await Story.open(t);
-  for (let at = 0; at < fileCount; at++) story.ufs.put(`${PATH}/${at}`, Buffer.from('old'));
+  const bytes = Buffer.alloc(3 + (segmentCount - 1) * PLAIN.segmentSizeBytes);
+  for (let at = 0; at < fileCount; at++) story.ufs.put(`${PATH}/${at}`, bytes);
   for (let round = 0; round < 2; round++) await story.load(PLAIN);
   await story.fleet.pass(5000);
   return story;
@@ -58,8 +59,13 @@ test.serial(
   },
 );
 
-async function costsWith(t: ExecutionContext, fileCount: number, snapshotCount: number) {
-  const story = await loaded(t, fileCount);
+async function costsWith(
+  t: ExecutionContext,
+  fileCount: number,
+  snapshotCount: number,
+  segmentCount = 1,
+) {
+  const story = await loaded(t, fileCount, segmentCount);
   const { fleet, leader, third } = story;
   const { cluster, admin, reader } = leader.services!;
   for (let count = 0; count < snapshotCount; count++) await story.load(SNAPSHOT);
@@ -96,6 +102,14 @@ async function costsWith(t: ExecutionContext, fileCount: number, snapshotCount: 
   return { join, drain, plainFree, wholeFree, movedCounts };
 }
 
+type Day = Awaited<ReturnType<typeof costsWith>>;
+
+function expectAsCheap(t: ExecutionContext, many: Day, few: Day): void {
+  for (const step of ['join', 'drain', 'plainFree', 'wholeFree'] as const)
+    for (const kind of ['read', 'written', 'sent'] as const)
+      t.true(many[step][kind] <= OVERLAP * few[step][kind] + NOTES_COUNT, `${step}: ${kind}`);
+}
+
 for (const fileCount of [20, 200]) {
   test.serial(
     `shared snapshots: four cost a join, a drain and a free what one does, with ${fileCount} files`,
@@ -103,9 +117,7 @@ for (const fileCount of [20, 200]) {
       const none = await costsWith(t, fileCount, 0);
       const one = await costsWith(t, fileCount, 1);
       const four = await costsWith(t, fileCount, 4);
-      for (const step of ['join', 'drain', 'plainFree', 'wholeFree'] as const)
-        for (const kind of ['read', 'written', 'sent'] as const)
-          t.true(four[step][kind] <= OVERLAP * one[step][kind] + NOTES_COUNT, `${step}: ${kind}`);
+      expectAsCheap(t, four, one);
       // A moved file travels once, as one record for the plain load and all snapshots.
       const { join, drain } = none.movedCounts;
       for (const costs of [none, four]) {
@@ -115,6 +127,20 @@ for (const fileCount of [20, 200]) {
     },
   );
 }
+
+test.serial('shared snapshots: files of several segments are noted once for all', async (t) => {
+  const costs = [];
+  for (const fileCount of [10, 100]) {
+    const story = await loaded(t, fileCount, 4);
+    const publish = () => costsOf(story.fleet, () => story.load({ ...SNAPSHOT, keepSnapshots: 1 }));
+    t.true((await publish()).sent <= fileCount);
+    for (const { written, sent } of [await publish(), await publish()])
+      costs.push({ written, sent });
+  }
+  t.deepEqual(costs, Array(4).fill({ ...costs[0], sent: 0 }));
+  // A rescue reads its open ranges once for the current snapshot, and once for all others.
+  expectAsCheap(t, await costsWith(t, 60, 4, 4), await costsWith(t, 60, 2, 4));
+});
 
 test.serial(
   'repair: with many records it waits for a member that still reads its index',

@@ -18,7 +18,7 @@ import { Ring } from '../../../src/ring/ring.ts';
 import { homesOf } from '../../../src/base/model/copies.ts';
 import type { Difference, DifferenceQuery } from '../../../src/repair/differences.ts';
 import { RepairLoop } from '../../../src/repair/repair-loop.ts';
-import { spansOf } from '../../../src/versions/sums/ring-sums.ts';
+import { spansOf } from '../../../src/cache/sums/spans.ts';
 
 export const SEGMENT_BYTES = 100;
 

@@ -284,9 +284,9 @@ export class MemorySegmentCache implements SegmentCache {
     return [...(this.#contents.find(key)?.leases ?? [])];
   }
 
-  /** This cache outlasts no process, so it has no leases to wait for. */
-  awaitLeases(): void {
+  awaitLeases(lease: () => Promise<unknown>): void {
     this.#checkOpen();
+    void lease();
   }
 
   /** Jobs that hold leases here. */

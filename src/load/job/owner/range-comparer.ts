@@ -6,9 +6,9 @@
  * in memory: after a restart the inventory differs, and the next pass compares again.
  */
 import { RingloadError } from '../../../base/errors.ts';
-import { withCopiesOf, copiesOf } from '../../../base/model/copies.ts';
-import { DigestSum, listedDigestText } from '../../../cache/digest.ts';
-import type { FileCatalog, Span, Unchanged } from '../../../cache/file-catalog.ts';
+import { withCopiesOf } from '../../../base/model/copies.ts';
+import { DigestSum, listedDigestText, recordDigestText } from '../../../cache/digest.ts';
+import type { Span, Unchanged } from '../../../cache/file-catalog.ts';
 import type { HashedSegment, HashedSegments, SegmentCache } from '../../../cache/segment-cache.ts';
 import { pagesIn } from '../../../cache/sums/shelves.ts';
 import { isInSpan } from '../../../cache/sums/spans.ts';
@@ -24,17 +24,15 @@ import {
 import { InventorySum } from '../leader/progress/counters.ts';
 import { leaseOf, type PassRef } from '../protocol.ts';
 import type { JobId } from '../../../base/ids.ts';
-import type { TakerParts } from './moves/offer-taker.ts';
+import type { SharingParts } from '../../../cache/sharing/sharing-catalog.ts';
 
-export interface RangeComparerOptions {
+export interface RangeComparerOptions extends SharingParts {
   readonly sums: Pick<OwnSums, 'shelves' | 'kindOf'>;
-  readonly catalog: FileCatalog;
   readonly cache: Pick<SegmentCache, 'hashed' | 'confirmFiles'>;
   /** Whether this peer may have yet to carry out a free up to that number, at, above or below the root. */
   readonly owesFree: (root: string, afterFree: number) => boolean;
   /** Whether the run has ended, or its leader is deposed. */
   readonly isStale: (pass: PassRef) => boolean;
-  readonly keep: TakerParts['keep'];
   /** Runs `work` while no task is between reading and writing a record. */
   readonly betweenTasks: (work: () => Promise<void>) => Promise<void>;
 }
@@ -62,7 +60,9 @@ export class RangeComparer {
 
   /** @throws stale_term, cache_io */
   async compare(request: Comparison): Promise<RangeReply[]> {
-    const { cache, owesFree } = this.#options;
+    const { cache, owesFree, snapshotRecords } = this.#options;
+    const { space, noted = [] } = request;
+    if (space) await snapshotRecords?.notes.add(noted.map((file) => ({ ...file, space })));
     if (request.isFirst) await cache.confirmFiles();
     const segments = await cache.hashed();
     const quiet = new Set<Span>(request.holds ? request.ranges : []);
@@ -89,7 +89,6 @@ export class RangeComparer {
         const spans = held.flatMap((it) => it.spans);
         return { spans, except: held.flatMap(({ except }) => except) };
       });
-      await this.#note(request);
       return replies;
     } finally {
       this.#quiet.delete(quiet);
@@ -123,8 +122,10 @@ export class RangeComparer {
     return { range, keys, spans: [{ from: range.from, to: range.to }], except: [], replyTo };
   }
 
-  async #byItems(range: ItemizedRange, request: Comparison): Promise<Found> {
+  async #byItems(range: ItemizedRange, request: Comparison): Promise<Found | 'differs'> {
     const { catalog, sums } = this.#options;
+    const unnoted = await this.#unnotedIn(range, request);
+    if (request.holds && unnoted.length > 0) return 'differs';
     const found = new Map<string, string | null>(range.digests.map((digest) => [digest, null]));
     const [spans, except]: [Span[], string[]] = [[], []];
     const pages = found.size > 0 ? pagesIn((asked) => catalog.scan(asked), range.root, range) : [];
@@ -143,19 +144,19 @@ export class RangeComparer {
     const replyTo: Found['replyTo'] = (segments) => ({
       records: range.digests.map((digest) => found.get(digest) ?? null),
       segments: segments.map((segment) => segment?.digest ?? null),
+      ...(unnoted.length > 0 && { unnoted }),
     });
     return { range, keys: [Uint32Array.from(range.keys)], spans, except, replyTo };
   }
 
   /** After a start, a snapshot finds its segments by records. So it needs a note where a peer has none. */
-  async #note(request: Comparison): Promise<void> {
-    const { noted, space, pass } = request;
-    if (!noted) return;
-    if (space === undefined) throw new RingloadError('stale_term', `job ${pass.jobId} has gone on`);
-    const common = { ...copiesOf(request), space };
-    await this.#options.keep(
-      noted.map(({ file, indexes }) => ({ record: { ...file, ...common }, indexes })),
-    );
+  async #unnotedIn(range: ItemizedRange, { space }: Comparison): Promise<string[]> {
+    const notes = this.#options.snapshotRecords?.notes;
+    const lacking = new Set(range.notes);
+    if (lacking.size > 0 && notes && space)
+      for await (const page of notes.claim(space, range.root, range))
+        for (const file of page) lacking.delete(recordDigestText(file));
+    return [...lacking];
   }
 }
 

@@ -13,8 +13,10 @@ import { outranking } from '../../../versions/loads/pass-number.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
 import { isSharedSpace } from '../../../cache/sharing/shared-spaces.ts';
+import type { SharingParts } from '../../../cache/sharing/sharing-catalog.ts';
 
-export interface TaskRecordsOptions extends OldVersionsOptions {
+export interface TaskRecordsOptions
+  extends OldVersionsOptions, Pick<SharingParts, 'snapshotRecords'> {
   readonly catalog: FileCatalog;
   readonly onChanged?: RecordWriter['onChanged'];
   readonly onNarrowed?: RecordWriter['onNarrowed'];
@@ -126,14 +128,16 @@ export class TaskRecords {
     works: readonly Work[],
   ): Promise<void> {
     if (space === undefined) return;
-    const isShared = isSharedSpace(space);
-    const records = works
-      .filter(({ refusal, stored }) => !refusal && !(isShared && stored))
-      .map(({ task, record, stored }): FileRecord => {
-        if (isShared || !task.record) return { ...record, space: partsSpaceOf(space) };
-        const attributes = stored?.version === record.version ? stored.attributes : undefined;
-        return { ...(attributes && { attributes }), ...record, space };
-      });
+    const done = works.filter(({ refusal }) => !refusal);
+    if (isSharedSpace(space)) {
+      const noted = done.flatMap(({ record, stored }) => (stored ? [] : { ...record, space }));
+      return this.#options.snapshotRecords?.notes.add(noted);
+    }
+    const records = done.map(({ task, record, stored }): FileRecord => {
+      if (!task.record) return { ...record, space: partsSpaceOf(space) };
+      const attributes = stored?.version === record.version ? stored.attributes : undefined;
+      return { ...(attributes && { attributes }), ...record, space };
+    });
     if (records.length > 0) await this.writer.put(records, false, leaseOf(pass));
   }
 

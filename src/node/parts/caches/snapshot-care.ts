@@ -20,6 +20,8 @@ import { type CopyCountParts, countCopies } from '../../../repair/snapshots/copy
 import { Risks } from '../../../repair/snapshots/risks.ts';
 import { ringRangesOf } from '../../../versions/sums/ring-sums.ts';
 import { AwayMembers, type AwayMembersOptions } from '../../../peers/away-members.ts';
+import type { FileRecord } from '../../../cache/file-catalog.ts';
+import { segmentKeysOf } from '../../../cache/segment-cache.ts';
 
 /** A sum is awaited for about as long as it would take to go by names. */
 const NAMES_PER_MS = 10;
@@ -95,6 +97,7 @@ export function openSnapshotCare(context: CareContext, loop: RepairLoop): Snapsh
   const rescue = new Rescue({
     ...view,
     network: { ...networkWith(calls.repairKeepSegments.deadlineMs), records: calls.records.ask },
+    notes: local.snapshotRecords?.notes,
     isStopping: (peer) => cluster.stopping.isStopping(peer),
     release: (findSpare) => keeper.release(findSpare),
   });
@@ -149,14 +152,17 @@ export function openSnapshotCare(context: CareContext, loop: RepairLoop): Snapsh
 }
 
 async function freeze(
-  { snapshotRecords }: CareContext['local'],
+  { snapshotRecords, cache }: CareContext['local'],
   request: FreezeRequest,
 ): Promise<void> {
   const { space, root, copies, sum } = request;
-  if (
-    space &&
-    (await snapshotRecords?.freeze({ space, root, copies, sum, holder: leaseOf(request) }))
-  )
+  const holder = leaseOf(request);
+  const isHeld = (file: FileRecord): boolean => {
+    for (const key of segmentKeysOf(file))
+      if (cache.leasesOf(key).some((it) => it === holder || it === space)) return true;
+    return false;
+  };
+  if (space && (await snapshotRecords?.freeze({ space, root, copies, sum, holder, isHeld })))
     return;
   const message = `no snapshot of ${root} was made: writes or other loads keep changing its cached files`;
   throw new RingloadError('conflict', message);

@@ -9,6 +9,7 @@ import type { PeerId } from '../../../../base/ids.ts';
 import { copiesOf } from '../../../../base/model/copies.ts';
 import { isFinal } from './commits.ts';
 import type { EffectContext, EffectOf } from './effect-context.ts';
+import { DigestSum } from '../../../../cache/digest.ts';
 
 const REST_ATTEMPT = 3;
 
@@ -23,8 +24,13 @@ export async function freeze(
   try {
     await commit({ kind: 'job.checkpoint', ...start.ref, state: 'VERIFYING', checkpoint });
     await Promise.all(
-      Object.entries(expected).map(async ([to, { recordCount, recordDigest: digest }]) => {
-        if (recordCount && digest)
+      Object.entries(expected).map(async ([to, held]) => {
+        const {
+          segmentCount,
+          recordCount = 0,
+          recordDigest: digest = String(new DigestSum()),
+        } = held;
+        if (segmentCount + recordCount > 0)
           await askToFreeze?.(to as PeerId, { ...order, sum: { recordCount, digest } });
       }),
     );

@@ -43,6 +43,8 @@ export class PassFreeze {
 }
 
 function textOf(expected: Inventories): string {
-  const sums = Object.entries(expected).map(([peer, { recordDigest = '' }]) => peer + recordDigest);
+  const sums = Object.entries(expected).map(
+    ([peer, { digest, recordDigest = '' }]) => peer + digest + recordDigest,
+  );
   return sums.sort().join();
 }

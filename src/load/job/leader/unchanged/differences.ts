@@ -12,7 +12,7 @@ import { copiesOf } from '../../../../base/model/copies.ts';
 import type { Comparison, RangeReply } from '../../comparison.ts';
 import type { JobSpec } from '../../spec/spec.ts';
 import type { ListedRange } from './listed-ranges.ts';
-import { questionOf, type EqualFiles, type Question, laterSegmentsOf } from './range-questions.ts';
+import { questionOf, type EqualFiles, type Question, noteOf } from './range-questions.ts';
 
 export interface DifferencesOptions {
   readonly spec: JobSpec;
@@ -29,6 +29,14 @@ interface Answer {
   readonly isCached: boolean;
 }
 
+/** What the owners have shown so far about some ranges. */
+interface Learned {
+  /** They have failed, and are not asked again. */
+  readonly silent: Set<PeerId>;
+  /** By the digest of a record, those that lack its note. */
+  readonly unnoted: Map<string, PeerId[]>;
+}
+
 /** For one listing. */
 export class Differences {
   readonly #options: DifferencesOptions;
@@ -40,14 +48,13 @@ export class Differences {
 
   /** The files that their owners hold for the pass from now on, in order. Never rejects. */
   async holdEqual(ranges: readonly ListedRange[]): Promise<EqualFiles[]> {
-    const silent = new Set<PeerId>();
-    const about = (range: ListedRange): Question =>
-      questionOf(range, this.#options.spec.segmentSizeBytes);
-    const first = await this.#ask(ranges.map(about), silent);
+    const learned: Learned = { silent: new Set(), unnoted: new Map() };
+    const about = (range: ListedRange): Question => questionOf(range, this.#options.spec);
+    const first = await this.#ask(ranges.map(about), learned);
     const isOpen = ({ question, equal, isCached }: Answer): boolean =>
       question.range.isSummed && isCached && equal.length === 0;
     const open = first.filter(isOpen).map((it) => about({ ...it.question.range, isSummed: false }));
-    const closer = await this.#ask(open, silent);
+    const closer = await this.#ask(open, learned);
     const found = first
       .map((answer) => (isOpen(answer) ? (closer.shift() ?? answer) : answer))
       .filter(({ equal }) => equal.length > 0);
@@ -56,22 +63,22 @@ export class Differences {
       const { range } = question;
       return files.length === range.files.length ? question : about({ ...range, files });
     };
-    const answers = await this.#ask(found.map(agreed), silent, true);
+    const answers = await this.#ask(found.map(agreed), learned, true);
     return answers.flatMap(({ equal }) => equal);
   }
 
-  /** One request for each owner. @param silent gets those that fail, which are not asked again */
+  /** One request for each owner. */
   async #ask(
     questions: readonly Question[],
-    silent: Set<PeerId>,
+    { silent, unnoted }: Learned,
     holds = false,
   ): Promise<Answer[]> {
     const { spec, compare, pass, isCatchUp, isReachable } = this.#options;
     const all = questions.map((question) => ({ question, replies: new Map<PeerId, RangeReply>() }));
     const byOwner = groupBy(all, ({ question }) => [...question.asked.keys()]);
     const common = { ...copiesOf(spec), metadataOnly: spec.metadataOnly, pass, isCatchUp, holds };
-    const kept = holds && spec.snapshot ? questions.flatMap(({ range }) => range.files) : [];
-    const noted = laterSegmentsOf(kept, spec);
+    const kept = holds && unnoted.size > 0 ? questions.flatMap(({ range }) => range.files) : [];
+    const noted = groupBy(kept, ({ recordDigest }) => unnoted.get(recordDigest) ?? []);
     const peers = [...byOwner.keys()].filter((peer) => isReachable(peer) && !silent.has(peer));
     const { failed } = await gather(peers, async (peer) => {
       const own = byOwner.get(peer) ?? [];
@@ -79,11 +86,15 @@ export class Differences {
       const got = await compare(peer, {
         ...common,
         ranges,
-        noted: noted.get(peer),
+        noted: noted.get(peer)?.map((file) => noteOf(file, spec)),
         isFirst: !this.#asked.has(peer),
       });
       this.#asked.add(peer);
-      for (const [at, reply] of got.entries()) own[at]?.replies.set(peer, reply);
+      for (const [at, reply] of got.entries()) {
+        own[at]?.replies.set(peer, reply);
+        for (const digest of typeof reply === 'object' && 'unnoted' in reply ? reply.unnoted : [])
+          unnoted.set(digest, [...(unnoted.get(digest) ?? []), peer]);
+      }
     });
     for (const peer of failed) silent.add(peer);
     return all.map(({ question, replies }) => ({

@@ -9,11 +9,12 @@ import {
   type RangeReply,
   type SummedRange,
   UNCOMPARABLE,
-  type LaterSegments,
 } from '../../comparison.ts';
 import { InventorySum, sumOf } from '../progress/counters.ts';
 import type { ListedFile, ListedRange } from './listed-ranges.ts';
 import type { JobSpec } from '../../spec/spec.ts';
+import { type FileRecord, withLinkTarget } from '../../../../cache/file-catalog.ts';
+import { copiesOf } from '../../../../base/model/copies.ts';
 
 /** Files that all their owners have. No other file of the load lies between them. */
 export interface EqualFiles {
@@ -29,8 +30,8 @@ export interface Question {
   readonly judge: (replies: ReadonlyMap<PeerId, RangeReply>) => EqualFiles[];
 }
 
-export function questionOf(range: ListedRange, segmentSizeBytes: number): Question {
-  return range.isSummed ? bySums(range) : byItems(range, segmentSizeBytes);
+export function questionOf(range: ListedRange, spec: JobSpec): Question {
+  return range.isSummed ? bySums(range) : byItems(range, spec);
 }
 
 function bySums(range: ListedRange): Question {
@@ -68,21 +69,25 @@ function bySums(range: ListedRange): Question {
   return { range, asked, judge };
 }
 
-function byItems(range: ListedRange, segmentSizeBytes: number): Question {
+type Asked = ItemizedRange & { digests: string[]; keys: number[]; notes?: string[] };
+
+function byItems(range: ListedRange, { segmentSizeBytes, snapshot }: JobSpec): Question {
   const { root, from, to, files } = range;
-  const asked = new Map<PeerId, ItemizedRange & { digests: string[]; keys: number[] }>();
-  const askedAt = (peer: PeerId): { digests: string[]; keys: number[] } => {
+  const asked = new Map<PeerId, Asked>();
+  const askedAt = (peer: PeerId): Asked => {
     const own = asked.get(peer) ?? { root, from, to, digests: [], keys: [] };
     asked.set(peer, own);
     return own;
   };
-  for (const { object, homes, listedDigest, segments } of files) {
+  for (const { object, homes, listedDigest, recordDigest, segments } of files) {
     const { path, version } = object;
     for (const home of homes) askedAt(home).digests.push(listedDigest);
     for (const { index, owners } of segments) {
       const hash = hashSegmentKey({ path, version, segmentSizeBytes, index });
       for (const owner of owners) askedAt(owner).keys.push(...hash);
     }
+    for (const owner of snapshot ? new Set(segments.flatMap(({ owners }) => owners)) : [])
+      if (!homes.includes(owner)) (askedAt(owner).notes ??= []).push(recordDigest);
   }
   const judge: Question['judge'] = (replies) => {
     const items = new Map<PeerId, Items>();
@@ -129,29 +134,10 @@ export function isHashed({ object, segments, partBytes }: ListedFile): boolean {
   return object.hash !== undefined && segments.length > 0 && partBytes === undefined;
 }
 
-/** The segments that their owners have without the record of the file, by owner. */
-export function laterSegmentsOf(
-  files: readonly ListedFile[],
-  { segmentSizeBytes, segmented }: JobSpec,
-): Map<PeerId, LaterSegments[]> {
-  const byOwner = new Map<PeerId, LaterSegments[]>();
-  for (const { object, homes, segments } of files.filter((it) => it.segments.length > 1)) {
-    const { path, version, sizeBytes, mtimeMs, linkTarget } = object;
-    const file = {
-      path,
-      version,
-      sizeBytes,
-      mtimeMs,
-      segmentSizeBytes,
-      segmented,
-      ...(linkTarget !== undefined && { linkTarget }),
-    };
-    for (const [owner, own] of groupBy(segments, ({ owners }) => owners)) {
-      if (homes.includes(owner)) continue;
-      const known = byOwner.get(owner) ?? [];
-      known.push({ file, indexes: own.map(({ index }) => index) });
-      byOwner.set(owner, known);
-    }
-  }
-  return byOwner;
+/** What an owner notes of a file. */
+export function noteOf({ object }: ListedFile, spec: JobSpec): FileRecord {
+  const { path, version, sizeBytes, mtimeMs, linkTarget } = object;
+  const { segmentSizeBytes, segmented } = spec;
+  const file = { path, version, sizeBytes, mtimeMs, segmentSizeBytes, segmented };
+  return withLinkTarget({ ...file, ...copiesOf(spec) }, linkTarget);
 }

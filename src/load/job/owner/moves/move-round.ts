@@ -30,9 +30,11 @@ import {
   type HeldParts,
 } from './held-items.ts';
 import { secondSpaceOf } from '../../../../cache/sharing/shared-spaces.ts';
+import type { SegmentNotes } from '../../../../cache/sharing/segment-notes.ts';
 
 export interface RoundParts extends HeldParts {
   readonly cache: HeldParts['cache'] & { endLease(key: SegmentKey, job: JobId): unknown };
+  readonly notes?: Pick<SegmentNotes, 'find'> | undefined;
   readonly offer: (to: PeerId, offer: MoveOffer) => Promise<OfferReply>;
   /** Number of the newest free that this peer knows. */
   readonly lastFree: () => number;
@@ -199,12 +201,13 @@ export class MoveRound {
       this.#parts.catalog.getAll(
         plain.map(({ key }) => nameOf({ path: key.path, ...(name && { space: name }) })),
       );
-    const [own, noted] = [
-      await recordsIn(secondSpaceOf(this.#request)),
-      await recordsIn(partsSpaceOf(space)),
-    ];
+    const second = secondSpaceOf(this.#request);
+    const own = await recordsIn(second);
+    const noted = second
+      ? await recordsIn(partsSpaceOf(second))
+      : await this.#parts.notes?.find(plain.map(({ key }) => key));
     return plain.map((segment, at): OfferedSegment => {
-      const record = [own[at], noted[at]].find((each) => each?.version === segment.key.version);
+      const record = [own[at], noted?.[at]].find((each) => each?.version === segment.key.version);
       return record ? { ...segment, record: { ...record, space } } : segment;
     });
   }
