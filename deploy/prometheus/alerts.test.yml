@@ -67,6 +67,8 @@ tests:
       - { series: 'ringload_tls_certificate_expiry_seconds{instance="b"}', values: '1000000x60' }
       - { series: 'ringload_schedule_behind{instance="a",path="s3://b/d"}', values: '1x60' }
       - { series: 'ringload_schedule_behind{instance="b",path="s3://b/d"}', values: '1x60' }
+      - { series: 'ringload_kept_path_state{path="s3://b/d",state="short"}', values: '1x60' }
+      - { series: 'ringload_kept_path_state{path="s3://b/e",state="whole"}', values: '1x60' }
       - { series: 'ringload_snapshot_files_at_risk{snapshot="1",state="lost"}', values: '2x60' }
       - series: 'ringload_snapshot_files_at_risk{snapshot="1",state="single_copy"}'
         values: '7x60'
@@ -82,6 +84,7 @@ tests:
           - { labels: '{alertname="RingloadStoreUnreachable"}', value: 1 }
           - { labels: '{alertname="RingloadFilesFail"}', value: 1 }
           - { labels: '{alertname="RingloadPathBehind"}', value: 1 }
+          - { labels: '{alertname="RingloadKeptPathShort"}', value: 1 }
           - { labels: '{alertname="RingloadSnapshotLost"}', value: 1 }
           - { labels: '{alertname="RingloadSnapshotSingleCopy"}', value: 1 }
           - { labels: '{alertname="RingloadCertificateEnds"}', value: 1 }

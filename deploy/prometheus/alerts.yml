@@ -85,6 +85,14 @@ groups:
           summary: The schedule of {{ $labels.path }} is behind.
           description: Readers may get old files. ringload job list shows why its last run failed.
 
+      - alert: RingloadKeptPathShort
+        expr: max by (job, path, snapshot) (ringload_kept_path_state{state="short"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.path }} is kept, and has lost data that the cluster cannot restore.'
+          description: ringload doctor names the reason.
+
       - alert: RingloadSnapshotLost
         expr: max by (job, path, snapshot) (ringload_snapshot_files_at_risk{state="lost"}) > 0
         for: 2m

@@ -191,7 +191,7 @@ export class RingloadClient implements AsyncDisposable {
   }
 
   /** The ended loads that cover a path, newest first. A peer before 0.5.0 knows none. */
-  async loadsOf(path: string): Promise<readonly PathLoad[]> {
+  async loadsOf(path?: string): Promise<readonly PathLoad[]> {
     try {
       return (await this.#value(call('GET /v1/loads', jobs.pathLoads, { path }))).loads;
     } catch (thrown) {

@@ -20,6 +20,8 @@ const CALL_MAX_MS = 120_000;
 /** Of a call's time, this part is spent waiting for a load. The rest is for the mount. */
 const LOAD_SHARE = 0.8;
 const PEER_TIMEOUT_MS = 20_000;
+/** Kubelet publishes a mounted volume again about every minute, which renews its pin. */
+const [PIN_TIME, RENEW_MS] = ['15m', 5 * 60_000];
 const EXIT_GRACE_MS = 2000;
 
 export interface DriverOptions {
@@ -88,6 +90,8 @@ class Volumes {
   readonly #loads = new Loads();
   /** By target, the last token that a peer has accepted. */
   readonly #tokens = new Map<string, string>();
+  /** By target, when its path was last pinned. */
+  readonly #pinnedMs = new Map<string, number>();
   /** The calls that publish. An unpublish ends those of its target, and does not wait for their load. */
   readonly #calls = new Map<AbortController, string>();
 
@@ -130,6 +134,7 @@ class Volumes {
     await this.#queue.run(target, async () => {
       this.#loads.forget(target);
       this.#tokens.delete(target);
+      this.#pinnedMs.delete(target);
       await askMounter(places.mounterSocket, 'unmount', { target }, gone);
     });
     logger.info('unpublished', { target });
@@ -146,18 +151,40 @@ class Volumes {
         this.#tokens.set(target, token);
         await askMounter(places.mounterSocket, 'refresh', order, signal);
       }
+      // Kubelet would remove the target after an error.
+      await this.#pin(volume, signal).catch((thrown: unknown) => {
+        const message = `the pin of ${path} is not renewed: ${toRingloadError(thrown).message}`;
+        this.#record(volume, { type: 'Warning', reason: 'NotKept', message });
+      });
       return;
     }
     if (!volume.isInline) await this.#checkSecret(volume);
+    await this.#pin(volume, signal);
     if (load) {
       await using client = this.#clientOf(volume, signal);
       const report = (event: PodEvent): void => this.#record(volume, event);
-      await this.#loads.wait({ target, load, client, untilMs, report });
+      await this.#loads.wait({
+        target,
+        load,
+        client,
+        untilMs,
+        report,
+        ifMissing: volume.loadsIfMissing,
+      });
     }
     await askMounter(places.mounterSocket, 'mount', order, signal);
     this.#loads.forget(target);
     this.#tokens.set(target, token);
     logger.info('published', { target, path, pod: pod && `${pod.namespace}/${pod.name}` });
+  }
+
+  /** Other pods may share the pin, so it ends only by its time. */
+  async #pin(volume: Volume, signal: AbortSignal): Promise<void> {
+    const [{ target, path }, nowMs] = [volume.order, performance.now()];
+    if (!volume.keeps || nowMs < (this.#pinnedMs.get(target) ?? -Infinity) + RENEW_MS) return;
+    await using client = this.#clientOf(volume, signal);
+    await client.setRule({ path, keep: PIN_TIME });
+    this.#pinnedMs.set(target, nowMs);
   }
 
   /** A wrong token must not break a volume that works. It fails no call: kubelet would remove the target. */

@@ -20,6 +20,9 @@ const RESUBMIT_MS = 5 * 60_000;
 /** Kubelet does not unpublish a volume whose last call has failed for good. */
 const FORGET_MS = 60 * 60_000;
 
+/** The count of a large path takes longer than one request. */
+const COUNT_ASK_COUNT = 10;
+
 interface Wait {
   readonly path: string;
   jobId: string;
@@ -32,6 +35,8 @@ interface Wait {
 export interface LoadCall {
   readonly target: string;
   readonly load: NonNullable<Volume['load']>;
+  /** An earlier load is enough unless bytes of it are missing. Default false. */
+  readonly ifMissing?: boolean;
   /** With the volume's token. */
   readonly client: Pick<RingloadClient, 'submit' | 'job' | 'jobOf' | 'loadsOf'>;
   /** By `performance.now()`. */
@@ -48,6 +53,7 @@ export class Loads {
     for (const [other, { askedAtMs }] of this.#waits) {
       if (performance.now() - askedAtMs > FORGET_MS) this.forget(other);
     }
+    if (call.ifMissing && !this.#waits.has(target) && (await isCached(call))) return;
     for (let waitMs = 0; ; waitMs = Math.min(PROGRESS_MS, untilMs - performance.now())) {
       const job = await this.#job(call, waitMs);
       if (await this.#isLoaded(call, job)) {
@@ -118,6 +124,27 @@ export class Loads {
       if (toRingloadError(thrown).code === 'not_found') return undefined;
       throw thrown;
     }
+  }
+}
+
+/**
+ * A load would change versions under the running pods, so a path that cannot be counted passes.
+ * @throws a retryable error while the cluster restores the path
+ */
+async function isCached({ load: { path }, client, untilMs, report }: LoadCall): Promise<boolean> {
+  for (let count = 1; ; count++) {
+    const loads = (await client.loadsOf(path)).filter(({ isWhole }) => isWhole);
+    const { pathState = 'short', reason } = loads[0] ?? {};
+    if (loads.some(({ hasAllBytes }) => hasAllBytes)) return true;
+    if (pathState === 'short') return false;
+    const isLast = count >= COUNT_ASK_COUNT || performance.now() + ASK_MIN_MS >= untilMs;
+    if (isLast && pathState === 'unproved') return true;
+    if (isLast) {
+      const message = `restoring ${path}: ${reason}`;
+      report({ type: 'Normal', reason: 'Loading', message });
+      throw new RingloadError('deadline_exceeded', message);
+    }
+    await delay(ASK_MIN_MS);
   }
 }
 

@@ -9,6 +9,7 @@ import type { VolumeOrder } from './link.ts';
 const ATTRIBUTES = [
   'path',
   'load',
+  'keep',
   'replicas',
   'on',
   'write',
@@ -32,6 +33,9 @@ export interface Volume {
   readonly id: string;
   readonly order: VolumeOrder;
   readonly load: (Pick<SubmitRequest, 'replicas' | 'on'> & { readonly path: string }) | undefined;
+  /** It is loaded only if bytes are missing. */
+  readonly loadsIfMissing: boolean;
+  readonly keeps: boolean;
   /** Undefined: the caller has named none. */
   readonly pod: Pod | undefined;
   readonly isInline: boolean;
@@ -58,7 +62,8 @@ export function volumeOf(request: PublishRequest): Volume {
   const flag = (name: string): boolean => {
     const value = attributes[name] ?? 'false';
     if (value === 'true' || value === 'false') return value === 'true';
-    throw invalidArgument(`the attribute ${name} must be "true" or "false", not ${quoted(value)}`);
+    const values = name === 'load' ? '"true", "false" or "missing"' : '"true" or "false"';
+    throw invalidArgument(`the attribute ${name} must be ${values}, not ${quoted(value)}`);
   };
   const mode = (name: string): string | undefined => {
     const value = attributes[name];
@@ -71,7 +76,12 @@ export function volumeOf(request: PublishRequest): Volume {
     throw invalidArgument('the attribute path must be a path of a store, such as s3://bucket/data');
   }
   const path = canonicalRoot(typed);
-  const [loads, writes, keepWritten] = [flag('load'), flag('write'), flag('keepWritten')];
+  const loadsIfMissing = attributes['load'] === 'missing';
+  const [loads, writes, keepWritten] = [
+    loadsIfMissing || flag('load'),
+    flag('write'),
+    flag('keepWritten'),
+  ];
   if (keepWritten && !writes) throw invalidArgument('the attribute keepWritten needs write');
   if (replicas !== undefined && !(loads && /^(?:[1-9]\d{0,2}|all)$/.test(replicas))) {
     throw invalidArgument(
@@ -106,6 +116,8 @@ export function volumeOf(request: PublishRequest): Volume {
       dirMode: mode('dirMode'),
     },
     load: loads ? { path, ...(replicas && { replicas: count }), ...(on && { on }) } : undefined,
+    loadsIfMissing,
+    keeps: flag('keep') && snapshot === undefined,
     pod: namespace && name && uid ? { namespace, name, uid } : undefined,
     isInline: info('ephemeral') === 'true',
   };

@@ -127,6 +127,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
     suspectAfterMs: config.liveness.suspectAfterMs,
     isRestOpen: isRestOpen(config, secrets),
     stopTotals: opened.stopTotals,
+    restores: config.cache.restore,
     isCatalogDamaged: order.repaired.isDue,
   });
   const rooms = new Rooms({

@@ -56,9 +56,11 @@ import type { Rename } from '../cluster/state/records/renames.ts';
 import type { RenameProgress } from '../write/renames/renamer.ts';
 import type { Untold } from '../versions/loads/run-news.ts';
 import type { Reload } from '../versions/loads/reloaded-bytes.ts';
-import type { LostFiles } from '../base/model/lost-files.ts';
 import type { MemberSum, SumsRequest } from '../versions/sums/ring-sums.ts';
 import type { ProofRequest } from '../read/snapshots/name-proofs.ts';
+import type { PathCondition } from '../base/model/path-state.ts';
+import type { MendRequest, MendReply } from '../repair/paths/path-mender.ts';
+import type { PathReport } from '../repair/paths/path-watch.ts';
 
 type Records = readonly FileRecord[];
 /** The peer may have to read the records of ten million files, or all index files of its cache. */
@@ -177,6 +179,11 @@ export const PEER_CALLS = {
   repairPaths: call<readonly string[]>('repair.look', 10_000),
   /** A cache directory of the caller has gone out of service, or is back. */
   repairDisks: call<null>('repair.disks', 5000),
+  pathMend: call<MendRequest, MendReply>('path.mend', WHOLE_CACHE_MS),
+  pathRestored: call<null>('path.restored', 5000),
+  /** These two go to the leader. */
+  pathDoubt: call<null>('path.doubt', 5000),
+  pathStates: call<readonly JobId[], readonly PathCondition[]>('path.states', 2000),
   repairCopy: call<readonly CopyOrder[], Results<CopyResult>>('repair.copyAll', 300_000),
   repairHandOver: call<Records, Records>('repair.handOver', 10_000),
   /** The same after a change of the ring: the caller also sees to the segments. */
@@ -233,7 +240,7 @@ export function peerCalls(self: PeerId, network: CallTransport, tree?: TreeOptio
   return callBinder(self, network, tree)(PEER_CALLS);
 }
 
-export interface RepairReport extends RepairStatus {
+export interface RepairReport extends RepairStatus, PathReport {
   /** Index of the last log entry that the peer had applied when it reported. */
   readonly appliedIndex: number;
   /** Cache directories whose disk is too full for their configured size. */
@@ -244,9 +251,6 @@ export interface RepairReport extends RepairStatus {
   readonly isRestOpen?: boolean;
   /** Of the snapshots that this peer counts. */
   readonly snapshotsAtRisk?: readonly SnapshotRisk[];
-  /** The leader counts them. */
-  readonly losses?: readonly LostFiles[];
-  readonly lossesUncounted?: true;
 }
 
 /** A mount that the peer has, and whether the peer can use its store. */

@@ -26,6 +26,7 @@ const SHARES: Readonly<Record<NonNullable<CopyOrder['risk']>, Share>> = {
   last: { id: 'last copies', weight: 16 * WEIGHTS.high },
   pinned: { id: 'pinned copies', weight: WEIGHTS.high },
 };
+const FETCHES: Share = { id: 'kept paths', weight: WEIGHTS.low };
 
 /** Asks until each order has its result. @throws what `ask` throws */
 export async function sendOrders<Order, Result>(
@@ -49,7 +50,6 @@ export interface OrderTaker {
   readonly clock: Clock;
 }
 
-/** It does not allow the store. */
 type OrderedRequest = LoadRequest & { readonly record: FileRef; readonly at: number };
 
 /** @param copy resolves with a result for each request of a unit */
@@ -59,18 +59,20 @@ export async function takeOrders<Result>(
   copy: (unit: readonly OrderedRequest[], signal: StopSignal) => Promise<readonly Result[]>,
 ): Promise<Results<Result>> {
   const results = orders.map((): Result | null => null);
-  const requests = orders.map(({ record, index, sources, isFurther = false, risk }, at) => ({
-    record,
-    at,
-    key: segmentKeyOf(record, index),
-    lengthBytes: segmentLengthOf(record, index),
-    fileSizeBytes: record.sizeBytes,
-    peerEndpoints: sources.flatMap((peer) => endpointOf(peer) ?? []),
-    allowUfs: false,
-    isRepair: true,
-    isFurther,
-    share: risk && SHARES[risk],
-  }));
+  const requests = orders.map(
+    ({ record, index, sources, isFurther = false, isFetch, risk }, at) => ({
+      record,
+      at,
+      key: segmentKeyOf(record, index),
+      lengthBytes: segmentLengthOf(record, index),
+      fileSizeBytes: record.sizeBytes,
+      peerEndpoints: sources.flatMap((peer) => endpointOf(peer) ?? []),
+      allowUfs: isFetch === true,
+      isRepair: true,
+      isFurther,
+      share: isFetch ? FETCHES : risk && SHARES[risk],
+    }),
+  );
   let untilMs: number | undefined;
   await copier.inUnits([requests], async (unit) => {
     if (clock.nowMs() > (untilMs ??= clock.nowMs() + BEGIN_MS)) return;
@@ -100,11 +102,13 @@ export function copySegments(
   const { copier, mayStore, keep, onCopied, logger } = options;
   const resultOf = ({ request: { key }, outcome }: Loaded<LoadRequest>): CopyResult => {
     if (!(outcome instanceof RingloadError)) {
-      if (outcome.filled) onCopied();
+      if (outcome.own && outcome.filled) onCopied();
       return 'held';
     }
     logger.debug('copy not made', { path: key.path, segment: key.index, ...errorFields(outcome) });
     if (isDiskFull(outcome)) return 'disk-full';
+    if (['ufs_changed', 'ufs_not_found'].includes(outcome.code)) return 'gone';
+    if (outcome.code.startsWith('ufs_')) return 'store-failed';
     return outcome.code === 'cache_full' ? 'no-room' : 'failed';
   };
   return takeOrders(options, orders, async (unit, signal) => {

@@ -21,11 +21,19 @@ export interface CopyOrder extends Pick<FileSegments, 'record'> {
   readonly sources: readonly PeerId[];
   /** Another owner has the segment or gets it, so a copy that finds no room is left out. */
   readonly isFurther?: boolean;
+  /** No peer has it, so it comes from the store, in the version of the record. */
+  readonly isFetch?: true;
   /** `last`: the only copy of a segment of a snapshot. Absent: the store has the data, and no pin keeps it. */
   readonly risk?: 'last' | 'pinned';
 }
 
-export type CopyResult = 'held' | 'no-room' | 'disk-full' | 'failed';
+/** `gone`: the store has another version, or none. */
+export type CopyResult = 'held' | 'no-room' | 'disk-full' | 'failed' | 'gone' | 'store-failed';
+
+export interface Refusal {
+  readonly path: string;
+  readonly result: Exclude<CopyResult, 'held'>;
+}
 
 /** For each order of a batch. Null or absent: it has to be sent again. */
 export type Results<Result> = readonly (Result | null)[];

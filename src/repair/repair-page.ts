@@ -25,7 +25,7 @@ import type { RepairProgress } from './repair-progress.ts';
 import { segmentLengthOf } from '../cache/segment-cache.ts';
 import { sendOrders } from './copy-orders.ts';
 import { batchesOf, byFile, planCopies, type SegmentPlan, segmentCountOf } from './copy-plan.ts';
-import type { CopyOrder, RecordSegment, RepairNetwork } from './repair-network.ts';
+import type { CopyOrder, RecordSegment, RepairNetwork, Refusal } from './repair-network.ts';
 import type { RepairPlacement } from '../base/model/repair-placement.ts';
 import { type JobOrder, storeOffered } from '../versions/record-order.ts';
 import type { StopSignal } from '../base/stop-signal.ts';
@@ -57,9 +57,9 @@ export interface Pins {
 /**
  * What is done about the segments of files. `restore`: owners copy what they lack. `count`: what is
  * lacking is counted, and nothing is copied. `none`: only the records are repaired. `move`: as `restore`,
- * but the peers that get a record do nothing about it.
+ * but the peers that get a record do nothing about it. `fetch`: as `restore`, and the store sends what no peer has.
  */
-export type SegmentCare = 'restore' | 'move' | 'count' | 'none';
+export type SegmentCare = 'restore' | 'fetch' | 'move' | 'count' | 'none';
 
 export interface PageRound {
   readonly ring: RepairPlacement;
@@ -78,6 +78,10 @@ export interface PageOutcome {
   /** Further copies that owners have no room for. */
   readonly leftOutCount: number;
   readonly handedOverCount: number;
+  /** A file that was found without a further copy. */
+  readonly thin: string | undefined;
+  /** The first copy that could not be made. */
+  readonly refusal: Refusal | undefined;
 }
 
 /** What this peer does for one file. */
@@ -120,6 +124,8 @@ export class PageRepair {
   readonly #missingCounts = new Map<FileRecord, number>();
   #leftOutCount = 0;
   #handedOverCount = 0;
+  #thin: string | undefined;
+  #refusal: Refusal | undefined;
 
   constructor(
     options: PageOptions,
@@ -154,6 +160,8 @@ export class PageRepair {
       missingCounts: this.#missingCounts,
       leftOutCount: this.#leftOutCount,
       handedOverCount: this.#handedOverCount,
+      thin: this.#thin,
+      refusal: this.#refusal,
     };
   }
 
@@ -188,7 +196,11 @@ export class PageRepair {
   /** Plans again when an owner turns out to have a full disk. */
   async #repairBatch(batch: readonly RecordSegment[]): Promise<void> {
     const knownFull = new Set(this.#fullPeers);
-    const plans = await planCopies(batch, this.#ring, this.#options.network, knownFull);
+    const plan = () => planCopies(batch, this.#ring, this.#options.network, knownFull);
+    let plans = await plan();
+    const lost = plans.filter((it) => this.#care === 'fetch' && it.isMissing && !it.isWaiting);
+    if (lost.length > 0) plans = await this.#copy(lost.map(fetchOf), knownFull).then(plan);
+    this.#thin ??= plans.find(({ steps }) => steps.some((it) => it.isFurther))?.record.path;
     if (this.#care === 'count') {
       this.#leftOutCount += plans.flatMap(({ steps }) => steps).filter((it) => it.isFurther).length;
     } else {
@@ -206,7 +218,7 @@ export class PageRepair {
   /** Resolves with the number of further copies that found no room. */
   async #copy(plans: readonly SegmentPlan[], knownFull: ReadonlySet<PeerId>): Promise<number> {
     const { network, pins } = this.#options;
-    const steps = plans.flatMap(({ record, index, steps }) =>
+    const steps = plans.flatMap(({ record, index, steps, isMissing }) =>
       steps.map(({ to, wave, sources, isFurther = false }) => {
         const risk = pins().has(record.path) && ({ risk: 'pinned' } as const);
         const order: CopyOrder = {
@@ -215,6 +227,7 @@ export class PageRepair {
           sources,
           isFurther,
           ...risk,
+          ...(isMissing && { isFetch: true }),
         };
         const amount = { segments: 1, bytes: segmentLengthOf(record, index) };
         this.#progress.addMissing(amount);
@@ -235,6 +248,7 @@ export class PageRepair {
       return sendOrders(own, ask, ({ order, amount }, result) => {
         const isNews = result === 'disk-full' && !knownFull.has(to);
         if (isNews) this.#fullPeers.add(to);
+        else if (result !== 'held') this.#refusal ??= { path: order.record.path, result };
         if (result === 'held') this.#progress.addCopied(amount);
         else if (isNews || (order.isFurther && result !== 'failed')) {
           this.#progress.leaveOut(amount);
@@ -308,4 +322,9 @@ export class PageRepair {
     );
     await Promise.all(asked);
   }
+}
+
+/** The first owner fetches the segment, and the next plan spreads it. */
+function fetchOf(plan: SegmentPlan): SegmentPlan {
+  return { ...plan, steps: plan.owners.slice(0, 1).map((to) => ({ to, sources: [], wave: 0 })) };
 }

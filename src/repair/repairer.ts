@@ -1,6 +1,6 @@
 /**
  * Restores placement after a ring change: every file gets its homes, and every resident segment its
- * R owners. Data is copied between peers. The under store is never read.
+ * R owners. Data is copied between peers. Only kept paths come from the store (`paths/path-watch.ts`).
  *
  * After a change of the ring each peer walks its catalogue, and moves the files that fall to it (`ring-moves.ts`).
  * When all have done so, and after any other cause, it checks what the sums of the members leave open
@@ -49,8 +49,12 @@ export interface RepairerOptions extends PageOptions {
   /** Those of these peers that say that they still move files. */
   readonly movingAmong: (peers: readonly PeerId[]) => Promise<PeerId[]>;
   readonly witnesses?: Pick<Witnesses, 'repair'>;
+  /** The segments that such a file lacks count for its snapshots alone. Default false. */
+  readonly hasSnapshots?: (path: string) => boolean;
   /** Called when it has seen to differences. */
   readonly onCompared?: () => void;
+  /** Called when files that other peers have named lack segments everywhere. */
+  readonly onMissing?: () => void;
   /** Called when repair has done what it can for the moment. */
   readonly onPause?: () => void;
   readonly clock: Clock;
@@ -177,6 +181,12 @@ export class Repairer {
     this.#wake();
   }
 
+  /** After the store has sent segments again. */
+  recount(): void {
+    this.#requests.isRestored = true;
+    this.#wake();
+  }
+
   #wake(): void {
     this.#requestCount += 1;
     this.#duty.request();
@@ -299,6 +309,7 @@ export class Repairer {
     const { missingCount, leftOutCount } = this.#lacks;
     if (requests.size > 0) this.#progress.startRound(names.size);
     await this.#repair(round, names.pages(catalog), 'restore');
+    if (this.#lacks.missingCount > missingCount) this.#options.onMissing?.();
     for (const [root, pass] of passes)
       await this.#repair(round, pagesOf(catalog, root, { notHeldBy: pass }), 'none');
     if (isAll) {
@@ -312,7 +323,7 @@ export class Repairer {
       if (!(await this.#compare(round, root, 'restore'))) this.#requests.roots.add(root);
     // A job may have loaded what was missing, and what was left out just now may have been counted before.
     const isCountOld =
-      (roots.size + passes.size > 0 && missingCount + leftOutCount > 0) ||
+      ((requests.isRestored || roots.size + passes.size > 0) && missingCount + leftOutCount > 0) ||
       this.#lacks.leftOutCount !== leftOutCount;
     if (isCountOld && !isAll) await this.#compare(round, '', 'count');
   }
@@ -369,7 +380,8 @@ export class Repairer {
       }).run(tasks);
       this.#progress.endPage();
       for (const [record, count] of outcome.missingCounts)
-        this.#lacks.noteMissing(nameOf(record), count, round.isAll === true);
+        if (record.space ?? !this.#options.hasSnapshots?.(record.path))
+          this.#lacks.noteMissing(nameOf(record), count, round.isAll === true);
       this.#lacks.leftOutCount += outcome.leftOutCount;
       this.#handedOverFileCount += outcome.handedOverCount;
       for (const name of outcome.unfinished) round.unfinished.add(name);

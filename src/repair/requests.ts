@@ -6,6 +6,8 @@ export class Requests {
   isAll = false;
   /** The witness of this peer may have lost its records too. */
   isLoss = false;
+  /** Segments may be back that count as missing. */
+  isRestored = false;
   readonly names = new WaitingNames();
   /** Paths of ended jobs, below which the segments have to be restored. */
   readonly roots = new Set<string>();
@@ -13,11 +15,12 @@ export class Requests {
   readonly passes = new Map<string, JobId>();
 
   get size(): number {
-    return this.names.size + this.roots.size + this.passes.size;
+    return this.names.size + this.roots.size + this.passes.size + Number(this.isRestored);
   }
 
-  addAll({ isAll, isLoss, names, roots, passes }: Requests): void {
+  addAll({ isAll, isLoss, isRestored, names, roots, passes }: Requests): void {
     this.isLoss ||= isLoss;
+    this.isRestored ||= isRestored;
     this.isAll ||= isAll;
     this.names.addAll(names);
     for (const root of roots) this.roots.add(root);

@@ -18,6 +18,10 @@ import {
 import type { SegmentCache } from '../cache/segment-cache.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import type { RuleBook } from '../cluster/state/rule-book.ts';
+import { unprotectedAt } from '../cluster/state/narrow-pins.ts';
+import { jobsWithFewerCopies } from '../cluster/state/inherited-copies.ts';
+import { reachOf } from '../cluster/state/records/guests.ts';
+import { touches } from '../cluster/state/records/loaded-paths.ts';
 
 export interface RetentionOptions {
   readonly cache: Pick<SegmentCache, 'setRetention' | 'expire'>;
@@ -42,7 +46,7 @@ const SWEEP_MAX_MS = 60_000;
 export class RetentionKeeper {
   readonly #options: RetentionOptions;
   readonly #unsubscribe: () => void;
-  #seen: { readonly book: RuleBook; readonly share: number } | undefined;
+  #seen: { readonly book: RuleBook; readonly share: number; readonly narrowed: string } | undefined;
   #timer: Timer | undefined;
   #isClosed = false;
 
@@ -65,10 +69,17 @@ export class RetentionKeeper {
     // Why: without a cluster id this peer has not read its log yet, and unknown rules may apply.
     if (state.current.clusterId === undefined || this.#isClosed) return;
     const [book, share] = [currentBook(), currentShare()];
-    if (this.#seen?.book === book && this.#seen.share === share) return;
-    this.#seen = { book, share };
+    const { current } = state;
+    const pins = current.pins.some(({ isNarrowed }) => isNarrowed) ? current.pins : [];
+    const narrowed = JSON.stringify([
+      pins.map((it) => [it.isLifted, it.isNarrowed, it.others?.ids.at(-1)]),
+      book.rules.length > 0 && jobsWithFewerCopies(current).map(({ id }) => id),
+    ]);
+    if (this.#seen?.book === book && this.#seen.share === share && this.#seen.narrowed === narrowed)
+      return;
+    this.#seen = { book, share, narrowed };
     cache
-      .setRetention(retentionOf(book, share, this.#options.ignoresPins))
+      .setRetention(retentionOf(book, share, this.#options.ignoresPins, current))
       .catch((thrown: unknown) => {
         logger.warn(
           'the rules of paths could not be applied to all cached segments',
@@ -109,20 +120,35 @@ const RANKS = { high: RANK_HIGH, medium: RANK_MEDIUM, low: RANK_LOW } as const;
  * @param share part of each quota that this peer may use, 0 to 1. The shares of all peers add up
  *   to 1, so the quota holds without a request to other peers.
  */
-export function retentionOf(book: RuleBook, share: number, ignoresPins = false): Retention {
+export function retentionOf(
+  book: RuleBook,
+  share: number,
+  ignoresPins = false,
+  state?: Pick<ClusterState, 'pins' | 'rules' | 'jobs'>,
+): Retention {
+  const fewer = state ? jobsWithFewerCopies(state) : [];
   const policies = new Map<string, GroupPolicy>();
   const policyOf = (group: string): GroupPolicy => {
     if (group === '') return DEFAULT_POLICY;
     const known = policies.get(group);
     if (known) return known;
     const { pinned, priority, ttlMs } = book.effective(group);
-    const policy: GroupPolicy = {
-      rank: pinned === true && !ignoresPins ? RANK_PINNED : RANKS[priority ?? 'medium'],
+    const plain: GroupPolicy = {
+      rank: RANKS[priority ?? 'medium'],
       ...(ttlMs !== undefined && { ttlMs }),
       quotas: book
         .quotasOf(group)
         .map(({ path, quotaBytes }) => ({ path, bytes: Math.floor(quotaBytes * share) })),
     };
+    const later = state && unprotectedAt(state, group)?.ids;
+    const jobs = fewer
+      .flatMap(({ id, spec }) => (touches(reachOf(spec), group) ? id : []))
+      .concat(later ?? []);
+    const others = (later ?? jobs.length > 0) && { ...plain, jobs, withReads: !!later };
+    const policy: GroupPolicy =
+      pinned === true && !ignoresPins
+        ? { ...plain, rank: RANK_PINNED, ...(others && { others }) }
+        : plain;
     policies.set(group, policy);
     return policy;
   };

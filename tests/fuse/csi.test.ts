@@ -212,7 +212,10 @@ further(
       [{ attributes: { path: `file://${folder.path}` } }, /^INVALID.*mount/],
       [{ attributes: { path: `${path}/mistyped` } }, /mistyped has no files/],
       [{ attributes: { path: `${path}/own/1`, load: 'true' } }, /^INVALID.*is a file/],
-      [{ attributes: { path, load: 'yes' } }, /^INVALID.*load must be "true" or "false"/],
+      [
+        { attributes: { path, load: 'yes' } },
+        /^INVALID.*load must be "true", "false" or "missing"/,
+      ],
       [{ attributes: { path, dirMode: '4755' } }, /^INVALID.*dirMode must be three octal.*4755/],
       [{ attributes: { path, replicas: '2' } }, /^INVALID.*replicas needs load/],
       [
@@ -283,6 +286,24 @@ test('csi: a pod waits for one load across the calls of kubelet, and sees its pr
   t.is(await submitsOf(attributes.path), before);
   t.is((await node.devices()).length, 1);
   t.is(await node.unpublish(volume), 'OK');
+});
+
+test('csi: a volume keeps its path, and loads it only if bytes are missing', async (t) => {
+  const path = rootOf('kept');
+  const file = `${folder.path}/store/kept/a`;
+  const seenBy = async (pod: string): Promise<string> => {
+    const volume = volumeOf(pod, { attributes: { path, load: 'missing', keep: 'true' } });
+    t.is(await node.publish(volume), 'OK');
+    return read(volume, 'cat "$M/a"').finally(() => node.unpublish(volume));
+  };
+  const { api: rest } = cluster.peers[0]!;
+  await mkdir(`${folder.path}/store/kept`);
+  await writeFile(file, 'old');
+  t.is(await seenBy('first'), 'old');
+  t.like((await rest.cluster()).keptPaths, [{ path, pathState: 'whole' }]);
+  await writeFile(file, 'newer');
+  t.is(await seenBy('second'), 'old');
+  t.is(await submitsOf(path), 1);
 });
 
 further('csi: a failed load says why, and the pod starts when the path is loaded', async (t) => {

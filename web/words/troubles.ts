@@ -53,10 +53,11 @@ export function troublesOf(view: ClusterView, work = NO_WORK): readonly Trouble[
   return all.sort((a, b) => order.indexOf(a.weight) - order.indexOf(b.weight));
 }
 
-/** All that `doctor` finds wrong, and its notes on guests. What follows from the view needs no probe. */
+/** All that `doctor` finds wrong, and its notes on guests and kept paths. What follows from the view needs no probe. */
 function doctorTroubles(view: ClusterView, { faults = [] }: Work): readonly Trouble[] {
   const fresh = checkCluster(view, new Map()).filter(
-    ({ level, subject }) => level === 'wrong' || (level === 'note' && subject === 'guests'),
+    ({ level, subject }) =>
+      level === 'wrong' || (level === 'note' && ['guests', 'loads'].includes(subject)),
   );
   const probed = faults.filter(
     ({ subject, text }) => subject !== 'cluster' && !fresh.some((each) => each.text === text),

@@ -10,6 +10,7 @@ import { quorumOf, spareVotersText } from '../../base/model/quorum.ts';
 import { smallCachesAmong } from '../../base/model/weights.ts';
 import { isReplaced } from '../../cluster/state/records/member.ts';
 import { formatSize } from '../../base/units.ts';
+import { pathStateText } from '../../base/model/path-state.ts';
 
 /** What a peer's wall clock shows, less that of this peer, in milliseconds. */
 export type ClockOffsets = ReadonlyMap<string, number>;
@@ -46,6 +47,7 @@ export function checkCluster(view: ClusterView, offsets: ClockOffsets): readonly
     ...checkWeights(view),
     ...checkGuests(view),
     ...checkSnapshots(view),
+    ...checkKeptPaths(view),
     ...checkZones(view),
     ...checkClocks(offsets),
     ...checkVersions(view.members),
@@ -204,6 +206,17 @@ function checkSnapshots({ snapshotsAtRisk = [] }: ClusterView): readonly CheckRe
     ...wrong(SNAPSHOT, riskText(risk), riskRemedy(risk)),
     path: risk.root,
   }));
+}
+
+function checkKeptPaths({ keptPaths = [] }: ClusterView): readonly CheckResult[] {
+  return keptPaths.flatMap((kept) => {
+    const { path, pathState, snapshot } = kept;
+    const text = pathStateText(kept);
+    if (pathState === 'restoring')
+      return { ...note('loads', text, 'wait: it comes back by itself'), path };
+    const remedy = `remove the cause, or take the files that the store has now, and run: ringload load ${path}${snapshot ? ' --snapshot' : ''}`;
+    return pathState === 'short' ? { ...wrong('loads', text, remedy), path } : [];
+  });
 }
 
 function checkZones({ placement, members }: ClusterView): readonly CheckResult[] {

@@ -16,7 +16,7 @@ import type { ScheduleStatus } from '../../http/contract/setup-services.ts';
 import { inTime, note, type Finding } from './check.ts';
 import { checkCluster, checkSchedules, leastOffset } from './cluster-checks.ts';
 import { withHostCheck } from './host-checks.ts';
-import { checkLostFiles } from './loss-watch.ts';
+import { checkLostFiles } from './loss-checks.ts';
 import { checkReach } from './peer-checks.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { gather } from '../../base/calls/peer-call.ts';

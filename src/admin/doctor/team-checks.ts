@@ -13,9 +13,10 @@ export function checkTeams(
   pins: readonly PinRecord[],
 ): readonly CheckResult[] {
   const lifted = pins
-    .filter(({ isLifted }) => isLifted)
-    .map(({ path, owner }) => {
-      const text = `${path} can be evicted: its pin exceeds the maxKept of ${owner}`;
+    .filter(({ isLifted, isNarrowed }) => isLifted ?? isNarrowed)
+    .map(({ path, owner, isLifted }) => {
+      const what = isLifted ? path : `what reads and other principals have cached of ${path}`;
+      const text = `${what} can be evicted: its pin exceeds the maxKept of ${owner}`;
       const remedy = 'ringload cache usage shows what counts; unpin or free something, or raise it';
       return { ...note(TEAMS, text, remedy), path };
     });

@@ -263,6 +263,15 @@ export const METRIC_TABLE = {
     type: 'counter',
     help: 'Segments copied to this peer by repair, so that all owners hold their segments.',
   },
+  kept_path_state: {
+    type: 'gauge',
+    help: '1 for the state of each pinned path that was loaded, and of each snapshot. The leader reports it.',
+    labels: {
+      path: 'the path',
+      snapshot: 'its id, or empty',
+      state: 'whole, restoring, short, unproved',
+    },
+  },
   snapshot_files_at_risk: {
     type: 'gauge',
     help: 'Files of a snapshot that are lost or down to one copy. One peer reports each snapshot, and only while it has such files.',

@@ -31,6 +31,7 @@ import {
   type NameOf,
 } from './metric-table.ts';
 import type { SnapshotRisk } from '../../base/model/snapshot-risk.ts';
+import type { KeptPath } from '../../base/model/path-state.ts';
 
 export type UfsOperation = 'list' | 'stat' | 'read' | 'write' | 'delete';
 
@@ -82,6 +83,7 @@ export interface MetricSources {
     /** Present on a guest. */
     readonly own: Record<'selectedBytes' | 'keptBytes' | 'leftOutBytes', number> | undefined;
   };
+  readonly keptPaths: () => readonly KeptPath[];
   readonly snapshotsAtRisk: () => readonly SnapshotRisk[];
   readonly readers: () => readonly MeasuredReader[];
   readonly isRestOpen: () => boolean;
@@ -322,6 +324,11 @@ export class Metrics {
       gauge.set({ state: 'missing' }, own.selectedBytes - own.keptBytes - own.leftOutBytes);
     });
     this.#total('repair_copied_segments_total', () => sources.repair?.().copiedSegmentCount ?? 0);
+    this.#gauge('kept_path_state', (gauge) => {
+      gauge.reset();
+      for (const { path, snapshot = '', pathState: state } of sources.keptPaths?.() ?? [])
+        gauge.set({ path, snapshot, state }, 1);
+    });
     this.#gauge('snapshot_files_at_risk', (gauge) => {
       gauge.reset();
       for (const { root: path, id: snapshot, ...risk } of sources.snapshotsAtRisk?.() ?? []) {

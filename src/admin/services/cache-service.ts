@@ -204,9 +204,26 @@ export class NodeCacheService implements CacheService {
     return this.#changeRule(attempt, { kind: 'pin.end', path, owner });
   }
 
+  async keep(
+    path: string,
+    keepMs: number,
+    owner?: string,
+    attempt = NO_CLIENT,
+  ): Promise<PathRule | null> {
+    this.#options.stores.storeOf(path);
+    const atMs = this.#options.clock.wallMs();
+    return this.#changeRule(attempt, {
+      kind: 'rule.keep',
+      path,
+      untilMs: atMs + keepMs,
+      atMs,
+      ...(owner && { owner }),
+    });
+  }
+
   async #changeRule(
     attempt: Attempt,
-    command: CommandOf<'rule.set' | 'pin.end'>,
+    command: CommandOf<'rule.set' | 'rule.keep' | 'pin.end'>,
   ): Promise<PathRule | null> {
     const { proposer, state, clock } = this.#options;
     const { path } = command;

@@ -83,6 +83,7 @@ export class NodeClusterService implements ClusterService {
       : undefined;
     const ailments = ailmentsOf([...[...facts].map(([id, told]) => ({ ...told, id })), ...guests]);
     const losses = reports.flatMap(([, report]) => report.losses ?? []);
+    const keptPaths = reports.flatMap(([, report]) => report.keptPaths ?? []);
     const fullDisks = reports.flatMap(([id, report]) =>
       (report.fullDisks ?? []).map((disk) => ({ id, ...disk })),
     );
@@ -113,6 +114,7 @@ export class NodeClusterService implements ClusterService {
       fullDisks,
       openRest: reports.flatMap(([id, report]) => (report.isRestOpen === true ? [id] : [])),
       snapshotsAtRisk: risksOf(reports.map(([, report]) => report)),
+      ...(keptPaths.length > 0 && { keptPaths }),
       ...(losses.length > 0 && { losses }),
       ...(reports.some(([, report]) => report.lossesUncounted) && { lossesUncounted: true }),
       differences: differencesOf(facts),

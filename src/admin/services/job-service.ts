@@ -38,6 +38,8 @@ import {
 import { loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
 import { RootSet } from '../../cluster/state/root-set.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
+import { unproved } from '../../base/model/path-state.ts';
+import { mainLoadsAmong } from '../../repair/paths/watched-paths.ts';
 
 const QUESTION_DEADLINE_MS = 3000;
 const RETRY_DELAY_MS = 100;
@@ -199,11 +201,25 @@ export class NodeJobService implements JobService {
     return unfinishedLoadAt(this.#options.state(), path);
   }
 
-  loadsOf(path: string): PathLoad[] {
-    return loadedPathsOf(this.#options.state())
-      .filter(({ isScattered, paths }) => !isScattered && RootSet.of(paths).covers(path))
-      .map(pathLoadOf)
-      .reverse();
+  async loadsOf(path?: string): Promise<PathLoad[]> {
+    const { state, leader, calls } = this.#options;
+    const all = loadedPathsOf(state()).filter(({ isScattered }) => !isScattered);
+    const loads = (
+      path === undefined
+        ? mainLoadsAmong(all)
+        : all.filter(({ paths }) => RootSet.of(paths).covers(path))
+    ).reverse();
+    const asked = loads.length > 0 ? [leader() ?? []].flat() : [];
+    const { responses } = await calls.pathStates.askAll(
+      asked,
+      loads.map(({ jobId }) => jobId),
+    );
+    const [told] = responses.values();
+    return loads.map((load, at) => {
+      if (load.state !== 'SUCCEEDED')
+        return pathLoadOf(load, unproved(`its load is ${load.state}`));
+      return pathLoadOf(load, told?.[at] ?? unproved('no leader tells its state'));
+    });
   }
 
   /**

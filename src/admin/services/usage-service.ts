@@ -19,6 +19,7 @@ import type { OwnerUsage, PathUsage, Usage } from '../../http/contract/schemas/u
 import type { UsageService } from '../../http/contract/services.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { isProved } from '../../cluster/state/records/loaded-paths.ts';
+import { unprotectedAt } from '../../cluster/state/narrow-pins.ts';
 
 export interface UsageServiceOptions extends Pick<ClusterParts, 'calls' | 'state'> {
   readonly reads: Pick<ReadBook, 'all' | 'lookups' | 'paths'>;
@@ -94,11 +95,14 @@ export class NodeUsageService implements UsageService {
       const [owner] = [path, ...pathsUpwards(path)].flatMap((above) => owners.get(above) ?? []);
       const quota = rules.quotasOf(path).find((each) => each.path === path);
       const storeLookups = lookupsAt.get(path)?.reduce((sum, { count }) => sum + count, 0);
+      const narrowed =
+        unprotectedAt(state.current, path) && pinsAt.get(path)?.map(({ bytes }) => bytes);
+      const pinnedBytes = Math.min(cachedBytes, Math.max(...(narrowed ?? [Infinity])));
       return {
         path,
         ...(owner !== undefined && isShown(owner) && { owner }),
         cachedBytes,
-        pinnedBytes: rules.effective(path).pinned === true ? cachedBytes : snapshotBytes,
+        pinnedBytes: rules.effective(path).pinned === true ? pinnedBytes : snapshotBytes,
         ...(readsAt.get(path) ?? []).reduce(sumOfReads, NO_READS),
         ...(storeLookups !== undefined && { storeLookups }),
         ...(quota && { quotaBytes: quota.quotaBytes }),

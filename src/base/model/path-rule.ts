@@ -89,10 +89,10 @@ export function parsePriority(text: string): Priority {
 }
 
 /** @throws invalid_argument */
-export function parseTtlMs(text: string): number {
+export function parseTtlMs(text: string, name = 'ttl'): number {
   const ttlMs = Math.round(durationOf(text));
   if (ttlMs >= TTL_MIN_MS && ttlMs <= RULE_TIME_MAX_MS) return ttlMs;
-  throw invalidArgument(`ttl '${text.slice(0, 50)}' is not a duration from 1s to 366d`);
+  throw invalidArgument(`${name} '${text.slice(0, 50)}' is not a duration from 1s to 366d`);
 }
 
 /** @throws invalid_argument */

@@ -63,11 +63,20 @@ export interface Quota {
   readonly bytes: number;
 }
 
+/** The segments that these jobs have loaded. */
+export interface Others {
+  readonly jobs: readonly string[];
+  /** And those that were read through. */
+  readonly withReads: boolean;
+}
+
 export interface GroupPolicy {
   readonly rank: typeof RANK_LOW | typeof RANK_MEDIUM | typeof RANK_HIGH | typeof RANK_PINNED;
   /** Segments are evicted after this time in the cache, unless they are pinned or leased. */
   readonly ttlMs?: number;
   readonly quotas: readonly Quota[];
+  /** Under a pin: the policy for the segments that it does not protect. */
+  readonly others?: GroupPolicy & Others;
 }
 
 export interface Retention {

@@ -41,6 +41,7 @@ import {
   type GroupPolicy,
   type Rank,
   type Ranks,
+  type Others,
 } from './retention.ts';
 import { Cohorts } from './cohorts.ts';
 import { LeaseTable } from './lease-table.ts';
@@ -398,10 +399,18 @@ export class SegmentTable {
 
   policyOf(id: EntryId): GroupPolicy {
     const group = this.groupOf(id);
-    if (!group.startsWith(RETIRED)) return this.#policyOf(group);
+    if (!group.startsWith(RETIRED)) {
+      const policy = this.#policyOf(group);
+      return policy.others && this.isOfOthers(id, policy.others) ? policy.others : policy;
+    }
     const { rank, ttlMs } = this.#policyOf(group.slice(RETIRED.length));
     const expires = ttlMs !== undefined && rank !== RANK_PINNED;
     return { rank: RANK_LOW, quotas: [], ...(expires && { ttlMs }) };
+  }
+  isOfOthers(id: EntryId, { jobs, withReads }: Others): boolean {
+    return this.index.standingOf(id) & LOADED
+      ? jobs.includes(this.loadsOf(id)[0] ?? '')
+      : withReads;
   }
   groupOf(id: EntryId): string {
     return this.#leaseSets.groupOf(this.index.leaseSetOf(id));

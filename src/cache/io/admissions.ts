@@ -97,8 +97,10 @@ export class Admissions {
     };
   }
 
+  /** For a reader. */
   #policyOf(path: string): GroupPolicy {
     const { rules } = this.#parts.retention;
-    return rules.policyOf(rules.groupOf(path));
+    const policy = rules.policyOf(rules.groupOf(path));
+    return policy.others?.withReads ? policy.others : policy;
   }
 }

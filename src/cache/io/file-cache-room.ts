@@ -52,8 +52,10 @@ export class FileCacheRoom {
     const { table, retention, directories } = this.#parts;
     // A disk that is short of room may have it again at any moment.
     const capacityBytes = directories.reduce((sum, each) => sum + each.configuredBytes, 0);
-    const isPinned = (group: string): boolean =>
-      retention.isKnown && this.#rules.policyOf(group).rank === RANK_PINNED && !mayBeOwn(group);
+    const isPinned = (group: string): boolean => {
+      const { rank, others } = this.#rules.policyOf(group);
+      return retention.isKnown && rank === RANK_PINNED && !others && !mayBeOwn(group);
+    };
     const pinnedBytes = table.spaceWhere(isPinned);
     const heldBytes = table.spaceWhere(
       (group, leases) => !isPinned(group) && [...leases].some(isLasting),

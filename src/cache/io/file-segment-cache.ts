@@ -580,6 +580,15 @@ export class FileSegmentCache implements SegmentCache {
     return this.#parts.table.spaceByGroup();
   }
 
+  /** The same without what was read through, or loaded by the jobs that are named for the group. */
+  ownSpaceByGroup(othersOf: (group: string) => readonly JobId[]): [string, number][] {
+    const { table } = this.#parts;
+    const own = table.cohorts.where(
+      (id) => !table.isOfOthers(id, { jobs: othersOf(table.groupOf(id)), withReads: true }),
+    );
+    return own.map(({ first, space }) => [table.groupOf(first), space]);
+  }
+
   setUsagePaths(list: UsagePathList): void {
     this.#wiring.labels.setPaths(this.#parts, list);
   }

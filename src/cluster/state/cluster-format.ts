@@ -23,7 +23,7 @@ import { CHANGES_FORMAT, LOADS_FORMAT } from './records/changes.ts';
 import type { Command } from './commands.ts';
 import { isPresent, type Announcement, type Member } from './records/member.ts';
 import type { MountChanges } from './records/mount-record.ts';
-import { OWNERS_FORMAT } from './records/pin-record.ts';
+import { OWNERS_FORMAT, KEPT_PATHS_FORMAT } from './records/pin-record.ts';
 import { RENAMES_FORMAT } from './records/renames.ts';
 import { GUESTS_FORMAT } from './records/guests.ts';
 
@@ -91,6 +91,7 @@ const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
 export function formatNeededBy(command: Command): number {
   if (command.kind === 'mount.add') return formatOfMount(command.mount.path, command.mount);
   if (command.kind === 'mount.set') return formatOfMount(command.path, command.changes);
+  if (command.kind === 'rule.keep' && command.owner !== undefined) return KEPT_PATHS_FORMAT;
   if (command.limits ?? ownsPins(command)) return OWNERS_FORMAT;
   if (makesSnapshots(command) || loadsPart(command)) return 6;
   if (selectsPeers(command)) return COPIES_FORMAT;

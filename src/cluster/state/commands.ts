@@ -229,6 +229,8 @@ type Change =
       readonly kind: 'pin.measure';
       readonly owner: string;
       readonly sizes: readonly (readonly [path: string, bytes: number])[];
+      /** The same if the pins were narrowed. From cluster format 9 on. */
+      readonly ownSizes?: readonly (readonly [path: string, bytes: number])[];
       /** Jobs with claims that had ended before the caches were asked. */
       readonly settled: readonly JobId[];
       readonly maxKept?: number;
@@ -238,6 +240,8 @@ type Change =
       readonly kind: 'rule.keep';
       readonly path: string;
       readonly untilMs: number | null;
+      /** From cluster format 9 on. */
+      readonly owner?: string;
       readonly atMs: number;
     }
   | { readonly kind: 'mount.add'; readonly mount: MountRecord }

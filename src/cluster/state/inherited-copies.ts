@@ -28,6 +28,7 @@ import {
   type Inheritance,
   type JobRecord,
   type RecordedSpec,
+  isActiveState,
 } from './records/job-record.ts';
 import { loadedPathsOf, recordOf, type PathRecord } from './records/loaded-paths.ts';
 import { isOnRing, isSuspected } from './records/member.ts';
@@ -123,4 +124,12 @@ export function fewerCopies<Spec extends RecordedSpec>(
 export function mayHaveFailedForCopies({ failure, checkpoint }: JobRecord): boolean {
   const causes = failure ? [failure, ...(checkpoint?.failures ?? [])] : [];
   return causes.some(({ code }) => CODES_OF_COPIES.includes(code));
+}
+
+/** The jobs that run again with fewer copies. No pin protects what they have stored and do not need any more. */
+export function jobsWithFewerCopies({ jobs }: Pick<ClusterState, 'jobs'>): JobRecord[] {
+  return [...jobs.values()].filter(
+    ({ state, run, spec, wantedCount = 1, droppedOn }) =>
+      isActiveState(state) && run > 1 && (spec.replicaCount < wantedCount || !!droppedOn),
+  );
 }

@@ -52,7 +52,7 @@ export interface JobService {
   status(ref: JobRef): Promise<JobStatus | undefined>;
   list(filter: { readonly states?: readonly JobState[] }): Promise<readonly JobStatus[]>;
   /** The ended loads of the path and of directories above it, as this peer knows them; the newest first. */
-  loadsOf(path: string): readonly PathLoad[];
+  loadsOf(path?: string): Promise<readonly PathLoad[]>;
   unfinishedAt(path: string): UnfinishedLoad | undefined;
   /** Resolves after the stop is committed. False if the job was not running. @param by the principal */
   stop(ref: JobRef, attempt?: Attempt, by?: string): Promise<boolean>;
@@ -185,6 +185,8 @@ export interface CacheService {
   ): Promise<PathRule | null>;
   /** Ends the pin that a load of the principal has set. @returns undefined if there is no such pin */
   endPin(path: string, owner: string, attempt?: Attempt): Promise<PathRule | null | undefined>;
+  /** Pins the path for at least this time. */
+  keep(path: string, keepMs: number, owner?: string, attempt?: Attempt): Promise<PathRule | null>;
 }
 
 /** The last changes that clients made at any peer, oldest first. */

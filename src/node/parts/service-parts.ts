@@ -351,6 +351,7 @@ export function openServices(context: Context): Services {
       hostedCount: cluster.guests.host?.list().length ?? 0,
       own: follower?.usage(),
     }),
+    keptPaths: () => repair.paths.report().keptPaths ?? [],
     snapshotsAtRisk: () => repair.risks.all(),
     isCutOff: () => currency.isCutOff,
     isRestOpen: () => repair.report().isRestOpen === true,

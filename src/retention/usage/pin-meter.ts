@@ -4,7 +4,7 @@
  */
 import { repeat, type Clock, type Timer } from '../../base/clock.ts';
 import { errorFields } from '../../base/errors.ts';
-import type { PeerId } from '../../base/ids.ts';
+import type { PeerId, JobId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { LimitsOf } from '../../base/model/principal-limits.ts';
 import { UsagePaths } from '../../base/model/read-tally.ts';
@@ -13,9 +13,11 @@ import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { CommandOf } from '../../cluster/state/commands.ts';
 import { isActiveState } from '../../cluster/state/records/job-record.ts';
 import { presentIds } from '../../cluster/state/records/member.ts';
+import { groupBy } from '../../base/collections/group-by.ts';
+import { KEPT_PATHS_FORMAT } from '../../cluster/state/records/pin-record.ts';
 
-/** The bytes of one cache, by the innermost rule of their paths. */
-export type SpaceByRule = readonly (readonly [path: string, bytes: number])[];
+/** The bytes of one cache, by the innermost rule of their paths. With an owner: those of its pin if it were narrowed. */
+export type SpaceByRule = readonly (readonly [path: string, bytes: number, owner?: string])[];
 
 export interface PinMeterOptions {
   readonly state: { readonly current: ClusterState; onChange(listener: () => void): () => void };
@@ -82,6 +84,7 @@ export class PinMeter {
     }
     const isUp = (peer: PeerId): boolean => members.get(peer)?.state !== 'down';
     const space = present.filter(isUp).flatMap((peer) => this.#responses.get(peer) ?? []);
+    const spaceOf = (owner?: string): SpaceByRule => space.filter((it) => it[2] === owner);
     const settled = claims
       .map(({ jobId }) => jobId)
       .filter((jobId) => !isActiveState(jobs.get(jobId)?.state ?? 'STOPPED'));
@@ -91,7 +94,9 @@ export class PinMeter {
       const command = {
         kind: 'pin.measure',
         owner,
-        sizes: sizesOf(paths, maxKept === undefined ? [] : space),
+        sizes: sizesOf(paths, maxKept === undefined ? [] : spaceOf(undefined)),
+        ...(maxKept !== undefined &&
+          spaceOf(owner).length > 0 && { ownSizes: sizesOf(paths, spaceOf(owner)) }),
         settled: settled.filter((id) => (jobs.get(id)?.spec.owner ?? owner) === owner),
         ...(maxKept !== undefined && { maxKept }),
       } as const;
@@ -105,6 +110,25 @@ export class PinMeter {
       }
     }
   }
+}
+
+/** The response of one peer. */
+export function spaceByRuleOf(
+  { pins, format }: ClusterState,
+  cache: {
+    spaceByGroup(): ReadonlyMap<string, number>;
+    ownSpaceByGroup(othersOf: (group: string) => readonly JobId[]): SpaceByRule;
+  },
+): SpaceByRule {
+  const byOwner = groupBy(format < KEPT_PATHS_FORMAT ? [] : pins, ({ owner }) => [owner]);
+  const narrowed = [...byOwner].flatMap(([owner, own]): SpaceByRule => {
+    const jobs = new Map(own.map(({ path, others }) => [path, others?.ids]));
+    const named = [...jobs.keys()];
+    const innermost = new UsagePaths({ named, mounts: [] });
+    const space = cache.ownSpaceByGroup((group) => jobs.get(innermost.of(group)) ?? []);
+    return sizesOf(named, space).map(([path, bytes]) => [path, bytes, owner]);
+  });
+  return [...cache.spaceByGroup(), ...narrowed];
 }
 
 /** Each byte counts for the innermost of the paths. */

@@ -2,12 +2,13 @@
  * Tells which version of a file is loaded while its only metadata owner is away.
  *
  * A member sends the records that it alone owns to its *witness*: the next reachable member in the order of
- * the ids. The witness stores them in a space of its own. Nothing is ever served by such a record. It only shows
- * that the store's state is not the loaded one, so a load does not wait for the witness.
+ * the ids. The witness stores them in a space of its own. A load does not wait for the witness, so such a
+ * record may be outdated, and nothing is ever served by it. It shows that the store's state is not the loaded one, and
+ * names the files that a kept path has lost.
  */
 import { gather, type Call } from '../../base/calls/peer-call.ts';
 import { sleep, type Clock } from '../../base/clock.ts';
-import type { PeerId } from '../../base/ids.ts';
+import type { PeerId, JobId } from '../../base/ids.ts';
 import type { Owners } from '../../base/model/placement.ts';
 import {
   isCorrupt,
@@ -15,8 +16,14 @@ import {
   WITNESS_SPACE as space,
   type FileCatalog,
   type FileRecord,
+  type Span,
 } from '../../cache/file-catalog.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
+import { groupBy } from '../../base/collections/group-by.ts';
+import { forEachAtOnce } from '../../base/limits/work-limit.ts';
+import { homesOf } from '../../base/model/copies.ts';
+import { recordsIn } from '../../cache/sums/shelves.ts';
+import { nameAfter } from '../../cache/sums/spans.ts';
 
 type Records = readonly FileRecord[];
 export type WitnessedRecord = FileRecord & { readonly heldAt: PeerId };
@@ -27,10 +34,18 @@ export interface WitnessSearch {
   readonly placement: () => Pick<Owners, 'members' | 'isReachable'>;
 }
 
-export interface WitnessesOptions extends Omit<WitnessSearch, 'calls'> {
+export interface WitnessesOptions extends WitnessSearch {
   readonly self: PeerId;
-  readonly calls: { readonly witness: Call<Records> };
-  readonly catalog: Pick<FileCatalog, 'putAll' | 'deleteAll'>;
+  readonly calls: WitnessSearch['calls'] & { readonly witness: Call<Records> };
+  readonly catalog: Pick<FileCatalog, 'scan' | 'getAll' | 'putAll' | 'deleteAll'>;
+  readonly placement: () => Owners;
+  readonly lastChange: () => number;
+  /** Whether the file is pinned, or in a snapshot directory. */
+  readonly isKept: (path: string) => boolean;
+  /** Undefined: the store has no such file. */
+  readonly versionAtStore: (path: string) => Promise<string | undefined>;
+  /** Gives records to their homes. */
+  readonly store: (records: Records) => Promise<void>;
   readonly isMember: (peer: PeerId) => boolean;
   readonly clock: Clock;
 }
@@ -42,6 +57,7 @@ const BATCH_MAX_COUNT = 1000;
 const WAITING_MAX_COUNT = 50_000;
 /** Between small batches, each of which costs the witness a sync. */
 const GATHER_MS = 50;
+const LOOKUPS_AT_ONCE = 32;
 
 /** By path, the newest record that one of these members has and that no change has overtaken. Never rejects. */
 export async function witnessedAt(
@@ -84,17 +100,67 @@ export class Witnesses {
 
   /** For a page of the catalogue, after members have come or gone. Deletes what nobody would ask for. */
   async repair(page: Records): Promise<void> {
-    const { self, catalog, changes, placement, isMember } = this.#options;
+    const { self, catalog, changes, placement, isMember, isKept } = this.#options;
     const witnessed = page.filter((record): record is WitnessedRecord => record.space === space);
     const owners = [...new Set(witnessed.map(({ heldAt }) => heldAt))].filter(
       (owner) => isMember(owner) && candidatesOf(placement(), owner).includes(self),
     );
-    const useless = witnessed.filter(
-      (it) => !owners.includes(it.heldAt) || !isStillHeld(changes, it),
-    );
+    const { isReachable } = placement();
+    const useless = witnessed
+      .filter((it) => !owners.includes(it.heldAt) || !isStillHeld(changes, it))
+      .filter(({ heldAt, path }) => (isMember(heldAt) && isReachable(heldAt)) || !isKept(path));
     if (useless.length > 0) await catalog.deleteAll(useless.map(nameOf));
     const own = page.filter(needsWitness);
     if (own.length > 0) await this.#send(own);
+  }
+
+  /**
+   * Gives the homes those records of a page of kept files that they lack, if the store still has their versions.
+   * Resolves with the path at which the span goes on, and a file of which the store has another version or none.
+   */
+  async bringBack(
+    root: string,
+    span: Span,
+    loadedBy: JobId,
+    takes: (record: FileRecord) => boolean = () => true,
+  ): Promise<{ readonly next: string; readonly gone: string | undefined }> {
+    const { catalog, calls, changes, placement, isKept, lastChange, versionAtStore, store } =
+      this.#options;
+    const named = (path: string): string => nameOf({ path, space });
+    const names = { from: named(span.from), to: named(span.to) };
+    const page = await recordsIn((it) => catalog.scan(it), named(root), names, BATCH_MAX_COUNT);
+    const [ring, afterChange] = [placement(), lastChange()];
+    const byHome = groupBy(page as WitnessedRecord[], (it) =>
+      isKept(it.path) && takes(it)
+        ? homesOf(ring, it.path, it)
+            .slice(0, 1)
+            .filter((home) => home !== it.heldAt)
+        : [],
+    );
+    const found: FileRecord[] = [];
+    let gone: string | undefined;
+    for (const [home, witnessed] of byHome) {
+      const known = await calls.records.ask(
+        home,
+        witnessed.map(({ path }) => path),
+      );
+      const paths = new Set(known.flatMap((it) => (it.loadedBy ? it.path : [])));
+      await forEachAtOnce(
+        witnessed,
+        LOOKUPS_AT_ONCE,
+        async ({ space: _, heldAt: _owner, ...record }) => {
+          if (paths.has(record.path) || changes.isFreed(record)) return;
+          if ((await versionAtStore(record.path)) === record.version)
+            found.push({ ...record, loadedBy, afterChange });
+          else if (!changes.doubts(record)) gone ??= record.path;
+        },
+      );
+    }
+    // A free that has ended meanwhile is forgotten, but has deleted these.
+    const left = await catalog.getAll(found.map(({ path }) => named(path)));
+    await store(found.filter((_, at) => left[at]));
+    const last = page[BATCH_MAX_COUNT - 1];
+    return { next: last ? nameAfter(last.path) : span.to, gone };
   }
 
   async #sendWaiting(): Promise<void> {

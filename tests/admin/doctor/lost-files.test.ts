@@ -1,5 +1,5 @@
 import test from 'ava';
-import { checkLostFiles } from '../../../src/admin/doctor/loss-watch.ts';
+import { checkLostFiles } from '../../../src/admin/doctor/loss-checks.ts';
 import { epoch, jobId, peerId } from '../../../src/base/ids.ts';
 import type { FileRecord } from '../../../src/cache/file-catalog.ts';
 import { withChanges } from '../../../src/cluster/state/apply/apply-change.ts';

@@ -68,6 +68,29 @@ async function open(t: ExecutionContext, limit: 'cache' | 'quota') {
   };
 }
 
+test('full cache: a narrowed pin protects neither what was read nor what others have loaded', async (t) => {
+  const { cache, load, read, left } = await open(t, 'cache');
+  const rule = { path: 's3://b/p', pinned: true };
+  const others = { ids: [jobId('theirs')], afterChange: 0 };
+  const pins = [{ path: rule.path, owner: 'a', bytes: 1, isNarrowed: true, others } as const];
+  await cache.setRetention(retentionOf(new RuleBook([rule]), 1));
+  await read('p/read', 8);
+  for (const job of ['own', 'theirs']) await load(`p/${job}`, 8, job);
+  t.deepEqual(
+    cache.ownSpaceByGroup(() => others.ids),
+    [[rule.path, 8 * SIZE]],
+  );
+  await cache.setRetention(
+    retentionOf(new RuleBook([rule]), 1, false, {
+      pins,
+      jobs: new Map(),
+      rules: new Map([[rule.path, rule]]),
+    }),
+  );
+  await load('large', ROOM - 8);
+  t.deepEqual(left('p/own', 'p/theirs', 'p/read'), [8, 0, 0]);
+});
+
 for (const limit of ['cache', 'quota'] as const) {
   test(`full ${limit}: data in use outlasts unread loads, and a new load gets time`, async (t) => {
     const { load, read, left, clock } = await open(t, limit);

@@ -170,7 +170,7 @@ export class World {
           const { state = 'SUCCEEDED' } = this.#find({ path }) ?? this.loads[0] ?? {};
           return state === 'SUCCEEDED' ? undefined : { state, path };
         },
-        loadsOf: () => this.loads,
+        loadsOf: async () => this.loads,
         stop: async (ref) => respond(() => this.#stop(ref)),
         retry: async (ref) => respond(() => this.#retry(ref)),
         verify: async (ref, { repair }) => respond(() => this.#verify(ref, repair)),

@@ -3,6 +3,7 @@ import test from 'ava';
 import type { JobStatus } from '../../../src/load/job/report/job-status.ts';
 import { cli, somePeer } from '../../fault/commands.ts';
 import { stage } from './cluster.ts';
+import { inCampaign } from '../../support/campaign.ts';
 
 const segmentSize = '256KiB';
 
@@ -49,4 +50,33 @@ test.serial('room turns: inherited copies give way when the path has grown', asy
   const status = await load();
   t.like(status, { state: 'SUCCEEDED', spec: { replicaCount: 2 } });
   t.regex(status.warning ?? '', /makes 2 of the 3 copies of earlier loads/);
+});
+
+inCampaign('room turns: inherited copies give way below a pin too', async (t) => {
+  const { api } = somePeer(stage);
+  const path = put('pinned-grown', 2);
+  const load = async (more: object) =>
+    stage.cluster.waitForState(
+      (await api.submit({ path, segmentSize, ...more })).jobId,
+      'SUCCEEDED',
+    );
+  await load({ replicas: 2, keep: '1h' });
+  t.teardown(() => cli(stage, 'cache', 'unpin', path));
+  put('pinned-grown', 70);
+  // The caches are nearly full when the listing shows that two copies cannot fit.
+  stage.slowListing(700, 8);
+  t.like(await load({}), { spec: { replicaCount: 1 } });
+});
+
+inCampaign('room turns: loads take turns under a quota too', async (t) => {
+  const { api } = somePeer(stage);
+  const rule = { path: 's3://origin/shared', quota: '16MiB' };
+  await api.json('POST', '/v1/cache/rules', rule);
+  t.teardown(() => api.json('POST', '/v1/cache/rules', { ...rule, quota: null }));
+  const release = stage.holdReadsAfter(0);
+  const jobs = [];
+  for (const name of ['a', 'b']) jobs.push(await api.submit({ path: put(`shared/${name}`, 20) }));
+  release();
+  for (const { jobId } of jobs)
+    t.like(await stage.cluster.waitForState(jobId, 'SUCCEEDED'), { counters: { failedFiles: 0 } });
 });

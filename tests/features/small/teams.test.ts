@@ -89,16 +89,14 @@ test.serial(
     // It fills its pinned path by reads, which no load has listed.
     const added = stage.addFiles({ count: 12, sizeBytes: FILE_BYTES, below: won.prefix });
     await readAll('greedy', added);
-    const over = await usageOf(
-      'greedy',
-      ({ paths }) => paths[0]?.pins[0]?.lifted,
-      'the lifted pin',
+    const note = /what reads and other principals have cached .* exceeds the maxKept.*: calm"/;
+    await waitFor(
+      async () => note.test(JSON.stringify(await as('ops').json('POST', '/v1/doctor'))),
+      { what: 'the narrowed pin', intervalMs: 1000 },
     );
-    t.like(over.paths[0], { path: won.path, owner: 'greedy' });
-    t.regex(
-      JSON.stringify(await as('ops').json('POST', '/v1/doctor')),
-      /exceeds the maxKept.*: calm"/,
-    );
+    const isNarrow = ({ owners: [own] }: Usage) => own!.pinnedBytes < 3 * MIB;
+    const over = await usageOf('greedy', isNarrow, 'its loaded bytes alone');
+    t.like(over.paths[0], { path: won.path, owner: 'greedy', pins: [{ lifted: false }] });
 
     // It takes all schedules, and all places with jobs that never end.
     const small = (more: object): object[] =>
@@ -134,7 +132,7 @@ test.serial(
     const env = { RINGLOAD_TOKEN: tokens.get('ops') ?? '', RINGLOAD_PEER: next.restUrl };
     const { stdout } = await runInside(['cache', 'usage'], { env });
     t.log(stdout);
-    t.regex(stdout, new RegExp(`suspended .* greedy +${won.path}\n`));
+    t.regex(stdout, new RegExp(` greedy +${won.path}\n`));
     t.regex(stdout, /of 4.00 MiB +3 of 3 +2 of 2 .* greedy\n/);
     t.deepEqual(await Promise.all(['ops', 'calm', 'no token'].map(namesIn)), [
       [...namesBefore, 'calm', 'greedy'].sort(),

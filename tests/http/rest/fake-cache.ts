@@ -83,6 +83,10 @@ export class FakeCache implements CacheService {
     return this.rules().filter((rule) => isAtOrBelow(rule.path, path));
   }
 
+  keep(path: string): Promise<PathRule | null> {
+    return this.setRule(path, { pinned: true });
+  }
+
   endPin(): Promise<undefined> {
     return Promise.resolve(undefined);
   }

@@ -117,7 +117,7 @@ export class FakeJobs implements JobService {
     return { state: 'STOPPED', path };
   }
 
-  loadsOf(path: string): ReturnType<JobService['loadsOf']> {
+  async loadsOf(path = ''): ReturnType<JobService['loadsOf']> {
     const ended = this.jobs.filter(({ state, spec }) => !isActive(state) && spec.path === path);
     const facts = { fileCount: 1, bytes: 1, replicaCount: 1, isWhole: false };
     return ended.map(({ id, state, spec }) => ({

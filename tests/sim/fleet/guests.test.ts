@@ -349,7 +349,9 @@ test.serial('guests: the first one finds loads whose jobs have left the list', a
     { proof: { leftOut: [{ path: FILE, sizeBytes: FILE_BYTES }] } },
     { paths: [`${MOUNT}/other/1`] },
   ]);
-  t.like(scene.ring.jobs.loadsOf(FILE), [{ state: 'SUCCEEDED', fileCount: 5, isWhole: false }]);
+  t.like(await scene.settle('the loads', scene.ring.jobs.loadsOf(FILE)), [
+    { state: 'SUCCEEDED', fileCount: 5, isWhole: false },
+  ]);
   const guest = await scene.guest();
   await scene.until('the copies', () => segmentsAt(guest) === SEGMENT_COUNT);
   t.is(await scene.lackAt(guest), undefined);

@@ -26,6 +26,9 @@ export class Story {
   checksumOf = (_path: string): ObjectChecksum | undefined => undefined;
   /** Whether a load without `replicaCount` omits its copies. */
   inherits = false;
+  /** Of all requests to the store, and of those for bytes. */
+  requestCount = 0;
+  readCount = 0;
   #count = 0;
 
   static async open(t: ExecutionContext): Promise<Story> {
@@ -42,6 +45,14 @@ export class Story {
           ? story.aroundPage(request.root, () => list(request, signal))
           : list(request, signal);
       store.checksum = async ({ path }) => story.checksumOf(path);
+      for (const name of ['list', 'stat', 'readRange'] as const) {
+        const ask = store[name].bind(store) as (...given: unknown[]) => never;
+        store[name] = (...given: unknown[]) => {
+          story.requestCount += 1;
+          story.readCount += Number(name === 'readRange');
+          return ask(...given);
+        };
+      }
       return stores;
     };
     await fleet.startFormed(3);

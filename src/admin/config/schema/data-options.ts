@@ -24,6 +24,7 @@ import {
   MINUTE_MS,
   SECOND_MS,
   text,
+  toggle,
 } from './option.ts';
 import { HUB } from '../../../stores/hub/kind.ts';
 import { anyOf } from '../../../stores/settings.ts';
@@ -79,6 +80,11 @@ export const cache = z.strictObject({
     values: ['auto', 'off'],
     default: 'auto',
     advanced: true,
+  }),
+  restore: toggle({
+    description:
+      'Fetch from the store what pinned paths and snapshots have lost, in the loaded versions. The value of the leader counts.',
+    default: true,
   }),
   idleMs: durationMs({
     description:

@@ -24,6 +24,7 @@ import { didYouMean } from '../../../admin/config/nearest.ts';
 import { lostLines, lostSnapshots } from '../data/snapshot.ts';
 import { quorumOf, spareVotersText, standingOf } from '../../../base/model/quorum.ts';
 import { lossText } from '../../../base/model/lost-files.ts';
+import { pathFields } from './path-fields.ts';
 
 const UNSEEN_LOSS =
   "repair cannot count files whose copies were all on down members; 'ringload doctor' reports such lost files";
@@ -31,6 +32,8 @@ const UNSEEN_LOSS =
 export async function runClusterStatus(context: CliContext): Promise<number> {
   const client = await context.connect();
   const view = await client.cluster();
+  // A peer before 0.6.0 needs a path.
+  const loads = view.stale ? [] : await client.loadsOf().catch(() => []);
   const leader = leaderOf(view);
   const hasDownMember = !view.stale && view.members.some(({ state }) => state === 'down');
   const lines = fieldLines([
@@ -48,6 +51,7 @@ export async function runClusterStatus(context: CliContext): Promise<number> {
     view.placement !== undefined && ['placement', placementText(view)],
     ['repair', repairText(view)],
     hasDownMember && !view.losses && ['note', UNSEEN_LOSS],
+    ...pathFields(view, loads),
     ...warningFields(view),
     view.stale && ['note', quorumText(view.members)],
   ]);

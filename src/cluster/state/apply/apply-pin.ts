@@ -89,22 +89,34 @@ export function withoutRefusedPins(state: ClusterState, jobId: JobId): ClusterSt
   return without(state, (pin) => pin.jobId === jobId);
 }
 
-/** Takes the sizes of an owner's pins. Oldest first, those that fit into the limit protect their paths. */
+/**
+ * Takes the sizes of an owner's pins. Oldest first, those that fit into the limit protect their paths. The
+ * owner's data comes first, and then what others have added.
+ */
 export function measurePins(state: ClusterState, command: CommandOf<'pin.measure'>): Applied {
   const { owner, settled, maxKept = Infinity } = command;
-  const sizes = new Map(command.sizes);
+  const [sizes, ownSizes] = [new Map(command.sizes), new Map(command.ownSizes)];
   const bytesOf = ({ path, bytes }: PinRecord): number => sizes.get(path) ?? bytes;
   const own = state.pins.filter((pin) => pin.owner === owner);
   let roomBytes = maxKept - sumOfBytes(snapshotItems(state, owner));
   for (const pin of own) if (pin.untilMs === undefined) roomBytes -= bytesOf(pin);
-  const pins = state.pins.map((pin): PinRecord => {
-    if (pin.owner !== owner) return pin;
-    const { isLifted: _, ...rest } = pin;
-    const bytes = bytesOf(pin);
-    if (pin.untilMs === undefined) return { ...rest, bytes };
-    if (bytes > Math.max(0, roomBytes)) return { ...rest, bytes, isLifted: true };
+  const fits = (bytes: number): boolean => {
+    if (bytes > Math.max(0, roomBytes)) return false;
     roomBytes -= bytes;
-    return { ...rest, bytes };
+    return true;
+  };
+  const narrow = state.pins.map((pin): PinRecord => {
+    if (pin.owner !== owner) return pin;
+    const { isLifted: _, isNarrowed: _was, ...rest } = pin;
+    if (pin.untilMs === undefined) return { ...rest, bytes: bytesOf(pin) };
+    const bytes = ownSizes.get(pin.path) ?? bytesOf(pin);
+    return { ...rest, bytes, ...(!fits(bytes) && { isLifted: true }) };
+  });
+  const pins = narrow.map((pin): PinRecord => {
+    if (pin.owner !== owner || pin.isLifted) return pin;
+    return fits(bytesOf(pin) - pin.bytes)
+      ? { ...pin, bytes: bytesOf(pin) }
+      : { ...pin, isNarrowed: true };
   });
   const claims = state.claims.filter(({ jobId }) => {
     const job = state.jobs.get(jobId);

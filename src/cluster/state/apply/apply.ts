@@ -49,6 +49,7 @@ import {
 import { withinLimits } from './owner-limits.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import { expectGuests, withoutFreedSelections, withSelections } from './apply-guest.ts';
+import { withLaterJobs } from '../narrow-pins.ts';
 
 export function apply(state: ClusterState, command: Command): Applied {
   return applyOnce(state, command, applyNew);
@@ -56,7 +57,7 @@ export function apply(state: ClusterState, command: Command): Applied {
 
 function applyNew(state: ClusterState, command: Command): Applied {
   const applied = followedBy(
-    (next) => withLoadedPaths(state, next),
+    (next) => withLaterJobs(state, withLoadedPaths(state, next)),
     withinLimits(state, command, applyKind(state, command)),
   );
   if (!state.guests) return applied;
@@ -131,7 +132,7 @@ function applyKind(state: ClusterState, command: Command): Applied {
     case 'rule.set':
       return setOwnedRule(state, command);
     case 'rule.keep':
-      return keep(state, command);
+      return keep(state, command, command.owner);
     case 'pin.end':
       return endPin(state, command);
     case 'pin.measure':

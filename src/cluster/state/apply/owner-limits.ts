@@ -28,6 +28,8 @@ export function accountOf(state: ClusterState, command: Command): string | undef
       return command.settings.spec.owner;
     case 'schedule.run':
       return 'start' in command.outcome ? command.outcome.start.spec.owner : undefined;
+    case 'rule.keep':
+      return command.owner;
     case 'snapshot.hold':
       return command.holder.by;
     default:

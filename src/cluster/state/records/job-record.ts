@@ -185,6 +185,8 @@ export interface JobCheckpoint {
   readonly leftOut?: LeftOut;
   /** Only with the verdict: a few paths within which all lines of the index file lie. */
   readonly indexWithin?: readonly string[];
+  /** Only with the verdict: the sum of the digests of its records, each once. */
+  readonly recordDigest?: string;
   /** The commits that the pass has listed at a hub, by the path of the repository. */
   readonly commits?: Readonly<Record<string, string>>;
   /** Final counters of the previous pass, shown while a verification pass counts again. */

@@ -33,6 +33,7 @@ import {
 import { isOnRing, type Member } from './member.ts';
 import type { SnapshotState } from './snapshot-record.ts';
 import type { LastingFilters } from '../../../base/model/shortfall.ts';
+import { KEPT_PATHS_FORMAT } from './pin-record.ts';
 
 export interface PathRecord extends Copies {
   /** An empty text stands for all mounts. */
@@ -74,6 +75,8 @@ export interface LoadProof extends ListedAt {
   readonly replicaMinCount: number;
   /** Number of the newest free that may have taken some of the files; 0 if there was none. */
   readonly lastFree: number;
+  /** The sum of the digests of its records, and the end of the run. From cluster format 9 on. */
+  readonly files?: { readonly digest: string; readonly atMs: number };
   /** The ring of the verdict. All its members have lower Raft numbers than `nextRaftId`. */
   readonly ring: { readonly epoch: number; readonly size: number; readonly nextRaftId: number };
 }
@@ -82,6 +85,7 @@ export type ProvedRecord = PathRecord & { readonly proof: LoadProof };
 
 /** The part of the cluster state that this module looks at. */
 export interface LoadedState {
+  readonly format?: number;
   readonly loadedPaths?: readonly PathRecord[];
   readonly jobs: ReadonlyMap<JobId, JobRecord>;
   readonly frees: readonly FreeRecord[];
@@ -354,13 +358,14 @@ export function recordOf({
 
 /** @param last the record of the same load before this run */
 function proofOf(
-  { run, numbers, createdAtMs, checkpoint }: JobRecord,
+  { run, numbers, createdAtMs, endedAtMs: atMs = 0, checkpoint }: JobRecord,
   record: PathRecord,
   last: PathRecord | undefined,
-  { members, nextRaftId }: LoadedState,
+  { members, nextRaftId, format = 0 }: LoadedState,
 ): LoadProof {
   const { expected = {}, epoch = 0, hasInherited } = checkpoint ?? {};
   const leftOut = leftOutBy(checkpoint).files;
+  const digest = format >= KEPT_PATHS_FORMAT && checkpoint?.recordDigest;
   // Inherited files, and those that a stopped run has left out, were listed before this run began.
   const isListedEarlier = hasInherited ?? (run > 1 && !takesAllFiles(record));
   const owners = [...members.values()].filter(isOnRing).map(({ id }) => id);
@@ -368,6 +373,7 @@ function proofOf(
     afterChange: (isListedEarlier ? last?.number : numbers?.first) ?? 0,
     submittedMs: createdAtMs,
     ...(leftOut && { leftOut }),
+    ...(digest && { files: { digest, atMs } }),
     addedCount: 0,
     removedCount: 0,
     replicaMinCount: record.replicaCount,

@@ -11,6 +11,9 @@ import type { JobId } from '../../../base/ids.ts';
 /** The first cluster format with owners of pins, and with limits in commands. */
 export const OWNERS_FORMAT = 6;
 
+/** The first one in which pins are narrowed, are set without a load, and are restored. */
+export const KEPT_PATHS_FORMAT = 9;
+
 export interface PinRecord {
   readonly path: string;
   /** The principal. Empty: a pin without owner, beside one that has an owner. */
@@ -23,6 +26,15 @@ export interface PinRecord {
   readonly jobId?: JobId;
   /** It does not fit into the limit of its owner, and protects nothing for as long. */
   readonly isLifted?: true;
+  /** Both as in `../narrow-pins.ts`. `bytes` are then those that it protects. */
+  readonly isNarrowed?: true;
+  readonly others?: LaterJobs;
+}
+
+export interface LaterJobs {
+  readonly ids: readonly JobId[];
+  /** Their passes have higher numbers. */
+  readonly afterChange: number;
 }
 
 /** It counts until the caches have been measured after the end of its job. */

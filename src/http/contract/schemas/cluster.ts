@@ -26,6 +26,7 @@ import {
   type Schema,
   type ValueOf,
 } from './json-schema.ts';
+import { PATH_STATES } from '../../../base/model/path-state.ts';
 
 /** Members that did not respond. What only they know is missing. */
 const unanswered = listOf(peerId);
@@ -123,6 +124,18 @@ export const cluster = named('Cluster', {
       object({ root: text, id: text, ...counts('fileCount', 'lostFiles', 'singleCopyFiles') }),
     ),
     'snapshots with files that no reachable peer has, or only one in place of several',
+  ),
+  keptPaths: optional(
+    listOf(
+      object({
+        path: text,
+        snapshot: optional(text, 'its id'),
+        pathState: choice(PATH_STATES),
+        reason: optional(text),
+        hasAllBytes: flag,
+      }),
+    ),
+    'the loaded paths that are pinned, and the snapshots; absent without any, or without a leader',
   ),
   losses: optional(
     listOf(object({ path: text, ...counts('fileCount', 'lostFiles') })),

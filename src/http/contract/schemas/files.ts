@@ -273,6 +273,10 @@ export const ruleChange = named('RuleChange', {
   ttl: optional(orNull({ ...text, examples: ['7d'] })),
   quota: optional(orNull({ ...text, examples: ['500GiB'] })),
   freshness: optional(orNull(freshness)),
+  keep: optional(
+    { ...text, examples: ['15m'] },
+    'pin the path for this time, as a load with `keep` does; it stands alone',
+  ),
 });
 export const ruleAnswer = named('RuleAnswer', { rule: orNull(rule) });
 export const ruleList = named('RuleList', { rules: listOf(rule) });

@@ -24,6 +24,7 @@ import {
   uuid,
   type Schema,
 } from './json-schema.ts';
+import { PATH_STATES } from '../../../base/model/path-state.ts';
 
 export const jobId = uuid<JobId>();
 
@@ -209,6 +210,11 @@ const newerCount = optional(count);
 
 const jobCounters = named('JobCounters', {
   ...listed,
+  loadedFiles: described(count, 'files of which the job has stored a copy'),
+  skippedFiles: described(
+    count,
+    'files whose listed version all owners had, also if it has returned',
+  ),
   ...counts('replicaFiles', 'relayedBytes', 'ufsBytes', 'copiedBytes'),
   ...counts('checkedFiles', 'uncheckedFiles'),
   missedCheckFiles: newerCount,
@@ -352,6 +358,12 @@ export const pathLoads = named('PathLoads', {
         flag,
         'true if it has succeeded without filters, `fit` or `metadataOnly`, and no free has touched it since',
       ),
+      pathState: optional(
+        choice(PATH_STATES),
+        'whether the caches have what it has asked for; absent before 0.6.0',
+      ),
+      reason: optional(text, 'why that state is not `whole`'),
+      hasAllBytes: optional(flag, 'true if each of these bytes is known to be in some cache'),
     }),
     'the newest first',
   ),

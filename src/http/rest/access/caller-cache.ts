@@ -95,6 +95,15 @@ export class CallerCache implements Omit<CacheService, 'endPin'> {
     return rule;
   }
 
+  async keep(path: string, keepMs: number): Promise<PathRule | null> {
+    const { caller } = this.#use;
+    requirePath(this.#use, path);
+    const owner = caller === ANYONE ? undefined : caller.name;
+    const rule = await this.#cache.keep(path, keepMs, owner, this.#use.attempt());
+    this.#use.note({ action: 'rule', subject: path, details: JSON.stringify({ keepMs }) });
+    return rule;
+  }
+
   /** The role load may free what loads have pinned for a time, but not what an admin has pinned. */
   #requireFree({ path, evenPinned }: FreeRequest): void {
     requirePath(this.#use, path);

@@ -62,10 +62,10 @@ export class CallerJobs implements JobService {
     return this.#jobs.unfinishedAt(path);
   }
 
-  loadsOf(path: string): ReturnType<JobService['loadsOf']> {
-    requirePath(this.#use, path);
+  async loadsOf(path?: string): ReturnType<JobService['loadsOf']> {
+    if (path !== undefined) requirePath(this.#use, path);
     const isOwn = (root: string): boolean => mayUse(this.#use.caller, root);
-    return this.#jobs.loadsOf(path).filter(({ paths }) => paths.every(isOwn));
+    return (await this.#jobs.loadsOf(path)).filter(({ paths }) => paths.every(isOwn));
   }
 
   async stop(ref: JobRef): Promise<boolean> {

@@ -253,6 +253,9 @@ function notedCluster(cluster: ClusterService, { caller, note, attempt }: Use): 
         troubles: [],
         ...(view.ailments && { ailments: [] }),
         ...(snapshotsAtRisk && { snapshotsAtRisk }),
+        ...(view.keptPaths && {
+          keptPaths: view.keptPaths.filter(({ path }) => mayUse(caller, path)),
+        }),
         ...(view.losses && { losses: view.losses.filter(({ path }) => mayUse(caller, path)) }),
       };
     },

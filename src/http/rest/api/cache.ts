@@ -14,6 +14,7 @@ import { boolean, fields, json, lines, oneOf, route, type Route } from '../route
 import * as schemas from '../../contract/schemas/files.ts';
 import type { ValueOf } from '../../contract/schemas/json-schema.ts';
 import { usage } from '../../contract/schemas/usage.ts';
+import { invalidArgument } from '../../../base/errors.ts';
 
 const path = z
   .string('must be a path such as s3://bucket/data')
@@ -79,7 +80,7 @@ export const CACHE_ROUTES = [
     role: 'load',
     change: 'keyed',
     summary:
-      "Change a path's cache rule, with the role admin. null removes a field; a rule without fields is deleted. The role load may unpin what its own loads have pinned",
+      "Change a path's cache rule, with the role admin. null removes a field; a rule without fields is deleted. The role load may pin for a time with `keep`, and end its own pins",
     body: fields(schemas.ruleChange, {
       path,
       pinned: z.boolean('must be true, false or null').nullish(),
@@ -87,16 +88,25 @@ export const CACHE_ROUTES = [
       ttl: change(parseTtlMs),
       quota: change(parseQuotaBytes),
       freshness: change(parseFreshness),
+      keep: change((text) => parseTtlMs(text, 'keep')),
     }),
     output: { 200: json(schemas.ruleAnswer, 'the new rule, or null if it was deleted') },
-    run: async ({ body: { path, pinned, priority, ttl, quota, freshness } }, { services }) => {
-      const rule = await services.cache.setRule(path, {
+    run: async (
+      { body: { path, pinned, priority, ttl, quota, freshness, keep } },
+      { services },
+    ) => {
+      const changes = {
         ...(pinned !== undefined && { pinned: pinned === true ? true : null }),
         ...(priority !== undefined && { priority }),
         ...(ttl !== undefined && { ttlMs: ttl }),
         ...(quota !== undefined && { quotaBytes: quota }),
         ...(freshness !== undefined && { freshness }),
-      });
+      };
+      if (keep && Object.keys(changes).length > 0)
+        throw invalidArgument('keep cannot be combined with other fields of a rule');
+      const rule = await (keep
+        ? services.cache.keep(path, keep)
+        : services.cache.setRule(path, changes));
       return { rule: rule && ruleView(rule) };
     },
   }),

@@ -61,10 +61,16 @@ export const JOB_ROUTES = [
     role: 'read',
     summary:
       'List the ended loads that cover a path and were not freed, also if their jobs have left the list',
-    input: { path: z.string().describe('a file or a directory') },
+    input: {
+      path: z
+        .string()
+        .optional()
+        .describe('a file or a directory; without it, all loads that no other one stands for'),
+    },
     output: { 200: json(schemas.pathLoads, 'loads') },
-    run: ({ path }, { services }) =>
-      Promise.resolve({ loads: services.jobs.loadsOf(jobPathOf(path)) }),
+    run: async ({ path }, { services }) => ({
+      loads: await services.jobs.loadsOf(path === undefined ? path : jobPathOf(path)),
+    }),
   }),
 
   route('GET /v1/loads/unfinished', {

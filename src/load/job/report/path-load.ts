@@ -11,8 +11,9 @@ import {
 } from '../../../cluster/state/records/loaded-paths.ts';
 import type { JobState } from './job-status.ts';
 import { commonDirectoryOf, isWithin, reachOf } from '../../../cluster/state/records/guests.ts';
+import type { PathCondition } from '../../../base/model/path-state.ts';
 
-export interface PathLoad extends Copies {
+export interface PathLoad extends Copies, Partial<PathCondition> {
   readonly jobId: JobId;
   readonly state: JobState;
   readonly paths: readonly string[];
@@ -22,10 +23,10 @@ export interface PathLoad extends Copies {
   readonly isWhole: boolean;
 }
 
-export function pathLoadOf(record: PathRecord): PathLoad {
+export function pathLoadOf(record: PathRecord, condition: PathCondition): PathLoad {
   const { jobId, state, paths, fileCount, bytes, proof, metadataOnly } = record;
   const isWhole = proof?.lastFree === 0 && takesAllFiles(record) && !metadataOnly;
-  return { jobId, state, paths, fileCount, bytes, ...copiesOf(record), isWhole };
+  return { jobId, state, paths, fileCount, bytes, ...copiesOf(record), isWhole, ...condition };
 }
 
 /** It names nothing outside the path that was asked for. */

@@ -9,14 +9,13 @@ import { RuleBook } from '../../../cluster/state/rule-book.ts';
 import type { RepairReport } from '../../../peers/peer-calls.ts';
 import { type JobOrder, type OfferOutcome, storeOffered } from '../../../versions/record-order.ts';
 import { Repairer } from '../../../repair/repairer.ts';
-import type { Pins } from '../../../repair/repair-page.ts';
+import type { Pins, PageOptions } from '../../../repair/repair-page.ts';
 import { copySegments } from '../../../repair/copy-orders.ts';
 import { OwnStart, type OwnStartOptions } from '../../../peers/own-start.ts';
 import { isRepaired, namesInSnapshots } from '../../../read/snapshots/spaces.ts';
 import { openSnapshotCare, type CareContext, type SnapshotCare } from './snapshot-care.ts';
 import { EARLIER_RELEASES } from '../../earlier-releases.ts';
 import { Witnesses } from '../../../versions/loads/witnesses.ts';
-import { LossWatch } from '../../../admin/doctor/loss-watch.ts';
 import { OwnSums } from '../../../versions/sums/own-sums.ts';
 import { spacesOf } from '../../../cache/sharing/shared-spaces.ts';
 import type { PeerId } from '../../../base/ids.ts';
@@ -25,6 +24,13 @@ import { differencesOf } from '../../../repair/differences.ts';
 import { LossNews } from '../../../repair/loss-news.ts';
 import { RepairLoop } from '../../../repair/repair-loop.ts';
 import { unfolded } from '../../../repair/ring-moves.ts';
+import { groupBy } from '../../../base/collections/group-by.ts';
+import { homesOf } from '../../../base/model/copies.ts';
+import { snapshotSetAt } from '../../../cluster/state/records/snapshot-record.ts';
+import { compileFilters } from '../../../load/job/spec/file-filter.ts';
+import { versionsAt } from './version-parts.ts';
+import { mendPath } from '../../../repair/paths/path-mender.ts';
+import { PathWatch } from '../../../repair/paths/path-watch.ts';
 
 const SETTLE_DELAY_MS = 1000;
 const SUPERSEDED_MAX_COUNT = 20_000;
@@ -35,10 +41,13 @@ interface Context extends CareContext {
   readonly stopTotals?: OwnStartOptions['file'];
   /** Default false. */
   readonly isCatalogDamaged?: boolean;
+  /** Whether kept paths are restored from the store. Default true. */
+  readonly restores?: boolean;
 }
 
 export interface RepairParts extends Pick<SnapshotCare, 'rescue' | 'risks' | 'proofs'> {
   readonly news: LossNews;
+  readonly paths: PathWatch;
   readonly repairer: Repairer;
   readonly sums: OwnSums;
   readonly witnesses: Witnesses;
@@ -77,10 +86,17 @@ export function openRepairParts(context: Context): RepairParts {
       copiedSegmentCount += 1;
     },
   };
+  const pins = pinsOf(() => state.current);
+  const hasSnapshots = (path: string): boolean => snapshotSetAt(state.current, path) !== undefined;
+  const store = (records: readonly FileRecord[]): Promise<void> => handToHomes(cluster, records);
   const witnesses = new Witnesses({
     ...local,
     ...cluster,
     placement: () => ring.readPlacement(),
+    lastChange: () => state.current.changes.last,
+    isKept: (path) => pins().has(path) || hasSnapshots(path),
+    versionAtStore: versionsAt(local.stores, local.clock),
+    store,
     isMember: (peer) => state.current.members.has(peer),
   });
   const placement = () => ring.readPlacement();
@@ -91,7 +107,23 @@ export function openRepairParts(context: Context): RepairParts {
       ? rescue.vouch(respond)
       : respond();
   });
+  const pages: PageOptions = {
+    self,
+    catalog: local.catalog,
+    network,
+    placement: () => ring.repairPlacement(),
+    isJobActive: (jobId) => {
+      const job = state.current.jobs.get(jobId);
+      return job !== undefined && isActiveState(job.state);
+    },
+    jobOrder,
+    isFreed,
+    isBehind: (record) => changes.isBehind(record),
+    pins,
+    logger,
+  };
   const repairer = new Repairer({
+    ...pages,
     loop,
     differences: (query) => differencesOf({ ...care.view, shelves: sums.shelves }, query),
     movingAmong: async (peers) => {
@@ -100,23 +132,12 @@ export function openRepairParts(context: Context): RepairParts {
     },
     onCompared: risks.duty.request,
     onPause: () => void sums.readAhead(),
-    self,
+    hasSnapshots,
+    onMissing: () => void calls.pathDoubt.askAll([cluster.leader() ?? self], null),
     witnesses,
-    catalog: local.catalog,
-    network,
-    placement: () => ring.repairPlacement(),
     // A peer of 0.5.0 takes no moves.
     ownersAt: (epoch) => (sharesRecords(state.current) ? ring.ownersAt(epoch) : undefined),
-    isJobActive: (jobId) => {
-      const job = state.current.jobs.get(jobId);
-      return job !== undefined && isActiveState(job.state);
-    },
-    jobOrder,
-    isFreed,
-    isBehind: (record) => changes.isBehind(record),
-    pins: pinsOf(() => state.current),
     clock: local.clock,
-    logger,
     settleDelayMs: SETTLE_DELAY_MS,
   });
   closer.own('repair', loop);
@@ -129,9 +150,27 @@ export function openRepairParts(context: Context): RepairParts {
   calls.repairDisks.handle(() => {
     repairer.request();
     care.request();
+    paths.doubt();
   });
   const start = cluster.guests.follower ? undefined : openOwnStart(context, repairer, news);
-  const lossWatch = new LossWatch({ ...cluster, loop, clock: local.clock, logger });
+  const mending = { ...local, ...pages, state, sums, witnesses, loop, compileFilters };
+  const paths = new PathWatch({
+    ...mending,
+    ranges: care.counting.ranges,
+    network: care.counting.network,
+    store,
+    mend: calls.pathMend.ask,
+    statuses: calls.repairStatus,
+    isLeading: () => cluster.leader() === self,
+    limitsOf: cluster.proposer.limitsOf,
+    restores: context.restores ?? true,
+    onRestored: () => void calls.pathRestored.askAll(placement().members, null),
+  });
+  closer.own('states of paths', paths);
+  calls.pathMend.handle((request) => mendPath(mending, request));
+  calls.pathDoubt.handle(() => paths.doubt());
+  calls.pathStates.handle((jobIds) => paths.conditionsOf(jobIds));
+  calls.pathRestored.handle(() => repairer.recount());
   const report = (): RepairReport => ({
     ...repairer.status,
     ...(start?.isTold === false && { idle: false }),
@@ -142,7 +181,7 @@ export function openRepairParts(context: Context): RepairParts {
     ...(hasNoDisk(local.cache.usage()) && { hasNoDisk: true }),
     isRestOpen: context.isRestOpen === true,
     snapshotsAtRisk: risks.all(),
-    ...lossWatch.report(),
+    ...paths.report(),
   });
   calls.repairStatus.handle(report);
   const superseded = new BoundedMap<string, number>(SUPERSEDED_MAX_COUNT);
@@ -180,6 +219,7 @@ export function openRepairParts(context: Context): RepairParts {
     risks,
     proofs,
     news,
+    paths,
     report,
     jobOrder,
     storeRecords,
@@ -189,6 +229,15 @@ export function openRepairParts(context: Context): RepairParts {
     keep,
     copiedSegmentCount: () => copiedSegmentCount,
   };
+}
+
+async function handToHomes(
+  { ring, calls }: Context['cluster'],
+  records: readonly FileRecord[],
+): Promise<void> {
+  const placement = ring.repairPlacement();
+  const byHome = groupBy(records, (record) => homesOf(placement, record.path, record));
+  await Promise.all([...byHome].map(([home, own]) => calls.repairHandOver.ask(home, own)));
 }
 
 function pinsOf(state: () => ClusterState): () => Pins {

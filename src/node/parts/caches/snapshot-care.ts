@@ -29,7 +29,7 @@ const NAMES_PER_MS = 10;
 export interface CareContext {
   readonly local: Pick<
     LocalParts,
-    'clock' | 'catalog' | 'copier' | 'cache' | 'snapshotRecords' | 'identity'
+    'clock' | 'catalog' | 'copier' | 'cache' | 'snapshotRecords' | 'identity' | 'stores'
   >;
   readonly cluster: ClusterParts;
   readonly readLink: ReadLink;
@@ -44,6 +44,7 @@ export interface SnapshotCare {
   readonly risks: Risks;
   readonly proofs: NameProofs;
   readonly view: DifferenceParts;
+  readonly counting: CopyCountParts;
   /** Any copy may be lost. */
   readonly request: () => void;
   /** For repair, which asks about all segments of a page of files at once. */
@@ -148,7 +149,16 @@ export function openSnapshotCare(context: CareContext, loop: RepairLoop): Snapsh
   calls.repairKeepSegments.handle((files) => rescue.take(() => keeper.keep(files)));
   calls.snapshotRecount.handle(risks.duty.request);
   calls.taskFreeze.handle((request) => freeze(local, request));
-  return { keeper, rescue, risks, proofs, view, network, request: () => onChange('copies') };
+  return {
+    keeper,
+    rescue,
+    risks,
+    proofs,
+    view,
+    counting,
+    network,
+    request: () => onChange('copies'),
+  };
 }
 
 async function freeze(

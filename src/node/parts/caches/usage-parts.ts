@@ -3,7 +3,7 @@ import { ReadBook } from '../../../retention/usage/read-book.ts';
 import { BYTE_SOURCES } from '../../../base/waits/activity.ts';
 import type { WaitMeter } from '../../../base/waits/wait-meter.ts';
 import { namedPaths } from '../../../retention/usage/named-paths.ts';
-import { PinMeter } from '../../../retention/usage/pin-meter.ts';
+import { PinMeter, spaceByRuleOf } from '../../../retention/usage/pin-meter.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 import type { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import { NodeUsageService } from '../../../admin/services/usage-service.ts';
@@ -78,7 +78,7 @@ export function openPinMeter(
   isLeading: () => boolean,
 ): void {
   const { state, calls, proposer } = cluster;
-  calls.spaceByRule.handle(() => [...local.cache.spaceByGroup()]);
+  calls.spaceByRule.handle(() => spaceByRuleOf(state.current, local.cache));
   const meter = new PinMeter({
     state,
     isLeading,

@@ -9,6 +9,7 @@ import type { RecordedSpec } from '../../../../src/cluster/state/records/job-rec
 import { keptItems, sumOfBytes } from '../../../../src/cluster/state/kept-bytes.ts';
 import { queueOf } from '../../../../src/load/job/leader/job-queue.ts';
 import { CHECKPOINT, World } from '../support.ts';
+import { unprotectedAt } from '../../../../src/cluster/state/narrow-pins.ts';
 
 /** Commands on the account of `ann`. A job has the name of its directory. */
 class Team extends World {
@@ -120,6 +121,36 @@ test('limits: a pin that has grown beyond the limit is lifted until it fits agai
   t.regex(w.refusal(w.load('b', 2000)), /^limit_exceeded/);
   w.measure({ a: 40, b: 60 });
   t.deepEqual(w.pinned, ['a', 'b']);
+});
+
+test('limits: what others add beyond the limit narrows a pin, until its owner loads all of it', (t) => {
+  const w = new Team({ maxKept: 100 });
+  w.state = { ...w.state, format: 9 };
+  const measure = (a: number) => {
+    const sizesWith = (bytes: number) =>
+      [
+        ['s3://b/a', bytes],
+        ['s3://b/b', 50],
+      ] as const;
+    w.value({
+      kind: 'pin.measure',
+      ...w.limits,
+      sizes: sizesWith(a),
+      ownSizes: sizesWith(40),
+      settled: [],
+    });
+    return unprotectedAt(w.state, 's3://b/a/x')?.ids;
+  };
+  for (const name of ['a', 'b']) w.value(w.load(name, 1000));
+  w.end('a');
+  t.is(measure(50), undefined);
+  w.value(w.load('a/more', undefined, { owner: 'bob' }));
+  t.deepEqual([measure(90), w.pinned], [['a/more'], ['a', 'b']]);
+  t.deepEqual(parseState(serializeState(w.state)).pins, w.state.pins);
+  w.value(w.load('again', undefined, { path: 's3://b/a' }));
+  t.deepEqual(measure(90), []);
+  w.value({ kind: 'rule.set', path: 's3://b', changes: { pinned: true } });
+  t.is(measure(90), undefined);
 });
 
 test('limits: each owner of a path has its own pin', (t) => {

@@ -60,8 +60,9 @@ export class RunCheckpoints {
   final(): JobCheckpoint {
     const { owners, passes } = this.#options;
     const current = this.#build(owners.placement.epoch);
-    const { lastPassCounters, lastPassFailures, moves: _, ...rest } = current;
-    if (!lastPassCounters) return rest;
+    const { lastPassCounters, lastPassFailures, moves, ...rest } = current;
+    const recordDigest = moves?.whole?.recordDigest;
+    if (!lastPassCounters) return { ...rest, ...(recordDigest && { recordDigest }) };
     const { leftOut: _ofCutPass, ...kept } = rest;
     return { ...kept, counters: { ...passes.counters }, failures: lastPassFailures ?? [] };
   }

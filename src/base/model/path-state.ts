@@ -1,0 +1,25 @@
+/** Whether the caches have what the loads of a path have asked for. */
+export const PATH_STATES = ['whole', 'restoring', 'short', 'unproved'] as const;
+
+export interface PathCondition {
+  readonly pathState: (typeof PATH_STATES)[number];
+  /** Absent if it is whole. */
+  readonly reason?: string;
+  /** Each byte is in some cache, though perhaps with too few copies. */
+  readonly hasAllBytes: boolean;
+}
+
+/** A pinned path, or a snapshot. */
+export interface KeptPath extends PathCondition {
+  readonly path: string;
+  readonly snapshot?: string;
+}
+
+export function unproved(reason: string): PathCondition {
+  return { pathState: 'unproved', reason, hasAllBytes: false };
+}
+
+export function pathStateText({ path, snapshot, pathState, reason }: KeptPath): string {
+  const name = snapshot === undefined ? path : `snapshot ${snapshot} of ${path}`;
+  return `${name} is ${pathState}${reason === undefined ? '' : `: ${reason}`}`;
+}

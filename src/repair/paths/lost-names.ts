@@ -1,0 +1,172 @@
+/**
+ * Brings back the records that a kept path has lost with all their homes.
+ *
+ * It *guesses* them: from the records of witnesses, for a snapshot also from the plain ones, and then from a listing.
+ * Guesses count only if they exactly complete the digest of the load. So no file comes back that the load has not
+ * seen, and none in another version.
+ */
+import { type Clock, withTimeout } from '../../base/clock.ts';
+import { copiesOf } from '../../base/model/copies.ts';
+import { withPart } from '../../base/model/part.ts';
+import type { StopSignal } from '../../base/stop-signal.ts';
+import { compareUtf8 } from '../../base/text/utf8-order.ts';
+import { DigestSum, recordDigestText } from '../../cache/digest.ts';
+import { type FileRecord, WITNESS_SPACE, nameOf } from '../../cache/file-catalog.ts';
+import { frozenFileOf } from '../../cache/sharing/stored-forms.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { JOB_DEFAULTS } from '../../load/job/spec/spec.ts';
+import { takerOf } from './path-mender.ts';
+import type { WatchedPath } from './watched-paths.ts';
+import { MergedCatalogue } from '../verify/merged-catalogue.ts';
+import type { CountParts } from '../verify/ring-names.ts';
+import type { UnderStores } from '../../stores/under-store.ts';
+import type { CompileFilters } from '../../versions/loads/mark-table.ts';
+import { newestRecord } from '../../versions/record-order.ts';
+
+export interface LostNamesOptions extends CountParts {
+  readonly state: ClusterState;
+  readonly stores: Pick<UnderStores, 'storeOf'>;
+  readonly compileFilters: CompileFilters;
+  /** Gives records to their homes. */
+  readonly store: (records: readonly FileRecord[]) => Promise<void>;
+  readonly clock: Clock;
+  readonly signal: StopSignal;
+}
+
+type Records = AsyncGenerator<FileRecord, undefined>;
+/** The files at and below a path, in order. */
+type Source = (root: string) => Records;
+
+const PAGE_COUNT = 1000;
+const LIST_MAX_MS = 60_000;
+
+/** False if no guess completes the digest. @throws what the store or a home throws */
+export async function restoreNames(
+  options: LostNamesOptions,
+  watched: WatchedPath,
+): Promise<boolean> {
+  const { load, snapshot } = watched;
+  const proof = snapshot
+    ? { digest: snapshot.digest, atMs: snapshot.createdAtMs }
+    : load.proof?.files;
+  // A free wins.
+  if (!proof || load?.proof?.lastFree) return false;
+  const hints = [...(snapshot ? [undefined] : []), WITNESS_SPACE].map((it) =>
+    recordsOf(options, it),
+  );
+  const listing: Source = (root) => listed(options, watched, root);
+  for (const sources of [hints, [...hints, listing]]) {
+    for (const untilMs of [proof.atMs, Infinity]) {
+      const walk = (sum: DigestSum) => guessesOf(options, watched, { sources, untilMs, sum });
+      const [sum, pages] = [new DigestSum(), new Set<string>()];
+      for await (const page of walk(sum)) pages.add(digestOf(page));
+      if (String(sum) !== proof.digest) continue;
+      // The guesses may not fit into memory, so they are made again.
+      for await (const page of walk(new DigestSum()))
+        if (pages.has(digestOf(page)))
+          await options.store(page.map((it) => recordOf(it, watched, options.state)));
+      return true;
+    }
+  }
+  return false;
+}
+
+interface Attempt {
+  /** The first one that has a name decides. */
+  readonly sources: readonly Source[];
+  /** Files that were modified later are no guesses. */
+  readonly untilMs: number;
+  /** It gets the known files and the guessed ones. */
+  readonly sum: DigestSum;
+}
+
+async function* guessesOf(
+  options: LostNamesOptions,
+  { load, snapshot, roots }: WatchedPath,
+  { sources, untilMs, sum }: Attempt,
+): AsyncGenerator<FileRecord[]> {
+  const takes = load && takerOf(options, load);
+  const page: FileRecord[] = [];
+  for (const root of load?.paths ?? roots) {
+    const streams = [recordsOf(options, snapshot?.space), ...sources].map((source) => source(root));
+    for await (const [known, ...guesses] of byPath(streams)) {
+      options.signal.throwIfAborted();
+      const file = known ?? guesses.find((it) => it && it.mtimeMs <= untilMs);
+      if (!file || takes?.(file) === false) continue;
+      sum.add(recordDigestText(file));
+      if (!known && page.push(file) === PAGE_COUNT) yield page.splice(0);
+    }
+  }
+  if (page.length > 0) yield page;
+}
+
+/** For each path, what each stream has of it. */
+async function* byPath(streams: readonly Records[]): AsyncGenerator<(FileRecord | undefined)[]> {
+  const heads = await Promise.all(streams.map(async (stream) => (await stream.next()).value));
+  for (;;) {
+    const [path] = heads.flatMap((head) => head?.path ?? []).sort(compareUtf8);
+    if (path === undefined) return;
+    yield heads.map((head) => (head?.path === path ? head : undefined));
+    for (const [at, stream] of streams.entries())
+      if (heads[at]?.path === path) heads[at] = (await stream.next()).value;
+  }
+}
+
+function recordsOf({ network, placement }: CountParts, space: string | undefined): Source {
+  return async function* (path): Records {
+    const root = nameOf({ path, ...(space && { space }) });
+    for await (const { records } of new MergedCatalogue([root], network, placement).files()) {
+      const record = newestRecord(records.values(), () => undefined) as FileRecord;
+      if (space ?? record.loadedBy) yield record;
+    }
+  };
+}
+
+async function* listed(
+  options: LostNamesOptions,
+  { load, snapshot }: WatchedPath,
+  root: string,
+): Records {
+  const { stores, state, clock } = options;
+  const { segmentSizeBytes = JOB_DEFAULTS.segmentSizeBytes, segmented = true } =
+    state.jobs.get((load ?? snapshot).jobId)?.spec ??
+    (await recordsOf(options, snapshot?.space)(root).next()).value ??
+    {};
+  for (let after: string | undefined, isDone = false; !isDone;) {
+    const request = { root, limit: PAGE_COUNT, ...(after !== undefined && { after }) };
+    const page = await withTimeout(clock, LIST_MAX_MS, (signal) =>
+      stores.storeOf(root).list(request, signal),
+    );
+    for (const object of page.objects)
+      yield { ...object, segmentSizeBytes, segmented, replicaCount: 1 };
+    [after, isDone] = [page.cursor ?? after, page.done];
+  }
+}
+
+/** As its load has stored it, so that later writes and frees cover it. */
+function recordOf(
+  file: FileRecord,
+  { load, snapshot }: WatchedPath,
+  state: ClusterState,
+): FileRecord {
+  const made = load ?? snapshot;
+  const record = {
+    path: file.path,
+    ...frozenFileOf(file),
+    ...copiesOf(made),
+    loadedBy: made.jobId,
+  };
+  if (snapshot) return withPart({ ...record, space: snapshot.space });
+  const numbers = {
+    loadNumber: load.number,
+    afterChange: load.proof?.afterChange ?? 0,
+    afterFree: state.lastFree,
+  };
+  return withPart({ ...record, ...numbers }, load.part);
+}
+
+function digestOf(records: readonly FileRecord[]): string {
+  const sum = new DigestSum();
+  for (const record of records) sum.add(recordDigestText(record));
+  return String(sum);
+}

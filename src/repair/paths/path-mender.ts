@@ -1,0 +1,198 @@
+/**
+ * A member's part in the state of a loaded path. It goes through its own records, a page for each request, and reads
+ * only the shelves that lack a first segment or have later ones.
+ */
+import { type Clock, pollUntil } from '../../base/clock.ts';
+import { RingloadError } from '../../base/errors.ts';
+import type { JobId } from '../../base/ids.ts';
+import { StopController } from '../../base/stop-signal.ts';
+import { type Span, type FileRecord, nameOf } from '../../cache/file-catalog.ts';
+import { hashSegmentKey } from '../../cache/index/key-hash.ts';
+import { type SegmentCache, segmentKeyOf } from '../../cache/segment-cache.ts';
+import { recordsIn } from '../../cache/sums/shelves.ts';
+import { nameAfter } from '../../cache/sums/spans.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import {
+  loadedPathsOf,
+  type PathRecord,
+  touches,
+} from '../../cluster/state/records/loaded-paths.ts';
+import { RootSet } from '../../cluster/state/root-set.ts';
+import { segmentCountOf } from '../copy-plan.ts';
+import { spanIn } from '../differences.ts';
+import type { RepairLoop } from '../repair-loop.ts';
+import type { Refusal } from '../repair-network.ts';
+import { type PageOptions, PageRepair, checkOf } from '../repair-page.ts';
+import { RepairProgress } from '../repair-progress.ts';
+import type { CompileFilters } from '../../versions/loads/mark-table.ts';
+import type { Witnesses } from '../../versions/loads/witnesses.ts';
+import { firstNumberOf } from '../../versions/record-order.ts';
+import type { OwnSums } from '../../versions/sums/own-sums.ts';
+import { unprotectedAt } from '../../cluster/state/narrow-pins.ts';
+
+export interface MendRequest {
+  readonly root: string;
+  readonly span: Span;
+  readonly jobId: JobId;
+  /** Of a snapshot. Absent: the plain files of the job's load are meant. */
+  readonly space?: string | undefined;
+  /** Only pinned ones. */
+  readonly isKept: boolean;
+  /** `names`: the member brings back the records of which it is the witness. */
+  readonly task: 'count' | 'fetch' | 'names';
+  readonly epoch: number;
+}
+
+export interface MendReply {
+  /** Where the span goes on. */
+  readonly next: string;
+  /** A file with bytes in no cache, and one with too few copies. */
+  readonly missing?: string | undefined;
+  readonly thin?: string | undefined;
+  readonly refusal?: Refusal | undefined;
+}
+
+export interface PathMenderOptions extends PageOptions {
+  readonly sums: Pick<OwnSums, 'shelves' | 'kindOf'>;
+  readonly cache: Pick<SegmentCache, 'hashed'>;
+  readonly state: { readonly current: ClusterState };
+  readonly witnesses: Pick<Witnesses, 'bringBack'>;
+  readonly compileFilters: CompileFilters;
+  readonly loop: RepairLoop;
+  readonly clock: Clock;
+}
+
+interface Page extends Pick<MendReply, 'next'> {
+  readonly records: readonly FileRecord[];
+}
+
+/** Of records, of their segments, and of shelves. */
+const PAGE_COUNT = 1000;
+/** So long it waits for the state that the leader has. */
+const LAG_MAX_MS = 1000;
+
+/** @throws overloaded if this member has another state of the cluster */
+export async function mendPath(
+  options: PathMenderOptions,
+  request: MendRequest,
+): Promise<MendReply> {
+  const { self, state, clock, placement, witnesses, loop } = options;
+  const { root, span, jobId, space, task, epoch } = request;
+  const loadOf = (): PathRecord | undefined =>
+    loadedPathsOf(state.current).findLast((load) => load.jobId === jobId);
+  const isCurrent = (): boolean => placement().epoch === epoch && !!(space ?? loadOf());
+  await pollUntil(clock, LAG_MAX_MS, isCurrent);
+  if (!isCurrent())
+    throw new RingloadError('overloaded', 'this peer has another state of the cluster');
+  const load = space === undefined ? loadOf() : undefined;
+  if (task !== 'count') await loop.giveWay();
+  if (task === 'names') {
+    const { next, gone } = await witnesses.bringBack(
+      root,
+      span,
+      jobId,
+      load && takerOf(options, load),
+    );
+    return { next, refusal: gone === undefined ? undefined : { path: gone, result: 'gone' } };
+  }
+  const { records, next } = cut(
+    await (load ? plainPage(options, request, load) : snapshotPage(options, request)),
+  );
+  const round = {
+    ring: placement(),
+    signal: new StopController(),
+    progress: new RepairProgress(),
+    fullPeers: new Set<typeof self>(),
+  };
+  const tasks = records.map((record) => ({ record, targets: [], plans: true }));
+  const { missingCounts, thin, refusal } = await new PageRepair(options, task, round).run(tasks);
+  return {
+    next,
+    refusal,
+    thin,
+    missing: [...missingCounts].find(([, count]) => count > 0)?.[0].path,
+  };
+}
+
+/** The files whose first segment this member lacks, and those with later ones of which it is the first home. */
+async function plainPage(
+  options: PathMenderOptions,
+  { root, span, isKept }: MendRequest,
+  load: PathRecord,
+): Promise<Page> {
+  const { self, sums, cache, catalog, placement, pins } = options;
+  const [segments, ring] = [await cache.hashed(), placement()];
+  const [takes, wantsBytes] = [takerOf(options, load), bytesWantedBy(options, load, root)];
+  const isOpen = (record: FileRecord): boolean =>
+    (record.sizeBytes > 0 && !segments.has(hashSegmentKey(segmentKeyOf(record, 0)))) ||
+    (segmentCountOf(record) > 1 && checkOf(record, ring, self).plans === true);
+  const isPinned = (record: FileRecord): boolean =>
+    pins().has(record.path) &&
+    firstNumberOf(record) <=
+      (unprotectedAt(options.state.current, record.path)?.afterChange ?? Infinity);
+  const isMeant = (record: FileRecord): boolean =>
+    record.loadedBy !== undefined &&
+    takes(record) &&
+    wantsBytes(record) &&
+    sums.kindOf(record).isInForce &&
+    (!isKept || isPinned(record));
+  const records: FileRecord[] = [];
+  let [shelfCount, readCount] = [0, 0];
+  const shelves =
+    span.to === nameAfter(root) ? [await sums.shelves.at(root)] : sums.shelves.within(root, span);
+  for await (const { sum, ...shelf } of shelves) {
+    if (sum.hasLaterSegments || sum.lackCountIn(segments) > 0) {
+      const page = await recordsIn((it) => catalog.scan(it), root, shelf, PAGE_COUNT);
+      records.push(...page.filter((it) => isOpen(it) && isMeant(it)));
+      readCount += page.length;
+    }
+    if (Math.max(++shelfCount, readCount) >= PAGE_COUNT) return { records, next: shelf.to };
+  }
+  return { records, next: span.to };
+}
+
+async function snapshotPage(
+  { self, catalog, placement }: PathMenderOptions,
+  { root, span, space = '' }: MendRequest,
+): Promise<Page> {
+  const page = await recordsIn(
+    (it) => catalog.scan(it),
+    nameOf({ path: root, space }),
+    spanIn(space, span),
+    PAGE_COUNT,
+  );
+  const [last, ring] = [page[PAGE_COUNT - 1], placement()];
+  const records = page.filter((record) => checkOf(record, ring, self).plans);
+  return { records, next: last ? nameAfter(last.path) : span.to };
+}
+
+/** So that a request for large files ends within its deadline. */
+function cut({ records, next }: Page): Page {
+  let count = 0;
+  const end = records.findIndex((record) => (count += segmentCountOf(record)) >= PAGE_COUNT) + 1;
+  const first = end > 0 && records[end];
+  return first ? { records: records.slice(0, end), next: first.path } : { records, next };
+}
+
+/** Whether the paths and filters of the load have a file. */
+export function takerOf(
+  { compileFilters }: Pick<PathMenderOptions, 'compileFilters'>,
+  { paths, filters = {} }: PathRecord,
+): ReturnType<CompileFilters> {
+  const accepts = compileFilters(filters);
+  return (file) => (paths[0] === '' || RootSet.of(paths).covers(file.path)) && accepts(file);
+}
+
+/** False for a file that only a load of metadata may have brought. */
+function bytesWantedBy(
+  options: PathMenderOptions,
+  load: PathRecord,
+  root: string,
+): (record: FileRecord) => boolean {
+  const ofMetadata = loadedPathsOf(options.state.current)
+    .filter(({ metadataOnly, paths }) => metadataOnly && touches(paths, root))
+    .map((other) => takerOf(options, other));
+  return (record) =>
+    (load.filters ? firstNumberOf(record) <= load.number : record.loadNumber === load.number) ||
+    !ofMetadata.some((takes) => takes(record));
+}

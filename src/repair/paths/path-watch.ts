@@ -1,0 +1,340 @@
+/**
+ * The leader's duty to know the state of each loaded path, and to restore the kept ones from the store.
+ *
+ * A kept path is counted when a member goes or loses data, when it is pinned, and about every ten minutes. Any other
+ * path may be evicted at any time. It is counted when a member goes, and when somebody asks.
+ *
+ * Counts wait until all members respond and have repaired under the present ring: what moves may be missed, and a
+ * member that restarts still has its data.
+ */
+import type { Call } from '../../base/calls/peer-call.ts';
+import { within, backoff } from '../../base/clock.ts';
+import { errorText, toRingloadError } from '../../base/errors.ts';
+import type { JobId, PeerId } from '../../base/ids.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { LostFiles } from '../../base/model/lost-files.ts';
+import {
+  type KeptPath,
+  type PathCondition,
+  unproved,
+  pathStateText,
+} from '../../base/model/path-state.ts';
+import { StopController, type StopSignal } from '../../base/stop-signal.ts';
+import { sharesRecords } from '../../cluster/state/cluster-format.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { isProved, mayHaveLost, loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
+import { PathCare, type PathCareOptions, type Finding, silence } from './path-care.ts';
+import {
+  type WatchedPath,
+  watchedPathsOf,
+  mainLoadsAmong,
+  exceedsLimits,
+} from './watched-paths.ts';
+import type { RepairLoop, Duty } from '../repair-loop.ts';
+import type { RepairStatus } from '../repairer.ts';
+import { peersOn } from '../ring-moves.ts';
+import type { LimitsOf } from '../../base/model/principal-limits.ts';
+
+export interface PathWatchOptions extends PathCareOptions {
+  readonly state: { readonly current: ClusterState; onChange(listener: () => void): unknown };
+  readonly isLeading: () => boolean;
+  readonly statuses: Pick<Call<null, RepairStatus>, 'askAll'>;
+  /** False: kept paths are only counted. */
+  readonly restores: boolean;
+  /** Called when segments may be back that members count as missing. */
+  readonly onRestored: () => void;
+  readonly limitsOf: LimitsOf;
+  readonly loop: RepairLoop;
+  readonly logger: Logger;
+}
+
+export interface PathReport {
+  readonly keptPaths?: readonly KeptPath[];
+  readonly losses?: readonly LostFiles[];
+  readonly lossesUncounted?: true;
+}
+
+interface Entry {
+  watched: WatchedPath;
+  /** No other kept load stands for it. */
+  isMain: boolean;
+  /** Aborts when what is known of it is void. */
+  readonly stop: StopController;
+  finding?: Finding | undefined;
+  /** Why restoring has not helped. */
+  failure?: string | undefined;
+  failureCount: number;
+  /** Witnesses have brought back all that they know. */
+  hasAskedWitnesses?: boolean;
+  dueMs: number;
+  /** A path that is not kept is counted again for a caller after this time. */
+  freshUntilMs: number;
+  counting?: Promise<void> | undefined;
+}
+
+/** Work is repeated after so many times its own duration, at the earliest. */
+const REST_FACTOR = 30;
+const RETRY_MS = { min: 2000, max: 600_000 };
+/** Of a caller that asks for states. */
+const PATIENCE_MS = 1000;
+/** After so many attempts a path is short although none has failed. */
+const STUCK_COUNT = 4;
+const UNCOUNTED = unproved('it has not been counted yet');
+
+export class PathWatch {
+  readonly #options: PathWatchOptions;
+  readonly #duty: Duty;
+  #entries = new Map<string, Entry>();
+  /** Undefined unless this peer leads. */
+  #seen: ClusterState | undefined;
+  #peers: readonly PeerId[] = [];
+
+  constructor(options: PathWatchOptions) {
+    this.#options = options;
+    this.#duty = options.loop.add({ isRoutine: true, round: (_, signal) => this.#round(signal) });
+    options.state.onChange(() => this.#follow());
+  }
+
+  close(): void {
+    for (const { stop } of this.#entries.values()) stop.abort();
+  }
+
+  /** A member has lost data. */
+  doubt(): void {
+    for (const entry of this.#entries.values()) [entry.dueMs, entry.freshUntilMs] = [0, 0];
+    if (this.#entries.size > 0) this.#duty.request();
+  }
+
+  /** Empty unless this peer leads. It asks nobody. */
+  report(): PathReport {
+    this.#follow();
+    const all = [...this.#entries.values()];
+    const keptPaths = all.filter(isKept).map((entry) => this.#keptPathOf(entry));
+    const open = all.filter((entry) => this.#mayHaveLost(entry));
+    return {
+      ...(keptPaths.length > 0 && { keptPaths }),
+      losses: open.flatMap(({ finding }) => finding?.loss ?? []),
+      ...(open.some(({ finding }) => !finding) && { lossesUncounted: true }),
+    };
+  }
+
+  /** Of loads that have succeeded. A count that takes longer than a moment goes on for the next caller. */
+  async conditionsOf(jobIds: readonly JobId[]): Promise<PathCondition[]> {
+    const { clock } = this.#options;
+    this.#follow();
+    const whole = [...this.#entries.values()].filter(({ watched }) => !watched.isPart);
+    const byJob = new Map(whole.map((entry) => [entry.watched.load?.jobId, entry]));
+    const entries = jobIds.map((id) => byJob.get(id));
+    const untilMs = clock.nowMs() + PATIENCE_MS;
+    const isStale = (it: Entry): boolean => !isKept(it) && it.freshUntilMs <= clock.nowMs();
+    const stale = new Set(entries.flatMap((it) => (it && isStale(it) ? it : [])));
+    const countAll = async (): Promise<void> => {
+      if (stale.size === 0 || !(await this.#isSettled())) return;
+      for (const entry of stale) {
+        if (clock.nowMs() >= untilMs) return;
+        await (entry.counting ??= this.#count(entry).finally(() => (entry.counting = undefined)));
+        stale.delete(entry);
+      }
+    };
+    await within(
+      clock,
+      PATIENCE_MS,
+      countAll().catch(() => undefined),
+    );
+    return entries.map((it) => (it && !stale.has(it) ? this.#conditionOf(it) : UNCOUNTED));
+  }
+
+  #keptPathOf(entry: Entry): KeptPath {
+    const { path, snapshot } = entry.watched;
+    return { path, ...(snapshot && { snapshot: snapshot.id }), ...this.#conditionOf(entry) };
+  }
+
+  #conditionOf({ finding, failure, watched }: Entry): PathCondition {
+    if (!finding && !failure) return UNCOUNTED;
+    const lacks = finding?.lacks;
+    const reason = [finding?.reason, failure].filter(Boolean).join('; ');
+    const hasAllBytes = lacks === 'copies';
+    if (failure || lacks === 'versions') return { pathState: 'short', reason, hasAllBytes };
+    if (lacks === 'proof') return unproved(reason);
+    if (lacks)
+      return { pathState: this.#restores(watched) ? 'restoring' : 'short', reason, hasAllBytes };
+    if (!this.#peers.every(this.#options.placement().isReachable))
+      return unproved(silence().message);
+    return { pathState: 'whole', hasAllBytes: true };
+  }
+
+  #restores({ isKept: kept }: WatchedPath): boolean {
+    return kept && this.#options.restores && sharesRecords(this.#options.state.current);
+  }
+
+  #mayHaveLost({ watched: { load, isPart } }: Entry): boolean {
+    return !!load && !isPart && isProved(load) && mayHaveLost(load, this.#options.state.current);
+  }
+
+  #follow(): void {
+    const { state, isLeading, placement, clock } = this.#options;
+    const [before, now] = [this.#seen, isLeading() ? state.current : undefined];
+    this.#seen = now;
+    const parts = ['epoch', 'format', 'rules', 'snapshots'] as const;
+    if (parts.every((it) => before?.[it] === now?.[it]) && isSameLoads(before, now)) return;
+    const all = now ? watchedPathsOf(now) : [];
+    const peers = all.length > 0 ? peersOn(placement()) : [];
+    const hasLostPeer = this.#peers.some((peer) => !peers.includes(peer));
+    const old = this.#entries;
+    const knownJobs = new Set([...old.values()].map(({ watched }) => jobOf(watched)));
+    const keptLoads = new Set(all.flatMap((it) => (it.isKept && !it.isPart ? it.load : [])));
+    const main = new Set(
+      mainLoadsAmong(now ? loadedPathsOf(now).filter((it) => keptLoads.has(it)) : []),
+    );
+    const isSameRing = before?.epoch === now?.epoch && before?.format === now?.format;
+    [this.#entries, this.#peers] = [new Map<string, Entry>(), peers];
+    for (const watched of all) {
+      const known = old.get(watched.key);
+      const holds =
+        known && (isSameRing || (!hasLostPeer && known.finding && !known.finding.lacks));
+      const entry: Entry = holds
+        ? known
+        : {
+            watched,
+            isMain: true,
+            stop: new StopController(),
+            failureCount: 0,
+            dueMs: 0,
+            freshUntilMs: 0,
+          };
+      // Its verdict has just proved it.
+      if (isSameRing && !knownJobs.has(jobOf(watched)))
+        Object.assign(entry, {
+          finding: {},
+          hasAskedWitnesses: true,
+          dueMs: clock.nowMs() + RETRY_MS.max,
+        });
+      entry.watched = watched;
+      entry.isMain = !watched.load || !!watched.isPart || main.has(watched.load);
+      this.#entries.set(watched.key, entry);
+    }
+    for (const [key, entry] of old) if (this.#entries.get(key) !== entry) entry.stop.abort();
+    if (this.#due().length > 0) this.#duty.request();
+  }
+
+  #due(): Entry[] {
+    const nowMs = this.#options.clock.nowMs();
+    return [...this.#entries.values()].filter(
+      (it) =>
+        it.dueMs <= nowMs &&
+        (isKept(it) || (this.#mayHaveLost(it) && (!it.finding || it.finding.loss))),
+    );
+  }
+
+  async #isSettled(): Promise<boolean> {
+    const { statuses, placement } = this.#options;
+    const { responses } = await statuses.askAll(this.#peers, null);
+    return this.#peers.every((peer) => responses.get(peer)?.epoch === placement().epoch);
+  }
+
+  /** All are counted first, so that each has its state while one is restored. */
+  async #round(signal: StopSignal): Promise<boolean> {
+    const { clock, logger } = this.#options;
+    this.#follow();
+    const due = new Set(this.#due());
+    if (due.size > 0 && !(await this.#isSettled())) return false;
+    for (const entry of due) entry.dueMs = Infinity;
+    for (const step of [this.#count.bind(this), this.#settle.bind(this)]) {
+      for (const entry of due) {
+        signal.throwIfAborted();
+        await step(entry).catch((thrown: unknown) => {
+          logger.debug('a loaded path is not in order yet', { reason: errorText(thrown) });
+          entry.dueMs = clock.nowMs();
+          due.delete(entry);
+        });
+      }
+    }
+    return (
+      this.#due().length === 0 && [...this.#entries.values()].every((it) => it.failureCount === 0)
+    );
+  }
+
+  async #count(entry: Entry): Promise<void> {
+    const { clock, logger } = this.#options;
+    const beganMs = clock.nowMs();
+    entry.stop.throwIfAborted();
+    const finding = await new PathCare(this.#options, entry.watched, entry.stop).count();
+    entry.stop.throwIfAborted();
+    if (
+      finding.loss &&
+      !entry.finding?.loss &&
+      this.#mayHaveLost(entry) &&
+      !this.#restores(entry.watched)
+    )
+      logger.warn('files were lost with members that are gone: load the path again', {
+        ...finding.loss,
+      });
+    entry.finding = finding;
+    entry.freshUntilMs = beganMs + REST_FACTOR * (clock.nowMs() - beganMs);
+  }
+
+  /** Restores what it can, and sets the time of the next count. */
+  async #settle(entry: Entry): Promise<void> {
+    const { clock, logger } = this.#options;
+    const [before, beganMs] = [entry.failure, clock.nowMs()];
+    if (isKept(entry) && this.#restores(entry.watched)) {
+      entry.failure = await this.#restore(entry).catch((thrown: unknown) => {
+        if (!toRingloadError(thrown).code.startsWith('ufs_')) throw thrown;
+        return entry.finding?.lacks && `the store fails: ${errorText(thrown)}`;
+      });
+    }
+    if (entry.failure && !before) logger.warn(pathStateText(this.#keptPathOf(entry)));
+    const isOpen = entry.failure ?? (isKept(entry) ? isLacking(entry) : entry.finding?.loss);
+    entry.failureCount = isOpen ? entry.failureCount + 1 : 0;
+    const pauseMs = isOpen ? backoff(entry.failureCount, RETRY_MS.min, RETRY_MS.max) : RETRY_MS.max;
+    // The first attempt may have been long because it has restored much.
+    const restMs = entry.failureCount > 1 ? 2 * (clock.nowMs() - beganMs) : 0;
+    // A doubt may have come meanwhile.
+    entry.dueMs = Math.min(entry.dueMs, clock.nowMs() + Math.max(pauseMs, restMs));
+  }
+
+  /** Resolves with why the path stays short. */
+  async #restore(entry: Entry): Promise<string | undefined> {
+    const { state, limitsOf, logger } = this.#options;
+    const { watched, stop } = entry;
+    const { load, path } = watched;
+    if (load && isLacking(entry) && exceedsLimits(state.current, path, limitsOf))
+      return 'the loads below its pin exceed the maxKept of its owner';
+    const care = new PathCare(this.#options, watched, stop);
+    // The count of a load leaves out the files that were written since.
+    const mayHide = !!load && (!isProved(load) || mayHaveLost(load, state.current));
+    let failure: string | undefined;
+    if (entry.finding?.lacks === 'names' || (mayHide && !entry.hasAskedWitnesses)) {
+      failure = await care.askWitnesses();
+      await this.#count(entry);
+      entry.hasAskedWitnesses = !failure || !entry.finding?.lacks;
+    }
+    if (entry.finding && isLacking(entry)) {
+      if (entry.failureCount === 0)
+        logger.info('restoring a kept path', { path, reason: entry.finding.reason });
+      failure = (await care.restore(entry.finding)) ?? failure;
+      await this.#count(entry);
+      if (entry.failureCount === 0 || !isLacking(entry)) this.#options.onRestored();
+    }
+    const isStuck = isLacking(entry) && entry.failureCount >= STUCK_COUNT;
+    return (
+      entry.finding?.lacks && (failure ?? (isStuck ? 'restoring makes no progress' : undefined))
+    );
+  }
+}
+
+function isKept({ watched, isMain }: Entry): boolean {
+  return watched.isKept && isMain;
+}
+
+function isLacking({ finding }: Entry): boolean {
+  return ['names', 'bytes', 'copies'].includes(finding?.lacks ?? '');
+}
+
+function jobOf({ load, snapshot }: WatchedPath): JobId {
+  return (load ?? snapshot).jobId;
+}
+
+function isSameLoads(before: ClusterState | undefined, now: ClusterState | undefined): boolean {
+  return (before?.loadedPaths ?? before?.jobs) === (now?.loadedPaths ?? now?.jobs);
+}

@@ -1,0 +1,112 @@
+/** The loads and snapshots that have a state, and which of them are *kept*: pinned, or a snapshot. Pure. */
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import {
+  loadedPathsOf,
+  type PathRecord,
+  takesAllFiles,
+  fewPathsAbove,
+} from '../../cluster/state/records/loaded-paths.ts';
+import { RootSet } from '../../cluster/state/root-set.ts';
+import { pathsUpwards, RuleBook } from '../../cluster/state/rule-book.ts';
+import type { SnapshotRecord } from '../../cluster/state/records/snapshot-record.ts';
+import type { LimitsOf } from '../../base/model/principal-limits.ts';
+import { keptItems, sumOfBytes, copyCountOf } from '../../cluster/state/kept-bytes.ts';
+import { isAtOrBelow } from '../../stores/path.ts';
+
+export type WatchedPath = {
+  /** It changes with each run, and with each pin that matters. */
+  readonly key: string;
+  /** What users call it. */
+  readonly path: string;
+  /** Its files lie below these few. */
+  readonly roots: readonly string[];
+  readonly isKept: boolean;
+} & (
+  | { readonly snapshot: SnapshotRecord; readonly load?: undefined; readonly isPart?: undefined }
+  | {
+      readonly snapshot?: undefined;
+      readonly load: PathRecord;
+      /** Only the pinned files of the load are meant. */
+      readonly isPart?: true;
+    }
+);
+
+/** The small ones come first, so that a large one cannot take the time of all. */
+export function watchedPathsOf(state: ClusterState): WatchedPath[] {
+  const book = new RuleBook(state.rules.values());
+  const pinned = book.pinnedRoots();
+  const isPinned = (path: string): boolean => book.effective(path).pinned === true;
+  const loads = loadedPathsOf(state).filter((load) => load.state === 'SUCCEEDED');
+  const ofLoads = loads.flatMap((load): WatchedPath[] => {
+    const { paths, jobId, number, proof } = load;
+    const covers = (path: string): boolean => paths[0] === '' || RootSet.of(paths).covers(path);
+    const watched = (kind: string, all: readonly string[]) => {
+      const roots = fewPathsAbove(all);
+      const key = [jobId, number, proof?.lastFree, kind, all.length, roots].join();
+      return { key, path: all[0] ?? '', roots, load, isKept: kind !== 'plain' };
+    };
+    if (paths.every(isPinned)) return [watched('kept', paths)];
+    const parts = [...paths.filter(isPinned), ...pinned.filter(covers)];
+    const part = parts.length > 0 ? [{ ...watched('part', parts), isPart: true as const }] : [];
+    return [watched('plain', paths), ...part];
+  });
+  const ofSnapshots = [...state.snapshots.values()].flatMap(({ root, snapshots }) =>
+    snapshots.map((snapshot) => ({
+      key: snapshot.space,
+      path: root,
+      roots: [root],
+      isKept: true,
+      snapshot,
+    })),
+  );
+  const countOf = (it: WatchedPath): number => (it.load ?? it.snapshot).fileCount;
+  return [...ofSnapshots.reverse(), ...ofLoads].sort((a, b) => countOf(a) - countOf(b));
+}
+
+/** Without the loads that a later one repeats, and those of single files within another. In their order. */
+export function mainLoadsAmong(loads: readonly PathRecord[]): PathRecord[] {
+  const lastAt = new Map<string, number>();
+  for (const [at, load] of loads.entries())
+    if (load.proof && takesAllFiles(load) && !load.metadataOnly)
+      for (const path of load.paths) lastAt.set(path, at);
+  return loads.filter(({ paths, fileCount }, at) => {
+    const isCovered = (path: string): boolean =>
+      pathsUpwards(path).some((above) => {
+        const other = lastAt.get(above) ?? at;
+        return other > at || (other < at && above !== path && fileCount <= paths.length);
+      });
+    return !paths.every(isCovered);
+  });
+}
+
+/** Whether the loads would not fit into the limit of any pin above the path. Restoring would then end that pin. */
+export function exceedsLimits(state: ClusterState, path: string, limitsOf: LimitsOf): boolean {
+  const loads = mainLoadsAmong(loadedPathsOf(state)).filter(
+    (it) => it.proof && !it.metadataOnly && !it.part,
+  );
+  const isExceeded = ({
+    owner,
+    untilMs,
+    others,
+    ...pin
+  }: ClusterState['pins'][number]): boolean => {
+    const own = loads.filter(
+      ({ paths, jobId }) =>
+        paths.every((it) => isAtOrBelow(pin.path, it)) && !others?.ids.includes(jobId),
+    );
+    const roots = new Set(own.flatMap(({ paths }) => paths));
+    const isOutermost = ({ paths: [root = ''] }: PathRecord): boolean =>
+      !pathsUpwards(root)
+        .slice(1)
+        .some((it) => roots.has(it));
+    const bytes = own
+      .filter(isOutermost)
+      .reduce((sum, load) => sum + load.bytes * copyCountOf(state, load), 0);
+    const roomBytes =
+      (limitsOf(owner)?.maxKept ?? Infinity) - sumOfBytes(keptItems(state, owner)) + pin.bytes;
+    return untilMs !== undefined && bytes > roomBytes;
+  };
+  const above = pathsUpwards(path).filter((it) => state.rules.get(it)?.pinned);
+  const pins = above.map((it) => state.pins.filter((pin) => pin.path === it));
+  return above.length > 0 && pins.every((all) => all.length > 0 && all.every(isExceeded));
+}

@@ -1,0 +1,176 @@
+/** Kept paths come back from the store, among peers with real consensus and repair, on virtual time. */
+import test, { type ExecutionContext } from 'ava';
+import { checkCluster } from '../../src/admin/doctor/cluster-checks.ts';
+import type { JobSpec } from '../../src/load/job/spec/spec.ts';
+import type { FleetPeer } from '../sim/fleet/fleet-peer.ts';
+import { PATHS, ROOT, Story } from '../versions/support/story.ts';
+
+const SEGMENT_BYTES = 1024;
+const UNTIL_DOWN_MS = 60_000;
+
+/** Every third file has four segments. */
+async function kept(
+  t: ExecutionContext,
+  spec: Partial<JobSpec> = {},
+  pinned: string | null = ROOT,
+) {
+  const story = await Story.open(t);
+  const { fleet, leader, ufs } = story;
+  const { cluster, admin, jobs } = leader.services!;
+  for (const [at, path] of PATHS.entries())
+    ufs.put(path, Buffer.alloc((at % 3 ? 1 : 4) * SEGMENT_BYTES, at));
+  await story.load({ segmentSizeBytes: SEGMENT_BYTES, ...spec });
+  const commit = (command: Parameters<typeof cluster.proposer.commitAsLeader>[0]) =>
+    fleet.settle('a command', cluster.proposer.commitAsLeader(command));
+  const pin = (path: string) => commit({ kind: 'rule.set', path, changes: { pinned: true } });
+  if (pinned) await pin(pinned);
+  await fleet.pass(3000);
+  const view = () => fleet.settle('a status', admin.view());
+  return {
+    story,
+    fleet,
+    commit,
+    pin,
+    states: async () => (await view()).keptPaths?.map(({ pathState }) => pathState),
+    faults: async () =>
+      checkCluster(await view(), new Map()).filter(
+        (it) => it.subject === 'loads' && it.level === 'wrong',
+      ),
+    loads: () => fleet.settle('the loads', jobs.loadsOf(ROOT)),
+    cached: () => segmentsAt(fleet.running),
+    lose: async (peer = story.third) => {
+      peer.powerOff();
+      await fleet.pass(UNTIL_DOWN_MS);
+    },
+    homedAt: async ({ catalog }: FleetPeer) =>
+      (await catalog.getAll(PATHS)).flatMap((it) => it?.path ?? []),
+  };
+}
+
+async function segmentsAt(peers: readonly FleetPeer[]): Promise<string[]> {
+  const all = new Set<string>();
+  for (const { cache } of peers)
+    for await (const { key } of cache.segments())
+      all.add(`${key.path} ${key.version} ${key.index}`);
+  return [...all].sort();
+}
+
+async function empty({ cache }: FleetPeer): Promise<void> {
+  for await (const { key } of cache.segments()) await cache.drop(key);
+}
+
+for (const [kind, spec, pinned] of [
+  ['a pinned path', {}, ROOT],
+  ['a filtered load', { exclude: ['*.txt'] }, ROOT],
+  ['a load of metadata', { metadataOnly: true }, ROOT],
+  ['a snapshot', { snapshot: true }, null],
+] as const) {
+  test(`kept paths: ${kind} comes back as it was loaded, for the lost bytes`, async (t) => {
+    const { story, fleet, ...scene } = await kept(t, spec, pinned);
+    const [before, lost] = [await scene.cached(), await segmentsAt([story.third])];
+    t.not((await scene.homedAt(story.third)).length, 0);
+    const { stored } = story;
+    const [survivor] = (await scene.homedAt(story.leader)).filter((it) => PATHS.indexOf(it) % 3);
+    for (const path of [survivor!, `${ROOT}/later`]) story.ufs.put(path, Buffer.from('newer'));
+    const { readCount } = story;
+    await scene.lose();
+    t.deepEqual([await scene.states(), await scene.cached()], [['whole'], before]);
+    t.is(story.readCount - readCount, lost.length);
+    const { requestCount } = story;
+    await fleet.pass(kind === 'a pinned path' ? 700_000 : 0);
+    t.is(story.requestCount, requestCount);
+    await story.expect(t, stored);
+  });
+}
+
+test('kept paths: a listing gives the names that no witness has, unless the store has changed', async (t) => {
+  for (const isChanged of [false, true]) {
+    const { story, fleet, ...scene } = await kept(t);
+    const [before, left] = [await scene.cached(), await scene.homedAt(story.third)];
+    for (const { catalog } of fleet.peers)
+      await catalog.deleteAll(PATHS.map((path) => `$/${path}`));
+    story.ufs.put(
+      isChanged ? left[0]! : `${ROOT}/later`,
+      Buffer.from('newer'),
+      story.leader.life!.clock.wallMs(),
+    );
+    await scene.lose();
+    const isBack = (segment: string) => !isChanged || !left.includes(segment.split(' ')[0]!);
+    t.deepEqual(await scene.states(), [isChanged ? 'short' : 'whole']);
+    t.deepEqual((await scene.cached()).filter(isBack), before.filter(isBack));
+    t.true((await scene.cached()).every((it) => before.includes(it)));
+  }
+});
+
+test('kept paths: a version that is gone fails doctor until the next load, and the rest comes back', async (t) => {
+  const { story, fleet, ...scene } = await kept(t);
+  const before = await scene.cached();
+  const [changed] = (await scene.homedAt(story.third)).filter((it) => PATHS.indexOf(it) % 3);
+  story.ufs.put(changed!, Buffer.from('newer'));
+  await scene.lose();
+  t.deepEqual(
+    await scene.cached(),
+    before.filter((it) => !it.startsWith(`${changed} `)),
+  );
+  t.regex((await scene.faults())[0]!.text, new RegExp(`is short: .*loaded version of ${changed}`));
+  await story.read(story.leader);
+  await story.load({ segmentSizeBytes: SEGMENT_BYTES });
+  await fleet.pass(1000);
+  t.deepEqual([await scene.states(), await scene.faults()], [['whole'], []]);
+});
+
+test('kept paths: an outdated witness brings no version back, and a free wins', async (t) => {
+  const { story, fleet, ...scene } = await kept(t);
+  const [changed, freed] = await scene.homedAt(story.third);
+  const outdated = await Promise.all(fleet.peers.map(({ catalog }) => catalog.get(`$/${changed}`)));
+  story.ufs.put(changed!, Buffer.from('newer'));
+  await story.load({ segmentSizeBytes: SEGMENT_BYTES });
+  await scene.commit({ kind: 'cache.free', path: freed!, evenPinned: true });
+  await fleet.pass(3000);
+  t.deepEqual(await scene.states(), ['whole']);
+  for (const [at, record] of outdated.entries())
+    if (record) await fleet.peers[at]!.catalog.putAll([record]);
+  await scene.lose();
+  const known = (await Promise.all(fleet.running.map(scene.homedAt))).flat();
+  t.deepEqual(
+    PATHS.filter((path) => !known.includes(path)),
+    [changed, freed],
+  );
+  t.deepEqual(await scene.states(), ['short']);
+});
+
+test('kept paths: evicted bytes stay away until their file is pinned, and a lost disk is noticed', async (t) => {
+  const { story, fleet, ...scene } = await kept(t, { replicaCount: 2 }, null);
+  const before = await scene.cached();
+  t.like(await scene.loads(), [{ pathState: 'whole' }]);
+  await empty(story.third);
+  await fleet.pass(5000);
+  t.like(await scene.loads(), [{ pathState: 'short', hasAllBytes: true }]);
+  for (const peer of fleet.peers) await empty(peer);
+  await scene.pin(PATHS[0]!);
+  await fleet.pass(5000);
+  t.deepEqual(
+    await scene.cached(),
+    before.filter((it) => it.startsWith(`${PATHS[0]} `)),
+  );
+  t.like(await scene.loads(), [{ pathState: 'short', hasAllBytes: false }]);
+  t.deepEqual([await scene.states(), await scene.faults()], [['whole'], []]);
+  await scene.pin(ROOT);
+  for (let round = 0; round < 2; round++) {
+    await fleet.pass(10_000);
+    t.deepEqual([await scene.states(), await scene.cached()], [['whole'], before]);
+    t.is(
+      fleet.peers.reduce((sum, { cache }) => sum + cache.usage().segmentCount, 0),
+      2 * before.length,
+    );
+    for (const peer of fleet.peers) await empty(peer);
+    const { calls } = story.third.services!.cluster;
+    await fleet.settle(
+      'the news',
+      calls.repairDisks.askAll(
+        fleet.peers.map(({ id }) => id),
+        null,
+      ),
+    );
+  }
+});
