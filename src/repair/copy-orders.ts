@@ -6,11 +6,11 @@
 import type { Clock } from '../base/clock.ts';
 import { WEIGHTS, type Share } from '../base/collections/fair-queue.ts';
 import { errorFields, RingloadError } from '../base/errors.ts';
-import type { PeerId } from '../base/ids.ts';
+import type { PeerId, JobId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
 import { isDiskFull } from '../base/model/disk-shortage.ts';
 import { StopController, type StopSignal } from '../base/stop-signal.ts';
-import { segmentKeyOf, segmentLengthOf } from '../cache/segment-cache.ts';
+import { segmentKeyOf, segmentLengthOf, type SegmentKey } from '../cache/segment-cache.ts';
 import type { Copier } from '../load/fill/copier.ts';
 import type { Loaded, LoadRequest } from '../load/fill/load-request.ts';
 import type { CopyOrder, CopyResult, FileSegments, Results } from './repair-network.ts';
@@ -60,7 +60,7 @@ export async function takeOrders<Result>(
 ): Promise<Results<Result>> {
   const results = orders.map((): Result | null => null);
   const requests = orders.map(
-    ({ record, index, sources, isFurther = false, isFetch, risk }, at) => ({
+    ({ record, index, sources, isFurther = false, isFetch, risk, job }, at) => ({
       record,
       at,
       key: segmentKeyOf(record, index),
@@ -69,6 +69,7 @@ export async function takeOrders<Result>(
       peerEndpoints: sources.flatMap((peer) => endpointOf(peer) ?? []),
       allowUfs: isFetch === true,
       isRepair: true,
+      ...(job && { job }),
       isFurther,
       share: isFetch ? FETCHES : risk && SHARES[risk],
     }),
@@ -90,6 +91,8 @@ export interface CopyOptions extends OrderTaker {
   readonly logger: Logger;
   /** Called for each segment that was not on this peer before. */
   readonly onCopied: () => void;
+  /** The cache protects what a job has stored. */
+  readonly endLease?: (key: SegmentKey, job: JobId) => unknown;
   /** Protects segments of snapshots from eviction, as far as they are here. */
   readonly keep: (files: readonly FileSegments[]) => Promise<unknown>;
 }
@@ -115,6 +118,7 @@ export function copySegments(
     // A file may have been freed while earlier units were copied.
     const wanted = unit.filter(({ record }) => mayStore(record));
     const loaded = await copier.load(wanted, signal);
+    for (const { key, job } of wanted) if (job) options.endLease?.(key, job);
     const kept = wanted.filter(({ record }) => record.space);
     if (kept.length > 0)
       await keep(kept.map(({ record, key }) => ({ record, indexes: [key.index] })));

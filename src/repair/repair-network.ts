@@ -1,5 +1,5 @@
 /** How a repairing peer reaches the other peers. */
-import type { PeerId } from '../base/ids.ts';
+import type { PeerId, JobId } from '../base/ids.ts';
 import type { FileRecord, FileRef } from '../cache/file-catalog.ts';
 import type { SegmentKey } from '../cache/segment-cache.ts';
 
@@ -21,6 +21,8 @@ export interface CopyOrder extends Pick<FileSegments, 'record'> {
   readonly sources: readonly PeerId[];
   /** Another owner has the segment or gets it, so a copy that finds no room is left out. */
   readonly isFurther?: boolean;
+  /** The copy counts as loaded by this job, and so not toward a pin. */
+  readonly job?: JobId;
   /** No peer has it, so it comes from the store, in the version of the record. */
   readonly isFetch?: true;
   /** `last`: the only copy of a segment of a snapshot. Absent: the store has the data, and no pin keeps it. */

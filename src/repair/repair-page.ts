@@ -52,6 +52,8 @@ export interface Pins {
   readonly roots: readonly string[];
   /** False also for a path below a root, if a rule further in lifts the pin. */
   readonly has: (path: string) => boolean;
+  /** The job of another principal that has brought this version below a pin with a limit. */
+  readonly otherJobOf?: (record: FileRecord) => JobId | undefined;
 }
 
 /**
@@ -221,12 +223,14 @@ export class PageRepair {
     const steps = plans.flatMap(({ record, index, steps, isMissing }) =>
       steps.map(({ to, wave, sources, isFurther = false }) => {
         const risk = pins().has(record.path) && ({ risk: 'pinned' } as const);
+        const job = risk && pins().otherJobOf?.(record);
         const order: CopyOrder = {
           record: this.#sentTo(to, record),
           index,
           sources,
           isFurther,
           ...risk,
+          ...(job && { job }),
           ...(isMissing && { isFetch: true }),
         };
         const amount = { segments: 1, bytes: segmentLengthOf(record, index) };

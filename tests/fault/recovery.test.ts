@@ -94,10 +94,13 @@ test('recovery: two of three disks are lost, and nothing that the survivor holds
   t.true((await succeed('cache', 'rules')).includes(everywhere.path));
 
   await waitUntilInOrder(stage);
-  await expectBytesFromCache(t, stage, everywhere.keys);
-  const getCount = origin.countOf('get');
+  await expectBytesFromCache(t, stage, everywhere.keys, undefined, everywhere.prefix);
+  // The snapshot is restored meanwhile.
+  const countGets = () =>
+    [everywhere, spread].flatMap(({ prefix }) => origin.getsBelow(prefix)).length;
+  const getCount = countGets();
   for (const files of [everywhere, spread]) await (await stage.load(files)).succeeds();
-  t.is(origin.countOf('get') - getCount, lostCount);
+  t.is(countGets() - getCount, lostCount);
 
   await old.start();
   await cluster.waitFor(() => !old.running, 'the old member to end');

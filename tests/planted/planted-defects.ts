@@ -7,6 +7,7 @@
  */
 import { GUEST_DEFECTS } from './guest-defects.ts';
 import { SNAPSHOT_DEFECTS } from './snapshot-defects.ts';
+import { KEPT_DEFECTS } from './kept-defects.ts';
 
 export interface PlantedDefect {
   readonly name: string;
@@ -24,6 +25,7 @@ export interface PlantedDefect {
 export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   ...GUEST_DEFECTS,
   ...SNAPSHOT_DEFECTS,
+  ...KEPT_DEFECTS,
   {
     name: 'raft: an entry is acknowledged before it is synced',
     breaks: 'S4 S5',

@@ -174,3 +174,37 @@ test('kept paths: evicted bytes stay away until their file is pinned, and a lost
     );
   }
 });
+
+test('kept paths: an older snapshot gets its names back, also of files that were changed or added since', async (t) => {
+  const spec = { snapshot: true, keepSnapshots: 2, segmentSizeBytes: SEGMENT_BYTES } as const;
+  const { story, fleet, ...scene } = await kept(t, spec, null);
+  const [changed, deleted] = await scene.homedAt(story.third);
+  for (const path of [changed!, ...PATHS.map((it) => `${it}.new`)])
+    story.ufs.put(path, Buffer.from('newer'));
+  story.ufs.delete(deleted!);
+  const [older] = story.state.snapshots.get(ROOT)!.snapshots;
+  const list = async () => {
+    const page = story.leader.services!.reader.list({
+      root: `${ROOT}/.snapshot/${older!.id}`,
+      limit: 99,
+    });
+    return (await fleet.settle('a listing', page)).files.map(({ path, version }) => path + version);
+  };
+  const before = await list();
+  await story.load(spec);
+  await fleet.pass(3000);
+  await scene.lose();
+  t.deepEqual([await scene.states(), await list()], [['whole', 'short'], before]);
+});
+
+test('kept paths: a member that drains is no witness', async (t) => {
+  const { story, fleet } = await kept(t);
+  await fleet.settle(
+    'a drain',
+    story.leader.services!.admin.remove(story.third.id, { force: false }),
+  );
+  await fleet.until('its end', () => story.state.members.get(story.third.id)?.state === 'left');
+  for (const { catalog } of [story.leader, story.second])
+    for (const path of PATHS)
+      t.true((await catalog.getAll([path, `$/${path}`])).some(Boolean), path);
+});

@@ -10,7 +10,7 @@ import { quorumOf, spareVotersText } from '../../base/model/quorum.ts';
 import { smallCachesAmong } from '../../base/model/weights.ts';
 import { isReplaced } from '../../cluster/state/records/member.ts';
 import { formatSize } from '../../base/units.ts';
-import { pathStateText } from '../../base/model/path-state.ts';
+import { pathStateText, MAY_HAVE_LOST } from '../../base/model/path-state.ts';
 
 /** What a peer's wall clock shows, less that of this peer, in milliseconds. */
 export type ClockOffsets = ReadonlyMap<string, number>;
@@ -212,6 +212,11 @@ function checkKeptPaths({ keptPaths = [] }: ClusterView): readonly CheckResult[]
   return keptPaths.flatMap((kept) => {
     const { path, pathState, snapshot } = kept;
     const text = pathStateText(kept);
+    if (kept.reason === MAY_HAVE_LOST)
+      return {
+        ...note('loads', text, `load it again, or run: ringload cache check ${path}`),
+        path,
+      };
     if (pathState === 'restoring')
       return { ...note('loads', text, 'wait: it comes back by itself'), path };
     const remedy = `remove the cause, or take the files that the store has now, and run: ringload load ${path}${snapshot ? ' --snapshot' : ''}`;

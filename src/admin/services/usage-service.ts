@@ -18,7 +18,7 @@ import { currentOf } from '../../cluster/state/records/snapshot-record.ts';
 import type { OwnerUsage, PathUsage, Usage } from '../../http/contract/schemas/usage.ts';
 import type { UsageService } from '../../http/contract/services.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
-import { isProved } from '../../cluster/state/records/loaded-paths.ts';
+import { isProved, provedLoadOf } from '../../cluster/state/records/loaded-paths.ts';
 import { unprotectedAt } from '../../cluster/state/narrow-pins.ts';
 
 export interface UsageServiceOptions extends Pick<ClusterParts, 'calls' | 'state'> {
@@ -95,9 +95,10 @@ export class NodeUsageService implements UsageService {
       const [owner] = [path, ...pathsUpwards(path)].flatMap((above) => owners.get(above) ?? []);
       const quota = rules.quotasOf(path).find((each) => each.path === path);
       const storeLookups = lookupsAt.get(path)?.reduce((sum, { count }) => sum + count, 0);
-      const narrowed =
-        unprotectedAt(state.current, path) && pinsAt.get(path)?.map(({ bytes }) => bytes);
-      const pinnedBytes = Math.min(cachedBytes, Math.max(...(narrowed ?? [Infinity])));
+      const pinnedBytes = Math.max(
+        snapshotBytes,
+        Math.min(cachedBytes, mostPinnedAt(state.current, path)),
+      );
       return {
         path,
         ...(owner !== undefined && isShown(owner) && { owner }),
@@ -136,6 +137,15 @@ export class NodeUsageService implements UsageService {
       ...limits,
     };
   }
+}
+
+/** An upper bound. Only a narrowed pin protects less than what is cached. */
+function mostPinnedAt(state: ClusterState, path: string): number {
+  const others = unprotectedAt(state, path);
+  if (!others) return Infinity;
+  const own = state.pins.filter((pin) => pin.path === path).map(({ bytes }) => bytes);
+  if (own.length > 0) return Math.max(...own);
+  return others.ids.some((id) => id === provedLoadOf(state, path)?.jobId) ? 0 : Infinity;
 }
 
 /** By path: who has pinned it; else who has its snapshot, its schedule, its newest load, or it alone. */

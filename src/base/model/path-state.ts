@@ -15,6 +15,8 @@ export interface KeptPath extends PathCondition {
   readonly snapshot?: string;
 }
 
+export const MAY_HAVE_LOST = 'members have gone, and its files cannot be counted exactly';
+
 export function unproved(reason: string): PathCondition {
   return { pathState: 'unproved', reason, hasAllBytes: false };
 }

@@ -59,6 +59,8 @@ const PAGE_COUNT = 1000;
 export class SnapshotRecords {
   /** Whether no snapshot has this space, or ever will. */
   isDead: IsMeant = () => false;
+  /** Gets joint records of the versions that no plain record stands for any more. */
+  onCopiedOut: (joints: readonly FileRecord[]) => void = () => undefined;
   readonly notes: SegmentNotes;
   readonly #inner: FileCatalog;
   readonly #clock: Pick<Clock, 'wallMs'>;
@@ -166,7 +168,7 @@ export class SnapshotRecords {
       record && isSharedSpace(record.space) ? record : [],
     );
     const plain = changes.filter(({ name }) => this.#freezes.over(name).length > 0);
-    const { counters, entries } = await this.read(async (view) => {
+    const { counters, entries, joints } = await this.read(async (view) => {
       const known: readonly (StoredRecord | undefined)[] = await this.#inner.getAll(
         plain.map(({ name }) => name),
       );
@@ -178,9 +180,13 @@ export class SnapshotRecords {
         counters.set(name, this.#counter);
         if (before) leaving.push(before);
       }
-      return { counters, entries: await entriesKeeping(view, leaving, handed) };
+      const joints = leaving.flatMap((it) =>
+        view.freezes.jointsOf({ path: it.path, plain: it }, view.isLive),
+      );
+      return { counters, joints, entries: await entriesKeeping(view, leaving, handed) };
     });
     if (entries.length > 0) await this.#inner.putAll(entries);
+    this.onCopiedOut(joints);
     await write((record) => withCounter(record, counters.get(nameOf(record))));
   }
 

@@ -11,13 +11,16 @@ import type { PinRecord, LaterJobs } from './records/pin-record.ts';
 import { pathsUpwards } from './rule-book.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 
+type Pinned = Pick<ClusterState, 'pins' | 'rules'>;
+
 /** The data of older ones counts as the owner's. */
 const JOB_MAX_COUNT = 32;
 const NONE: LaterJobs = { ids: [], afterChange: Infinity };
 
-/** Follows every command. Only pins of principals with a limit have bytes. */
+/** Follows every command. Only pins of principals with a limit have bytes, or a claim until they are measured. */
 export function withLaterJobs(before: ClusterState, state: ClusterState): ClusterState {
-  const isLimited = ({ bytes, untilMs }: PinRecord): boolean => bytes > 0 && untilMs !== undefined;
+  const isLimited = ({ bytes, untilMs, owner }: PinRecord): boolean =>
+    untilMs !== undefined && (bytes > 0 || state.claims.some((claim) => claim.owner === owner));
   if (state.jobs === before.jobs || !relatesJobs(state) || !state.pins.some(isLimited))
     return state;
   let { pins } = state;
@@ -41,15 +44,25 @@ function withJob(pin: PinRecord, job: JobRecord, { changes }: ClusterState): Pin
 }
 
 /** The jobs whose data no pin protects at a pinned path. Undefined unless all its pins are narrowed. */
-export function unprotectedAt(
-  { pins, rules }: Pick<ClusterState, 'pins' | 'rules'>,
+export function unprotectedAt(state: Pinned, path: string): LaterJobs | undefined {
+  return commonJobsAt(state, path, ({ isNarrowed }) => isNarrowed);
+}
+
+/** The same if they were narrowed. That data is not kept: bringing it back would take the owner's room. */
+export function othersAt(state: Pinned, path: string): LaterJobs | undefined {
+  return commonJobsAt(state, path, ({ others }) => others);
+}
+
+function commonJobsAt(
+  { pins, rules }: Pinned,
   path: string,
+  counts: (pin: PinRecord) => unknown,
 ): LaterJobs | undefined {
-  if (!pins.some(({ isNarrowed }) => isNarrowed)) return undefined;
+  if (!pins.some(counts)) return undefined;
   const all: LaterJobs[] = [];
   for (const above of pathsUpwards(path).filter((it) => rules.get(it)?.pinned)) {
     const own = pins.filter((pin) => pin.path === above && !pin.isLifted);
-    if (own.length === 0 || own.some(({ isNarrowed }) => !isNarrowed)) return undefined;
+    if (own.length === 0 || !own.every(counts)) return undefined;
     all.push(...own.map(({ others = NONE }) => others));
   }
   const ids = all[0]?.ids.filter((id) => all.every((it) => it.ids.includes(id)));

@@ -21,7 +21,8 @@ import { MergedCatalogue } from '../verify/merged-catalogue.ts';
 import type { CountParts } from '../verify/ring-names.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
 import type { CompileFilters } from '../../versions/loads/mark-table.ts';
-import { newestRecord } from '../../versions/record-order.ts';
+import { newestRecord, firstNumberOf } from '../../versions/record-order.ts';
+import { recordsAround } from '../../cluster/state/records/loaded-paths.ts';
 
 export interface LostNamesOptions extends CountParts {
   readonly state: ClusterState;
@@ -55,9 +56,17 @@ export async function restoreNames(
     recordsOf(options, it),
   );
   const listing: Source = (root) => listed(options, watched, root);
+  const { jobs, snapshots } = options.state;
+  const next =
+    snapshot && snapshots.get(watched.path)?.snapshots.find((it) => it.number > snapshot.number);
+  const lastPass = load
+    ? load.number
+    : (jobs.get(snapshot.jobId)?.numbers?.last ?? next?.number ?? Infinity);
+  const isAfterLoad = (it: FileRecord): boolean =>
+    it.loadNumber ? firstNumberOf(it) > lastPass : !it.loadedBy && it.mtimeMs > proof.atMs;
   for (const sources of [hints, [...hints, listing]]) {
-    for (const untilMs of [proof.atMs, Infinity]) {
-      const walk = (sum: DigestSum) => guessesOf(options, watched, { sources, untilMs, sum });
+    for (const isLater of [isAfterLoad, () => false]) {
+      const walk = (sum: DigestSum) => guessesOf(options, watched, { sources, isLater, sum });
       const [sum, pages] = [new DigestSum(), new Set<string>()];
       for await (const page of walk(sum)) pages.add(digestOf(page));
       if (String(sum) !== proof.digest) continue;
@@ -74,8 +83,8 @@ export async function restoreNames(
 interface Attempt {
   /** The first one that has a name decides. */
   readonly sources: readonly Source[];
-  /** Files that were modified later are no guesses. */
-  readonly untilMs: number;
+  /** Such a file is left out. */
+  readonly isLater: (file: FileRecord) => boolean;
   /** It gets the known files and the guessed ones. */
   readonly sum: DigestSum;
 }
@@ -83,7 +92,7 @@ interface Attempt {
 async function* guessesOf(
   options: LostNamesOptions,
   { load, snapshot, roots }: WatchedPath,
-  { sources, untilMs, sum }: Attempt,
+  { sources, isLater, sum }: Attempt,
 ): AsyncGenerator<FileRecord[]> {
   const takes = load && takerOf(options, load);
   const page: FileRecord[] = [];
@@ -91,8 +100,8 @@ async function* guessesOf(
     const streams = [recordsOf(options, snapshot?.space), ...sources].map((source) => source(root));
     for await (const [known, ...guesses] of byPath(streams)) {
       options.signal.throwIfAborted();
-      const file = known ?? guesses.find((it) => it && it.mtimeMs <= untilMs);
-      if (!file || takes?.(file) === false) continue;
+      const file = known ?? guesses.find(Boolean);
+      if (!file || isLater(file) || takes?.(file) === false) continue;
       sum.add(recordDigestText(file));
       if (!known && page.push(file) === PAGE_COUNT) yield page.splice(0);
     }
@@ -157,7 +166,11 @@ function recordOf(
     loadedBy: made.jobId,
   };
   if (snapshot) return withPart({ ...record, space: snapshot.space });
+  const first = recordsAround(state, file.path).find(
+    (it) => file.mtimeMs <= (it.proof?.files?.atMs ?? -1),
+  );
   const numbers = {
+    firstNumber: Math.min(load.number, firstNumberOf(file) || (first ?? load).number),
     loadNumber: load.number,
     afterChange: load.proof?.afterChange ?? 0,
     afterFree: state.lastFree,

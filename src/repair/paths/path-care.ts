@@ -24,6 +24,8 @@ import type { Refusal } from '../repair-network.ts';
 import { type CopyCountParts, countCopies } from '../snapshots/copy-counts.ts';
 import { ringNamesOf } from '../verify/ring-names.ts';
 import { wholenessOf, type Wholeness } from '../../versions/loads/whole-names.ts';
+import { MAY_HAVE_LOST } from '../../base/model/path-state.ts';
+import { isOnRing } from '../../cluster/state/records/member.ts';
 
 export interface PathCareOptions
   extends
@@ -39,6 +41,8 @@ export interface Finding {
   /** `proof`: nothing is known to be missing. `versions`: readers have switched to those of the store. */
   readonly lacks?: 'names' | 'bytes' | 'copies' | 'proof' | 'versions';
   readonly reason?: string;
+  /** Its count of names proves nothing. */
+  readonly mayLackNames?: true;
   readonly loss?: LostFiles | undefined;
 }
 
@@ -73,11 +77,16 @@ export class PathCare {
     if (names.lacks === 'names' || load.metadataOnly) return names;
     if (!sharesRecords(this.#options.state.current))
       return { ...names, lacks: 'proof', reason: 'bytes are counted from cluster format 9 on' };
-    const { missing, thin } = await this.#askAll('count');
+    const { missing, thin, unasked } = await this.#askAll('count');
     if (missing)
       return { ...names, lacks: 'bytes', reason: `files such as ${missing} are not fully cached` };
     if (thin)
       return { ...names, lacks: 'copies', reason: `files such as ${thin} have too few copies` };
+    if (unasked && !names.lacks)
+      return {
+        lacks: 'proof',
+        reason: `files such as ${unasked} were last loaded without their bytes`,
+      };
     return names;
   }
 
@@ -86,12 +95,15 @@ export class PathCare {
     return textOf((await this.#askAll('names')).refusal);
   }
 
+  /** False if the lost names are still unknown. */
+  guessNames(): Promise<boolean> {
+    const [state, placement, signal] = [this.#options.state.current, this.#ring, this.#signal];
+    return restoreNames({ ...this.#options, state, placement, signal }, this.#watched);
+  }
+
   /** Resolves with why something stays lost. */
   async restore({ lacks }: Finding): Promise<string | undefined> {
-    const [state, placement, signal] = [this.#options.state.current, this.#ring, this.#signal];
-    const hasNames =
-      lacks !== 'names' ||
-      (await restoreNames({ ...this.#options, state, placement, signal }, this.#watched));
+    const hasNames = lacks !== 'names' || (await this.guessNames());
     const { refusal } = this.#watched.load?.metadataOnly ? {} : await this.#askAll('fetch');
     return hasNames
       ? textOf(refusal)
@@ -119,8 +131,7 @@ export class PathCare {
 
   async #countNames(load: PathRecord): Promise<Finding> {
     const [state, { isPart, roots }] = [this.#options.state.current, this.#watched];
-    if (!isProved(load))
-      return { lacks: 'proof', reason: 'its files were not counted by a listing of its paths' };
+    if (!isProved(load)) return findingWithoutProof(load, state);
     const source = ringNamesOf({ ...this.#options, placement: this.#ring });
     const names = await wholenessOf(load, state, source, () => this.#signal.aborted);
     if (names.state === 'short' && names.cause === 'silence') throw silence();
@@ -139,7 +150,8 @@ export class PathCare {
     if (names.state === 'whole' || !mayHaveLost(load, state)) return {};
     return {
       lacks: 'proof',
-      reason: 'members have gone, and its files cannot be counted exactly',
+      reason: MAY_HAVE_LOST,
+      mayLackNames: true,
       loss,
     };
   }
@@ -160,6 +172,7 @@ export class PathCare {
         this.#signal.throwIfAborted();
         const reply = await this.#options.mend(peer, { ...common, root, span: { from: next, to } });
         found.missing ??= reply.missing;
+        found.unasked ??= reply.unasked;
         found.thin ??= reply.thin;
         found.refusal ??= reply.refusal;
         ({ next } = reply);
@@ -180,6 +193,16 @@ export class PathCare {
     const query = { root, spaces: [space], peers: this.#peers, needsSegments: true };
     for await (const range of this.#options.ranges(query)) if (!range.sum) yield range;
   }
+}
+
+/** Of the names of a load that has failed, has an index file, or has had some of its paths freed. */
+export function findingWithoutProof({ jobId, state }: PathRecord, cluster: ClusterState): Finding {
+  if (state !== 'SUCCEEDED') return { lacks: 'proof', reason: `its load is ${state}` };
+  const { jobs, epoch, members, nextRaftId } = cluster;
+  const hasAllMembers = [...members.values()].filter(isOnRing).length === nextRaftId - 1;
+  return hasAllMembers || jobs.get(jobId)?.checkpoint?.epoch === epoch
+    ? {}
+    : { lacks: 'proof', reason: MAY_HAVE_LOST };
 }
 
 /** Undefined unless nothing but a loss explains the missing names, and no later load has replaced this one. */

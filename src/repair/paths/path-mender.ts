@@ -28,7 +28,8 @@ import type { CompileFilters } from '../../versions/loads/mark-table.ts';
 import type { Witnesses } from '../../versions/loads/witnesses.ts';
 import { firstNumberOf } from '../../versions/record-order.ts';
 import type { OwnSums } from '../../versions/sums/own-sums.ts';
-import { unprotectedAt } from '../../cluster/state/narrow-pins.ts';
+import { withPart } from '../../base/model/part.ts';
+import { othersAt } from '../../cluster/state/narrow-pins.ts';
 
 export interface MendRequest {
   readonly root: string;
@@ -49,6 +50,8 @@ export interface MendReply {
   /** A file with bytes in no cache, and one with too few copies. */
   readonly missing?: string | undefined;
   readonly thin?: string | undefined;
+  /** A file whose version only a load of metadata has brought. */
+  readonly unasked?: string | undefined;
   readonly refusal?: Refusal | undefined;
 }
 
@@ -62,7 +65,7 @@ export interface PathMenderOptions extends PageOptions {
   readonly clock: Clock;
 }
 
-interface Page extends Pick<MendReply, 'next'> {
+interface Page extends Pick<MendReply, 'next' | 'unasked'> {
   readonly records: readonly FileRecord[];
 }
 
@@ -90,12 +93,12 @@ export async function mendPath(
     const { next, gone } = await witnesses.bringBack(
       root,
       span,
-      jobId,
+      (record) => loaderOf(state.current, record) ?? jobId,
       load && takerOf(options, load),
     );
     return { next, refusal: gone === undefined ? undefined : { path: gone, result: 'gone' } };
   }
-  const { records, next } = cut(
+  const { records, ...page } = cut(
     await (load ? plainPage(options, request, load) : snapshotPage(options, request)),
   );
   const round = {
@@ -107,11 +110,21 @@ export async function mendPath(
   const tasks = records.map((record) => ({ record, targets: [], plans: true }));
   const { missingCounts, thin, refusal } = await new PageRepair(options, task, round).run(tasks);
   return {
-    next,
+    ...page,
     refusal,
     thin,
     missing: [...missingCounts].find(([, count]) => count > 0)?.[0].path,
   };
+}
+
+/** A witness does not know the job of a record. It matters below a pin, where the data of others is not kept. */
+function loaderOf(state: ClusterState, record: FileRecord): JobId | undefined {
+  const others = othersAt(state, record.path);
+  if (!others || firstNumberOf(record) <= others.afterChange) return undefined;
+  return (
+    loadedPathsOf(state).find(({ number }) => number === record.loadNumber)?.jobId ??
+    others.ids.at(-1)
+  );
 }
 
 /** The files whose first segment this member lacks, and those with later ones of which it is the first home. */
@@ -126,29 +139,33 @@ async function plainPage(
   const isOpen = (record: FileRecord): boolean =>
     (record.sizeBytes > 0 && !segments.has(hashSegmentKey(segmentKeyOf(record, 0)))) ||
     (segmentCountOf(record) > 1 && checkOf(record, ring, self).plans === true);
-  const isPinned = (record: FileRecord): boolean =>
-    pins().has(record.path) &&
-    firstNumberOf(record) <=
-      (unprotectedAt(options.state.current, record.path)?.afterChange ?? Infinity);
+  const isPinned = (it: FileRecord): boolean => pins().has(it.path) && !pins().otherJobOf?.(it);
+  // A later load with `fit` has changed the part of the record.
+  const asLoaded = (it: FileRecord): FileRecord =>
+    load.filters && firstNumberOf(it) <= load.number ? withPart(it) : it;
   const isMeant = (record: FileRecord): boolean =>
     record.loadedBy !== undefined &&
     takes(record) &&
-    wantsBytes(record) &&
     sums.kindOf(record).isInForce &&
     (!isKept || isPinned(record));
   const records: FileRecord[] = [];
+  let unasked: string | undefined;
   let [shelfCount, readCount] = [0, 0];
   const shelves =
     span.to === nameAfter(root) ? [await sums.shelves.at(root)] : sums.shelves.within(root, span);
   for await (const { sum, ...shelf } of shelves) {
     if (sum.hasLaterSegments || sum.lackCountIn(segments) > 0) {
       const page = await recordsIn((it) => catalog.scan(it), root, shelf, PAGE_COUNT);
-      records.push(...page.filter((it) => isOpen(it) && isMeant(it)));
+      for (const record of page.filter((it) => isOpen(it) && isMeant(it))) {
+        if (wantsBytes(record)) records.push(asLoaded(record));
+        else if (load.filters) unasked ??= record.path;
+      }
       readCount += page.length;
     }
-    if (Math.max(++shelfCount, readCount) >= PAGE_COUNT) return { records, next: shelf.to };
+    if (Math.max(++shelfCount, readCount) >= PAGE_COUNT)
+      return { records, unasked, next: shelf.to };
   }
-  return { records, next: span.to };
+  return { records, unasked, next: span.to };
 }
 
 async function snapshotPage(
@@ -167,11 +184,12 @@ async function snapshotPage(
 }
 
 /** So that a request for large files ends within its deadline. */
-function cut({ records, next }: Page): Page {
+function cut(page: Page): Page {
+  const { records } = page;
   let count = 0;
   const end = records.findIndex((record) => (count += segmentCountOf(record)) >= PAGE_COUNT) + 1;
   const first = end > 0 && records[end];
-  return first ? { records: records.slice(0, end), next: first.path } : { records, next };
+  return first ? { ...page, records: records.slice(0, end), next: first.path } : page;
 }
 
 /** Whether the paths and filters of the load have a file. */

@@ -23,7 +23,13 @@ import { StopController, type StopSignal } from '../../base/stop-signal.ts';
 import { sharesRecords } from '../../cluster/state/cluster-format.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { isProved, mayHaveLost, loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
-import { PathCare, type PathCareOptions, type Finding, silence } from './path-care.ts';
+import {
+  PathCare,
+  type PathCareOptions,
+  type Finding,
+  silence,
+  findingWithoutProof,
+} from './path-care.ts';
 import {
   type WatchedPath,
   watchedPathsOf,
@@ -34,6 +40,7 @@ import type { RepairLoop, Duty } from '../repair-loop.ts';
 import type { RepairStatus } from '../repairer.ts';
 import { peersOn } from '../ring-moves.ts';
 import type { LimitsOf } from '../../base/model/principal-limits.ts';
+import { isOnRing } from '../../cluster/state/records/member.ts';
 
 export interface PathWatchOptions extends PathCareOptions {
   readonly state: { readonly current: ClusterState; onChange(listener: () => void): unknown };
@@ -79,6 +86,8 @@ const RETRY_MS = { min: 2000, max: 600_000 };
 const PATIENCE_MS = 1000;
 /** After so many attempts a path is short although none has failed. */
 const STUCK_COUNT = 4;
+/** A path has the worst state of its loads. */
+const BEST_FIRST = ['whole', 'unproved', 'restoring', 'short'];
 const UNCOUNTED = unproved('it has not been counted yet');
 
 export class PathWatch {
@@ -109,7 +118,12 @@ export class PathWatch {
   report(): PathReport {
     this.#follow();
     const all = [...this.#entries.values()];
-    const keptPaths = all.filter(isKept).map((entry) => this.#keptPathOf(entry));
+    const rankOf = ({ pathState }: KeptPath): number => BEST_FIRST.indexOf(pathState);
+    const ofLoads = all
+      .filter(isKept)
+      .map((entry) => this.#keptPathOf(entry))
+      .sort((a, b) => rankOf(a) - rankOf(b));
+    const keptPaths = [...new Map(ofLoads.map((it) => [it.snapshot ?? it.path, it])).values()];
     const open = all.filter((entry) => this.#mayHaveLost(entry));
     return {
       ...(keptPaths.length > 0 && { keptPaths }),
@@ -205,7 +219,8 @@ export class PathWatch {
       // Its verdict has just proved it.
       if (isSameRing && !knownJobs.has(jobOf(watched)))
         Object.assign(entry, {
-          finding: {},
+          finding:
+            now && watched.load?.state === 'FAILED' ? findingWithoutProof(watched.load, now) : {},
           hasAskedWitnesses: true,
           dueMs: clock.nowMs() + RETRY_MS.max,
         });
@@ -214,6 +229,15 @@ export class PathWatch {
       this.#entries.set(watched.key, entry);
     }
     for (const [key, entry] of old) if (this.#entries.get(key) !== entry) entry.stop.abort();
+    // Such a load replaces versions, and brings none of their bytes.
+    if (all.some((it) => it.load?.metadataOnly && !knownJobs.has(jobOf(it)))) this.doubt();
+    // What is not kept any more makes room.
+    if (
+      [...old].some(
+        ([key, entry]) => isKept(entry) && !this.#entries.has(key) && before?.rules !== now?.rules,
+      )
+    )
+      for (const entry of this.#entries.values()) if (entry.failure) entry.dueMs = 0;
     if (this.#due().length > 0) this.#duty.request();
   }
 
@@ -307,6 +331,10 @@ export class PathWatch {
     if (entry.finding?.lacks === 'names' || (mayHide && !entry.hasAskedWitnesses)) {
       failure = await care.askWitnesses();
       await this.#count(entry);
+      // A witness may have gone too.
+      const goneCount = [...state.current.members.values()].filter((it) => !isOnRing(it)).length;
+      if (goneCount > 1 && entry.finding?.mayLackNames && (await care.guessNames()))
+        await this.#count(entry);
       entry.hasAskedWitnesses = !failure || !entry.finding?.lacks;
     }
     if (entry.finding && isLacking(entry)) {

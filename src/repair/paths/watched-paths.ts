@@ -12,6 +12,7 @@ import type { SnapshotRecord } from '../../cluster/state/records/snapshot-record
 import type { LimitsOf } from '../../base/model/principal-limits.ts';
 import { keptItems, sumOfBytes, copyCountOf } from '../../cluster/state/kept-bytes.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
+import { othersAt } from '../../cluster/state/narrow-pins.ts';
 
 export type WatchedPath = {
   /** It changes with each run, and with each pin that matters. */
@@ -36,7 +37,7 @@ export function watchedPathsOf(state: ClusterState): WatchedPath[] {
   const book = new RuleBook(state.rules.values());
   const pinned = book.pinnedRoots();
   const isPinned = (path: string): boolean => book.effective(path).pinned === true;
-  const loads = loadedPathsOf(state).filter((load) => load.state === 'SUCCEEDED');
+  const loads = loadedPathsOf(state).filter((load) => load.state !== 'STOPPED');
   const ofLoads = loads.flatMap((load): WatchedPath[] => {
     const { paths, jobId, number, proof } = load;
     const covers = (path: string): boolean => paths[0] === '' || RootSet.of(paths).covers(path);
@@ -45,8 +46,9 @@ export function watchedPathsOf(state: ClusterState): WatchedPath[] {
       const key = [jobId, number, proof?.lastFree, kind, all.length, roots].join();
       return { key, path: all[0] ?? '', roots, load, isKept: kind !== 'plain' };
     };
-    if (paths.every(isPinned)) return [watched('kept', paths)];
-    const parts = [...paths.filter(isPinned), ...pinned.filter(covers)];
+    const own = paths.filter((it) => isPinned(it) && !othersAt(state, it)?.ids.includes(jobId));
+    if (own.length === paths.length) return [watched('kept', paths)];
+    const parts = [...own, ...pinned.filter(covers)];
     const part = parts.length > 0 ? [{ ...watched('part', parts), isPart: true as const }] : [];
     return [watched('plain', paths), ...part];
   });

@@ -4,7 +4,7 @@
  * A member sends the records that it alone owns to its *witness*: the next reachable member in the order of
  * the ids. The witness stores them in a space of its own. A load does not wait for the witness, so such a
  * record may be outdated, and nothing is ever served by it. It shows that the store's state is not the loaded one, and
- * names the files that a kept path has lost.
+ * names the files that a kept path has lost. A version that only snapshots have is handed over as their record.
  */
 import { gather, type Call } from '../../base/calls/peer-call.ts';
 import { sleep, type Clock } from '../../base/clock.ts';
@@ -21,7 +21,7 @@ import {
 import type { ChangesInForce } from '../changes-in-force.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
 import { forEachAtOnce } from '../../base/limits/work-limit.ts';
-import { homesOf } from '../../base/model/copies.ts';
+import { homesOf, EVERY_PEER } from '../../base/model/copies.ts';
 import { recordsIn } from '../../cache/sums/shelves.ts';
 import { nameAfter } from '../../cache/sums/spans.ts';
 
@@ -36,12 +36,17 @@ export interface WitnessSearch {
 
 export interface WitnessesOptions extends WitnessSearch {
   readonly self: PeerId;
-  readonly calls: WitnessSearch['calls'] & { readonly witness: Call<Records> };
+  readonly calls: WitnessSearch['calls'] & {
+    readonly witness: Call<Records>;
+    readonly repairHandOver: Pick<Call<Records, Records>, 'ask'>;
+  };
   readonly catalog: Pick<FileCatalog, 'scan' | 'getAll' | 'putAll' | 'deleteAll'>;
   readonly placement: () => Owners;
   readonly lastChange: () => number;
   /** Whether the file is pinned, or in a snapshot directory. */
   readonly isKept: (path: string) => boolean;
+  /** Of the snapshot that readers are on. */
+  readonly currentSpaceAt: (path: string) => string | undefined;
   /** Undefined: the store has no such file. */
   readonly versionAtStore: (path: string) => Promise<string | undefined>;
   /** Gives records to their homes. */
@@ -92,9 +97,9 @@ export class Witnesses {
   }
 
   /** Sends those of this member's records that need a witness. */
-  tell(records: Records): void {
+  tell(records: Records, areCopiedOut = false): void {
     if (this.#waiting.length > WAITING_MAX_COUNT) return;
-    for (const record of records) if (needsWitness(record)) this.#waiting.push(record);
+    for (const record of records) if (this.#isDue(record, areCopiedOut)) this.#waiting.push(record);
     if (this.#waiting.length > 0) this.#sending ??= this.#sendWaiting();
   }
 
@@ -110,7 +115,7 @@ export class Witnesses {
       .filter((it) => !owners.includes(it.heldAt) || !isStillHeld(changes, it))
       .filter(({ heldAt, path }) => (isMember(heldAt) && isReachable(heldAt)) || !isKept(path));
     if (useless.length > 0) await catalog.deleteAll(useless.map(nameOf));
-    const own = page.filter(needsWitness);
+    const own = page.filter((record) => this.#isDue(record, false));
     if (own.length > 0) await this.#send(own);
   }
 
@@ -121,7 +126,7 @@ export class Witnesses {
   async bringBack(
     root: string,
     span: Span,
-    loadedBy: JobId,
+    jobOf: (record: FileRecord) => JobId,
     takes: (record: FileRecord) => boolean = () => true,
   ): Promise<{ readonly next: string; readonly gone: string | undefined }> {
     const { catalog, calls, changes, placement, isKept, lastChange, versionAtStore, store } =
@@ -151,7 +156,7 @@ export class Witnesses {
         async ({ space: _, heldAt: _owner, ...record }) => {
           if (paths.has(record.path) || changes.isFreed(record)) return;
           if ((await versionAtStore(record.path)) === record.version)
-            found.push({ ...record, loadedBy, afterChange });
+            found.push({ ...record, loadedBy: jobOf(record), afterChange });
           else if (!changes.doubts(record)) gone ??= record.path;
         },
       );
@@ -161,6 +166,15 @@ export class Witnesses {
     await store(found.filter((_, at) => left[at]));
     const last = page[BATCH_MAX_COUNT - 1];
     return { next: last ? nameAfter(last.path) : span.to, gone };
+  }
+
+  #isDue(record: FileRecord, isCopiedOut: boolean): boolean {
+    const { self, placement, currentSpaceAt } = this.#options;
+    const { path, spaces, replicaCount } = record;
+    if (!spaces) return needsWitness(record);
+    if (replicaCount > 1 || (!isCopiedOut && spaces.includes(currentSpaceAt(path) ?? '')))
+      return false;
+    return homesOf(placement(), path, record).join() === self;
   }
 
   async #sendWaiting(): Promise<void> {
@@ -173,11 +187,18 @@ export class Witnesses {
 
   async #send(records: Records): Promise<void> {
     const { self, calls, placement } = this.#options;
-    const bare = records.map(
-      ({ attributes: _, comparison: _sum, loadedBy: _job, ...rest }) => rest,
-    );
-    for (const candidate of candidatesOf(placement(), self)) {
-      const { failed } = await gather([candidate], (peer) => calls.witness.ask(peer, bare));
+    const joints = records.filter(({ spaces }) => spaces);
+    const bare = records
+      .filter(({ spaces }) => !spaces)
+      .map(({ attributes: _, comparison: _sum, loadedBy: _job, ...rest }) => rest);
+    const ring = placement();
+    // One that drains would take them along.
+    const members = ring.selected?.([EVERY_PEER]).map(({ id }) => id) ?? ring.members;
+    for (const candidate of candidatesOf({ ...ring, members }, self)) {
+      const { failed } = await gather([candidate], async (peer) => {
+        if (bare.length > 0) await calls.witness.ask(peer, bare);
+        if (joints.length > 0) await calls.repairHandOver.ask(peer, joints);
+      });
       if (failed.length === 0) return;
     }
   }

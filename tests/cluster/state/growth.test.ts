@@ -125,22 +125,26 @@ const LOOKS: Readonly<Record<string, Look>> = {
   },
 };
 
-test('growth: ten times as much in the state costs each look at it ten times as much at most', async (t) => {
-  const counter = await countWork();
-  const usual = clusterOf(USUAL);
-  for (const grown of Object.keys(USUAL) as (keyof Sizes)[]) {
-    const large = clusterOf({ ...USUAL, [grown]: 10 * USUAL[grown] });
-    for (const [name, look] of Object.entries(LOOKS)) {
-      const works: number[] = [];
-      for (const w of [usual, large]) {
-        look(w.state, w);
-        works.push(await counter.workOf(() => look(w.state, w)));
+// Serial, because the steps of a test beside it would count too.
+test.serial(
+  'growth: ten times as much in the state costs each look at it ten times as much at most',
+  async (t) => {
+    const counter = await countWork();
+    const usual = clusterOf(USUAL);
+    for (const grown of Object.keys(USUAL) as (keyof Sizes)[]) {
+      const large = clusterOf({ ...USUAL, [grown]: 10 * USUAL[grown] });
+      for (const [name, look] of Object.entries(LOOKS)) {
+        const works: number[] = [];
+        for (const w of [usual, large]) {
+          look(w.state, w);
+          works.push(await counter.workOf(() => look(w.state, w)));
+        }
+        const [before = 0, after = 0] = works;
+        const message = `${name}, ten times the ${grown}: ${before} steps, then ${after}`;
+        // A comparison of each with each other one takes a hundred times as many.
+        t.true(after <= 15 * before, message);
       }
-      const [before = 0, after = 0] = works;
-      const message = `${name}, ten times the ${grown}: ${before} steps, then ${after}`;
-      // A comparison of each with each other one takes a hundred times as many.
-      t.true(after <= 15 * before, message);
     }
-  }
-  await counter.close();
-});
+    await counter.close();
+  },
+);

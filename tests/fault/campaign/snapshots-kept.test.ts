@@ -67,7 +67,10 @@ test.serial(
 );
 
 test.serial('snapshots: repair and drain move them, and a lost one fails loudly', async (t) => {
-  await using world = await SnapshotStage.open({ peers: 2 });
+  await using world = await SnapshotStage.open({
+    peers: 2,
+    env: { RINGLOAD_CACHE_RESTORE: 'false' },
+  });
   const { cluster } = world.stage;
   const root = world.pathOf('ds');
   const keys = numbered('ds/', 16);

@@ -7,7 +7,12 @@ import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import { isActiveState } from '../../../cluster/state/records/job-record.ts';
 import { RuleBook } from '../../../cluster/state/rule-book.ts';
 import type { RepairReport } from '../../../peers/peer-calls.ts';
-import { type JobOrder, type OfferOutcome, storeOffered } from '../../../versions/record-order.ts';
+import {
+  type JobOrder,
+  type OfferOutcome,
+  storeOffered,
+  firstNumberOf,
+} from '../../../versions/record-order.ts';
 import { Repairer } from '../../../repair/repairer.ts';
 import type { Pins, PageOptions } from '../../../repair/repair-page.ts';
 import { copySegments } from '../../../repair/copy-orders.ts';
@@ -26,11 +31,12 @@ import { RepairLoop } from '../../../repair/repair-loop.ts';
 import { unfolded } from '../../../repair/ring-moves.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
 import { homesOf } from '../../../base/model/copies.ts';
-import { snapshotSetAt } from '../../../cluster/state/records/snapshot-record.ts';
+import { snapshotSetAt, currentOf } from '../../../cluster/state/records/snapshot-record.ts';
 import { compileFilters } from '../../../load/job/spec/file-filter.ts';
 import { versionsAt } from './version-parts.ts';
 import { mendPath } from '../../../repair/paths/path-mender.ts';
 import { PathWatch } from '../../../repair/paths/path-watch.ts';
+import { othersAt } from '../../../cluster/state/narrow-pins.ts';
 
 const SETTLE_DELAY_MS = 1000;
 const SUPERSEDED_MAX_COUNT = 20_000;
@@ -82,6 +88,7 @@ export function openRepairParts(context: Context): RepairParts {
     logger,
     mayStore: (record: FileRef) => changes.mayStore(record) && !isFreed(record),
     keep,
+    endLease: local.cache.endLease.bind(local.cache),
     onCopied: () => {
       copiedSegmentCount += 1;
     },
@@ -95,10 +102,16 @@ export function openRepairParts(context: Context): RepairParts {
     placement: () => ring.readPlacement(),
     lastChange: () => state.current.changes.last,
     isKept: (path) => pins().has(path) || hasSnapshots(path),
+    currentSpaceAt: (path) => {
+      const set = snapshotSetAt(state.current, path);
+      return set && currentOf(set).space;
+    },
     versionAtStore: versionsAt(local.stores, local.clock),
     store,
     isMember: (peer) => state.current.members.has(peer),
   });
+  if (local.snapshotRecords)
+    local.snapshotRecords.onCopiedOut = (joints) => witnesses.tell(joints, true);
   const placement = () => ring.readPlacement();
   const sums = closer.own('sums', new OwnSums({ ...local, ...cluster, placement }));
   calls.sums.handle((request, from) => {
@@ -242,12 +255,18 @@ async function handToHomes(
 
 function pinsOf(state: () => ClusterState): () => Pins {
   let known: { readonly rules: ClusterState['rules']; readonly pins: Pins } | undefined;
+  const otherJobOf: Pins['otherJobOf'] = (record) => {
+    const others = othersAt(state(), record.path);
+    return others?.ids.find(
+      (id) => id === record.loadedBy && firstNumberOf(record) > others.afterChange,
+    );
+  };
   return () => {
     const { rules } = state();
     if (known?.rules === rules) return known.pins;
     const book = new RuleBook(rules.values());
     const has = (path: string): boolean => book.effective(path).pinned === true;
-    return (known = { rules, pins: { roots: book.pinnedRoots(), has } }).pins;
+    return (known = { rules, pins: { roots: book.pinnedRoots(), has, otherJobOf } }).pins;
   };
 }
 

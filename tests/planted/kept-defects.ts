@@ -1,0 +1,26 @@
+/** The planted defects of kept paths. */
+const COMMON = { breaks: 'rules', tests: ['repair/kept-paths.test.js'] } as const;
+
+export const KEPT_DEFECTS = [
+  {
+    ...COMMON,
+    name: 'kept paths: an outdated witness is believed',
+    file: 'versions/loads/witnesses.ts',
+    find: '=== record.version',
+    replace: '!== null',
+  },
+  {
+    ...COMMON,
+    name: 'kept paths: a guess counts without the digest',
+    file: 'repair/paths/lost-names.ts',
+    find: 'String(sum) !== proof.digest',
+    replace: 'pages.size === 0',
+  },
+  {
+    ...COMMON,
+    name: 'kept paths: a witness that drains keeps its task',
+    file: 'versions/loads/witnesses.ts',
+    find: '{ ...ring, members }',
+    replace: 'ring',
+  },
+] as const;
