@@ -59,8 +59,8 @@ import type { Reload } from '../versions/loads/reloaded-bytes.ts';
 import type { MemberSum, SumsRequest } from '../versions/sums/ring-sums.ts';
 import type { ProofRequest } from '../read/snapshots/name-proofs.ts';
 import type { PathCondition } from '../base/model/path-state.ts';
-import type { MendRequest, MendReply } from '../repair/paths/path-mender.ts';
-import type { PathReport } from '../repair/paths/path-watch.ts';
+import type { MendRequest, MendReply } from '../retention/kept/path-mender.ts';
+import type { PathReport } from '../retention/kept/path-watch.ts';
 
 type Records = readonly FileRecord[];
 /** The peer may have to read the records of ten million files, or all index files of its cache. */

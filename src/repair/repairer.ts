@@ -1,6 +1,6 @@
 /**
  * Restores placement after a ring change: every file gets its homes, and every resident segment its
- * R owners. Data is copied between peers. Only kept paths come from the store (`paths/path-watch.ts`).
+ * R owners. Data is copied between peers. Only kept paths come from the store (`retention/kept/path-watch.ts`).
  *
  * After a change of the ring each peer walks its catalogue, and moves the files that fall to it (`ring-moves.ts`).
  * When all have done so, and after any other cause, it checks what the sums of the members leave open

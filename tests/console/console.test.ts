@@ -184,6 +184,7 @@ declare('console: a load is started by hand and watched until it is done', async
   stage.origin.script();
   await goTo(page, 'Cluster');
   await page.locator('.loaded-row', { hasText: data.path }).getByText('all there').waitFor();
+  await page.locator('.loaded-row', { hasText: data.path }).getByText('whole,').waitFor();
 });
 
 further('console: a mount of the hub is named, opens, and its files have no date', async (t) => {

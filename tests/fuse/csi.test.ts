@@ -303,7 +303,7 @@ test('csi: a volume keeps its path, and loads it only if bytes are missing', asy
   t.like((await rest.cluster()).keptPaths, [{ path, pathState: 'whole' }]);
   await writeFile(file, 'newer');
   t.is(await seenBy('second'), 'old');
-  t.is(await submitsOf(path), 1);
+  t.is((await rest.jobsOf(path)).length, 1);
 });
 
 further('csi: a failed load says why, and the pod starts when the path is loaded', async (t) => {

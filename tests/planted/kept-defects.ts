@@ -1,5 +1,5 @@
 /** The planted defects of kept paths. */
-const COMMON = { breaks: 'rules', tests: ['repair/kept-paths.test.js'] } as const;
+const COMMON = { breaks: 'rules', tests: ['retention/kept-paths.test.js'] } as const;
 
 export const KEPT_DEFECTS = [
   {
@@ -12,7 +12,7 @@ export const KEPT_DEFECTS = [
   {
     ...COMMON,
     name: 'kept paths: a guess counts without the digest',
-    file: 'repair/paths/lost-names.ts',
+    file: 'retention/kept/lost-names.ts',
     find: 'String(sum) !== proof.digest',
     replace: 'pages.size === 0',
   },

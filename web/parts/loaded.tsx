@@ -9,6 +9,7 @@ import { to } from '../state/route.ts';
 import { ago } from '../words/time.ts';
 import { Bar } from './bar.tsx';
 import { Icon } from './icon.tsx';
+import { cluster, loads } from '../state/polled.ts';
 
 /** One line if all paths that were looked at are complete. The others are troubles. */
 export function DataVerdict(): JSX.Element | null {
@@ -60,6 +61,9 @@ export function Loaded(): JSX.Element | null {
 function LoadedRow({ loaded }: { readonly loaded: LoadedPath }): JSX.Element {
   const { path, job, report } = loaded;
   const share = shareThere(loaded);
+  const kept = useCell(cluster).value?.keptPaths?.findLast((it) => it.path === path);
+  const load = useCell(loads).value?.find(({ paths }) => paths.includes(path));
+  const { pathState, reason } = kept ?? load ?? {};
   return (
     <li class="loaded-row">
       <a class="path" href={to('data', { path })} title={path}>
@@ -84,6 +88,7 @@ function LoadedRow({ loaded }: { readonly loaded: LoadedPath }): JSX.Element {
         </>
       )}
       <a class="soft when" href={to(`loads/${job.id}`)}>
+        {pathState && <span title={reason}>{pathState}, </span>}
         {job.state === 'FAILED' ? 'load failed ' : 'loaded '}
         {ago(job.endedAtMs ?? job.createdAtMs)}
       </a>

@@ -8,6 +8,7 @@ import { ask, Refusal } from './api.ts';
 import { onEvent } from './book.ts';
 import { byAddress } from '../words/names.ts';
 import { Cell } from './cell.ts';
+import type { PathLoad } from '../../src/load/job/report/path-load.ts';
 
 export interface Answer<T> {
   /** The last one that came; it stays when later requests fail. */
@@ -85,6 +86,12 @@ export const faults = new Polled(
 );
 export const mounts = new Polled(
   () => ask<MountList>('v1/mounts'),
+  () => 15_000,
+);
+
+/** The loaded paths, with their states. */
+export const loads = new Polled(
+  async () => (await ask<{ readonly loads: readonly PathLoad[] }>('v1/loads')).loads,
   () => 15_000,
 );
 

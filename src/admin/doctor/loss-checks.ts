@@ -12,7 +12,7 @@ import { wholenessOf } from '../../versions/loads/whole-names.ts';
 import { note } from './check.ts';
 import type { CheckResult } from '../../http/contract/services.ts';
 import { type CountParts, ringNamesOf } from '../../repair/verify/ring-names.ts';
-import { lossOf } from '../../repair/paths/path-care.ts';
+import { lossOf } from '../../retention/kept/path-care.ts';
 
 /** What `doctor` spends on all loads together. */
 const CHECK_MAX_MS = 3000;

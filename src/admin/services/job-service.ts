@@ -39,7 +39,7 @@ import { loadedPathsOf } from '../../cluster/state/records/loaded-paths.ts';
 import { RootSet } from '../../cluster/state/root-set.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
 import { unproved } from '../../base/model/path-state.ts';
-import { mainLoadsAmong } from '../../repair/paths/watched-paths.ts';
+import { mainLoadsAmong } from '../../retention/kept/watched-paths.ts';
 
 const QUESTION_DEADLINE_MS = 3000;
 const RETRY_DELAY_MS = 100;

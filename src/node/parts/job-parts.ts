@@ -36,7 +36,7 @@ import type { LocalParts } from './local-parts.ts';
 import { ownerLink, type OwnerLink } from '../../load/job/owner-link.ts';
 import type { RemovalLink, RemovalLinkOptions } from '../../write/removals/removal-link.ts';
 import type { RepairParts } from './caches/repair-parts.ts';
-import { openDeadVersions, versionsAt } from './caches/version-parts.ts';
+import { openDeadVersions } from './caches/version-parts.ts';
 import type { DeadVersions } from '../../retention/versions/dead-versions.ts';
 import { spaceOfPass } from '../../cluster/state/records/snapshot-record.ts';
 import type { ChangeParts } from './write/change-parts.ts';
@@ -46,6 +46,7 @@ import { RunNews } from '../../versions/loads/run-news.ts';
 import { UnfinishedRuns } from '../../versions/loads/unfinished-runs.ts';
 import { isSpace } from '../../base/model/snapshot-path.ts';
 import { isSameCopies } from '../../base/model/copies.ts';
+import { versionsAt } from '../../stores/store-versions.ts';
 
 interface Context {
   readonly local: Pick<

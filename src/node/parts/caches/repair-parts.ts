@@ -33,10 +33,11 @@ import { groupBy } from '../../../base/collections/group-by.ts';
 import { homesOf } from '../../../base/model/copies.ts';
 import { snapshotSetAt, currentOf } from '../../../cluster/state/records/snapshot-record.ts';
 import { compileFilters } from '../../../load/job/spec/file-filter.ts';
-import { versionsAt } from './version-parts.ts';
-import { mendPath } from '../../../repair/paths/path-mender.ts';
-import { PathWatch } from '../../../repair/paths/path-watch.ts';
+import { mendPath } from '../../../retention/kept/path-mender.ts';
+import { PathWatch } from '../../../retention/kept/path-watch.ts';
 import { othersAt } from '../../../cluster/state/narrow-pins.ts';
+import { JOB_DEFAULTS } from '../../../load/job/spec/spec.ts';
+import { versionsAt } from '../../../stores/store-versions.ts';
 
 const SETTLE_DELAY_MS = 1000;
 const SUPERSEDED_MAX_COUNT = 20_000;
@@ -175,6 +176,7 @@ export function openRepairParts(context: Context): RepairParts {
     mend: calls.pathMend.ask,
     statuses: calls.repairStatus,
     isLeading: () => cluster.leader() === self,
+    defaultSegmentBytes: JOB_DEFAULTS.segmentSizeBytes,
     limitsOf: cluster.proposer.limitsOf,
     restores: context.restores ?? true,
     onRestored: () => void calls.pathRestored.askAll(placement().members, null),

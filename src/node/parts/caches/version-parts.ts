@@ -1,8 +1,6 @@
 /** Connects the dropping of replaced versions with the catalogue, the store and the other peers. */
 import { homesOf } from '../../../base/model/copies.ts';
 import { withoutSlow } from '../../../base/model/placement.ts';
-import { withTimeout, type Clock } from '../../../base/clock.ts';
-import { toRingloadError, type RingloadError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { OpenReads } from '../../../cache/index/open-reads.ts';
 import { DeadVersions } from '../../../retention/versions/dead-versions.ts';
@@ -11,15 +9,14 @@ import { isActiveState } from '../../../cluster/state/records/job-record.ts';
 import { Restarts } from '../../../retention/versions/restarts.ts';
 import { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import type { ClusterParts } from '../../../peers/cluster-parts.ts';
-import type { UnderStore, UnderStores } from '../../../stores/under-store.ts';
 import type { Closer } from '../../closer.ts';
 import type { LocalParts, OpenedLocalParts } from '../local-parts.ts';
 import type { RepairParts } from './repair-parts.ts';
 import { segmentKeyOf } from '../../../cache/segment-cache.ts';
 import { isSpace } from '../../../base/model/snapshot-path.ts';
+import { versionsAt } from '../../../stores/store-versions.ts';
 
 const NO_MOUNTS: readonly never[] = [];
-const STAT_TIMEOUT_MS = 5000;
 
 interface Context {
   readonly local: Pick<LocalParts, 'clock' | 'identity' | 'cache' | 'catalog' | 'stores'> &
@@ -99,26 +96,4 @@ export function openDeadVersions({
   restarts.follow();
   closer.own('dead versions', restarts);
   return dead;
-}
-
-/** A store that has failed is left alone for a while, so that a round does not wait for each file. */
-export function versionsAt(
-  stores: UnderStores,
-  clock: Clock,
-): (path: string) => Promise<string | undefined> {
-  const failures = new WeakMap<UnderStore, { error: RingloadError; untilMs: number }>();
-  return async (path) => {
-    const store = stores.storeOf(path);
-    const failure = failures.get(store);
-    if (failure && clock.nowMs() < failure.untilMs) throw failure.error;
-    try {
-      return (await withTimeout(clock, STAT_TIMEOUT_MS, (signal) => store.stat(path, signal)))
-        .version;
-    } catch (thrown) {
-      const error = toRingloadError(thrown);
-      if (error.code === 'ufs_not_found') return undefined;
-      if (error.retryable) failures.set(store, { error, untilMs: clock.nowMs() + STAT_TIMEOUT_MS });
-      throw error;
-    }
-  };
 }

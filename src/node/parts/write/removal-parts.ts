@@ -18,9 +18,9 @@ import {
 import { RemovalLink, type RemovalLinkOptions } from '../../../write/removals/removal-link.ts';
 import type { Closer } from '../../closer.ts';
 import type { RepairParts } from '../caches/repair-parts.ts';
-import { versionsAt } from '../caches/version-parts.ts';
 import type { LocalParts } from '../local-parts.ts';
 import type { ChangeParts } from './change-parts.ts';
+import { versionsAt } from '../../../stores/store-versions.ts';
 
 const CHECK_RETRY_MS = 10_000;
 

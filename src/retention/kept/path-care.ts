@@ -20,9 +20,9 @@ import {
 import { restoreNames, type LostNamesOptions } from './lost-names.ts';
 import type { MendRequest, MendReply } from './path-mender.ts';
 import type { WatchedPath } from './watched-paths.ts';
-import type { Refusal } from '../repair-network.ts';
-import { type CopyCountParts, countCopies } from '../snapshots/copy-counts.ts';
-import { ringNamesOf } from '../verify/ring-names.ts';
+import type { Refusal } from '../../repair/repair-network.ts';
+import { type CopyCountParts, countCopies } from '../../repair/snapshots/copy-counts.ts';
+import { ringNamesOf } from '../../repair/verify/ring-names.ts';
 import { wholenessOf, type Wholeness } from '../../versions/loads/whole-names.ts';
 import { MAY_HAVE_LOST } from '../../base/model/path-state.ts';
 import { isOnRing } from '../../cluster/state/records/member.ts';
@@ -30,7 +30,10 @@ import { isOnRing } from '../../cluster/state/records/member.ts';
 export interface PathCareOptions
   extends
     Omit<CopyCountParts, 'placement'>,
-    Pick<LostNamesOptions, 'stores' | 'compileFilters' | 'store' | 'clock'> {
+    Pick<
+      LostNamesOptions,
+      'stores' | 'compileFilters' | 'defaultSegmentBytes' | 'store' | 'clock'
+    > {
   readonly state: { readonly current: ClusterState };
   readonly placement: () => RepairPlacement;
   readonly mend: Call<MendRequest, MendReply>['ask'];

@@ -14,11 +14,10 @@ import { DigestSum, recordDigestText } from '../../cache/digest.ts';
 import { type FileRecord, WITNESS_SPACE, nameOf } from '../../cache/file-catalog.ts';
 import { frozenFileOf } from '../../cache/sharing/stored-forms.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { JOB_DEFAULTS } from '../../load/job/spec/spec.ts';
 import { takerOf } from './path-mender.ts';
 import type { WatchedPath } from './watched-paths.ts';
-import { MergedCatalogue } from '../verify/merged-catalogue.ts';
-import type { CountParts } from '../verify/ring-names.ts';
+import { MergedCatalogue } from '../../repair/verify/merged-catalogue.ts';
+import type { CountParts } from '../../repair/verify/ring-names.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
 import type { CompileFilters } from '../../versions/loads/mark-table.ts';
 import { newestRecord, firstNumberOf } from '../../versions/record-order.ts';
@@ -28,6 +27,8 @@ export interface LostNamesOptions extends CountParts {
   readonly state: ClusterState;
   readonly stores: Pick<UnderStores, 'storeOf'>;
   readonly compileFilters: CompileFilters;
+  /** For a path of which neither a record nor the job is left. */
+  readonly defaultSegmentBytes: number;
   /** Gives records to their homes. */
   readonly store: (records: readonly FileRecord[]) => Promise<void>;
   readonly clock: Clock;
@@ -137,7 +138,7 @@ async function* listed(
   root: string,
 ): Records {
   const { stores, state, clock } = options;
-  const { segmentSizeBytes = JOB_DEFAULTS.segmentSizeBytes, segmented = true } =
+  const { segmentSizeBytes = options.defaultSegmentBytes, segmented = true } =
     state.jobs.get((load ?? snapshot).jobId)?.spec ??
     (await recordsOf(options, snapshot?.space)(root).next()).value ??
     {};

@@ -36,9 +36,9 @@ import {
   mainLoadsAmong,
   exceedsLimits,
 } from './watched-paths.ts';
-import type { RepairLoop, Duty } from '../repair-loop.ts';
-import type { RepairStatus } from '../repairer.ts';
-import { peersOn } from '../ring-moves.ts';
+import type { RepairLoop, Duty } from '../../repair/repair-loop.ts';
+import type { RepairStatus } from '../../repair/repairer.ts';
+import { peersOn } from '../../repair/ring-moves.ts';
 import type { LimitsOf } from '../../base/model/principal-limits.ts';
 import { isOnRing } from '../../cluster/state/records/member.ts';
 

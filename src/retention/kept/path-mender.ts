@@ -18,12 +18,12 @@ import {
   touches,
 } from '../../cluster/state/records/loaded-paths.ts';
 import { RootSet } from '../../cluster/state/root-set.ts';
-import { segmentCountOf } from '../copy-plan.ts';
-import { spanIn } from '../differences.ts';
-import type { RepairLoop } from '../repair-loop.ts';
-import type { Refusal } from '../repair-network.ts';
-import { type PageOptions, PageRepair, checkOf } from '../repair-page.ts';
-import { RepairProgress } from '../repair-progress.ts';
+import { segmentCountOf } from '../../repair/copy-plan.ts';
+import { spanIn } from '../../repair/differences.ts';
+import type { RepairLoop } from '../../repair/repair-loop.ts';
+import type { Refusal } from '../../repair/repair-network.ts';
+import { type PageOptions, PageRepair, checkOf } from '../../repair/repair-page.ts';
+import { RepairProgress } from '../../repair/repair-progress.ts';
 import type { CompileFilters } from '../../versions/loads/mark-table.ts';
 import type { Witnesses } from '../../versions/loads/witnesses.ts';
 import { firstNumberOf } from '../../versions/record-order.ts';
