@@ -34,7 +34,7 @@ const IMPORTS = {
     'versions',
     ...['cache', 'load', 'read', 'repair', 'retention', 'write'].map((folder) => `types:${folder}`),
   ],
-  compat: ['cache', 'stores', 'cluster', 'versions', 'read', 'write', 'peers', 'types:repair'],
+  compat: ['cache', 'stores', 'cluster', 'versions', 'read', 'write', 'peers'],
   http: ['cache', 'stores', 'cluster/state', ...JOB_FORMS, 'read', 'write', ...REPORTS],
   admin: [
     'types:cache',

@@ -121,3 +121,35 @@ test('loaded paths: the command and a volume wait for their follow-up, and submi
   t.like(JSON.parse((await command).stdout), { id });
   t.is(world.submitted.length, 3);
 });
+
+test('loaded paths: a volume that loads what is missing submits only for a path that is short', async (t) => {
+  const world = new World();
+  await using peer = await TestPeer.start(world);
+  await using client = new RingloadClient({ peers: [`http://${peer.address}`], timeoutMs: 60_000 });
+  const load = {
+    jobId: statusOf(9, PATH).id,
+    state: 'SUCCEEDED',
+    paths: [PATH],
+    isWhole: true,
+  } as const;
+  const call = { target: 't', load: { path: PATH }, client, untilMs: 0, report: () => undefined };
+  const seen = [];
+  for (const pathState of ['whole', 'unproved', 'restoring', 'short'] as const) {
+    world.loads = [
+      {
+        ...load,
+        fileCount: 1,
+        bytes: 1,
+        replicaCount: 1,
+        pathState,
+        hasAllBytes: pathState === 'whole',
+      },
+    ];
+    const starts = await new Loads().wait({ ...call, ifMissing: true }).then(
+      () => true,
+      () => false,
+    );
+    seen.push(`${starts} ${world.submitted.length}`);
+  }
+  t.deepEqual(seen, ['true 0', 'true 0', 'false 0', 'false 1']);
+});

@@ -304,6 +304,19 @@ test('csi: a volume keeps its path, and loads it only if bytes are missing', asy
   await writeFile(file, 'newer');
   t.is(await seenBy('second'), 'old');
   t.is((await rest.jobsOf(path)).length, 1);
+
+  // A new driver renews the pin when kubelet publishes the volume again.
+  const volume = volumeOf('third', { attributes: { path, keep: 'true' } });
+  const pinnedUntil = async (): Promise<number> => {
+    t.is(await node.publish(volume), 'OK');
+    type Rules = { rules: [{ keepUntilMs: number }] };
+    return (await rest.json<Rules>('GET', `/v1/cache/rules?path=${path}`)).rules[0].keepUntilMs;
+  };
+  const first = await pinnedUntil();
+  await driver.stop();
+  driver = await startDriver();
+  t.true((await pinnedUntil()) > first);
+  t.is(await node.unpublish(volume), 'OK');
 });
 
 further('csi: a failed load says why, and the pod starts when the path is loaded', async (t) => {

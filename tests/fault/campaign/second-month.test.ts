@@ -59,9 +59,13 @@ test('second month: kept paths become whole after each replacement, and are read
   await load('a', pinned, { keep: '1d' });
   await load('b', snapshot, { snapshot: true });
   await as('ops').json('POST', '/v1/cache/rules', { path: large.path, quota: '8MiB' });
-  await load('b', large, { fit: true });
+  await read(large.keys);
   t.log(
-    `half of a set fits its quota: hit rate ${(await read(large.keys)).toFixed(2)}, at best 0.50`,
+    `a second epoch without a load: hit rate ${(await read(large.keys)).toFixed(2)}, at best 0.50`,
+  );
+  await load('b', large, { fit: '8MiB' });
+  t.log(
+    `an epoch after a load of the half that fits: hit rate ${(await read(large.keys)).toFixed(2)}, at best 0.50`,
   );
 
   /** The kept bytes that no other peer has. */
