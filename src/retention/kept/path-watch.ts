@@ -303,7 +303,7 @@ export class PathWatch {
     const [before, beganMs] = [entry.failure, clock.nowMs()];
     if (isKept(entry) && this.#restores(entry.watched)) {
       entry.failure = await this.#restore(entry).catch((thrown: unknown) => {
-        if (!toRingloadError(thrown).code.startsWith('ufs_')) throw thrown;
+        if (!/^(?:ufs_|path_not_mounted)/.test(toRingloadError(thrown).code)) throw thrown;
         return entry.finding?.lacks && `the store fails: ${errorText(thrown)}`;
       });
     }

@@ -32,6 +32,9 @@ export type WatchedPath = {
     }
 );
 
+/** By the paths of a load, which may be thousands. */
+const knownRoots = new WeakMap<readonly string[], readonly string[]>();
+
 /** The small ones come first, so that a large one cannot take the time of all. */
 export function watchedPathsOf(state: ClusterState): WatchedPath[] {
   const book = new RuleBook(state.rules.values());
@@ -42,7 +45,8 @@ export function watchedPathsOf(state: ClusterState): WatchedPath[] {
     const { paths, jobId, number, proof } = load;
     const covers = (path: string): boolean => paths[0] === '' || RootSet.of(paths).covers(path);
     const watched = (kind: string, all: readonly string[]) => {
-      const roots = fewPathsAbove(all);
+      const roots = knownRoots.get(all) ?? fewPathsAbove(all);
+      knownRoots.set(all, roots);
       const key = [jobId, number, proof?.lastFree, kind, all.length, roots].join();
       return { key, path: all[0] ?? '', roots, load, isKept: kind !== 'plain' };
     };
