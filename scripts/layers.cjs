@@ -36,7 +36,9 @@ const IMPORTS = {
   ],
   compat: ['cache', 'stores', 'cluster', 'versions', 'read', 'write', 'peers'],
   http: ['cache', 'stores', 'cluster/state', ...JOB_FORMS, 'read', 'write', ...REPORTS],
+  findings: ['stores', 'cluster/state', 'types:load/job/report', 'types:http/contract'],
   admin: [
+    'findings',
     'types:cache',
     'stores',
     'cluster',
@@ -65,6 +67,7 @@ const IMPORTS = {
     'guests',
     'compat',
     'http',
+    'findings',
     'admin',
   ],
   client: [
@@ -75,10 +78,10 @@ const IMPORTS = {
     'types:http',
     'http/contract',
   ],
-  fuse: ['cache', 'stores', 'cluster/state', 'http/contract', 'client'],
+  fuse: ['cache', 'stores', 'cluster/state', 'http/contract', 'findings', 'client'],
   csi: [...JOB_FORMS, 'client'],
   cli: [
-    ...['cache', 'stores', ...JOB_FORMS, 'read/rights', ...REPORT_TYPES],
+    ...['cache', 'stores', ...JOB_FORMS, 'read/rights', ...REPORT_TYPES, 'findings'],
     ...['http/auth', 'http/contract', 'admin/config', 'admin/obs', 'node', 'client', 'fuse', 'csi'],
   ],
 };

@@ -58,6 +58,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     lastError = { atMs: Date.now(), message: errorText(thrown) };
     const fields = { operation, path: pathOf(table, nodeId), ...errorFields(thrown) };
     logger.error('a request has failed', fields);
+    waits.meter.fail(fields.path ?? settings.path, toRingloadError(thrown));
     const { code } = toRingloadError(thrown);
     // A stream that has begun outlives its token, and the mount would look connected.
     if (code === 'unauthenticated') changes.reconnect('a peer has refused the token');
@@ -203,7 +204,11 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     new Promise((go) => setTimeout(go, RULES_WAIT_MS)),
   ]);
   if (restarts > 0 && kernel.resends) channel.send(notifications.resend());
-  channel.serve(writing?.operations ?? readingOperations(parts));
+  channel.serve(
+    writing
+      ? waits.timingWrites(writing.operations, (id) => pathOf(table, id))
+      : readingOperations(parts),
+  );
   let isStopping = false;
   const stop = (): void => {
     if (isStopping) return;

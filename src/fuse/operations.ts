@@ -31,6 +31,7 @@ import {
   WAITS_NAME,
 } from './settings.ts';
 import { compareKeys, type Entry, type Tree } from './nodes/tree.ts';
+import { LISTING } from '../base/waits/activity.ts';
 
 export interface ReadingParts {
   readonly settings: FuseSettings;
@@ -70,7 +71,8 @@ export function readingOperations(parts: ReadingParts): Operations {
   const lookingUp = <T>(request: FuseRequest, work: () => Promise<T>): Promise<T> => {
     const path = `${table.get(request.nodeId).path}/`;
     const wait = waits.meter.begin('read', path, '', request.arrivedAtMs);
-    return waits.meter.during('lookup', path, work()).finally(() => wait.end());
+    const subject = request.opcode === OP.LOOKUP ? '' : LISTING;
+    return waits.meter.during('lookup', path, work(), subject).finally(() => wait.end());
   };
   return {
     [OP.LOOKUP]: async (request, body) => {

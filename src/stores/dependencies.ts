@@ -9,6 +9,7 @@ import type { Logger } from '../base/logger.ts';
 import type { Random } from '../base/random.ts';
 import { Scope, throwIfCancelled } from './cancel.ts';
 import type { QueueMemory } from '../base/limits/queue-memory.ts';
+import type { RingloadError } from '../base/errors.ts';
 
 /** What one peer asks the others about a `file://` mount. */
 export interface InodeQuestion {
@@ -67,8 +68,8 @@ export interface UnderStoreDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** Called each time a store asks to slow down. */
-  readonly onThrottled?: () => void;
+  /** Called each time a store asks to slow down, or fails a request that may be repeated. */
+  readonly onSetback?: (error: RingloadError) => void;
   /**
    * Environment variables: those that mounts name for their credentials, AWS_ENDPOINT_URL(_S3),
    * AWS_REGION, AWS_DEFAULT_REGION, and those for proxies and certificate authorities. The AWS SDK reads

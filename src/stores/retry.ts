@@ -65,7 +65,7 @@ export interface RetryPolicy {
   readonly retryDelayMs: number;
   readonly retryDelayMaxMs: number;
   /** Called each time the store asks to slow down. */
-  readonly onThrottled?: (() => void) | undefined;
+  readonly onSetback?: ((error: RingloadError) => void) | undefined;
 }
 
 const THROTTLED_FACTOR = 4;
@@ -95,7 +95,8 @@ export class RetryLoop {
       this.#wasMoved = true;
       return;
     }
-    if (failure.again === 'later') this.#policy.onThrottled?.();
+    if (failure.again === 'later' || failure.again === 'soon')
+      this.#policy.onSetback?.(failure.error);
     // A long wait is the caller's: a job has patience for it, and a reader has not.
     const { waitMs = 0 } = failure;
     const isOver = this.#count >= retryMaxCount || waitMs > retryDelayMaxMs;

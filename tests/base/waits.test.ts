@@ -6,15 +6,18 @@ import {
   entriesOf,
   ENTRY_MAX_COUNT,
   joined,
+  LISTING,
+  since,
   quantileMs,
   sumOf,
 } from '../../src/base/waits/activity.ts';
-import { judge, type PathState, type Station } from '../../src/base/waits/cause.ts';
-import { rowOf } from '../../src/base/waits/reader-rows.ts';
+import type { Station, StoreFacts, Surroundings } from '../../src/base/waits/cause.ts';
+import { rowOf } from '../../src/findings/reader-row.ts';
 import { WaitBook } from '../../src/base/waits/wait-book.ts';
 import { WaitMeter } from '../../src/base/waits/wait-meter.ts';
 import { activityOf, entry } from '../support/activities.ts';
 import { shellWord } from '../../src/base/text/shell-word.ts';
+import { judge } from '../../src/findings/reader-cause.ts';
 
 function threads() {
   const time = { ms: 0 };
@@ -84,11 +87,17 @@ const taking = (ms: number) => ({ durations: [...Array<number>(bucketOf(ms)).fil
 const READ = entry('read', 4600);
 const fetching = (ms: number, amount = 5 * MIB) =>
   activityOf([READ, entry('store', 4000, { ...taking(ms), amount })]);
+const failed = (subject: string, amount: number) =>
+  entry('failed', 0, { subject, amount, message: 'why' });
+const lookingUp = (subject = '') =>
+  activityOf([READ, entry('lookup', 4500, { ...taking(3), subject })]);
+const checking = (amount: number) => ({ checks: [entry('check', 4000, { ...taking(3), amount })] });
 const asking = (subject: string) => activityOf([READ, entry('peer', 4400, { subject })]);
 
 /** A FUSE mount reads from a guest, and that from a member. */
 type Scene = Partial<Record<'mount' | 'guest' | 'member', Station['activity']>> & {
-  state?: PathState;
+  around?: Partial<Surroundings>;
+  store?: StoreFacts;
   leftOutBytes?: number;
   failing?: string;
 };
@@ -108,7 +117,7 @@ const SCENES: Record<string, readonly [Scene, cause: string, RegExp]> = {
   'a store that refuses connections': [
     { guest: fetching(1300, 0), failing: 'guest' },
     'store',
-    /guest cannot use the store.*doctor$/,
+    /guest cannot use the store of \S+$/,
   ],
   'a store that fails only elsewhere': [
     { guest: fetching(60), failing: 'member' },
@@ -120,8 +129,57 @@ const SCENES: Record<string, readonly [Scene, cause: string, RegExp]> = {
     'room',
     /guest has no room for 48/,
   ],
-  'a load that runs': [{ guest: fetching(60), state: 'loading' }, 'loading', /still being/],
-  'evicted files': [{ guest: fetching(60), state: 'loaded' }, 'evicted', /lack a part/],
+  'a store that throttles': [
+    { guest: fetching(60), store: { setback: 'limits requests' } },
+    'store',
+    /store limits requests, and .* not loaded/,
+  ],
+  'a limit of bandwidth': [
+    { guest: fetching(2000), store: { limit: ['ufs.bandwidthBps', MIB] } },
+    'setting',
+    /ufs.bandwidthBps allows 1.00 MiB/,
+  ],
+  'an owner that hangs': [
+    { guest: fetching(2000), around: { silent: 'member' } },
+    'peer',
+    /member does not respond/,
+  ],
+  'reads that fail at once': [
+    { mount: activityOf([entry('read', 9, taking(1)), failed('ufs_forbidden', 9)]) },
+    'failing',
+    /^gpu7 has 9 failed requests: why\.$/,
+  ],
+  'reads that the mount repeats': [
+    { guest: activityOf([entry('read', 9), failed('ufs_unavailable', 9)]) },
+    'failing',
+    /its peer guest has 9 failed/,
+  ],
+  'a file that need not exist': [
+    { mount: activityOf([entry('read', 9, taking(1)), failed('ufs_not_found', 2)]) },
+    'program',
+    /pace/,
+  ],
+  'a checkpoint': [
+    { mount: activityOf([entry('write', 5000)]) },
+    'writing',
+    /100% .* writes to .* none has ended/,
+  ],
+  'a run that has only looked into its mount': [
+    {
+      mount: since(
+        asking('guest'),
+        activityOf([entry('read', 4700, taking(9)), entry('lookup', 99, taking(9))]),
+      ),
+      around: { isPast: true },
+    },
+    'idle',
+    /had no reads/,
+  ],
+  'a run whose cluster ends': [
+    { guest: fetching(60), around: { isPast: true } },
+    'not-loaded',
+    /is not loaded\.$/,
+  ],
   'a slow link': [{}, 'link', /from member to guest/],
   'a slow link beside misses of another path': [
     {
@@ -152,16 +210,18 @@ const SCENES: Record<string, readonly [Scene, cause: string, RegExp]> = {
     'program',
     /2% .* program itself/,
   ],
-  'listings above a loaded path': [
-    { mount: activityOf([READ, entry('lookup', 4500, taking(3))]), state: 'partly' },
+  listings: [{ mount: lookingUp(LISTING), around: checking(9) }, 'metadata', /lists directories/],
+  'cached files that are not loaded': [
+    { mount: lookingUp(), around: checking(9) },
+    'not-loaded',
+    /version of each file.* ringload load/,
+  ],
+  'names that do not exist': [
+    { mount: lookingUp(), around: checking(0) },
     'metadata',
-    /looks up/,
+    /no files there\.$/,
   ],
-  'lookups after the loss of a member': [
-    { mount: activityOf([READ, entry('lookup', 4500, taking(3))]), state: 'member-gone' },
-    'evicted',
-    /a member has gone/,
-  ],
+  'lookups that the caches answer': [{ mount: lookingUp() }, 'metadata', /a request\)\.$/],
   'a daemon without CPU': [
     { mount: activityOf([entry('read', 400)], 4000) },
     'unknown',
@@ -173,7 +233,7 @@ const SCENES: Record<string, readonly [Scene, cause: string, RegExp]> = {
 };
 
 function stationsOf(scene: Scene): Parameters<typeof judge> {
-  const { mount = asking('guest'), state = 'not-loaded', leftOutBytes, failing, ...given } = scene;
+  const { mount = asking('guest'), around, store, leftOutBytes, failing, ...given } = scene;
   const peers = { guest: asking('member'), member: activityOf([]), ...given };
   const peerAt = (name: string): Station | undefined =>
     name === 'guest' || name === 'member'
@@ -181,19 +241,25 @@ function stationsOf(scene: Scene): Parameters<typeof judge> {
       : undefined;
   return [
     { kind: 'fuse', name: 'gpu7', activity: mount },
-    { peerAt, stateOf: () => state, storeFailsAt: () => failing },
+    {
+      peerAt,
+      causeOf: ({ directory }) =>
+        Promise.resolve(['not-loaded', `${directory} is not loaded`, `ringload load ${directory}`]),
+      storeOf: () => ({ failsAt: failing, ...store }),
+      ...around,
+    },
   ];
 }
 
 for (const [name, [scene, cause, pattern]] of Object.entries(SCENES)) {
-  test(`waits: the cause with ${name}`, (t) => {
-    const judged = judge(...stationsOf(scene));
+  test(`waits: the cause with ${name}`, async (t) => {
+    const judged = await judge(...stationsOf(scene));
     t.is<string, string>(judged.cause, cause, judged.sentence);
     t.regex(judged.sentence, pattern);
   });
 }
 
-test('waits: the bytes of a mount have the origins of those of its peer, where fetched bytes are no hits', (t) => {
+test('waits: the bytes of a mount have the origins of those of its peer, where fetched bytes are no hits', async (t) => {
   const mount = activityOf([READ, entry('hit', 0, { subject: 'guest', amount: 500 })]);
   const guest = activityOf([
     entry('hit', 0, { amount: 5 }),
@@ -202,11 +268,11 @@ test('waits: the bytes of a mount have the origins of those of its peer, where f
     entry('remote', 0, { amount: 3 }),
     entry('miss', 0, { amount: 2 }),
   ]);
-  t.like(rowOf(...stationsOf({ mount, guest: 'silent' })).figures, {
+  t.like((await rowOf(...stationsOf({ mount, guest: 'silent' }))).figures, {
     bytesPerSecond: 100,
     from: { host: 0, peer: 0, store: 0 },
   });
-  t.deepEqual(rowOf(...stationsOf({ mount, guest })).figures?.from, {
+  t.deepEqual((await rowOf(...stationsOf({ mount, guest }))).figures?.from, {
     host: 10,
     peer: 30,
     store: 60,

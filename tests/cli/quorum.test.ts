@@ -29,12 +29,12 @@ test('cluster status: without a quorum it tells who can be reached, not who was 
   world.stale = true;
   await using peer = await TestPeer.start(world);
   const { stdout } = await runCli(['cluster', 'status', '--peer', peer.address]);
-  t.regex(stdout, /^note +no quorum: 1 of 3 voters reachable from here$/m);
+  t.regex(stdout, /^WRONG +cluster +no quorum: 1 of 3 voters are reachable/m);
   t.regex(stdout, /^votes +1 of 3 voters reachable: there is no quorum$/m);
   t.regex(stdout, /^members +3: 1 up, 2 unreachable, 3 voters$/m);
   world.members = world.members.map((member) => ({ ...member, reachable: true }));
   const other = await runCli(['cluster', 'status', '--peer', peer.address]);
-  t.regex(other.stdout, /^note +no quorum confirms this at the moment$/m);
+  t.regex(other.stdout, /^WRONG +cluster .* leads, but did not respond in time/m);
   t.regex(other.stdout, /^votes +3 of 3 voters reachable: no leader confirms a quorum$/m);
   t.regex(other.stdout, /3 up/);
   world.stale = false;

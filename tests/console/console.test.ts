@@ -302,7 +302,7 @@ declare('console: the address for S3 clients is copied, and a peer answers there
   t.regex(await response.text(), /<Code>AccessDenied</);
 });
 
-declare('console: what is not cached is not called well, whole or there', async (t) => {
+declare('console: what was freed is not called there, and is no finding', async (t) => {
   const page = await enter(stage.cluster.peers[0]!.api.url);
   stage.origin.objects.put('nearly/large', 2 * 1024 ** 2);
   stage.origin.objects.put('nearly/small', 12);
@@ -325,8 +325,9 @@ declare('console: what is not cached is not called well, whole or there', async 
   await page.reload();
   await page.getByText('Cached: all but 12 B of 2.00 MiB').waitFor();
   await goTo(page, 'Cluster');
-  await page.getByText(/^Not fully cached any more: .*origin\/nearly/).waitFor();
-  t.regex((await page.getByRole('heading', { level: 1 }).textContent()) ?? '', /to look at$/);
+  const row = page.locator('.loaded-row', { hasText: 'origin/nearly' });
+  await row.getByText('without what was left out or freed').waitFor();
+  t.is(await page.locator('.troubles', { hasText: 'origin/nearly' }).count(), 0);
 });
 
 further('console: a fault that only a probe of doctor finds is on the first page', async (t) => {

@@ -148,7 +148,7 @@ inNamespaces('trust: a peer alone says so, serves, and knows who may ask', async
     const status = await runInside(args, { env: { RINGLOAD_TOKEN: 'ops' } });
     return status.stdout.includes('2 unreachable') && status.stdout;
   }, 'both links to end');
-  t.regex(stdout, /no quorum: 1 of 3 voters reachable from here/);
+  t.regex(stdout, /no quorum: 1 of 3 voters are reachable/);
   await allow('ops');
   await stage.cluster.waitFor(async () => {
     const error = await guest.cluster().then(undefined, (thrown: unknown) => thrown);

@@ -405,3 +405,11 @@ further('run: a failed start names the cause and the way out', async (t) => {
   t.regex(await failure(huge), /has 128 MiB: raise --cache-size, or .* --fit/);
   await site.untilClean();
 });
+
+further('run: a command that only looks into its mount is told how to use the cache', async (t) => {
+  await using site = await openSite();
+  const job = await site.start('1', [], 'test -d mnt-1');
+  t.is((await job.exited).code, 0, job.logs());
+  t.regex(job.logs(), /did not use the cache.*Let it read from \S*mnt-1/);
+  await site.untilClean();
+});

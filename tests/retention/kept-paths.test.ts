@@ -1,6 +1,6 @@
 /** Kept paths come back from the store, among peers with real consensus and repair, on virtual time. */
 import test, { type ExecutionContext } from 'ava';
-import { checkCluster } from '../../src/admin/doctor/cluster-checks.ts';
+import { checkCluster } from '../../src/findings/cluster-checks.ts';
 import type { JobSpec } from '../../src/load/job/spec/spec.ts';
 import type { FleetPeer } from '../sim/fleet/fleet-peer.ts';
 import { PATHS, ROOT, Story } from '../versions/support/story.ts';

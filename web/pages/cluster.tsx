@@ -6,50 +6,42 @@ import { useState } from 'preact/hooks';
 import { formatSize } from '../../src/base/units.ts';
 import { plural } from '../../src/cli/text/format.ts';
 import type { ClusterView } from '../../src/http/contract/services.ts';
-import { DataVerdict, Loaded } from '../parts/loaded.tsx';
+import { Loaded } from '../parts/loaded.tsx';
 import { Members } from '../parts/members.tsx';
 import { Problem } from '../parts/problem.tsx';
 import { ReadIt } from '../parts/read-it.tsx';
 import { Ring } from '../parts/ring.tsx';
 import { RunningLoads } from '../parts/running-loads.tsx';
 import { Waiting } from '../parts/waiting.tsx';
-import { TroubleList } from '../parts/trouble-list.tsx';
+import { FindingList } from '../parts/finding-list.tsx';
 import { useCell } from '../state/cell.ts';
 import { link } from '../state/book.ts';
-import { active, cluster, faults, readers } from '../state/polled.ts';
-import { isAtOrBelow } from '../../src/stores/path.ts';
-import { presence, shareThere } from '../state/presence.ts';
+import { active, cluster, faults, loads, readers } from '../state/polled.ts';
 import { rates } from '../state/rates.ts';
-import { isLeading, troublesOf, type Trouble } from '../words/troubles.ts';
+import { findingsOf, isUrgent, type Finding } from '../../src/findings/findings.ts';
+import { isLeading } from '../words/standing.ts';
 
 export function ClusterPage(): JSX.Element {
   const { value: view, error } = useCell(cluster);
   const { peers: inflow } = useCell(rates);
-  const running = useCell(active).value?.jobs ?? [];
-  const incomplete = useCell(presence)
-    .filter((loaded) => loaded.report !== undefined && shareThere(loaded) < 1)
-    // A load that runs again brings back what is missing.
-    .filter(({ path }) => !running.some(({ spec }) => isAtOrBelow(spec.path, path)))
-    .map(({ path, job }) => ({ path, state: job.state }));
-  const found = useCell(faults);
-  const waits = useCell(readers).value;
+  const findings = findingsOf({
+    view,
+    probed: useCell(faults).value,
+    readers: useCell(readers).value?.readers,
+    loads: useCell(loads).value,
+    jobs: useCell(active).value?.jobs.filter(({ state }) => state !== 'WAITING'),
+  });
   const [chosen, choose] = useState<string | undefined>(undefined);
   const isLost = useCell(link).lostSinceMs !== undefined;
   // The frame of the page says why.
   if (!view && isLost) return <></>;
   if (!view) return error ? <Problem error={error} /> : <Waiting />;
-  const troubles = troublesOf(view, {
-    incomplete,
-    running,
-    faults: found.value ?? [],
-    readers: waits?.readers ?? [],
-  });
   return (
     <>
       {!isLost && (
         <>
-          <Verdict view={view} troubles={troubles} />
-          <TroubleList troubles={troubles} />
+          <Verdict view={view} findings={findings} />
+          <FindingList findings={findings} />
         </>
       )}
       <RunningLoads />
@@ -66,13 +58,13 @@ export function ClusterPage(): JSX.Element {
 
 function Verdict({
   view,
-  troubles,
+  findings,
 }: {
   readonly view: ClusterView;
-  readonly troubles: readonly Trouble[];
+  readonly findings: readonly Finding[];
 }): JSX.Element {
-  const urgent = troubles.filter(({ weight }) => weight !== 'note');
-  const weight = troubles.some((each) => each.weight === 'bad')
+  const urgent = findings.filter(isUrgent);
+  const weight = findings.some((each) => each.level === 'wrong')
     ? 'bad'
     : urgent.length > 0
       ? 'warn'
@@ -102,7 +94,6 @@ function Verdict({
         {leader ? `, led by ${leader.address}` : ', no leader at the moment'}
         {`, ${formatSize(usedBytes)} in the caches`}
       </p>
-      <DataVerdict />
       {waits && !waits.readers.some(isWaiting) && <p>{waits.sentence}</p>}
     </header>
   );

@@ -4,11 +4,11 @@ import { isWaiting } from '../../src/base/waits/reader-rows.ts';
 import { FIGURE_NAMES, figureCells } from '../../src/cli/text/reader-text.ts';
 import { LongTable } from '../parts/long-table.tsx';
 import { Problem } from '../parts/problem.tsx';
-import { TroubleList } from '../parts/trouble-list.tsx';
+import { FindingList } from '../parts/finding-list.tsx';
 import { Waiting } from '../parts/waiting.tsx';
 import { useCell } from '../state/cell.ts';
 import { readers } from '../state/polled.ts';
-import { readerTroubles } from '../words/troubles.ts';
+import { findingsOf } from '../../src/findings/findings.ts';
 
 const COLUMNS = ['reader', 'kind', ...FIGURE_NAMES.map((name) => `>${name}`), 'cause'];
 
@@ -28,7 +28,7 @@ export function ReadersPage(): JSX.Element {
       <h1>Readers</h1>
       {error ? <Problem error={error} /> : !value && <Waiting />}
       {value?.readers.some(isWaiting) === false && <p>{value.sentence}</p>}
-      <TroubleList troubles={readerTroubles(value?.readers ?? [])} />
+      <FindingList findings={findingsOf({ readers: value?.readers })} />
       {rows && (
         <LongTable title="The last five seconds" columns={COLUMNS} rows={rows}>
           <p class="soft">Host, peer and store say where the bytes came from.</p>

@@ -10,7 +10,7 @@ import { useCell } from '../state/cell.ts';
 import { history } from '../state/history.ts';
 import { cluster } from '../state/polled.ts';
 import { seriesOf, totalOf } from '../words/series.ts';
-import { namesOf } from '../words/troubles.ts';
+import { namesOf } from '../words/names.ts';
 
 const BYTE_INCREMENTS = Array.from({ length: 50 }, (_, power) => 2 ** power);
 

@@ -6,8 +6,7 @@ import { formatSize } from '../../src/base/units.ts';
 import type { ClusterView } from '../../src/http/contract/services.ts';
 import { book } from '../state/book.ts';
 import { useCell } from '../state/cell.ts';
-import { byAddress } from '../words/names.ts';
-import { namesOf } from '../words/troubles.ts';
+import { byAddress, namesOf } from '../words/names.ts';
 import { LongTable } from './long-table.tsx';
 
 type Guest = NonNullable<ClusterView['guests']>[number];

@@ -5,7 +5,7 @@ import { formatPercent, formatSize, plural } from '../../src/cli/text/format.ts'
 import type { ClusterView, MemberView } from '../../src/http/contract/services.ts';
 import { shortNames } from '../words/names.ts';
 import { standingOf } from '../../src/base/model/quorum.ts';
-import { isLeading, type Standing } from '../words/troubles.ts';
+import { isLeading, type Standing } from '../words/standing.ts';
 import { useCell } from '../state/cell.ts';
 import { recent } from '../state/history.ts';
 import { hueOf } from './hue.ts';

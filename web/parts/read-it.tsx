@@ -1,7 +1,7 @@
 /** The addresses that readers need, as the variables that their clients take. */
 import type { JSX } from 'preact';
 import { shellWord } from '../../src/base/text/shell-word.ts';
-import { presence } from '../state/presence.ts';
+import { loads } from '../state/polled.ts';
 import { useRef, useState } from 'preact/hooks';
 import {
   hubEndpointOf,
@@ -23,7 +23,8 @@ export function ReadIt({ view }: { readonly view: ClusterView }): JSX.Element | 
   const { mountPaths } = useCell(book);
   const hasHub = mountPaths.some(isOfHub);
   const path =
-    useCell(presence).find(({ job }) => job.state === 'SUCCEEDED')?.path ??
+    useCell(loads).value?.find(({ state }) => state === 'SUCCEEDED')?.paths[0] ??
+    view.keptPaths?.[0]?.path ??
     mountPaths.find((it) => it !== WHOLE_HUB) ??
     'PATH';
   // Programs on the host of a guest read from its copy.

@@ -6,7 +6,7 @@ import type { JSX } from 'preact';
 import type { ClusterView, MemberView } from '../../src/http/contract/services.ts';
 import { formatPercent, formatSize } from '../../src/cli/text/format.ts';
 import { standingOf } from '../../src/base/model/quorum.ts';
-import { isLeading, type Standing } from '../words/troubles.ts';
+import { isLeading, type Standing } from '../words/standing.ts';
 import { hueOf } from './hue.ts';
 
 const RADIUS = 150;

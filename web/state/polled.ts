@@ -119,6 +119,7 @@ export const active = new Polled(
 onEvent((kind) => {
   if (kind === 'job') active.refresh();
   if (kind === 'job') schedules.refresh();
+  loads.refresh();
   if (kind === 'member') cluster.refresh();
   if (kind === 'mount') mounts.refresh();
 });

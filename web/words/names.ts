@@ -28,3 +28,10 @@ interface Addressed {
 export function byAddress(a: Addressed, b: Addressed): number {
   return a.address.localeCompare(b.address, 'en', { numeric: true });
 }
+
+/** `a`, `a and b`, `a, b and 3 more` */
+export function namesOf(names: readonly string[]): string {
+  if (names.length > 4) return `${names.slice(0, 3).join(', ')} and ${names.length - 3} more`;
+  const last = names.at(-1) ?? '';
+  return names.length < 2 ? last : `${names.slice(0, -1).join(', ')} and ${last}`;
+}

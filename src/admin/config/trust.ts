@@ -59,7 +59,7 @@ function entriesOf(
   return [...new Set(hosts.filter((host) => isIP(host) === 0 && isSame(label(host), label(name))))];
 }
 
-function ownHost(): OwnHost {
+export function ownHost(): OwnHost {
   return { name: hostname(), addresses: ownAddresses() };
 }
 

@@ -1,6 +1,5 @@
 /** Runs the checks of `ringload doctor`: each peer checks itself, and the one that is asked gathers. */
 import type { Clock } from '../../base/clock.ts';
-import { groupBy } from '../../base/collections/group-by.ts';
 import { SharedResults } from '../../base/collections/shared-results.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { StallWatch } from '../../base/stall-watch.ts';
@@ -9,21 +8,19 @@ import type {
   CheckResult,
   ClusterChecks,
   ClusterService,
-  ClusterView,
   DoctorService,
 } from '../../http/contract/services.ts';
 import type { ScheduleStatus } from '../../http/contract/setup-services.ts';
-import { inTime, note, type Finding } from './check.ts';
-import { checkCluster, checkSchedules, leastOffset } from './cluster-checks.ts';
+import { inTime } from '../../findings/check.ts';
+import { checkCluster, checkSchedules, leastOffset } from '../../findings/cluster-checks.ts';
 import { withHostCheck } from './host-checks.ts';
-import { checkLostFiles } from './loss-checks.ts';
 import { checkReach } from './peer-checks.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { gather } from '../../base/calls/peer-call.ts';
 import type { DoctorReport } from '../../peers/peer-calls.ts';
 import type { Principal } from '../../read/rights/principal.ts';
 import { checkTeams } from './team-checks.ts';
-import { countPartsOf } from '../../repair/verify/ring-names.ts';
+import { findingsOf, placedText, probedOf } from '../../findings/findings.ts';
 
 /** For each group of checks. */
 const GROUP_MAX_MS = 6000;
@@ -39,7 +36,7 @@ type Group = readonly [
 
 export interface DoctorOptions extends Pick<
   ClusterParts,
-  'self' | 'announcement' | 'network' | 'calls' | 'state' | 'leader' | 'ring'
+  'self' | 'announcement' | 'network' | 'calls' | 'state' | 'leader'
 > {
   readonly cluster: Pick<ClusterService, 'view'>;
   /** Checks of this peer's own surroundings; the network is looked at besides. */
@@ -79,19 +76,11 @@ export class NodeDoctorService implements DoctorService {
     const { size } = this.#options.state.current.members;
     const keptMs = Math.min(size * FAULTS_KEPT.memberMs, FAULTS_KEPT.maxMs);
     return this.#faults.get(this.#situation, keptMs, async () => {
-      const { cluster, peers } = await this.#run('light');
-      const isWrong = ({ level }: CheckResult): boolean => level === 'wrong';
-      const found = peers.flatMap(({ address, checks }) =>
-        checks.filter(isWrong).map((check) => ({ address, check })),
-      );
-      const alike = groupBy(found, ({ check }) => [check.text.replace(/, request [^\s)]+/g, '')]);
-      const ofPeers = [...alike.values()].flatMap(([first, ...others]) => {
-        const more = others.length > 0 ? ` and ${others.length} more` : '';
-        return first
-          ? { ...first.check, text: `peer ${first.address}${more}: ${first.check.text}` }
-          : [];
-      });
-      return [...cluster.filter(isWrong), ...ofPeers];
+      const probed = probedOf(await this.#run('light')).filter(({ level }) => level === 'wrong');
+      return findingsOf({ probed }).map(({ at, ...check }) => ({
+        ...check,
+        text: placedText(at, check.text),
+      }));
     });
   }
 
@@ -117,35 +106,21 @@ export class NodeDoctorService implements DoctorService {
       );
       return checks;
     };
-    const viewed = cluster.view();
-    const [{ responses, failed }, view, lost] = await Promise.all([
+    const [{ responses, failed }, view] = await Promise.all([
       // A guest checks itself too.
       gather([...new Set([...presentIds(members), self])], checksOf),
-      viewed,
-      viewed.then((current) => (depth ? [] : this.#lostFiles(current))),
+      cluster.view(),
     ]);
     return {
       atMs: clock.wallMs(),
       cluster: [
         ...checkCluster(view, offsets),
-        ...lost,
         ...checkSchedules(this.#options.schedules()),
         ...checkTeams(this.#options.principals?.() ?? [], state.current.pins),
       ],
       peers: [...responses].map(([id, checks]) => ({ peerId: id, address: addressOf(id), checks })),
       unanswered: failed,
     };
-  }
-
-  async #lostFiles({ stale, repair }: ClusterView): Promise<readonly CheckResult[]> {
-    if (stale || repair.some(({ idle }) => !idle)) return [];
-    const { state, clock } = this.#options;
-    const options = { ...countPartsOf(this.#options), state: state.current, clock };
-    const results = await inTime(clock, GROUP_MAX_MS, 'loads', () => checkLostFiles(options));
-    // A count that is late shows no fault of the cluster.
-    return results.map(({ isTimed, ...check }: Finding) =>
-      isTimed ? note(check.subject, `count of loaded files: ${check.text}`, 'check again') : check,
-    );
   }
 
   async #check(isLight: boolean): Promise<DoctorReport> {

@@ -2,7 +2,7 @@
 import { gather } from '../../base/calls/peer-call.ts';
 import type { CheckResult } from '../../http/contract/services.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
-import { note, wrong } from './check.ts';
+import { note, wrong } from '../../findings/check.ts';
 import { checkReach } from './peer-checks.ts';
 import { toRingloadError } from '../../base/errors.ts';
 

@@ -4,11 +4,11 @@
  */
 import { STALLS_KEPT_MS, type StallWatch } from '../../base/stall-watch.ts';
 import type { CheckResult } from '../../http/contract/services.ts';
-import { BUSY_REMEDY, type Finding, note } from './check.ts';
+import { BUSY_REMEDY, type TimedCheck, note } from '../../findings/check.ts';
 
 /** @param startedMs when the checks began */
 export function withHostCheck(
-  findings: readonly Finding[],
+  findings: readonly TimedCheck[],
   watch: Pick<StallWatch, 'slowdown' | 'stalls'>,
   startedMs: number,
 ): readonly CheckResult[] {

@@ -7,9 +7,10 @@ import type { CheckResult } from '../../http/contract/services.ts';
 import type { UfsObject, UnderStore, UnderStores } from '../../stores/under-store.ts';
 import { haveExpired } from '../../load/job/retry-policy.ts';
 import type { MountInForce } from '../mounts/live-mounts.ts';
-import { note, ok, timed, wrong } from './check.ts';
+import { note, ok, timed, wrong } from '../../findings/check.ts';
 import { settingNamesOf } from '../../stores/settings.ts';
 import { kindOf } from '../../stores/table.ts';
+import type { MountHealth } from '../mounts/mount-health.ts';
 
 const MOUNT = 'mount';
 const LISTED_MAX_COUNT = 20;
@@ -45,6 +46,16 @@ export async function checkMounts(options: MountOptions): Promise<readonly Check
     results[at] = (await checkMount(path, options)).map((check) => ({ ...check, path }));
   });
   return results.flat();
+}
+
+/** A single probe passes where readers and loads are held back. */
+export function checkSetbacks({ mounts }: UnderStores, health: MountHealth): CheckResult[] {
+  return mounts.flatMap((path) => {
+    const text = health.setbackOf(path, 60_000);
+    return text
+      ? { ...note(MOUNT, `${path}: as seen in the last minute, the store ${text}`), path }
+      : [];
+  });
 }
 
 async function checkMount(path: string, options: MountOptions): Promise<readonly CheckResult[]> {

@@ -14,7 +14,7 @@ import type { CheckResult } from '../../http/contract/services.ts';
 import { REFUSALS, type RefusalReason } from '../../cluster/refusal.ts';
 import type { LinkStatus, PeerNetwork } from '../../cluster/peer-network.ts';
 import { TOO_OLD_REMEDY } from '../../cluster/membership/old-peers.ts';
-import { BUSY_REMEDY, ok, startOrRemove, timed, wrong, note } from './check.ts';
+import { BUSY_REMEDY, ok, startOrRemove, timed, wrong, note } from '../../findings/check.ts';
 import { withoutBrackets } from '../../base/text/host-port.ts';
 
 const NETWORK = 'network';

@@ -1,26 +1,8 @@
-/** Checks what readers get: that cached bytes do not wait for the under store, and that listings are of one state. */
-import { groupBy } from '../../base/collections/group-by.ts';
-import { LOOKUP_REMEDY, lookupCostOf } from '../../http/contract/lookup-cost.ts';
+/** Checks that the listings which readers get are of one state. */
 import type { CheckResult } from '../../http/contract/services.ts';
-import { NO_READS, sumOfReads, type ReadBook } from '../../retention/usage/read-book.ts';
-import { note, wrong } from './check.ts';
+import { note, wrong } from '../../findings/check.ts';
 import type { MixedListings } from '../../read/engine/listing/mixed-listings.ts';
 import { shellWord } from '../../base/text/shell-word.ts';
-
-const SHOWN_MAX_COUNT = 10;
-
-export function checkLookups(book: Pick<ReadBook, 'all' | 'lookups'>): readonly CheckResult[] {
-  const readsAt = groupBy(book.all(), ({ path }) => [path]);
-  const mostFirst = book.lookups().sort((a, b) => b.count - a.count);
-  const notes = mostFirst.flatMap(({ path, count: storeLookups }) => {
-    const reads = (readsAt.get(path) ?? []).reduce(sumOfReads, NO_READS);
-    const text = lookupCostOf({ ...reads, path, storeLookups });
-    return text === undefined
-      ? []
-      : { ...note('reads', `${text} on one peer`, LOOKUP_REMEDY), path };
-  });
-  return notes.slice(0, SHOWN_MAX_COUNT);
-}
 
 /** Less than a member waits for its guest. A path that is not cleared by then is a failure. */
 const RESPONSE_MS = 4000;

@@ -2,7 +2,7 @@
 import type { Principal } from '../../read/rights/principal.ts';
 import type { PinRecord } from '../../cluster/state/records/pin-record.ts';
 import type { CheckResult } from '../../http/contract/services.ts';
-import { note, ok } from './check.ts';
+import { note, ok } from '../../findings/check.ts';
 
 const TEAMS = 'teams';
 const NAMED_MAX_COUNT = 10;

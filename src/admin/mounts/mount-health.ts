@@ -33,12 +33,16 @@ const AWAY: readonly ErrorCode[] = [
   'deadline_exceeded',
   'config_invalid',
 ];
+/** Any store drops a request or two. */
+const SETBACK_MIN_COUNT = 3;
 
 export class MountHealth {
   /** Called for each call that the store has answered, with whatever result. */
   onAnswer: ((mount: string) => void) | undefined;
   readonly #clock: Clock;
   readonly #heard = new Map<string, Heard>();
+  /** By mount: the last few, the oldest first. */
+  readonly #setbacks = new Map<string, readonly { code: ErrorCode; atMs: number }[]>();
   readonly #probes = new Map<UnderStore, Promise<void>>();
   /** By mount: what its newest store reports to. */
   readonly #reporters = new Map<string, unknown>();
@@ -65,6 +69,7 @@ export class MountHealth {
     };
     this.#reporters.set(mount, report);
     this.#heard.delete(mount);
+    this.#setbacks.delete(mount);
     return report;
   }
 
@@ -73,6 +78,7 @@ export class MountHealth {
     // Such a call may not have reached the store.
     if (error?.code === 'cancelled' || error?.code === 'invalid_argument') return;
     if (!error || !isUnreachable(error)) this.onAnswer?.(mount);
+    if (error?.code === 'ufs_throttled') this.noteSetback(mount, error);
     const isAway = error !== undefined && isAwayBy(error);
     const atMs = this.#clock.nowMs();
     if (error?.code === 'ufs_forbidden' && this.#heard.get(mount)?.isRefused) return;
@@ -80,6 +86,21 @@ export class MountHealth {
       mount,
       isAway ? { isReachable: false, reason: error.message, atMs } : { isReachable: true, atMs },
     );
+  }
+
+  /** The store has refused or failed an attempt. Its call may still succeed. */
+  noteSetback(mount: string, { code }: { readonly code: ErrorCode }): void {
+    const all = [...(this.#setbacks.get(mount) ?? []), { code, atMs: this.#clock.nowMs() }];
+    if (code.startsWith('ufs_')) this.#setbacks.set(mount, all.slice(-SETBACK_MIN_COUNT));
+  }
+
+  /** What the store has done in that time, as it follows "the store". It names no path. */
+  setbackOf(mount: string, withinMs: number): string | undefined {
+    const sinceMs = this.#clock.nowMs() - withinMs;
+    const late = this.#setbacks.get(mount)?.filter(({ atMs }) => atMs > sinceMs) ?? [];
+    if (late.some(({ code }) => code === 'ufs_throttled'))
+      return 'limits requests (it asks to slow down)';
+    return late.length < SETBACK_MIN_COUNT ? undefined : 'fails requests, which are then repeated';
   }
 
   /** Undefined before the first response of the store. */

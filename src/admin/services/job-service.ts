@@ -40,6 +40,8 @@ import { RootSet } from '../../cluster/state/root-set.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
 import { unproved } from '../../base/model/path-state.ts';
 import { mainLoadsAmong } from '../../retention/kept/watched-paths.ts';
+import { lackOf } from '../../findings/path-cause.ts';
+import { RuleBook } from '../../cluster/state/rule-book.ts';
 
 const QUESTION_DEADLINE_MS = 3000;
 const RETRY_DELAY_MS = 100;
@@ -64,6 +66,9 @@ export interface JobServiceOptions
   /** Path of the list of a job's failed files; the list may not exist on this peer. */
   readonly failureListOf: (jobId: JobId) => string;
 }
+
+/** In a full cache, most of the older loads are short. */
+const LACK_MAX_COUNT = 8;
 
 export class NodeJobService implements JobService {
   readonly #options: JobServiceOptions;
@@ -202,7 +207,7 @@ export class NodeJobService implements JobService {
   }
 
   async loadsOf(path?: string): Promise<PathLoad[]> {
-    const { state, leader, calls } = this.#options;
+    const { state, leader, calls, clock } = this.#options;
     const all = loadedPathsOf(state()).filter(({ isScattered }) => !isScattered);
     const loads = (
       path === undefined
@@ -215,11 +220,28 @@ export class NodeJobService implements JobService {
       loads.map(({ jobId }) => jobId),
     );
     const [told] = responses.values();
-    return loads.map((load, at) => {
-      if (load.state !== 'SUCCEEDED')
-        return pathLoadOf(load, unproved(`its load is ${load.state}`));
-      return pathLoadOf(load, told?.[at] ?? unproved('no leader tells its state'));
-    });
+    const facts = {
+      state: state(),
+      rules: new RuleBook(state().rules.values()),
+      wallMs: clock.wallMs(),
+    };
+    const shown: PathLoad[] = [];
+    let lackCount = 0;
+    for (const [at, load] of loads.entries()) {
+      const condition =
+        load.state === 'SUCCEEDED'
+          ? (told?.[at] ?? unproved('no leader tells its state'))
+          : unproved(`its load is ${load.state}`);
+      const conditionOf = () => Promise.resolve(condition);
+      const [, text, remedy] =
+        (lackCount < LACK_MAX_COUNT && (await lackOf(load, { ...facts, conditionOf }))) || [];
+      if (text) lackCount++;
+      shown.push({
+        ...pathLoadOf(load, condition),
+        ...(text && { lack: { text, ...(remedy && { remedy }) } }),
+      });
+    }
+    return shown;
   }
 
   /**

@@ -8,14 +8,15 @@ import type { Clock } from '../../base/clock.ts';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { SharedResults } from '../../base/collections/shared-results.ts';
 import type { PeerId } from '../../base/ids.ts';
-import { entriesOf, sumOf, type Activity } from '../../base/waits/activity.ts';
-import type { PathState, Station, Surroundings } from '../../base/waits/cause.ts';
-import { byUrgency, headlineOf, rowOf, type ReaderRow } from '../../base/waits/reader-rows.ts';
+import { entriesOf, joined, sumOf, type Activity } from '../../base/waits/activity.ts';
+import type { Need, Reason, Station, StoreFacts, Surroundings } from '../../base/waits/cause.ts';
+import { byUrgency, headlineOf, type ReaderRow } from '../../base/waits/reader-rows.ts';
 import type { WaitBook } from '../../base/waits/wait-book.ts';
 import type { FuseReport, Readers } from '../../http/contract/schemas/readers.ts';
 import type { ReaderService } from '../../http/contract/services.ts';
-import { mayUse, type Principal } from '../../read/rights/principal.ts';
+import { mayUse, textFor, type Principal } from '../../read/rights/principal.ts';
 import { isAmong } from '../../stores/path.ts';
+import { rowOf } from '../../findings/reader-row.ts';
 
 type Span = 'recent' | 'total';
 
@@ -23,6 +24,8 @@ interface Told extends Station {
   readonly dataEndpoint?: string;
   /** The stores that the peer cannot use. */
   readonly failingStores?: readonly string[];
+  /** By store: see {@link StoreFacts.setback}. */
+  readonly setbacks?: readonly (readonly [store: string, text: string])[];
   /** Of a FUSE mount: its path, the principal of its token, and the age of its report. */
   readonly fuse?: { readonly path: string; readonly principal: string; readonly ageMs: number };
 }
@@ -48,8 +51,9 @@ export interface ReaderServiceOptions {
   /** Those that follow this member. */
   readonly guests: () => readonly Addressed[];
   readonly silentGuests: (sinceMs: number) => readonly string[];
-  readonly stateOf: (path: string) => PathState;
-  readonly troubles: () => Pick<Told, 'failingStores' | 'leftOutBytes'>;
+  readonly causeOf: (need: Need) => Promise<Reason>;
+  readonly limit?: StoreFacts['limit'];
+  readonly troubles: (span: Span) => Pick<Told, 'failingStores' | 'setbacks' | 'leftOutBytes'>;
   readonly clock: Clock;
 }
 
@@ -94,7 +98,7 @@ export class NodeReaderService implements ReaderService {
   async view(viewer: Principal): Promise<Readers> {
     const stations = await this.#gather(viewer, 'recent');
     const around = this.#around(stations, viewer);
-    const readers = stations.map((station) => rowOf(station, around)).sort(byUrgency);
+    const readers = (await Promise.all(stations.map((it) => rowOf(it, around)))).sort(byUrgency);
     return { sentence: headlineOf(readers), readers };
   }
 
@@ -131,7 +135,7 @@ export class NodeReaderService implements ReaderService {
       if (isIdle(spans.recent)) return { kind: 'fuse', name, activity: spans.recent, fuse };
       return { kind: 'fuse', name, activity: fuse.ageMs < SHOWN_MS ? spans[span] : 'silent', fuse };
     });
-    return [{ ...toldOf(self, self.kind, book[span]()), ...troubles() }, ...mounts];
+    return [{ ...toldOf(self, self.kind, book[span]()), ...troubles(span) }, ...mounts];
   }
 
   async #gather(viewer: Principal, span: Span): Promise<Told[]> {
@@ -159,11 +163,25 @@ export class NodeReaderService implements ReaderService {
     const bare = (endpoint: string): string => endpoint.replace(/^https?:\/\//, '');
     for (const peer of stations.filter(({ fuse }) => !fuse))
       peers.set(peer.name, peer).set(bare(peer.dataEndpoint ?? peer.name), peer);
+    const activities = stations.flatMap(({ fuse, activity }) =>
+      fuse || activity === 'silent' ? [] : { ...activity, entries: entriesOf(activity, 'check') },
+    );
+    const setbacks = stations.flatMap((it) => it.setbacks ?? []);
     return {
       peerAt: (subject) => peers.get(bare(subject)),
-      storeFailsAt: (path) =>
-        stations.find(({ failingStores = [] }) => isAmong(failingStores, path))?.name,
-      stateOf: (path) => (mayUse(viewer, path) ? this.#options.stateOf(path) : undefined),
+      checks: joined(activities).entries,
+      silent: stations.find(({ kind, activity }) => kind === 'member' && activity === 'silent')
+        ?.name,
+      storeOf: (path) => ({
+        failsAt: stations.find(({ failingStores = [] }) => isAmong(failingStores, path))?.name,
+        setback: setbacks.find(([store]) => isAmong([store], path))?.[1],
+        limit: this.#options.limit,
+      }),
+      causeOf: async (need) => {
+        if (need.directory === '' || !mayUse(viewer, need.directory)) return undefined;
+        const [cause, text, remedy] = await this.#options.causeOf(need);
+        return [cause, textFor(viewer, text), remedy];
+      },
     };
   }
 }
@@ -189,9 +207,9 @@ function toldOf(peer: Addressed, kind: Station['kind'], activity: Station['activ
 /** Disks serve all paths, and name none. */
 function seenBy(viewer: Principal, activity: Activity): Activity {
   if (viewer.paths === undefined) return activity;
-  const entries = activity.entries.filter(
-    ({ kind, path }) => kind === 'disk' || mayUse(viewer, path),
-  );
+  const entries = activity.entries
+    .filter(({ kind, path }) => kind === 'disk' || mayUse(viewer, path))
+    .map((it) => (it.message ? { ...it, message: textFor(viewer, it.message) } : it));
   const ownMs = sumOf(entriesOf({ ...activity, entries }, 'read'), 'waitMs');
   return { ...activity, entries, waitMs: Math.min(activity.waitMs, ownMs) };
 }

@@ -5,10 +5,16 @@ import { groupBy } from '../collections/group-by.ts';
  * - `read`: requests of readers, while it is Ringload's turn. The amount is the files that they began.
  * - `store`, `lookup`, `peer`, `disk`: requests to these sources. The amount is bytes, where it is known.
  * - `hit`, `remote`, `miss`: the amount is bytes from this host, from another one, and from the store.
+ * - `check`: questions to the store for the version of a file. The amount is the files that it had.
+ * - `write`: requests of writers.
+ * - `failed`: the amount is requests that have failed, and the subject is their error code.
  */
 export const WAIT_SOURCES = ['store', 'lookup', 'peer', 'disk'] as const;
 export const BYTE_SOURCES = ['hit', 'remote', 'miss'] as const;
-export const ENTRY_KINDS = ['read', ...WAIT_SOURCES, ...BYTE_SOURCES] as const;
+export const READ_KINDS = ['read', ...WAIT_SOURCES, ...BYTE_SOURCES] as const;
+export const ENTRY_KINDS = [...READ_KINDS, 'check', 'write', 'failed'] as const;
+/** The subject of a `lookup` that lists a directory. */
+export const LISTING = 'listing';
 export type EntryKind = (typeof ENTRY_KINDS)[number];
 
 export interface Entry {
@@ -26,6 +32,8 @@ export interface Entry {
   readonly amount: number;
   /** The requests that have ended, by {@link bucketOf} their duration. */
   readonly durations: readonly number[];
+  /** Of the last request that has failed. */
+  readonly message?: string;
 }
 
 export interface Activity {
@@ -57,10 +65,14 @@ export function bucketOf(durationMs: number): number {
 /** Within 13 %. Undefined: no request has ended. */
 export function quantileMs(entries: readonly Entry[], quantile: number): number | undefined {
   const counts = durationsOf(entries);
-  let left = quantile * counts.reduce((sum, count) => sum + count, 0);
+  let left = quantile * endedCountOf(entries);
   const bucket = counts.findIndex((count) => count > 0 && (left -= count) <= 0);
   if (bucket < 0) return undefined;
   return Number((SHORTEST_MS * 2 ** (bucket / BUCKETS_PER_DOUBLING)).toPrecision(3));
+}
+
+export function endedCountOf(entries: readonly Entry[]): number {
+  return durationsOf(entries).reduce((sum, count) => sum + count, 0);
 }
 
 export function sumOf<Name extends string>(
@@ -105,6 +117,19 @@ export function joined(spans: readonly Activity[]): Activity {
   return { spanMs, waitMs, waitingSeconds, cpuMs: sumOf(spans, 'cpuMs'), entries };
 }
 
+/** What a total has gained. */
+export function since(before: Activity | undefined, total: Activity): Activity {
+  const less = (now: number, then = 0): number => Math.max(0, now - then);
+  const entries = total.entries.map((entry) => {
+    const old = before?.entries.find((it) => keyOf(it) === keyOf(entry));
+    const durations = entry.durations.map((count, at) => less(count, old?.durations[at]));
+    const [busyMs, waitMs] = [less(entry.busyMs, old?.busyMs), less(entry.waitMs, old?.waitMs)];
+    return { ...entry, durations, busyMs, waitMs, amount: less(entry.amount, old?.amount) };
+  });
+  const [waitMs, cpuMs] = [less(total.waitMs, before?.waitMs), less(total.cpuMs, before?.cpuMs)];
+  return { ...total, entries, waitMs, cpuMs };
+}
+
 export function keyOf({ kind, subject, path }: Pick<Entry, 'kind' | 'subject' | 'path'>): string {
   return `${kind}\0${subject}\0${path}`;
 }
@@ -124,7 +149,7 @@ export function isInside(root: string, path: string): boolean {
 
 function joinedEntry(entries: readonly Entry[]): Entry {
   return entries.reduce((sum, entry) => ({
-    ...sum,
+    ...entry,
     directory: commonDirectory(sum.directory, entry.directory),
     busyMs: sum.busyMs + entry.busyMs,
     waitMs: sum.waitMs + entry.waitMs,

@@ -72,12 +72,12 @@ export class WaitBook {
     const waited = new Map([...reads].map(([path, entries]) => [path, ticksOf(entries)]));
     const alike = [...groupBy(this.#reported, (entry) => [keyOf(entry)]).values()];
     const entries = alike.flatMap((ofThreads) =>
-      ofThreads.map(({ kind, subject, path, directory, amount, durations }, at): Entry => {
+      ofThreads.map(({ ticks: _, holdsAllBelow: _all, ...entry }, at): Entry => {
         // The first entry has the time of all, and `joined` adds up the rest.
         const ticks = at === 0 ? [...ticksOf(ofThreads)] : [];
         const busyMs = TICK_MS * ticks.length;
-        const waitMs = TICK_MS * ticks.filter((tick) => waited.get(path)?.has(tick)).length;
-        return { kind, subject, path, directory, amount, durations, busyMs, waitMs };
+        const waitMs = TICK_MS * ticks.filter((tick) => waited.get(entry.path)?.has(tick)).length;
+        return { ...entry, busyMs, waitMs };
       }),
     );
     return { waitMs: TICK_MS * (waited.get('')?.size ?? 0), entries };

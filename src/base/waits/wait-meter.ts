@@ -7,6 +7,7 @@ import { UsagePaths } from '../model/read-tally.ts';
 import { livePathOf } from '../model/snapshot-path.ts';
 import { bucketOf, commonDirectory, isInside, keyOf } from './activity.ts';
 import type { Entry, EntryKind } from './activity.ts';
+import { RingloadError, type ErrorCode } from '../errors.ts';
 
 /** No round number, so that a program with a fixed period does not keep step with it. */
 export const TICK_MS = 7;
@@ -14,10 +15,14 @@ export const TICK_MS = 7;
 const LATE_END_MS = 100;
 /** Between two reports. Further paths and subjects count together. */
 const METERED_MAX_COUNT = 1024;
+const MESSAGE_MAX_CHARS = 400;
+/** The client has left, or has set a condition and expects this response. */
+const EXPECTED: readonly ErrorCode[] = ['cancelled', 'conflict', 'range_not_satisfiable'];
 
 export interface Metered extends Pick<Entry, 'kind' | 'subject' | 'path'> {
   directory: string;
   amount: number;
+  message?: string;
   readonly durations: number[];
   readonly ticks: Set<number>;
   /** Whether every file below `path` belongs to this entry. */
@@ -54,6 +59,10 @@ export class Wait {
   /** Begins a request to a source for the same file. */
   ask(kind: EntryKind, subject?: string): Wait {
     return this.#meter.begin(kind, this.#file, subject);
+  }
+
+  fail(thrown: unknown): void {
+    this.#meter.fail(this.#file, thrown);
   }
 
   /** The reader has bytes to take, until as many calls of {@link resume}. */
@@ -114,9 +123,24 @@ export class WaitMeter {
     return new Wait(this, this.#open, this.entryOf(kind, file, subject), file, atMs);
   }
 
-  during<T>(kind: EntryKind, file: string, work: Promise<T>): Promise<T> {
-    const wait = this.begin(kind, file);
+  during<T>(kind: EntryKind, file: string, work: Promise<T>, subject = ''): Promise<T> {
+    const wait = this.begin(kind, file, subject);
     return work.finally(() => wait.end());
+  }
+
+  /** A client gets this error. */
+  fail(file: string, thrown: unknown): void {
+    if (!(thrown instanceof RingloadError) || EXPECTED.includes(thrown.code)) return;
+    const entry = this.entryOf('failed', file, thrown.code);
+    entry.amount++;
+    entry.message = thrown.message.slice(0, MESSAGE_MAX_CHARS);
+  }
+
+  /** Times a question to the store for the version of a file. */
+  async checking<T>(file: string, work: Promise<T>): Promise<T> {
+    const result = await this.during('check', file, work);
+    if (result) this.entryOf('check', file).amount++;
+    return result;
   }
 
   /** Times the fetch of a segment from the store. */

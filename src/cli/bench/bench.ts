@@ -20,6 +20,8 @@ import type { CommandInput } from '../input.ts';
 import { printable } from '../text/format.ts';
 import { benchLines, planText } from './bench-text.ts';
 import { limitOf, type Row } from './limit.ts';
+import { findingLines, urgentFindings } from '../findings.ts';
+import { shellWord } from '../../base/text/shell-word.ts';
 
 type Mount = Awaited<ReturnType<typeof mountAt>>;
 
@@ -38,6 +40,8 @@ export async function runBench(context: CliContext, input: CommandInput): Promis
     throw invalidArgument(`--size must be at least 1MiB, not '${input.text('size') ?? ''}'`);
   const mount = directory === undefined ? undefined : await mountAt(directory, path);
   const client = await context.connect();
+  // Before the run, whose own reads would be among them.
+  const findings = await urgentFindings(client);
   const reads = new ReadRows(context, client, path, timeMs / BENCH_STEP_COUNT);
   let said = '';
   const say = (text: string): void => {
@@ -62,8 +66,20 @@ export async function runBench(context: CliContext, input: CommandInput): Promis
   const rows = [...report.rows, ...reads.rows].filter(({ figures }) => figures.length > 0);
   const failures = [...report.failures, ...reads.failures];
   const { plan, fetchedBytes, notes } = report;
-  const result = { path, plan, fetchedBytes, rows, notes, failures, limit: limitOf(rows) };
-  await context.print(result, () => benchLines(result));
+  const result = {
+    path,
+    plan,
+    fetchedBytes,
+    rows,
+    notes,
+    failures,
+    findings,
+    limit: limitOf(rows),
+  };
+  await context.print(result, () => [
+    ...findingLines(findings, context.peerFlag),
+    ...benchLines(result),
+  ]);
   return failures.length > 0 ? 1 : 0;
 }
 
@@ -96,7 +112,7 @@ class ReadRows {
   constructor(context: CliContext, client: RingloadClient, path: string, stepMs: number) {
     this.#context = context;
     this.#client = client;
-    this.#unloaded = `the caches lack the files. Run: ringload load ${path}${context.peerFlag}`;
+    this.#unloaded = `the caches lack the files. Run: ringload load ${shellWord(path)}${context.peerFlag}`;
     this.#ms = Math.ceil(stepMs / 2);
   }
 

@@ -1,37 +1,48 @@
-/** The last line of `run`: whether the command has waited for data on this host, and why. */
+/** The last line of `run`: whether the command has used the cache on this host, whether it has waited, and why. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { judge } from '../../base/waits/cause.ts';
-import { NO_SURROUNDINGS } from '../../base/waits/reader-rows.ts';
+import { since } from '../../base/waits/activity.ts';
+import { byUrgency, isWaiting } from '../../base/waits/reader-rows.ts';
 import type { RingloadClient } from '../../client/client.ts';
+import type { FuseReport } from '../../http/contract/schemas/readers.ts';
 import type { Folder } from './plan.ts';
+import { NO_SURROUNDINGS, rowOf } from '../../findings/reader-row.ts';
 
 /** A serving thread reports so soon after its last client has left. */
 const REPORT_MS = 300;
 
-/** Of the FUSE mount that has waited longest. If the command has used none, of the clients of the peer. */
-export async function lastLineOf(
-  client: RingloadClient,
-  folders: readonly Folder[],
-  runMs: number,
-): Promise<string> {
+export async function reportsOf(folders: readonly Folder[]): Promise<FuseReport[]> {
   const { mountpointOf, statusOfFuseMounts, waitsOf } = await import('../../fuse/control.ts');
   const reports = folders.map(async ({ mountpoint }) => {
     const [status] = await statusOfFuseMounts(mountpointOf(mountpoint));
     return (status && (await waitsOf(status))?.report) ?? [];
   });
-  const [fuse] = (await Promise.all(reports))
-    .flat()
-    .filter(({ total }) => total.entries.some(({ kind }) => kind === 'read'))
-    .sort((a, b) => b.total.waitMs - a.total.waitMs);
-  if (!fuse) {
-    await delay(REPORT_MS);
-    return (await client.readers.explain({ runMs })).sentence;
-  }
-  const activity = { ...fuse.total, spanMs: runMs };
-  const own = judge(
-    { kind: 'fuse', name: fuse.name, activity },
-    { ...NO_SURROUNDINGS, isPast: true },
-  );
-  if (own.cause === 'program') return own.sentence;
-  return (await client.readers.explain({ fuse, runMs }).catch(() => own)).sentence;
+  return (await Promise.all(reports)).flat();
+}
+
+/**
+ * Of the FUSE mount that has waited longest. If the command has used none, of the clients of the peer.
+ * @param before from the start of the command: `run` itself has looked into the mounts
+ */
+export async function lastLineOf(
+  client: RingloadClient,
+  folders: readonly Folder[],
+  before: readonly FuseReport[],
+  runMs: number,
+): Promise<string> {
+  const judged = (await reportsOf(folders)).map(async (report) => {
+    const { name } = report;
+    const total = since(before.find((it) => it.name === name)?.total, report.total);
+    const station = { kind: 'fuse', name, activity: { ...total, spanMs: runMs } } as const;
+    const own = await rowOf(station, { ...NO_SURROUNDINGS, isPast: true });
+    if (!isWaiting(own)) return own;
+    return client.readers.explain({ fuse: { ...report, total }, runMs }).catch(() => own);
+  });
+  const [mount] = (await Promise.all(judged)).sort(byUrgency);
+  if (mount && mount.cause !== 'idle') return mount.sentence;
+  await delay(REPORT_MS);
+  const peer = await client.readers.explain({ runMs });
+  if (peer.cause !== 'idle') return peer.sentence;
+  const directory = folders.find(({ isWritten }) => !isWritten)?.mountpoint;
+  const how = directory ? `Let it read from ${directory}` : 'Add --mount DIR and let it read there';
+  return `the command did not use the cache on this host: it read no file from it. ${how}, or through the Python package; an S3 client goes straight to the store.`;
 }

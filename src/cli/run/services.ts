@@ -1,7 +1,7 @@
 /** The peer and the folders of a job on this host, which are processes of this program, and its load. */
 import { once } from 'node:events';
 import { unlessAborted } from '../../base/stop-signal.ts';
-import { lastLineOf } from './last-line.ts';
+import { lastLineOf, reportsOf } from './last-line.ts';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hashOf } from '../../http/auth/access-list.ts';
@@ -29,6 +29,7 @@ import { TETHER } from './signals.ts';
 import { whyTooFull } from './workspace.ts';
 import { threadPoolVariables } from '../../base/io/thread-pool.ts';
 import { listenHostOf } from './place.ts';
+import type { FuseReport } from '../../http/contract/schemas/readers.ts';
 
 /** The settings that tune a peer. All others could open it, or are meant for a standing cluster. */
 const TUNING = /^RINGLOAD_(?:(?:CACHE|LANES|UFS|LOAD|RAFT|LIVENESS|FUSE|HF_XET)_|PRESET$)/;
@@ -60,6 +61,7 @@ export class Services {
   #cache: Cache | undefined;
   #address = '';
   #isEnding = false;
+  #before: readonly FuseReport[] = [];
 
   constructor(options: ServiceOptions) {
     this.#options = options;
@@ -218,13 +220,19 @@ export class Services {
       throw new RingloadError('partially_failed', "the store lacks some of the job's output");
   }
 
+  /** What the mounts do from here on counts for the last line. */
+  async beginCommand(): Promise<void> {
+    this.#before = await reportsOf(this.#options.plan.folders).catch(() => []);
+  }
+
   /** Never rejects, and does not hold up the end of the job for long. */
   async lastLine(runMs: number): Promise<string> {
     const signal = AbortSignal.timeout(LAST_LINE_MAX_MS);
     await using client = this.#connect(signal);
-    return await unlessAborted(lastLineOf(client, this.#options.plan.folders, runMs), signal).catch(
-      () => 'it is not known whether the command waited for data',
-    );
+    return await unlessAborted(
+      lastLineOf(client, this.#options.plan.folders, this.#before, runMs),
+      signal,
+    ).catch(() => 'it is not known whether the command waited for data');
   }
 
   /** The folders go first, so that no read waits for a peer that has gone. */

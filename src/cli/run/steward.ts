@@ -131,6 +131,7 @@ class Steward {
       await services.mount(folder);
     }
     if (hostIndex === 0) await services.load();
+    if (!plan.isQuiet) await services.beginCommand();
     await meeting?.startTogether(signal);
     return services.variables;
   }

@@ -5,12 +5,17 @@ import { toRingloadError } from '../../base/errors.ts';
 import { busiestThreadMeter } from '../../base/io/thread-use.ts';
 import { UsagePaths } from '../../base/model/read-tally.ts';
 import { livePathOf } from '../../base/model/snapshot-path.ts';
-import { NO_SURROUNDINGS, rowOf, type ReaderRow } from '../../base/waits/reader-rows.ts';
+import type { ReaderRow } from '../../base/waits/reader-rows.ts';
 import { STEP_MS, WaitBook } from '../../base/waits/wait-book.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import type { PeerStatus } from '../../client/peer-choice.ts';
 import type { FuseReport } from '../../http/contract/schemas/readers.ts';
 import { LEAVE_MAX_MS, type FuseSettings } from '../settings.ts';
+import { READ_KINDS, type Activity } from '../../base/waits/activity.ts';
+import type { Operations } from '../kernel/channel.ts';
+import { OP } from '../kernel/protocol.ts';
+import { NO_SURROUNDINGS, rowOf } from '../../findings/reader-row.ts';
+import type { Surroundings } from '../../base/waits/cause.ts';
 
 export interface MountWaitsOptions {
   readonly settings: Pick<FuseSettings, 'path' | 'mountpoint'>;
@@ -30,6 +35,12 @@ const LAG_MS = 300;
 const EXPLAIN_MAX_MS = 2500;
 const REFUSED_PAUSE_MS = 60_000;
 const DEVICE_BLOCK_BYTES = 512;
+/** Of a mount that gets neither bytes nor an explanation. */
+const ALONE: Surroundings = {
+  peerAt: (name) => ({ kind: 'member', name, activity: 'silent' }),
+  silent: 'its peer',
+};
+const WRITES = [OP.WRITE, OP.FSYNC, OP.FLUSH, OP.CREATE, OP.RENAME, OP.UNLINK, OP.MKDIR, OP.RMDIR];
 
 export class MountWaits {
   readonly #book = new WaitBook({
@@ -60,6 +71,17 @@ export class MountWaits {
     }, STEP_MS).unref();
   }
 
+  timingWrites(operations: Operations, pathOf: (nodeId: number) => string | undefined): Operations {
+    const timed = { ...operations };
+    for (const opcode of WRITES)
+      timed[opcode] &&= (request, body) => {
+        const path = pathOf(request.nodeId);
+        if (path) request.wait = this.meter.begin('write', path, '', request.arrivedAtMs);
+        return operations[opcode]?.(request, body);
+      };
+    return timed;
+  }
+
   /** Tells the peer that the silence which follows is no fault. Never rejects. */
   close(): Promise<void> {
     clearInterval(this.#timer);
@@ -70,13 +92,16 @@ export class MountWaits {
   /** Only the cluster knows what its peers wait for. Without it, the mount tells what it knows. Never rejects. */
   async status(): Promise<WaitStatus> {
     const report = this.#report();
-    const own = rowOf(
-      { kind: 'fuse', name: report.name, activity: report.recent },
-      NO_SURROUNDINGS,
-    );
-    if (!this.#isActive) return { reader: own, report };
-    const explained = this.#options.client.readers.explain({ fuse: report }).catch(() => own);
-    return { reader: await Promise.race([explained, delay(EXPLAIN_MAX_MS, own)]), report };
+    const station = { kind: 'fuse', name: report.name, activity: report.recent } as const;
+    if (!this.#isActive) return { reader: await rowOf(station, NO_SURROUNDINGS), report };
+    const explained = this.#options.client.readers
+      .explain({ fuse: report })
+      .catch((thrown: unknown) =>
+        toRingloadError(thrown).retryable ? undefined : rowOf(station, NO_SURROUNDINGS),
+      );
+    const told = await Promise.race([explained, delay(EXPLAIN_MAX_MS, undefined)]);
+    const getsBytes = report.recent.entries.some(({ kind }) => kind === 'hit' || kind === 'remote');
+    return { reader: told ?? (await rowOf(station, getsBytes ? NO_SURROUNDINGS : ALONE)), report };
   }
 
   get #isActive(): boolean {
@@ -91,7 +116,16 @@ export class MountWaits {
 
   async #send(report = this.#report()): Promise<void> {
     this.#isAwaited = report.recent.entries.length > 0;
-    await this.#options.client.readers.report(report).catch((thrown: unknown) => {
+    const { readers } = this.#options.client;
+    const sent = readers.report(report).catch((thrown: unknown) => {
+      if (toRingloadError(thrown).code !== 'invalid_argument') throw thrown;
+      return readers.report({
+        ...report,
+        recent: readsOf(report.recent),
+        total: readsOf(report.total),
+      });
+    });
+    await sent.catch((thrown: unknown) => {
       if (!toRingloadError(thrown).retryable) this.#refusedMs = performance.now();
     });
     this.#sending = undefined;
@@ -119,4 +153,10 @@ export class MountWaits {
       this.meter.entryOf('disk', root).amount += DEVICE_BLOCK_BYTES * (fsRead - this.#deviceBlocks);
     this.#deviceBlocks = fsRead;
   }
+}
+
+/** A peer of 0.5.0 refuses the other entries. */
+function readsOf(activity: Activity): Activity {
+  const entries = activity.entries.filter(({ kind }) => READ_KINDS.some((it) => it === kind));
+  return { ...activity, entries };
 }

@@ -1,4 +1,4 @@
-/** What `doctor` and `cache usage` say of hits that wait for the under store. */
+/** What `cache usage` says of hits that wait for the under store. */
 import type { PathUsage } from './schemas/usage.ts';
 
 export const LOOKUP_REMEDY =

@@ -22,6 +22,8 @@ import { headOfFound, headOfKnown, type ObjectCall } from './objects.ts';
 import { refuseSubResources, versionIdOf, partNumberOf, overridesOf } from './parameters.ts';
 import { noSuchBucket, S3Error } from './s3-error.ts';
 import { bucketOfHost, parseTarget, queryValue, type Target } from './target.ts';
+import type { WaitMeter } from '../../base/waits/wait-meter.ts';
+import { RingloadError } from '../../base/errors.ts';
 
 export interface ObjectDoorOptions {
   /** The present ones. */
@@ -30,6 +32,7 @@ export interface ObjectDoorOptions {
   /** Host names below this one begin with the name of a bucket. Default: the path always has it. */
   readonly domain?: string | undefined;
   readonly logger: Logger;
+  readonly waits?: WaitMeter;
 }
 
 /** Who has asked what, for an error response. */
@@ -76,6 +79,10 @@ export class ObjectDoor {
       const call = { isHead, headers, range, overrides, partNumber, versionId };
       return new ObjectRequest(asker, path, call);
     } catch (thrown) {
+      if (thrown instanceof S3Error && (thrown.status === 403 || thrown.code === 'NoSuchBucket')) {
+        const message = `the S3 port refuses ${head.target.replace(/\?.*/, '')} with ${thrown.code}`;
+        this.#options.waits?.fail('', new RingloadError('forbidden', message));
+      }
       return refusalOf({ head, principal, logger }, thrown);
     }
   }

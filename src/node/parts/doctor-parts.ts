@@ -6,7 +6,7 @@ import type {
   HealthService,
 } from '../../http/contract/services.ts';
 import { isDiskAilment } from '../../base/ailments.ts';
-import { wrong } from '../../admin/doctor/check.ts';
+import { wrong } from '../../findings/check.ts';
 import { checkDisks } from '../../admin/doctor/io/disk-checks.ts';
 import { checkExposure, checkLimits, checkSending } from '../../admin/doctor/peer-checks.ts';
 import {
@@ -14,9 +14,8 @@ import {
   checkGuestReach,
   checkOwnReach,
 } from '../../admin/doctor/guest-checks.ts';
-import { checkMounts } from '../../admin/doctor/mount-checks.ts';
-import { checkListings, checkLookups } from '../../admin/doctor/read-checks.ts';
-import type { ReadBook } from '../../retention/usage/read-book.ts';
+import { checkMounts, checkSetbacks } from '../../admin/doctor/mount-checks.ts';
+import { checkListings } from '../../admin/doctor/read-checks.ts';
 import { NodeDoctorService } from '../../admin/doctor/doctor-service.ts';
 import type { NodeScheduleService } from '../../admin/services/schedule-service.ts';
 import { whyCopying } from './hot-memories.ts';
@@ -26,7 +25,6 @@ import type { MixedListings } from '../../read/engine/listing/mixed-listings.ts'
 interface Context extends Wiring {
   /** Of the access file and the certificate. */
   readonly troubles: () => readonly string[];
-  readonly readBook: ReadBook;
   readonly listings: MixedListings;
   readonly services: {
     readonly cluster: ClusterService;
@@ -41,7 +39,6 @@ export function openDoctor({
   cluster,
   access,
   troubles,
-  readBook,
   listings,
   services,
 }: Context): DoctorService {
@@ -95,7 +92,7 @@ export function openDoctor({
             inForce: mounted.inForce,
           }),
       ],
-      ['reads', () => Promise.resolve(checkLookups(readBook))],
+      ['mount', () => Promise.resolve(checkSetbacks(stores, health))],
       ['listings', (isLight) => checkListings(listings, isLight)],
       ['listings', (isLight) => checkGuestListings(cluster, isLight)],
       ['access', () => Promise.resolve(checkExposure(loaded))],

@@ -263,6 +263,7 @@ export function openReadParts(context: Context, rules: RulesInForce): ReadParts 
         logger.warn(MIXED_SOURCE, { path });
       },
       onMixed: () => metrics.count('mixed_listings_total', {}),
+      waits: waitBook.meter,
       onLookup: (path) => readBook.countLookup(path),
       shared: local.shared,
       clock: local.clock,

@@ -68,6 +68,7 @@ import { PathReadiness } from '../../read/readiness/path-readiness.ts';
 import { provenRevision } from '../proven-revision.ts';
 import { connectMountPoints } from './mount-signs.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
+import { RingloadError } from '../../base/errors.ts';
 
 interface Context extends Wiring {
   readonly rooms: Rooms;
@@ -273,10 +274,9 @@ export function openServices(context: Context): Services {
     changes,
     history,
     usage: openUsage(context, reads.readBook, rules),
-    readers: openReaders(context, reads.waitBook, rules),
+    readers: openReaders(context, reads.waitBook, rules, plans),
     doctor: openDoctor({
       ...context,
-      readBook: reads.readBook,
       listings: files.mixedListings,
       services: { cluster: clusterService, health, schedules },
     }),
@@ -318,6 +318,11 @@ export function openServices(context: Context): Services {
     callers: restCallers(context.loaded, context.access),
     onExchange: (exchange) => {
       metrics.httpRequest(exchange);
+      if (exchange.status === 401 && exchange.route.startsWith('/v1/files'))
+        reads.waitBook.meter.fail(
+          '',
+          new RingloadError('unauthenticated', 'the token is missing or wrong'),
+        );
     },
   });
   const callback = app.callback();

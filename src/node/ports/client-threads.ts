@@ -40,6 +40,7 @@ import type { ReadBook } from '../../retention/usage/read-book.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { withShares } from '../../write/objects/shared-writes.ts';
 import { hostAndPort } from '../../base/text/host-port.ts';
+import { meteredWrites } from './metered-sources.ts';
 
 const DEFAULT_REGION = 'us-east-1';
 /** Clients may have so many serving threads also under low limits of files and memory. */
@@ -83,7 +84,10 @@ export async function openClientThreads(context: Context): Promise<ClientThreads
     clock: local.clock,
   });
   const connectionCount = Math.min(config.ufs.connectionMaxCount, local.descriptors.underStore / 2);
-  const writes = withShares(inThreads, connectionCount, local.clock);
+  const writes = meteredWrites(
+    withShares(inThreads, connectionCount, local.clock),
+    context.waitBook.meter,
+  );
   handleSnapshotReads(local.storeThreads, context.files, {
     token: local.peerReads.token,
     endpointsOf: (peers, bytes) => nearestFirst(context, peers, bytes),

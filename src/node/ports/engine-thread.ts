@@ -108,6 +108,7 @@ const objects = new ObjectDoor({
   buckets: () => buckets,
   authenticator,
   domain: data.domain,
+  waits,
   logger,
 });
 const doors = new ThreadDoors(data.doors, {

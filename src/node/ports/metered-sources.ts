@@ -1,8 +1,10 @@
-/** Notes for how long a serving thread waits for each of its sources. */
+/** Notes for how long a serving thread waits for each of its sources, and writers for the store. */
 import type { Wait, WaitMeter } from '../../base/waits/wait-meter.ts';
 import type { SegmentRequest } from '../../load/fill/peers/segment-request.ts';
 import type { Piece } from '../../load/fill/pieces.ts';
 import type { MainThreadFiles, NameSource } from '../../read/engine/door.ts';
+import { LISTING } from '../../base/waits/activity.ts';
+import type { Writes } from '../../write/objects/writes.ts';
 
 export function meteredFiles<Files extends MainThreadFiles & NameSource>(
   files: Files,
@@ -11,12 +13,41 @@ export function meteredFiles<Files extends MainThreadFiles & NameSource>(
   const find: Files['find'] = (path, opened) =>
     waits.during('lookup', path, files.find(path, opened));
   const browse: Files['browse'] = (request) =>
-    waits.during(
+    metered(
+      waits,
       'read',
       request.prefix,
-      waits.during('lookup', request.prefix, files.browse(request)),
+      waits.during('lookup', request.prefix, files.browse(request), LISTING),
     );
   return { ...files, find, browse };
+}
+
+export function meteredWrites(writes: Writes, waits: WaitMeter): Writes {
+  const timed =
+    <Rest extends unknown[], T>(work: (path: string, ...rest: Rest) => Promise<T>) =>
+    (path: string, ...rest: Rest) =>
+      metered(waits, 'write', path, work(path, ...rest));
+  return {
+    ...writes,
+    check: (path, principal) => {
+      try {
+        writes.check(path, principal);
+      } catch (thrown) {
+        waits.fail(path, thrown);
+        throw thrown;
+      }
+    },
+    write: timed(writes.write.bind(writes)),
+    copy: timed(writes.copy.bind(writes)),
+    delete: timed(writes.delete.bind(writes)),
+    beginUpload: timed(writes.beginUpload.bind(writes)),
+    completeUpload: timed(writes.completeUpload.bind(writes)),
+  };
+}
+
+function metered<T>(waits: WaitMeter, kind: 'read' | 'write', path: string, work: Promise<T>) {
+  work.catch((thrown: unknown) => waits.fail(path, thrown));
+  return waits.during(kind, path, work);
 }
 
 /** An owner that has to fill the segment responds when the store has sent it. */

@@ -15,7 +15,7 @@
 import { LinkRights } from '../rights/link-rights.ts';
 import type { WaitMeter } from '../../base/waits/wait-meter.ts';
 import { mayUse, requireUse } from '../rights/principal.ts';
-import { type RingloadError, withoutInternals } from '../../base/errors.ts';
+import { type RingloadError, toRingloadError, withoutInternals } from '../../base/errors.ts';
 import { ReadTally } from '../../base/model/read-tally.ts';
 import type { KeyHash } from '../../cache/index/key-hash.ts';
 import type { OpenReads } from '../../cache/index/open-reads.ts';
@@ -166,8 +166,9 @@ export class ThreadFiles {
     given: MarkedFile | undefined,
     failure: RingloadError | undefined,
   ): Promise<StreamedPlan> {
-    const { main, ranges } = this.#options;
+    const { main, ranges, waits } = this.#options;
     const { path } = request;
+    if (failure) waits?.fail(path, withoutInternals(failure));
     if (failure) return plannedHead(door.refuse(withoutInternals(failure)));
     let isUnsure = false;
     try {
@@ -184,6 +185,9 @@ export class ThreadFiles {
       if (ranges.lostByteIn(found, range) === undefined) body.first = body.next(0);
       return { ...plannedHead(response), body };
     } catch (thrown) {
+      // HEAD is how programs ask whether a file exists.
+      if (!request.isHead || toRingloadError(thrown).code !== 'ufs_not_found')
+        waits?.fail(path, thrown);
       return plannedHead(marked(door.refuse(thrown), isUnsure || isUnsureError(thrown)));
     }
   }

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import test from 'ava';
-import { timed, wrong } from '../../../src/admin/doctor/check.ts';
+import { timed, wrong } from '../../../src/findings/check.ts';
 import { withHostCheck } from '../../../src/admin/doctor/host-checks.ts';
 import { checkReach } from '../../../src/admin/doctor/peer-checks.ts';
 import type { LinkStatus } from '../../../src/cluster/peer-network.ts';

@@ -45,7 +45,8 @@ function clusterOf(
       book: { recent: activity, total: activity },
       members: () => members.map(addressed),
       guests: () => (name === 'a' ? guests.map(addressed) : []),
-      stateOf: () => 'not-loaded',
+      causeOf: ({ directory }) =>
+        Promise.resolve(['not-loaded', `${directory} is not loaded`, `ringload load ${directory}`]),
       clock,
     });
   };

@@ -8,6 +8,7 @@ const WAITING: ReaderRow = {
     from: { host: 0, peer: 1_000_000, store: 3_000_000 },
   },
   cause: 'not-loaded',
+  remedy: 'ringload load s3://data/val',
   sentence:
     'gpu7:/mnt/data waits 92% of the time: s3://data/val is not loaded. Run: ringload load s3://data/val',
 };

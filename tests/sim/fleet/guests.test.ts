@@ -1,6 +1,6 @@
 /** Guests beside three members, on virtual time. */
 import test from 'ava';
-import { checkCluster } from '../../../src/admin/doctor/cluster-checks.ts';
+import { checkCluster } from '../../../src/findings/cluster-checks.ts';
 import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
 import { progressView } from '../../../src/cli/progress/view.ts';
 import { UNPINNED_INDEX, type JobSpec } from '../../../src/load/job/spec/spec.ts';

@@ -7,7 +7,7 @@ import { formatSize, MIB } from '../../../base/units.ts';
 import type { CacheUsage } from '../../../cache/segment-cache.ts';
 import { errorText } from '../../../base/errors.ts';
 import type { CheckResult } from '../../../http/contract/services.ts';
-import { note, ok, timed, wrong } from '../check.ts';
+import { note, ok, timed, wrong } from '../../../findings/check.ts';
 import { byDevice, measureDisk, type DiskSpeed } from './disk-speed.ts';
 import { diskQueueOf } from '../../../base/io/disk-queues.ts';
 

@@ -1,9 +1,6 @@
 /** `cluster status|peers|leader|transfer|remove|placement|audit`. */
-import { shortageText } from '../../../base/model/disk-shortage.ts';
-import { riskText } from '../../../base/model/snapshot-risk.ts';
 import { invalidArgument, RingloadError } from '../../../base/errors.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
-import type { PeerId } from '../../../base/ids.ts';
 import type { ClusterView, MemberView, RepairView } from '../../../http/contract/services.ts';
 import {
   formatTime,
@@ -23,19 +20,16 @@ import { requireAllMembers } from '../../partial.ts';
 import { didYouMean } from '../../../admin/config/nearest.ts';
 import { lostLines, lostSnapshots } from '../data/snapshot.ts';
 import { quorumOf, spareVotersText, standingOf } from '../../../base/model/quorum.ts';
-import { lossText } from '../../../base/model/lost-files.ts';
-import { pathFields } from './path-fields.ts';
-
-const UNSEEN_LOSS =
-  "repair cannot count files whose copies were all on down members; 'ringload doctor' reports such lost files";
+import { PATH_STATES } from '../../../base/model/path-state.ts';
+import { findingsOf, isUrgent, type Facts } from '../../../findings/findings.ts';
+import { findingLines, workOf } from '../../findings.ts';
 
 export async function runClusterStatus(context: CliContext): Promise<number> {
   const client = await context.connect();
   const view = await client.cluster();
-  // A peer before 0.6.0 needs a path.
-  const loads = view.stale ? [] : await client.loadsOf().catch(() => []);
+  const work = await workOf(client, view);
+  const findings = findingsOf({ view, ...work }).filter(isUrgent);
   const leader = leaderOf(view);
-  const hasDownMember = !view.stale && view.members.some(({ state }) => state === 'down');
   const lines = fieldLines([
     ['cluster', view.clusterId],
     ['leader', leader ? `${leader.address} (${leader.id})` : 'none'],
@@ -50,16 +44,16 @@ export async function runClusterStatus(context: CliContext): Promise<number> {
     view.guests !== undefined && ['guests', formatCount(view.guests.length)],
     view.placement !== undefined && ['placement', placementText(view)],
     ['repair', repairText(view)],
-    hasDownMember && !view.losses && ['note', UNSEEN_LOSS],
-    ...pathFields(view, loads),
-    ...warningFields(view),
-    view.stale && ['note', quorumText(view.members)],
+    pathsField(view, work),
   ]);
   const repairing = repairTable(view);
-  const tables = [peerTable(view), guestTable(view), repairing].flatMap((table) =>
-    table.length > 0 ? ['', ...table] : [],
-  );
-  await context.print(view, () => [...lines, ...tables]);
+  const tables = [
+    findingLines(findings, context.peerFlag),
+    peerTable(view),
+    guestTable(view),
+    repairing,
+  ].flatMap((table) => (table.length > 0 ? ['', ...table] : []));
+  await context.print({ ...view, findings }, () => [...lines, ...tables]);
   return 0;
 }
 
@@ -78,7 +72,7 @@ export async function runClusterLeader(context: CliContext): Promise<number> {
   await context.print({ leader, stale: view.stale }, () => [
     `${printable(leader.address)} ${leader.id}`,
   ]);
-  if (view.stale) context.terminal.message(`ringload: ${quorumText(view.members)}`);
+  if (view.stale) context.terminal.message(`ringload: ${votesText(view)}`);
   return 0;
 }
 
@@ -210,39 +204,19 @@ function isDead({ state, reachable }: MemberView): boolean {
   return state === 'down' || reachable === false;
 }
 
-/** Snapshots at risk, full disks, peers that are open to everybody, troubles, and settings that differ between peers. */
-function warningFields(view: ClusterView): Field[] {
-  const { fullDisks = [], openRest = [], troubles = [], differences = [] } = view;
-  const nameOf = peerNames({ members: [...view.members, ...(view.guests ?? [])] });
-  const namesOf = (peers: readonly PeerId[]): string => peers.map(nameOf).join(', ');
-  const fields: Field[] = [];
-  const add = (label: string, text: string): void => void fields.push([label, printable(text)]);
-  for (const risk of view.snapshotsAtRisk ?? []) add('at risk', riskText(risk));
-  for (const loss of view.losses ?? []) add('lost', lossText(loss));
-  for (const disk of fullDisks) {
-    add('disk', `peer ${nameOf(disk.id)}: ${shortageText(disk.path, disk)}`);
-  }
-  if (openRest.length > 0) {
-    add('access', `REST is open to everybody who reaches ${namesOf(openRest)}: set access.file`);
-  }
-  for (const { id, text } of troubles) add('trouble', `peer ${nameOf(id)}: ${text}`);
-  for (const { setting, values } of differences) {
-    const texts = values.map(({ value, peers }) => `${value || 'none'} on ${namesOf(peers)}`);
-    add('differs', `${setting}: ${texts.join('; ')}`);
-  }
-  return fields;
+/** How many loaded paths and snapshots have each state. */
+function pathsField({ keptPaths = [] }: ClusterView, { loads = [] }: Facts): Field | false {
+  const pinned = new Set(keptPaths.flatMap(({ path, snapshot }) => (snapshot ? [] : path)));
+  const all = [...keptPaths, ...loads.filter(({ paths: [path = ''] }) => !pinned.has(path))];
+  const counts = PATH_STATES.flatMap((state) => {
+    const { length } = all.filter(({ pathState }) => pathState === state);
+    return length > 0 ? `${formatCount(length)} ${state}` : [];
+  });
+  return counts.length > 0 && ['paths', counts.join(', ')];
 }
 
 function leaderOf(view: ClusterView): MemberView | undefined {
   return view.members.find((member) => member.id === view.leaderId);
-}
-
-/** Why the response may be out of date. */
-function quorumText(members: readonly MemberView[]): string {
-  const voters = members.filter((member) => member.role !== 'learner');
-  const count = voters.filter((member) => member.reachable !== false).length;
-  if (count >= quorumOf(voters.length)) return 'no quorum confirms this at the moment';
-  return `no quorum: ${count} of ${plural(voters.length, 'voter')} reachable from here`;
 }
 
 function votesText({ members, stale }: ClusterView): string {

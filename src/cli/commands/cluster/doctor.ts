@@ -19,19 +19,11 @@ import type { CliContext } from '../../context.ts';
 import { formatDuration, plural, printable, systemWords } from '../../text/format.ts';
 import { TAR } from '../../../http/contract/batch-formats.ts';
 import type { CommandInput } from '../../input.ts';
+import { ok } from '../../../findings/check.ts';
+import { checkClock } from '../../../findings/cluster-checks.ts';
+import { findingsOf, probedOf, type Finding } from '../../../findings/findings.ts';
+import { findingLines, HERE, workOf } from '../../findings.ts';
 
-/** A check with the peers that have the same result. */
-export interface FoundCheck extends Omit<CheckResult, 'path'> {
-  /** Addresses of peers; `cluster`, or `here` for this machine. */
-  readonly at: readonly string[];
-}
-
-const HERE = 'here';
-const CLUSTER = 'cluster';
-const LEVELS: readonly CheckLevel[] = ['wrong', 'note', 'ok'];
-/** S3 requests that are signed here are refused from 15 minutes on. */
-const CLOCK_WRONG_MS = 60_000;
-const CLOCK_NOTE_MS = 2000;
 /** Peers that are tried at the same time. */
 const TURN_COUNT = 16;
 
@@ -39,65 +31,39 @@ const TURN_COUNT = 16;
  * What is wrong comes first.
  * @throws unauthenticated, forbidden, and other errors of a peer that responds
  */
-async function gatherChecks(client: RingloadClient): Promise<readonly FoundCheck[]> {
+async function gatherChecks(client: RingloadClient): Promise<readonly Finding[]> {
   let view: ClusterView;
   try {
     view = await client.cluster();
   } catch (thrown) {
     return [silence(toRingloadError(thrown))];
   }
-  const [[checks, clock], ways] = await Promise.all([
+  const [[checks, offsetMs], ways, work] = await Promise.all([
     // The clock is read when the response arrives: a peer that is slow to reach must not count.
-    client.doctor().then((reported) => [reported, clockHere(reported.atMs - Date.now())] as const),
+    client.doctor().then((reported) => [reported, Date.now() - reported.atMs] as const),
     waysFromHere(client, view),
+    workOf(client, view),
   ]);
-  const found = [
-    ...ways,
-    clock,
-    ...checks.cluster.map((check) => at(CLUSTER, check)),
-    ...checks.peers.flatMap((peer) => peer.checks.map((check) => at(peer.address, check))),
-    ...unansweredOf(checks, view),
-  ];
-  const merged = mergedChecks(found);
-  return LEVELS.flatMap((level) => merged.filter((check) => check.level === level));
-}
-
-function isAnyWrong(checks: readonly FoundCheck[]): boolean {
-  return checks.some(({ level }) => level === 'wrong');
-}
-
-function checkLines(checks: readonly FoundCheck[]): readonly string[] {
-  const addresses = new Set(checks.flatMap((check) => check.at));
-  const peerCount = [...addresses].filter((name) => name !== HERE && name !== CLUSTER).length;
-  const rows = checks.map((check) => ({ ...check, where: placeOf(check.at, peerCount) }));
-  const width = Math.max(0, ...rows.map(({ where }) => where.length));
-  return rows.map(({ level, where, text, remedy }) => {
-    const mended = remedy === undefined ? text : `${text} → ${remedy}`;
-    const shown = level === 'wrong' ? 'WRONG' : level.padEnd(5);
-    return printable(`${shown}  ${where.padEnd(width)}  ${mended}`);
-  });
+  const [clock = ok('clock', 'the clock of this machine is that of the peers')] = checkClock(
+    'this machine',
+    offsetMs,
+  );
+  const probed = [...ways, at(HERE, clock), ...probedOf(checks), ...unansweredOf(checks, view)];
+  return findingsOf({ ...work, probed });
 }
 
 /** `1 wrong, 2 notes, 14 in order` */
-function summaryOfChecks(checks: readonly FoundCheck[]): string {
+function summaryOfChecks(checks: readonly Finding[]): string {
   const countOf = (wanted: CheckLevel): number =>
     checks.filter(({ level }) => level === wanted).length;
   return `${countOf('wrong')} wrong, ${plural(countOf('note'), 'note')}, ${countOf('ok')} in order`;
 }
 
-function placeOf(names: readonly string[], peerCount: number): string {
-  const [first = '', ...others] = names;
-  if (others.length === 0) return first;
-  return names.length === peerCount
-    ? 'all peers'
-    : `${first} and ${plural(others.length, 'other')}`;
+function at(place: string, check: CheckResult): Finding {
+  return { ...check, at: [place] };
 }
 
-function at(place: string, { level, subject, text, remedy }: CheckResult): FoundCheck {
-  return { level, at: [place], subject, text, ...(remedy !== undefined && { remedy }) };
-}
-
-function silence(error: RingloadError): FoundCheck {
+function silence(error: RingloadError): Finding {
   if (error.code !== 'peer_unreachable' && error.code !== 'deadline_exceeded') throw error;
   const remedy = 'name a peer that runs with --peer, or start one with ringload serve';
   return at(HERE, { level: 'wrong', subject: 'network', text: error.message, remedy });
@@ -106,8 +72,8 @@ function silence(error: RingloadError): FoundCheck {
 async function waysFromHere(
   client: RingloadClient,
   { members }: ClusterView,
-): Promise<readonly FoundCheck[]> {
-  const failed: FoundCheck[] = [];
+): Promise<readonly Finding[]> {
+  const failed: Finding[] = [];
   let slowestMs = 0;
   // The peers report a member that they cannot reach either.
   const running = members.filter(({ reachable }) => reachable !== false);
@@ -126,25 +92,8 @@ async function waysFromHere(
   return [at(HERE, { level: 'ok', subject: 'network', text })];
 }
 
-/** @param offsetMs what the peer's clock shows, less that of this machine */
-function clockHere(offsetMs: number): FoundCheck {
-  const subject = 'clock';
-  const difference = Math.abs(offsetMs);
-  if (difference <= CLOCK_NOTE_MS) {
-    return at(HERE, {
-      level: 'ok',
-      subject,
-      text: 'the clock of this machine is that of the peers',
-    });
-  }
-  const side = offsetMs > 0 ? 'behind' : 'ahead of';
-  const text = `the clock of this machine is ${formatDuration(difference)} ${side} that of the peers`;
-  const level = difference > CLOCK_WRONG_MS ? 'wrong' : 'note';
-  return at(HERE, { level, subject, text, remedy: 'run a time service, such as chrony' });
-}
-
 /** The peers report a member that is down or unreachable. */
-function unansweredOf({ unanswered }: ClusterChecks, { members }: ClusterView): FoundCheck[] {
+function unansweredOf({ unanswered }: ClusterChecks, { members }: ClusterView): Finding[] {
   return members.flatMap(({ id, address, state, reachable, version }) => {
     if (!unanswered.includes(id) || state !== 'up' || reachable === false) return [];
     const [text, remedy] =
@@ -156,25 +105,13 @@ function unansweredOf({ unanswered }: ClusterChecks, { members }: ClusterView): 
   });
 }
 
-/** The id of a request to a store differs from peer to peer: one of them is shown. */
-export function mergedChecks(checks: readonly FoundCheck[]): readonly FoundCheck[] {
-  const merged = new Map<string, FoundCheck>();
-  for (const check of checks) {
-    const { at: places, ...result } = check;
-    const name = JSON.stringify(result).replace(/(\(HTTP \d+), request [^\s)]+/g, '$1');
-    const known = merged.get(name)?.at ?? [];
-    merged.set(name, { ...check, at: [...known, ...places] });
-  }
-  return [...merged.values()];
-}
-
 /** Exit code 0 when nothing is wrong, else 1. */
 export async function runDoctor(context: CliContext): Promise<number> {
   const client = await context.connect();
   const checks = await gatherChecks(client);
-  await context.print({ checks }, () => checkLines(checks));
+  await context.print({ checks }, () => findingLines(checks, context.peerFlag));
   context.terminal.message(`ringload: ${summaryOfChecks(checks)}`);
-  return isAnyWrong(checks) ? 1 : 0;
+  return checks.some(({ level }) => level === 'wrong') ? 1 : 0;
 }
 
 /** Responses of the cluster, by the names that their files get. */
@@ -255,7 +192,7 @@ async function gather(client: RingloadClient, pack: Pack): Promise<void> {
 async function addChecks(client: RingloadClient, pack: Pack): Promise<void> {
   const checks = await pack.try('doctor', () => gatherChecks(client));
   if (!checks) return;
-  pack.add('doctor.txt', `${checkLines(checks).join('\n')}\n`);
+  pack.add('doctor.txt', `${findingLines(checks).join('\n')}\n`);
   pack.add('doctor.json', jsonText(checks));
 }
 

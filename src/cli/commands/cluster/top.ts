@@ -1,19 +1,24 @@
 /** `top`: whether readers wait for data, and why, once a second. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { invalidArgument, RingloadError, toRingloadError } from '../../../base/errors.ts';
+import { invalidArgument, toRingloadError } from '../../../base/errors.ts';
 import { isWaiting, type ReaderRow } from '../../../base/waits/reader-rows.ts';
 import type { Readers } from '../../../http/contract/schemas/readers.ts';
 import type { CliContext } from '../../context.ts';
 import type { CommandInput } from '../../input.ts';
 import { plural, printable } from '../../text/format.ts';
 import { FIGURE_NAMES, figureCells, readerTable } from '../../text/reader-text.ts';
+import { findingLines, urgentFindings, withPeer } from '../../findings.ts';
+import { findingsOf, READERS, type Finding } from '../../../findings/findings.ts';
 
 const EVERY_MS = 1000;
+/** The other facts cost more than the readers, and a silent member delays them. */
+const FINDINGS = { everyMs: 10_000, waitMs: 3000, shownCount: 3 };
 const HISTORY_MAX_COUNT = 200;
 const CSI = '\u001b[';
 const KINDS = { fuse: 'FUSE mount', guest: 'guest', member: 'member' } as const;
 
-type Look = () => Promise<Readers>;
+type View = Readers & { readonly findings?: readonly Finding[] };
+type Look = () => Promise<View>;
 
 export async function runTop(context: CliContext, input: CommandInput): Promise<number> {
   const { terminal } = context;
@@ -22,10 +27,11 @@ export async function runTop(context: CliContext, input: CommandInput): Promise<
   const look = await (directory === undefined ? lookAtCluster(context) : lookAtMount(directory));
   const signal = AbortSignal.any([context.interrupt(), terminal.stdoutClosed]);
   let history: ReaderRow[] = [];
+  let told: string[] = [];
   let drawnCount = 0;
   for (let number = 1; !signal.aborted; number++) {
     const nextMs = performance.now() + EVERY_MS;
-    const view = await look().catch((thrown: unknown): Readers => {
+    const view = await look().catch((thrown: unknown): View => {
       const { retryable, message } = toRingloadError(thrown);
       if (number === 1 || !retryable) throw thrown;
       return { sentence: `It is not known whether anybody waits: ${message}`, readers: [] };
@@ -33,8 +39,11 @@ export async function runTop(context: CliContext, input: CommandInput): Promise<
     const time = new Date().toTimeString().slice(0, 8);
     const { screen } = terminal;
     if (context.json) await terminal.writeLine(JSON.stringify({ atMs: Date.now(), ...view }));
-    else if (!screen) await terminal.writeLine(lineOf(view, time));
-    else {
+    else if (!screen) {
+      for (const line of otherLines(view)) if (!told.includes(line)) terminal.message(line);
+      told = otherLines(view);
+      await terminal.writeLine(lineOf(view, time));
+    } else {
       const now = view.readers.slice(0, 1).map((row) => ({ ...row, name: time }));
       history = [...now, ...history].slice(0, HISTORY_MAX_COUNT);
       const lines = screenOf(view, directory === undefined ? time : history, screen);
@@ -50,11 +59,21 @@ export async function runTop(context: CliContext, input: CommandInput): Promise<
 
 async function lookAtCluster(context: CliContext): Promise<Look> {
   const client = await context.connect();
-  return () =>
-    client.readers.view().catch((thrown: unknown) => {
-      if (toRingloadError(thrown).code !== 'not_found') throw thrown;
-      throw new RingloadError('peer_refused', 'the peer is too old to measure waits: upgrade it');
-    });
+  let others: readonly Finding[] = [];
+  let dueMs = 0;
+  const refresh = async (): Promise<void> => {
+    dueMs = Infinity;
+    others = (await urgentFindings(client).catch(() => [])).filter((it) => it.subject !== READERS);
+    dueMs = performance.now() + FINDINGS.everyMs;
+  };
+  const first = Promise.race([refresh(), delay(FINDINGS.waitMs, 0, { ref: false })]);
+  return async () => {
+    if (performance.now() >= dueMs) void refresh();
+    const { sentence, readers } = await client.readers.view();
+    await first;
+    const findings = findingsOf({ readers, probed: others });
+    return { sentence: withPeer(sentence, context.peerFlag), readers, findings };
+  };
 }
 
 async function lookAtMount(directory: string): Promise<Look> {
@@ -76,6 +95,13 @@ async function lookAtMount(directory: string): Promise<Look> {
   };
 }
 
+/** The sentence and the table have the findings of readers. */
+function otherLines({ findings = [] }: View): string[] {
+  return findingLines(
+    findings.filter((it) => it.subject !== READERS).slice(0, FINDINGS.shownCount),
+  );
+}
+
 /** The figures are those of the reader that the sentence names. */
 function lineOf({ sentence, readers: [first] }: Readers, time: string): string {
   const cells = first?.figures && first.cause !== 'idle' ? figureCells(first) : [];
@@ -85,11 +111,12 @@ function lineOf({ sentence, readers: [first] }: Readers, time: string): string {
 
 /** @param past of one mount, its earlier rows; of the cluster, the time */
 export function screenOf(
-  { sentence, readers }: Readers,
+  view: View,
   past: readonly ReaderRow[] | string,
   { columns, rows }: { readonly columns: number; readonly rows: number },
 ): string[] {
-  const parts = printable(sentence).split(/ (?=Run: )/);
+  const { sentence, readers } = view;
+  const parts = [...printable(sentence).split(/ (?=Run: )/), ...otherLines(view)];
   const wrapping = new RegExp(`\\S.{0,${columns - 1}}(?= |$)|\\S{${columns}}`, 'g');
   const lines = [...parts.flatMap((part) => part.match(wrapping) ?? []), ''];
   if (typeof past !== 'string') lines.push(...readerTable(past, 'TIME'));

@@ -233,6 +233,7 @@ const check = object({
   text,
   remedy: optional(text, 'the setting or command that fixes it'),
   path: optional(path, 'the store that the check is about'),
+  isHint: optional(flag, 'true for a note that asks for no action soon'),
 });
 
 export const checks = named('Checks', {

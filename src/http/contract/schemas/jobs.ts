@@ -364,6 +364,10 @@ export const pathLoads = named('PathLoads', {
       ),
       reason: optional(text, 'why that state is not `whole`'),
       hasAllBytes: optional(flag, 'true if each of these bytes is known to be in some cache'),
+      lack: optional(
+        object({ text, remedy: optional(text) }),
+        'the finding, for the newest loads that have failed or are short',
+      ),
     }),
     'the newest first',
   ),

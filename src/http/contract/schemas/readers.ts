@@ -9,7 +9,10 @@ export const reader = named('Reader', {
   name: described(text, '`host:/directory` of a FUSE mount, or the address of a peer'),
   figures: optional(
     object({
-      waitShare: described(number, 'share of the time in which at least one read waited, 0 to 1'),
+      waitShare: described(
+        number,
+        'share of the time in which at least one read, or one write, waited, 0 to 1',
+      ),
       bytesPerSecond: count,
       filesPerSecond: described(number, 'reads that begin at the start of a file'),
       p50Ms: optional(number, 'how long a request waits; absent if none has ended'),
@@ -23,6 +26,7 @@ export const reader = named('Reader', {
   ),
   cause: described(text, CAUSES.join(', ')),
   sentence: described(text, 'the cause and the remedy, for people'),
+  remedy: optional(text, 'the command or advice that the sentence ends with'),
 });
 
 export const readers = named('Readers', {
@@ -40,6 +44,7 @@ const activity = named('Activity', {
       directory: text,
       ...counts('busyMs', 'waitMs', 'amount'),
       durations: listOf(count),
+      message: optional(text, 'of the last request that has failed'),
     }),
   ),
 });

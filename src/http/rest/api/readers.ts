@@ -19,6 +19,7 @@ const entry = z.object(
     waitMs: amount,
     amount,
     durations: listOf(amount, BUCKET_COUNT),
+    message: text.exactOptional(),
   },
   RULE,
 );

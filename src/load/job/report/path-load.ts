@@ -21,6 +21,7 @@ export interface PathLoad extends Copies, Partial<PathCondition> {
   readonly bytes: number;
   /** The load has cached the bytes of all files at its paths, and no free has touched them since. */
   readonly isWhole: boolean;
+  readonly lack?: { readonly text: string; readonly remedy?: string };
 }
 
 export function pathLoadOf(record: PathRecord, condition: PathCondition): PathLoad {

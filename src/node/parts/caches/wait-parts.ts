@@ -3,23 +3,18 @@ import { NodeReaderService, READER_CALLS } from '../../../admin/services/reader-
 import { repeat, sleep } from '../../../base/clock.ts';
 import { diskQueues } from '../../../base/io/disk-queues.ts';
 import { busiestThreadMeter } from '../../../base/io/thread-use.ts';
-import type { PathState } from '../../../base/waits/cause.ts';
 import { STEP_MS, WaitBook } from '../../../base/waits/wait-book.ts';
 import type { WaitMeter } from '../../../base/waits/wait-meter.ts';
-import {
-  activeJobsAround,
-  isTouchedByLoad,
-  mayHaveLost,
-  provedLoadOf,
-  touches,
-} from '../../../cluster/state/records/loaded-paths.ts';
-import { snapshotSetAt } from '../../../cluster/state/records/snapshot-record.ts';
 import type { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
+import { pathCauses } from '../../../admin/services/path-causes.ts';
+import type { PlanService } from '../../../http/contract/services.ts';
 
 /** Serving threads report once a second. */
 const LAG_MS = 1250;
 const SAMPLE_MS = 100;
+/** Covers the recent figures, with their lag. */
+const SETBACK_MS = { recent: 8000, total: Infinity };
 
 export function openWaitBook({ local, closer }: Wiring): WaitBook {
   const { clock } = local;
@@ -65,21 +60,14 @@ function sample({ loader }: Wiring['local'], meter: WaitMeter, sinceMs: number):
 }
 
 export function openReaders(
-  { local, cluster, metrics }: Wiring,
+  { local, cluster, metrics, loaded }: Wiring,
   book: WaitBook,
   rules: RulesInForce,
+  plans: PlanService,
 ): NodeReaderService {
   const { state, guests, announcement } = cluster;
-  const stateOf = (path: string): PathState => {
-    const { current } = state;
-    if (rules.freshnessOf(path) === 'skip') return 'skipped';
-    if (activeJobsAround(current, path).length > 0) return 'loading';
-    if (snapshotSetAt(current, path)) return 'loaded';
-    const load = provedLoadOf(current, path);
-    if (load) return mayHaveLost(load, current) ? 'member-gone' : 'loaded';
-    const hasSnapshots = touches([...current.snapshots.keys()], path);
-    return hasSnapshots || isTouchedByLoad(current, path) ? 'partly' : 'not-loaded';
-  };
+  const { ufs, load } = loaded.config;
+  const [setting] = (['bandwidthBps', 'clusterBandwidthBps'] as const).filter((it) => ufs[it] > 0);
   const service = new NodeReaderService({
     self: { ...announcement, id: cluster.self, kind: guests.follower ? 'guest' : 'member' },
     calls: cluster.bindCalls(READER_CALLS),
@@ -88,8 +76,19 @@ export function openReaders(
       [...state.current.members.values()].filter((it) => !['down', 'left'].includes(it.state)),
     guests: () => guests.host?.list() ?? [],
     silentGuests: (sinceMs) => guests.host?.silentSince(sinceMs) ?? [],
-    stateOf,
-    troubles: () => ({
+    causeOf: pathCauses({
+      cluster,
+      rules,
+      plans,
+      segmentSizeBytes: load.segmentSizeBytes,
+      clock: local.clock,
+    }),
+    limit: setting && [`ufs.${setting}`, ufs[setting]],
+    troubles: (span) => ({
+      setbacks: local.stores.mounts.flatMap((store) => {
+        const text = local.health.setbackOf(store, SETBACK_MS[span]);
+        return text ? [[store, text] as const] : [];
+      }),
       failingStores: local.health
         .states()
         .flatMap(({ path, isReachable }) => (isReachable ? [] : path)),

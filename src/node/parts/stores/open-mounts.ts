@@ -12,7 +12,7 @@ import { handleAdmissions } from '../../../load/fill/io/store-thread/thread-rang
 import type { DescriptorShares } from '../../ports/descriptor-shares.ts';
 import * as calls from './store-calls.ts';
 import { rememberedMounts } from '../../../admin/mounts/io/cluster-mounts.ts';
-import { LiveMounts } from '../../../admin/mounts/live-mounts.ts';
+import { LiveMounts, refusingStore } from '../../../admin/mounts/live-mounts.ts';
 import type { MountHealth } from '../../../admin/mounts/mount-health.ts';
 import type { Closer } from '../../closer.ts';
 import type { NodeOptions } from '../../node-options.ts';
@@ -22,6 +22,7 @@ import { openUnderStore, logNetwork } from '../../../stores/kit/open-stores.ts';
 import { meterStore } from '../../../admin/mounts/metered-stores.ts';
 import { kindOf } from '../../../stores/table.ts';
 import { storeQueueOf } from '../../../base/io/disk-queues.ts';
+import { ownEndpointError } from '../../../admin/mounts/own-endpoint.ts';
 
 /** A thread has an event loop, some region files and some idle connections. */
 const DESCRIPTORS_PER_THREAD = 32;
@@ -92,7 +93,10 @@ export async function openMounts(
   thread.on(calls.PAST_CACHES, (bytes) => {
     metrics.count('ufs_bytes_total', {}, bytes);
   });
-  thread.on(calls.THROTTLED, options.onThrottled);
+  thread.on(calls.SETBACK, ({ mount, error }) => {
+    health.noteSetback(mount, error);
+    if (error.code === 'ufs_throttled' || error.code === 'overloaded') options.onThrottled(mount);
+  });
   thread.on(calls.FAILPOINT, failpoint);
   calls.handleMemories(thread, maxCount > 1);
   calls.handleLogs(thread, logger);
@@ -118,6 +122,7 @@ export async function openMounts(
         random: systemRandom(),
         logger,
         env: env([mount]),
+        onSetback: (error) => health.noteSetback(mount.path, error),
         onMainThread: (name, work) => {
           thread.handle(calls.storeCall(mount.path, name), (input, { signal }) =>
             work(input as never, signal),
@@ -129,11 +134,11 @@ export async function openMounts(
         isNetworkLogged = true;
         logNetwork(dependencies);
       }
-      return meterStore(await openUnderStore(mount, dependencies), {
-        metrics,
-        clock: systemClock,
-        note,
-      });
+      const loop = ownEndpointError(loaded, mount, dependencies.env);
+      if (loop) logger.error('a store cannot be used', { reason: loop.message });
+      if (loop) note(loop);
+      const store = loop ? refusingStore(() => loop) : await openUnderStore(mount, dependencies);
+      return meterStore(store, { metrics, clock: systemClock, note });
     },
     clock: systemClock,
     logger,

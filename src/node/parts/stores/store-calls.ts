@@ -46,7 +46,7 @@ export const MEMORY: CallName<{ mount: MountConfig; threadId: number }, void, St
   'memory';
 export const IS_CACHED: CallName<string, boolean> = 'is-cached';
 export const UNMOUNTED_AT: CallName<NearestEntry, string | undefined> = 'unmounted-at';
-export const THROTTLED: CallName<string> = 'throttled';
+export const SETBACK: CallName<{ mount: string; error: WireError }> = 'setback';
 /** Bytes that a store has sent for a read past the caches. */
 export const PAST_CACHES: CallName<number> = 'past-caches';
 export const FAILPOINT: CallName<Step> = 'failpoint';

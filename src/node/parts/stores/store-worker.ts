@@ -129,9 +129,8 @@ async function open(mount: MountConfig): Promise<UnderStore> {
       : undefined,
     isCached: (path) => main.call(calls.IS_CACHED, path).result,
     unmountedAt: (directory) => main.call(calls.UNMOUNTED_AT, directory).result,
-    onThrottled: () => {
-      main.notify(calls.THROTTLED, mount.path);
-    },
+    onSetback: (error) =>
+      main.notify(calls.SETBACK, { mount: mount.path, error: toWireError(error) }),
     onMainThread: (name) => (input, signal) =>
       main.call(calls.storeCall<unknown, never>(mount.path, name), input, { signal }).result,
   });

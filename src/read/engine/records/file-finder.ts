@@ -33,6 +33,7 @@ import {
 import { asUnsure } from '../../../base/http/unsure.ts';
 import type { AbsentRecords } from './absent-records.ts';
 import { asAbsence, StoreLookups, type FoundFile } from './store-lookups.ts';
+import type { WaitMeter } from '../../../base/waits/wait-meter.ts';
 
 export interface KeptVersions {
   readonly records: Pick<ReadThroughRecords, 'find' | 'scan' | 'tidy'>;
@@ -62,6 +63,7 @@ export interface FileFinderOptions extends RecordSearchOptions {
   readonly kept?: KeptVersions;
   /** The store was asked for a file that was never loaded and has no rule of freshness. */
   readonly onLookup?: (path: string) => void;
+  readonly waits?: WaitMeter;
   /** Absent: all homes are reachable. */
   readonly absent?: Pick<AbsentRecords, 'of' | 'damagedSince'>;
   readonly lost: Pick<LostVersions, 'giveUp' | 'giveUpRecord'>;
@@ -108,7 +110,10 @@ export abstract class FileFinder {
       this.lookUp(
         path,
         () =>
-          withTimeout(clock, statTimeoutMs, (signal) => stores.storeOf(path).stat(path, signal)),
+          withTimeout(clock, statTimeoutMs, (signal) => {
+            const asked = stores.storeOf(path).stat(path, signal);
+            return options.waits?.checking(path, asked) ?? asked;
+          }),
         this.#heads.seenVersionOf(path) !== undefined,
       ),
     );

@@ -257,9 +257,9 @@ export class StoreClient {
   retriesFor(lengthBytes: number): RetryLoop {
     const retryMaxCount =
       this.#limits.retryMaxCount + Math.floor(lengthBytes / BYTES_PER_EXTRA_RETRY);
-    const { clock, random, onThrottled } = this.#dependencies;
+    const { clock, random, onSetback } = this.#dependencies;
     const budget = this.#budget;
-    return new RetryLoop({ ...this.#limits, retryMaxCount, clock, random, onThrottled, budget });
+    return new RetryLoop({ ...this.#limits, retryMaxCount, clock, random, onSetback, budget });
   }
 
   succeeded(): void {

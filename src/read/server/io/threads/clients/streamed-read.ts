@@ -107,6 +107,7 @@ export class StreamedRead extends BodyWriter {
       if (this.#isOver) return;
       const failure = toRingloadError(thrown);
       if (this.sentBytes > 0) {
+        this.#uses.wait?.fail(failure);
         logCut(this.#parts.logger, failure);
         this.response.destroy();
         return;

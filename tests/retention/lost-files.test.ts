@@ -1,14 +1,21 @@
 import test from 'ava';
-import { checkLostFiles } from '../../../src/admin/doctor/loss-checks.ts';
-import { epoch, jobId, peerId } from '../../../src/base/ids.ts';
-import type { FileRecord } from '../../../src/cache/file-catalog.ts';
-import { withChanges } from '../../../src/cluster/state/apply/apply-change.ts';
-import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/state/cluster-state.ts';
-import { LOADS_FORMAT } from '../../../src/cluster/state/records/changes.ts';
-import type { JobRecord } from '../../../src/cluster/state/records/job-record.ts';
-import type { Member } from '../../../src/cluster/state/records/member.ts';
-import { recordsOfJobs } from '../../../src/cluster/state/records/loaded-paths.ts';
-import { noSums } from '../../support/no-sums.ts';
+import { epoch, jobId, peerId } from '../../src/base/ids.ts';
+import type { FileRecord } from '../../src/cache/file-catalog.ts';
+import { withChanges } from '../../src/cluster/state/apply/apply-change.ts';
+import { EMPTY_STATE, type ClusterState } from '../../src/cluster/state/cluster-state.ts';
+import { LOADS_FORMAT } from '../../src/cluster/state/records/changes.ts';
+import type { JobRecord } from '../../src/cluster/state/records/job-record.ts';
+import type { Member } from '../../src/cluster/state/records/member.ts';
+import {
+  mayHaveLost,
+  provedLoadOf,
+  recordsOfJobs,
+} from '../../src/cluster/state/records/loaded-paths.ts';
+import { noSums } from '../support/no-sums.ts';
+import { lossText } from '../../src/base/model/lost-files.ts';
+import { ringNamesOf } from '../../src/repair/verify/ring-names.ts';
+import { lossOf } from '../../src/retention/kept/path-care.ts';
+import { wholenessOf } from '../../src/versions/loads/whole-names.ts';
 
 const [A, B, C] = [peerId('a'), peerId('b'), peerId('c')];
 const ROOT = 's3://b/r';
@@ -28,11 +35,10 @@ const JOB = {
 interface Scene extends Partial<ClusterState> {
   readonly knownCount?: number;
   readonly stateOfB?: Member['state'];
-  readonly stepMs?: number;
 }
 
 /** Only member A responds. Its files were loaded after free 1. */
-async function found({ knownCount = 3, stateOfB = 'down', stepMs = 0, ...change }: Scene = {}) {
+async function found({ knownCount = 3, stateOfB = 'down', ...change }: Scene = {}) {
   const members = [
     { id: A, state: 'up' },
     { id: B, state: stateOfB },
@@ -42,21 +48,23 @@ async function found({ knownCount = 3, stateOfB = 'down', stepMs = 0, ...change 
     afterFree: 1,
     loadedBy: JOB.id,
   }));
-  let nowMs = 0;
-  const checks = await checkLostFiles({
-    state: {
-      ...EMPTY_STATE,
-      epoch: epoch(3),
-      members: new Map(members.map((member) => [member.id, member])),
-      jobs: new Map([[JOB.id, JOB]]),
-      ...change,
-    },
+  const state = {
+    ...EMPTY_STATE,
+    epoch: epoch(3),
+    members: new Map(members.map((member) => [member.id, member])),
+    jobs: new Map([[JOB.id, JOB]]),
+    ...change,
+  };
+  const source = ringNamesOf({
     ranges: noSums,
     network: { scan: () => Promise.resolve(records as FileRecord[]) },
     placement: { members: [A, B], isReachable: (id) => id === A },
-    clock: { nowMs: () => (nowMs += stepMs) },
   });
-  return checks.map(({ level, text }) => `${level}: ${text}`).join('\n');
+  const load = provedLoadOf(state, ROOT)!;
+  const loss =
+    mayHaveLost(load, state) &&
+    lossOf(load, state, await wholenessOf(load, state, source, () => false));
+  return loss ? lossText(loss) : '';
 }
 
 const freeOf = (number: number, path: string): Scene => ({
@@ -79,7 +87,7 @@ function written(kind: 'write' | 'delete', names: number[], result = {}): Scene 
 test('lost files: a load that has lost files with members is noted, with their number', async (t) => {
   const loadedPaths = recordsOfJobs({ ...EMPTY_STATE, jobs: new Map([[JOB.id, JOB]]) });
   const expired = { jobs: new Map(), loadedPaths };
-  const lost = /^note: s3:\/\/b\/r: no running member has 2 of the 5 files .* lost with members/;
+  const lost = /^s3:\/\/b\/r: no running member has 2 of the 5 files .* lost with members/;
   for (const scene of [{}, expired, freeOf(1, ROOT), freeOf(2, 's3://b/other')])
     t.regex(await found(scene), lost);
   t.regex(await found(written('delete', [4], { wasLoaded: true })), /has 1 of the 5 files/);
@@ -97,8 +105,4 @@ test('lost files: nothing is called lost that is there, was freed, or may be on 
     freeOf(2, `${ROOT}/4`),
   ];
   for (const scene of scenes) t.is(await found(scene), '');
-});
-
-test('lost files: a count that takes too long says so', async (t) => {
-  t.regex(await found({ stepMs: 2000 }), /^note: .* no time to check/);
 });

@@ -1,17 +1,18 @@
 /** Forms the results of checks. */
-import { withTimeout, type Clock } from '../../base/clock.ts';
-import { toRingloadError } from '../../base/errors.ts';
-import { unlessAborted } from '../../base/stop-signal.ts';
-import type { CheckResult } from '../../http/contract/services.ts';
+import { withTimeout, type Clock } from '../base/clock.ts';
+import { toRingloadError } from '../base/errors.ts';
+import { unlessAborted } from '../base/stop-signal.ts';
+import type { CheckResult } from '../http/contract/services.ts';
 
+export const CLUSTER = 'cluster';
 export const BUSY_REMEDY =
   'give the peer more CPU time: CPUWeight= in its systemd unit, a CPU request in its pod';
 
 /** A result, before the peer has compared it with its own stalls. */
-export type Finding = CheckResult & { readonly isTimed?: true };
+export type TimedCheck = CheckResult & { readonly isTimed?: true };
 
 /** Marks a result that rests on a duration or a timeout: a busy host gives it too. */
-export function timed(result: CheckResult): Finding {
+export function timed(result: CheckResult): TimedCheck {
   return { ...result, isTimed: true };
 }
 
@@ -20,12 +21,17 @@ export function ok(subject: string, text: string): CheckResult {
 }
 
 /** It works, and could be better or safer. */
-export function note(subject: string, text: string, remedy: string): CheckResult {
-  return { level: 'note', subject, text, remedy };
+export function note(subject: string, text: string, remedy?: string): CheckResult {
+  return { level: 'note', subject, text, ...(remedy !== undefined && { remedy }) };
 }
 
-export function wrong(subject: string, text: string, remedy: string): CheckResult {
-  return { level: 'wrong', subject, text, remedy };
+/** A note that asks for no action soon. */
+export function hint(subject: string, text: string, remedy?: string): CheckResult {
+  return { ...note(subject, text, remedy), isHint: true };
+}
+
+export function wrong(subject: string, text: string, remedy?: string): CheckResult {
+  return { ...note(subject, text, remedy), level: 'wrong' };
 }
 
 /** For a peer that does not run. @param mayRemove false without a leader: a removal needs one */

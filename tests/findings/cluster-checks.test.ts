@@ -1,7 +1,7 @@
 import test from 'ava';
-import { clusterId, epoch, peerId, term } from '../../../src/base/ids.ts';
-import type { ClusterView, MemberView } from '../../../src/http/contract/services.ts';
-import { checkCluster, leastOffset } from '../../../src/admin/doctor/cluster-checks.ts';
+import { clusterId, epoch, peerId, term } from '../../src/base/ids.ts';
+import type { ClusterView, MemberView } from '../../src/http/contract/services.ts';
+import { checkCluster, leastOffset } from '../../src/findings/cluster-checks.ts';
 
 const idOf = (name: string) => peerId(`${name.repeat(8)}-0000-4000-8000-000000000000`);
 

@@ -1,21 +1,23 @@
 /** Checks the cluster as a whole: leader, members, and what differs between them. */
-import { groupBy } from '../../base/collections/group-by.ts';
-import { isDiskAilment } from '../../base/ailments.ts';
-import { riskRemedy, riskText } from '../../base/model/snapshot-risk.ts';
-import type { CheckResult, ClusterView, MemberView } from '../../http/contract/services.ts';
-import type { ScheduleStatus } from '../../http/contract/setup-services.ts';
-import { note, ok, startOrRemove, wrong } from './check.ts';
-import { kindOf } from '../../stores/table.ts';
-import { quorumOf, spareVotersText } from '../../base/model/quorum.ts';
-import { smallCachesAmong } from '../../base/model/weights.ts';
-import { isReplaced } from '../../cluster/state/records/member.ts';
-import { formatSize } from '../../base/units.ts';
-import { pathStateText, MAY_HAVE_LOST } from '../../base/model/path-state.ts';
+import { groupBy } from '../base/collections/group-by.ts';
+import { isDiskAilment } from '../base/ailments.ts';
+import { riskRemedy, riskText } from '../base/model/snapshot-risk.ts';
+import type { CheckResult, ClusterView, MemberView } from '../http/contract/services.ts';
+import type { ScheduleStatus } from '../http/contract/setup-services.ts';
+import { CLUSTER, hint, note, ok, startOrRemove, wrong } from './check.ts';
+import { kindOf } from '../stores/table.ts';
+import { quorumOf, spareVotersText } from '../base/model/quorum.ts';
+import { smallCachesAmong } from '../base/model/weights.ts';
+import { isReplaced } from '../cluster/state/records/member.ts';
+import { formatSize } from '../base/units.ts';
+import { pathStateText, MAY_HAVE_LOST } from '../base/model/path-state.ts';
+import { shortageText } from '../base/model/disk-shortage.ts';
+import { lossText } from '../base/model/lost-files.ts';
+import { shellWord } from '../base/text/shell-word.ts';
 
 /** What a peer's wall clock shows, less that of this peer, in milliseconds. */
 export type ClockOffsets = ReadonlyMap<string, number>;
 
-const CLUSTER = 'cluster';
 const CLOCK = 'clock';
 const CONFIG = 'config';
 const GUESTS = 'guests';
@@ -48,6 +50,7 @@ export function checkCluster(view: ClusterView, offsets: ClockOffsets): readonly
     ...checkGuests(view),
     ...checkSnapshots(view),
     ...checkKeptPaths(view),
+    ...checkLosses(view),
     ...checkZones(view),
     ...checkClocks(offsets),
     ...checkVersions(view.members),
@@ -73,7 +76,7 @@ function checkLeader({ leaderId, stale, members }: ClusterView): readonly CheckR
     members.length < 3
       ? 'add peers: peer.join'
       : 'keep three peers running, with raft.maxVoters at 3 or more';
-  return [note(CLUSTER, text, remedy), ...results];
+  return [hint(CLUSTER, text, remedy), ...results];
 }
 
 /** Why no leader has confirmed the state of the cluster, and what to do. */
@@ -107,6 +110,10 @@ function checkMembers(view: ClusterView): readonly CheckResult[] {
   const gone: MemberView[] = [];
   for (const member of members) {
     const { address, state, role, reachable } = member;
+    if (state === 'draining')
+      results.push(
+        hint(CLUSTER, `peer ${address} is leaving`, 'let it run until it ends by itself'),
+      );
     if (state === 'up' || state === 'draining') continue;
     const isAway = !stale && reachable !== true;
     if (isAway && isReplaced(member, members)) {
@@ -135,11 +142,11 @@ function checkGone(gone: readonly MemberView[], view: ClusterView): readonly Che
   const done = repair.filter((each) => each.epoch === epoch && each.leftSegments === 0);
   const repaired = new Set(done.map(({ id }) => id));
   if (members.some(({ id, state }) => state === 'up' && !repaired.has(id))) {
-    const remedy = 'wait: ringload cluster status shows what is left';
+    const remedy = 'wait until repair has ended';
     return [wrong(CLUSTER, `${down} down, and repair has not ended`, remedy)];
   }
   const remedy = `start the hosts that should run; the others may stay listed, or: ${removal}`;
-  return [note(CLUSTER, `${down} down, without a vote, and repair has ended`, remedy)];
+  return [hint(CLUSTER, `${down} down, without a vote, and repair has ended`, remedy)];
 }
 
 /** A peer that has responded has named its disks itself. */
@@ -160,17 +167,54 @@ function checkAilments(view: ClusterView, responded: ClockOffsets): readonly Che
   }));
 }
 
+/** What members tell without a probe. Their own checks say more. */
+export function checkReports(view: ClusterView): readonly CheckResult[] {
+  const { members, fullDisks = [], openRest = [], troubles = [], ailments = [] } = view;
+  const addresses = new Map(members.map(({ id, address }) => [id, address]));
+  const at = (id: MemberView['id'], check: CheckResult) => ({
+    ...check,
+    at: [addresses.get(id) ?? id],
+  });
+  return [
+    ...troubles
+      .filter(({ text }) => !ailments.some((it) => it.text === text))
+      .map(({ id, text }) => at(id, wrong('ready', text))),
+    ...fullDisks
+      .filter(({ id, path }) => !ailments.some((it) => it.id === id && it.subject === path))
+      .map((disk) =>
+        at(disk.id, note('disk', shortageText(disk.path, disk), 'make room, or shrink the cache')),
+      ),
+    ...openRest.map((id) =>
+      at(id, note('access', 'REST is open to everybody who reaches it', 'set access.file')),
+    ),
+  ];
+}
+
+function checkLosses({
+  losses = [],
+  lossesUncounted,
+  keptPaths = [],
+}: ClusterView): readonly CheckResult[] {
+  const results = losses
+    .filter(({ path }) => !keptPaths.some((it) => it.path === path && !it.snapshot))
+    .map((loss) => ({ ...note('loads', lossText(loss), 'load the path again'), path: loss.path }));
+  const open = 'members have gone, and the loaded paths are not yet checked for lost files';
+  return lossesUncounted ? [...results, hint('loads', open)] : results;
+}
+
 function checkWeights({ members }: ClusterView): readonly CheckResult[] {
   const small = smallCachesAmong(members.filter(({ share }) => share > 0));
-  return small.map(({ text, remedy }) => note(CLUSTER, `${text}: it fills first`, remedy));
+  return small.map(({ text, remedy }) => hint(CLUSTER, `${text}: it fills first`, remedy));
 }
 
 function checkCopies({ repair }: ClusterView): readonly CheckResult[] {
   const results: CheckResult[] = [];
+  if (repair.some(({ idle, leftBytes }) => !idle && leftBytes > 0))
+    results.push(hint(CLUSTER, 'copies are moving to their new places; reads and loads go on'));
   const missingCount = repair.reduce((sum, { missingSegments }) => sum + missingSegments, 0);
   if (missingCount > 0) {
     const text = `${String(missingCount)} segments have no copy any more; reads get them from the store, unless they belong to a snapshot`;
-    results.push(note(CLUSTER, text, 'ringload job verify PATH --repair'));
+    results.push(hint(CLUSTER, text));
   }
   const leftOutCount = repair.reduce((sum, { leftOutCopies = 0 }) => sum + leftOutCopies, 0);
   if (leftOutCount > 0) {
@@ -214,12 +258,12 @@ function checkKeptPaths({ keptPaths = [] }: ClusterView): readonly CheckResult[]
     const text = pathStateText(kept);
     if (kept.reason === MAY_HAVE_LOST)
       return {
-        ...note('loads', text, `load it again, or run: ringload cache check ${path}`),
+        ...note('loads', text, 'load it again'),
         path,
       };
     if (pathState === 'restoring')
       return { ...note('loads', text, 'wait: it comes back by itself'), path };
-    const remedy = `remove the cause, or take the files that the store has now, and run: ringload load ${path}${snapshot ? ' --snapshot' : ''}`;
+    const remedy = `remove the cause, or take the files that the store has now, and run: ringload load ${shellWord(path)}${snapshot ? ' --snapshot' : ''}`;
     return pathState === 'short' ? { ...wrong('loads', text, remedy), path } : [];
   });
 }
@@ -234,12 +278,12 @@ function checkZones({ placement, members }: ClusterView): readonly CheckResult[]
   if (zones.length > 0 && without.length > 0) {
     const effect = placement === 'zones' ? ', and count as a zone of their own' : '';
     const text = `peers ${without.join(', ')} have no zone${effect}`;
-    results.push(note(ZONES, text, 'give every peer its peer.zone'));
+    results.push(hint(ZONES, text, 'give every peer its peer.zone'));
   }
   if (zones.length < 2) return results;
   if (placement !== 'zones') {
     const text = `the zones ${names} have no effect on placement: all copies of a file may lie in one`;
-    return [...results, note(ZONES, text, 'ringload cluster placement zones')];
+    return [...results, hint(ZONES, text, 'ringload cluster placement zones')];
   }
   const weights = zones.map(([, peers]) => peers.reduce((sum, { weight }) => sum + weight, 0));
   const [least, most] = [Math.min(...weights), Math.max(...weights)];
@@ -248,13 +292,13 @@ function checkZones({ placement, members }: ClusterView): readonly CheckResult[]
   }
   const smallest = zones[weights.indexOf(least)]?.[0] ?? '';
   const text = `the largest zone has ${(most / least).toFixed(1)} times the weight of zone ${smallest}: with a copy for each zone, the caches there fill first`;
-  return [...results, note(ZONES, text, `add peers to zone ${smallest}`)];
+  return [...results, hint(ZONES, text, `add peers to zone ${smallest}`)];
 }
 
 export function checkSchedules(schedules: readonly ScheduleStatus[]): readonly CheckResult[] {
   const results = schedules.flatMap(({ spec: { path }, behind, failure }) => {
     const reason = failure ? `its last run has failed: ${failure.message}` : 'a run takes long';
-    const remedy = 'ringload job list has its last success';
+    const remedy = 'see its last success in ringload job list';
     if (behind) return { ...wrong(SCHEDULE, `${path} is behind: ${reason}`, remedy), path };
     return failure ? { ...note(SCHEDULE, `${path}: ${reason}`, remedy), path } : [];
   });
@@ -262,14 +306,17 @@ export function checkSchedules(schedules: readonly ScheduleStatus[]): readonly C
   return [ok(SCHEDULE, 'no schedule is behind')];
 }
 
+/** Empty if the clock is right. */
+export function checkClock(host: string, offsetMs: number): CheckResult[] {
+  const ms = Math.abs(offsetMs);
+  if (ms <= CLOCK_NOTE_MS) return [];
+  const text = `the clock of ${host} is ${(ms / 1000).toFixed(1)} s ${offsetMs > 0 ? 'ahead' : 'behind'}`;
+  const remedy = 'run a time service on every host, such as chrony';
+  return [(ms > CLOCK_WRONG_MS ? wrong : note)(CLOCK, text, remedy)];
+}
+
 function checkClocks(offsets: ClockOffsets): readonly CheckResult[] {
-  const results = [...offsets].flatMap(([address, offsetMs]) => {
-    const seconds = `${(Math.abs(offsetMs) / 1000).toFixed(1)} s`;
-    const text = `the clock of peer ${address} is ${seconds} ${offsetMs > 0 ? 'ahead' : 'behind'}`;
-    const remedy = 'run a time service on every host, such as chrony';
-    if (Math.abs(offsetMs) > CLOCK_WRONG_MS) return [wrong(CLOCK, text, remedy)];
-    return Math.abs(offsetMs) > CLOCK_NOTE_MS ? [note(CLOCK, text, remedy)] : [];
-  });
+  const results = [...offsets].flatMap(([address, ms]) => checkClock(`peer ${address}`, ms));
   if (results.length > 0 || offsets.size < 2) return results;
   return [
     ok(CLOCK, `the clocks of the peers differ by less than ${String(CLOCK_NOTE_MS / 1000)} s`),
@@ -286,7 +333,7 @@ function checkVersions(members: readonly MemberView[]): readonly CheckResult[] {
   if (users.size < 2) return [ok('version', `Ringload ${version}`)];
   const texts = [...users].map(([each, addresses]) => `${each} on ${addresses.join(', ')}`);
   const text = `the versions differ: ${texts.join('; ')}`;
-  return [note('version', text, 'finish the upgrade, see docs/operate/upgrade.md')];
+  return [hint('version', text, 'finish the upgrade, see docs/operate/upgrade.md')];
 }
 
 function checkSettings({ differences = [], members }: ClusterView): readonly CheckResult[] {

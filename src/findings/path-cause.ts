@@ -1,0 +1,199 @@
+/**
+ * Decides why the caches cannot answer for a path, from its rules, its last load and its state. A remedy is a
+ * command only if nothing is known that would make it fail.
+ */
+import { WHOLE_PART } from '../base/model/part.ts';
+import { decidingRule, formatFreshness } from '../base/model/path-rule.ts';
+import type { PathCondition } from '../base/model/path-state.ts';
+import type { LastingFilters } from '../base/model/shortfall.ts';
+import { shellWord } from '../base/text/shell-word.ts';
+import { formatSize } from '../base/units.ts';
+import { sumOf } from '../base/waits/activity.ts';
+import type { Need, Reason } from '../base/waits/cause.ts';
+import type { ClusterState } from '../cluster/state/cluster-state.ts';
+import { copyCountOf } from '../cluster/state/kept-bytes.ts';
+import { isWithin, reachOf } from '../cluster/state/records/guests.ts';
+import {
+  activeJobsAround,
+  isProved,
+  isTouchedByLoad,
+  loadedPathsOf,
+  mayHaveLost,
+  takesAllFiles,
+  touches,
+  type PathRecord,
+} from '../cluster/state/records/loaded-paths.ts';
+import { isOnRing } from '../cluster/state/records/member.ts';
+import { snapshotSetAt } from '../cluster/state/records/snapshot-record.ts';
+import type { RuleBook } from '../cluster/state/rule-book.ts';
+import type { LoadPlan } from '../load/job/report/load-plan.ts';
+
+export type WantedLoad = LastingFilters & { readonly path: string };
+
+export interface PathFacts {
+  readonly state: ClusterState;
+  readonly rules: RuleBook;
+  readonly wallMs: number;
+  /** These two resolve with undefined if that is not known in time. */
+  readonly conditionOf: (load: PathRecord) => Promise<PathCondition | undefined>;
+  readonly planOf?: (load: WantedLoad) => Promise<LoadPlan | undefined>;
+}
+
+type Asked = PathFacts & Need & { readonly load: PathRecord | undefined };
+
+const MORE_ROOM = 'add disks or peers, or free or unpin other data';
+/** If other loads take so much of the caches, `--fit` finds hardly any room. */
+const CROWDED_SHARE = 0.75;
+const FILTER_FLAGS: Readonly<Record<keyof LastingFilters, string>> = {
+  fileFilterRegex: '--file-filter-regx',
+  include: '--include',
+  exclude: '--exclude',
+  minSizeBytes: '--min-size',
+  maxSizeBytes: '--max-size',
+};
+
+export async function pathCauseOf(need: Need, facts: PathFacts): Promise<Reason> {
+  const { directory, silent } = need;
+  const { state } = facts;
+  const load = lastLoadOf(state, directory);
+  const asked = { ...facts, ...need, load };
+  const ruled = ruleReason(asked);
+  if (ruled) return ruled;
+  const isSnapshot = snapshotSetAt(state, directory) !== undefined;
+  const hadAll = isSnapshot || (load?.proof && takesAllFiles(load) && !load.metadataOnly);
+  if (hadAll && silent !== undefined)
+    return ['peer', `${silent} does not respond, and has a share of ${directory}`];
+  const job = activeJobsAround(state, directory).find(({ spec }) =>
+    reachOf(spec).some((root) => root !== '' && isWithin(root, directory)),
+  );
+  if (job?.state === 'WAITING') return ['loading', `the load of ${directory} has not begun yet`];
+  if (job) return ['loading', `${directory} is still being loaded`];
+  if (isSnapshot) return ['unknown', `it asks the store for ${directory}, which has a snapshot`];
+  if (load) return loadReason(load, asked);
+  const text = `${directory} is not ${isTouchedByLoad(state, directory) ? 'fully ' : ''}loaded`;
+  return withLoad(['not-loaded', text], { path: directory }, asked);
+}
+
+/** Of a load that has lately failed, or is short. Undefined if a later load, or a rule, explains that. */
+export async function lackOf(load: PathRecord, facts: PathFacts): Promise<Reason | undefined> {
+  const [{ state }, [directory = '']] = [facts, load.paths];
+  const isOpen =
+    load.state === 'FAILED'
+      ? state.jobs.has(load.jobId)
+      : (await facts.conditionOf(load))?.pathState === 'short';
+  if (!isOpen || lastLoadOf(state, directory) !== load) return undefined;
+  const reason = await pathCauseOf({ directory, of: 'bytes' }, facts);
+  return reason[0] === 'loading' || reason[0] === 'rule' ? undefined : reason;
+}
+
+function lastLoadOf(state: ClusterState, path: string): PathRecord | undefined {
+  return loadedPathsOf(state).findLast(
+    ({ paths, isScattered }) => !isScattered && paths.some((root) => isWithin(root, path)),
+  );
+}
+
+function ruleReason({ directory, of, rules, load, wallMs }: Asked): Reason | undefined {
+  const { freshness, ttlMs, pinned } = rules.effective(directory);
+  if (freshness === 'skip' || (typeof freshness === 'object' && of === 'versions')) {
+    const effect =
+      freshness === 'skip'
+        ? `keeps ${directory} out of the caches`
+        : `makes reads of ${directory} ask the store for changes`;
+    const text = `the rule "freshness ${formatFreshness(freshness)}" ${effect}, which only files that change need`;
+    // The rule may be the setting of a store, or serve other paths too.
+    return ['rule', text, `ringload cache rule ${shellWord(directory)} --freshness immutable`];
+  }
+  const ageMs = load?.proof ? wallMs - load.proof.submittedMs : 0;
+  if (ttlMs === undefined || pinned || ageMs < ttlMs) return undefined;
+  const text = `a rule lets the files of ${directory} expire after ${ttlMs / 1000} s`;
+  const above = rules.rules.filter(({ path }) => isWithin(path, directory));
+  const path = decidingRule(above, 'ttlMs')?.path ?? directory;
+  return ['rule', text, `ringload cache rule ${shellWord(path)} --ttl none`];
+}
+
+async function loadReason(load: PathRecord, asked: Asked): Promise<Reason> {
+  const { state, directory, wallMs, sinceMs = 0 } = asked;
+  const path = load.paths.find((root) => isWithin(root, directory)) ?? directory;
+  const { failure, checkpoint, endedAtMs = -Infinity } = state.jobs.get(load.jobId) ?? {};
+  const again = (reason: Reason) => withLoad(reason, { path, ...load.filters }, asked);
+  if (load.state === 'STOPPED') return again(['not-loaded', `the load of ${path} was stopped`]);
+  if (load.state === 'FAILED') {
+    const text = `the last load of ${path} has failed`;
+    if (lackedRoom(state, load)) return again(['room', `${text} for lack of room`]);
+    const error = checkpoint?.failures[0] ?? failure;
+    if (!error) return again(['not-loaded', text]);
+    return ['not-loaded', `${text}: ${error.message}`, 'remove that cause, and load it again'];
+  }
+  if (load.metadataOnly) return again(['not-loaded', `only the metadata of ${path} is loaded`]);
+  const { part = WHOLE_PART } = load;
+  if (part < WHOLE_PART)
+    return again(['room', `--fit has loaded only ${(100 * part) / WHOLE_PART}% of ${path}`]);
+  const { pathState, reason = '' } = (await asked.conditionOf(load)) ?? {};
+  if (pathState === 'restoring') return ['loading', `${path} is being restored: ${reason}`];
+  const hasLostMember = isProved(load) && mayHaveLost(load, state) && pathState !== 'whole';
+  const how = hasLostMember ? 'a member has gone since its load' : 'it was evicted or lost';
+  if (pathState === 'short' || hasLostMember)
+    return again(['evicted', `the caches lack a part of ${path}: ${how}`]);
+  if (load.proof?.lastFree) return again(['not-loaded', `a part of ${path} was freed`]);
+  if (!takesAllFiles(load) && load.part === undefined) {
+    const text = `the filters of the load of ${path} have left files out`;
+    return withLoad(['not-loaded', text], { path: directory }, asked);
+  }
+  if (Math.abs(wallMs - endedAtMs) < sinceMs)
+    return ['loading', `the load of ${path} has only just ended`];
+  // A read puts evicted bytes back, but makes no new file a loaded one.
+  return pathState === 'whole' && asked.hasChecks
+    ? again(['not-loaded', `${directory} has files that are new or changed since its load`])
+    : again(['evicted', `the caches lack a part of ${path}`]);
+}
+
+function lackedRoom({ jobs }: ClusterState, { jobId, state }: PathRecord): boolean {
+  const { failure, checkpoint } = (state === 'FAILED' && jobs.get(jobId)) || {};
+  return [failure, ...(checkpoint?.failures ?? [])].some((it) => it?.code === 'cache_full');
+}
+
+/** Advises this load if it has room, and otherwise what makes room. */
+async function withLoad([cause, text]: Reason, wanted: WantedLoad, asked: Asked): Promise<Reason> {
+  const { state, rules, load } = asked;
+  const { path } = wanted;
+  const plan = await asked.planOf?.(wanted);
+  const flags = Object.entries(FILTER_FLAGS).flatMap(([field, flag]) =>
+    [wanted[field as keyof LastingFilters] ?? []]
+      .flat()
+      .map((it) => `${flag} ${shellWord(String(it))}`),
+  );
+  const command = ['ringload load', shellWord(path), ...flags].join(' ');
+  const others = loadedPathsOf(state).filter(({ paths }) => !touches(paths, path));
+  const lacksRoom = plan?.fits === false && plan.counters.listedBytes > 0;
+  if (!lacksRoom && (plan?.complete === true || cause !== 'room')) {
+    const { ttlMs } = rules.effective(path);
+    const evicted = plan?.evictions.filter((it) =>
+      others.some(({ paths }) => touches(paths, it.path ?? '')),
+    );
+    const remarks = [
+      ttlMs !== undefined && `a rule lets its files expire after ${ttlMs / 1000} s`,
+      evicted?.[0] && `a load evicts ${formatSize(sumOf(evicted, 'bytes'))} of other loaded data`,
+      plan?.complete === false && !load && 'if it is larger than the caches, its load needs --fit',
+    ];
+    const all = [text, ...remarks].filter(Boolean).join('; ');
+    return [cause === 'room' ? 'not-loaded' : cause, all, command];
+  }
+  const bytes = Math.max(plan?.counters.listedBytes ?? 0, load ? spaceOf(state, load) : 0);
+  const capacityBytes = sumOf([...state.members.values()].filter(isOnRing), 'capacityBytes');
+  const quota = rules.quotasOf(path).find((it) => it.quotaBytes < Math.min(bytes, capacityBytes));
+  if (quota) {
+    const small = `the quota of ${formatSize(quota.quotaBytes)} on ${quota.path} is too small for it`;
+    const remedy = `ringload cache rule ${shellWord(quota.path)} --quota none`;
+    return ['room', `${text}, and ${small}`, remedy];
+  }
+  const takenBytes = others.reduce((sum, it) => sum + (it.proof ? spaceOf(state, it) : 0), 0);
+  if (takenBytes > CROWDED_SHARE * capacityBytes)
+    return ['room', `${text}, and other loaded or pinned data fills the caches`, MORE_ROOM];
+  const wasFitted = load && (load.part ?? state.jobs.get(load.jobId)?.spec.fit) !== undefined;
+  const size = lacksRoom ? `, and the caches have no room for all of it` : '';
+  return ['room', text + size, wasFitted ? MORE_ROOM : `${command} --fit`];
+}
+
+function spaceOf(state: ClusterState, load: PathRecord): number {
+  return load.metadataOnly ? 0 : load.bytes * copyCountOf(state, load);
+}

@@ -1,0 +1,193 @@
+/** Each remedy that is a command is run as it is printed, and its finding has to go. */
+import { execFileSync } from 'node:child_process';
+import { setTimeout as delay } from 'node:timers/promises';
+import test, { type ExecutionContext } from 'ava';
+import { KIB } from '../../src/base/units.ts';
+import type { Finding } from '../../src/findings/findings.ts';
+import { inCampaign } from '../support/campaign.ts';
+import { sharedByTests } from '../support/shared.ts';
+import { waitFor } from '../support/wait-for.ts';
+import { cli, somePeer } from './commands.ts';
+import { Stage, type FileSet } from './stage.ts';
+
+let stage: Stage;
+sharedByTests(
+  async () => {
+    const env = { RINGLOAD_CACHE_REGION_SIZE_BYTES: '512KiB' };
+    stage = await Stage.open({ peers: 1, cacheCapacity: '16MiB', env });
+  },
+  () => stage[Symbol.asyncDispose](),
+);
+
+const TOP = ['top', '--count', '1'];
+const STATUS = ['cluster', 'status'];
+const DOCTOR = ['doctor'];
+const FAR = { action: { kind: 'delay', delayMs: 100 } } as const;
+
+async function find(words: string[], pattern: RegExp, isThere = true, at = stage) {
+  let all: Finding[] = [];
+  const match = () => all.find(({ text }) => pattern.test(text));
+  const look = async (): Promise<boolean> => {
+    await delay(500);
+    const told = JSON.parse((await cli(at, ...words, '--json')).stdout) as Record<
+      string,
+      Finding[]
+    >;
+    all = told['findings'] ?? told['checks']!;
+    return (match() !== undefined) === isThere;
+  };
+  const what = `${String(pattern)} to ${isThere ? 'come' : 'go'}`;
+  await waitFor(look, { what, deadlineMs: 60_000, context: () => JSON.stringify(all) });
+  return match();
+}
+
+/** @param choice among several commands of one remedy */
+async function mend(t: ExecutionContext, words: string[], pattern: RegExp, at = stage, choice = 0) {
+  const { text, remedy = '' } = (await find(words, pattern, true, at))!;
+  const command = remedy.match(/(?<=ringload )[^)]*/g)?.[choice];
+  t.log(`${text} → ${remedy}`);
+  const given = execFileSync('sh', ['-c', `printf '%s\\n' ${command}`], { encoding: 'utf8' });
+  const { exitCode, stderr } = await cli(at, ...given.trimEnd().split('\n'));
+  t.is(exitCode, 0, stderr);
+  await find(words, pattern, false, at);
+}
+
+async function fresh(sizeBytes = KIB): Promise<FileSet> {
+  await cli(stage, 'cache', 'free', 's3://origin');
+  stage.script(FAR);
+  return stage.addFiles({ count: 100, sizeBytes, below: 'my data/' });
+}
+
+/** Epochs, until the test ends. */
+function read(t: ExecutionContext, { keys }: FileSet): void {
+  const stop = new AbortController();
+  const reading = (async () => {
+    for (let at = 0; !stop.signal.aborted; at++) {
+      const path = `s3://origin/${keys[at % (keys.length - 2)]}`;
+      await somePeer(stage)
+        .api.readFile(path)
+        .catch(() => undefined);
+      await delay(50);
+    }
+  })();
+  t.teardown(async () => {
+    stop.abort();
+    await reading;
+  });
+}
+
+test.serial('remedies: reads that fail, then skip the caches, then lack a load', async (t) => {
+  const files = await fresh();
+  await cli(stage, 'cache', 'rule', files.path, '--freshness', 'skip');
+  stage.script({ action: { kind: 'status', status: 403, code: 'AccessDenied' } });
+  read(t, files);
+  t.is((await find(TOP, /failed requests?: .*403/))?.remedy, undefined);
+  stage.script(FAR);
+  for (const words of [DOCTOR, STATUS]) await find(words, /freshness skip/);
+  await mend(t, TOP, /freshness skip/);
+  await mend(t, TOP, /is not loaded/);
+});
+
+/** What was done to the path, and the findings that follow each other. */
+const SCENES: Record<string, readonly [commands: string[], ...RegExp[]]> = {
+  'a freshness': [['load @', 'cache rule @ --freshness always'], /freshness always/],
+  'a time to live': [['load @', 'cache rule @ --ttl 1s'], /: a rule lets the files/],
+  'a load of metadata': [['load @ --metadata-only'], /only the metadata/],
+  filters: [['load @ --include odd'], /filters .* have left files out/],
+  'a free': [['load @ --exclude o*', 'cache free @/dir'], /was freed/],
+  'a small part': [['load @ --fit=100KiB'], /--fit has loaded only/],
+  'a quota': [['cache rule @ --quota 64KiB', 'load @'], /quota of 64/, /failed for lack of room/],
+  'a stopped load': [['job submit @ --bandwidth 1KiB', 'job stop @'], /was stopped/],
+};
+for (const [name, [commands, ...patterns]] of Object.entries(SCENES)) {
+  inCampaign(`remedies: a reader waits after ${name}`, async (t) => {
+    const files = await fresh(4 * KIB);
+    for (const command of commands)
+      await cli(stage, ...command.split(' ').map((word) => word.replace('@', files.path)));
+    read(t, files);
+    for (const pattern of patterns)
+      await mend(t, TOP, new RegExp(`waits(?=.*${files.path}\\b).*${pattern.source}`));
+  });
+}
+
+inCampaign(
+  'remedies: data that is larger than the caches gets --fit, and then no load',
+  async (t) => {
+    read(t, await fresh(256 * KIB));
+    await mend(t, TOP, /is not loaded, and the caches have no room/);
+    t.notRegex((await find(TOP, /--fit has loaded only/))!.remedy!, /ringload/);
+  },
+);
+
+inCampaign('remedies: new files of a loaded path, at a store that throttles', async (t) => {
+  const files = await fresh();
+  await cli(stage, 'load', files.path);
+  const keys = files.keys.map((key) => `${key}-new`);
+  for (const key of keys) stage.origin.objects.put(key, KIB);
+  stage.script(
+    { probability: 0.1, action: { kind: 'status', status: 503, code: 'SlowDown' } },
+    FAR,
+  );
+  read(t, { ...files, keys });
+  await find(DOCTOR, /last minute, the store limits requests/);
+  await mend(t, TOP, /store limits requests.* new or changed/);
+});
+
+inCampaign(
+  'remedies: a load that has failed, and one that was evicted, without a reader',
+  async (t) => {
+    await cli(stage, 'load', (await fresh(256 * KIB)).path);
+    await mend(t, STATUS, /^the last load .* lack of room/);
+    const { path } = await fresh(100 * KIB);
+    await cli(stage, 'load', path, '--exclude', 'o*');
+    await cli(stage, 'load', stage.addFiles({ count: 100, sizeBytes: 100 * KIB }).path);
+    await mend(t, STATUS, new RegExp(`^the caches lack a part of ${path}`));
+  },
+);
+
+inCampaign(
+  'remedies: each of those for mixed listings, and a store that does not exist',
+  async (t) => {
+    for (const choice of [0, 1, 2]) {
+      const { path, prefix, keys } = await fresh();
+      stage.calm();
+      await cli(stage, 'load', path);
+      stage.origin.objects.delete(keys[0]!);
+      stage.origin.objects.put(`${prefix}dir/new`, KIB);
+      await (await fetch(`${somePeer(stage).s3Url}/origin?list-type=2&prefix=${prefix}`)).text();
+      await mend(t, DOCTOR, /can mix its loaded files/, stage, choice);
+    }
+    await cli(
+      stage,
+      'mount',
+      'add',
+      's3://none',
+      `endpoint=${stage.origin.endpoint}`,
+      'credentials=anonymous',
+    );
+    await mend(t, DOCTOR, /^s3:\/\/none: cannot/);
+  },
+);
+
+inCampaign(
+  'remedies: zones, and a host that is gone, with a part of a pinned path and of a snapshot',
+  async (t) => {
+    await using own = await Stage.open({
+      timers: 'quick',
+      envOf: (at) => ({ RINGLOAD_PEER_ZONE: `z${at}` }),
+    });
+    await mend(t, DOCTOR, /no effect on placement/, own);
+    const [pinned, frozen] = [0, 1].map(() => own.addFiles({ count: 30, sizeBytes: KIB })) as [
+      FileSet,
+      FileSet,
+    ];
+    await cli(own, 'load', pinned.path, '--keep', '1h');
+    await cli(own, 'load', frozen.path, '--snapshot');
+    for (const key of [...pinned.keys, ...frozen.keys]) own.origin.objects.put(key, 2 * KIB);
+    await own.restore();
+    await own.cluster.peers[2]!.kill();
+    await mend(t, STATUS, /^peer \S+ is down/, own);
+    await mend(t, STATUS, new RegExp(`^${pinned.path} is short`), own);
+    await mend(t, STATUS, /^snapshot .* is lost in part/, own);
+  },
+);
