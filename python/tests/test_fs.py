@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import os
 import pickle
+import random
 import socket
+import threading
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
@@ -77,6 +80,53 @@ def test_an_open_file_keeps_its_version(fs: RingloadFileSystem, work: str) -> No
         pickle.loads(saved)
     # The size of an older listing does not cut the file.
     assert fs.open(path, size=10).read() == b"B" * 3000
+
+
+def test_an_open_file_fetches_ahead_only_for_reads_in_order(
+    fs: RingloadFileSystem, expected: Callable[[str], bytes], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    whole, read, draw = expected("large"), RingloadFileSystem._read, random.Random(1)
+    sizes: list[int] = []
+
+    def counting(*given: Any) -> bytes:
+        sizes.append(len(data := read(*given)))
+        return data
+
+    monkeypatch.setattr(RingloadFileSystem, "_read", counting)
+    with pickle.loads(pickle.dumps(fs.open("origin/large"))) as file:
+        for at in draw.sample(range(len(whole)), 20):
+            file.seek(at)
+            assert file.read(4000) == whole[at : at + 4000]
+        file.seek(1_000_000)
+        assert file.readline() == whole[1_000_000 : whole.index(b"\n", 1_000_000) + 1]
+        assert sum(sizes) < 200_000
+        sizes.clear()
+        file.seek(0)
+        assert b"".join(iter(lambda: file.read(4000), b"")) == whole
+        assert len(sizes) < 16 and sum(sizes) == len(whole)
+        for _ in range(50):
+            at, length = file.seek(draw.randrange(-40_000, 9), 2), draw.randrange(20_000)
+            assert file.read(length) == whole[at : at + length]
+
+
+def test_reads_outlast_a_store_that_throttles(
+    fs: RingloadFileSystem, work: str, monkeypatch: pytest.MonkeyPatch, outage: object
+) -> None:
+    paths = [f"{work}/{name}" for name in "abc"]
+    for path in paths:
+        put(path, path.encode())
+    load(paths[1])
+    control("POST", "throttle")
+    with monkeypatch.context() as impatient:
+        impatient.setattr("ringload.patience.PATIENCE_S", 0)
+        with pytest.raises(ringload.RingloadError) as caught:
+            ringload.read_many(paths)
+        assert caught.value.code == "ufs_throttled"
+    with ThreadPoolExecutor() as pool:
+        single = pool.submit(fs.cat_file, paths[0])
+        threading.Timer(2, control, ["POST", "back"]).start()
+        assert ringload.read_many(paths) == [path.encode() for path in paths]
+        assert single.result() == paths[0].encode()
 
 
 def test_parts_of_a_file_are_of_one_version(

@@ -17,14 +17,13 @@ from ringload.frames import Frames
 from ringload.holds import Hold, holds_on, note_read
 from ringload.listing import file_info
 from ringload.paths import full_path
+from ringload.patience import SLOW_DOWN, Patience
 from ringload.peers import Peers
 
 #: Most files of one request.
 REQUEST_MAX_COUNT = 10_000
 #: Bytes of a request body besides its list of files.
 ENVELOPE_BYTES = 64
-#: How often an answer may break before its error is raised.
-ATTEMPTS = 4
 
 #: An owner is asked for its files alone if they are so many on average.
 GROUP_MIN_COUNT = 16
@@ -192,10 +191,29 @@ def _read(peers: Peers, files: Sequence[File], paths: Sequence[str]) -> list[Fra
 
 
 def _ask(peers: Peers, files: Sequence[File], first: str) -> list[Frame]:
+    """Asks again for the files that were refused because the store or a peer is too busy."""
+    found = _ask_once(peers, files, first)
+    patience, left_count = Patience(), len(files)
+    while left := [
+        index
+        for index, (_, result) in enumerate(found)
+        if isinstance(result, RingloadError) and result.code in SLOW_DOWN
+    ]:
+        if len(left) < left_count:
+            patience, left_count = Patience(), len(left)
+        if not patience.waits():
+            break
+        again = _ask_once(peers, [files[index] for index in left], first)
+        for index, frame in zip(left, again, strict=True):
+            found[index] = frame
+    return found
+
+
+def _ask_once(peers: Peers, files: Sequence[File], first: str) -> list[Frame]:
     """As many requests as the peer's limits need. The rest of a broken response comes from another
     peer."""
     found: list[Frame] = []
-    broken_count = 0
+    patience = Patience()
     max_bytes = peers.body_max_bytes
     while len(found) < len(files):
         some = _fitting(files[len(found) : len(found) + REQUEST_MAX_COUNT], max_bytes)
@@ -217,8 +235,10 @@ def _ask(peers: Peers, files: Sequence[File], first: str) -> list[Frame]:
         except urllib3.exceptions.HTTPError as error:
             response.close()
             failure = peers.broken(peer, error)
-            broken_count += 1
-            if broken_count == ATTEMPTS:
+            # A response also breaks if the store throttles within a file.
+            if len(found) > end - len(some):
+                patience = Patience()
+            elif not patience.waits():
                 raise failure from error
             continue
         if len(found) != end:

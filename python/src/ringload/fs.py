@@ -27,7 +27,9 @@ from ringload.errors import ChangedError, NotFoundError, RingloadError
 from ringload.holds import Hold, holds_on, note_read
 from ringload.listing import Info
 from ringload.paths import full_path, short_path
+from ringload.patience import Patience
 from ringload.peers import Peers
+from ringload.read_ahead import LEAST_BYTES, ReadAhead
 
 _GONE = ("ufs_not_found", "snapshot_lost")
 
@@ -357,7 +359,12 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
         # A size that the caller took from a listing may be that of another version.
         options["size"] = info["size"]
         size = block_size or "default"
+        is_own = options.get("cache_type", ReadAhead.name) == ReadAhead.name
+        if is_own:
+            options["cache_type"] = "none"
         file = RingloadFile(self, path, mode, size, cache_options=cache_options, **options)
+        if is_own:
+            file.cache = ReadAhead(file.blocksize, file._fetch_range, file.size)
         file.details = info
         file._holds = holds_on(self.peers, [path])
         return file
@@ -393,6 +400,7 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
         note_read(self.peers, [full])
         tag = None if version is None else _entity_tag(version)
         pieces: list[bytes] = []
+        patience = Patience()
         while end is None or start < end:
             headers = {"Accept": "application/octet-stream"}
             if start or end is not None:
@@ -423,13 +431,15 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
             except urllib3.exceptions.HTTPError as error:
                 response.close()
                 failure = self.peers.broken(peer, error)
-                if came == start:
+                if came < start:
+                    patience = Patience()
+                elif not patience.waits():
                     raise failure from error
         return b"".join(pieces)
 
 
 class RingloadFile(AbstractBufferedFile):  # type: ignore[misc]
-    """An open file: reads ranges ahead as fsspec's caches say.
+    """An open file. It has a :class:`ReadAhead`, unless ``cache_type`` names a cache of fsspec.
 
     It gives the bytes of the version that was opened, as long as its path or a snapshot has that
     version. Otherwise it raises :class:`ChangedError`.
@@ -443,6 +453,12 @@ class RingloadFile(AbstractBufferedFile):  # type: ignore[misc]
     def close(self) -> None:
         self._holds = ()
         super().close()
+
+    def readuntil(self, char: bytes = b"\n", blocks: int | None = None) -> bytes:
+        """fsspec would read a whole block for each line. It finds no text that spans two."""
+        if blocks is None and len(char) == 1 and isinstance(self.cache, ReadAhead):
+            blocks = LEAST_BYTES
+        return bytes(super().readuntil(char, blocks))
 
     def _fetch_range(self, start: int, end: int) -> bytes:
         version = self.kwargs["version"]

@@ -16,6 +16,7 @@ from urllib.parse import urlencode, urlsplit
 import urllib3
 
 from ringload.errors import RingloadError, error_of
+from ringload.patience import SLOW_DOWN, Patience
 from ringload.ring import Member, Ring
 from ringload.tls import certificates_of, reason_of
 
@@ -157,9 +158,9 @@ class Peers:
         if data is not None:
             sent["Content-Type"] = "application/json"
         failure: RingloadError | None = None
-        for round_number in range(ROUNDS):
-            if round_number:
-                time.sleep(PAUSE_S * 2**round_number)
+        patience, failed_count = Patience(), 0
+        while True:
+            slow_down: RingloadError | None = None
             is_final = True
             cluster, has_member = self._cluster, False
             strangers: set[str] = set()
@@ -195,12 +196,20 @@ class Peers:
                     failure = RingloadError(f"{peer} is too old for {target}", failure.code)
                 elif response.status not in TEMPORARY:
                     raise failure
+                elif failure.code in SLOW_DOWN:
+                    slow_down = failure
             if strangers.issuperset(self.given) and not has_member:
                 # The cluster was installed anew.
                 self._cluster, self._ring, self._ring_time, self._local = None, None, 0.0, None
                 peers = ()
-            if is_final:
+            if slow_down:
+                if patience.waits():
+                    continue
+                raise slow_down
+            failed_count += 1
+            if is_final or failed_count == ROUNDS:
                 break
+            time.sleep(PAUSE_S * 2**failed_count)
         assert failure is not None
         raise failure
 

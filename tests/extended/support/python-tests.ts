@@ -34,25 +34,31 @@ const LARGE_BYTES = 20_000_123;
 
 /**
  * The bucket `scratch` and a hub, which the tests change through the URL `control`: PUT and DELETE of
- * `/KEY`, and POST of `/outage` and `/back`.
+ * `/KEY`, and POST of `/outage`, `/throttle` and `/back`.
  */
 async function startChangingStores(): Promise<
   AsyncDisposable & { readonly mounts: readonly string[]; readonly control: string }
 > {
   const objects = new ObjectSet();
   const contents = new Map<string, Buffer>();
+  let isThrottling = false;
   const hub = await TestHub.start();
   hub.commit('org/model', { 'config.json': '{}', 'onnx/a.onnx': 'a', 'onnx/b.onnx': 'bb' });
   const store = await startSampleStore({
     bucket: 'scratch',
     objects,
     contentOf: ({ key }, offset, length) => [contents.get(key)!.subarray(offset, offset + length)],
-    intercept: (request, proceed) =>
-      hub.failure === undefined ? proceed() : errorReply(request, 500, 'InternalError', 'outage'),
+    intercept: (request, proceed) => {
+      if (isThrottling) return errorReply(request, 503, 'SlowDown', 'slow down');
+      return hub.failure === undefined
+        ? proceed()
+        : errorReply(request, 500, 'InternalError', 'outage');
+    },
   });
   const change = async (request: IncomingMessage): Promise<void> => {
     const key = decodeURIComponent(request.url?.slice(1) ?? '');
     const body = Buffer.concat((await request.toArray()) as Buffer[]);
+    isThrottling = key === 'throttle';
     if (request.method === 'POST') hub.failure = key === 'outage' ? 500 : undefined;
     else if (request.method === 'DELETE') objects.delete(key);
     else {
