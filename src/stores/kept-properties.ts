@@ -6,7 +6,7 @@
  */
 import { toRingloadError } from '../base/errors.ts';
 import type { WriteField } from './store-writer.ts';
-import type { ObjectProperties, UnderStore } from './under-store.ts';
+import type { DescribedObject, UnderStore } from './under-store.ts';
 import { isUnable } from './write-outcome.ts';
 
 /** Makes a new object with these further fields. It may be called again after a refusal. */
@@ -18,9 +18,9 @@ export type Kept = 'all' | 'tags';
 const OWN_TAGS: WriteField = ['x-amz-tagging-directive', 'REPLACE'];
 
 export class KeptProperties {
-  readonly #describe: () => Promise<ObjectProperties | undefined>;
+  readonly #describe: () => Promise<DescribedObject | undefined>;
   readonly #kept: Kept;
-  #known: Promise<ObjectProperties | undefined> | undefined;
+  #known: Promise<DescribedObject | undefined> | undefined;
 
   /** The store is asked once, when a write needs it. */
   constructor(store: UnderStore, path: string, signal: AbortSignal, kept: Kept = 'all') {
@@ -28,7 +28,7 @@ export class KeptProperties {
     this.#kept = kept;
   }
 
-  properties(): Promise<ObjectProperties | undefined> {
+  properties(): Promise<DescribedObject | undefined> {
     return (this.#known ??= this.#describe());
   }
 

@@ -17,6 +17,10 @@ export interface PutRequest {
    */
   readonly body: Uint8Array | AsyncIterable<Uint8Array>;
   readonly fields: readonly WriteField[];
+  /** With `if-none-match`: it fails with method_not_allowed unless the store itself judges that condition. */
+  readonly isExclusive?: boolean;
+  /** The write is {@link StoreWriter.inTurn}, in which the store has just shown this version. Null: none. */
+  readonly seenVersion?: string | null | undefined;
 }
 
 /** Who wants the memory of a piece of a body back. */
@@ -125,6 +129,8 @@ export interface StoreWriter {
    * the store judges all conditions.
    */
   conditionDoubt?(): Promise<string | undefined>;
+  /** No comparison for another write of the path overlaps the work. Absent: `put` compares nothing. */
+  inTurn?<T>(path: string, work: () => Promise<T>): Promise<T>;
   /** Absent if the store does not support multipart uploads. */
   readonly uploads?: UploadWriter;
 }

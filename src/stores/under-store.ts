@@ -201,7 +201,7 @@ export interface UnderStore {
   /** True if objects have attributes, such as a content type. Absent: files are only bytes. */
   readonly hasAttributes?: boolean;
   /** Absent: objects have nothing that a copy would lose. @throws as `stat` */
-  propertiesOf?(path: string, signal: AbortSignal): Promise<ObjectProperties>;
+  propertiesOf?(path: string, signal: AbortSignal): Promise<DescribedObject>;
   /** True if `list` and `stat` may respond from memory, so that their success shows no health. */
   readonly respondsFromMemory?: boolean;
   /** Absent if the mount refuses writes. */
@@ -279,6 +279,8 @@ export interface ObjectProperties {
   /** The value of `x-amz-tagging`. Absent if it has no tags, or the mount may not read them. */
   readonly tagging?: string | undefined;
 }
+
+export type DescribedObject = ObjectProperties & Pick<UfsObject, 'version' | 'attributes'>;
 
 /** Finds the store of the mount that contains a path. */
 export interface UnderStores {

@@ -60,7 +60,9 @@ test('an upload in parts has its ETag also if the store names none at its end', 
 
 test('a store that has no condition for a copy still makes a new one by itself', async (t) => {
   await using scripted = await startScriptedStore(({ method, headers, url }, response) => {
-    if (method === 'HEAD') response.writeHead(url.pathname.endsWith('/new') ? 404 : 200).end();
+    const facts = { etag: '"one"', 'content-length': 1 };
+    if (method === 'HEAD')
+      response.writeHead(url.pathname.endsWith('/new') ? 404 : 200, facts).end();
     else if (headers['if-none-match'])
       response.writeHead(501).end('<Error><Code>NotImplemented</Code></Error>');
     else response.end('<CopyObjectResult><ETag>"copy"</ETag></CopyObjectResult>');

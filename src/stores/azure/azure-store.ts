@@ -7,7 +7,7 @@
  */
 import { RingloadError, toWireError } from '../../base/errors.ts';
 import type { XmlElement } from '../../base/text/xml-text.ts';
-import type { BrowsedObject, ObjectProperties, UfsObject } from '../under-store.ts';
+import type { BrowsedObject, DescribedObject, UfsObject } from '../under-store.ts';
 import { percentDecoded } from '../kind.ts';
 import type { UnderStoreDependencies } from '../dependencies.ts';
 import { badResponse } from '../kit/failures.ts';
@@ -75,7 +75,7 @@ export class AzureStore extends KeyStore {
     });
   }
 
-  async propertiesOf(path: string, signal: AbortSignal): Promise<ObjectProperties> {
+  async propertiesOf(path: string, signal: AbortSignal): Promise<DescribedObject> {
     const { headers } = await this.document(
       `stat ${path}`,
       this.#protocol.to(path, 'HEAD'),
@@ -84,7 +84,8 @@ export class AzureStore extends KeyStore {
     const request = this.#protocol.to(path, 'GET', {}, '?comp=tags');
     const count = headers['x-ms-tag-count'];
     const tagging = await taggingOf(this, { path, count, request }, signal);
-    return { fields: propertiesIn(headers), tagging };
+    const version = versionOf(headers['etag'], path);
+    return { fields: propertiesIn(headers), tagging, version, attributes: attributesOf(headers) };
   }
 
   protected override isBucket(path: string): boolean {

@@ -2,7 +2,7 @@
 import { RingloadError } from '../../base/errors.ts';
 import { comparePaths, parsePath } from '../path.ts';
 import type { ObjectChecksum } from '../object-sums.ts';
-import type { ObjectProperties, UfsObject } from '../under-store.ts';
+import type { DescribedObject, UfsObject } from '../under-store.ts';
 import type { UnderStoreDependencies } from '../dependencies.ts';
 import { isObject, isText, jsonOf, listOf, memberOf, membersOf } from '../kit/json.ts';
 import { KeyStore, type KeyEntry, type KeyQuery } from '../kit/key-store.ts';
@@ -42,8 +42,14 @@ export class GcsStore extends KeyStore {
     return { ...objectOf(path, resource), attributes: attributesOfResource(resource) };
   }
 
-  async propertiesOf(path: string, signal: AbortSignal): Promise<ObjectProperties> {
-    return propertiesOfResource(await this.describe(path, signal));
+  async propertiesOf(path: string, signal: AbortSignal): Promise<DescribedObject> {
+    const resource = await this.describe(path, signal);
+    const { version } = objectOf(path, resource);
+    return {
+      ...propertiesOfResource(resource),
+      version,
+      attributes: attributesOfResource(resource),
+    };
   }
 
   override async checksum(

@@ -20,7 +20,7 @@ import { xmlOf } from '../kit/xml.ts';
 import { objectChecksumIn } from './checksum.ts';
 import { CurrentClient } from './current-client.ts';
 import { taggingOf } from '../kit/tags.ts';
-import type { ObjectProperties } from '../under-store.ts';
+import type { DescribedObject } from '../under-store.ts';
 import { propertiesIn } from './encryption.ts';
 import { FIRST_BYTE } from './errors.ts';
 import type { S3Mount } from './kind.ts';
@@ -81,12 +81,18 @@ export class S3UnderStore extends KeyStore {
     return objectChecksumIn(headers) ? { ...object, mayHaveChecksum: true } : object;
   }
 
-  async propertiesOf(path: string, signal: AbortSignal): Promise<ObjectProperties> {
+  async propertiesOf(path: string, signal: AbortSignal): Promise<DescribedObject> {
     const headers = await this.#describe('stat', path, {}, signal);
     const request = requestFor(path, {}, '?tagging');
     const count = headers['x-amz-tagging-count'];
     const tagging = await taggingOf(this, { path, count, request }, signal);
-    return { ...propertiesIn(this.mount, headers), tagging };
+    const version = versionFrom(headers['etag'], factsIn(headers, path).mtimeMs);
+    return {
+      ...propertiesIn(this.mount, headers),
+      tagging,
+      version,
+      attributes: attributesIn(headers),
+    };
   }
 
   async part(

@@ -17,6 +17,8 @@ import { SLOW, XmlUploads } from '../kit/writing/xml-uploads.ts';
 import { textIn, xmlOf } from '../kit/xml.ts';
 import { withEncryption } from './encryption.ts';
 import { requestFor } from './protocol.ts';
+import { toRingloadError } from '../../base/errors.ts';
+import { isUnable } from '../write-outcome.ts';
 
 export class S3Writer extends XmlUploads<HttpStore> implements StoreWriter {
   readonly #conditions: WriteConditions;
@@ -30,7 +32,34 @@ export class S3Writer extends XmlUploads<HttpStore> implements StoreWriter {
     return this.#conditions.doubt();
   }
 
+  inTurn<T>(path: string, work: () => Promise<T>): Promise<T> {
+    return this.#conditions.inTurn(path, work);
+  }
+
   async put(put: PutRequest, signal: AbortSignal): Promise<WriteResponse> {
+    if (put.isExclusive === true)
+      await this.#conditions.requireObeyed((name) => this.#probe(put, name, signal));
+    return this.#put(put, signal);
+  }
+
+  /** Whether the store takes the first exclusive write of a name beside that one, and refuses the second. */
+  async #probe(like: PutRequest, name: string, signal: AbortSignal): Promise<boolean> {
+    const path = like.path.slice(0, like.path.lastIndexOf('/') + 1) + name;
+    const fields = [['if-none-match', '*'] as const];
+    const put = { path, fields, sizeBytes: 0, body: new Uint8Array(), isExclusive: true };
+    const isTaken = (): Promise<boolean> =>
+      this.#put(put, signal).then(Boolean, (thrown: unknown) => {
+        if (isUnable(thrown) || toRingloadError(thrown).code === 'ufs_changed') return false;
+        throw thrown;
+      });
+    try {
+      return (await isTaken()) && !(await isTaken());
+    } finally {
+      await this.delete(path, signal).catch(() => undefined);
+    }
+  }
+
+  #put(put: PutRequest, signal: AbortSignal): Promise<WriteResponse> {
     const { path, sizeBytes } = put;
     return this.store.keptBodies.during(put.body, sizeBytes, (body) =>
       this.#conditions.send({ ...put, kind: 'writes', body }, signal, (given, beforeChange) => {

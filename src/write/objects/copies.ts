@@ -69,7 +69,7 @@ export async function findSource(
 }
 
 /** The object as its store has it. @throws as {@link findSource} */
-export async function findObject(
+async function findObject(
   { stores, clock }: SourceParts,
   path: string,
   principal: Principal,
@@ -108,7 +108,7 @@ export function objectWays(
   options: CopyOptions,
   signal: AbortSignal,
 ): CopyWays {
-  const { keepsProperties = false } = options;
+  const { keepsProperties = false, isExclusive = false } = options;
   const { metadata = false, tags = false } = options.replaces ?? {};
   const own = [...attributeFields(options.attributes), ...conditionFields(options)].filter(
     ([name]) => (metadata || !METADATA.test(name)) && (tags || name !== 'x-amz-tagging'),
@@ -129,7 +129,8 @@ export function objectWays(
         ['x-amz-tagging-directive', tags ? 'REPLACE' : 'COPY'],
       ];
       const copy = writer.copy?.bind(writer);
-      if (!copy) return undefined;
+      // More stores obey the condition of a write than that of a copy.
+      if (!copy || isExclusive) return undefined;
       const send = (more: readonly WriteField[]) =>
         copy({ path, source: from, fields: [...own, ...directives, ...more] }, signal);
       return keepsProperties ? kept.forCopy(send) : send([]);
@@ -137,7 +138,7 @@ export function objectWays(
     fromBody: (read) => {
       const fields = metadata ? own : [...own, ...metadataOf(source)];
       const send = (more: readonly WriteField[]) =>
-        writer.put({ path, ...read(), fields: [...fields, ...more] }, signal);
+        writer.put({ path, ...read(), fields: [...fields, ...more], isExclusive }, signal);
       return tags ? send([]) : kept.forBytes(send);
     },
   };
@@ -155,14 +156,14 @@ export function partWays(
   };
 }
 
-export function metadataOf({ attributes = [] }: UfsObject): WriteField[] {
+export function metadataOf({ attributes = [] }: Pick<UfsObject, 'attributes'>): WriteField[] {
   return attributeFields(attributes.filter(([name]) => METADATA.test(name)));
 }
 
 /** @param target of a rename. Only in the bucket of the source does it keep more than the tags. */
 export function keptOf(
   store: UnderStore,
-  { path }: UfsObject,
+  { path }: Pick<UfsObject, 'path'>,
   target: string | undefined,
   signal: AbortSignal,
 ): KeptProperties {

@@ -25,7 +25,6 @@ import { leftUntouched } from '../../stores/write-outcome.ts';
 import type { WriteNotice, WriteOrder } from '../changes/write-order.ts';
 import {
   copyBytes,
-  findObject,
   findSource,
   type SourceParts,
   keptOf,
@@ -71,8 +70,8 @@ const NEVER_ABORTS = new AbortController().signal;
 
 type Bytes = Pick<PutRequest, 'body' | 'sizeBytes'>;
 
-/** Runs a write with the attributes of its object: again with fewer, if the store refuses some. */
-type WithAttributes = <T>(write: (fields: readonly WriteField[]) => Promise<T>) => Promise<T>;
+/** @param seenVersion as {@link PutRequest} has it */
+type Attributed<T> = (fields: readonly WriteField[], seenVersion?: string | null) => Promise<T>;
 
 /** What a change does to the names of the store. */
 interface Effect<Result> extends W.ByPrincipal {
@@ -109,7 +108,6 @@ export class ObjectWrites implements W.Writes {
     const fields = optionalField('content-md5', body.md5);
     if (!part) fields.push(...conditionFields(options));
     const inherits = !part && options.inherits === true;
-    const withAttributes = await this.#attributesFor(path, { ...options, inherits });
     const payload = new Payload(
       body,
       inherits ? INHERITING_MAX_BYTES : OBJECT_MAX_BYTES,
@@ -127,17 +125,19 @@ export class ObjectWrites implements W.Writes {
     const store = (body: Bytes['body']): Promise<W.Written> => {
       const request = { path, sizeBytes, body, fields };
       if (uploads) return asPart(uploads.putPart({ ...request, ...part, etagSeed }, NEVER_ABORTS));
-      // If a body fails a check, its last piece is never sent, so the store has not changed.
-      return withAttributes((attributes) => {
-        const put = () =>
-          writer.put({ ...request, fields: [...attributes, ...fields] }, NEVER_ABORTS);
-        return this.#noticed(
-          [path],
-          writeOf(options, path, sizeBytes),
-          put,
-          () => payload.isComplete,
+      const put = () =>
+        this.#withAttributes(path, options, (attributes, seenVersion) =>
+          writer.put({ ...request, fields: [...attributes, ...fields], seenVersion }, NEVER_ABORTS),
         );
-      });
+      // One look at the old object serves for what is inherited, and for the comparison of a condition.
+      const change = () => (inherits ? writer.inTurn?.(path, put) : undefined) ?? put();
+      // If a body fails a check, its last piece is never sent, so the store has not changed.
+      return this.#noticed(
+        [path],
+        writeOf(options, path, sizeBytes),
+        change,
+        () => payload.isComplete,
+      );
     };
     const written = await this.#through(path, options).withBody({ body: bytes, sizeBytes }, store);
     return { ...written, checksum: payload.checksum };
@@ -226,8 +226,9 @@ export class ObjectWrites implements W.Writes {
 
   async beginUpload(path: string, options: W.BeginOptions): Promise<string> {
     const uploads = uploadsOf(this.#writerOf(path, options));
-    const withAttributes = await this.#attributesFor(path, options);
-    return withAttributes((fields) => uploads.create(path, fields, NEVER_ABORTS));
+    return this.#withAttributes(path, options, (fields) =>
+      uploads.create(path, fields, NEVER_ABORTS),
+    );
   }
 
   async completeUpload(
@@ -259,25 +260,23 @@ export class ObjectWrites implements W.Writes {
     return uploadsOf(this.#writerOf(path, { principal })).parts({ path, ...page }, NEVER_ABORTS);
   }
 
-  async #attributesFor(path: string, options: W.BeginOptions): Promise<WithAttributes> {
-    const { stores } = this.#options;
+  /** Runs a write with the attributes of its object: again with fewer, if the store refuses some. */
+  async #withAttributes<T>(
+    path: string,
+    options: W.BeginOptions,
+    write: Attributed<T>,
+  ): Promise<T> {
+    const { like, inherits = false } = options;
     const own = attributeFields(options.attributes);
-    const inherits = options.inherits === true && stores.storeOf(path).propertiesOf !== undefined;
-    try {
-      const like =
-        options.like ??
-        (inherits
-          ? await findObject(this.#options, path, options.principal, NEVER_ABORTS)
-          : undefined);
-      if (like) {
-        const kept = keptOf(stores.storeOf(like.path), like, path, NEVER_ABORTS);
-        await kept.properties();
-        return (write) => kept.forBytes((more) => write([...metadataOf(like), ...more]));
-      }
-    } catch (thrown) {
-      if (options.like || toRingloadError(thrown).code !== 'ufs_not_found') throw thrown;
-    }
-    return (write) => write(own);
+    if (!like && !inherits) return write(own);
+    const source = like ?? { path };
+    const kept = keptOf(this.#options.stores.storeOf(source.path), source, path, NEVER_ABORTS);
+    if (like) return kept.forBytes((more) => write([...metadataOf(like), ...more]));
+    const old = await kept.properties().catch((thrown: unknown) => {
+      if (toRingloadError(thrown).code !== 'ufs_not_found') throw thrown;
+    });
+    if (!old) return write(own, null);
+    return kept.forBytes((more) => write([...metadataOf(old), ...more], old.version));
   }
 
   /** @throws a refusal */

@@ -86,6 +86,8 @@ export interface CopyOptions extends WriteOptions {
   readonly replaces?: { readonly metadata: boolean; readonly tags: boolean };
   /** As a rename, and unlike CopyObject, it keeps the encryption and the storage class of the source. */
   readonly keepsProperties?: boolean;
+  /** With `ifNoneMatch`, as `PutRequest` has it. */
+  readonly isExclusive?: boolean;
 }
 
 export interface CopySource extends UfsObject {

@@ -177,6 +177,45 @@ test('conditions: a source in parts is copied in its version by a store that ref
   t.truthy(s3.requests.at(-1)?.headers['x-amz-copy-source-if-match']);
 });
 
+test('conditions: an exclusive write needs a store that a probe has seen obey', async (t) => {
+  const write = {
+    path: PATH,
+    sizeBytes: 3,
+    body: Buffer.from('one'),
+    fields: NEW,
+    isExclusive: true,
+  };
+  for (const refusal of [undefined, UNMET, [501, 'NotImplemented'] as const]) {
+    await using odd = await open(({ method }) => method === 'PUT' && refusal);
+    t.is(await codeOf(odd.store.writer.put(write, signal)), 'method_not_allowed');
+    t.is(odd.text(), undefined);
+  }
+  const taken: string[] = [];
+  await using s3 = await open(({ method, url: { pathname } }) => {
+    if (method === 'PUT' && taken.includes(pathname)) return UNMET;
+    taken.push(pathname);
+    return false;
+  });
+  t.is(await codeOf(s3.store.writer.put(write, signal)), undefined);
+  t.is(await codeOf(s3.store.writer.put(write, signal)), 'ufs_changed');
+  t.is(s3.requests.map(({ method }) => method).join(), 'PUT,PUT,DELETE,PUT,PUT');
+});
+
+test('conditions: a write in its turn is compared with what it has seen, and others wait for it', async (t) => {
+  await using s3 = await open();
+  const { writer } = s3.store;
+  s3.set('k', 'old');
+  const write = { path: PATH, sizeBytes: 4, body: Buffer.from('mine'), fields: over('old') };
+  const inTurn = () =>
+    writer.inTurn(PATH, async () => {
+      const { version } = await s3.store.propertiesOf(PATH, signal);
+      return codeOf(writer.put({ ...write, seenVersion: version }, signal));
+    });
+  const codes = await Promise.all([inTurn(), inTurn(), s3.put(over('old'), 'late')]);
+  t.deepEqual(codes, [undefined, 'ufs_changed', 'ufs_changed']);
+  t.is(s3.requests.map(({ method }) => method).join(), 'HEAD,PUT,HEAD,HEAD');
+});
+
 test('conditions: only AWS is trusted with them, and costs no comparison', async (t) => {
   const origins = {
     'https://bucket.s3.eu-west-1.amazonaws.com': 'obeyed',

@@ -96,12 +96,16 @@ export const WRITE_ROUTES = [
       source: file.describe('the file to copy'),
       match: z.string().optional().describe('the ETag that the source must have'),
       range: z.string().optional().describe('for a part: `bytes=first-last`'),
+      exclusive: boolean(false).describe(
+        '`true`: an existing object stays, with `conflict`. It is 405 unless the store itself judges that',
+      ),
     },
     output,
-    run: ({ path, source, match, range, ...ofPart }, call) => {
+    run: ({ path, source, match, range, exclusive, ...ofPart }, call) => {
       const { ctx } = call;
       const run = operationOn(call, path, source);
       const part = partOf(ofPart);
+      if (exclusive && part) throw invalidArgument('the parameter exclusive is not for a part');
       return run(async (writes, principal) => {
         writes.check(path, principal);
         const keep = keepOf(ctx);
@@ -109,8 +113,17 @@ export const WRITE_ROUTES = [
         requireMatch(object, match);
         if (object.isMixed) ctx.set(...MIXED_FIELD);
         const options = { principal, part, keep, range: copiedRange(range, object) };
-        return writes.copy(path, object, { ...options, keepsProperties: true });
-      }).then((written) => outcomeOf(ctx, written));
+        const condition = exclusive && { ifNoneMatch: '*', isExclusive: true };
+        const copying = writes.copy(path, object, {
+          ...options,
+          ...condition,
+          keepsProperties: true,
+        });
+        return exclusive ? copying.catch(unlessExisting) : copying;
+      }).then((written) => {
+        if (written) return outcomeOf(ctx, written);
+        throw new RingloadError('conflict', `${path} exists already`);
+      });
     },
   }),
 
@@ -291,6 +304,11 @@ function requireMatch(source: UfsObject, match = ''): void {
   const others = { ifNoneMatch: '', ifUnmodifiedSince: '', ifModifiedSince: '' };
   if (checkPreconditions(source, { ...others, ifMatch: withQuotes(match) }) === 'go-on') return;
   throw new RingloadError('ufs_changed', `the source has another ETag than ${match.slice(0, 200)}`);
+}
+
+function unlessExisting(thrown: unknown): undefined {
+  if (writeErrorOf(thrown).code === 'ufs_changed') return undefined;
+  throw thrown;
 }
 
 function outcomeOf(ctx: HttpContext, written: Written): WriteOutcome {

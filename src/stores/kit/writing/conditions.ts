@@ -10,6 +10,9 @@
  * versioning not at all; R2 demands the quotes; SeaweedFS 4.18 refuses it for a source that was uploaded in
  * parts. Such a request is sent in the other form, and at last without the condition. That is remembered
  * for requests of its kind.
+ *
+ * An *exclusive* write cannot do with a comparison. It needs a store that is trusted, or that a probe has seen
+ * refuse a second write of one name.
  */
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { unlessAborted } from '../../../base/stop-signal.ts';
@@ -20,6 +23,7 @@ import { bareEtag } from '../etags.ts';
 import { unlessMissing } from '../failures.ts';
 import type { HttpStore } from '../http-store.ts';
 import { canSendAgain, sendAgain } from './kept-bodies.ts';
+import { randomInt } from '../../../base/random.ts';
 
 /** `unproven`: conditions are sent and compared. `ignored`: they are only compared. */
 export type Worth = 'obeyed' | 'unproven' | 'ignored';
@@ -30,7 +34,10 @@ export function worthAt(origin: string): Worth {
   return /(?:^|\.)storage\.googleapis\.com$/.test(hostname) ? 'ignored' : 'unproven';
 }
 
-export interface ConditionalWrite extends Pick<PutRequest, 'path' | 'fields'> {
+export interface ConditionalWrite extends Pick<
+  PutRequest,
+  'path' | 'fields' | 'isExclusive' | 'seenVersion'
+> {
   readonly kind: 'writes' | 'uploads in parts' | 'copies' | 'copies of parts' | 'deletes';
   readonly body?: PutRequest['body'];
   /** `fields` have its condition. */
@@ -69,6 +76,7 @@ export class WriteConditions {
   /** On the main thread: the kinds whose conditions the store has refused. */
   readonly #refusedKinds = new Set<string>();
   readonly #noteRefused: (kind: string) => Promise<void>;
+  #proof: { readonly isObeyed: Promise<boolean>; readonly untilMs: number } | undefined;
 
   constructor(
     store: Pick<HttpStore, 'stat' | 'mount'>,
@@ -98,9 +106,34 @@ export class WriteConditions {
     }[await this.#worth()];
   }
 
+  /** @param probe gets a name that no file has @throws method_not_allowed unless exclusive writes are safe */
+  async requireObeyed(probe: (name: string) => Promise<boolean>): Promise<void> {
+    const { clock, random } = this.#dependencies;
+    const worth = await this.#worth();
+    if (worth === 'obeyed') return;
+    if (worth === 'unproven' && clock.nowMs() >= (this.#proof?.untilMs ?? -Infinity)) {
+      const isObeyed = probe(`~ringload-check-${randomInt(random, 2 ** 48)}`);
+      this.#proof = { isObeyed, untilMs: clock.nowMs() + WITHOUT_MS };
+      isObeyed.catch(() => (this.#proof = undefined));
+    }
+    if ((await this.#proof?.isObeyed) === true) return;
+    const message = 'the store does not obey If-None-Match, so two writers could get the same name';
+    throw new RingloadError('method_not_allowed', message);
+  }
+
+  /** See {@link StoreWriter.inTurn}. */
+  async inTurn<T>(path: string, work: () => Promise<T>): Promise<T> {
+    let end = (): void => undefined;
+    await this.#queue(path, new Promise<void>((resolve) => (end = resolve)));
+    return work().finally(end);
+  }
+
   /** @throws ufs_changed; ufs_unavailable if a body that cannot be sent again has met the wrong form */
   async send<T>(write: ConditionalWrite, signal: AbortSignal, send: Send<T>): Promise<T> {
     if (!write.source && !has(write.fields, OF_TARGET)) return send(write.fields);
+    const atOnce = (): Promise<void> => Promise.resolve();
+    if (write.isExclusive === true) return send(write.fields, atOnce);
+    if (write.seenVersion !== undefined) return this.#send(write, signal, send, atOnce);
     const { path } = write;
     let end = (): void => undefined;
     const ended = new Promise<void>((resolve) => (end = resolve));
@@ -120,6 +153,8 @@ export class WriteConditions {
     const key = keyOf(write);
     /** The store has said that it does not implement this request, which may be for its conditions. */
     let isTrial = false;
+    /** It stands in for the first comparison. */
+    const seen = [write.seenVersion];
     for (let round = 1; ; round++) {
       const known = this.#habits.get(key) ?? USUAL;
       const habit = clock.nowMs() < (known.without?.untilMs ?? Infinity) ? known : USUAL;
@@ -138,7 +173,7 @@ export class WriteConditions {
         const isSent = !write.fields.some(([name]) => OF_TARGET.test(name) && isLeftOut(name));
         if (isSent && worth === 'obeyed') return;
         await takeTurn();
-        await this.#compareTarget(write, signal).catch((thrown: unknown) => {
+        await this.#compareTarget(write, signal, seen.pop()).catch((thrown: unknown) => {
           // The keys of a mount may allow writes, and no reads.
           if (!isSent || toRingloadError(thrown).code !== 'ufs_forbidden') throw thrown;
         });
@@ -195,10 +230,14 @@ export class WriteConditions {
   async #compareTarget(
     { kind, path, fields }: ConditionalWrite,
     signal: AbortSignal,
+    seen?: string | null,
   ): Promise<void> {
     if (!has(fields, OF_TARGET)) return;
     const given = new Map(fields);
-    const found = await this.#store.stat(path, signal).catch(unlessMissing);
+    const found =
+      seen === undefined
+        ? await this.#store.stat(path, signal).catch(unlessMissing)
+        : seen !== null && { version: seen };
     const tags = given.get('if-match')?.split(/\s*,\s*/);
     if (!found && kind === 'deletes')
       throw new RingloadError('ufs_not_found', `${path} does not exist`);
