@@ -120,7 +120,8 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   const isWatched = (path: string): boolean => changes.isCurrent && !tree.isBounded(path);
   const grants = new Grants(
     threads,
-    (node): boolean => isWatched(node.path) && !tree.refetched.wouldMix(node),
+    (node): boolean =>
+      isWatched(node.path) && !tree.refetched.wouldMix(node) && !table.isFollower(node.id),
   );
   const lending = new Lending({ ...shared, threads, grants });
   const local = new LocalPeers({
@@ -196,7 +197,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     const spool = new Spool(settings.write.spoolDir, settings.write.spoolBytes, spoolThreads);
     const uploads = new Uploads({ ...parts, ...access });
     const locksFd = order.hasLocks && LOCKS_FD;
-    writing = startWriting({ ...parts, peers: local, spool, uploads, device }, locksFd);
+    writing = startWriting({ ...parts, peers: local, spool, uploads, device, grants }, locksFd);
   }
 
   await Promise.race([

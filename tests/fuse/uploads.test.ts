@@ -88,7 +88,10 @@ function startRelay(target: string): Server {
       }).end();
       return;
     }
-    const changes = (method === 'PUT' && !query.has('part')) || url.includes('/complete');
+    const changes =
+      (method === 'PUT' && !query.has('part')) ||
+      url.includes('/complete') ||
+      query.has('exclusive');
     const passed = request(target + url, { method, headers }, (response) => {
       const lose = changes ? join(folder.scratch, 'lose') : '';
       if (!existsSync(lose)) {
@@ -193,6 +196,7 @@ fd = create('expired'); os.write(fd, data); until(parts); shutil.rmtree(uploads(
 assert stored('expired') == data
 fd = create('from'); os.write(fd, data); until(parts); os.rename('from', 'to'); os.close(fd)
 assert stored('to') == data and stored('from') is None; until(lambda: not uploads())
+same((sent('from'), sent('to')), (2, 0))
 `,
 );
 
@@ -371,6 +375,13 @@ lostStory(
 write('a', b'1 '); fd = os.open('a', os.O_WRONLY | os.O_APPEND)
 os.write(fd, b'2 '); lose(f'printf "3 " >> "{N}/a"'); synced(fd)
 os.write(fd, b'4'); os.close(fd); same(stored('a'), b'1 2 3 4')
+`,
+);
+
+lostStory(
+  'a link does not take its own file for that of another host',
+  `
+write('a', b'1'); lose(); fails(errno.EIO, os.link, 'a', 'b'); same(stored('b'), b'1')
 `,
 );
 

@@ -273,6 +273,8 @@ export const notifications = {
     writeU64(bytes, 16, id);
     return bytes;
   },
+  /** Drops only the attributes, which waits for no lock. */
+  dropAttributes: (id: number): Buffer => notifications.dropContent(id).fill(0xff, 24, 32),
   /** The next use of the name looks it up. @param keepsPages its node stays if it is still the same */
   expireEntry(parentId: number, name: string, keepsPages: boolean): Buffer {
     const nameBytes = Buffer.byteLength(name);

@@ -85,6 +85,8 @@ export class NodeTable {
   readonly small = { count: 0, bytes: 0 };
   /** The directories that earlier daemons have marked with {@link setKept}. */
   readonly kept: Node[] = [];
+  /** Whether the node may have more bytes than its version, so that only `writing/logs.ts` may serve it. */
+  isFollower: (id: number) => boolean = () => false;
   readonly #file: TableFile;
   readonly #heads = new Uint32Array(BUCKET_COUNT);
   readonly #cached = new BoundedMap<number, Node>(CACHED_MAX_COUNT);

@@ -8,13 +8,14 @@
 import type { Grants } from '../grants/grants.ts';
 import type { Channel } from '../kernel/channel.ts';
 import type { WaitMeter } from '../../base/waits/wait-meter.ts';
-import type { Node } from '../nodes/node-table.ts';
+import type { Node, NodeTable } from '../nodes/node-table.ts';
 import type { LocalPeers } from '../places/local-peers.ts';
 import { TRANSFER_MAX_BYTES } from '../kernel/protocol.ts';
 import type { FuseSettings } from '../settings.ts';
 import { newSlabMemory } from './slab-memory.ts';
 
 export interface BlocksOptions {
+  readonly table: Pick<NodeTable, 'isFollower'>;
   readonly meter?: WaitMeter;
   readonly settings: Pick<FuseSettings, 'readAheadBytes' | 'timeoutMs' | 'isKilledAtOnce'>;
   readonly peers: Pick<LocalPeers, 'read' | 'readFiles'>;
@@ -185,6 +186,7 @@ export class Blocks {
     const areFilled = await Promise.all(blocks.map(({ isFilled }) => isFilled));
     const parts = blocks
       .filter(({ unreadBytes }, at) => areFilled[at] === true && unreadBytes > 0)
+      .filter(({ node }) => !this.#options.table.isFollower(node.id))
       .map(({ node, index, bytes }) => ({ nodeId: node.id, offset: index * BLOCK_BYTES, bytes }));
     const byteCount = parts.reduce((sum, { bytes }) => sum + bytes.length, 0);
     this.#busyBytes += byteCount;

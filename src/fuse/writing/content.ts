@@ -9,6 +9,8 @@
  * An upload whose response is lost may have been carried out. If the store then has another version, it is
  * searched for the bytes of that upload, so that they are not taken for another host's.
  *
+ * Appends make its file a log (`logs.ts`). Any other change ends that, in a copy if the log has readers.
+ *
  * A part goes ahead to the store when a write has reached its end.
  *
  * Calls must not overlap, but for {@link Content.store}: reads and appends go on while it runs, and other
@@ -22,12 +24,14 @@ import type { Peers } from '../../client/peers.ts';
 import type { FuseSettings } from '../settings.ts';
 import type { PartUpload } from './part-upload.ts';
 import { type OutputQuestion, PART_BYTES } from './spool-tasks.ts';
-import type { Spool, SpoolFile, WrittenBytes } from './spool.ts';
+import { COPY_BYTES, type Spool, type SpoolFile, type WrittenBytes } from './spool.ts';
 import type { Expected, Source, Uploads } from './uploads.ts';
+import type { Log, Logs } from './logs.ts';
 
 export interface ContentParts {
   readonly spool: Spool;
-  readonly uploads: Pick<Uploads, 'put' | 'load' | 'beginAhead' | 'sendAhead' | 'drop'>;
+  readonly logs: Logs;
+  readonly uploads: Pick<Uploads, 'put' | 'loads' | 'beginAhead' | 'sendAhead' | 'drop'>;
   readonly peers: Pick<Peers, 'read'>;
   readonly settings: FuseSettings;
 }
@@ -45,7 +49,6 @@ interface Attempt {
   readonly end: number;
 }
 
-const COPY_BYTES = 1024 * 1024;
 /** Hosts that append at the same time try again after a random part of this. */
 const CONFLICT_PAUSE_MS = 200;
 const RELOAD_ROUND = 3;
@@ -54,7 +57,10 @@ export class Content {
   readonly #parts: ContentParts;
   /** The version that the first change has to copy. */
   #base: Node | undefined;
+  /** The version that it has, until its first change. */
+  #origin: Node | undefined;
   #file: SpoolFile | undefined;
+  #log: Log | undefined;
   #spooling: Promise<SpoolFile> | undefined;
   /** The store had the file before, so it may have a key, a class or tags of its own. */
   readonly #wasStored: boolean;
@@ -76,7 +82,7 @@ export class Content {
   /** @param base undefined: a new file */
   constructor(parts: ContentParts, base: Node | undefined) {
     this.#parts = parts;
-    this.#base = base;
+    this.#base = this.#origin = base;
     this.#wasStored = base !== undefined;
     this.#expected = base ? { etag: entityTagOf(base) } : 'nothing';
     this.#storedBytes = base?.sizeBytes ?? 0;
@@ -90,6 +96,13 @@ export class Content {
   /** Whether it has changes that no upload has taken. */
   get isDirty(): boolean {
     return this.#changedFrom < Infinity;
+  }
+
+  /** Its log, if the store has just these bytes. */
+  get storedLog(): { readonly log: Log; readonly etag: string } | undefined {
+    if (this.isDirty || this.#upload || this.#isBehind || typeof this.#expected !== 'object')
+      return undefined;
+    return this.#log && { log: this.#log, etag: this.#expected.etag };
   }
 
   /** Whether these are the bytes that were last read from the store, or sent there. */
@@ -109,10 +122,15 @@ export class Content {
     bytes: WrittenBytes,
     offset: number,
     path: string | undefined,
-    question?: OutputQuestion,
+    { appends, question }: { appends: boolean; question: OutputQuestion | undefined },
   ): Promise<boolean> {
     if (offset < (this.#upload?.sizeBytes ?? 0)) await this.#upload?.ended;
-    const file = this.#file ?? (await this.#spooled());
+    const { logs, uploads } = this.#parts;
+    let file = this.#file ?? (await this.#spooled());
+    if (appends && offset === file.sizeBytes && path !== undefined && this.#lostBytes === 0)
+      this.#log ??= logs.begin(file, this.#origin);
+    else if (this.#log) file = await this.#endLog(this.#log, file.sizeBytes);
+    this.#origin = undefined;
     const from = Math.min(offset, file.sizeBytes);
     const end = offset + bytes.length;
     // A part that is under way may fail for this write, before or after its end.
@@ -124,13 +142,13 @@ export class Content {
       this.#ahead?.changed(offset, end);
     }
     this.#changedFrom = Math.min(this.#changedFrom, from);
+    if (this.#log) logs.grown(this.#log);
     if (this.#ahead?.path !== path) this.dropParts();
     // A file of one part needs no upload in parts, so the first part waits for the byte behind it.
     const index = Math.floor(end / PART_BYTES) - 1;
     const reachedAt = Math.max((index + 1) * PART_BYTES, PART_BYTES + 1);
     if (path === undefined || this.#isBehind || offset >= reachedAt || end < reachedAt)
       return isOutput;
-    const { uploads } = this.#parts;
     uploads.sendAhead((this.#ahead ??= uploads.beginAhead(path, this.#wasStored)), file, index);
     return isOutput;
   }
@@ -139,8 +157,10 @@ export class Content {
   async resize(sizeBytes: number): Promise<void> {
     await this.#upload?.ended;
     if (sizeBytes === 0) this.#base = undefined;
-    const file = await this.#spooled();
+    let file = await this.#spooled();
     const from = Math.min(sizeBytes, file.sizeBytes);
+    if (this.#log) file = await this.#endLog(this.#log, from);
+    this.#origin = undefined;
     await file.resize(sizeBytes).finally(() => this.#ahead?.changed(from, Infinity));
     this.#changedFrom = Math.min(this.#changedFrom, from);
     if (sizeBytes > 0) return;
@@ -184,8 +204,9 @@ export class Content {
     mayFollow: boolean,
   ): Promise<void> {
     const file = await this.#spooled();
-    if (this.#expected === 'nothing' && this.#doubted.length === 0 && !this.#isBehind) {
-      this.dropParts();
+    const isNew = this.#expected === 'nothing' && this.#doubted.length === 0 && !this.#isBehind;
+    // Parts that have gone ahead belong to the old name, and a copy in the store costs less than sending them again.
+    if (isNew && !this.#ahead) {
       this.#expected = await this.#parts.uploads.put(to, file, 'anything');
       this.#storedBytes = file.sizeBytes;
       this.#changedFrom = Infinity;
@@ -215,7 +236,22 @@ export class Content {
   /** Frees its place in the spool. */
   async close(): Promise<void> {
     this.dropParts();
-    await this.#file?.close();
+    if (this.#log) this.#parts.logs.leave(this.#log);
+    else await this.#file?.close();
+  }
+
+  /** @returns a file that may be changed anywhere, with at least that many bytes of the log */
+  async #endLog(log: Log, sizeBytes: number): Promise<SpoolFile> {
+    const { logs, spool } = this.#parts;
+    let { file } = log;
+    if (!logs.end(log)) {
+      await this.#upload?.ended;
+      this.dropParts();
+      file = await spool.copy(file, sizeBytes);
+      logs.leave(log);
+    }
+    this.#log = undefined;
+    return (this.#file = file);
   }
 
   async #put(path: string, end: number, findStored: FindStored, follows: boolean): Promise<void> {
@@ -244,7 +280,7 @@ export class Content {
         isRefused = true;
         // The peers show a loaded file as it was loaded, also if it was changed directly in the store.
         if (round === RELOAD_ROUND && (await findStored())?.replicaCount) {
-          this.#parts.uploads.load(path);
+          this.#parts.uploads.loads.add(path);
         }
         if (round > 1 && performance.now() > deadlineMs) throw thrown;
         if (round > 1) await delay(Math.random() * CONFLICT_PAUSE_MS);
@@ -318,7 +354,9 @@ export class Content {
   }
 
   async #spool(): Promise<SpoolFile> {
-    const [file, base] = [await this.#parts.spool.create(), this.#base];
+    this.#log = this.#base && this.#parts.logs.take(this.#base);
+    const file = this.#log?.file ?? (await this.#parts.spool.create());
+    const base = this.#log ? undefined : this.#base;
     try {
       // A file that does not fit fails before it is fetched.
       if (base) await file.resize(base.sizeBytes);

@@ -66,7 +66,8 @@ export class DirectoryRenames {
   /** For an operation that uses the path of its node. */
   guard(operation: Operation): Operation {
     const guarded: Operation = (request, body) => {
-      const ids = [request.nodeId, ...(request.opcode === OP.RENAME ? [readU64(body, 0)] : [])];
+      const hasTwo = request.opcode === OP.RENAME || request.opcode === OP.LINK;
+      const ids = [request.nodeId, ...(hasTwo ? [readU64(body, 0)] : [])];
       for (const [source, ended] of this.#open) {
         if (!this.#isIn(source, ids)) continue;
         return runAfter(ended, guarded, request, body, this.#parts.settings);
@@ -93,7 +94,7 @@ export class DirectoryRenames {
       const running = [...this.#running].filter(([, ids]) => this.#isIn(from, ids));
       await Promise.allSettled(running.map(([each]) => each));
       await this.#drafts.moveBelow(from, to.path, async () => {
-        unloaded = uploads.takeLoadsBelow(from);
+        unloaded = uploads.loads.takeBelow(from);
         const versions = await this.#inStore(request, from, to.path, isOwn);
         unloaded = [];
         const renamed = this.#moveNodes(source, to, versions);
@@ -101,7 +102,7 @@ export class DirectoryRenames {
         return renamed;
       });
     } finally {
-      for (const path of unloaded) uploads.load(path);
+      for (const path of unloaded) uploads.loads.add(path);
       this.#open.delete(from);
       end();
     }

@@ -43,6 +43,8 @@ export class DirectoryTimes {
   readonly #times = new BoundedMap<number, Time>(REMEMBERED_MAX_COUNT);
   /** When a change was last reported: of a path with all below it, and of the names in `path/`. */
   readonly #changedMs = new BoundedMap<string, number>(REMEMBERED_MAX_COUNT);
+  /** By the id of the node, when this mount last stored a log below it. */
+  readonly #loggedMs = new BoundedMap<number, number>(REMEMBERED_MAX_COUNT);
 
   constructor(parts: WritingParts) {
     this.#parts = parts;
@@ -58,6 +60,12 @@ export class DirectoryTimes {
     }
   }
 
+  /** This mount has stored a log in the directory. */
+  logged(directoryId: number): void {
+    for (let id = directoryId; id !== ROOT_ID; id = this.#parts.table.get(id).parentId)
+      this.#loggedMs.set(id, performance.now());
+  }
+
   /** Something at or below the path may have changed. */
   changed(path: string): void {
     const directory = path.replace(/\/$/, '');
@@ -66,11 +74,17 @@ export class DirectoryTimes {
     }
   }
 
-  /** Whether this mount has just written below it, and neither it nor a directory above has changed since. */
+  /**
+   * Whether this mount has just written below it, or stored a log there within `refreshMs`, and neither it nor a
+   * directory above has changed since.
+   */
   wasJustWritten({ id, path }: Node): boolean {
+    const holds = (sinceMs: number, forMs: number): boolean =>
+      performance.now() - sinceMs <= forMs &&
+      pathsUpwards(path).every((key) => (this.#changedMs.get(key) ?? 0) < sinceMs);
     const time = this.#times.get(id);
-    if (time?.isOwn !== true || performance.now() - time.sinceMs > JUST_WRITTEN_MS) return false;
-    return pathsUpwards(path).every((key) => (this.#changedMs.get(key) ?? 0) < time.sinceMs);
+    if (time?.isOwn === true && holds(time.sinceMs, JUST_WRITTEN_MS)) return true;
+    return holds(this.#loggedMs.get(id) ?? -Infinity, this.#parts.settings.refreshMs);
   }
 
   /** Without a request. The kernel has to ask if the time is not known. */

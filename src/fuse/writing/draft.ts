@@ -166,9 +166,10 @@ export class Draft implements Attributes {
       by !== undefined && !isKnown && (isSure || hasAsOutput(by.threadId, this.#file));
     // Output does not outlive the next truncation, so its authors do not matter.
     const authors = isOutput ? [] : this.#authorsOf(by);
+    const how = { appends: by?.appends === true, question };
     return this.#calls.run(() =>
       this.#change(authors, isOutput, () =>
-        this.content.write(bytes, offset, this.isUnlinked ? undefined : this.path, question),
+        this.content.write(bytes, offset, this.isUnlinked ? undefined : this.path, how),
       ),
     );
   }

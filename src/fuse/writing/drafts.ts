@@ -14,7 +14,7 @@ import { constants } from 'node:fs';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { ERRNO, type FuseRequest, Refusal } from '../kernel/channel.ts';
-import type { Node } from '../nodes/node-table.ts';
+import { directoryFacts, type Node } from '../nodes/node-table.ts';
 import type { ReadingParts } from '../operations.ts';
 import type { Entry } from '../nodes/tree.ts';
 import type { RenameStored } from './content.ts';
@@ -26,6 +26,8 @@ import { processOf } from '../kernel/processes.ts';
 export const [DRAFT_FIRST_ID, DRAFT_END_ID] = [2 ** 51, 2 ** 52];
 /** How long the kernel may take to repeat an open. */
 const REOPEN_MAX_MS = 60_000;
+/** One open looks a name up as often as four times. For a log, those within this time share an answer. */
+const SEEN_MS = 500;
 const ENDED_MAX_COUNT = 4096;
 const SHOWN_MAX_COUNT = 20;
 const { O_WRONLY, O_RDWR, O_TRUNC, O_APPEND } = constants;
@@ -36,9 +38,17 @@ interface Reopen {
   draft?: Draft | undefined;
 }
 
+interface Upload {
+  readonly atMs: number;
+  readonly parentId: number;
+  /** The version that it has made of a log, and when the peers have last shown that. */
+  log?: Node | undefined;
+  seenAtMs?: number;
+}
+
 export class Drafts implements DraftOwner {
   readonly #parts: DraftParts & ReadingParts;
-  readonly #times: Pick<DirectoryTimes, 'written'>;
+  readonly #times: Pick<DirectoryTimes, 'written' | 'logged'>;
   /** By id, with the number of handles and reopens that keep each. */
   readonly #held = new Map<number, { readonly draft: Draft; count: number }>();
   /** By path. */
@@ -46,7 +56,7 @@ export class Drafts implements DraftOwner {
   /** By id. A `stat` may still be on its way. */
   readonly #ended = new BoundedMap<number, Draft>(ENDED_MAX_COUNT);
   /** By path, the last upload. What the peers were asked before it is out of date. */
-  readonly #uploads = new BoundedMap<string, { atMs: number; parentId: number }>(ENDED_MAX_COUNT);
+  readonly #uploads = new BoundedMap<string, Upload>(ENDED_MAX_COUNT);
   /** The last paths whose changes were dropped, and that were not stored or deleted since. */
   readonly #dropped = new BoundedMap<string, true>(ENDED_MAX_COUNT);
   /** By thread: its open is being repeated. */
@@ -54,7 +64,7 @@ export class Drafts implements DraftOwner {
   /** Of drafts and handles. Above the ids that earlier daemons have given out. */
   #lastId = DRAFT_FIRST_ID + Date.now() * 100;
 
-  constructor(parts: DraftParts & ReadingParts, times: Pick<DirectoryTimes, 'written'>) {
+  constructor(parts: DraftParts & ReadingParts, times: Pick<DirectoryTimes, 'written' | 'logged'>) {
     this.#parts = parts;
     this.#times = times;
   }
@@ -71,6 +81,10 @@ export class Drafts implements DraftOwner {
     return this.#named.get(path);
   }
 
+  hasStored(path: string): boolean {
+    return this.#uploads.has(path);
+  }
+
   /** The files of a directory that a listing from that time may lack, or have in another version. */
   pathsIn({ id }: Node, sinceMs: number): Set<string> {
     const paths = new Set<string>();
@@ -79,6 +93,14 @@ export class Drafts implements DraftOwner {
       if (parentId === id && atMs >= sinceMs) paths.add(path);
     }
     return paths;
+  }
+
+  /** What a name stands for, if it is a log that the peers have just shown. */
+  findSeen(threadId: number, path: string): Draft | Node | undefined {
+    const { log, seenAtMs = -Infinity } = this.#uploads.get(path) ?? {};
+    if (!log || performance.now() - seenAtMs > SEEN_MS) return undefined;
+    if (this.at(path)?.isIdle === false || this.#parts.tree.isBounded(path)) return undefined;
+    return this.#draftOf(threadId, path, log) ?? this.#parts.table.find(log);
   }
 
   /** What a name stands for. @param ask asks the peers */
@@ -93,13 +115,27 @@ export class Drafts implements DraftOwner {
       const askedAtMs = performance.now();
       const entry = await ask();
       if (this.at(path)?.isIdle === false) continue;
-      if ((this.#uploads.get(path)?.atMs ?? 0) >= askedAtMs) continue;
-      const stored = entry?.node.isDirectory === false && entry.node.path === path;
-      const draft = this.#current(threadId, path, stored ? entry.node : undefined);
-      if (draft) return this.#keptFor(threadId, draft);
-      if (!stored || this.#reopens.get(threadId)?.writes !== true) return entry;
-      return this.#keptFor(threadId, this.#add(entry.node, entry.node));
+      const upload = this.#uploads.get(path);
+      if ((upload?.atMs ?? 0) >= askedAtMs) continue;
+      const isFile = entry?.node.isDirectory === false && entry.node.path === path;
+      const stored = isFile ? entry.node : undefined;
+      if (upload?.log) {
+        const log = stored?.version === upload.log.version ? stored : undefined;
+        if (log) this.#parts.logs.renumbered(upload.log, log);
+        [upload.log, upload.seenAtMs] = [log, performance.now()];
+      }
+      return this.#draftOf(threadId, path, stored) ?? entry;
     }
+  }
+
+  /** The node that lookups will find for a version that was just stored. They also bring its time. */
+  nodeOf({ parentId, path }: Place, etag: string, sizeBytes: number): Node {
+    const { table, tree } = this.#parts;
+    const own = { isDirectory: false, version: etag.replace(/^"(.*)"$/, '$1'), sizeBytes };
+    const facts = { ...directoryFacts(parentId, path, false, 0), ...own };
+    const node = table.intern(facts, tree.refetched.isOutdated);
+    table.flush();
+    return node;
   }
 
   /** Makes the kernel repeat an open. */
@@ -246,8 +282,15 @@ export class Drafts implements DraftOwner {
     const draft = this.at(path);
     this.#dropped.delete(path);
     if (draft) {
-      this.#uploads.set(path, { atMs: performance.now(), parentId: draft.parentId });
+      const upload: Upload = { atMs: performance.now(), parentId: draft.parentId };
+      this.#uploads.set(path, upload);
       this.#times.written(draft.parentId);
+      const { storedLog } = draft.content;
+      if (storedLog) {
+        upload.log = this.nodeOf(draft, storedLog.etag, storedLog.log.sizeBytes);
+        this.#parts.logs.follow(storedLog.log, upload.log);
+        this.#times.logged(draft.parentId);
+      }
     }
     // The kernel may hold the lock of the directory for a call that waits for this one.
     this.#parts.changes.report(path);
@@ -262,6 +305,13 @@ export class Drafts implements DraftOwner {
     this.#ended.set(draft.id, draft);
     if (draft.hasChanges) this.#dropped.set(draft.path, true);
     void draft.drop();
+  }
+
+  /** Undefined: the thread gets what the store has. */
+  #draftOf(threadId: number, path: string, stored: Node | undefined): Draft | undefined {
+    let draft = this.#current(threadId, path, stored);
+    if (stored && this.#reopens.get(threadId)?.writes === true) draft ??= this.#add(stored, stored);
+    return draft && this.#keptFor(threadId, draft);
   }
 
   /** The idle draft of a path, unless the store has another version. */

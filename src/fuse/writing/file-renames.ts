@@ -40,7 +40,7 @@ export class FileRenames {
    */
   async rename(source: Node, to: Place): Promise<string> {
     const { uploads, table, settings } = this.#parts;
-    const wasToLoad = uploads.takeLoad(source.path);
+    const wasToLoad = uploads.loads.take(source.path);
     try {
       const etag =
         (await this.#inOrder(source, to, { once: 'true' })) ??
@@ -51,11 +51,11 @@ export class FileRenames {
       uploads.forgetWritten(source.path);
       // Its readers go on in the copy.
       table.move([{ ...source, ...to, version: etag.replace(/^"(.*)"$/, '$1'), replicaCount: 0 }]);
-      if (settings.write?.keepsWritten === true) uploads.load(to.path);
+      if (settings.write?.keepsWritten === true) uploads.loads.stored(to.path);
       return etag;
     } catch (thrown) {
       if (toRingloadError(thrown).code === 'ufs_not_found') throw new Refusal(ERRNO.ENOENT);
-      if (wasToLoad) uploads.load(source.path);
+      if (wasToLoad) uploads.loads.add(source.path);
       throw thrown;
     }
   }

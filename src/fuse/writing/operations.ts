@@ -30,6 +30,7 @@ import { Orphans } from './orphans.ts';
 import type { WritingParts } from './parts.ts';
 import { WriteCheck } from './write-check.ts';
 import { WrittenFolder } from './written-folder.ts';
+import { Logs, type LogsParts } from './logs.ts';
 
 export interface Writing {
   readonly operations: Operations;
@@ -52,13 +53,17 @@ const [F_WRLCK, F_UNLCK] = [1, 2];
 const RELEASE_FLOCK_UNLOCK = 1 << 1;
 /** The operations that use the path of a node of the table. */
 const BY_PATH: readonly number[] = (
-  ['LOOKUP', 'READDIRPLUS', 'READ', 'CREATE', 'MKDIR', 'RMDIR', 'UNLINK', 'RENAME'] as const
+  ['LOOKUP', 'READDIRPLUS', 'READ', 'CREATE', 'MKDIR', 'RMDIR', 'UNLINK', 'RENAME', 'LINK'] as const
 ).map((name) => OP[name]);
 
 /** @param locksFd undefined: the kernel keeps the locks */
-export function startWriting(given: WritingParts, locksFd: number | undefined): Writing {
+export function startWriting(
+  given: Omit<WritingParts, 'logs'> & LogsParts,
+  locksFd: number | undefined,
+): Writing {
   const settings = { ...given.settings };
-  const parts = { ...given, settings };
+  const logs = new Logs(given);
+  const parts = { ...given, settings, logs };
   /** The kernel lets only the owner set an ACL, as `cp -p` does, even where modes stop no user. */
   const owning =
     (operation: Operation): Operation =>
@@ -107,6 +112,12 @@ export function startWriting(given: WritingParts, locksFd: number | undefined): 
     if (!draft) throw new Refusal(ERRNO.ESTALE);
     return draft;
   };
+  const readStored: Operation = (request, body) => {
+    const ofLog = logs.read(request.nodeId, readU64(body, 8), body.readUInt32LE(16));
+    return ofLog
+      ? ofLog.then((bytes) => request.respond(bytes))
+      : reading[OP.READ]?.(request, body);
+  };
   const lock: Operation = (request, body) => {
     const [owner, type] = [body.readBigUInt64LE(8), body.readUInt32LE(32)];
     if (type === F_UNLCK) {
@@ -125,6 +136,7 @@ export function startWriting(given: WritingParts, locksFd: number | undefined): 
       const node = request.nodeId < DRAFT_FIRST_ID ? parts.table.get(request.nodeId) : undefined;
       if (node?.isDirectory)
         request.respond(attributesResponse(await times.current(node), settings));
+      else if (node) request.respond(attributesResponse(logs.attributesOf(node), settings));
       else if (isOfDraft(request))
         request.respond(attributesResponse(draftOf(request), settings, 0));
       else await reading[OP.GETATTR]?.(request, body);
@@ -155,7 +167,7 @@ export function startWriting(given: WritingParts, locksFd: number | undefined): 
     [OP.CREATE]: writable(owning((request, body) => folder.create(request, body))),
     [OP.READ]: ofDraft(async (draft, request, body) => {
       request.respond(await draft.read(readU64(body, 8), body.readUInt32LE(16)));
-    }, reading[OP.READ]),
+    }, readStored),
     [OP.WRITE]: ofDraft(async (draft, request, body) => {
       const isMapped = (body.readUInt32LE(20) & WRITE_CACHE) !== 0;
       const appends = (body.readUInt32LE(32) & constants.O_APPEND) !== 0;
@@ -182,16 +194,18 @@ export function startWriting(given: WritingParts, locksFd: number | undefined): 
     [OP.RELEASE]: (request, body) => {
       if (body.readUInt32LE(12) & RELEASE_FLOCK_UNLOCK) locks?.release(body.readBigUInt64LE(16));
       request.respond();
+      logs.released(request.nodeId, readU64(body, 0));
       return drafts.release(request.nodeId, readU64(body, 0));
     },
     [OP.MKDIR]: owning((request, body) => folder.makeDirectory(request, body)),
     [OP.RMDIR]: (request, body) => folder.removeDirectory(request, readName(body)),
     [OP.UNLINK]: (request, body) => folder.unlink(request, readName(body)),
     [OP.RENAME]: writable((request, body) => folder.rename(request, body)),
-    [OP.LINK]: refuse,
+    [OP.LINK]: writable((request, body) => folder.link(request, body)),
     [OP.SYMLINK]: refuse,
     [OP.MKNOD]: refuse,
-    [OP.STATFS]: (request) => request.respond(statfsResponse(spool.maxBytes, spool.usedBytes)),
+    [OP.STATFS]: (request) =>
+      request.respond(statfsResponse(spool.maxBytes, spool.usedBytes - logs.restingBytes)),
   };
   for (const opcode of Object.values(OP)) {
     const operation = operations[opcode];

@@ -17,6 +17,7 @@ const NAME_AT: Partial<Record<number, number>> = {
   [OP.RMDIR]: 0,
   [OP.MKDIR]: 8,
   [OP.RENAME]: 8,
+  [OP.LINK]: 8,
   [OP.CREATE]: 16,
 };
 const READS: readonly number[] = [OP.LOOKUP, OP.GETATTR, OP.READ, OP.READDIRPLUS];

@@ -17,10 +17,14 @@ export interface SpooledBody {
   send(origin: string, request: PeerRequest, waitMs: number): Promise<unknown>;
 }
 
+export const COPY_BYTES = 1024 * 1024;
+
 export class Spool {
   readonly maxBytes: number;
   readonly threads: SpoolThreads;
   usedBytes = 0;
+  /** Closes a file that is not needed. False: there is none. */
+  makeRoom: () => boolean = () => false;
   readonly #folder: string;
 
   constructor(folder: string, maxBytes: number, threads: SpoolThreads) {
@@ -35,6 +39,21 @@ export class Spool {
     const file = await onDisk(open(name, 'wx+', 0o600));
     await onDisk(unlink(name));
     return new SpoolFile(this, file);
+  }
+
+  /** A new file with the first bytes of another. */
+  async copy(other: SpoolFile, sizeBytes: number): Promise<SpoolFile> {
+    const file = await this.create();
+    try {
+      for (let at = 0; at < sizeBytes; at += COPY_BYTES) {
+        const source = await other.read(at, Math.min(COPY_BYTES, sizeBytes - at));
+        await file.write({ source, length: source.length }, at);
+      }
+      return file;
+    } catch (thrown) {
+      await file.close();
+      throw thrown;
+    }
   }
 }
 
@@ -154,8 +173,9 @@ export class SpoolFile {
 
   /** Holes count too: the store gets them as zeros. */
   #count(sizeBytes: number): void {
-    const { usedBytes, maxBytes } = this.#spool;
-    if (usedBytes + sizeBytes - this.sizeBytes > maxBytes) {
+    const { maxBytes } = this.#spool;
+    while (this.#spool.usedBytes + sizeBytes - this.sizeBytes > maxBytes) {
+      if (this.#spool.makeRoom()) continue;
       const message = `the files that are being written need more than --spool-size (${maxBytes} bytes)`;
       throw new RingloadError('cache_full', message);
     }

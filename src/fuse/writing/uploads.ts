@@ -1,5 +1,4 @@
 /** Stores, copies and deletes objects through the peers, large ones in parts. */
-import { setTimeout as delay } from 'node:timers/promises';
 import { crc32InBase64 } from '../../base/checksums/crc-combine.ts';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { type ErrorCode, errorFields, RingloadError, toRingloadError } from '../../base/errors.ts';
@@ -18,6 +17,7 @@ import {
   WriteRequests,
   type WriteRequestsOptions,
 } from './write-requests.ts';
+import { WrittenLoads } from './written-loads.ts';
 
 export interface UploadsOptions extends WriteRequestsOptions {
   readonly client: Pick<RingloadClient, 'submit' | 'stat'>;
@@ -48,14 +48,12 @@ const MIB = 1024 * 1024;
 const COPY_PART_BYTES = 64 * MIB;
 /** What stores say of an upload whose parts they have dropped. */
 const LOST_PARTS: readonly ErrorCode[] = ['ufs_not_found', 'invalid_argument'];
-/** Files are mostly written in groups, and many are renamed at once. */
-const LOAD_AFTER_MS = 1000;
-const LOAD_MAX_COUNT = 500;
 /** So long a version counts as just written. */
 const WRITTEN_MS = 10 * 60_000;
 const WRITTEN_MAX_COUNT = 16_384;
 
 export class Uploads {
+  readonly loads: WrittenLoads;
   readonly #options: UploadsOptions;
   /** Small writes do not wait behind the parts of large files. */
   readonly #requests: WriteRequests;
@@ -64,17 +62,16 @@ export class Uploads {
   readonly #ahead = new Set<PartUpload>();
   /** Uploads in parts that are being finished or aborted. */
   readonly #ending = new Set<Promise<unknown>>();
-  /** Stored paths whose load is yet to be submitted. */
-  readonly #unloaded = new Set<string>();
   /** By path: what {@link put} has stored last. */
   readonly #written = new BoundedMap<string, { etag?: string | undefined; atMs: number }>(
     WRITTEN_MAX_COUNT,
   );
-  #loading: Promise<void> | undefined;
   #isStopped = false;
 
   constructor(options: UploadsOptions) {
-    this.#options = options;
+    const { client, logger } = (this.#options = options);
+    const submit = (paths: string[]) => client.submit({ paths });
+    this.loads = new WrittenLoads({ submit, logger });
     this.#requests = new WriteRequests(options);
     this.#partRequests = new WriteRequests(options);
   }
@@ -141,6 +138,14 @@ export class Uploads {
     return (await this.#store(target, COPY_PART_BYTES, copyStepsOf(source))).etag;
   }
 
+  /** As {@link copy}. @throws conflict if the path has a file; method_not_allowed if the store cannot tell */
+  async copyToNew(source: Node, path: string): Promise<string> {
+    const step = () => copyStepsOf(source)(0, source.sizeBytes, { path, exclusive: 'true' });
+    const { etag = entityTagOf(source) } = await this.#run(step);
+    if (this.#options.settings.write?.keepsWritten === true) this.loads.stored(path);
+    return etag;
+  }
+
   async makeDirectory(path: string): Promise<void> {
     const query = { path: `${path}/` };
     await this.#run(() => ({ method: 'PUT', route: '', query, bytes: Buffer.alloc(0) }));
@@ -156,32 +161,14 @@ export class Uploads {
       throw thrown;
     }
     this.forgetWritten(path);
-    this.takeLoad(path);
-  }
-
-  /** Submits a load of the path soon. */
-  load(path: string): void {
-    this.#unloaded.add(path);
-    this.#loading ??= this.#load();
-  }
-
-  /** Takes back the load of a path. @returns whether it was yet to be submitted */
-  takeLoad(path: string): boolean {
-    return this.#unloaded.delete(path);
-  }
-
-  /** Takes back the loads below a directory that are not submitted yet, and returns their paths. */
-  takeLoadsBelow(directory: string): string[] {
-    return [...this.#unloaded].filter(
-      (path) => path.startsWith(`${directory}/`) && this.#unloaded.delete(path),
-    );
+    this.loads.take(path);
   }
 
   /** After the unmount: resolves when no upload is open, and the loads of `--keep-written` are submitted. */
   async settle(): Promise<void> {
     for (const ahead of this.#ahead) this.drop(ahead);
     while (this.#ending.size > 0) await Promise.all(this.#ending);
-    await this.#loading;
+    await this.loads.settle();
   }
 
   /** As {@link settle}, but no further part is sent: uploads that need one fail. */
@@ -226,7 +213,7 @@ export class Uploads {
     const outcome = await (sizeBytes <= partBytes && target.isInParts !== true
       ? this.#commit(target, () => stepOf(0, sizeBytes, { path }))
       : this.#track(this.#inParts(target, partBytes, stepOf, begun)));
-    if (this.#options.settings.write?.keepsWritten === true) this.load(path);
+    if (this.#options.settings.write?.keepsWritten === true) this.loads.stored(path);
     return outcome;
   }
 
@@ -332,20 +319,6 @@ export class Uploads {
 
   #run(prepare: () => Step | Promise<Step>): Promise<WriteOutcome> {
     return this.#requests.run(prepare);
-  }
-
-  async #load(): Promise<void> {
-    const { client, logger } = this.#options;
-    await delay(LOAD_AFTER_MS);
-    while (this.#unloaded.size > 0) {
-      const paths = [...this.#unloaded].slice(0, LOAD_MAX_COUNT);
-      for (const path of paths) this.#unloaded.delete(path);
-      await client.submit({ paths }).catch((thrown: unknown) => {
-        const fields = { path: paths[0], count: paths.length, ...errorFields(thrown) };
-        logger.warn('written files are stored, but not loaded', fields);
-      });
-    }
-    this.#loading = undefined;
   }
 }
 

@@ -31,6 +31,7 @@ import { DRAFT_END_ID, type Drafts, type Place, writes } from './drafts.ts';
 import { FileRenames } from './file-renames.ts';
 import type { LockKey, Locks } from './locks.ts';
 import type { WritingParts } from './parts.ts';
+import { linkFile } from './links.ts';
 
 const REMEMBERED_MAX_COUNT = 65_536;
 const PAGE_COUNT = 100;
@@ -70,7 +71,9 @@ export class WrittenFolder implements Overlay {
     const path = `${parent.path}/${name}`;
     const busy = this.#drafts.at(path) ? undefined : this.#busy.find(parent, name);
     if (busy) return { own: this.attributesOf(busy) };
-    const found = await this.#find(request, parent, name, true);
+    const seen = this.#drafts.findSeen(request.pid, path);
+    if (seen) return { own: seen };
+    const found = await this.#find(request, parent, name, !this.#drafts.hasStored(path));
     if (found instanceof Draft) return { own: found };
     if (found) return { entry: found };
     const own = this.#directories.get(path);
@@ -79,7 +82,7 @@ export class WrittenFolder implements Overlay {
   }
 
   attributesOf(node: Node): Attributes {
-    return node.isDirectory ? this.#times.known(node) : node;
+    return node.isDirectory ? this.#times.known(node) : this.#parts.logs.attributesOf(node);
   }
 
   namesIn(directory: Node, sinceMs: number): Node[] {
@@ -103,7 +106,9 @@ export class WrittenFolder implements Overlay {
     const { nodeId, pid } = request;
     const isRepeated = this.#drafts.endReopen(pid);
     if (!writes(flags)) {
-      request.respond(openResponse(0, OPEN_FLAG.KEEP_CACHE | OPEN_FLAG.NOFLUSH));
+      const { logs } = this.#parts;
+      logs.opened(nodeId);
+      request.respond(openResponse(logs.handleId, OPEN_FLAG.KEEP_CACHE | OPEN_FLAG.NOFLUSH));
       return;
     }
     if (nodeId >= DRAFT_END_ID) throw new Refusal(ERRNO.EACCES);
@@ -216,6 +221,17 @@ export class WrittenFolder implements Overlay {
       this.#moveLocks(to, () => replaced?.id);
       this.#moveLocks(from, () => this.#keyAt(to));
       this.#times.written(parentId);
+    });
+  }
+
+  async link(request: FuseRequest, body: Buffer): Promise<void> {
+    const parts = { ...this.#parts, drafts: this.#drafts };
+    const parent = parts.table.get(request.nodeId);
+    const [id, to] = [readU64(body, 0), { parentId: parent.id, path: newPath(parent, body, 8) }];
+    await this.#change(request, [to.path], async () => {
+      const node = await linkFile(parts, request, id, to);
+      this.#times.written(parent.id);
+      request.respond(entryResponse(node, parts.settings, 0));
     });
   }
 

@@ -29,6 +29,8 @@ export let disk: TempFolder;
 export let weed: SeaweedFs;
 /** The keys that the peers have asked {@link weed} to send. */
 export const fetched: string[] = [];
+/** The method and the decoded URL of each request of the peers to {@link weed}. */
+export const requested: string[] = [];
 /** While it is on, {@link weed} fails every request of the peers. */
 export const outage = { isOn: false };
 
@@ -49,6 +51,7 @@ sharedByTests(
     weed = own(await startSeaweedFs());
     const proxy = own(
       await startProxy(weed.endpoint, ({ method, url = '' }) => {
+        requested.push(`${method} ${decodeURIComponent(url)}`);
         const key = /^\/demo\/([^?]+)/.exec(url)?.[1];
         if (method === 'GET' && key !== undefined) fetched.push(key);
         return outage.isOn ? Promise.resolve(500) : undefined;

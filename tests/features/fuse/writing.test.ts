@@ -62,6 +62,42 @@ with open('a', 'rb', buffering=0) as reader:
 );
 
 story(
+  'a reader sees appends, also under a new name, until the file is changed in another way',
+  `
+data = os.urandom(5000); write(S + '/log', data); tail = open('log', 'rb', buffering=0); same(tail.read(), data)
+def grows(name, more):
+    global data; data += more; append(name, more); same(tail.read(), more)
+    same((os.fstat(tail.fileno()).st_size, os.pread(tail.fileno(), 99999, 0)), (len(data), data))
+grows('log', b'one'); grows('log', os.urandom(9000))
+os.mkdir('d'); os.rename('log', 'd/log'); grows('d/log', b'two'); os.rename('d', 'e'); grows('e/log', b'three')
+writer = os.open('e/log', os.O_WRONLY | os.O_APPEND); os.write(writer, b'open'); same(tail.read(), b'open')
+with open('e/log', 'r+b') as f: f.write(b'first')
+os.write(writer, b'!'); os.close(writer); same(stored('e/log'), b'first' + data[5:] + b'open!')
+write('e/log', b'new'); os.posix_fadvise(tail.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+same((os.pread(tail.fileno(), 99999, 0), read('e/log')), (data + b'open', b'new'))
+# A closed log gives its room to an open file.
+tail.close(); append('rests', bytes(2**20)); until(lambda: shutil.disk_usage('.').used == 0)
+fd = create('large'); os.ftruncate(fd, 100 * 2**20); os.unlink('large'); os.close(fd)
+until(lambda: shutil.disk_usage('.').used == 0); append('rests', b'!'); same(stored('rests'), bytes(2**20) + b'!')
+`,
+);
+
+story(
+  'link makes a copy, and only one host gets the name',
+  `
+fd = create('open'); os.write(fd, b'one'); os.link('open', 'copy'); os.write(fd, b' two'); os.close(fd)
+same((read('copy'), stored('copy'), stored('open')), (b'one', b'one', b'one two'))
+fails(errno.EEXIST, os.link, 'open', 'copy'); assert abs(os.stat('copy').st_mtime - os.stat(S + '/copy').st_mtime) < 0.002
+def commit(rank):
+    os.chdir([M, N][rank % 2]); write(f'staged-{rank}', b'%d' % rank)
+    for version in range(4):
+        try: return os.link(f'staged-{rank}', f'{version}.json')
+        except FileExistsError: pass
+together(commit); same(sorted(stored(f'{version}.json') for version in range(4)), [b'0', b'1', b'2', b'3'])
+`,
+);
+
+story(
   'writers seek, read back and truncate, and large files go in parts',
   `
 with zipfile.ZipFile('a.zip', 'w') as archive:
@@ -384,7 +420,7 @@ story(
   `
 write('a', b'bytes'); os.mkdir('d'); write('d/a', b'a')
 fails(errno.ENOTSUP, os.truncate, 'a', 2); fails(errno.EEXIST, open, 'a', 'xb')
-fails(errno.EPERM, os.link, 'a', 'b'); fails(errno.EPERM, os.symlink, 'a', 'b'); fails(errno.EPERM, os.mkfifo, 'b')
+fails(errno.EPERM, os.symlink, 'a', 'b'); fails(errno.EPERM, os.mkfifo, 'b')
 for name in b'\\xff', 'a~ringload-0123456789abcdef': fails(errno.EINVAL, create, name)
 os.chmod('a', 0o600); os.utime('a', (1, 1)); same(os.stat('a').st_mode & 0o777, 0o644)
 same((stored('a'), stored('d/a')), (b'bytes', b'a'))

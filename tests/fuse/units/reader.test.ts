@@ -15,6 +15,7 @@ const NODE = {
   ...directoryFacts(1, 's3://b/model', false, 0),
   ...{ id: 8, isDirectory: false, sizeBytes: CONTENT.length, segmentSizeBytes: 8 * MIB },
 } as Node;
+const UNWRITTEN: Partial<NodeTable> = { isFollower: () => false };
 /** No peer is on this host, and the request thread serves every READ. */
 const ALONE = {
   local: { respond: () => Promise.resolve(false), isNear: () => false, readAhead: () => undefined },
@@ -53,7 +54,7 @@ for (const [title, readAheadBytes, lostEvery] of [
           readFiles: () => t.fail('the file is large'),
         },
         channel: { store: (parts) => Promise.resolve(parts.map(() => true)) },
-        table: { root: NODE } as NodeTable,
+        table: { ...UNWRITTEN, root: NODE } as NodeTable,
         ...ALONE,
         counters: new Counters(),
       });
@@ -95,7 +96,7 @@ async function loadModel(mibs: readonly number[], flags = 0) {
       readFiles: () => undefined,
     },
     channel: { store: (parts) => Promise.resolve(parts.map(() => true)) },
-    table: { root: node } as NodeTable,
+    table: { ...UNWRITTEN, root: node } as NodeTable,
     ...ALONE,
     counters: new Counters(),
   });
@@ -189,6 +190,7 @@ async function epochsWithRoomFor(share: number) {
     },
     channel: { store: (parts) => Promise.resolve(parts.map(({ nodeId }) => keep(nodeId))) },
     table: {
+      ...UNWRITTEN,
       root: { ...NODE, id: 3 },
       small: { count, bytes: count * 4 * KIB },
       after: ({ id }: Node) => nodes[(id - 3) / 5],

@@ -1,0 +1,28 @@
+/** Logs and links on a real S3 server, where equal bytes have equal versions. */
+import { Folder } from '../../fuse/folder.ts';
+import { PRELUDE } from '../../fuse/scripts.ts';
+import { peer, requested, withFuse } from './cluster.ts';
+
+withFuse(
+  'an append costs three requests, and a version that returns has its own bytes',
+  async (t) => {
+    await using folder = await Folder.mount(peer(), 's3://demo', ['--write']);
+    const python = (source: string): Promise<string> =>
+      folder.sh('python3 -c "$SOURCE"', {
+        env: { N: '', S: '', SOURCE: `${PRELUDE}LOG = 'logs/7/events'\n${source}` },
+      });
+    await python(`
+os.makedirs('logs/7'); write('logs/7/staged', b'head'); os.link('logs/7/staged', LOG)
+tail = open(LOG, 'rb', buffering=0); append(LOG, b' more'); same(tail.read(), b'head more')
+write(LOG, b'head'); same((read(LOG), os.pread(tail.fileno(), 99, 0)), (b'head', b'head more'))
+same(sorted(os.listdir('logs/7')), ['events', 'staged']); append(LOG, b'.')`);
+    const before = requested.length;
+    await python(`for pause in [0] * 17 + [0.7] * 3: time.sleep(pause); append(LOG, b'.')`);
+    const asked = requested.slice(before).filter((line) => line.includes('logs'));
+    t.is(asked.filter((line) => line.startsWith('PUT ')).length, 20);
+    t.false(asked.includes('GET /demo/logs/7/events'));
+    // A process that stands still within an open looks the names up again.
+    t.true(asked.length <= 3 * 20 + 10, asked.join('\n'));
+    await python(`same(read(LOG), b'head' + b'.' * 21)`);
+  },
+);
