@@ -16,7 +16,7 @@ import { benchEvent, benchUse, type BenchEvent } from '../http/contract/schemas/
 import * as cluster from '../http/contract/schemas/cluster.ts';
 import * as files from '../http/contract/schemas/files.ts';
 import * as jobs from '../http/contract/schemas/jobs.ts';
-import type { ValueOf } from '../http/contract/schemas/json-schema.ts';
+import type { ValueOf } from '../base/model/json-schema.ts';
 import type {
   AuditView,
   ChildrenPage,
@@ -31,14 +31,12 @@ import type {
 } from '../http/contract/services.ts';
 import type { JobStatus } from '../load/job/report/job-status.ts';
 import type { LoadPlan } from '../load/job/report/load-plan.ts';
-import type { FileRecord } from '../cache/file-catalog.ts';
 import type { VerifyProgress, VerifyReport } from '../repair/verify/verify-report.ts';
-import type { RuleAnswer, RuleRequest, SubmitAnswer } from './responses.ts';
+import type { RuleAnswer, SubmitAnswer } from './responses.ts';
 import type { PeerReply } from './exchange.ts';
 import { type ClientOptions, type CallOptions, PeerCaller } from './peer-caller.ts';
 import { call, readReport, send, type Call, type Routes } from './route-calls.ts';
-import { ScheduleCalls, SetupCalls } from './setup-calls.ts';
-import { SnapshotCalls } from './snapshot-calls.ts';
+import { scheduleCalls, setupCalls, snapshotCalls } from './setup-calls.ts';
 import { usage, type Usage } from '../http/contract/schemas/usage.ts';
 import type { PathLoad, UnfinishedLoad } from '../load/job/report/path-load.ts';
 
@@ -52,25 +50,16 @@ export type LoadSource =
   | { readonly index: string };
 
 /** Body of `POST /v1/jobs`. It has exactly one of `path`, `paths` and `index`. */
-export type SubmitRequest = ValueOf<typeof jobs.jobRequest>;
+export type SubmitRequest = Routes['POST /v1/jobs']['body'];
+/** Changes to a rule, with `ttl` and `quota` as text; null removes a field. */
+export type RuleRequest = Routes['POST /v1/cache/rules']['body'];
 
 type FreeResponse = ValueOf<typeof files.freeOutcome>;
 
 /** `path`, and settings by name; null gives a default back. */
 export type MountRequest = Readonly<Record<string, unknown>> & { readonly path: string };
 
-export interface EventFilter {
-  readonly kind?: string | undefined;
-  readonly id?: string | undefined;
-}
-
-export interface JobListFilter {
-  readonly state?: string | undefined;
-  /** At most one of these. */
-  readonly path?: string | undefined;
-  readonly index?: string;
-  readonly alias?: string;
-}
+export type EventFilter = Omit<Routes['GET /v1/events']['input'], 'after'>;
 
 /** Long enough for an attempt of 10 s, also where other peers could be asked. */
 const DOCTOR_TIMEOUT_MS = 30_000;
@@ -80,9 +69,9 @@ export class RingloadClient implements AsyncDisposable {
   /** False once a peer has refused the parameter `wait`, as peers of older versions do. */
   #areWaitsKnown = true;
 
-  readonly schedules: ScheduleCalls;
-  readonly snapshots: SnapshotCalls;
-  readonly setup: SetupCalls;
+  readonly schedules: ReturnType<typeof scheduleCalls>;
+  readonly snapshots: ReturnType<typeof snapshotCalls>;
+  readonly setup: ReturnType<typeof setupCalls>;
   readonly recovery = {
     plan: () => this.#value(call('GET /v1/cluster/recovery', cluster.recoveryPlan, {})),
     run: (lost: readonly PeerId[]) =>
@@ -97,16 +86,16 @@ export class RingloadClient implements AsyncDisposable {
       this.#value(call('GET /v1/bench/use', benchUse, { ms: String(ms), peer }), { waitMs: ms }),
   };
   readonly renames = {
-    ready: (input: { once?: 'true' } = {}) =>
+    ready: (input: Routes['GET /v1/writes/rename']['input'] = {}) =>
       this.#value(call('GET /v1/writes/rename', files.written, input)),
-    ask: (input: { id: string; source: string; path: string; version?: string }) =>
+    ask: (input: Routes['POST /v1/writes/rename']['input']) =>
       this.#value(call('POST /v1/writes/rename', files.renamed, input)),
   };
   readonly readers = {
     view: () => this.#value(call('GET /v1/readers', readers.readers, {}), { isQuiet: true }),
-    report: (report: readers.FuseReport) =>
+    report: (report: Routes['POST /v1/readers/report']['body']) =>
       this.#value(call('POST /v1/readers/report', readers.reported, {}, report)),
-    explain: (question: readers.WaitQuestion) =>
+    explain: (question: Routes['POST /v1/readers/explain']['body']) =>
       this.#value(call('POST /v1/readers/explain', readers.reader, {}, question)),
   };
   readonly mounts = {
@@ -121,9 +110,9 @@ export class RingloadClient implements AsyncDisposable {
 
   constructor(options: ClientOptions) {
     this.#caller = new PeerCaller(options);
-    this.schedules = new ScheduleCalls(this.#caller);
-    this.snapshots = new SnapshotCalls(this.#caller);
-    this.setup = new SetupCalls(this.#caller);
+    this.schedules = scheduleCalls(this.#caller);
+    this.snapshots = snapshotCalls(this.#caller);
+    this.setup = setupCalls(this.#caller);
   }
 
   /** The id of the cluster that this client keeps to. Undefined until a peer has told it. */
@@ -178,7 +167,7 @@ export class RingloadClient implements AsyncDisposable {
   }
 
   /** Lists jobs, newest first. */
-  async jobs(filter: JobListFilter = {}): Promise<readonly JobStatus[]> {
+  async jobs(filter: Routes['GET /v1/jobs']['input'] = {}): Promise<readonly JobStatus[]> {
     const { state, path, index, alias } = filter;
     return (await this.#value(call('GET /v1/jobs', jobs.jobList, { state, path, index, alias })))
       .jobs;
@@ -349,12 +338,7 @@ export class RingloadClient implements AsyncDisposable {
     after?: string | undefined;
     limit: number;
     check?: true;
-  }): Promise<{
-    readonly files: readonly FileRecord[];
-    readonly next?: string;
-    readonly unanswered?: readonly PeerId[];
-    readonly isComplete?: true;
-  }> {
+  }): Promise<Routes['GET /v1/files/list']['response']> {
     const { root, after, limit } = request;
     const check = request.check && { check: 'true' };
     return this.#value(

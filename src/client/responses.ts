@@ -4,9 +4,9 @@
  * that a newer peer added stay in the JSON output.
  */
 import { toRingloadError } from '../base/errors.ts';
-import type { rule, ruleChange } from '../http/contract/schemas/files.ts';
+import type { rule } from '../http/contract/schemas/files.ts';
 import type { jobAccepted } from '../http/contract/schemas/jobs.ts';
-import type { Schema, ValueOf } from '../http/contract/schemas/json-schema.ts';
+import type { Schema, ValueOf } from '../base/model/json-schema.ts';
 
 export class MalformedResponse extends Error {}
 
@@ -15,8 +15,6 @@ export type SubmitAnswer = ValueOf<typeof jobAccepted> &
 
 /** A rule as the API sends it, with freshness as text. */
 export type RuleAnswer = ValueOf<typeof rule>;
-/** Changes to a rule, with `ttl` and `quota` as text; null removes a field. */
-export type RuleRequest = ValueOf<typeof ruleChange>;
 
 /** For `catch`: `not_found` becomes undefined, and every other error is thrown again. */
 export function ifNotFound(thrown: unknown): undefined {

@@ -3,7 +3,7 @@ import { RingloadError, type ErrorCode } from '../base/errors.ts';
 import type { MASTER_ROUTES } from '../http/alluxio/enterprise.ts';
 import type { API_ROUTES } from '../http/rest/api/openapi.ts';
 import * as files from '../http/contract/schemas/files.ts';
-import type { Schema } from '../http/contract/schemas/json-schema.ts';
+import type { Schema } from '../base/model/json-schema.ts';
 import { checked } from './responses.ts';
 import { discard, linesOf, type PeerRequest } from './exchange.ts';
 import type { CallOptions, PeerCaller } from './peer-caller.ts';
@@ -60,6 +60,15 @@ export function send<Name extends keyof Routes>(
   options?: CallOptions,
 ): Promise<Routes[Name]['response']> {
   return caller.call(request, request.schema as Schema<Routes[Name]['response']>, options);
+}
+
+/** The call of a route that takes only a body. */
+export function sender<Name extends keyof Routes>(
+  caller: PeerCaller,
+  name: Name,
+  schema: Routes[Name]['schema'],
+) {
+  return (body: Routes[Name]['body']) => send(caller, call(name, schema, {}, body));
 }
 
 /** Reads lines until one contains a report. */

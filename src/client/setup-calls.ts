@@ -1,77 +1,70 @@
-/** The client's calls about schedules and the setup. */
+/** The client's calls about schedules, snapshots and the setup. */
 import { RingloadError } from '../base/errors.ts';
 import type { PlacementKind } from '../base/model/placement.ts';
 import { placementChange } from '../http/contract/schemas/cluster.ts';
-import type { ScheduleStatus, SetupChange, SetupEntry } from '../http/contract/setup-services.ts';
-import type { ValueOf } from '../http/contract/schemas/json-schema.ts';
-import * as schemas from '../http/contract/schemas/setup.ts';
-import { ifNotFound } from './responses.ts';
+import * as setup from '../http/contract/schemas/setup.ts';
+import * as snapshots from '../http/contract/schemas/snapshots.ts';
+import type { SetupEntry } from '../http/contract/setup-services.ts';
 import type { PeerCaller } from './peer-caller.ts';
-import { call, send, type Routes } from './route-calls.ts';
+import { ifNotFound } from './responses.ts';
+import { call, send, sender, type Routes } from './route-calls.ts';
 
-export class ScheduleCalls {
-  readonly #caller: PeerCaller;
+/** A check looks at every file, and each store of a setup waits for all peers. */
+const LONG = { timeoutMs: 600_000 };
 
-  constructor(caller: PeerCaller) {
-    this.#caller = caller;
-  }
-
-  async set(
-    body: ValueOf<typeof schemas.scheduleRequest>,
-  ): Promise<Routes['POST /v1/schedules']['response']> {
-    const request = call('POST /v1/schedules', schemas.scheduleAccepted, {}, body);
-    return send(this.#caller, request).catch(ifTooOld('schedules'));
-  }
-
+export const scheduleCalls = (caller: PeerCaller) => ({
+  set: (body: Routes['POST /v1/schedules']['body']) =>
+    send(caller, call('POST /v1/schedules', setup.scheduleAccepted, {}, body)).catch(
+      ifTooOld('schedules'),
+    ),
   /** A peer that does not know the route is in a cluster without schedules. */
-  async list(): Promise<readonly ScheduleStatus[]> {
-    const request = call('GET /v1/schedules', schemas.scheduleList, {});
-    return (await send(this.#caller, request).catch(ifNotFound))?.schedules ?? [];
-  }
+  list: async () => {
+    const request = call('GET /v1/schedules', setup.scheduleList, {});
+    return (await send(caller, request).catch(ifNotFound))?.schedules ?? [];
+  },
+  remove: async (id: string) => {
+    await send(caller, call('DELETE /v1/schedules/:id', setup.scheduleRemoved, { id }));
+  },
+});
 
-  async remove(id: string): Promise<void> {
-    await send(this.#caller, call('DELETE /v1/schedules/:id', schemas.scheduleRemoved, { id }));
-  }
-}
+export const snapshotCalls = (caller: PeerCaller) => ({
+  /** A peer that does not know the route is in a cluster without snapshots. */
+  list: async (path?: string, check = false) => {
+    const request = call('GET /v1/snapshots', snapshots.snapshotList, { path, check: `${check}` });
+    const list = await send(caller, request, check ? LONG : {}).catch(ifNotFound);
+    return list ?? { snapshots: [], stale: false };
+  },
+  rollBack: sender(caller, 'POST /v1/snapshots/rollback', snapshots.snapshot),
+  remove: async (body: Routes['POST /v1/snapshots/remove']['body']) => {
+    const request = call('POST /v1/snapshots/remove', snapshots.snapshotsRemoved, {}, body);
+    return (await send(caller, request)).removed;
+  },
+  /** Takes or renews a hold. */
+  hold: sender(caller, 'POST /v1/snapshots/hold', snapshots.snapshot),
+  release: async (body: Routes['POST /v1/snapshots/release']['body']) => {
+    await send(caller, call('POST /v1/snapshots/release', snapshots.snapshotReleased, {}, body));
+  },
+});
 
-/** Each mount waits for all peers. */
-const APPLY_TIMEOUT_MS = 600_000;
-const PLACEMENT_TIMEOUT_MS = 60_000;
-
-export class SetupCalls {
-  readonly #caller: PeerCaller;
-
-  constructor(caller: PeerCaller) {
-    this.#caller = caller;
-  }
-
-  async export(): Promise<Routes['GET /v1/cluster/setup']['response']> {
-    const request = call('GET /v1/cluster/setup', schemas.setupExported, {});
-    return send(this.#caller, request).catch(ifTooOld('an export'));
-  }
-
+export const setupCalls = (caller: PeerCaller) => ({
+  export: () =>
+    send(caller, call('GET /v1/cluster/setup', setup.setupExported, {})).catch(
+      ifTooOld('an export'),
+    ),
   /** Changes how owners are chosen. Each peer first goes through its catalogue for up to 10 seconds. */
-  async place(
-    placement: PlacementKind,
-    dryRun: boolean,
-  ): Promise<Routes['POST /v1/cluster/placement']['response']> {
+  place: (placement: PlacementKind, dryRun: boolean) => {
     const request = call('POST /v1/cluster/placement', placementChange, {}, { placement, dryRun });
-    const sent = send(this.#caller, request, { timeoutMs: PLACEMENT_TIMEOUT_MS });
-    return sent.catch(ifTooOld('a change of placement'));
-  }
-
-  async apply(
-    setup: SetupEntry,
-    { dryRun, prune }: { readonly dryRun: boolean; readonly prune: boolean },
-  ): Promise<readonly SetupChange[]> {
+    return send(caller, request, { timeoutMs: 60_000 }).catch(ifTooOld('a change of placement'));
+  },
+  apply: async (body: SetupEntry, { dryRun, prune }: Record<'dryRun' | 'prune', boolean>) => {
     const input = { dryRun: String(dryRun), prune: String(prune) };
-    const request = call('POST /v1/cluster/setup', schemas.setupApplied, input, setup);
+    const request = call('POST /v1/cluster/setup', setup.setupApplied, input, body);
     const sent = dryRun
-      ? send(this.#caller, request).catch(ifTooOld('an apply'))
-      : send(this.#caller, request, { timeoutMs: APPLY_TIMEOUT_MS });
+      ? send(caller, request).catch(ifTooOld('an apply'))
+      : send(caller, request, LONG);
     return (await sent).changes;
-  }
-}
+  },
+});
 
 /** For `catch`: a peer that does not know a route responds with `not_found`. */
 function ifTooOld(what: string): (thrown: unknown) => never {

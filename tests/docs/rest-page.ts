@@ -1,6 +1,6 @@
 /** The page about the REST API, from its OpenAPI document. */
 import { openApiDocument } from '../../src/http/rest/api/openapi.ts';
-import type { Schema as NamedSchema } from '../../src/http/contract/schemas/json-schema.ts';
+import type { Schema as NamedSchema } from '../../src/base/model/json-schema.ts';
 import { anchorOf, table } from './markdown.ts';
 
 type Schema = NamedSchema & { readonly $ref?: string };

@@ -11,7 +11,7 @@ import {
 import { compileFilters, type FilteredFile } from '../../load/job/spec/file-filter.ts';
 import { type Clock, pollUntil, sleep } from '../../base/clock.ts';
 import { invalidArgument } from '../../base/errors.ts';
-import type { JobId } from '../../base/ids.ts';
+import type { JobId, PeerId } from '../../base/ids.ts';
 import { snapshotPlaceOf, isSpace } from '../../base/model/snapshot-path.ts';
 import type { FileCatalog } from '../../cache/file-catalog.ts';
 import type { SegmentKey, SegmentCache } from '../../cache/segment-cache.ts';
@@ -33,10 +33,8 @@ import type { ReadLink } from '../../read/engine/sources/read-link.ts';
 import type { PathRule, RuleChanges } from '../../base/model/path-rule.ts';
 import type { RulesInForce } from '../../cluster/state/rule-book.ts';
 import type { FileService } from '../../read/engine/door.ts';
-import { isAtOrBelow } from '../../stores/path.ts';
 import type { CommandOf } from '../../cluster/state/commands.ts';
 import { catchUp } from './catch-up.ts';
-import type { PeerId } from '../../base/ids.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
 import { setsAround } from '../../cluster/state/records/snapshot-record.ts';
 import { ringRangesOf } from '../../versions/sums/ring-sums.ts';
@@ -170,10 +168,6 @@ export class NodeCacheService implements CacheService {
 
   rules(): readonly PathRule[] {
     return this.#options.rules.book.rules;
-  }
-
-  rulesFor(path: string): readonly PathRule[] {
-    return this.rules().filter((rule) => isAtOrBelow(rule.path, path));
   }
 
   async setRule(

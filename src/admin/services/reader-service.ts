@@ -12,7 +12,8 @@ import { entriesOf, joined, sumOf, type Activity } from '../../base/waits/activi
 import type { Need, Reason, Station, StoreFacts, Surroundings } from '../../base/waits/cause.ts';
 import { byUrgency, headlineOf, type ReaderRow } from '../../base/waits/reader-rows.ts';
 import type { WaitBook } from '../../base/waits/wait-book.ts';
-import type { FuseReport, Readers } from '../../http/contract/schemas/readers.ts';
+import type { Readers } from '../../http/contract/schemas/readers.ts';
+import type { FuseReport } from '../../http/contract/requests.ts';
 import type { ReaderService } from '../../http/contract/services.ts';
 import { mayUse, textFor, type Principal } from '../../read/rights/principal.ts';
 import { isAmong } from '../../stores/path.ts';

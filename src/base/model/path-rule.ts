@@ -107,7 +107,8 @@ export function parseQuotaBytes(text: string): number {
   throw invalidArgument(`quota '${text}' has to be at least one byte`);
 }
 
-function durationOf(text: string): number {
+/** NaN for other text. */
+export function durationOf(text: string): number {
   try {
     return parseDurationMs(text);
   } catch {

@@ -29,7 +29,7 @@ import { TETHER } from './signals.ts';
 import { whyTooFull } from './workspace.ts';
 import { threadPoolVariables } from '../../base/io/thread-pool.ts';
 import { listenHostOf } from './place.ts';
-import type { FuseReport } from '../../http/contract/schemas/readers.ts';
+import type { FuseReport } from '../../http/contract/requests.ts';
 
 /** The settings that tune a peer. All others could open it, or are meant for a standing cluster. */
 const TUNING = /^RINGLOAD_(?:(?:CACHE|LANES|UFS|LOAD|RAFT|LIVENESS|FUSE|HF_XET)_|PRESET$)/;

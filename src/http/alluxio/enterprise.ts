@@ -2,12 +2,11 @@
  * The APIs of Alluxio Enterprise: `/api/v1/master/*` of 3.3 to 3.5, and `/api/v1/load` of 3.6 and later.
  * Every HTTP method may have a JSON body, and option values may be strings or typed.
  */
-import { bytesOfAllCopies } from '../../load/job/report/report.ts';
+import { bytesOfAllCopies, jsonReport, longReport } from '../../load/job/report/report.ts';
 import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import { isUuid, jobId, type JobId } from '../../base/ids.ts';
 import type { JobRef } from '../../cluster/state/records/job-record.ts';
 import { JOB_STATES, type JobState, type JobStatus } from '../../load/job/report/job-status.ts';
-import { jsonReport, longReport } from '../../load/job/report/report.ts';
 import { canonicalLoadPath, jobPathOf, quoted } from '../../load/job/spec/canonical-path.ts';
 import { parseJobSpec } from '../../load/job/spec/parse-spec.ts';
 import { readOptionalJsonObject } from '../rest/body.ts';
@@ -30,6 +29,8 @@ import {
   type LoadRef,
 } from './load-request.ts';
 import { replyNoJob, stopResponse, submitMessage } from './load.ts';
+import { requireUse } from '../../read/rights/principal.ts';
+import { freeAs } from '../rest/access/caller-frees.ts';
 
 /** Alluxio never published the bodies of these responses, so they are defined here. */
 export const MASTER_ROUTES = [
@@ -83,14 +84,16 @@ export const MASTER_ROUTES = [
 
   foreignRoute('POST /api/v1/master/submit_job/free', 'load', async (ctx, deps) => {
     const path = await pathOf(ctx, deps);
-    const { startedAtMs } = ctx.state.services.cache.submitFree({ path, evenPinned: false });
+    const { startedAtMs } = freeAs(ctx.state.use, deps.services, { path }, (request, attempt) =>
+      deps.services.cache.submitFree(request, attempt),
+    );
     const message = `Free '${path}' is successfully submitted.`;
     return { success: true, path, target_path: path, startedAtMs, message };
   }),
 
   foreignRoute('GET /api/v1/master/progress_job/free', 'read', async (ctx, deps) => {
     const path = await pathOf(ctx, deps);
-    const status = await ctx.state.services.cache.freeStatus(path);
+    const status = await deps.services.cache.freeStatus(path);
     if (!status) {
       throw new RingloadError('not_found', `Free for path '${path}' cannot be found.`);
     }
@@ -99,7 +102,8 @@ export const MASTER_ROUTES = [
 
   foreignRoute('POST /api/v1/master/stop_job/free', 'load', async (ctx, deps) => {
     const path = await pathOf(ctx, deps);
-    const success = ctx.state.services.cache.stopFree(path);
+    const success = deps.services.cache.stopFree(path);
+    if (success) ctx.state.use.note({ action: 'stop', subject: path, details: 'free' });
     const message = success
       ? `Free '${path}' is successfully stopped.`
       : `Cannot find free job for path ${path}, it might have already been stopped or finished`;
@@ -132,8 +136,11 @@ function stateOf(text: string | undefined): JobState | undefined {
   );
 }
 
+/** @throws forbidden for a path of others */
 async function pathOf(ctx: HttpContext, deps: HttpDeps): Promise<string> {
-  return canonicalLoadPath(rawPathOf(ctx.state, await readOptionalJsonObject(ctx, deps)));
+  const path = canonicalLoadPath(rawPathOf(ctx.state, await readOptionalJsonObject(ctx, deps)));
+  requireUse(ctx.state.use.caller, path);
+  return path;
 }
 
 /** With `options.sync` the response comes when the load has ended, or after this time. */

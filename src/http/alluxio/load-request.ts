@@ -6,10 +6,11 @@ import { invalidArgument } from '../../base/errors.ts';
 import { jobPathOf, quoted } from '../../load/job/spec/canonical-path.ts';
 import type { JobRef } from '../../cluster/state/records/job-record.ts';
 import { canonicalPaths } from '../../load/job/spec/path-list.ts';
-import { SPEC_SPELLINGS, specFieldOf } from '../../load/job/spec/spec.ts';
+import { SPEC_SPELLINGS, specFieldOf } from '../../load/job/spec/spec-fields.ts';
 import type { HttpState } from '../rest/context.ts';
 import type { Query } from '../rest/query.ts';
 import { type JsonObject, isJsonObject } from '../contract/strict-json.ts';
+import { withoutClientPrefix } from './worker/file-id.ts';
 
 type State = Pick<HttpState, 'query' | 'pathOfBucket'>;
 
@@ -17,8 +18,6 @@ export type LoadOperation = 'submit' | 'progress' | 'stop';
 export type ReportFormat = 'TEXT' | 'JSON';
 
 const INDEX_SPELLINGS = SPEC_SPELLINGS.filter((spelling) => specFieldOf(spelling) === 'index');
-/** The client alluxiofs puts this prefix before the real path. */
-const CLIENT_PREFIX = 'alluxiofs://';
 
 /** @throws invalid_argument if opType is missing or unknown, or differs from optType */
 export function operationOf(query: Query): LoadOperation {
@@ -128,10 +127,6 @@ export function pathsWithoutPrefix(state: State, paths: unknown): unknown {
 export function loadPathOf(state: State, given: string): string {
   const path = withoutClientPrefix(given);
   return /^\/[^/]/.test(path) ? (state.pathOfBucket(path) ?? `s3:/${path}`) : path;
-}
-
-export function withoutClientPrefix(path: string): string {
-  return path.startsWith(CLIENT_PREFIX) ? path.slice(CLIENT_PREFIX.length) : path;
 }
 
 /** Whether reports are verbose. Any value except the opposite of `fallback` means `fallback`. */

@@ -82,3 +82,15 @@ export function hashOf(token: string): string {
 export function signerIdOf(tokenHash: string): string {
   return hashOf(tokenHash).slice(0, 24);
 }
+
+/**
+ * The token of an Authorization header: `Bearer TOKEN`, or `Basic` with the token as password, for
+ * clients that read it from a `.netrc` file or a URL.
+ */
+export function tokenOf(header: string): string | undefined {
+  const [, scheme = '', value = ''] =
+    /^(Bearer|Basic) +([A-Za-z0-9._~+/=-]+) *$/i.exec(header) ?? [];
+  if (scheme.toLowerCase() !== 'basic') return value === '' ? undefined : value;
+  const pair = Buffer.from(value, 'base64').toString();
+  return pair.slice(pair.indexOf(':') + 1);
+}

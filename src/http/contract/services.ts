@@ -1,7 +1,8 @@
 /** Interfaces of the services that the routes call. `src/admin/services` implements them. */
 import type { AuditEntry } from '../../base/model/audit.ts';
 import type { ReaderRow } from '../../base/waits/reader-rows.ts';
-import type { FuseReport, Readers } from './schemas/readers.ts';
+import type { Readers } from './schemas/readers.ts';
+import type { FuseReport } from './requests.ts';
 import type { Writes } from '../../write/objects/writes.ts';
 import type { Principal } from '../../read/rights/principal.ts';
 import type { ResolveLinks } from '../../read/rights/link-rights.ts';
@@ -26,7 +27,7 @@ import type { ScheduleService, SetupService } from './setup-services.ts';
 import type { BenchService } from './schemas/bench.ts';
 import type * as schemas from './schemas/cluster.ts';
 import type { renamed } from './schemas/files.ts';
-import type { ValueOf } from './schemas/json-schema.ts';
+import type { ValueOf } from '../../base/model/json-schema.ts';
 import type { Usage } from './schemas/usage.ts';
 import type { SnapshotService } from './snapshot-services.ts';
 import type { PathLoad, UnfinishedLoad } from '../../load/job/report/path-load.ts';
@@ -174,8 +175,6 @@ export interface CacheService {
   check(request: CheckRequest, signal: AbortSignal): AsyncIterable<CheckEvent>;
   /** All rules that this peer knows, including the rules of the mounts. */
   rules(): readonly PathRule[];
-  /** The rules that apply to a path. */
-  rulesFor(path: string): readonly PathRule[];
   /** Null if the rule has no fields left. @throws path_not_mounted, conflict, no_leader */
   setRule(
     path: string,

@@ -2,7 +2,7 @@
 import type { SubmitResult } from '../../cluster/state/commands.ts';
 import type { RunFailure, ScheduleSettings } from '../../cluster/state/records/schedule-record.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
-import type { ValueOf } from './schemas/json-schema.ts';
+import type { ValueOf } from '../../base/model/json-schema.ts';
 import type * as schemas from './schemas/setup.ts';
 import type { Attempt } from '../../write/once/attempt.ts';
 

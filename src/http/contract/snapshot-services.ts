@@ -1,5 +1,5 @@
 /** Interface of the service for snapshots. `src/admin/services` implements it. */
-import type { ValueOf } from './schemas/json-schema.ts';
+import type { ValueOf } from '../../base/model/json-schema.ts';
 import type * as schemas from './schemas/snapshots.ts';
 import type { Attempt } from '../../write/once/attempt.ts';
 

@@ -3,11 +3,13 @@ import type { ParameterizedContext } from 'koa';
 import type { Principal } from '../../read/rights/principal.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { CallerServices } from './access/caller-services.ts';
 import type { Query } from './query.ts';
 import type { RequestLimits } from './request-limits.ts';
 import type { HttpServices } from '../contract/services.ts';
 import type { Attempt } from '../../write/once/attempt.ts';
+import type { Use } from './access/use.ts';
+import type { CallerJobs } from './access/caller-jobs.ts';
+import type { PermittedFiles } from '../../read/engine/permitted-files.ts';
 
 export interface HttpState {
   /** From X-Request-Id, or new. Safe to use in headers and logs. */
@@ -22,8 +24,9 @@ export interface HttpState {
   pathOfBucket: NonNullable<HttpServices['pathOfBucket']>;
   /** Undefined if the request has no valid token. */
   caller: Principal | undefined;
-  /** The services as the caller may use them. */
-  services: CallerServices;
+  use: Use;
+  /** What several protocols share, as the caller may use it. */
+  services: { readonly files: PermittedFiles; readonly jobs: CallerJobs };
   /** True if all errors include the member `message`, which Alluxio's clients read. */
   tellsMessage: boolean;
   /** The route has named a file, and a serving thread responds. */
@@ -37,7 +40,7 @@ export type PortRole = 'rest' | 'worker';
 
 export interface HttpDeps {
   /** Services that no caller's rights limit. `ctx.state.services` has the others. */
-  readonly services: Omit<HttpServices, keyof CallerServices>;
+  readonly services: Omit<HttpServices, keyof HttpState['services']>;
   readonly requestLimits: RequestLimits;
   readonly logger: Logger;
   readonly clock: Clock;

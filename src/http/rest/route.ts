@@ -2,8 +2,8 @@
  * An entry of the table of routes.
  *
  * `route()` makes an entry of Ringload's API. These follow from it:
- * - the router's entry and the check of the caller's role (`app.ts`);
- * - the refusal of unknown, missing and bad parameters, and the types of what `run` gets;
+ * - the router's entry (`app.ts`), and the check of the caller's right;
+ * - the refusal of unknown, missing and bad parameters and fields, their defaults, and the types of what `run` gets;
  * - the operation in the OpenAPI document (`api/openapi.ts`), and with it `docs/reference/rest.md`;
  * - the types of the client's request and response (`client/route-calls.ts`).
  *
@@ -15,19 +15,13 @@
  */
 import * as z from 'zod';
 import type { Principal, Role } from '../../read/rights/principal.ts';
-import { invalidArgument } from '../../base/errors.ts';
-import { quoted } from '../../load/job/spec/canonical-path.ts';
 import { readJsonObject } from './body.ts';
 import type { HttpContext, HttpDeps, HttpState } from './context.ts';
 import { JSON_TYPE, LINES_TYPE, replyJson, streamLines, type Lines } from './reply.ts';
-import type { Schema } from '../contract/schemas/json-schema.ts';
+import type { Schema } from '../../base/model/json-schema.ts';
 import type { JsonObject } from '../contract/strict-json.ts';
-
-/**
- * `read` looks at something, `load` changes what is cached, `admin` changes rules and the cluster. `open`
- * needs no token, and `metrics` needs one only if `access.metrics` is `token`.
- */
-export type RouteRole = Role | 'open' | 'metrics';
+import { parseField } from '../../load/job/spec/fields.ts';
+import { requireRight, type Right, type RouteRole, type Use } from './access/use.ts';
 
 /** A route for GET also serves HEAD. */
 type Method = 'GET' | 'PUT' | 'POST' | 'PATCH' | 'DELETE';
@@ -59,6 +53,7 @@ export interface Route<Name extends string = string, Types = unknown> {
 type Parameters = Readonly<Record<string, z.ZodType<unknown, string | undefined>>>;
 
 export interface Operation {
+  readonly right: Right;
   readonly summary: string;
   /** The route is refused after a pause of the peer. `keyed`: it also takes an `Idempotency-Key`. */
   readonly change?: 'keyed' | 'unkeyed';
@@ -68,7 +63,7 @@ export interface Operation {
   readonly ignoresUnknown?: true;
   /** Meanings of the optional request headers that `run` reads. */
   readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: { readonly schema: Schema };
+  readonly body?: { readonly schema: () => Schema };
   /** Responses by status. The lowest is sent unless `run` sets another. */
   readonly output: Readonly<Record<number, Output>>;
   /** Describes HEAD as an operation of its own. */
@@ -80,14 +75,8 @@ export interface Output<Value = unknown> {
   readonly content?: Readonly<Record<string, { readonly schema?: Schema<Value> }>>;
 }
 
-interface Body<Sent, Parsed> {
-  readonly schema: Schema<Sent>;
-  readonly parse: (body: JsonObject, deps: HttpDeps) => Parsed;
-}
-
-interface Call {
-  /** The services as the caller may use them. */
-  readonly services: HttpState['services'];
+export interface Call extends Use {
+  readonly services: HttpDeps['services'] & HttpState['services'];
   readonly ctx: HttpContext;
   readonly deps: HttpDeps;
 }
@@ -133,10 +122,15 @@ export function route<
   Parsed = undefined,
 >(
   name: Name,
-  entry: Omit<Operation, 'input' | 'body' | 'output'> & {
-    readonly role: RouteRole;
+  entry: Omit<Operation, 'right' | 'input' | 'body' | 'output'> & {
+    readonly right: NoInfer<
+      Right<'path' extends keyof Input | keyof Parsed ? 'named' | 'partly' : never>
+    >;
     readonly input?: Input;
-    readonly body?: Body<Sent, Parsed>;
+    readonly body?: {
+      readonly schema: () => Schema<Sent>;
+      readonly parse: (body: JsonObject, deps: HttpDeps) => Parsed;
+    };
     readonly output: Readonly<Record<number, Output<Value>>>;
     readonly run: (input: ParsedInput<Input> & { body: Parsed }, call: Call) => Result;
   },
@@ -160,21 +154,28 @@ export function route<
   const status = Number(Object.keys(entry.output)[0]);
 
   const handle = async (ctx: RouteContext, deps: HttpDeps): Promise<unknown> => {
-    const { query, services } = ctx.state;
+    const { query, use } = ctx.state;
     if (!entry.ignoresUnknown) query.allowOnly(...known);
     const input: Record<string, unknown> = {};
     for (const { name, required, schema } of inQuery) {
-      input[name] = parseParameter(name, schema, required ? query.require(name) : query.get(name));
+      input[name] = parseField(
+        `parameter ${name}`,
+        schema,
+        required ? query.require(name) : query.get(name),
+      );
     }
     for (const { name, schema } of inPath) {
-      input[name] = parseParameter(name, schema, ctx.params[name]);
+      input[name] = parseField(`parameter ${name}`, schema, ctx.params[name]);
     }
-    if (entry.body) input['body'] = entry.body.parse(await readJsonObject(ctx, deps), deps);
+    const body = entry.body?.parse(await readJsonObject(ctx, deps), deps);
+    const { path } = { ...body, ...input } as { readonly path?: string };
+    requireRight(entry.right, use.caller, ctx.req.socket, path);
     ctx.status = status;
-    const result = await entry.run(input as never, { services, ctx, deps });
+    const services = { ...deps.services, ...ctx.state.services };
+    const result = await entry.run({ ...input, body } as never, { ...use, services, ctx, deps });
     return typeof result === 'function' ? streamLines(ctx, deps, result as Lines<unknown>) : result;
   };
-  return { name, role: entry.role, operation: entry, handle } satisfies Route as never;
+  return { name, role: entry.right.role, operation: entry, handle } satisfies Route as never;
 }
 
 export function foreignRoute<Name extends RouteName, Result>(
@@ -219,21 +220,6 @@ export function parametersOf(routeName: string, { input = {} }: Operation): read
   }));
 }
 
-/** @throws invalid_argument */
-export function parseParameter<Value>(
-  name: string,
-  schema: z.ZodType<Value>,
-  text: string | undefined,
-): Value {
-  const { error, data } = schema.safeParse(text);
-  if (!error) return data;
-  throw invalidArgument(`parameter ${name} ${quoted(text ?? '')} ${ruleOf(error)}`);
-}
-
-function ruleOf(error: z.ZodError): string {
-  return error.issues[0]?.message ?? 'is not valid';
-}
-
 /** A parameter that is `true` or `false`, in upper or lower case. */
 export function boolean(fallback: boolean): z.ZodDefault<z.ZodType<boolean, string>> {
   const words = { truthy: ['true'], falsy: ['false'], error: 'must be true or false' };
@@ -252,27 +238,6 @@ export function whole(rule: string, min = 0, max = Infinity): z.ZodType<number, 
 /** A parameter that is one of some words. */
 export function oneOf<Word extends string>(words: readonly Word[]): z.ZodType<Word, string> {
   return z.enum(words, `is unknown: use ${words.join(', ')}`);
-}
-
-/** A request body that has the fields of its schema and no others. The error of a field is its rule. */
-export function fields<Sent, Fields extends Readonly<Record<keyof Sent, z.ZodType>>>(
-  schema: Schema<Sent>,
-  parsers: Fields,
-): Body<Sent, { [Name in keyof Fields]: z.output<Fields[Name]> }> {
-  const names = Object.keys(parsers);
-  const parse = (body: JsonObject): never => {
-    const stray = Object.keys(body).find((name) => !names.includes(name));
-    if (stray !== undefined) {
-      throw invalidArgument(`field ${quoted(stray)} is unknown: use ${names.join(', ')}`);
-    }
-    const entries = Object.entries<z.ZodType>(parsers).map(([name, parser]) => {
-      const { error, data } = parser.safeParse(body[name]);
-      if (error) throw invalidArgument(`field ${name} ${ruleOf(error)}`);
-      return [name, data];
-    });
-    return Object.fromEntries(entries) as never;
-  };
-  return { schema, parse };
 }
 
 export function json<Value>(schema: Schema<Value>, description: string): Output<Value> {

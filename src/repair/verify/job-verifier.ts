@@ -37,13 +37,8 @@ import {
 } from './checked-segment.ts';
 import { Findings, isSameSums } from './findings.ts';
 import { MergedCatalogue, type KnownFile } from './merged-catalogue.ts';
-import type {
-  CopySums,
-  DifferenceKind,
-  VerifyEvent,
-  VerifyProgress,
-  VerifyReport,
-} from './verify-report.ts';
+import type { DifferenceKind, VerifyEvent, VerifyProgress, VerifyReport } from './verify-report.ts';
+import type { CopySums } from '../../base/model/copy-sums.ts';
 import type { VerifyNetwork, VerifyPlacement } from './verify-network.ts';
 import { checkRecords, type CheckedRecord } from './checked-record.ts';
 

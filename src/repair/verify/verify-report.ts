@@ -1,5 +1,20 @@
-/** Types of the report about the verification of a job. */
-import type { Epoch, JobId, PeerId } from '../../base/ids.ts';
+/** The report about the verification of a job. */
+import {
+  choice,
+  count,
+  counts,
+  described,
+  epoch,
+  flag,
+  jobId,
+  listOf,
+  object,
+  optional,
+  peerId,
+  text,
+  type ValueOf,
+} from '../../base/model/json-schema.ts';
+import { copySums } from '../../base/model/copy-sums.ts';
 
 /** How a copy differs from what was certified. */
 export const DIFFERENCE_KINDS = ['missing', 'damaged', 'other-version', 'unreachable'] as const;
@@ -11,61 +26,38 @@ export const DIFFERENCE_KINDS = ['missing', 'damaged', 'other-version', 'unreach
  */
 export type DifferenceKind = (typeof DIFFERENCE_KINDS)[number];
 
-export interface Difference {
-  readonly path: string;
-  /** 0-based index of the segment. Absent when the difference is in the file's record. */
-  readonly segment?: number;
-  /** The owner of the copy. Absent when the ring has fewer peers than the job wants copies. */
-  readonly peerId?: PeerId;
-  readonly kind: DifferenceKind;
-  readonly message?: string;
-  /** Only with repair: where the restored copy came from, or `no` if it could not be restored. */
-  readonly repaired?: 'from-peer' | 'from-ufs' | 'no';
-}
+export const verifyProgress = object(counts('fileCount', 'copyCount', 'bytes', 'differenceCount'));
 
-/** Sums over copies: a segment on two peers counts twice. */
-export interface CopySums {
-  readonly segmentCount: number;
-  readonly bytes: number;
-  /** Sum modulo 2^64 of segment digests, 16 hex digits. */
-  readonly digest: string;
-  readonly recordCount: number;
-  /** The same sum for the file records in the catalogues. */
-  readonly recordDigest: string;
-}
+const difference = object({
+  path: text,
+  segment: optional(count, "absent if the difference is in the file's metadata"),
+  peerId: optional(peerId, 'absent if the ring has fewer peers than the job wants copies'),
+  kind: choice(DIFFERENCE_KINDS),
+  message: optional(text),
+  repaired: optional(choice(['from-peer', 'from-ufs', 'no']), 'only with `repair`'),
+});
 
-export interface VerifyProgress {
-  readonly fileCount: number;
-  readonly copyCount: number;
-  readonly bytes: number;
-  readonly differenceCount: number;
-}
+export const verifyReport = object({
+  jobId,
+  path: text,
+  equal: described(
+    flag,
+    'true if every copy that the job has loaded exists and is undamaged, possibly after a repair',
+  ),
+  epoch,
+  ringChanged: described(flag, 'if true, a missing copy may have been on its way'),
+  certified: object(copySums),
+  found: described(object(copySums), 'what is there, including restored copies'),
+  checked: verifyProgress,
+  counts: described(object(counts(...DIFFERENCE_KINDS)), 'of all differences'),
+  repaired: object(counts('fromPeer', 'fromUfs', 'failed')),
+  differences: listOf(difference, 'the first 1,000'),
+  notes: listOf(text),
+});
 
-export interface VerifyReport {
-  readonly jobId: JobId;
-  readonly path: string;
-  /** True when every certified copy exists and is sound on its current owner or a stand-in. */
-  readonly equal: boolean;
-  /** Epoch of the ring that was used to find the owners. */
-  readonly epoch: Epoch;
-  /** The ring changed meanwhile. A missing copy may have been on its way. */
-  readonly ringChanged: boolean;
-  readonly certified: CopySums;
-  /** What is there now, including restored copies. */
-  readonly found: CopySums;
-  readonly checked: VerifyProgress;
-  /** Exact numbers, also when not all differences are named. */
-  readonly counts: Readonly<Record<DifferenceKind, number>>;
-  readonly repaired: {
-    readonly fromPeer: number;
-    readonly fromUfs: number;
-    readonly failed: number;
-  };
-  /** The first differences, at most 1,000. */
-  readonly differences: readonly Difference[];
-  /** Remarks that do not belong to a single copy. */
-  readonly notes: readonly string[];
-}
+export type Difference = ValueOf<typeof difference>;
+export type VerifyProgress = ValueOf<typeof verifyProgress>;
+export type VerifyReport = ValueOf<typeof verifyReport>;
 
 /** Progress from time to time, and the report at the end. */
 export type VerifyEvent = { readonly progress: VerifyProgress } | { readonly report: VerifyReport };

@@ -12,7 +12,6 @@ import type {
   FreeReport,
   FreeStatus,
 } from '../../../src/retention/cache-report.ts';
-import { isAtOrBelow } from '../../../src/stores/path.ts';
 
 const NOTHING = { segments: 0, bytes: 0 };
 
@@ -77,10 +76,6 @@ export class FakeCache implements CacheService {
 
   rules(): readonly PathRule[] {
     return [...this.#state.rules.values()];
-  }
-
-  rulesFor(path: string): readonly PathRule[] {
-    return this.rules().filter((rule) => isAtOrBelow(rule.path, path));
   }
 
   keep(path: string): Promise<PathRule | null> {

@@ -1,4 +1,5 @@
 import test from 'ava';
+import * as z from 'zod';
 import {
   json,
   methodAndPath,
@@ -6,7 +7,7 @@ import {
   route,
   type Route,
 } from '../../../src/http/rest/route.ts';
-import { count, object, optional, text } from '../../../src/http/contract/schemas/json-schema.ts';
+import { count, object, optional, text } from '../../../src/base/model/json-schema.ts';
 import { TestServer } from './fake-services.ts';
 import { tableOf } from './route-table.ts';
 
@@ -73,7 +74,7 @@ test('routes: a bad value is refused with its rule', async (t) => {
 
 // The type checker runs this test: it accepts only the entry whose response fits the schema.
 const output = { 200: json(object({ peer: object({ id: text, files: optional(count) }) }), '') };
-const entry = { role: 'read', summary: '', output } as const;
+const entry = { right: { role: 'read', paths: 'none' }, summary: '', output } as const;
 export const ENTRIES: readonly Route[] = [
   route('GET /fits', { ...entry, run: () => ({ peer: { id: '', files: 1 } }) }),
   // @ts-expect-error The schema lacks a member of the response.
@@ -82,4 +83,16 @@ export const ENTRIES: readonly Route[] = [
   route('GET /less', { ...entry, run: () => ({ peer: { files: 1 } }) }),
   // @ts-expect-error A member has another type.
   route('GET /other', { ...entry, run: () => ({ peer: { id: 1 } }) }),
+];
+
+const fitting = { summary: '', output, run: () => ({ peer: { id: '' } }) };
+const named = { role: 'read', paths: 'named' } as const;
+export const entriesWithRights = (): readonly unknown[] => [
+  route('GET /path', { ...fitting, right: named, input: { path: z.string() } }),
+  // @ts-expect-error It has no right.
+  route('GET /none', fitting),
+  // @ts-expect-error The right does not say which paths it needs.
+  route('GET /role', { ...fitting, right: { role: 'read' } }),
+  // @ts-expect-error The right is about a path that the request does not have.
+  route('GET /root', { ...fitting, right: named, input: { root: z.string() } }),
 ];

@@ -11,7 +11,8 @@ import { Checksummer } from '../../../src/cache/io/checksums/checksummer.ts';
 import { MemoryUnderStore } from '../../support/memory/memory-under-store.ts';
 import { Findings } from '../../../src/repair/verify/findings.ts';
 import { JobVerifier } from '../../../src/repair/verify/job-verifier.ts';
-import type { CopySums, VerifyReport } from '../../../src/repair/verify/verify-report.ts';
+import type { VerifyReport } from '../../../src/repair/verify/verify-report.ts';
+import type { CopySums } from '../../../src/base/model/copy-sums.ts';
 import type { Restored, VerifyNetwork } from '../../../src/repair/verify/verify-network.ts';
 import type { CopyOrder } from '../../../src/repair/repair-network.ts';
 

@@ -4,14 +4,7 @@
  */
 import { EVERY_PEER, isSameCopies } from '../../../base/model/copies.ts';
 import { invalidArgument, toRingloadError } from '../../../base/errors.ts';
-import {
-  formatFreshness,
-  parseFreshness,
-  parsePriority,
-  parseQuotaBytes,
-  parseTtlMs,
-  type PathRule,
-} from '../../../base/model/path-rule.ts';
+import { formatFreshness, type PathRule } from '../../../base/model/path-rule.ts';
 import { formatExactDuration, formatExactSize } from '../../../base/units.ts';
 import { changedMount, type MountRecord } from '../../../cluster/state/records/mount-record.ts';
 import {
@@ -22,12 +15,13 @@ import {
 import { didYouMean } from '../../config/nearest.ts';
 import { formatMountSettings } from '../../config/schema/list-items.ts';
 import type { ScheduleRequest, SetupEntry } from '../../../http/contract/setup-services.ts';
-import { canonicalLoadPath, canonicalRoot, quoted } from '../../../load/job/spec/canonical-path.ts';
-import { parseSchedule } from '../../../load/job/spec/parse-schedule.ts';
-import type { SpecBounds } from '../../../load/job/spec/parse-spec.ts';
-import { refused, texts } from '../../../load/job/spec/spec-fields.ts';
-import { JOB_DEFAULTS, SPEC_FIELDS, specFieldOf } from '../../../load/job/spec/spec.ts';
+import { canonicalRoot, quoted } from '../../../load/job/spec/canonical-path.ts';
+import { parseSchedule, type SpecBounds } from '../../../load/job/spec/parse-spec.ts';
+import { pathList, SPEC_FIELDS, specFieldOf } from '../../../load/job/spec/spec-fields.ts';
+import { JOB_DEFAULTS } from '../../../load/job/spec/spec.ts';
 import { canonicalRoot as withoutSlash } from '../../../stores/path.ts';
+import { parseField, refused } from '../../../load/job/spec/fields.ts';
+import { ruleChange } from '../../../http/contract/requests.ts';
 
 export function mountEntry(mount: MountRecord): SetupEntry {
   const { credentials } = mount;
@@ -82,27 +76,18 @@ export function parseRuleEntry(entry: SetupEntry): PathRule {
     'path',
     ...RULE_NAMES,
   ]);
-  const { path, pinned = null } = entry;
-  if (pinned !== null && typeof pinned !== 'boolean') {
-    throw refused({ name: 'pinned', value: pinned }, 'must be true or false');
+  for (const name of ['ttl', 'freshness']) {
+    const isBare = /^"?[\d.]+"?$/.test(JSON.stringify(entry[name] ?? null));
+    if (isBare) throw refused(name, entry[name], 'needs a unit, such as 30s or 7d');
   }
-  const [priority, ttl, quota, freshness] = RULE_NAMES.slice(1).map((name) => {
-    const value = entry[name] ?? undefined;
-    if (value === undefined) return undefined;
-    if (typeof value !== 'string' && typeof value !== 'number') {
-      throw refused({ name, value }, 'must be text');
-    }
-    const isBare = (name === 'ttl' || name === 'freshness') && /^[\d.]+$/.test(String(value));
-    if (isBare) throw refused({ name, value }, 'needs a unit, such as 30s or 7d');
-    return String(value);
-  });
+  const { path, pinned, priority, ttl, quota, freshness } = ruleChange.parse(entry);
   const rule: PathRule = {
-    path: canonicalLoadPath(pathIn(path)),
-    ...(pinned === true && { pinned }),
-    ...(priority !== undefined && { priority: parsePriority(priority) }),
-    ...(ttl !== undefined && { ttlMs: parseTtlMs(ttl) }),
-    ...(quota !== undefined && { quotaBytes: parseQuotaBytes(quota) }),
-    ...(freshness !== undefined && { freshness: parseFreshness(freshness) }),
+    path,
+    ...(pinned && { pinned }),
+    ...(priority && { priority }),
+    ...(ttl && { ttlMs: ttl }),
+    ...(quota && { quotaBytes: quota }),
+    ...(freshness && { freshness }),
   };
   if (Object.keys(rule).length > 1) return rule;
   throw invalidArgument(`the rule of ${rule.path} sets nothing: use ${RULE_NAMES.join(', ')}`);
@@ -143,11 +128,11 @@ export function parseScheduleEntry(entry: SetupEntry, bounds: SpecBounds): Sched
   const { linksWithin, indexWithin, owner, ...request } = entry;
   const { spec: given, everyMs } = parseSchedule(request, bounds);
   if (owner !== undefined && !(typeof owner === 'string' && owner !== '')) {
-    throw refused({ name: 'owner', value: owner }, 'must be the name of a principal');
+    throw refused('owner', owner, 'must be the name of a principal');
   }
   const spec = typeof owner === 'string' ? { ...given, owner } : given;
   const roots = (name: string, value: unknown): string[] =>
-    texts({ name, value }).map(canonicalRoot);
+    parseField(name, pathList, value).map(canonicalRoot);
   return {
     spec: linksWithin ? { ...spec, linksWithin: roots('linksWithin', linksWithin) } : spec,
     everyMs,

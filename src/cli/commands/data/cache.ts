@@ -7,7 +7,8 @@ import type {
   CheckReport,
   FreeReport,
 } from '../../../retention/cache-report.ts';
-import type { RuleAnswer, RuleRequest } from '../../../client/responses.ts';
+import type { RuleAnswer } from '../../../client/responses.ts';
+import type { RuleRequest } from '../../../client/client.ts';
 import { type CommandInput, withoutSlash } from '../../input.ts';
 import type { CliContext } from '../../context.ts';
 import { namesOf } from '../../partial.ts';

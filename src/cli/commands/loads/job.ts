@@ -12,11 +12,11 @@ import {
   type JobStatus,
 } from '../../../load/job/report/job-status.ts';
 import type {
-  CopySums,
   Difference,
   VerifyProgress,
   VerifyReport,
 } from '../../../repair/verify/verify-report.ts';
+import type { CopySums } from '../../../base/model/copy-sums.ts';
 import type { RingloadClient } from '../../../client/client.ts';
 import {
   fieldLines,

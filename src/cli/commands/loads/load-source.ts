@@ -1,19 +1,16 @@
 /**
  * Determines what a load command loads: paths, an index file in the under store, or a list of paths
- * in a local file or on stdin, and the filters. The paths of a local list are sent in the request.
+ * in a local file or on stdin. The paths of a local list are sent in the request.
  */
 import { createReadStream } from 'node:fs';
 import { invalidArgument, RingloadError, toRingloadError } from '../../../base/errors.ts';
-import { parseDurationMs } from '../../../base/units.ts';
 import { canonicalRoot } from '../../../load/job/spec/canonical-path.ts';
 import { PathLines } from '../../../load/job/spec/path-lines.ts';
-import { JOB_LIMITS, JOB_PRIORITIES } from '../../../load/job/spec/spec.ts';
+import { JOB_LIMITS } from '../../../load/job/spec/spec.ts';
 import { canonicalPaths } from '../../../load/job/spec/path-list.ts';
-import type { LoadSource, SubmitRequest } from '../../../client/client.ts';
+import type { LoadSource } from '../../../client/client.ts';
 import { systemWords } from '../../text/format.ts';
-import type { OptionSpec } from '../../command.ts';
-import { type CommandInput, flagName, withoutSlash } from '../../input.ts';
-import { globSource } from '../../../load/job/spec/glob.ts';
+import { type CommandInput, withoutSlash } from '../../input.ts';
 
 export interface NamedSource {
   readonly source: LoadSource;
@@ -106,84 +103,4 @@ function tooMany(file: string): RingloadError {
 
 function nameOf(file: string): string {
   return file === STDIN ? 'the list on stdin' : `the list ${file}`;
-}
-
-export const FILTER_OPTIONS: readonly OptionSpec[] = [
-  {
-    flags: '--include <glob>',
-    description: "load only matching files, such as '*.parquet' or '/2026/**' (repeatable)",
-    repeatable: true,
-  },
-  {
-    flags: '--exclude <glob>',
-    description: "skip matching files, such as '_temporary/' (repeatable)",
-    repeatable: true,
-  },
-  { flags: '--min-size <size>', description: 'skip smaller files' },
-  { flags: '--max-size <size>', description: 'skip larger files' },
-  {
-    flags: '--modified-after <time>',
-    description: 'skip older files: a date, or an age such as 36h',
-  },
-  {
-    flags: '--modified-before <time>',
-    description: 'skip newer files: a date, or an age such as 36h',
-  },
-  {
-    flags: '--priority <priority>',
-    description: 'high, medium (default) or low: a higher one runs first and gets more bandwidth',
-    choices: JOB_PRIORITIES,
-  },
-  { flags: '--alias <name>', description: 'another name for the job, for use in other commands' },
-];
-
-/** @throws invalid_argument with option, value and rule. */
-export function filtersOf(input: CommandInput): Partial<SubmitRequest> {
-  const include = globsOf(input, 'include');
-  const exclude = globsOf(input, 'exclude');
-  const minSize = input.bytes('minSize');
-  const maxSize = input.bytes('maxSize');
-  const modifiedAfter = timeOf(input, 'modifiedAfter');
-  const modifiedBefore = timeOf(input, 'modifiedBefore');
-  const priority = input.text('priority')?.toLowerCase();
-  const alias = input.text('alias');
-  return {
-    ...(include && { include }),
-    ...(exclude && { exclude }),
-    ...(minSize !== undefined && { minSize }),
-    ...(maxSize !== undefined && { maxSize }),
-    ...(modifiedAfter !== undefined && { modifiedAfter }),
-    ...(modifiedBefore !== undefined && { modifiedBefore }),
-    ...(priority !== undefined && { priority }),
-    ...(alias !== undefined && { alias }),
-  };
-}
-
-function globsOf(input: CommandInput, name: 'include' | 'exclude'): readonly string[] | undefined {
-  const globs = input.list(name);
-  if (globs.length === 0) return undefined;
-  globs.forEach(globSource);
-  return globs;
-}
-
-/** Returns a date unchanged. Converts an age to a time, with the clock of this host. */
-function timeOf(input: CommandInput, name: string): number | string | undefined {
-  const text = input.text(name);
-  if (text === undefined || /^\d{4}-/.test(text)) return text;
-  const [, year, month, day] = /^((?:19|20)\d\d)(\d\d)(\d\d)$/.exec(text) ?? [];
-  if (day !== undefined) return `${String(year)}-${String(month)}-${day}`;
-  if (input.text('every') !== undefined) {
-    const reason = 'an age would stay what it is at the first run';
-    throw invalidArgument(
-      `with --every ${flagName(name)} must be a date, not '${text}': ${reason}`,
-    );
-  }
-  try {
-    // A number alone may be seconds or milliseconds, since 1970 or ago.
-    if (!/^\d+$/.test(text)) return Math.max(0, Date.now() - parseDurationMs(text));
-  } catch {
-    // The error below names the rule.
-  }
-  const example = '2026-01-31, 2026-01-31T12:00:00Z or an age such as 36h';
-  throw invalidArgument(`${flagName(name)} must be a time such as ${example}, not '${text}'`);
 }

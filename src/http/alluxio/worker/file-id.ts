@@ -12,7 +12,6 @@ import { invalidArgument } from '../../../base/errors.ts';
 import { quoted } from '../../../load/job/spec/canonical-path.ts';
 import { pagesOf } from '../../../stores/browse.ts';
 import type { FileService } from '../../contract/services.ts';
-import { withoutClientPrefix } from '../load-request.ts';
 
 const ID = /^[0-9a-f]{64}$/i;
 
@@ -132,4 +131,11 @@ export class KnownIds {
       if (count >= KNOWN_MAX_COUNT) return;
     }
   }
+}
+
+/** The client alluxiofs puts this prefix before the real path. */
+const CLIENT_PREFIX = 'alluxiofs://';
+
+export function withoutClientPrefix(path: string): string {
+  return path.startsWith(CLIENT_PREFIX) ? path.slice(CLIENT_PREFIX.length) : path;
 }

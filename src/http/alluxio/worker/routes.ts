@@ -9,14 +9,14 @@ import { checkFilePath, jobPathOf, quoted } from '../../../load/job/spec/canonic
 import type { HttpContext, HttpDeps, PortRole } from '../../rest/context.ts';
 import { leaveToThread } from '../../rest/doors/send.ts';
 import type { Query } from '../../rest/query.ts';
-import { withoutClientPrefix } from '../load-request.ts';
+import { withoutClientPrefix, pathFromQuery, KnownIds } from './file-id.ts';
 import { RefusedRequest } from '../../rest/problem.ts';
 import { replyJson } from '../../rest/reply.ts';
 import { foreignRoute, type Route, type RouteName } from '../../rest/route.ts';
 import type { FileService } from '../../contract/services.ts';
 import { Directory, type UfsInfo, type WorkerServices } from './directory.ts';
-import { pathFromQuery, KnownIds } from './file-id.ts';
 import { countOf, windowOf } from './windows.ts';
+import { freeAs } from '../../rest/access/caller-frees.ts';
 
 const WRITES = ['mkdir', 'touch', 'mv', 'copy', 'chunk'] as const;
 /** Shortest time between two warnings: a client with another page size reads on. */
@@ -106,8 +106,10 @@ export function workerRoutes(
       }
       await deps.requestLimits.streams.run(async () => {
         const { signal } = new AbortController();
-        const { cache } = ctx.state.services;
-        for await (const _event of cache.free({ path, evenPinned: false }, signal)) {
+        const events = freeAs(ctx.state.use, deps.services, { path }, (request, attempt) =>
+          deps.services.cache.free(request, signal, attempt),
+        );
+        for await (const _event of events) {
           // Only wait for the end: the events are not needed.
         }
       }, ctx.state.caller?.name);

@@ -15,7 +15,7 @@ import {
   peerId,
   text,
   type ValueOf,
-} from './json-schema.ts';
+} from '../../../base/model/json-schema.ts';
 
 /** A run has about this many steps of equal length, with those of the client. */
 export const BENCH_STEP_COUNT = 20;

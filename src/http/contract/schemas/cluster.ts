@@ -1,6 +1,6 @@
 /** Requests and responses of the routes for the cluster: members, checks, history, mounts, health. */
 import { AUDIT_ACTIONS, type AuditAction } from '../../../base/model/audit.ts';
-import type { ClusterId, Epoch, Term } from '../../../base/ids.ts';
+import type { ClusterId } from '../../../base/ids.ts';
 import { freshness } from './files.ts';
 import { PLACEMENTS } from '../../../base/model/placement.ts';
 import type { MountRecord } from '../../../cluster/state/records/mount-record.ts';
@@ -25,12 +25,13 @@ import {
   uuid,
   type Schema,
   type ValueOf,
-} from './json-schema.ts';
+  epoch,
+  term,
+} from '../../../base/model/json-schema.ts';
 import { PATH_STATES } from '../../../base/model/path-state.ts';
 
 /** Members that did not respond. What only they know is missing. */
 const unanswered = listOf(peerId);
-const epoch = count as Schema<Epoch>;
 const placement = choice(PLACEMENTS);
 const shortage = counts('freeBytes', 'neededBytes');
 
@@ -103,7 +104,7 @@ const repair = object({
 export const cluster = named('Cluster', {
   clusterId: uuid<ClusterId>(),
   leaderId: optional(peerId),
-  term: count as Schema<Term>,
+  term,
   epoch,
   placement: optional(
     placement,
@@ -174,14 +175,9 @@ export const self = named('Self', {
   catalogCount: count,
 });
 
-export const transferRequest = named('TransferRequest', { to: peerId });
 export const transferred = named('Transferred', { to: peerId });
 export const removed = named('Removed', { removed: peerId });
 
-export const placementRequest = named('PlacementRequest', {
-  placement,
-  dryRun: optional(flag, 'true only shows what would move'),
-});
 export const placementChange = named('PlacementChange', {
   before: placement,
   placement,
@@ -194,9 +190,6 @@ export const placementChange = named('PlacementChange', {
   unanswered,
 });
 
-export const recoveryRequest = named('RecoveryRequest', {
-  lost: listOf(peerId, 'the ids of all lost members of the plan'),
-});
 export const recoveryPlan = named('RecoveryPlan', {
   sourceId: described(peerId, 'the survivor whose state the cluster takes'),
   survivors: listOf(

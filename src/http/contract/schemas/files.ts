@@ -17,8 +17,14 @@ import {
   peerId,
   text,
   uuid,
-  type Schema,
-} from './json-schema.ts';
+} from '../../../base/model/json-schema.ts';
+import {
+  checkedDirectory,
+  checkedFile,
+  checkReport,
+  freeProgress,
+  freeReport,
+} from '../../../retention/cache-report.ts';
 
 const isUnsure = optional(
   flag,
@@ -183,74 +189,23 @@ export const batchRequest = named('BatchRequest', {
 /** The last line of a stream that failed. */
 export const lineError = object({ code: text, detail: text });
 
-const amount = object(counts('segments', 'bytes'));
-const inSnapshots = optional(amount, 'the part of `leased` that snapshots need');
-const amounts = { freed: amount, leased: amount, inSnapshots, pinned: amount };
-const freeProgress = optional(object(counts('files', 'peersDone', 'peersAsked')));
-const freeReport = optional(
-  object({
-    path,
-    files: count,
-    ...amounts,
-    peers: listOf(object({ id: peerId, records: count, ...amounts, error: optional(text) })),
-    complete: described(flag, 'true if all peers that are not down have removed everything'),
-  }),
-);
-
-export const freeRequest = named('FreeRequest', { path, evenPinned: optional(flag) });
 export const freeEvent = named('FreeEvent', {
-  progress: freeProgress,
-  report: freeReport,
+  progress: optional(freeProgress),
+  report: optional(freeReport),
   error: optional(lineError),
 });
 
 /** Responses of Alluxio's routes for frees, which the command line calls. */
 export const freeOutcome = object({ success: flag, message: text });
-export const freeStatus = object({
-  path: text,
-  state: choice(['RUNNING', 'SUCCEEDED', 'FAILED', 'STOPPED']),
-  startedAtMs: count,
-  progress: freeProgress,
-  report: freeReport,
-  error: optional(text),
-});
-
-const STATES = ['loaded', 'outdated', 'not-loaded', 'gone', 'unchecked'] as const;
-const peerBytes: Schema<Readonly<Record<string, number>>> = {
-  type: 'object',
-  additionalProperties: count,
-};
-const shares = {
-  replicaBytes: listOf(count, 'bytes that are on at least 1, 2, … peers'),
-  peerBytes,
-  lackingBytes: optional(peerBytes, 'bytes that peers which `on` selects should hold and do not'),
-};
-const sums = {
-  path,
-  ...counts('files', 'sizeBytes', 'residentFiles', 'residentBytes'),
-  states: object(counts(...STATES)),
-  mayBeLostFiles: optional(count, 'files with `mayBeLost`'),
-  ...shares,
-};
+export { freeStatus } from '../../../retention/cache-report.ts';
 
 export const checkEvent = named('CheckEvent', {
-  file: optional(
-    object({
-      path,
-      sizeBytes: count,
-      state: choice(STATES),
-      mayBeLost: optional(
-        flag,
-        'it counts as `not-loaded`, but a load covers it, and a member that may have had it is unreachable or gone',
-      ),
-      ...shares,
-    }),
-  ),
+  file: optional(checkedFile),
   directory: optional(
-    object(sums),
+    checkedDirectory,
     'sums of a directory; for a large one they come again as they grow',
   ),
-  report: optional(object({ ...sums, unanswered: listOf(peerId), storeError: optional(text) })),
+  report: optional(checkReport),
   error: optional(lineError),
 });
 
@@ -266,17 +221,5 @@ export const rule = object({
   keepUntilMs: optional(count, 'the time until which a load has pinned the path'),
 });
 
-export const ruleChange = named('RuleChange', {
-  path,
-  pinned: optional(orNull(flag)),
-  priority: optional(orNull(choice<string>(PRIORITIES))),
-  ttl: optional(orNull({ ...text, examples: ['7d'] })),
-  quota: optional(orNull({ ...text, examples: ['500GiB'] })),
-  freshness: optional(orNull(freshness)),
-  keep: optional(
-    { ...text, examples: ['15m'] },
-    'pin the path for this time, as a load with `keep` does; it stands alone',
-  ),
-});
 export const ruleAnswer = named('RuleAnswer', { rule: orNull(rule) });
 export const ruleList = named('RuleList', { rules: listOf(rule) });

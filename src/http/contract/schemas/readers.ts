@@ -1,8 +1,18 @@
-/** Requests and responses of the routes that tell whether readers wait. */
-import { ENTRY_KINDS } from '../../../base/waits/activity.ts';
+/** Responses of the routes that tell whether readers wait. */
 import { CAUSES } from '../../../base/waits/cause.ts';
-import { choice, count, counts, described, listOf, named, number } from './json-schema.ts';
-import { object, optional, path, text, type ValueOf } from './json-schema.ts';
+import {
+  choice,
+  count,
+  counts,
+  described,
+  listOf,
+  named,
+  number,
+  object,
+  optional,
+  text,
+  type ValueOf,
+} from '../../../base/model/json-schema.ts';
 
 export const reader = named('Reader', {
   kind: choice(['fuse', 'guest', 'member']),
@@ -34,34 +44,6 @@ export const readers = named('Readers', {
   readers: listOf(reader, 'those that wait come first'),
 });
 
-const activity = named('Activity', {
-  ...counts('spanMs', 'waitMs', 'waitingSeconds', 'cpuMs'),
-  entries: listOf(
-    object({
-      kind: choice(ENTRY_KINDS),
-      subject: text,
-      path: text,
-      directory: text,
-      ...counts('busyMs', 'waitMs', 'amount'),
-      durations: listOf(count),
-      message: optional(text, 'of the last request that has failed'),
-    }),
-  ),
-});
-
-export const fuseReport = named('FuseReport', {
-  name: described(text, '`host:/directory`'),
-  path,
-  recent: described(activity, 'of the last seconds'),
-  total: described(activity, 'since the start of the daemon'),
-});
 export const reported = named('Reported', {});
 
-export const waitQuestion = named('WaitQuestion', {
-  fuse: optional(fuseReport, 'absent: the clients of this peer'),
-  runMs: optional(count, 'judge all reads since the start, as a run of this length'),
-});
-
 export type Readers = ValueOf<typeof readers>;
-export type FuseReport = ValueOf<typeof fuseReport>;
-export type WaitQuestion = ValueOf<typeof waitQuestion>;

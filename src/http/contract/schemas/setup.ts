@@ -1,14 +1,8 @@
 /** Requests and responses of the routes for schedules and for the setup. */
+import { followUpJobId, outcome, shortfall } from './jobs.ts';
+import { jobSpec } from '../../../load/job/spec/spec.ts';
 import {
-  followUpJobId,
   jobId,
-  jobSpec,
-  LOAD_FIELDS,
-  ONE_SOURCE,
-  outcome,
-  shortfall,
-} from './jobs.ts';
-import {
   choice,
   count,
   described,
@@ -20,19 +14,7 @@ import {
   text,
   uuid,
   type Schema,
-} from './json-schema.ts';
-
-export const scheduleRequest = named(
-  'ScheduleRequest',
-  {
-    every: described(
-      { ...text, examples: ['10m'] },
-      'from the end of a run to the start of the next one: 1s to 366d',
-    ),
-    ...LOAD_FIELDS,
-  },
-  ONE_SOURCE,
-);
+} from '../../../base/model/json-schema.ts';
 
 export const schedule = named('Schedule', {
   id: uuid(),

@@ -1,6 +1,6 @@
-/** Requests and responses of the routes for snapshots. */
-import { jobId } from './jobs.ts';
+/** Responses of the routes for snapshots. */
 import {
+  jobId,
   count,
   counts,
   described,
@@ -11,7 +11,7 @@ import {
   optional,
   path,
   text,
-} from './json-schema.ts';
+} from '../../../base/model/json-schema.ts';
 
 export const snapshot = named('Snapshot', {
   id: text,
@@ -39,34 +39,6 @@ export const snapshotList = named('SnapshotList', {
   stale: described(flag, 'true if no leader has confirmed that the list is current'),
 });
 
-const id = described(text, 'the id of a snapshot, the number that it begins with, or `current`');
-
-export const rollbackRequest = named('SnapshotRollback', {
-  path,
-  id: optional(id, 'default: the snapshot that readers were on before'),
-});
-
-export const removeRequest = named('SnapshotRemove', {
-  path,
-  id: optional(id),
-  all: optional(flag, 'true removes all, and ends the loads and the schedule that would make more'),
-  force: optional(flag, 'true also removes snapshots that somebody holds'),
-});
-
 export const snapshotsRemoved = named('SnapshotsRemoved', { removed: listOf(text, 'their ids') });
-
-const holder = described(text, 'a name for the holder, such as its host and mount point');
-
-export const holdRequest = named('SnapshotHold', {
-  path: described(path, 'the snapshot directory, or a path below it'),
-  id,
-  holder,
-  lease: optional(
-    text,
-    'the hold ends unless it is renewed within this time: 1s to 1d, default 5m',
-  ),
-});
-
-export const releaseRequest = named('SnapshotRelease', { path, id, holder });
 
 export const snapshotReleased = named('SnapshotReleased', { released: flag });

@@ -12,7 +12,7 @@ import {
   path,
   text,
   type ValueOf,
-} from './json-schema.ts';
+} from '../../../base/model/json-schema.ts';
 
 const figures = {
   cachedBytes: described(count, 'all copies on all peers'),

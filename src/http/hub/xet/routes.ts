@@ -18,12 +18,21 @@ import { checkFilePath, quoted } from '../../../load/job/spec/canonical-path.ts'
 import { DEFAULT_REVISION } from '../../../stores/hub/kind.ts';
 import type { HubFile } from '../../../stores/repository-index.ts';
 import type { Grants } from '../../rest/access/grants.ts';
-import { tokenOf } from '../../rest/access/guard.ts';
+import { tokenOf } from '../../auth/access-list.ts';
 import { senderOf } from '../../rest/doors/send.ts';
 import type { Route, RouteContext } from '../../rest/route.ts';
 import type { HubRepositories } from '../repositories.ts';
-import { API_PATHS, findFile, hubRoute, missing, opened, originOf } from '../request.ts';
-import type { Asked, FoundFile, HubRequest } from '../request.ts';
+import {
+  API_PATHS,
+  findFile,
+  hubRoute,
+  missing,
+  opened,
+  originOf,
+  type Asked,
+  type FoundFile,
+  type HubRequest,
+} from '../request.ts';
 import { fileIdOf, fileWithId, idIn, lastingPathOf, xorbIdOf } from './ids.ts';
 import { chunkCountOf, XORB_MAX_BYTES, xorbBytesOf, xorbRanges, type XorbOrder } from './xorb.ts';
 

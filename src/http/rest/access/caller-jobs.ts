@@ -3,9 +3,8 @@
  * but these; any other job does not exist for it. A load by index file belongs to the path of that file.
  * An alias names the newest job that the caller sees, so nobody can take over the alias of another.
  */
-import { ANYONE, mayUse, messageFor, textFor } from '../../../read/rights/principal.ts';
+import { ANYONE, mayUse, messageFor, textFor, requireUse } from '../../../read/rights/principal.ts';
 import { RingloadError } from '../../../base/errors.ts';
-import { formatExactDuration } from '../../../base/units.ts';
 import { refText, type JobRef } from '../../../cluster/state/records/job-record.ts';
 import {
   isActive,
@@ -13,12 +12,10 @@ import {
   type JobStatus,
   type TaskIncident,
 } from '../../../load/job/report/job-status.ts';
-import type { LoadPlan, PlannedEviction } from '../../../load/job/report/load-plan.ts';
 import type { JobSpec } from '../../../load/job/spec/spec.ts';
 import type { VerifyEvent } from '../../../repair/verify/verify-report.ts';
-import type { ScheduleService, ScheduleStatus } from '../../contract/setup-services.ts';
-import type { JobService, PlanService } from '../../contract/services.ts';
-import { requireAdmin, requirePath, type Use } from './use.ts';
+import type { JobService } from '../../contract/services.ts';
+import { requireAdmin, type Use } from './use.ts';
 
 const TASK_PATH = /UfsPath=(.*?), ShardingKey=/s;
 
@@ -34,7 +31,7 @@ export class CallerJobs implements JobService {
   async submit(spec: JobSpec): ReturnType<JobService['submit']> {
     const roots = rootsOf(spec);
     const own = { ...(await specFor(this.#use, spec)), ...indexLimitOf(this.#use, spec) };
-    const response = await this.#jobs.submit(own, mayLoad(this.#use), this.#use.attempt());
+    const response = await this.#jobs.submit(own, mayLoad(this.#use), this.#use.attempt);
     const { outcome, followUpJobId } = response;
     if (outcome !== 'already-running' || followUpJobId) {
       const more = roots.length > 1 ? ` and ${String(roots.length - 1)} more` : '';
@@ -58,12 +55,10 @@ export class CallerJobs implements JobService {
   }
 
   unfinishedAt(path: string): ReturnType<JobService['unfinishedAt']> {
-    requirePath(this.#use, path);
     return this.#jobs.unfinishedAt(path);
   }
 
   async loadsOf(path?: string): ReturnType<JobService['loadsOf']> {
-    if (path !== undefined) requirePath(this.#use, path);
     const isOwn = (root: string): boolean => mayUse(this.#use.caller, root);
     return (await this.#jobs.loadsOf(path)).filter(({ paths }) => paths.every(isOwn));
   }
@@ -71,7 +66,7 @@ export class CallerJobs implements JobService {
   async stop(ref: JobRef): Promise<boolean> {
     const own = await this.#own(ref);
     const stopped =
-      own !== undefined && (await this.#jobs.stop(own, this.#use.attempt(), this.#use.caller.name));
+      own !== undefined && (await this.#jobs.stop(own, this.#use.attempt, this.#use.caller.name));
     if (stopped) this.#use.note({ action: 'stop', subject: refText(ref) });
     return stopped;
   }
@@ -80,7 +75,7 @@ export class CallerJobs implements JobService {
     const own = await this.#own(ref);
     if (!own) throw missing(ref);
     await this.#requireMaker(own);
-    const response = await this.#jobs.retry(own, mayLoad(this.#use), this.#use.attempt());
+    const response = await this.#jobs.retry(own, mayLoad(this.#use), this.#use.attempt);
     this.#use.note({ action: 'retry', subject: refText(ref), details: response.jobId });
     return response;
   }
@@ -167,105 +162,33 @@ export class CallerJobs implements JobService {
   }
 
   #sees({ spec }: JobStatus): boolean {
-    return rootsOf(spec).every((path) => mayUse(this.#use.caller, path));
+    return sees(this.#use, spec);
   }
 
   /** @throws forbidden for a job that is named by a path of others */
   #requireRef(ref: JobRef): void {
-    if ('path' in ref) requirePath(this.#use, ref.path);
-    else if ('index' in ref) requirePath(this.#use, ref.index);
-    else if ('paths' in ref) for (const path of ref.paths) requirePath(this.#use, path);
+    if ('path' in ref) requireUse(this.#use.caller, ref.path);
+    else if ('index' in ref) requireUse(this.#use.caller, ref.index);
+    else if ('paths' in ref) for (const path of ref.paths) requireUse(this.#use.caller, path);
   }
 }
 
-/** A caller sets, sees and ends a schedule if it may submit, see and stop its jobs. */
-export function schedulesFor(schedules: ScheduleService, use: Use): ScheduleService {
-  const { caller, note, attempt } = use;
-  const shown = ({ failure, warning, ...schedule }: ScheduleStatus): ScheduleStatus => ({
-    ...schedule,
-    ...(warning !== undefined && { warning: textFor(caller, warning) }),
-    spec: shownSpec(schedule.spec),
-    ...(failure && { failure: messageFor(caller, failure) }),
-  });
-  const list: ScheduleService['list'] = async () => {
-    const all = await schedules.list();
-    const own = all.schedules.filter(({ spec }) =>
-      rootsOf(spec).every((path) => mayUse(caller, path)),
-    );
-    return { ...all, schedules: own.map(shown) };
-  };
-  return {
-    list,
-    set: async ({ spec, everyMs }) => {
-      const limit = indexLimitOf(use, spec);
-      const response = await schedules.set(
-        { spec: await specFor(use, spec), everyMs, ...limit },
-        attempt(),
-      );
-      const details = `every ${formatExactDuration(everyMs)}`;
-      note({ action: 'schedule', subject: spec.path, details });
-      return { ...response, schedule: shown(response.schedule) };
-    },
-    remove: async (id) => {
-      const { schedules: own, stale } = await list();
-      if (attempt().isDecided) return schedules.remove(id, attempt());
-      const schedule = own.find((each) => each.id === id);
-      if (!schedule && stale) {
-        throw new RingloadError(
-          'no_leader',
-          'no leader could be asked, and this peer does not know the schedule',
-        );
-      }
-      if (!schedule || !(await schedules.remove(id, attempt()))) return false;
-      note({ action: 'schedule', subject: schedule.spec.path, details: 'ended' });
-      return true;
-    },
-  };
-}
-
-/** Plans of the loads that the caller may submit. Evictions of other paths are shown without names. */
-export function plansFor(plans: PlanService, use: Use): PlanService {
-  const { caller } = use;
-  if (caller.paths === undefined) return plans;
-  return {
-    plan: async (spec, withinMs, signal) => {
-      const plan = await plans.plan(await specFor(use, spec), withinMs, signal, mayLoad(use));
-      return {
-        ...plan,
-        spec: shownSpec(plan.spec),
-        warnings: plan.warnings.map((warning) => textFor(caller, warning)),
-        failedFiles: await failuresFor(use, plan.failedFiles, true),
-        evictions: plan.evictions.map((each) => withoutNames(each, use)),
-      } satisfies LoadPlan;
-    },
-  };
-}
-
-function withoutNames(eviction: PlannedEviction, { caller }: Use): PlannedEviction {
-  const { path, rule, ...rest } = eviction;
-  return {
-    ...rest,
-    ...(path !== undefined && mayUse(caller, path) && { path }),
-    ...(rule !== undefined && mayUse(caller, rule) && { rule }),
-  };
-}
-
-function indexLimitOf({ caller }: Use, { index }: JobSpec): Pick<JobSpec, 'indexWithin'> {
+export function indexLimitOf({ caller }: Use, { index }: JobSpec): Pick<JobSpec, 'indexWithin'> {
   return index && caller.paths ? { indexWithin: caller.paths } : {};
 }
 
 /** Checks the lines of an index file, which only the service reads. */
-function mayLoad(use: Use): ((path: string) => void) | undefined {
+export function mayLoad(use: Use): ((path: string) => void) | undefined {
   if (use.caller.paths === undefined) return undefined;
   return (path) => {
-    requirePath(use, path);
+    requireUse(use.caller, path);
   };
 }
 
 /** The load as the caller may have it done. @throws forbidden for a path of others */
-async function specFor(use: Use, spec: JobSpec): Promise<JobSpec> {
+export async function specFor(use: Use, spec: JobSpec): Promise<JobSpec> {
   const roots = rootsOf(spec);
-  for (const path of roots) requirePath(use, path);
+  for (const path of roots) requireUse(use.caller, path);
   if (spec.evenPinned) requireAdmin(use, 'load with evenPinned');
   for (const path of roots) await use.links.require({ path });
   // An index file may list any path of the caller.
@@ -275,7 +198,7 @@ async function specFor(use: Use, spec: JobSpec): Promise<JobSpec> {
 }
 
 /** Others may see the job, and must not learn the paths of who submitted it. */
-function shownSpec({
+export function shownSpec({
   linksWithin: _links,
   indexWithin: _index,
   hasOneCopy: _one,
@@ -288,7 +211,7 @@ function shownSpec({
  * The job of another principal may have followed links or the lines of an index file to any file.
  * @param isConfined the job has followed no link out of the caller's paths
  */
-async function failuresFor<
+export async function failuresFor<
   Failure extends Pick<FailedFile, 'path'> & { readonly message?: string },
 >(
   { caller, links }: Use,
@@ -300,6 +223,10 @@ async function failuresFor<
   return own.map((each) =>
     each.message === undefined ? each : { ...each, message: textFor(caller, each.message) },
   );
+}
+
+export function sees({ caller }: Use, spec: JobSpec): boolean {
+  return rootsOf(spec).every((path) => mayUse(caller, path));
 }
 
 function rootsOf({ path, paths }: JobSpec): readonly string[] {

@@ -1,5 +1,4 @@
 /** Finds out who sent a request, and refuses it if the caller's role is too small for the route. */
-import type { Socket } from 'node:net';
 import type { Middleware } from 'koa';
 import {
   ANYONE,
@@ -11,12 +10,12 @@ import {
 import type { Clock } from '../../../base/clock.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { PermittedFiles } from '../../../read/engine/permitted-files.ts';
-import type { Signer } from '../../auth/access-list.ts';
+import { type Signer, tokenOf } from '../../auth/access-list.ts';
 import { asksForProgress } from '../../alluxio/load-request.ts';
 import type { HttpContext, HttpState } from '../context.ts';
 import type { Route } from '../route.ts';
 import type { HttpServices } from '../../contract/services.ts';
-import { servicesFor, type GuardedServices } from './caller-services.ts';
+import { CallerJobs } from './caller-jobs.ts';
 
 /** Who may use a port. It may change at any time. */
 export interface Callers {
@@ -39,26 +38,28 @@ export const OPEN: Callers = {
 
 const CHALLENGE = 'Bearer realm="ringload"';
 
-/** Sets `caller` and `services` of `ctx.state`. */
+/** Sets `caller`, `use` and `services` of `ctx.state`. */
 type Admit = (ctx: HttpContext, caller: Principal | undefined) => void;
 
-export function admission(
-  servicesOf: (principal?: string) => GuardedServices & Pick<HttpServices, 'resolveLinks'>,
-  clock: Clock,
-): Admit {
-  return (ctx, known) => {
-    ctx.state.caller = known;
+export function admission(servicesOf: (principal?: string) => HttpServices, clock: Clock): Admit {
+  return ({ state, req }, known) => {
     const caller = known ?? NOBODY;
-    const from = ctx.req.socket.remoteAddress ?? '';
+    const from = req.socket.remoteAddress ?? '';
     const services = servicesOf(known?.name);
     const files = new PermittedFiles(services.files, caller, services.resolveLinks);
-    ctx.state.services = servicesFor(services, files, {
-      attempt: () => ctx.state.attempt,
+    state.caller = known;
+    state.use = {
+      caller,
+      links: files.links,
+      get attempt() {
+        return state.attempt;
+      },
       note: (change) => {
-        if (ctx.state.attempt.isRepeat) return;
+        if (state.attempt.isRepeat) return;
         services.audit.note({ atMs: clock.wallMs(), who: caller.name, from, ...change });
       },
-    });
+    };
+    state.services = { files, jobs: new CallerJobs(services.jobs, state.use) };
   };
 }
 
@@ -96,39 +97,4 @@ export function requireRole(ctx: HttpContext, role: Role): void {
     'forbidden',
     `${caller.name} has the role ${caller.role}: this request needs the role ${role}`,
   );
-}
-
-type Ends = Pick<Socket, 'remoteAddress' | 'localAddress'>;
-
-/** Both ends count: a sidecar such as Istio's forwards the requests of other hosts from loopback to the pod's address. */
-export function isOverLoopback({ remoteAddress = '', localAddress = '' }: Ends): boolean {
-  return [remoteAddress, localAddress].every((each) => /^(?:::1$|(?:::ffff:)?127\.)/.test(each));
-}
-
-/**
- * For a route of the role admin that open REST does not offer to the network.
- * @throws forbidden if the peer has no access file, and the request comes from another host
- */
-export function requireAdminOrHost(
-  caller: Principal | undefined,
-  { remoteAddress = '', localAddress = '' }: Ends,
-): void {
-  const isHost =
-    (remoteAddress !== '' && remoteAddress === localAddress) ||
-    isOverLoopback({ remoteAddress, localAddress });
-  if (caller !== ANYONE || isHost) return;
-  const message = `this peer has no access file, so it takes this request only from its own host, not from ${remoteAddress}: run the command there, or set up a token with the role admin`;
-  throw new RingloadError('forbidden', message);
-}
-
-/**
- * The token of an Authorization header: `Bearer TOKEN`, or `Basic` with the token as password, for
- * clients that read it from a `.netrc` file or a URL.
- */
-export function tokenOf(header: string): string | undefined {
-  const [, scheme = '', value = ''] =
-    /^(Bearer|Basic) +([A-Za-z0-9._~+/=-]+) *$/i.exec(header) ?? [];
-  if (scheme.toLowerCase() !== 'basic') return value === '' ? undefined : value;
-  const pair = Buffer.from(value, 'base64').toString();
-  return pair.slice(pair.indexOf(':') + 1);
 }

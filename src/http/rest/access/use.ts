@@ -1,6 +1,13 @@
-/** One request's use of the services: who sent it, and what is noted of its changes. */
+/** One request's use of the services: who sent it, what right it needs, and what is noted of its changes. */
+import type { Socket } from 'node:net';
 import type { LinkRights } from '../../../read/rights/link-rights.ts';
-import { requireUse, type Principal } from '../../../read/rights/principal.ts';
+import {
+  requireUse,
+  type Principal,
+  ANYONE,
+  partsOf,
+  type Role,
+} from '../../../read/rights/principal.ts';
 import type { AuditEntry } from '../../../base/model/audit.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import type { Attempt } from '../../../write/once/attempt.ts';
@@ -8,7 +15,7 @@ import type { Attempt } from '../../../write/once/attempt.ts';
 export interface Use {
   readonly caller: Principal;
   readonly links: LinkRights;
-  readonly attempt: () => Attempt;
+  readonly attempt: Attempt;
   /** Notes a change that was made. */
   readonly note: (change: Pick<AuditEntry, 'action' | 'subject' | 'details'>) => void;
 }
@@ -20,7 +27,64 @@ export function requireAdmin({ caller }: Pick<Use, 'caller'>, what: string): voi
   throw new RingloadError('forbidden', message);
 }
 
-/** @throws forbidden for a path that the caller may not use */
-export function requirePath({ caller }: Pick<Use, 'caller'>, path: string): void {
-  requireUse(caller, path);
+/** The name under which pins and frees of the caller are recorded. Undefined while nobody needs a token. */
+export function ownerOf({ caller }: Use): string | undefined {
+  return caller === ANYONE ? undefined : caller.name;
+}
+
+/**
+ * `read` looks at something, `load` changes what is cached, `admin` changes rules and the cluster. `open`
+ * needs no token, and `metrics` needs one only if `access.metrics` is `token`.
+ */
+export type RouteRole = Role | 'open' | 'metrics';
+
+/** What a caller needs for an operation. */
+export interface Right<OfPath = 'named' | 'partly'> {
+  readonly role: RouteRole;
+  /**
+   * For a caller with paths of its own:
+   * - `named`: it may use the `path` of the request, if that is given;
+   * - `partly`: it may use that path, or something below it;
+   * - `all`: it is refused, because the operation concerns every path;
+   * - `own`: `run` refuses or leaves out the paths of others, as `services.files` and `services.jobs` do;
+   * - `none`: the operation concerns no path.
+   */
+  readonly paths: 'all' | 'own' | 'none' | OfPath;
+  /** A peer without an access file takes the request only from its own host. */
+  readonly isLocalIfOpen?: true;
+}
+
+/** The role was checked before the request was read. @throws forbidden */
+export function requireRight(right: Right, caller: Principal, ends: Ends, path?: string): void {
+  if (right.isLocalIfOpen) requireAdminOrHost(caller, ends);
+  if (right.paths === 'all' && caller.paths) {
+    const message = `${caller.name} may not make a request that concerns all paths, because it has paths of its own`;
+    throw new RingloadError('forbidden', message);
+  }
+  if (path === undefined) return;
+  if (right.paths === 'named' || (right.paths === 'partly' && partsOf(caller, path).length === 0))
+    requireUse(caller, path);
+}
+
+type Ends = Pick<Socket, 'remoteAddress' | 'localAddress'>;
+
+/** Both ends count: a sidecar such as Istio's forwards the requests of other hosts from loopback to the pod's address. */
+export function isOverLoopback({ remoteAddress = '', localAddress = '' }: Ends): boolean {
+  return [remoteAddress, localAddress].every((each) => /^(?:::1$|(?:::ffff:)?127\.)/.test(each));
+}
+
+/**
+ * For a route of the role admin that open REST does not offer to the network.
+ * @throws forbidden if the peer has no access file, and the request comes from another host
+ */
+export function requireAdminOrHost(
+  caller: Principal | undefined,
+  { remoteAddress = '', localAddress = '' }: Ends,
+): void {
+  const isHost =
+    (remoteAddress !== '' && remoteAddress === localAddress) ||
+    isOverLoopback({ remoteAddress, localAddress });
+  if (caller !== ANYONE || isHost) return;
+  const message = `this peer has no access file, so it takes this request only from its own host, not from ${remoteAddress}: run the command there, or set up a token with the role admin`;
+  throw new RingloadError('forbidden', message);
 }

@@ -8,7 +8,7 @@ import { boolean, json, lines, route, whole, type Route } from '../route.ts';
 
 export const BENCH_ROUTES = [
   route('POST /v1/bench', {
-    role: 'admin',
+    right: { role: 'admin', paths: 'all' },
     summary:
       'Measure the store, the cache disks and the links with the files of a path. The run ends when the client disconnects',
     input: {
@@ -34,7 +34,7 @@ export const BENCH_ROUTES = [
   }),
 
   route('GET /v1/bench/use', {
-    role: 'admin',
+    right: { role: 'admin', paths: 'all' },
     summary: 'Watch the threads and the disk reads of peers for a moment',
     input: {
       ms: whole('must be 1 to 30000', 1, 30_000).default(1000).describe('how long'),

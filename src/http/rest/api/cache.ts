@@ -1,43 +1,36 @@
 /** Routes for the caches: `/v1/cache/free`, `/check`, `/usage`, `/rules`. */
-import * as z from 'zod';
-import {
-  formatFreshness,
-  parseFreshness,
-  parsePriority,
-  parseQuotaBytes,
-  parseTtlMs,
-  type PathRule,
-} from '../../../base/model/path-rule.ts';
+import { formatFreshness, type PathRule, type RuleChanges } from '../../../base/model/path-rule.ts';
 import { CHECK_LISTS } from '../../../retention/cache-report.ts';
-import { canonicalLoadPath } from '../../../load/job/spec/canonical-path.ts';
-import { boolean, fields, json, lines, oneOf, route, type Route } from '../route.ts';
+import { boolean, json, lines, oneOf, route, type Route, type Call } from '../route.ts';
+import { fields, flag, omissible, present } from '../../../load/job/spec/fields.ts';
 import * as schemas from '../../contract/schemas/files.ts';
-import type { ValueOf } from '../../contract/schemas/json-schema.ts';
+import type { ValueOf } from '../../../base/model/json-schema.ts';
 import { usage } from '../../contract/schemas/usage.ts';
 import { invalidArgument } from '../../../base/errors.ts';
-
-const path = z
-  .string('must be a path such as s3://bucket/data')
-  .transform((text) => canonicalLoadPath(text));
+import { mayUse } from '../../../read/rights/principal.ts';
+import { ownerOf, requireAdmin } from '../access/use.ts';
+import { freeAs } from '../access/caller-frees.ts';
+import { loadPath as path, ruleChange } from '../../contract/requests.ts';
+import type { CheckRequest } from '../../contract/services.ts';
+import { isAtOrBelow } from '../../../stores/path.ts';
 
 export const CACHE_ROUTES = [
   route('POST /v1/cache/free', {
-    role: 'load',
+    right: { role: 'load', paths: 'named' },
     change: 'keyed',
     summary: 'Remove all cached data of a path on all peers. The under store does not change',
-    body: fields(schemas.freeRequest, {
-      path,
-      evenPinned: z.boolean('must be true or false').nullish(),
-    }),
+    body: fields('FreeRequest', { path, evenPinned: omissible(flag) }),
     output: { 200: lines(schemas.freeEvent, 'progress, and the report at the end') },
     run:
-      ({ body: { path, evenPinned } }, { services }) =>
+      ({ body }, call) =>
       (gone: AbortSignal) =>
-        services.cache.free({ path, evenPinned: evenPinned ?? false }, gone),
+        freeAs(call, call.services, body, (request, attempt) =>
+          call.services.cache.free(request, gone, attempt),
+        ),
   }),
 
   route('GET /v1/cache/check', {
-    role: 'read',
+    right: { role: 'read', paths: 'named' },
     summary:
       'Show how much of each file of a path is cached, in how many copies, and on which peers',
     input: {
@@ -53,60 +46,52 @@ export const CACHE_ROUTES = [
     },
     output: { 200: lines(schemas.checkEvent, 'files and directories, and the report at the end') },
     run:
-      ({ path, store, list }, { services }) =>
-      (gone: AbortSignal) =>
-        services.cache.check({ path, asksStore: store, list }, gone),
+      ({ path, store, list }, call) =>
+      (gone: AbortSignal) => {
+        const request = { path, asksStore: store, list };
+        return call.links.concern(path)
+          ? checkWithinLinks(call, request, gone)
+          : call.services.cache.check(request, gone);
+      },
   }),
 
   route('GET /v1/cache/usage', {
-    role: 'read',
+    right: { role: 'read', paths: 'own' },
     summary:
       'Show who uses the caches, by path and by principal. A principal sees its own, an admin all',
     output: { 200: json(usage, 'usage') },
-    run: (_, { services }) => services.usage(),
+    run: (_, { services, caller }) => services.usage.view(caller),
   }),
 
   route('GET /v1/cache/rules', {
-    role: 'read',
+    right: { role: 'read', paths: 'named' },
     summary: 'List the cache rules of paths: pins, priorities, times to live, quotas, freshness',
     input: { path: path.optional().describe('only rules that apply to this path') },
     output: { 200: json(schemas.ruleList, 'rules') },
-    run: ({ path }, { services: { cache } }) => ({
-      rules: (path === undefined ? cache.rules() : cache.rulesFor(path)).map(ruleView),
-    }),
+    run: ({ path }, { services, caller }) => {
+      // Rules of directories above the caller's paths apply to these too.
+      const isShown = (rule: PathRule): boolean =>
+        path === undefined ? mayUse(caller, rule.path) : isAtOrBelow(rule.path, path);
+      return { rules: services.cache.rules().filter(isShown).map(ruleView) };
+    },
   }),
 
   route('POST /v1/cache/rules', {
-    role: 'load',
+    right: { role: 'load', paths: 'named' },
     change: 'keyed',
     summary:
       "Change a path's cache rule, with the role admin. null removes a field; a rule without fields is deleted. The role load may pin for a time with `keep`, and end its own pins",
-    body: fields(schemas.ruleChange, {
-      path,
-      pinned: z.boolean('must be true, false or null').nullish(),
-      priority: change(parsePriority),
-      ttl: change(parseTtlMs),
-      quota: change(parseQuotaBytes),
-      freshness: change(parseFreshness),
-      keep: change((text) => parseTtlMs(text, 'keep')),
-    }),
+    body: ruleChange,
     output: { 200: json(schemas.ruleAnswer, 'the new rule, or null if it was deleted') },
-    run: async (
-      { body: { path, pinned, priority, ttl, quota, freshness, keep } },
-      { services },
-    ) => {
-      const changes = {
-        ...(pinned !== undefined && { pinned: pinned === true ? true : null }),
-        ...(priority !== undefined && { priority }),
-        ...(ttl !== undefined && { ttlMs: ttl }),
-        ...(quota !== undefined && { quotaBytes: quota }),
-        ...(freshness !== undefined && { freshness }),
-      };
+    run: async ({ body: { path, pinned, priority, ttl, quota, freshness, keep } }, call) => {
+      const changes = present({ pinned, priority, ttlMs: ttl, quotaBytes: quota, freshness });
       if (keep && Object.keys(changes).length > 0)
         throw invalidArgument('keep cannot be combined with other fields of a rule');
       const rule = await (keep
-        ? services.cache.keep(path, keep)
-        : services.cache.setRule(path, changes));
+        ? call.services.cache.keep(path, keep, ownerOf(call), call.attempt)
+        : setRule(call, path, changes));
+      const details = JSON.stringify({ ...changes, keepMs: keep });
+      call.note({ action: 'rule', subject: path, details });
       return { rule: rule && ruleView(rule) };
     },
   }),
@@ -117,10 +102,24 @@ function ruleView({ freshness, ...rule }: PathRule): ValueOf<typeof schemas.rule
   return { ...rule, ...(freshness !== undefined && { freshness: formatFreshness(freshness) }) };
 }
 
-/** A field of a rule. Numbers are accepted as well as text: milliseconds or bytes. */
-function change<Value>(parse: (text: string) => Value): z.ZodType<Value | null | undefined> {
-  return z
-    .union([z.string(), z.number()], 'must be text or null')
-    .transform((given) => parse(String(given)))
-    .nullish();
+async function* checkWithinLinks(
+  { services, links }: Call,
+  request: CheckRequest,
+  gone: AbortSignal,
+) {
+  const limit = await links.limit([request.path]);
+  yield* services.cache.check({ ...request, ...limit, shows: (it) => links.allow(it) }, gone);
+}
+
+async function setRule(call: Call, path: string, changes: RuleChanges): Promise<PathRule | null> {
+  const { services, caller, attempt } = call;
+  const isUnpin = changes.pinned === null && Object.keys(changes).length === 1;
+  if (!isUnpin) requireAdmin(call, 'change a rule');
+  if (caller.role !== 'admin') {
+    // The role load may end the pins of its own loads.
+    const rule = await services.cache.endPin(path, caller.name, attempt);
+    if (rule !== undefined) return rule;
+  }
+  requireAdmin(call, `unpin ${path}, which none of its loads has pinned`);
+  return services.cache.setRule(path, changes, ownerOf(call), attempt);
 }

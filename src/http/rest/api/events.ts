@@ -10,7 +10,9 @@ import { logIndex, type LogIndex } from '../../../base/ids.ts';
 import { EVENT_KINDS, type ClusterEvent } from '../../../cluster/state/cluster-events.ts';
 import type { HttpContext, HttpDeps } from '../context.ts';
 import { beginLiveResponse, clientGone } from '../reply.ts';
-import { oneOf, parseParameter, raw, route, whole, type Route } from '../route.ts';
+import { oneOf, raw, route, whole, type Route } from '../route.ts';
+import { mayUse, messageFor } from '../../../read/rights/principal.ts';
+import { parseField } from '../../../load/job/spec/fields.ts';
 
 const EVENT_STREAM = 'text/event-stream';
 /** Proxies close connections that are silent for longer. */
@@ -20,7 +22,7 @@ const eventNumber = whole('must be the number of an event');
 
 export const EVENT_ROUTES = [
   route('GET /v1/events', {
-    role: 'read',
+    right: { role: 'read', paths: 'own' },
     summary:
       'Follow the changes of jobs, members, stores and rules as Server-Sent Events. Their ids are the same on all peers',
     input: {
@@ -36,12 +38,14 @@ export const EVENT_ROUTES = [
         EVENT_STREAM,
       ),
     },
-    run: async ({ after, kind, id }, { ctx, deps }) => {
+    run: async ({ after, kind, id }, { ctx, deps, caller }) => {
       const header = ctx.get('Last-Event-ID') || undefined;
-      const last = after ?? parseParameter('after', eventNumber.optional(), header);
+      const last = after ?? parseField('parameter after', eventNumber.optional(), header);
       const number = last === undefined ? undefined : logIndex(last);
       const accepts = (event: ClusterEvent): boolean =>
-        (kind === undefined || event.kind === kind) && (id === undefined || event.id === id);
+        (kind === undefined || event.kind === kind) &&
+        (id === undefined || event.id === id) &&
+        (event.paths ?? []).every((path) => mayUse(caller, path));
       if (ctx.method === 'HEAD') ctx.type = EVENT_STREAM;
       else
         await deps.requestLimits.watches.run(
@@ -59,7 +63,7 @@ async function follow(
   accepts: (event: ClusterEvent) => boolean,
 ): Promise<void> {
   const { res } = ctx;
-  const { events } = ctx.state.services;
+  const { events } = deps.services;
   const gone = clientGone(res);
   beginLiveResponse(ctx, EVENT_STREAM);
   let timer = deps.clock.setTimer(HEARTBEAT_MS, beat);
@@ -80,7 +84,9 @@ async function follow(
       }
       for (const event of accepted) {
         const { kind, number: id, value, ...rest } = event;
-        const data = { ...rest, ...(value ?? { gone: true }) };
+        const { failure } = (value ?? {}) as { readonly failure?: { readonly message: string } };
+        const shown = failure && { failure: messageFor(ctx.state.use.caller, failure) };
+        const data = { ...rest, ...(value ?? { gone: true }), ...shown };
         if (!res.write(textOf(kind, id, data))) await once(res, 'drain', { signal: gone });
       }
       number = page.number;

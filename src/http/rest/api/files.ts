@@ -14,6 +14,8 @@ import * as schemas from '../../contract/schemas/files.ts';
 import { CLUSTER_HEADER } from '../../../base/http/cluster-header.ts';
 import { OPENED_HEADER } from '../../../base/http/opened-version.ts';
 import { UNSURE_FIELD } from '../../../base/http/unsure.ts';
+import { partsOf, type Principal } from '../../../read/rights/principal.ts';
+import type { FileChanges } from '../../contract/services.ts';
 
 const path = z
   .string()
@@ -32,7 +34,7 @@ const bytes = raw(
 
 export const FILE_ROUTES = [
   route('GET /v1/files', {
-    role: 'read',
+    right: { role: 'read', paths: 'own' },
     summary: "Show a file's metadata. With a Range header, return those bytes of the file",
     input: { path },
     headers: {
@@ -54,7 +56,7 @@ export const FILE_ROUTES = [
   }),
 
   route('GET /v1/files/content', {
-    role: 'read',
+    right: { role: 'read', paths: 'own' },
     summary:
       "Return a file's bytes. Range, If-Range and the conditional headers of RFC 9110 are supported",
     input: { path },
@@ -72,10 +74,10 @@ export const FILE_ROUTES = [
   }),
 
   route('POST /v1/files/batch', {
-    role: 'read',
+    right: { role: 'read', paths: 'own' },
     summary:
       'Return many files in one answer, in the order asked. A file that cannot be given is an empty entry that says why',
-    body: { schema: schemas.batchRequest, parse: parseBatchRequest },
+    body: { schema: () => schemas.batchRequest, parse: parseBatchRequest },
     output: {
       200: raw(
         'a tar archive or frames; if a file cannot be sent completely, the connection is cut',
@@ -87,7 +89,7 @@ export const FILE_ROUTES = [
   }),
 
   route('GET /v1/files/list', {
-    role: 'read',
+    right: { role: 'read', paths: 'own' },
     summary: 'List the cached files of the cluster in the order of their UTF-8 bytes',
     input: {
       root: directory.describe('file or directory to list'),
@@ -108,7 +110,7 @@ export const FILE_ROUTES = [
   }),
 
   route('GET /v1/files/children', {
-    role: 'read',
+    right: { role: 'read', paths: 'own' },
     summary:
       'List a directory of the under store. A loaded file has the size, version and time that a read gets. While the store is unreachable, a loaded directory is listed from the caches',
     input: {
@@ -137,7 +139,7 @@ export const FILE_ROUTES = [
   }),
 
   route('GET /v1/files/changes', {
-    role: 'read',
+    right: { role: 'read', paths: 'partly' },
     summary:
       'Follow the paths below a directory that loads, frees and writes change, with the ring and the rules of freshness. A new stream does not report what was missed',
     input: { path: directory.describe('directory') },
@@ -147,17 +149,18 @@ export const FILE_ROUTES = [
         LINES_TYPE,
       ),
     },
-    run: async ({ path }, { services, ctx, deps }) => {
+    run: async ({ path }, { services, ctx, deps, caller }) => {
       if (ctx.method === 'HEAD') ctx.type = LINES_TYPE;
       else {
-        const begin = (gone: AbortSignal) => services.changes.follow(path, gone);
+        const begin = (gone: AbortSignal) =>
+          changesFor(caller, services.changes.follow(path, gone));
         await streamLines(ctx, deps, begin, deps.requestLimits.watches);
       }
     },
   }),
 
   route('GET /v1/files/places', {
-    role: 'read',
+    right: { role: 'read', paths: 'none' },
     summary:
       'Return the local socket through which a FUSE mount on the host of this peer reads its cache directly',
     output: { 200: json(schemas.placeOffer, 'the socket, and how to recognise this peer there') },
@@ -169,7 +172,7 @@ export const FILE_ROUTES = [
   }),
 
   route('GET /v1/files/placement', {
-    role: 'read',
+    right: { role: 'read', paths: 'own' },
     summary: 'Show where each segment of a file belongs and where it is, 10,000 segments a page',
     input: {
       path,
@@ -181,3 +184,20 @@ export const FILE_ROUTES = [
     run: ({ path, from }, { services }) => services.files.placement(path, from),
   }),
 ] satisfies readonly Route[];
+
+/** Of a change or rule above its own paths, a caller is told as if it were at those paths. */
+async function* changesFor(caller: Principal, lines: AsyncIterable<FileChanges>) {
+  const own = (path: string): readonly string[] => partsOf(caller, path);
+  for await (const { changed, freshness, ...rest } of lines) {
+    // Of two rules for one path the later one counts, so the outer one comes first.
+    const rules = freshness
+      ?.toSorted((a, b) => a.path.length - b.path.length)
+      .flatMap(({ path, value }) => own(path).map((part) => ({ path: part, value })));
+    const paths = changed?.flatMap(own) ?? [];
+    yield {
+      ...rest,
+      ...(rules && { freshness: rules }),
+      ...(paths.length > 0 && { changed: paths }),
+    };
+  }
+}

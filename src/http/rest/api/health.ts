@@ -10,7 +10,7 @@ import { jobPathOf } from '../../../load/job/spec/canonical-path.ts';
 
 /** It checks no dependencies, because a restart of the peer would not repair a dependency. */
 const liveness = {
-  role: 'open',
+  right: { role: 'open', paths: 'none' },
   summary: 'Check that the process is alive',
   ignoresUnknown: true,
   output: { 200: json(schemas.health, 'alive') },
@@ -33,7 +33,7 @@ export const HEALTH_ROUTES = [
   route('GET /livez', liveness),
 
   route('GET /readyz', {
-    role: 'open',
+    right: { role: 'open', paths: 'own' },
     summary:
       'Check whether this peer can accept loads, can serve reads of cached files, or has a path',
     ignoresUnknown: true,
@@ -75,7 +75,7 @@ export const HEALTH_ROUTES = [
   }),
 
   route('GET /metrics', {
-    role: 'metrics',
+    right: { role: 'metrics', paths: 'none' },
     summary: 'Return the metrics of this peer',
     ignoresUnknown: true,
     output: { 200: raw('metrics in the text format of Prometheus', 'text/plain') },
@@ -89,7 +89,7 @@ export const HEALTH_ROUTES = [
   }),
 
   route('GET /version', {
-    role: 'read',
+    right: { role: 'read', paths: 'none' },
     summary: "Return Ringload's version",
     ignoresUnknown: true,
     output: { 200: json(schemas.version, 'version') },

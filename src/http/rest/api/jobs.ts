@@ -7,14 +7,19 @@ import { isMeant, refText, type JobRef } from '../../../cluster/state/records/jo
 import { isActive, JOB_STATES, type JobState } from '../../../load/job/report/job-status.ts';
 import { jobPathOf, quoted } from '../../../load/job/spec/canonical-path.ts';
 import { parseJobSpec } from '../../../load/job/spec/parse-spec.ts';
-import { JOB_LIMITS } from '../../../load/job/spec/spec.ts';
+import { JOB_LIMITS, type JobSpec } from '../../../load/job/spec/spec.ts';
 import { loadRefOf } from '../../alluxio/load-request.ts';
 import type { HttpContext, HttpDeps } from '../context.ts';
 import { Query } from '../query.ts';
 import { clientGone } from '../reply.ts';
-import { boolean, json, lines, route, type Route } from '../route.ts';
+import { boolean, json, lines, route, type Route, type Call } from '../route.ts';
 import * as schemas from '../../contract/schemas/jobs.ts';
 import type { JsonObject } from '../../contract/strict-json.ts';
+import { mayUse, textFor } from '../../../read/rights/principal.ts';
+import type { Use } from '../access/use.ts';
+import { failuresFor, mayLoad, shownSpec, specFor } from '../access/caller-jobs.ts';
+import { jobRequest } from '../../../load/job/spec/spec-fields.ts';
+import type { LoadPlan, PlannedEviction } from '../../../load/job/report/load-plan.ts';
 
 /** Proxies often cut a connection that is silent for longer. */
 const WAIT_MAX_MS = 5 * 60_000;
@@ -22,16 +27,17 @@ const WAIT_MAX_MS = 5 * 60_000;
 const WITHIN_DEFAULT_MS = 30_000;
 
 const id = z.string().transform(idOf).describe('a UUID');
+const jobPath = z.string().transform((text) => jobPathOf(text));
 const duration = z.string().transform((text) => parseDurationMs(text));
 const spec = {
-  schema: schemas.jobRequest,
+  schema: jobRequest.schema,
   parse: (body: JsonObject, deps: HttpDeps) => parseJobSpec(body, deps.services.limits),
 };
 const accepted = { 202: json(schemas.jobAccepted, 'committed; Location names the job') };
 
 export const JOB_ROUTES = [
   route('POST /v1/jobs', {
-    role: 'load',
+    right: { role: 'load', paths: 'own' },
     change: 'keyed',
     summary:
       'Load paths, or the files that an index file lists. If an active job loads the same, return it',
@@ -41,7 +47,7 @@ export const JOB_ROUTES = [
   }),
 
   route('GET /v1/jobs', {
-    role: 'read',
+    right: { role: 'read', paths: 'own' },
     summary: 'List jobs',
     input: {
       state: z.string().transform(statesOf).optional().describe('states, separated by commas'),
@@ -58,38 +64,35 @@ export const JOB_ROUTES = [
   }),
 
   route('GET /v1/loads', {
-    role: 'read',
+    right: { role: 'read', paths: 'named' },
     summary:
       'List the ended loads that cover a path and were not freed, also if their jobs have left the list',
     input: {
-      path: z
-        .string()
+      path: jobPath
         .optional()
         .describe('a file or a directory; without it, all loads that no other one stands for'),
     },
     output: { 200: json(schemas.pathLoads, 'loads') },
-    run: async ({ path }, { services }) => ({
-      loads: await services.jobs.loadsOf(path === undefined ? path : jobPathOf(path)),
-    }),
+    run: async ({ path }, { services }) => ({ loads: await services.jobs.loadsOf(path) }),
   }),
 
   route('GET /v1/loads/unfinished', {
-    role: 'read',
+    right: { role: 'read', paths: 'named' },
     summary:
       'Show whether a load at, above or below a path runs, or has stopped or failed and was not made good',
-    input: { path: z.string().describe('a file or a directory') },
+    input: { path: jobPath.describe('a file or a directory') },
     output: { 200: json(schemas.unfinishedLoad, 'the newest such load') },
     run: ({ path }, { services }) => {
-      const load = services.jobs.unfinishedAt(jobPathOf(path));
+      const load = services.jobs.unfinishedAt(path);
       return Promise.resolve({ ...(load && { load }) });
     },
   }),
 
   route('POST /v1/jobs/lookup', {
-    role: 'read',
+    right: { role: 'read', paths: 'own' },
     summary: 'Show the newest job of a path, of several paths, or of an index file',
     body: {
-      schema: schemas.jobName,
+      schema: () => schemas.jobName,
       parse: (body) => loadRefOf({ query: Query.EMPTY, pathOfBucket: () => undefined }, body),
     },
     output: { 200: json(schemas.jobStatus, 'the job') },
@@ -101,7 +104,7 @@ export const JOB_ROUTES = [
   }),
 
   route('GET /v1/jobs/:id', {
-    role: 'read',
+    right: { role: 'read', paths: 'own' },
     summary: 'Show state and progress of a job',
     input: {
       id,
@@ -126,7 +129,7 @@ export const JOB_ROUTES = [
   }),
 
   route('POST /v1/jobs/:id/stop', {
-    role: 'load',
+    right: { role: 'load', paths: 'own' },
     change: 'keyed',
     summary: 'Stop a job. A new submit of the same path resumes it',
     input: { id },
@@ -139,7 +142,7 @@ export const JOB_ROUTES = [
   }),
 
   route('POST /v1/jobs/:id/retry', {
-    role: 'load',
+    right: { role: 'load', paths: 'own' },
     change: 'keyed',
     summary: 'Load the failed files of a job again',
     input: { id },
@@ -149,7 +152,7 @@ export const JOB_ROUTES = [
   }),
 
   route('POST /v1/jobs/:id/verify', {
-    role: 'load',
+    right: { role: 'load', paths: 'own' },
     summary:
       'Read all copies that the job has loaded from the disks and compare them with the verification at the end of the job',
     input: { id, repair: boolean(false).describe('true restores missing and damaged copies') },
@@ -161,7 +164,7 @@ export const JOB_ROUTES = [
   }),
 
   route('POST /v1/plan', {
-    role: 'load',
+    right: { role: 'load', paths: 'own' },
     summary: 'Show what a load would do: nothing is moved, and the store is only listed',
     input: {
       within: duration
@@ -176,15 +179,43 @@ export const JOB_ROUTES = [
     },
     body: spec,
     output: { 200: json(schemas.loadPlan, 'the plan') },
-    run: ({ within, body }, { services, ctx, deps }) => {
-      const gone = clientGone(ctx.res);
-      return deps.requestLimits.plans.run(
-        () => services.plans.plan(body, within, gone),
-        ctx.state.caller?.name,
+    run: ({ within, body }, call) => {
+      const gone = clientGone(call.ctx.res);
+      return call.deps.requestLimits.plans.run(
+        () => planFor(call, body, within, gone),
+        call.caller.name,
       );
     },
   }),
 ] satisfies readonly Route[];
+
+/** A caller plans the loads that it may submit. Evictions of other paths are shown without names. */
+async function planFor(
+  call: Call,
+  spec: JobSpec,
+  ms: number,
+  gone: AbortSignal,
+): Promise<LoadPlan> {
+  const { services, caller } = call;
+  if (caller.paths === undefined) return services.plans.plan(spec, ms, gone);
+  const plan = await services.plans.plan(await specFor(call, spec), ms, gone, mayLoad(call));
+  return {
+    ...plan,
+    spec: shownSpec(plan.spec),
+    warnings: plan.warnings.map((warning) => textFor(caller, warning)),
+    failedFiles: await failuresFor(call, plan.failedFiles, true),
+    evictions: plan.evictions.map((each) => withoutNames(each, call)),
+  };
+}
+
+function withoutNames(eviction: PlannedEviction, { caller }: Use): PlannedEviction {
+  const { path, rule, ...rest } = eviction;
+  return {
+    ...rest,
+    ...(path !== undefined && mayUse(caller, path) && { path }),
+    ...(rule !== undefined && mayUse(caller, rule) && { rule }),
+  };
+}
 
 function located<Job extends { readonly jobId: JobId }>(ctx: HttpContext, job: Job): Job {
   ctx.set('Location', `/v1/jobs/${encodeURIComponent(job.jobId)}`);

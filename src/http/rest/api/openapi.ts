@@ -5,17 +5,10 @@
 import { PROBLEM_TYPE } from '../problem.ts';
 import { READER_ROUTES } from './readers.ts';
 import { JSON_TYPE, replyText } from '../reply.ts';
-import {
-  methodAndPath,
-  parametersOf,
-  raw,
-  route,
-  type Operation,
-  type Route,
-  type RouteRole,
-} from '../route.ts';
+import { methodAndPath, parametersOf, raw, route, type Operation, type Route } from '../route.ts';
+import type { RouteRole } from '../access/use.ts';
 import { problem } from '../../contract/schemas/jobs.ts';
-import type { Schema } from '../../contract/schemas/json-schema.ts';
+import type { Schema } from '../../../base/model/json-schema.ts';
 import { BENCH_ROUTES } from './bench.ts';
 import { CACHE_ROUTES } from './cache.ts';
 import { CLUSTER_ROUTES } from './cluster.ts';
@@ -47,7 +40,7 @@ export const API_ROUTES = [
   ...EVENT_ROUTES,
   ...HEALTH_ROUTES,
   route('GET /openapi.json', {
-    role: 'read',
+    right: { role: 'read', paths: 'none' },
     summary: 'Return the OpenAPI document of this API',
     ignoresUnknown: true,
     output: { 200: raw('OpenAPI 3.1', JSON_TYPE) },
@@ -106,7 +99,7 @@ function describe({ name, role }: Route, operation: Operation): Json {
     summary,
     ...(parameters.length > 0 && { parameters }),
     ...(body && {
-      requestBody: { required: true, content: { [JSON_TYPE]: { schema: body.schema } } },
+      requestBody: { required: true, content: { [JSON_TYPE]: { schema: body.schema() } } },
     }),
     responses: {
       ...output,

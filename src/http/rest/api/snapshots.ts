@@ -1,32 +1,46 @@
-/** Routes for snapshots of directories: `/v1/snapshots`. A load with `snapshot` makes them. */
+/**
+ * Routes for snapshots of directories: `/v1/snapshots`. A load with `snapshot` makes them.
+ *
+ * A caller sees and holds the snapshots of which it may read a part. It removes those that it has made, and
+ * rolls back the roots that it owns; an admin does both within all its paths.
+ */
 import * as z from 'zod';
-import { invalidArgument } from '../../../base/errors.ts';
+import { invalidArgument, RingloadError } from '../../../base/errors.ts';
 import { parseDurationMs } from '../../../base/units.ts';
-import { canonicalRoot } from '../../../load/job/spec/canonical-path.ts';
-import { boolean, fields, json, route, type Route } from '../route.ts';
+import { canonicalRoot, quoted } from '../../../load/job/spec/canonical-path.ts';
+import { boolean, json, route, type Route, type Call } from '../route.ts';
+import { fields, flag, omissible, pathText } from '../../../load/job/spec/fields.ts';
 import * as schemas from '../../contract/schemas/snapshots.ts';
+import { mayUse, partsOf } from '../../../read/rights/principal.ts';
+import { requireAdmin } from '../access/use.ts';
+import { requireMaker } from '../access/caller-frees.ts';
+import type { SnapshotStatus, SnapshotService } from '../../contract/snapshot-services.ts';
+import { snapshotNamed } from '../../../base/model/snapshot-path.ts';
 
-const LEASE_MIN_MS = 1000;
-const LEASE_DEFAULT_MS = 5 * 60_000;
-const LEASE_MAX_MS = 86_400_000;
+const HOLD_MIN_MS = 1000;
+const HOLD_DEFAULT_MS = 5 * 60_000;
+const HOLD_MAX_MS = 86_400_000;
 const HOLDER_MAX_LENGTH = 256;
 
-const path = z
-  .string('must be a path such as s3://bucket/data')
-  .transform((text) => canonicalRoot(text));
-const id = z.string('must be the id of a snapshot, its number as text, or current');
-const flag = z.boolean('must be true or false').nullish();
+const path = pathText.transform((text) => canonicalRoot(text));
+const id = z
+  .string('must be the id of a snapshot, its number as text, or current')
+  .describe('the id of a snapshot, the number that it begins with, or `current`');
 const HOLDER_RULE = `must be a name of 1 to ${HOLDER_MAX_LENGTH} characters`;
-const holder = z.string(HOLDER_RULE).min(1, HOLDER_RULE).max(HOLDER_MAX_LENGTH, HOLDER_RULE);
-const LEASE_RULE = 'must be a duration from 1s to 1d';
-const lease = z
-  .string(LEASE_RULE)
+const holder = z
+  .string(HOLDER_RULE)
+  .min(1, HOLDER_RULE)
+  .max(HOLDER_MAX_LENGTH, HOLDER_RULE)
+  .describe('a name for the holder, such as its host and mount point');
+const HOLD_RULE = 'must be a duration from 1s to 1d';
+const holdTime = z
+  .string(HOLD_RULE)
   .transform((text) => Math.round(parseDurationMs(text)))
-  .refine((ms) => ms >= LEASE_MIN_MS && ms <= LEASE_MAX_MS, LEASE_RULE);
+  .refine((ms) => ms >= HOLD_MIN_MS && ms <= HOLD_MAX_MS, HOLD_RULE);
 
 export const SNAPSHOT_ROUTES = [
   route('GET /v1/snapshots', {
-    role: 'read',
+    right: { role: 'read', paths: 'partly' },
     summary: 'List snapshots, each with its versioned path and its holders',
     input: {
       path: path
@@ -35,51 +49,166 @@ export const SNAPSHOT_ROUTES = [
       check: boolean(false).describe('true looks for every file of each snapshot on the peers'),
     },
     output: { 200: json(schemas.snapshotList, 'snapshots, oldest first') },
-    run: ({ path, check }, { services }) => services.snapshots.list(path, check),
+    run: ({ path, check }, call) => list(call, path, check),
   }),
 
   route('POST /v1/snapshots/rollback', {
-    role: 'load',
+    right: { role: 'load', paths: 'named' },
     change: 'keyed',
     summary: 'Switch a path to another of its snapshots. Stops its load and pauses its schedule',
-    body: fields(schemas.rollbackRequest, { path, id: id.nullish() }),
+    body: fields('SnapshotRollback', {
+      path,
+      id: omissible(id).describe('default: the snapshot that readers were on before'),
+    }),
     output: { 200: json(schemas.snapshot, 'the current snapshot') },
-    run: ({ body: { path, id } }, { services }) =>
-      services.snapshots.rollBack(path, id ?? undefined),
+    run: ({ body: { path, id } }, call) => call.attempt.once(() => rollBack(call, path, id)),
   }),
 
   route('POST /v1/snapshots/remove', {
-    role: 'load',
+    right: { role: 'load', paths: 'named' },
     change: 'keyed',
     summary: 'Remove one snapshot of a path, or all. The under store does not change',
-    body: fields(schemas.removeRequest, { path, id: id.nullish(), all: flag, force: flag }),
+    body: fields('SnapshotRemove', {
+      path,
+      id: omissible(id),
+      all: omissible(flag).describe(
+        'true removes all, and ends the loads and the schedule that would make more',
+      ),
+      force: omissible(flag).describe('true also removes snapshots that somebody holds'),
+    }),
     output: { 200: json(schemas.snapshotsRemoved, 'removed') },
-    run: async ({ body: { path, id, all, force } }, { services }) => {
-      if ((typeof id === 'string') === (all === true))
+    run: async ({ body: { path, id, all, force } }, call) => {
+      if ((id !== undefined) === (all === true))
         throw invalidArgument('fields id, all: give one of them');
-      return { removed: await services.snapshots.remove(path, id ?? undefined, force === true) };
+      return { removed: await call.attempt.once(() => remove(call, path, id, force === true)) };
     },
   }),
 
   route('POST /v1/snapshots/hold', {
-    role: 'read',
+    right: { role: 'read', paths: 'partly' },
     change: 'keyed',
     summary:
       'Hold a snapshot for a time, so that newer snapshots do not push it out. The same request with its id renews the hold',
-    body: fields(schemas.holdRequest, { path, id, holder, lease: lease.nullish() }),
+    body: fields('SnapshotHold', {
+      path: path.describe('the snapshot directory, or a path below it'),
+      id,
+      holder,
+      lease: omissible(holdTime)
+        .transform((ms) => ms ?? HOLD_DEFAULT_MS)
+        .describe('the hold ends unless it is renewed within this time: 1s to 1d, default 5m'),
+    }),
     output: { 200: json(schemas.snapshot, 'the snapshot, as it was before') },
-    run: ({ body: { path, id, holder, lease } }, { services }) =>
-      services.snapshots.hold(path, id, holder, lease ?? LEASE_DEFAULT_MS),
+    run: async (
+      { body: { path, id, holder: name, lease: leaseMs } },
+      call,
+    ): Promise<SnapshotStatus> => {
+      const all = await confirmed(call, path);
+      const holder = { name, by: call.caller.name, leaseMs };
+      const held = await call.attempt.once(() => {
+        const snapshot = named(all, path, id);
+        // A snapshot may have thousands of holders, which each renewal would write to the log.
+        return call.attempt.responding({ ...snapshot, holders: [] }, (attempt) =>
+          call.services.snapshots.hold(snapshot, holder, attempt),
+        );
+      });
+      return { ...held, holders: all.find((each) => each.id === held.id)?.holders ?? [] };
+    },
   }),
 
   route('POST /v1/snapshots/release', {
-    role: 'read',
+    right: { role: 'read', paths: 'partly' },
     change: 'keyed',
     summary: 'End a hold of the caller',
-    body: fields(schemas.releaseRequest, { path, id, holder }),
+    body: fields('SnapshotRelease', { path, id, holder }),
     output: { 200: json(schemas.snapshotReleased, 'whether there was such a hold') },
-    run: async ({ body: { path, id, holder } }, { services }) => ({
-      released: await services.snapshots.release(path, id, holder),
-    }),
+    run: async ({ body: { path, id, holder: name } }, call) => {
+      const by = call.caller.name;
+      const released = await call.attempt.once(async () => {
+        const snapshot = named(await confirmed(call, path), path, id);
+        const isHeld = snapshot.holders.some((each) => each.name === name && each.by === by);
+        return call.attempt.responding(isHeld, (attempt) =>
+          call.services.snapshots.release(snapshot, { name, by }, attempt),
+        );
+      });
+      return { released };
+    },
   }),
 ] satisfies readonly Route[];
+
+/** @param isChecked looks for the files of those snapshots that the caller may read in whole */
+async function list(
+  call: Call,
+  path: string | undefined,
+  isChecked = false,
+): ReturnType<SnapshotService['list']> {
+  const { caller, links } = call;
+  const { snapshots: all, stale } = await call.services.snapshots.list(path);
+  const snapshots: SnapshotStatus[] = [];
+  for (const each of all.filter(({ root }) => partsOf(caller, root).length > 0)) {
+    const missing =
+      isChecked && mayUse(caller, each.root) && (await call.services.snapshots.missing(each));
+    const examples = missing && links.concern(each.root) ? { examples: [] } : {};
+    snapshots.push(missing ? { ...each, missing: { ...missing, ...examples } } : each);
+  }
+  return { snapshots, stale };
+}
+
+async function rollBack(call: Call, root: string, id: string | undefined): Promise<SnapshotStatus> {
+  const all = await ofRoot(call, root);
+  const current = named(all, root, 'current');
+  const before =
+    all.find((each) => each.id === current.predecessor) ?? all[all.indexOf(current) - 1];
+  const wanted = id === undefined ? before : named(all, root, id);
+  if (!wanted)
+    throw new RingloadError(
+      'conflict',
+      `roll back ${root}: it has no snapshot before ${current.id}`,
+    );
+  const { owner = '' } = current;
+  if (owner !== call.caller.name)
+    requireAdmin(call, `roll back ${root}, whose snapshots ${owner} owns`);
+  const shown = await call.attempt.responding({ ...wanted, current: true }, (attempt) =>
+    call.services.snapshots.rollBack(root, wanted.id, attempt),
+  );
+  call.note({ action: 'snapshot', subject: root, details: `rolled back to ${shown.id}` });
+  return shown;
+}
+
+async function remove(
+  call: Call,
+  root: string,
+  id: string | undefined,
+  force: boolean,
+): Promise<string[]> {
+  const all = await ofRoot(call, root);
+  const one = id === undefined ? undefined : named(all, root, id);
+  const meant = one ? [one] : all;
+  requireMaker(call, meant, 'remove');
+  const ids = await call.attempt.responding(
+    meant.map((each) => each.id),
+    (attempt) => call.services.snapshots.remove(root, one?.id, force, attempt),
+  );
+  call.note({ action: 'snapshot', subject: root, details: `removed ${one?.id ?? 'all'}` });
+  return ids;
+}
+
+async function confirmed(call: Call, path: string): Promise<readonly SnapshotStatus[]> {
+  const { snapshots, stale } = await list(call, path);
+  if (stale) throw new RingloadError('no_leader', 'no leader could be asked for the snapshots');
+  return snapshots;
+}
+
+async function ofRoot(call: Call, root: string): Promise<readonly SnapshotStatus[]> {
+  const all = await confirmed(call, root);
+  if (all[0]?.root === root) return all;
+  const hint = all[0] ? `: it lies below ${all[0].root}, which has` : '';
+  throw new RingloadError('not_found', `${root} has no snapshots${hint}`);
+}
+
+/** @throws not_found */
+function named(all: readonly SnapshotStatus[], path: string, name: string): SnapshotStatus {
+  const found = snapshotNamed(all, name);
+  if (found) return found;
+  const known = all.length > 0 ? `: it has ${all.map(({ id }) => id).join(', ')}` : '';
+  throw new RingloadError('not_found', `${path} has no snapshot ${quoted(name)}${known}`);
+}

@@ -1,7 +1,6 @@
 /** Routes that write objects. Each is one operation of `src/write/objects`. */
 import * as z from 'zod';
-import { LinkRights } from '../../../read/rights/link-rights.ts';
-import type { Principal } from '../../../read/rights/principal.ts';
+import { type Principal, requireUse } from '../../../read/rights/principal.ts';
 import { invalidArgument, RingloadError } from '../../../base/errors.ts';
 import {
   ANY_ETAG_HEADER,
@@ -12,12 +11,12 @@ import {
   UNORDERED_HEADER,
 } from '../../../base/http/write-headers.ts';
 import { canonicalRoot, checkFilePath } from '../../../load/job/spec/canonical-path.ts';
-import { requirePath } from '../access/use.ts';
-import type { HttpContext, HttpDeps } from '../context.ts';
+import { isOverLoopback } from '../access/use.ts';
+import type { HttpContext } from '../context.ts';
 import { senderOf } from '../doors/send.ts';
-import { boolean, fields, json, route, whole, type Route } from '../route.ts';
+import { boolean, json, route, whole, type Route, type Call } from '../route.ts';
+import { fields } from '../../../load/job/spec/fields.ts';
 import { renamed, written } from '../../contract/schemas/files.ts';
-import { listOf, named, text } from '../../contract/schemas/json-schema.ts';
 import type { WriteOutcome } from '../../contract/services.ts';
 import { checkPreconditions } from '../../contract/conditions.ts';
 import { withQuotes } from '../../s3/objects.ts';
@@ -25,10 +24,16 @@ import { writeErrorOf } from '../write-errors.ts';
 import { percentDecoded } from '../../../stores/kind.ts';
 import type { UfsObject } from '../../../stores/under-store.ts';
 import { copiedRange } from '../../../write/objects/copies.ts';
-import { etagOf, PART_MAX_NUMBER } from '../../../write/objects/writes.ts';
-import type { Body, Conditions, Part, Writes, Written } from '../../../write/objects/writes.ts';
+import {
+  etagOf,
+  PART_MAX_NUMBER,
+  type Body,
+  type Conditions,
+  type Part,
+  type Writes,
+  type Written,
+} from '../../../write/objects/writes.ts';
 import { arrivedAt } from '../../../write/objects/arrived-writes.ts';
-import { isOverLoopback } from '../access/guard.ts';
 import { MIXED_FIELD } from '../../../base/http/mixed-source.ts';
 
 const file = z.string().transform((typed) => checkFilePath(typed));
@@ -50,7 +55,7 @@ const INHERITS = '`true`: the object keeps what a rename of the one that it repl
 
 export const WRITE_ROUTES = [
   route('GET /v1/writes', {
-    role: 'load',
+    right: { role: 'load', paths: 'own' },
     summary: 'Check that the caller may write a path, without asking the under store',
     input: { path },
     output: { 200: json(written, 'it may') },
@@ -58,7 +63,7 @@ export const WRITE_ROUTES = [
   }),
 
   route('PUT /v1/writes', {
-    role: 'load',
+    right: { role: 'load', paths: 'own' },
     summary:
       'Store the body as an object or as a part. It needs a Content-Length, of 5 GiB at most. An object obeys If-Match and If-None-Match: *',
     headers: {
@@ -87,7 +92,7 @@ export const WRITE_ROUTES = [
   }),
 
   route('POST /v1/writes/copy', {
-    role: 'load',
+    right: { role: 'load', paths: 'own' },
     summary:
       'Copy an object of the under store, or a range of it as a part; 5 GiB at most. An object keeps what a rename keeps',
     input: {
@@ -128,7 +133,7 @@ export const WRITE_ROUTES = [
   }),
 
   route('POST /v1/writes/begin', {
-    role: 'load',
+    right: { role: 'load', paths: 'own' },
     summary: 'Begin an upload in parts',
     headers: {
       [LIKE_HEADER]: 'a file, percent-encoded: the object gets what a rename of that file keeps',
@@ -148,11 +153,13 @@ export const WRITE_ROUTES = [
   }),
 
   route('POST /v1/writes/complete', {
-    role: 'load',
+    right: { role: 'load', paths: 'own' },
     summary: 'Join the parts of an upload to the object. It obeys If-Match and If-None-Match: *',
     input: { path, upload },
-    body: fields(named('Completion', { etags: listOf(text, 'of the parts, from part 1 on') }), {
-      etags: z.array(z.string('must be a list of texts'), 'must be a list of texts'),
+    body: fields('Completion', {
+      etags: z
+        .array(z.string('must be a list of texts'), 'must be a list of texts')
+        .describe('of the parts, from part 1 on'),
     }),
     output,
     run: ({ path, upload: uploadId, body: { etags } }, call) => {
@@ -167,7 +174,7 @@ export const WRITE_ROUTES = [
   }),
 
   route('GET /v1/writes/rename', {
-    role: 'load',
+    right: { role: 'load', paths: 'none' },
     summary: 'Check that the cluster has the quorum and the version to rename',
     input: {
       once: boolean(false).describe('`true`: a missing quorum is 405, which no client repeats'),
@@ -177,7 +184,7 @@ export const WRITE_ROUTES = [
   }),
 
   route('POST /v1/writes/rename', {
-    role: 'load',
+    right: { role: 'load', paths: 'own' },
     change: 'unkeyed',
     summary: 'Rename a file or a directory within its store. Repeat the request until it is done',
     input: {
@@ -198,18 +205,17 @@ export const WRITE_ROUTES = [
     run: async ({ id, version, ...typed }, call) => {
       const named = (path: string) => (version === undefined ? canonicalRoot(path) : path);
       const [source, target] = [named(typed.source), named(typed.path)];
-      const { services } = call.deps;
-      const links = new LinkRights(callerOf(call.ctx), services.resolveLinks);
+      const { services, links } = call;
       for (const path of [source, target]) {
         await check(call, path);
         await links.require({ path });
       }
-      return services.renames.rename({ id, source, target, version }, callerOf(call.ctx).name);
+      return services.renames.rename({ id, source, target, version }, call.caller.name);
     },
   }),
 
   route('DELETE /v1/writes', {
-    role: 'load',
+    right: { role: 'load', paths: 'own' },
     summary: 'Delete an object from the under store, or abort an upload. An object obeys If-Match',
     input: { path, upload: upload.optional().describe('abort this upload, and keep the object') },
     output,
@@ -226,17 +232,11 @@ export const WRITE_ROUTES = [
   }),
 ] satisfies readonly Route[];
 
-interface WriteCall {
-  readonly ctx: HttpContext;
-  readonly deps: HttpDeps;
-}
-
 type Operation<T> = (writes: Writes, principal: Principal) => T | Promise<T>;
 
 /** Admits the client. The result runs an operation that writes `path`, and gives its errors their codes. */
-function operationOn({ ctx, deps }: WriteCall, path: string, ...sources: string[]) {
-  const caller = callerOf(ctx);
-  for (const each of [path, ...sources]) requirePath({ caller }, each);
+function operationOn({ ctx, deps, caller }: Call, path: string, ...sources: string[]) {
+  for (const each of [path, ...sources]) requireUse(caller, each);
   const writes = deps.services.write([path, ...sources], isOverLoopback(ctx.req.socket));
   return async <T>(operation: Operation<T>): Promise<T> => {
     try {
@@ -247,7 +247,7 @@ function operationOn({ ctx, deps }: WriteCall, path: string, ...sources: string[
   };
 }
 
-function check(call: WriteCall, path: string): Promise<WriteOutcome> {
+function check(call: Call, path: string): Promise<WriteOutcome> {
   return operationOn(
     call,
     path,
@@ -315,9 +315,4 @@ function outcomeOf(ctx: HttpContext, written: Written): WriteOutcome {
   if (!written.isOrdered) ctx.set(UNORDERED_HEADER, 'true');
   const etag = etagOf(written);
   return etag === '' ? {} : { etag };
-}
-
-function callerOf({ state: { caller } }: HttpContext): Principal {
-  if (caller) return caller;
-  throw new RingloadError('unauthenticated', 'a write needs a token');
 }

@@ -3,7 +3,7 @@
  * their metadata and listings, batches, the files of the hub's protocol, and Alluxio's pages. A request
  * that is not valid, or has no valid token, goes to the routes.
  */
-import { hashOf } from '../../auth/access-list.ts';
+import { hashOf, tokenOf } from '../../auth/access-list.ts';
 import { ANYONE, mayUse, type Principal } from '../../../read/rights/principal.ts';
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { HeaderMap } from '../../../base/http/header-map.ts';
@@ -17,7 +17,6 @@ import type {
   PostedOrder,
   RequestHead,
 } from '../../../read/read-plan.ts';
-import { tokenOf } from '../access/guard.ts';
 import { pathFromQuery } from '../../alluxio/worker/file-id.ts';
 import { windowOf } from '../../alluxio/worker/windows.ts';
 import { refuseForeignPage, refuseOtherCluster, NOSNIFF, requestIdOf } from '../middleware.ts';

@@ -1,9 +1,30 @@
 /** The status of a job: one value that all reports, API dialects and progress bars use. */
-import type { Bottleneck } from '../../../base/model/bottleneck.ts';
-import type { ErrorCode } from '../../../base/errors.ts';
-import type { Epoch, JobId, PeerId, Term } from '../../../base/ids.ts';
-import type { Fit, GuestTally } from '../../../cluster/state/records/job-record.ts';
-import type { JobSpec } from '../spec/spec.ts';
+import { BOTTLENECKS } from '../../../base/model/bottleneck.ts';
+import { type JobSpec, jobSpec } from '../spec/spec.ts';
+import {
+  choice,
+  count,
+  counts,
+  described,
+  epoch,
+  errorCode,
+  flag,
+  jobId,
+  listOf,
+  named,
+  number,
+  object,
+  optional,
+  path,
+  peerId,
+  term,
+  text,
+  uuid,
+  yes,
+  type Schema,
+  type ValueOf,
+} from '../../../base/model/json-schema.ts';
+import { copySums } from '../../../base/model/copy-sums.ts';
 
 export const JOB_STATES = [
   'WAITING',
@@ -19,55 +40,67 @@ export const isDone = (state: JobState): boolean => state === 'SUCCEEDED' || sta
 export const isActive = (state: JobState): boolean =>
   state === 'WAITING' || state === 'RUNNING' || state === 'VERIFYING';
 
+/** Peers of earlier versions do not send these counters. */
+export const newerCount: Schema<number> = optional(count);
+
+/** The counters that a plan has too. */
+export const listedCounters = {
+  listedFiles: count,
+  loadedFiles: described(count, 'files of which the job has stored a copy'),
+  skippedFiles: described(
+    count,
+    'files whose listed version all owners had, also if it has returned',
+  ),
+  failedFiles: count,
+  filteredFiles: count,
+  /** Sizes of the listed files that pass the filter. */
+  listedBytes: count,
+  /** Sizes of the files (unique, not per replica) that were loaded. */
+  loadedBytes: count,
+  skippedBytes: count,
+  failedBytes: count,
+  /** Bytes stored by this job, summed over replicas. */
+  replicaBytes: count,
+};
+
 /**
  * Invariant, at every checkpoint and at the end: `listedFiles = loadedFiles + skippedFiles +
  * failedFiles + filteredFiles`. While a job runs, the difference is the number of files in
  * progress. A retry is never counted twice.
  */
-export interface JobCounters {
-  readonly listedFiles: number;
-  readonly loadedFiles: number;
-  readonly skippedFiles: number;
-  readonly failedFiles: number;
-  readonly filteredFiles: number;
-  /** Sizes of the listed files that pass the filter. */
-  readonly listedBytes: number;
-  /** Sizes of the files (unique, not per replica) that were loaded. */
-  readonly loadedBytes: number;
-  readonly skippedBytes: number;
-  readonly failedBytes: number;
-  /** Bytes stored by this job, summed over replicas. */
-  readonly replicaBytes: number;
+const jobCounters = named('JobCounters', {
+  ...listedCounters,
   /** Copies of non-empty files that hold data loaded by this job. */
-  readonly replicaFiles: number;
+  replicaFiles: count,
   /** Bytes that non-owners stored for slow owners. */
-  readonly relayedBytes: number;
+  relayedBytes: count,
   /** Bytes received from the UFS for this job, retries included. */
-  readonly ufsBytes: number;
+  ufsBytes: count,
   /** Bytes copied between peers for this job. */
-  readonly copiedBytes: number;
+  copiedBytes: count,
   /** Files that match the checksum of their object: fetched ones, and all whose listing has a hash. */
-  readonly checkedFiles: number;
+  checkedFiles: count,
   /**
    * Files fetched for this job whose object has no comparable checksum. Composite checksums of
    * multipart uploads cannot be compared.
    */
-  readonly uncheckedFiles: number;
+  uncheckedFiles: count,
   /**
    * Files fetched for this job whose checksum could not be compared: its request failed, or a part of
    * the file was cached already.
    */
-  readonly missedCheckFiles: number;
+  missedCheckFiles: newerCount,
   /** Files that were found in the caches and not compared with the store, which did not respond. */
-  readonly uncomparedFiles: number;
+  uncomparedFiles: newerCount,
   /** Files that the store has deleted, and that were removed from the caches. They are not listed. */
-  readonly removedFiles: number;
-  readonly taskCount: number;
-  readonly failedTaskCount: number;
-  readonly retriedTaskCount: number;
+  removedFiles: newerCount,
+  taskCount: count,
+  failedTaskCount: count,
+  retriedTaskCount: count,
   /** Fetches that were given to another peer because the owner was slow. */
-  readonly movedTaskCount: number;
-}
+  movedTaskCount: count,
+});
+export type JobCounters = ValueOf<typeof jobCounters>;
 
 export const ZERO_COUNTERS: JobCounters = {
   listedFiles: 0,
@@ -98,126 +131,131 @@ export const ZERO_COUNTERS: JobCounters = {
 /** Why a peer that has worked for a job is not there. `replaced`: a new member has its address. */
 export const ABSENCES = ['unreachable', 'replaced', 'removed'] as const;
 
-export interface PeerRow {
-  readonly peerId: PeerId;
-  readonly address: string;
-  readonly segmentCount: number;
-  readonly storedBytes: number;
-  readonly ufsBytes: number;
-  readonly copiedBytes: number;
-  /** Tasks that are assigned and have no result yet. */
-  readonly inflightTaskCount: number;
-  /** What has limited this peer in the last seconds. Absent: it is idle, or does not tell. */
-  readonly bottleneck?: Bottleneck;
-  /** At the time of the status, also for a job that has ended. */
-  readonly absence?: (typeof ABSENCES)[number];
-}
+export const spec: Schema<JobSpec> = jobSpec;
+export const failedFile = object({ path, code: errorCode, message: text });
 
-/** What one peer, or all peers together, held at the verdict. */
-export interface CertifiedInventory {
-  readonly segmentCount: number;
-  readonly bytes: number;
-  /** Sum modulo 2^64 of the segment digests, 16 hex digits. */
-  readonly digest: string;
-  readonly recordCount: number;
-  /** The same sum for the file records: path, version, size and layout. */
-  readonly recordDigest: string;
-}
+/** Tasks that failed or are being retried, for verbose reports. */
+const incidents = listOf(
+  object({
+    /** `LoadDataSubTask{UfsPath=…, ShardingKey=…, Worker=…}` */
+    task: text,
+    /** CANCELLED, MEMBERSHIP_CHANGED, WORKER_FAILED, WORKER_NOT_REACHABLE, … */
+    reason: text,
+    message: text,
+  }),
+);
 
-/**
- * What a job that SUCCEEDED left in the caches. Committed with the verdict. The sums over all peers
- * count every copy, whichever peer holds it, so they do not depend on the ring.
- */
-export interface Certificate extends CertifiedInventory {
-  /** Epoch of the ring at the verdict. */
-  readonly epoch: number;
-  readonly peers: readonly (CertifiedInventory & {
-    readonly peerId: PeerId;
-    readonly address: string;
-  })[];
-}
+export const fit = optional(
+  object({
+    part: described(count, 'ten-thousandths of the segments'),
+    bytes: described(count, 'one copy of the part'),
+    totalBytes: described(count, 'all files'),
+    extraBytes: optional(
+      count,
+      'what stays cached outside the part, because it is pinned or was loaded before',
+    ),
+    evictsLoaded: described(
+      flag,
+      'the size that was asked for needs the room of other loaded data',
+    ),
+  }),
+  'the part that a load with `fit` has chosen. The counters of bytes are of that part, and files with no byte in it count as filtered',
+);
 
-export interface FailedFile {
-  readonly path: string;
-  readonly code: ErrorCode;
-  readonly message: string;
-}
+export const jobStatus = named('JobStatus', {
+  id: jobId,
+  spec,
+  scheduleId: optional(uuid<string>(), 'the schedule that has started the job'),
+  snapshotId: optional(text, 'the snapshot that the job has made, for as long as it is kept'),
+  state: choice(JOB_STATES),
+  queuePlace: optional(count, 'position in the queue while the job waits to run; 1 is next'),
+  bottleneck: optional(choice(BOTTLENECKS), 'what has limited the running job in the last seconds'),
+  limitingSettings: optional(
+    listOf(text),
+    "with the bottleneck `setting`: its name, or `--bandwidth` for the job's own limit",
+  ),
+  stalledMs: optional(count, 'for how long the running job has finished nothing, from 15 s on'),
+  failure: optional(object({ code: errorCode, message: text })),
+  createdAtMs: count,
+  endedAtMs: optional(count),
+  elapsedMs: described(count, 'the time of all runs; it stops when the job has ended or stopped'),
+  counters: jobCounters,
+  fit,
+  listingDone: described(flag, 'false while the pass still lists; totals are not final then'),
+  pass: described(count, '1 for the load, and more when a verification lists again'),
+  retryQueueLength: described(count, 'tasks that wait for their retry'),
+  peers: listOf(
+    object({
+      peerId,
+      address: text,
+      ...counts('segmentCount', 'storedBytes', 'ufsBytes', 'copiedBytes', 'inflightTaskCount'),
+      bottleneck: optional(choice(BOTTLENECKS), 'what has limited this peer in the last seconds'),
+      absence: optional(
+        choice(ABSENCES),
+        'why the peer is not there at the moment; `replaced` means that a new member has its address',
+      ),
+    }),
+  ),
+  guests: optional(
+    object({
+      count: described(count, 'guests that the load selected when it began'),
+      completeCount: described(count, 'those that have all files'),
+      incompleteCount: described(count, 'those that lack files; the rest have left, or still copy'),
+      incomplete: listOf(
+        object({ address: text, reason: text }),
+        'the first 16 of those that lack files',
+      ),
+      awaited: optional(listOf(text), 'addresses of the first 16 guests that the load waits for'),
+      selectsNoMember: optional(
+        yes,
+        'true if the load selects no member, so that the ring has only the copies of `replicas`',
+      ),
+    }),
+    'present once the ring has all files, if the load selects guests',
+  ),
+  missedPeers: optional(
+    listOf(text),
+    'owners that do not answer; other peers stand in for them after a moment',
+  ),
+  amplification: optional(
+    number,
+    'read amplification: bytes read from the store / unique bytes loaded',
+  ),
+  trafficIncomplete: described(
+    flag,
+    'true if a peer ended before it reported all traffic; bytes read and copied are then minimums',
+  ),
+  digest: optional(text, 'of all copies, once the job has succeeded'),
+  certificate: optional(
+    object({
+      ...copySums,
+      epoch: count,
+      peers: listOf(object({ ...copySums, peerId, address: text })),
+    }),
+    'what all peers together, and each peer, had stored when the job ended; every copy counts',
+  ),
+  failedFiles: listOf(failedFile, 'the newest ones, at most 1,000'),
+  recentFailedTasks: incidents,
+  recentRetryingTasks: incidents,
+  failedFilesSavedTo: optional(text, 'where the leader keeps the list of failed files'),
+  warning: optional(
+    text,
+    'what to look at, such as paths that do not exist or filters that match no file',
+  ),
+  storeWaitMs: optional(count, 'what is left of a wait that a store has announced'),
+  caveats: optional(
+    listOf(text),
+    'guarantees of a load that the protocols of its stores cannot give',
+  ),
+  term,
+  epoch,
+  leaderId: optional(peerId),
+  stale: described(flag, 'true if it comes from a checkpoint, and not from the running leader'),
+});
 
-/** A task that failed or is being retried, for verbose reports. */
-export interface TaskIncident {
-  /** `LoadDataSubTask{UfsPath=…, ShardingKey=…, Worker=…}` */
-  readonly task: string;
-  /** CANCELLED, MEMBERSHIP_CHANGED, WORKER_FAILED, WORKER_NOT_REACHABLE, … */
-  readonly reason: string;
-  readonly message: string;
-}
-
-export interface JobStatus {
-  readonly id: JobId;
-  readonly spec: JobSpec;
-  /** The schedule that has started the job. */
-  readonly scheduleId?: string;
-  /** The snapshot that the job has made, for as long as it is kept. */
-  readonly snapshotId?: string;
-  readonly state: JobState;
-  /** Place in the queue while the job waits: 1 is the next job to run. */
-  readonly queuePlace?: number;
-  /** What a user should look at while the job still runs, such as a list of paths that do not exist. */
-  readonly warning?: string;
-  /** What is left of a wait that a store has announced. Absent: the job does not wait for one. */
-  readonly storeWaitMs?: number;
-  /** What has limited the running job in the last seconds. Absent: that is not known. */
-  readonly bottleneck?: Bottleneck;
-  /** With the bottleneck `setting`: those that the owners name. */
-  readonly limitingSettings?: readonly string[];
-  /** For how long the running job has finished nothing. Absent: it gets on. */
-  readonly stalledMs?: number;
-  /** Promises of a load that the protocols of its stores cannot keep. Absent: none. */
-  readonly caveats?: readonly string[];
-  /** Why a job FAILED. */
-  readonly failure?: { readonly code: ErrorCode; readonly message: string };
-  /** Wall-clock milliseconds since 1970. */
-  readonly createdAtMs: number;
-  readonly endedAtMs?: number;
-  /** Time of all runs, by monotonic clocks. It stops when the job has ended or stopped. */
-  readonly elapsedMs: number;
-  readonly counters: JobCounters;
-  /** False while this pass is still listing. Totals are not final then. */
-  /** Of a load with `fit`, once it has chosen its part. The counters of bytes are of that part. */
-  readonly fit?: Fit;
-  readonly listingDone: boolean;
-  /** 1 for the load, 2 and more when a verification pass lists again. */
-  readonly pass: number;
-  /** Tasks waiting for their retry. */
-  readonly retryQueueLength: number;
-  readonly peers: readonly PeerRow[];
-  /**
-   * Addresses of owners that do not respond. The load waits for them or, after
-   * `liveness.suspectAfterMs`, lets other peers stand in for them. Absent: none.
-   */
-  readonly missedPeers?: readonly string[];
-  /** The guests that the load selected when it began, once the ring has all files. Absent: none. */
-  readonly guests?: GuestTally;
-  /** UFS bytes read / unique bytes loaded; absent before the first byte is loaded. */
-  readonly amplification?: number;
-  /**
-   * True when a peer ended before it reported all its work. The real numbers of bytes read and
-   * copied, and the amplification, may then be higher.
-   */
-  readonly trafficIncomplete: boolean;
-  /** Combined inventory digest, 16 hex digits, once SUCCEEDED. */
-  readonly digest?: string;
-  /** Once SUCCEEDED. */
-  readonly certificate?: Certificate;
-  /** The newest failures, at most 1,000. */
-  readonly failedFiles: readonly FailedFile[];
-  readonly recentFailedTasks: readonly TaskIncident[];
-  readonly recentRetryingTasks: readonly TaskIncident[];
-  /** Where the responding leader keeps the list of failed files, when there are any. */
-  readonly failedFilesSavedTo?: string;
-  readonly term: Term;
-  readonly epoch: Epoch;
-  readonly leaderId?: PeerId;
-  /** True when the response comes from a replicated checkpoint and not from the running leader. */
-  readonly stale: boolean;
-}
+export type JobStatus = ValueOf<typeof jobStatus>;
+export type PeerRow = JobStatus['peers'][number];
+export type FailedFile = ValueOf<typeof failedFile>;
+export type TaskIncident = ValueOf<typeof incidents>[number];
+/** Committed with the verdict. Its sums count every copy, so they do not depend on the ring. */
+export type Certificate = NonNullable<JobStatus['certificate']>;

@@ -1,91 +1,76 @@
 /** What a load would do, told before anything moves. */
-import type { PeerId } from '../../../base/ids.ts';
-import type { Fit } from '../../../cluster/state/records/job-record.ts';
-import type { JobSpec } from '../spec/spec.ts';
-import type { FailedFile, JobCounters } from './job-status.ts';
+import { failedFile, fit, listedCounters, newerCount, spec } from './job-status.ts';
+import {
+  choice,
+  count,
+  counts,
+  described,
+  flag,
+  listOf,
+  named,
+  object,
+  optional,
+  path,
+  peerId,
+  text,
+  type ValueOf,
+} from '../../../base/model/json-schema.ts';
+import { PRIORITIES } from '../../../base/model/path-rule.ts';
 
-/** The counters of a job that a plan can tell. They have the same names and meaning. */
-export type PlannedCounters = Pick<
-  JobCounters,
-  | 'listedFiles'
-  | 'loadedFiles'
-  | 'skippedFiles'
-  | 'failedFiles'
-  | 'filteredFiles'
-  | 'removedFiles'
-  | 'listedBytes'
-  | 'loadedBytes'
-  | 'skippedBytes'
-  | 'failedBytes'
-  | 'replicaBytes'
-  | 'ufsBytes'
-  | 'copiedBytes'
->;
+const plannedPeer = object({
+  peerId,
+  address: text,
+  capacityBytes: optional(count, 'absent if the peer did not tell'),
+  usedBytes: optional(count, 'in use before the load'),
+  usedAfterBytes: optional(count, 'in use when the load has ended'),
+  storedBytes: described(count, 'what the load stores there'),
+  skippedBytes: described(count, 'what the load needs there and is cached already'),
+  evictedBytes: optional(count, 'what is evicted there to make room'),
+  lackingBytes: described(count, 'what has no room there, whatever is evicted'),
+});
 
-/** Files that a filter leaves out. A file counts for the first filter that refuses it. */
-export interface FilteredFiles {
-  /** The field of the request, such as `exclude`. */
-  readonly filter: string;
-  readonly files: number;
-  readonly bytes: number;
-}
+const eviction = object({
+  path: optional(path, 'a directory; absent for what the caller may not see'),
+  rule: optional(path, 'the longest path with a rule that holds there'),
+  priority: choice(PRIORITIES),
+  ...counts('segments', 'bytes'),
+});
 
-export interface PlannedPeer {
-  readonly peerId: PeerId;
-  readonly address: string;
-  /** Bytes that the caches of the peer can hold. Absent when the peer did not tell. */
-  readonly capacityBytes?: number;
-  /** Bytes in use before the load. Absent when the peer did not tell. */
-  readonly usedBytes?: number;
-  /** Bytes in use when the load has ended. Absent when the peer did not tell. */
-  readonly usedAfterBytes?: number;
-  /** Bytes that the load stores there. */
-  readonly storedBytes: number;
-  /** Bytes that the load needs there and that are cached already. */
-  readonly skippedBytes: number;
-  /** Bytes that are evicted there to make room. Absent when the peer did not tell. */
-  readonly evictedBytes?: number;
-  /** Bytes for which there is no room, whatever is evicted. */
-  readonly lackingBytes: number;
-}
+export const loadPlan = named('LoadPlan', {
+  spec,
+  complete: described(flag, 'false if the time was over before the end of the listing'),
+  coveredTo: optional(path, 'the last path of an incomplete plan'),
+  fit,
+  fits: described(flag, 'false if the load cannot succeed as the cluster is'),
+  warnings: listOf(text, 'if the load does not fit, the first ones say why'),
+  caveats: optional(listOf(text), 'as in the status of the job'),
+  counters: described(
+    object({ ...listedCounters, ...counts('ufsBytes', 'copiedBytes'), removedFiles: newerCount }),
+    'what the counters of the job will be',
+  ),
+  crossZoneBytes: optional(
+    count,
+    'the part of copiedBytes that goes from one zone to another; absent with fewer than two zones',
+  ),
+  filtered: listOf(
+    object({ filter: text, ...counts('files', 'bytes') }),
+    'what each filter leaves out; a file counts for the first one that refuses it',
+  ),
+  storeRequests: described(
+    object(counts('list', 'head', 'get')),
+    'requests of the load to the store',
+  ),
+  peers: listOf(plannedPeer),
+  evictions: listOf(eviction, 'the largest ones, at most 100'),
+  failedFiles: listOf(failedFile, 'paths that could not be listed, at most 100'),
+  time: optional(
+    object(counts('minMs', 'maxMs', 'jobs')),
+    'drawn from the newest loads of a similar kind; absent when there is none',
+  ),
+});
 
-/** What is evicted of a folder, on all peers together. */
-export interface PlannedEviction {
-  /** Absent for what the caller may not see. */
-  readonly path?: string;
-  /** The longest path with a rule that holds there. Absent: there is none. */
-  readonly rule?: string;
-  readonly priority: 'high' | 'medium' | 'low';
-  /** Copies of segments. */
-  readonly segments: number;
-  readonly bytes: number;
-}
-
-export interface LoadPlan {
-  readonly spec: JobSpec;
-  /** False: the time was over before the end of the listing, and the figures are for a part. */
-  readonly complete: boolean;
-  /** The last path that the figures cover. Absent when the plan is complete, or covers nothing. */
-  readonly coveredTo?: string;
-  /** False when the load cannot succeed as the cluster is. */
-  readonly fits: boolean;
-  /** When the load does not fit, the first one tells why. */
-  readonly warnings: readonly string[];
-  /** As in the status of the job. */
-  readonly caveats?: readonly string[];
-  readonly counters: PlannedCounters;
-  /** As in the status of the job. */
-  readonly fit?: Fit;
-  /** The part of `copiedBytes` that goes from one zone to another. Absent with fewer than two zones. */
-  readonly crossZoneBytes?: number;
-  readonly filtered: readonly FilteredFiles[];
-  /** Requests to the store: pages of the listing, questions for checksums, and reads. */
-  readonly storeRequests: { readonly list: number; readonly head: number; readonly get: number };
-  readonly peers: readonly PlannedPeer[];
-  /** The largest ones, at most 100. */
-  readonly evictions: readonly PlannedEviction[];
-  /** Paths that could not be listed, at most 100. */
-  readonly failedFiles: readonly FailedFile[];
-  /** Drawn from the newest loads. Absent when none has told a rate. */
-  readonly time?: { readonly minMs: number; readonly maxMs: number; readonly jobs: number };
-}
+export type LoadPlan = ValueOf<typeof loadPlan>;
+export type PlannedCounters = LoadPlan['counters'];
+export type FilteredFiles = LoadPlan['filtered'][number];
+export type PlannedPeer = ValueOf<typeof plannedPeer>;
+export type PlannedEviction = ValueOf<typeof eviction>;

@@ -1,6 +1,6 @@
 /**
- * Makes a {@link JobSpec} from the fields of a request: spellings, quoted or typed values, defaults
- * and limits. Pure. The caller handles transport and JSON syntax. Every refusal is an
+ * Makes a {@link JobSpec} from the fields of a request: spellings, dialects, and the rules that
+ * concern several fields. The caller handles transport and JSON syntax. Every refusal is an
  * invalid_argument with the field as the caller spelled it, its value and the rule.
  *
  * The dialects treat missing fields differently. Ringload's own API refuses unknown fields and
@@ -9,8 +9,20 @@
  * reload there.
  */
 import { invalidArgument } from '../../../base/errors.ts';
-import { JOB_DEFAULTS, JOB_LIMITS, type JobSpec } from './spec.ts';
-import { SpecFields, type SpecDialect } from './spec-fields.ts';
+import { EVERY_PEER } from '../../../base/model/copies.ts';
+import { utf8Length } from '../../../stores/path.ts';
+import { canonicalLoadPath, canonicalRoot, refuseWildcard } from './canonical-path.ts';
+import { parseField, present, refused, type ParsedBy } from './fields.ts';
+import { canonicalPaths } from './path-list.ts';
+import { every, jobRequest, specFieldOf, type SpecField } from './spec-fields.ts';
+import { JOB_DEFAULTS, JOB_LIMITS, UNPINNED_INDEX, type JobSpec } from './spec.ts';
+
+type Input = Readonly<Record<string, unknown>>;
+type Request = ParsedBy<typeof jobRequest>;
+/** A field that the spec lacks does not fit it. */
+type InSpec<Fields> = { [Name in keyof Fields]: Name extends keyof JobSpec ? unknown : never };
+/** The fields that a request has, each under the name that the caller has used. */
+type Given = ReadonlyMap<string, { readonly name: string; readonly value: unknown }>;
 
 /** Defaults that depend on the cluster, in addition to {@link JOB_DEFAULTS}. */
 export interface SpecBounds {
@@ -23,95 +35,141 @@ export interface SpecBounds {
  * @throws invalid_argument
  */
 export function parseJobSpec(
-  input: Readonly<Record<string, unknown>>,
+  input: Input,
   bounds: SpecBounds,
-  dialect: SpecDialect = 'ringload',
+  dialect: 'ringload' | 'alluxio' = 'ringload',
 ): JobSpec {
-  const fields = new SpecFields(input, dialect);
-  const fileFilterRegex = fields.fileFilterRegex();
-  const bandwidthBps = fields.bandwidthBps();
-  return {
-    ...fields.roots(),
-    ...given('alias', fields.alias()),
-    ...fields.copies(),
-    ...(dialect === 'alluxio' && { joinsOnly: true }),
-    segmentSizeBytes: fields.segmentSizeBytes(bounds.defaultSegmentSizeBytes),
-    segmented: fields.boolean('segmented') ?? JOB_DEFAULTS.segmented,
-    ...skipOptions(fields, dialect),
-    metadataOnly: fields.boolean('metadataOnly') ?? JOB_DEFAULTS.metadataOnly,
-    verify: fields.boolean('verify') ?? JOB_DEFAULTS.verify,
-    partialListing: fields.boolean('partialListing') ?? JOB_DEFAULTS.partialListing,
-    ...deletionOptions(fields),
-    ...given('fit', fields.fit()),
-    ...fields.snapshot(),
-    ...given('fileFilterRegex', fileFilterRegex),
-    ...pathFilters(fields),
-    ...given('priority', fields.priority()),
-    ...given('keepMs', fields.keepMs()),
-    ...given('bandwidthBps', bandwidthBps),
-    batchSize: fields.integer('batchSize', {
-      fallback: JOB_DEFAULTS.batchSize,
-      min: 1,
-      max: JOB_LIMITS.batchMaxSize,
-    }),
-  };
+  const isAlluxio = dialect === 'alluxio';
+  const given = givenIn(input, isAlluxio);
+  const values = [...given].map(([field, { value }]): [string, unknown] => {
+    const isWord = isAlluxio && typeof value === 'string' && isFlag(field);
+    return [field, isWord ? value.toLowerCase() === 'true' : value];
+  });
+  const request = jobRequest.parseAs(Object.fromEntries(values), (it) => given.get(it)?.name ?? it);
+  checkTogether(request, given);
+  const { path, paths, index, replicas, on, segmentSize, keepSnapshots, when, ...others } = request;
+  const { minSize, maxSize, modifiedAfter, modifiedBefore, keep, bandwidth, ...same } = others;
+  const roots = paths
+    ? rootsOf(paths, isAlluxio)
+    : { path: (isAlluxio ? canonicalLoadPath : canonicalRoot)(path ?? index ?? '') };
+  if (same.snapshot && 'paths' in roots) refuseIfGiven(given, 'paths', ONE_PATH_RULE);
+  const skipIfExists = given.has('skipIfExists') ? same.skipIfExists : !isAlluxio && !same.reload;
+  return present({
+    ...roots,
+    index: index === undefined ? index : UNPINNED_INDEX,
+    replicaCount: replicas === 'all' ? JOB_DEFAULTS.replicaCount : replicas,
+    hasOneCopy: (given.has('replicas') && replicas === 1) || undefined,
+    on: on ?? (replicas === 'all' ? [EVERY_PEER] : undefined),
+    joinsOnly: isAlluxio || undefined,
+    segmentSizeBytes: segmentSize ?? bounds.defaultSegmentSizeBytes,
+    ...(same satisfies InSpec<typeof same>),
+    skipIfExists,
+    reload: given.has('reload') || isAlluxio ? same.reload : !skipIfExists,
+    keepSnapshots: same.snapshot && keepSnapshots,
+    when: when === undefined ? when : markerBelow(roots.path, when),
+    minSizeBytes: minSize,
+    maxSizeBytes: maxSize,
+    modifiedAfterMs: modifiedAfter,
+    modifiedBeforeMs: modifiedBefore,
+    keepMs: keep,
+    bandwidthBps: bandwidth,
+  } as const);
 }
 
-function given<Name extends string, T>(
-  name: Name,
-  value: T | undefined,
-): { readonly [K in Name]?: T } {
-  const none: { readonly [K in Name]?: T } = {};
-  return value === undefined ? none : { ...none, [name]: value };
+/** The fields of a load, and `every`. @throws invalid_argument */
+export function parseSchedule(
+  { every: interval, ...load }: Input,
+  bounds: SpecBounds,
+): { readonly spec: JobSpec; readonly everyMs: number } {
+  const spec = parseJobSpec(load, bounds);
+  if (spec.keepMs !== undefined) {
+    throw invalidArgument('keep and every exclude each other: pin the path with a cache rule');
+  }
+  return { spec, everyMs: parseField('every', every, interval ?? undefined) };
 }
 
-function pathFilters(fields: SpecFields): Partial<JobSpec> {
-  const minSizeBytes = fields.sizeBytes('minSize');
-  const maxSizeBytes = fields.sizeBytes('maxSize');
-  const modifiedAfterMs = fields.timeMs('modifiedAfter');
-  const modifiedBeforeMs = fields.timeMs('modifiedBefore');
-  if ((minSizeBytes ?? 0) > (maxSizeBytes ?? Infinity)) {
-    const rule = `minSize ${minSizeBytes} is more than maxSize ${maxSizeBytes}: no file would be loaded`;
+function isFlag(field: string): boolean {
+  return jobRequest.schema().properties?.[field]?.type === 'boolean';
+}
+
+function givenIn(input: Input, isAlluxio: boolean): Given {
+  const given = new Map<string, { name: string; value: unknown }>();
+  for (const [name, value] of Object.entries(input)) {
+    const field = specFieldOf(name);
+    if (field && (value === undefined || value === null)) continue;
+    if (isAlluxio && (!field || (value === '' && field !== 'path'))) continue;
+    const earlier = field && given.get(field);
+    if (earlier && earlier.value !== value) {
+      throw refused(name, value, `contradicts ${earlier.name}, another spelling of the same field`);
+    }
+    given.set(field ?? name, { name, value });
+  }
+  return given;
+}
+
+const ONE_PATH_RULE = 'does not go with snapshot, which is of one path';
+const EXCLUSIVE = [
+  ['skipIfExists', 'reload'],
+  ['keepDeleted', 'evenPinned'],
+  ['fit', 'snapshot'],
+  ['fit', 'metadataOnly'],
+  ['snapshot', 'metadataOnly'],
+  ['snapshot', 'keepDeleted'],
+] as const;
+
+function checkTogether(request: Request, given: Given): void {
+  const [first, second] = ['path', 'paths', 'index'].flatMap((field) => given.get(field) ?? []);
+  if (!first) throw invalidArgument('path is missing');
+  if (second)
+    throw refused(second.name, second.value, `is given beside ${first.name}: name one of them`);
+  const pair = EXCLUSIVE.find((both) => both.every((field) => given.has(field) && request[field]));
+  if (pair) throw invalidArgument(`${pair.join(' and ')} exclude each other`);
+  if (request.snapshot) refuseIfGiven(given, 'index', ONE_PATH_RULE);
+  else
+    for (const it of ['when', 'keepSnapshots'] as const) refuseIfGiven(given, it, 'needs snapshot');
+  // No rule can name the paths of an index file.
+  if (given.has('index')) refuseIfGiven(given, 'keep', 'needs path or paths, not index');
+  const {
+    minSize = 0,
+    maxSize = Infinity,
+    modifiedAfter = -1,
+    modifiedBefore = Infinity,
+  } = request;
+  if (minSize > maxSize) {
+    const rule = `minSize ${minSize} is more than maxSize ${maxSize}: no file would be loaded`;
     throw invalidArgument(rule);
   }
-  if ((modifiedAfterMs ?? -Infinity) >= (modifiedBeforeMs ?? Infinity)) {
-    const rule = `modifiedAfter ${modifiedAfterMs} is not before modifiedBefore ${modifiedBeforeMs}: no file would be loaded`;
+  if (modifiedAfter >= modifiedBefore) {
+    const rule = `modifiedAfter ${modifiedAfter} is not before modifiedBefore ${modifiedBefore}: no file would be loaded`;
     throw invalidArgument(rule);
   }
-  return {
-    ...given('include', fields.globs('include')),
-    ...given('exclude', fields.globs('exclude')),
-    ...given('minSizeBytes', minSizeBytes),
-    ...given('maxSizeBytes', maxSizeBytes),
-    ...given('modifiedAfterMs', modifiedAfterMs),
-    ...given('modifiedBeforeMs', modifiedBeforeMs),
+}
+
+function refuseIfGiven(given: Given, field: SpecField, rule: string): void {
+  const sent = given.get(field);
+  if (sent) throw refused(sent.name, sent.value, rule);
+}
+
+function rootsOf(listed: readonly string[], isAlluxio: boolean): Pick<JobSpec, 'path' | 'paths'> {
+  const requireAtMost = (max: number, count: number, what: string): void => {
+    if (count <= max) return;
+    const hint = 'put a longer list into the under store and name it as index';
+    throw invalidArgument(`paths has ${count} ${what}: at most ${max} are taken; ${hint}`);
   };
+  requireAtMost(JOB_LIMITS.pathsMaxCount, listed.length, 'paths');
+  if (isAlluxio) listed.forEach(refuseWildcard);
+  const paths = canonicalPaths(listed);
+  requireAtMost(JOB_LIMITS.pathsMaxBytes, utf8Length(paths.join('')), 'bytes of paths');
+  const [path] = paths;
+  if (path === undefined) throw refused('paths', listed, 'must name a path');
+  return paths.length === 1 ? { path } : { path, paths };
 }
 
-function deletionOptions(fields: SpecFields): Pick<JobSpec, 'keepDeleted' | 'evenPinned'> {
-  const keepDeleted = fields.boolean('keepDeleted') === true;
-  const evenPinned = fields.boolean('evenPinned') === true;
-  if (keepDeleted && evenPinned) {
-    throw invalidArgument('keepDeleted and evenPinned are both true: they exclude each other');
+function markerBelow(path: string, name: string): string {
+  const when = name.startsWith(`${path}/`) ? name.slice(path.length + 1) : name;
+  if (when.split('/').some((part) => /^\.{0,2}$/.test(part))) {
+    throw refused('when', name, `must name a file below ${path}, such as _SUCCESS`);
   }
-  return { ...(keepDeleted && { keepDeleted }), ...(evenPinned && { evenPinned }) };
-}
-
-function skipOptions(
-  fields: SpecFields,
-  dialect: SpecDialect,
-): Pick<JobSpec, 'skipIfExists' | 'reload'> {
-  const skip = fields.boolean('skipIfExists');
-  const reload = fields.boolean('reload');
-  if (skip === true && reload === true) {
-    throw invalidArgument('skipIfExists and reload are both true: they exclude each other');
-  }
-  if (dialect === 'alluxio') {
-    return {
-      skipIfExists: skip ?? JOB_DEFAULTS.skipIfExists,
-      reload: reload ?? JOB_DEFAULTS.reload,
-    };
-  }
-  const skipIfExists = skip ?? reload !== true;
-  return { skipIfExists, reload: reload ?? !skipIfExists };
+  canonicalRoot(`${path}/${when}`);
+  return when;
 }

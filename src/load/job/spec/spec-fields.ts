@@ -1,335 +1,219 @@
-/** The fields of a load request, with one reader for each kind of value. */
-import { EVERY_PEER, parseSelectors, type Copies } from '../../../base/model/copies.ts';
-import { utf8Length } from '../../../stores/path.ts';
-import { invalidArgument, type RingloadError } from '../../../base/errors.ts';
+/**
+ * The fields of a request for a load or a schedule. Numbers and flags may also be sent as text.
+ * `parse-spec.ts` has the rules that concern several fields.
+ */
+import * as z from 'zod';
 import { isUuid } from '../../../base/ids.ts';
-import { RULE_TIME_MAX_MS } from '../../../base/model/path-rule.ts';
+import { parseSelectors } from '../../../base/model/copies.ts';
+import { durationOf, RULE_TIME_MAX_MS } from '../../../base/model/path-rule.ts';
 import { parseIsoTimeMs } from '../../../base/text/iso-time.ts';
-import { parseDurationMs, parseBytes } from '../../../base/units.ts';
-import { canonicalLoadPath, canonicalRoot, quoted, refuseWildcard } from './canonical-path.ts';
+import { parseBytes } from '../../../base/units.ts';
+import { fields, flag as strictFlag, lenient, pathText, text } from './fields.ts';
 import { compileGlobs, compileNameFilter } from './file-filter.ts';
-import { canonicalPaths } from './path-list.ts';
-import {
-  JOB_DEFAULTS,
-  JOB_LIMITS,
-  JOB_PRIORITIES,
-  UNPINNED_INDEX,
-  SPEC_FIELDS,
-  specFieldOf,
-  type JobPriority,
-  type JobSpec,
-  type SpecField,
-} from './spec.ts';
+import { JOB_DEFAULTS, JOB_LIMITS, JOB_PRIORITIES, ONE_SOURCE, type JobPriority } from './spec.ts';
 
-/** Alluxio's requests are read with its rules, see `parse-spec.ts`. */
-export type SpecDialect = 'ringload' | 'alluxio';
+const lowerCase = (value: unknown): unknown =>
+  typeof value === 'string' ? value.toLowerCase() : value;
+const asNumber = (value: unknown): unknown =>
+  typeof value === 'string' && /^-?\d{1,15}$/.test(value) ? Number(value) : value;
+const asFlag = (value: unknown): unknown =>
+  [true, false].find((meant) => String(meant) === lowerCase(value)) ?? value;
+const asList = (value: unknown): unknown => (Array.isArray(value) ? value : [value]);
 
-export interface Given {
-  /** As the caller spelled it. */
-  readonly name: string;
-  readonly value: unknown;
+const flag = lenient(asFlag, strictFlag);
+const off = flag.prefault(false);
+/** The spec has it only if it is true. */
+const mode = off.transform((isOn) => isOn || undefined);
+
+function upTo(max: number) {
+  const rule = `must be between 1 and ${max}`;
+  return lenient(asNumber, z.int('must be a whole number').min(1, rule).max(max, rule));
 }
 
-export interface IntegerRule {
-  readonly fallback: number;
-  readonly min: number;
-  readonly max: number;
+/** A whole number, or text from which `parse` makes one. */
+function amount(rule: string, example: string, parse: (text: string) => number | undefined) {
+  const forms = [z.int(rule).min(0, 'must not be negative'), text.meta({ examples: [example] })];
+  return lenient(asNumber, z.union(forms, rule))
+    .transform((given) => (typeof given === 'number' ? given : (parse(given) ?? Number.NaN)))
+    .refine((value) => value >= 0, rule);
 }
 
-function text(given: Given): string {
-  if (typeof given.value !== 'string') throw refused(given, 'must be text');
-  return given.value;
-}
-
-/** A list of texts. One text counts as a list of one. */
-export function texts(given: Given): readonly string[] {
-  const { value } = given;
-  const list: readonly unknown[] = Array.isArray(value) ? value : [value];
-  if (!list.every((item) => typeof item === 'string'))
-    throw refused(given, 'must be a list of text');
-  return list;
-}
-
-function wholeNumber(value: unknown): number | undefined {
-  const number = typeof value === 'string' && /^-?\d{1,15}$/.test(value) ? Number(value) : value;
-  return typeof number === 'number' && Number.isSafeInteger(number) ? number : undefined;
-}
-
-function within(given: Given, value: number, rule: { min: number; max: number }): number {
-  if (value < rule.min || value > rule.max) {
-    throw refused(given, `must be between ${rule.min} and ${rule.max}`);
-  }
-  return value;
-}
-
-/** A whole number of bytes, or a size as text (`64MiB`). */
-function bytes(given: Given): number {
-  const value = wholeNumber(given.value);
-  if (value !== undefined) {
-    if (value < 0) throw refused(given, 'must not be negative');
-    return value;
-  }
-  if (typeof given.value !== 'string') throw refused(given, 'must be a size in bytes');
+const size = amount('must be a size in bytes, such as 1048576 or 1MiB', '64MiB', (given) => {
   try {
-    return parseBytes(given.value);
-  } catch (cause) {
-    throw refused(given, 'must be a size such as 1048576 or 1MiB', cause);
-  }
-}
-
-export function refused(given: Given, rule: string, cause?: unknown): RingloadError {
-  const shown =
-    typeof given.value === 'string' ? quoted(given.value) : quoted(JSON.stringify(given.value));
-  return invalidArgument(`${given.name} ${shown} ${rule}`, { cause });
-}
-
-/** Milliseconds since 1970. Accepts that number, or a date with a time zone. */
-function timeMs(given: Given): number {
-  const { value } = given;
-  const number = wholeNumber(value);
-  if (number !== undefined && number >= 0) return number;
-  const ms = typeof value === 'string' ? parseIsoTimeMs(value) : undefined;
-  if (ms !== undefined && ms >= 0) return ms;
-  throw refused(
-    given,
-    'must be a time such as 2026-01-31, 2026-01-31T12:00:00Z or milliseconds since 1970',
-  );
-}
-
-function pathsFrom(given: Given, dialect: SpecDialect): Pick<JobSpec, 'path' | 'paths'> {
-  const { pathsMaxCount, pathsMaxBytes } = JOB_LIMITS;
-  const listed = texts(given);
-  const hint = 'put a longer list into the under store and name it as index';
-  if (listed.length > pathsMaxCount) {
-    const rule = `${given.name} has ${listed.length} paths: at most ${pathsMaxCount} are taken; ${hint}`;
-    throw invalidArgument(rule);
-  }
-  if (dialect === 'alluxio') listed.forEach(refuseWildcard);
-  const paths = canonicalPaths(listed);
-  const byteCount = paths.reduce((sum, path) => sum + utf8Length(path), 0);
-  if (byteCount > pathsMaxBytes) {
-    const rule = `${given.name} has ${byteCount} bytes of paths: at most ${pathsMaxBytes} are taken; ${hint}`;
-    throw invalidArgument(rule);
-  }
-  const [path] = paths;
-  if (path === undefined) throw refused(given, 'must name a path');
-  return paths.length === 1 ? { path } : { path, paths };
-}
-
-/** The values that were given, by field. */
-export class SpecFields {
-  readonly #given = new Map<SpecField, Given>();
-  readonly #dialect: SpecDialect;
-
-  constructor(input: Readonly<Record<string, unknown>>, dialect: SpecDialect) {
-    this.#dialect = dialect;
-    for (const name of Object.keys(input)) {
-      const field = specFieldOf(name);
-      if (field === undefined) {
-        if (dialect === 'ringload') throw unknownField(name);
-        continue;
-      }
-      const value = input[name];
-      if (value === undefined || value === null) continue;
-      if (value === '' && dialect === 'alluxio' && field !== 'path') continue;
-      this.#add(field, { name, value });
-    }
-  }
-
-  /** @throws invalid_argument unless one of path, paths and index is given. */
-  roots(): Pick<JobSpec, 'path' | 'paths' | 'index'> {
-    const all = (['path', 'paths', 'index'] as const).flatMap((field) => {
-      const given = this.#given.get(field);
-      return given === undefined ? [] : [{ field, given }];
-    });
-    const [first, second] = all;
-    if (first === undefined) throw invalidArgument('path is missing');
-    if (second !== undefined) {
-      throw refused(second.given, `is given beside ${first.given.name}: name one of them`);
-    }
-    if (first.field === 'paths') return pathsFrom(first.given, this.#dialect);
-    const canonicalOf = this.#dialect === 'alluxio' ? canonicalLoadPath : canonicalRoot;
-    const path = canonicalOf(text(first.given));
-    return first.field === 'path' ? { path } : { path, index: UNPINNED_INDEX };
-  }
-
-  alias(): string | undefined {
-    const given = this.#given.get('alias');
-    if (given === undefined) return undefined;
-    const alias = text(given);
-    if (alias.length < 1 || alias.length > JOB_LIMITS.aliasMaxLength) {
-      throw refused(given, `must have 1 to ${JOB_LIMITS.aliasMaxLength} characters`);
-    }
-    if (isUuid(alias.toLowerCase())) throw refused(given, "must not look like a job's id");
-    return alias;
-  }
-
-  /** `replicas: all` selects every peer, unless `on` selects some. */
-  copies(): Copies & { readonly hasOneCopy?: true } {
-    const replicas = this.#given.get('replicas');
-    const isAll = typeof replicas?.value === 'string' && replicas.value.toLowerCase() === 'all';
-    if (replicas && !isAll && wholeNumber(replicas.value) === undefined) {
-      throw refused(replicas, 'must be a whole number, or all');
-    }
-    const rule = { fallback: JOB_DEFAULTS.replicaCount, min: 1, max: JOB_LIMITS.replicaMaxCount };
-    const replicaCount = isAll ? rule.fallback : this.integer('replicas', rule);
-    const given = this.#given.get('on');
-    const isOne = replicas && !isAll && replicaCount === 1;
-    const count = { replicaCount, ...(isOne && { hasOneCopy: true as const }) };
-    if (!given) return isAll ? { ...count, on: [EVERY_PEER] } : count;
-    return { ...count, on: parseSelectors(given.name, texts(given)) };
-  }
-
-  priority(): JobPriority | undefined {
-    const given = this.#given.get('priority');
-    if (given === undefined) return undefined;
-    const priority = JOB_PRIORITIES.find((known) => known === text(given).toLowerCase());
-    if (priority === undefined) throw refused(given, `must be ${JOB_PRIORITIES.join(', ')}`);
-    return priority;
-  }
-
-  /** @throws invalid_argument also for an index file, whose paths no rule can name */
-  keepMs(): number | undefined {
-    const given = this.#given.get('keep');
-    if (given === undefined) return undefined;
-    if (this.#given.has('index')) throw refused(given, 'needs path or paths, not index');
-    const keepMs = typeof given.value === 'number' ? given.value : durationOf(text(given));
-    if (keepMs >= 1000 && keepMs <= RULE_TIME_MAX_MS) return Math.round(keepMs);
-    throw refused(given, 'must be a duration from 1s to 366d');
-  }
-
-  /** @throws invalid_argument also for fields that do not go with a snapshot, or need one */
-  snapshot(): Pick<JobSpec, 'snapshot' | 'keepSnapshots' | 'when'> {
-    const { path } = this.roots();
-    const marker = this.#given.get('when');
-    if (this.boolean('snapshot') !== true) {
-      const stray = marker ?? this.#given.get('keepSnapshots');
-      if (stray) throw refused(stray, 'needs snapshot');
-      return {};
-    }
-    const several = this.#given.get('index') ?? (this.roots().paths && this.#given.get('paths'));
-    if (several) throw refused(several, 'does not go with snapshot, which is of one path');
-    for (const field of ['metadataOnly', 'keepDeleted'] as const) {
-      if (this.boolean(field)) throw invalidArgument(`snapshot and ${field} exclude each other`);
-    }
-    const max = JOB_LIMITS.keptSnapshotMaxCount;
-    const rule = { fallback: JOB_DEFAULTS.keepSnapshots, min: 1, max };
-    const fields = { snapshot: true, keepSnapshots: this.integer('keepSnapshots', rule) } as const;
-    if (!marker) return fields;
-    const name = text(marker);
-    const when = name.startsWith(`${path}/`) ? name.slice(path.length + 1) : name;
-    if (when.split('/').some((part) => /^\.{0,2}$/.test(part))) {
-      throw refused(marker, `must name a file below ${path}, such as _SUCCESS`);
-    }
-    canonicalRoot(`${path}/${when}`);
-    return { ...fields, when };
-  }
-
-  /** @throws invalid_argument also for fields that do not go with it */
-  fit(): JobSpec['fit'] {
-    const given = this.#given.get('fit');
-    if (given === undefined) return undefined;
-    const { value } = given;
-    const isFlag =
-      typeof value === 'boolean' || (typeof value === 'string' && /^(?:true|false)$/i.test(value));
-    const fit = isFlag ? this.boolean('fit') : bytes(given);
-    if (fit === 0) throw refused(given, 'must be true, or a size above 0');
-    if (!fit) return undefined;
-    for (const field of ['snapshot', 'metadataOnly'] as const) {
-      if (this.boolean(field)) throw invalidArgument(`fit and ${field} exclude each other`);
-    }
-    return fit;
-  }
-
-  globs(field: 'include' | 'exclude'): readonly string[] | undefined {
-    const given = this.#given.get(field);
-    if (given === undefined) return undefined;
-    const globs = texts(given);
-    if (globs.length > JOB_LIMITS.globMaxCount) {
-      throw refused(
-        given,
-        `has ${globs.length} globs: at most ${JOB_LIMITS.globMaxCount} are taken`,
-      );
-    }
-    if (globs.length === 0) return undefined;
-    compileGlobs(globs, field);
-    return globs;
-  }
-
-  sizeBytes(field: 'minSize' | 'maxSize'): number | undefined {
-    const given = this.#given.get(field);
-    return given === undefined ? undefined : bytes(given);
-  }
-
-  timeMs(field: 'modifiedAfter' | 'modifiedBefore'): number | undefined {
-    const given = this.#given.get(field);
-    return given === undefined ? undefined : timeMs(given);
-  }
-
-  boolean(field: SpecField): boolean | undefined {
-    const given = this.#given.get(field);
-    if (given === undefined) return undefined;
-    const { value } = given;
-    if (typeof value === 'boolean') return value;
-    if (typeof value !== 'string') throw refused(given, 'must be true or false');
-    const lower = value.toLowerCase();
-    if (lower !== 'true' && lower !== 'false' && this.#dialect === 'ringload') {
-      throw refused(given, 'must be true or false');
-    }
-    return lower === 'true';
-  }
-
-  integer(field: SpecField, rule: IntegerRule): number {
-    const given = this.#given.get(field);
-    if (given === undefined) return rule.fallback;
-    const value = wholeNumber(given.value);
-    if (value === undefined) throw refused(given, 'must be a whole number');
-    return within(given, value, rule);
-  }
-
-  segmentSizeBytes(fallback: number): number {
-    const given = this.#given.get('segmentSize');
-    if (given === undefined) return fallback;
-    return within(given, bytes(given), {
-      min: JOB_LIMITS.segmentSizeMinBytes,
-      max: JOB_LIMITS.segmentSizeMaxBytes,
-    });
-  }
-
-  /** Undefined means unlimited. */
-  bandwidthBps(): number | undefined {
-    const given = this.#given.get('bandwidth');
-    if (given === undefined) return undefined;
-    const value = bytes(given);
-    return value === 0 ? undefined : value;
-  }
-
-  fileFilterRegex(): string | undefined {
-    const given = this.#given.get('fileFilterRegex');
-    if (given === undefined || given.value === '') return undefined;
-    const pattern = text(given);
-    compileNameFilter(pattern);
-    return pattern;
-  }
-
-  #add(field: SpecField, given: Given): void {
-    const earlier = this.#given.get(field);
-    if (earlier !== undefined && earlier.value !== given.value) {
-      throw refused(given, `contradicts ${earlier.name}, another spelling of the same field`);
-    }
-    this.#given.set(field, given);
-  }
-}
-
-function unknownField(name: string): RingloadError {
-  return invalidArgument(`field ${quoted(name)} is unknown: use ${SPEC_FIELDS.join(', ')}`);
-}
-
-/** NaN for other text. */
-export function durationOf(text: string): number {
-  try {
-    return parseDurationMs(text);
+    return parseBytes(given);
   } catch {
-    return Number.NaN;
+    return undefined;
   }
+}).describe('bytes, or text in powers of 1024');
+
+const time = amount(
+  'must be a time such as 2026-01-31, 2026-01-31T12:00:00Z or milliseconds since 1970',
+  '2026-01-31T12:00:00Z',
+  parseIsoTimeMs,
+).describe('milliseconds since 1970, or a date');
+
+const LIST_RULE = 'must be a list of text';
+const listOf = (...examples: string[]) => z.array(z.string(LIST_RULE).meta({ examples }));
+/** One text counts as a list of one. */
+export const pathList = lenient(asList, listOf('s3://bucket/data'));
+
+function globs(field: 'include' | 'exclude') {
+  const max = JOB_LIMITS.globMaxCount;
+  const list = listOf('*.parquet', '/2026/**', '_temporary/').max(max, {
+    error: ({ input }) => `has ${(input as unknown[]).length} globs: at most ${max} are taken`,
+  });
+  return lenient(asList, list).transform((given) => {
+    if (given.length === 0) return undefined;
+    compileGlobs(given, field);
+    return given;
+  });
+}
+
+const isRuleTime = (ms: number): boolean => ms >= 1000 && ms <= RULE_TIME_MAX_MS;
+const { aliasMaxLength, segmentSizeMinBytes, segmentSizeMaxBytes } = JOB_LIMITS;
+
+/** What a load and a schedule both take. */
+const LOAD_FIELDS = {
+  path: pathText.meta({ maxLength: JOB_LIMITS.pathMaxBytes }).optional(),
+  paths: pathList.meta({ minItems: 1, maxItems: JOB_LIMITS.pathsMaxCount }).optional(),
+  replicas: z
+    .union(
+      [upTo(JOB_LIMITS.replicaMaxCount), lenient(lowerCase, z.enum(['all']))],
+      'must be a whole number, or all',
+    )
+    .prefault(JOB_DEFAULTS.replicaCount)
+    .describe(
+      '`all`: a copy on every peer, also on those that join later. If it is left out, the count of earlier loads of the files comes before the default',
+    ),
+  on: z
+    .union([text, z.array(text)], LIST_RULE)
+    .transform((given) => parseSelectors('on', [given].flat()))
+    .optional()
+    .describe(
+      'a copy also on every peer with this label: `LABEL=VALUE`. Of labels joined by commas a peer needs all, of a list one',
+    ),
+  index: pathText.optional().describe('a file in the under store that contains one path per line'),
+  alias: text
+    .refine(
+      ({ length }) => length >= 1 && length <= aliasMaxLength,
+      `must have 1 to ${aliasMaxLength} characters`,
+    )
+    .refine((alias) => !isUuid(alias.toLowerCase()), "must not look like a job's id")
+    .meta({ minLength: 1, maxLength: aliasMaxLength })
+    .optional(),
+  segmentSize: size
+    .refine(
+      (bytes) => bytes >= segmentSizeMinBytes && bytes <= segmentSizeMaxBytes,
+      `must be between ${segmentSizeMinBytes} and ${segmentSizeMaxBytes}`,
+    )
+    .optional(),
+  segmented: flag.prefault(JOB_DEFAULTS.segmented),
+  skipIfExists: flag
+    .prefault(true)
+    .describe('false fetches files again that are already cached, as `reload` does'),
+  reload: off,
+  metadataOnly: off,
+  verify: off,
+  partialListing: off,
+  fileFilterRegex: text
+    .meta({ maxLength: JOB_LIMITS.regexMaxLength })
+    .transform((pattern) => {
+      compileNameFilter(pattern);
+      return pattern || undefined;
+    })
+    .optional()
+    .describe(
+      'an RE2 expression; only files are loaded whose last path component matches completely',
+    ),
+  include: globs('include').optional(),
+  exclude: globs('exclude').optional(),
+  minSize: size.optional(),
+  maxSize: size.optional(),
+  modifiedAfter: time.optional(),
+  modifiedBefore: time.optional(),
+  priority: lenient<JobPriority, string>(
+    lowerCase,
+    z.enum(JOB_PRIORITIES, `must be ${JOB_PRIORITIES.join(', ')}`).meta({ default: 'medium' }),
+  )
+    .optional()
+    .describe(
+      'a job preempts one with a lower priority if all slots are in use, and gets a larger share of the bandwidth',
+    ),
+  keepDeleted: mode.describe('files that the store has deleted stay in the caches'),
+  evenPinned: mode.describe(
+    'removes deleted files that an admin has pinned, too; needs the role admin',
+  ),
+  fit: z
+    .union([flag, size], 'must be true, or a size above 0')
+    .refine((fit) => fit !== 0, 'must be true, or a size above 0')
+    .transform((fit) => fit || undefined)
+    .optional()
+    .describe(
+      'loads the part that fits without evicting loaded data; a size limits that part, counting all copies. Not with `snapshot`',
+    ),
+  snapshot: mode.describe(
+    'when the load has succeeded, the whole path changes to its files in one step; needs `path`',
+  ),
+  keepSnapshots: upTo(JOB_LIMITS.keptSnapshotMaxCount)
+    .prefault(JOB_DEFAULTS.keepSnapshots)
+    .describe('number of snapshots that are kept'),
+  when: text.optional().describe('the snapshot waits until the store has this file below the path'),
+  bandwidth: size
+    .transform((bytes) => bytes || undefined)
+    .optional()
+    .describe('bytes per second per peer; 0 is unlimited'),
+  batchSize: upTo(JOB_LIMITS.batchMaxSize).prefault(JOB_DEFAULTS.batchSize),
+};
+
+const keep = lenient((value) => (typeof value === 'number' ? `${value}ms` : value), text)
+  .transform(durationOf)
+  .refine(isRuleTime, 'must be a duration from 1s to 366d')
+  .transform(Math.round)
+  .optional()
+  .describe('how long the paths are not evicted, from now on, such as 3d; not with `index`');
+
+const EVERY_RULE = 'must be a duration with its unit, from 1s to 366d, such as 10m';
+export const every = z
+  .string(EVERY_RULE)
+  // A bare number would count as milliseconds, and people mean seconds or minutes.
+  .refine((given) => /[a-z]$/.test(given), EVERY_RULE)
+  .meta({ examples: ['10m'] })
+  .transform((given) => Math.round(durationOf(given)))
+  .refine(isRuleTime, EVERY_RULE)
+  .describe('from the end of a run to the start of the next one: 1s to 366d');
+
+export const jobRequest = fields('JobRequest', { ...LOAD_FIELDS, keep }, ONE_SOURCE);
+export const scheduleRequest = fields('ScheduleRequest', { every, ...LOAD_FIELDS }, ONE_SOURCE);
+
+export type SpecField = keyof typeof LOAD_FIELDS | 'keep';
+export const SPEC_FIELDS = [...Object.keys(LOAD_FIELDS), 'keep'] as readonly SpecField[];
+
+/** The names of Alluxio, and those of the spec. Every field also has its name with hyphens. */
+const OTHER_SPELLINGS: Partial<Record<SpecField, readonly string[]>> = {
+  replicas: ['replicaCount'],
+  index: ['indexFile', 'index-file'],
+  segmentSize: ['segmentSizeBytes'],
+  segmented: ['segmentEnabled', 'segmentationEnabled'],
+  metadataOnly: ['loadMetadataOnly'],
+  fileFilterRegex: ['fileFilterRegx', 'file-filter-regx'],
+  minSize: ['minSizeBytes'],
+  maxSize: ['maxSizeBytes'],
+  modifiedAfter: ['modifiedAfterMs'],
+  modifiedBefore: ['modifiedBeforeMs'],
+  keep: ['keepMs'],
+};
+
+const FIELD_OF_SPELLING: ReadonlyMap<string, SpecField> = new Map(
+  SPEC_FIELDS.flatMap((field) => {
+    const hyphenated = field.replace(/[A-Z]/g, '-$&').toLowerCase();
+    return [field, hyphenated, ...(OTHER_SPELLINGS[field] ?? [])].map((it) => [it, field] as const);
+  }),
+);
+
+/** Every name that a request may have. */
+export const SPEC_SPELLINGS: readonly string[] = [...FIELD_OF_SPELLING.keys()];
+
+/** The field that `spelling` names, if any. */
+export function specFieldOf(spelling: string): SpecField | undefined {
+  return FIELD_OF_SPELLING.get(spelling);
 }

@@ -1,19 +1,67 @@
 /** The options of a load job. Validated once, by the peer that receives the request. */
-import type { Copies } from '../../../base/model/copies.ts';
 import { PATH_MAX_BYTES } from '../../../stores/path.ts';
+import {
+  choice,
+  count,
+  counts,
+  described,
+  either,
+  flag,
+  listOf,
+  named,
+  object,
+  optional,
+  path,
+  text,
+  yes,
+  type ValueOf,
+} from '../../../base/model/json-schema.ts';
 
-export interface JobSpec extends Copies {
-  /**
-   * Canonical path in the under store, without trailing slash. It identifies the job, together with
-   * the job's type. For several paths this is the first one; for an index file it is the path of
-   * that file.
-   */
-  readonly path: string;
-  /** Several paths, sorted, none below another. Together they identify the job. */
-  readonly paths?: readonly string[];
-  /** Set when `path` is an index file: the version of that file, which lists the paths to load. */
-  readonly index?: IndexPin;
-  /** The paths of the principal, within which the lines of that version were found to be. */
+export const JOB_PRIORITIES = ['high', 'medium', 'low'] as const;
+export type JobPriority = (typeof JOB_PRIORITIES)[number];
+
+export const jobSpec = named('JobSpec', {
+  /** Canonical, without a trailing slash. */
+  path: described(
+    path,
+    'the path; with several paths the first one, with an index file the path of the index file',
+  ),
+  paths: optional(listOf(path), 'sorted, and none below another; together they identify the job'),
+  index: optional(
+    object({ version: text, sizeBytes: count }),
+    'present if `path` is an index file',
+  ),
+  alias: optional(text),
+  ...counts('replicaCount', 'segmentSizeBytes'),
+  on: optional(listOf(text), 'the peers that get a copy too: labels, or `*` for all'),
+  segmented: described(flag, 'false: all segments of a file are on the owners of its metadata'),
+  skipIfExists: described(flag, 'only for reports; `reload` decides'),
+  reload: described(flag, 'files are fetched again even if the same version is cached'),
+  metadataOnly: flag,
+  verify: described(flag, 'every segment is checked after the load, and loaded if it is missing'),
+  partialListing: described(flag, 'the total stays unknown until the listing ends'),
+  keepDeleted: optional(yes),
+  evenPinned: optional(yes),
+  fit: optional(either(yes, count), 'a number is the most bytes of all copies of the part'),
+  snapshot: optional(yes),
+  keepSnapshots: optional(count),
+  when: optional(text, 'relative to the path'),
+  owner: optional(text, 'the principal that has submitted it'),
+  fileFilterRegex: optional(text),
+  include: optional(listOf(text), 'a file must match one of these globs'),
+  exclude: optional(listOf(text), 'a file must match none of these globs'),
+  minSizeBytes: optional(count),
+  maxSizeBytes: optional(count),
+  modifiedAfterMs: optional(count, "a file's time in the store must be later"),
+  modifiedBeforeMs: optional(count, "a file's time in the store must be earlier"),
+  priority: optional(choice(JOB_PRIORITIES), 'absent: medium'),
+  bandwidthBps: optional(count, 'for each peer; absent: unlimited'),
+  batchSize: described(count, 'the most tasks in one batch to one owner'),
+});
+
+/** With the members that clients do not see. */
+export interface JobSpec extends ValueOf<typeof jobSpec> {
+  /** The paths of the principal, within which the lines of the index file were found to be. */
   readonly indexWithin?: readonly string[];
   /**
    * Symbolic links that lead outside these paths are left out: the `file://` paths of the principal that
@@ -24,73 +72,15 @@ export interface JobSpec extends Copies {
   readonly hasOneCopy?: true;
   /** The request gets no follow-up, as in Alluxio. A job that was submitted does not have it. */
   readonly joinsOnly?: true;
-  /** An alias for look-ups of the job. */
-  readonly alias?: string;
-  readonly segmentSizeBytes: number;
-  /** False: all segments of a file are placed on the owners of its metadata. */
-  readonly segmented: boolean;
-  /**
-   * The value that the caller gave, for reports. It has no other effect: a resident version is
-   * fetched again only with `reload`.
-   */
-  readonly skipIfExists: boolean;
-  /** Fetch files again even if the same version is resident. */
-  readonly reload: boolean;
-  readonly metadataOnly: boolean;
-  /** Re-read and check every segment after the load, and load what is missing. */
-  readonly verify: boolean;
-  /** Files that the under store has deleted stay in the caches. */
-  readonly keepDeleted?: true;
-  /** Deleted files are removed even where an admin has pinned them. */
-  readonly evenPinned?: true;
-  /**
-   * Loads the part that has room: see docs/guide/load.md. A number: the most bytes that all copies of the part
-   * may take.
-   */
-  readonly fit?: true | number;
-  /** The load makes a snapshot of its path: see docs/guide/snapshots.md. */
-  readonly snapshot?: true;
-  /** So many of the newest snapshots are kept. */
-  readonly keepSnapshots?: number;
-  /** The snapshot waits until the store has this file. Relative to the path. */
-  readonly when?: string;
-  /** The principal that has submitted the job. Clients do not send it. */
-  readonly owner?: string;
-  /** Start before the listing ends; the total stays unknown until then. */
-  readonly partialListing: boolean;
-  /** RE2 pattern that a file's last path component must match fully. */
-  readonly fileFilterRegex?: string;
-  /** Globs, see `glob.ts`. If there are any, a file must match at least one of them. */
-  readonly include?: readonly string[];
-  /** A file must not match any of these globs. */
-  readonly exclude?: readonly string[];
-  readonly minSizeBytes?: number;
-  readonly maxSizeBytes?: number;
-  /** The under store's modification time of a file must be later than this. */
-  readonly modifiedAfterMs?: number;
-  /** The under store's modification time of a file must be earlier than this. */
-  readonly modifiedBeforeMs?: number;
-  /** Decides which jobs run, and their shares of a peer. Default medium. */
-  readonly priority?: JobPriority;
   /**
    * How long nothing below the paths may be evicted, from the submit on. The rules of the paths keep it;
    * a job that was submitted does not have it.
    */
   readonly keepMs?: number;
-  /** Upper limit for each peer, in bytes per second. Absent: unlimited. */
-  readonly bandwidthBps?: number;
-  /** Maximum number of tasks in one batch to one owner. */
-  readonly batchSize: number;
 }
-
-export const JOB_PRIORITIES = ['high', 'medium', 'low'] as const;
-export type JobPriority = (typeof JOB_PRIORITIES)[number];
 
 /** The version of an index file. */
-export interface IndexPin {
-  readonly version: string;
-  readonly sizeBytes: number;
-}
+export type IndexPin = NonNullable<JobSpec['index']>;
 
 /** Placeholder for the version, until the job is submitted. */
 export const UNPINNED_INDEX: IndexPin = { version: '', sizeBytes: 0 };
@@ -129,55 +119,7 @@ export const JOB_LIMITS = {
   planMinMs: 100,
 } as const;
 
-/** Every field of a request with its spellings, the preferred one first. */
-const SPELLINGS = {
-  path: ['path'],
-  paths: ['paths'],
-  replicas: ['replicas', 'replicaCount'],
-  on: ['on'],
-  segmentSize: ['segmentSize', 'segmentSizeBytes', 'segment-size'],
-  segmented: ['segmented', 'segmentEnabled', 'segmentationEnabled'],
-  skipIfExists: ['skipIfExists', 'skip-if-exists'],
-  reload: ['reload'],
-  metadataOnly: ['metadataOnly', 'loadMetadataOnly', 'metadata-only'],
-  verify: ['verify'],
-  partialListing: ['partialListing', 'partial-listing'],
-  fileFilterRegex: ['fileFilterRegex', 'fileFilterRegx', 'file-filter-regex', 'file-filter-regx'],
-  bandwidth: ['bandwidth'],
-  batchSize: ['batchSize', 'batch-size'],
-  index: ['index', 'indexFile', 'index-file'],
-  alias: ['alias'],
-  include: ['include'],
-  exclude: ['exclude'],
-  minSize: ['minSize', 'minSizeBytes', 'min-size'],
-  maxSize: ['maxSize', 'maxSizeBytes', 'max-size'],
-  modifiedAfter: ['modifiedAfter', 'modifiedAfterMs', 'modified-after'],
-  modifiedBefore: ['modifiedBefore', 'modifiedBeforeMs', 'modified-before'],
-  priority: ['priority'],
-  keep: ['keep', 'keepMs'],
-  keepDeleted: ['keepDeleted', 'keep-deleted'],
-  evenPinned: ['evenPinned', 'even-pinned'],
-  fit: ['fit'],
-  snapshot: ['snapshot'],
-  keepSnapshots: ['keepSnapshots', 'keep-snapshots'],
-  when: ['when'],
-} as const;
-
-export type SpecField = keyof typeof SPELLINGS;
-
-const FIELD_OF_SPELLING: ReadonlyMap<string, SpecField> = new Map(
-  (Object.keys(SPELLINGS) as SpecField[]).flatMap((field) =>
-    SPELLINGS[field].map((spelling) => [spelling, field] as const),
-  ),
-);
-
-/** Every name that {@link parseJobSpec} accepts. */
-export const SPEC_SPELLINGS: readonly string[] = [...FIELD_OF_SPELLING.keys()];
-
-/** The field that `spelling` names, if any. */
-export function specFieldOf(spelling: string): SpecField | undefined {
-  return FIELD_OF_SPELLING.get(spelling);
-}
-
-/** Preferred spellings, for messages. */
-export const SPEC_FIELDS = Object.keys(SPELLINGS) as readonly SpecField[];
+/** A request names what it loads in one of three ways. */
+export const ONE_SOURCE = {
+  oneOf: ['path', 'paths', 'index'].map((name) => ({ required: [name] })),
+};

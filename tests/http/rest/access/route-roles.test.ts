@@ -1,7 +1,8 @@
 import test from 'ava';
 import type { WorkerServices } from '../../../../src/http/alluxio/worker/directory.ts';
 import type { HttpAppOptions } from '../../../../src/http/app.ts';
-import { methodAndPath, type RouteRole } from '../../../../src/http/rest/route.ts';
+import { methodAndPath } from '../../../../src/http/rest/route.ts';
+import type { RouteRole } from '../../../../src/http/rest/access/use.ts';
 import { TestServer } from '../fake-services.ts';
 import { tableOf } from '../route-table.ts';
 import { BY_ROLE } from './callers.ts';

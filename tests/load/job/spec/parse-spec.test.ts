@@ -6,7 +6,7 @@ import {
   jobPathOf,
 } from '../../../../src/load/job/spec/canonical-path.ts';
 import { parseJobSpec } from '../../../../src/load/job/spec/parse-spec.ts';
-import { SPEC_SPELLINGS } from '../../../../src/load/job/spec/spec.ts';
+import { SPEC_SPELLINGS } from '../../../../src/load/job/spec/spec-fields.ts';
 
 const BOUNDS = { defaultSegmentSizeBytes: 4 * 1024 * 1024 };
 const MIB = 1024 * 1024;

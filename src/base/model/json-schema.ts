@@ -1,10 +1,11 @@
 /**
- * JSON Schemas that carry the type of their values.
+ * JSON Schemas of responses, which carry the type of their values.
  *
  * They are plain objects and not zod schemas, because the command line checks responses against them
  * and would start slower if it loaded zod.
  */
-import type { PeerId } from '../../../base/ids.ts';
+import type { ErrorCode } from '../errors.ts';
+import type { Epoch, JobId, PeerId, Term } from '../ids.ts';
 
 /** The keywords of JSON Schema that the API uses. */
 export interface Schema<T = unknown> {
@@ -40,7 +41,7 @@ export interface Optional {
   readonly $optional: true;
 }
 type Flat<T> = { [Key in keyof T]: T[Key] } & {};
-type ObjectOf<M> = Flat<
+export type ObjectOf<M> = Flat<
   { readonly [Key in keyof M as M[Key] extends Optional ? never : Key]: ValueOf<M[Key]> } & {
     readonly [Key in keyof M as M[Key] extends Optional ? Key : never]?: ValueOf<M[Key]>;
   }
@@ -52,6 +53,13 @@ export const count: Schema<number> = { type: 'integer', minimum: 0 };
 export const number: Schema<number> = { type: 'number' };
 export const path: Schema<string> = { type: 'string', examples: ['s3://bucket/data'] };
 export const peerId = uuid<PeerId>();
+export const jobId = uuid<JobId>();
+export const epoch = count as Schema<Epoch>;
+export const term = count as Schema<Term>;
+/** For a member that is absent unless it is true. */
+export const yes = flag as Schema<true>;
+/** No choice, because a newer peer may send a code that this version does not know. */
+export const errorCode = text as Schema<ErrorCode>;
 
 export function uuid<Id extends string>(): Schema<Id> {
   return { type: 'string', format: 'uuid' };

@@ -1,0 +1,41 @@
+/** The rights for a free, which several protocols offer. */
+import { adminPinsOf } from '../../../cluster/state/rule-book.ts';
+import { requireUse } from '../../../read/rights/principal.ts';
+import { isAtOrBelow } from '../../../stores/path.ts';
+import type { Attempt } from '../../../write/once/attempt.ts';
+import type { FreeRequest, HttpServices } from '../../contract/services.ts';
+import type { SnapshotStatus } from '../../contract/snapshot-services.ts';
+import { ownerOf, requireAdmin, type Use } from './use.ts';
+
+/**
+ * Begins a free in the name of the caller, and notes it. The role load may free what loads have pinned for
+ * a time and its own snapshots, but not what an admin has pinned.
+ */
+export function freeAs<Result>(
+  use: Use,
+  { cache, snapshots }: Pick<HttpServices, 'cache' | 'snapshots'>,
+  {
+    path,
+    evenPinned = false,
+  }: { readonly path: string; readonly evenPinned?: boolean | undefined },
+  begin: (request: FreeRequest, attempt: Attempt) => Result,
+): Result {
+  requireUse(use.caller, path);
+  if (evenPinned) {
+    const below = snapshots.known().filter(({ root }) => isAtOrBelow(path, root));
+    requireMaker(use, below, 'free');
+    if (adminPinsOf(cache.rules()).pinsAnyOf(path))
+      requireAdmin(use, `free what an admin has pinned of ${path}`);
+  }
+  const owner = ownerOf(use);
+  const result = begin({ path, evenPinned, ...(owner && { owner }) }, use.attempt);
+  use.note({ action: 'free', subject: path, ...(evenPinned && { details: 'even pinned' }) });
+  return result;
+}
+
+/** @throws forbidden unless the caller is an admin, or has made all these snapshots */
+export function requireMaker(use: Use, snapshots: readonly SnapshotStatus[], verb: string): void {
+  const foreign = snapshots.find(({ madeBy }) => madeBy !== use.caller.name);
+  if (foreign)
+    requireAdmin(use, `${verb} snapshot ${foreign.id}, which ${foreign.madeBy} has made`);
+}
