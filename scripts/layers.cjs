@@ -8,6 +8,8 @@
 const JOB_FORMS = ['load/job/spec', 'load/job/report'];
 /** What verifications, frees and checks of the caches report. */
 const REPORTS = ['repair/verify/verify-report.ts', 'retention/cache-report.ts'];
+/** The state itself, and the classes that keep it, the ring and the members, as collaborators. */
+const CLUSTER = ['cluster/state', 'types:cluster'];
 const REPORT_TYPES = REPORTS.map((file) => `types:${file}`);
 
 /**
@@ -21,11 +23,19 @@ const IMPORTS = {
   cache: [],
   stores: [],
   cluster: ['ring', 'raft', 'stores'],
-  versions: ['cache', 'stores', 'cluster/state'],
-  load: ['cache', 'stores', 'cluster/state', 'versions'],
+  versions: ['cache', 'stores', ...CLUSTER],
+  load: ['types:raft', 'cache', 'stores', ...CLUSTER, 'versions'],
   read: ['cache', 'stores', 'cluster/state', 'versions', 'load/fill'],
-  repair: ['cache', 'stores', 'versions', 'types:load'],
-  retention: ['cache', 'stores', 'cluster/state', 'versions', 'types:read/engine', 'repair'],
+  repair: ['cache', 'stores', ...CLUSTER, 'versions', 'types:load', 'types:read/snapshots'],
+  retention: [
+    'cache',
+    'stores',
+    ...CLUSTER,
+    'versions',
+    'types:load',
+    'types:read/engine',
+    'repair',
+  ],
   write: ['cache', 'stores', 'cluster/state', 'versions', 'load', 'read', 'repair'],
   guests: ['cache', 'stores', 'cluster/state', 'versions', 'load/fill', 'read'],
   peers: [

@@ -48,7 +48,6 @@ export async function runLoneLoad(load: LoneLoad): Promise<LoneLoadFigures> {
   const cpuBefore = process.cpuUsage();
   const { state, failure, checkpoint } = await new Promise<Verdict>((resolve, reject) => {
     const driver = new JobDriver({
-      ...NO_MOVES,
       start: {
         ref: { jobId: jobId('bench'), run: 1, term: term(1) },
         spec: { ...JOB_DEFAULTS, ...load.spec },
@@ -59,7 +58,7 @@ export async function runLoneLoad(load: LoneLoad): Promise<LoneLoadFigures> {
         random: systemRandom(),
       },
       stores: { storeOf: () => load.store, mounts: [] },
-      owners,
+      owners: Object.assign(owners, NO_MOVES),
       commit: async (command) => {
         checkpointCount += 1;
         checkpointMaxBytes = Math.max(checkpointMaxBytes, JSON.stringify(command).length);

@@ -23,7 +23,7 @@ import { Closer } from './closer.ts';
 import { openAccess } from './parts/access-parts.ts';
 import { openClusterParts, type Wiring } from './parts/cluster/cluster-parts.ts';
 import { Rooms } from '../load/job/room/rooms.ts';
-import { openJobParts, releaseEndedJobLeases } from './parts/job-parts.ts';
+import { openJobParts, unprotectEndedJobs } from './parts/job-parts.ts';
 import { boundsOf, ownerLimits, runLimits, stopTimesOf } from './limits.ts';
 import { openKeptWrites } from './parts/write/kept-parts.ts';
 import { openLocalParts } from './parts/local-parts.ts';
@@ -35,14 +35,13 @@ import { openReadLink } from './parts/open-read-link.ts';
 import { openOnceParts } from './parts/write/once-parts.ts';
 import { openRenameParts } from './parts/write/rename-parts.ts';
 import { openRepairParts } from './parts/caches/repair-parts.ts';
-import { openNames } from './parts/caches/name-parts.ts';
+import { openNames, openSnapshotParts } from './parts/caches/name-parts.ts';
 import type { ReplicatedState } from '../cluster/membership/consensus/replicated-state.ts';
 import { openServices } from './parts/service-parts.ts';
 import { type ClientThreads, openClientThreads } from './ports/client-threads.ts';
 import { openTls } from './ports/tls.ts';
 import { openWorkerPort } from './ports/worker-port.ts';
 import { openChangeParts } from './parts/write/change-parts.ts';
-import { openSnapshotParts } from './parts/snapshot-parts.ts';
 import { EARLIER_RELEASES } from './earlier-releases.ts';
 import { byteWorkOver } from '../write/renames/io/thread-work.ts';
 import { isSpace } from '../base/model/snapshot-path.ts';
@@ -241,7 +240,7 @@ async function start(options: NodeOptions, closer: Closer): Promise<Node> {
   };
   void local.cache.readRest().then(() => {
     if (follower) return;
-    releaseEndedJobLeases(local.cache, state.current);
+    unprotectEndedJobs(local.cache, state.current);
     // The stored state lacks the pins that were made while this member was away.
     const shrinkIfBack = (): void => {
       if (!isBack(state.current, announcement)) return;

@@ -26,7 +26,7 @@ import type { LevelScan } from '../read/engine/records/level-scan.ts';
 import type { Start } from '../retention/versions/restarts.ts';
 import type { ReplacedReport } from '../retention/versions/dead-versions.ts';
 import type { PeerUsage } from '../retention/usage/read-book.ts';
-import type { SpaceByRule } from '../retention/usage/pin-meter.ts';
+import type { BytesByRule } from '../retention/usage/pin-meter.ts';
 import type { FreedAmounts, FreeStatus } from '../retention/cache-report.ts';
 import type { PlacementKind } from '../base/model/placement.ts';
 import type { ChangeGroup } from '../cluster/state/records/changes.ts';
@@ -151,7 +151,7 @@ export const PEER_CALLS = {
   // Usage
   /** The peer reads the index files of its cache. */
   usage: call<null, PeerUsage>('usage.view', 120_000),
-  spaceByRule: call<null, SpaceByRule>('usage.spaceByRule', 2000),
+  bytesByRule: call<null, BytesByRule>('usage.spaceByRule', 2000),
 
   // Changes of files
   /** The leader responds when the group is committed, and every current peer has applied it. */

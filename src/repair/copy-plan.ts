@@ -6,9 +6,9 @@ import { holdersOf, STAND_IN_MAX_COUNT } from '../base/model/stand-ins.ts';
 import { isInPart } from '../base/model/part.ts';
 import { crossesZones, type FileSegment } from '../base/model/placement.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
-import { segmentKeyOf } from '../cache/segment-cache.ts';
 import type { FileSegments, RecordSegment, RepairNetwork } from './repair-network.ts';
 import type { RepairPlacement } from '../base/model/repair-placement.ts';
+import { askHolders, holdersIn, isHeldAt, type AskedSegment } from './holders.ts';
 
 /** Segments that are asked about in one request. */
 const BATCH_MAX_COUNT = 1000;
@@ -36,13 +36,11 @@ export interface SegmentPlan extends RecordSegment {
   readonly isWaiting: boolean;
 }
 
-interface Search extends RecordSegment {
+interface Search extends AskedSegment {
   readonly place: FileSegment;
   readonly owners: readonly PeerId[];
   /** The peers that are likely to hold the segment, owners first. */
   candidates: readonly PeerId[];
-  /** Of the peers that have responded. */
-  readonly isHeldBy: Map<PeerId, boolean>;
 }
 
 export function segmentCountOf(record: FileRecord): number {
@@ -78,25 +76,15 @@ export async function planCopies(
   fullPeers: ReadonlySet<PeerId> = new Set(),
 ): Promise<SegmentPlan[]> {
   const silent = new Set<PeerId>();
-  const ask = (open: readonly Search[], peersOf: (search: Search) => readonly PeerId[]) => {
-    const byPeer = groupBy(open, (it) => peersOf(it).filter((peer) => !it.isHeldBy.has(peer)));
-    return Promise.all(
-      [...byPeer].map(async ([peer, asked]) => {
-        if (silent.has(peer) || !placement.isReachable(peer)) return;
-        const keys = asked.map(({ record, index }) => segmentKeyOf(record, index));
-        const held = await network.holds(peer, keys).catch(() => undefined);
-        if (held) asked.forEach(({ isHeldBy }, at) => isHeldBy.set(peer, held[at] === true));
-        else silent.add(peer);
-      }),
-    );
-  };
+  const ask = (open: readonly Search[], peersOf: (search: Search) => readonly PeerId[]) =>
+    askHolders(open, (it) => peersOf(it).filter(placement.isReachable), isHeldAt(network), silent);
   const searches = segments.map(({ record, index }): Search => {
     const place = { path: record.path, index, segmented: record.segmented };
     const owners = ownersOfCopies(placement, place, record);
-    return { record, index, place, owners, candidates: owners, isHeldBy: new Map() };
+    return { record, index, place, owners, candidates: owners, copies: new Map() };
   });
   await ask(searches, ({ owners }) => owners);
-  const open = searches.filter(({ owners, isHeldBy }) => !owners.every((it) => isHeldBy.get(it)));
+  const open = searches.filter(({ owners, copies }) => !owners.every((it) => copies.get(it)));
   const nearCount = fullPeers.size > 0 ? STAND_IN_MAX_COUNT : NEIGHBOUR_COUNT;
   for (const search of open) {
     const { place, record, owners } = search;
@@ -110,9 +98,9 @@ export async function planCopies(
   return searches.map((search) => planOf(search, placement, fullPeers));
 }
 
-function foundAt({ candidates, isHeldBy }: Search): PeerId[] {
-  const near = candidates.filter((peer) => isHeldBy.get(peer));
-  return near.length > 0 ? near : [...isHeldBy.keys()].filter((peer) => isHeldBy.get(peer));
+function foundAt(search: Search): PeerId[] {
+  const near = search.candidates.filter((peer) => search.copies.get(peer));
+  return near.length > 0 ? near : holdersIn(search);
 }
 
 function planOf(
@@ -120,10 +108,10 @@ function planOf(
   placement: RepairPlacement,
   fullPeers: ReadonlySet<PeerId>,
 ): SegmentPlan {
-  const { record, index, place, candidates, isHeldBy } = search;
+  const { record, index, place, candidates, copies } = search;
   const holders = foundAt(search);
-  const isSilent = (peer: PeerId): boolean => !isHeldBy.has(peer);
-  const lacksRoom = (peer: PeerId): boolean => fullPeers.has(peer) && !isHeldBy.get(peer);
+  const isSilent = (peer: PeerId): boolean => !copies.has(peer);
+  const lacksRoom = (peer: PeerId): boolean => fullPeers.has(peer) && !copies.get(peer);
   const owners = search.owners.some(lacksRoom)
     ? holdersOf(placement, place, record, lacksRoom)
     : search.owners;
@@ -133,13 +121,13 @@ function planOf(
     const isWaiting = isMissing && candidates.some(isSilent);
     return { record, index, steps: [], owners, isMissing, isWaiting };
   }
-  const lacking = owners.filter((owner) => isHeldBy.get(owner) === false);
-  const first = owners.find((owner) => isHeldBy.get(owner)) ?? lacking[0];
+  const lacking = owners.filter((owner) => copies.get(owner) === false);
+  const first = owners.find((owner) => copies.get(owner)) ?? lacking[0];
   const steps = record.on
     ? doublingSteps(holders, lacking, placement)
     : lacking.map((to) => {
         const sources = sourcesFor(to, holders, lacking, placement);
-        const wave = sources.every((source) => isHeldBy.get(source)) ? 0 : 1;
+        const wave = sources.every((source) => copies.get(source)) ? 0 : 1;
         return { to, sources, wave, isFurther: to !== first && !record.space };
       });
   return { record, index, steps, owners, isMissing: false, isWaiting: owners.some(isSilent) };

@@ -14,6 +14,8 @@ import { isUnder } from '../cache/sharing/snapshot-view.ts';
 import { nameAfter, spanBelow, spansOf } from '../cache/sums/spans.ts';
 import type { OwnSums } from '../versions/sums/own-sums.ts';
 import type { RangeQuery, RingRange, RingRanges } from '../versions/sums/ring-sums.ts';
+import type { ReplicatedState } from '../cluster/membership/consensus/replicated-state.ts';
+import type { ClusterState } from '../cluster/state/cluster-state.ts';
 
 export interface KeptSnapshot {
   readonly root: string;
@@ -37,8 +39,7 @@ export interface Difference extends Span {
 export interface DifferenceParts {
   readonly catalog: Pick<FileCatalog, 'scan'>;
   readonly ranges: RingRanges;
-  /** Those that their roots show come first. */
-  readonly snapshots: () => readonly KeptSnapshot[];
+  readonly state: ReplicatedState;
 }
 
 export interface DifferenceQuery extends Pick<RangeQuery, 'root' | 'peers'> {
@@ -98,7 +99,9 @@ export async function differencesOf(
   const { root, withWitnessed } = query;
   const found: Difference[] = [];
   if (withWitnessed) found.push({ ...spanBelow(WITNESS_SPACE), doubt: 'later segments' });
-  for (const group of groupsOf(parts.snapshots()).filter((it) => isUnder(root, it.root)))
+  for (const group of groupsOf(keptSnapshots(parts.state.current)).filter((it) =>
+    isUnder(root, it.root),
+  ))
     for await (const range of rangesOf(parts, group, query))
       if (!range.sum) found.push({ ...spanIn(group.space, range), doubt: 'records' });
   for await (const { sum, hasEqualRecords, ...span } of rangesOf(parts, { root }, query)) {
@@ -111,4 +114,18 @@ export async function differencesOf(
       }
   }
   return found;
+}
+
+/** Those that their roots show come first. */
+export function keptSnapshots({ snapshots: sets }: ClusterState): KeptSnapshot[] {
+  const all = [...sets.values()].flatMap(({ root, current, snapshots }) =>
+    snapshots.map(({ id, space, fileCount }) => ({
+      root,
+      id,
+      space,
+      fileCount,
+      isShown: id === current,
+    })),
+  );
+  return all.sort((a, b) => Number(b.isShown) - Number(a.isShown));
 }

@@ -12,14 +12,13 @@ import { errorText } from '../base/errors.ts';
 import type { PeerId } from '../base/ids.ts';
 import { compareUtf8 } from '../base/text/utf8-order.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
-import { segmentKeyOf, segmentLengthOf, type SegmentKey } from '../cache/segment-cache.ts';
+import { segmentLengthOf } from '../cache/segment-cache.ts';
 import type { FileService } from '../read/engine/door.ts';
 import { Gaps, lookUp } from '../stores/absence.ts';
 import { pagesOf, sortedObjects } from '../stores/browse.ts';
 import type { LinkLimit, ListRequest, UfsObject, UnderStore } from '../stores/under-store.ts';
 import {
   MergedCatalogue,
-  type KnownFile,
   type CatalogueNetwork,
   type CataloguePlacement,
 } from '../repair/verify/merged-catalogue.ts';
@@ -32,6 +31,8 @@ import type {
 } from './cache-report.ts';
 import { isAmong } from '../stores/path.ts';
 import { snapshotPlaceOf } from '../base/model/snapshot-path.ts';
+import { askHolders, holdersIn, isHeldAt, type AskedSegment } from '../repair/holders.ts';
+import type { RepairNetwork } from '../repair/repair-network.ts';
 
 export interface CheckOptions extends LinkLimit {
   readonly path: string;
@@ -44,10 +45,7 @@ export interface CheckOptions extends LinkLimit {
     readonly roots: readonly string[];
     readonly files: Pick<FileService, 'list'>;
   };
-  readonly network: CatalogueNetwork & {
-    /** The response is in the order of `keys`. @throws peer_unreachable, … */
-    holds(peer: PeerId, keys: readonly SegmentKey[]): Promise<readonly boolean[]>;
-  };
+  readonly network: CatalogueNetwork & Pick<RepairNetwork, 'holds'>;
   readonly placement: CataloguePlacement & Pick<Owners, 'selected'>;
   /** The ended loads around the path, and whether members have gone since each. Default: none. */
   readonly loads?: readonly {
@@ -146,8 +144,6 @@ async function* foundFiles(
   onStoreError: (reason: string) => void,
 ): AsyncGenerator<FoundFile> {
   const catalogue = new MergedCatalogue([options.path], options.network, options.placement);
-  const known = catalogue.files();
-  let next = await known.next();
   let isListed = options.store !== undefined;
   const gaps = new Gaps();
   const isGone = async (path: string): Promise<boolean> => {
@@ -157,26 +153,21 @@ async function* foundFiles(
       options.store?.list(request, signal).catch(() => undefined);
     return (await lookUp(list, path)) === 'absent';
   };
-  const rest = async function* (): AsyncGenerator<FoundFile> {
-    const found = recordOf(options, next.value as KnownFile | undefined);
-    if (found)
-      yield { record: found, state: isListed && (await isGone(found.path)) ? 'gone' : 'unchecked' };
-  };
-  try {
-    for await (const object of listedObjects(options, gaps, signal)) {
-      for (; !next.done && compareUtf8(next.value.path, object.path) < 0; next = await known.next())
-        yield* rest();
-      const isKnown = !next.done && next.value.path === object.path;
-      const record = isKnown ? recordOf(options, next.value as KnownFile) : undefined;
-      yield foundObject(options, object, record);
-      if (isKnown) next = await known.next();
+  async function* listing(): AsyncGenerator<UfsObject> {
+    try {
+      yield* listedObjects(options, gaps, signal);
+    } catch (thrown) {
+      signal.throwIfAborted();
+      onStoreError(errorText(thrown));
+      isListed = false;
     }
-  } catch (thrown) {
-    signal.throwIfAborted();
-    onStoreError(errorText(thrown));
-    isListed = false;
   }
-  for (; !next.done; next = await known.next()) yield* rest();
+  for await (const { known, object } of catalogue.beside(listing())) {
+    const record = known && options.newestOf([...known.records.values()]);
+    if (object) yield foundObject(options, object, record);
+    else if (record)
+      yield { record, state: isListed && (await isGone(record.path)) ? 'gone' : 'unchecked' };
+  }
   for (const peer of catalogue.unread) query.unanswered.add(peer);
 }
 
@@ -191,10 +182,6 @@ function listedObjects(
     gaps.add(page?.gaps);
     return page ?? { objects: [], done: true };
   });
-}
-
-function recordOf({ newestOf }: CheckOptions, file: KnownFile | undefined): FileRecord | undefined {
-  return file && newestOf([...file.records.values()]);
 }
 
 function foundObject(
@@ -224,8 +211,7 @@ interface FileSum extends Omit<CheckedFile, 'peerBytes'> {
 class CopyQuery {
   readonly unanswered = new Set<PeerId>();
   readonly #options: CheckOptions;
-  #segments: { readonly file: FileSum; readonly key: SegmentKey; readonly lengthBytes: number }[] =
-    [];
+  #segments: (AskedSegment & { readonly file: FileSum })[] = [];
   #files: FileSum[] = [];
 
   constructor(options: CheckOptions) {
@@ -256,8 +242,7 @@ class CopyQuery {
     };
     this.#files.push(file);
     for (let index = 0; index * record.segmentSizeBytes < record.sizeBytes; index += 1) {
-      const lengthBytes = segmentLengthOf(record, index);
-      this.#segments.push({ file, key: segmentKeyOf(record, index), lengthBytes });
+      this.#segments.push({ file, record, index, copies: new Map() });
       if (this.#segments.length >= KEYS_MAX_COUNT) await this.#ask();
     }
     if (this.#files.length >= KEYS_MAX_COUNT) return this.finish();
@@ -281,28 +266,18 @@ class CopyQuery {
   }
 
   async #ask(): Promise<void> {
-    const segments = this.#segments;
-    this.#segments = [];
-    if (segments.length === 0) return;
+    const segments = this.#segments.splice(0);
     const { network, placement } = this.#options;
-    const keys = segments.map(({ key }) => key);
-    const copies = new Uint16Array(segments.length);
-    const ask = async (peer: PeerId): Promise<void> => {
-      const held = await network.holds(peer, keys).catch(() => undefined);
-      if (!held) this.unanswered.add(peer);
-      for (const [position, { file, lengthBytes }] of segments.entries()) {
-        if (held?.[position] !== true) continue;
-        copies[position] = (copies[position] ?? 0) + 1;
+    const peers = placement.members.filter(placement.isReachable);
+    for (const peer of await askHolders(segments, () => peers, isHeldAt(network)))
+      this.unanswered.add(peer);
+    for (const segment of segments) {
+      const { file, record, index } = segment;
+      const [holders, lengthBytes] = [holdersIn(segment), segmentLengthOf(record, index)];
+      for (const peer of holders)
         file.peerBytes.set(peer, (file.peerBytes.get(peer) ?? 0) + lengthBytes);
-      }
-    };
-    await Promise.all(placement.members.filter((peer) => placement.isReachable(peer)).map(ask));
-    for (const [position, { file, lengthBytes }] of segments.entries()) {
       // Some segments have one copy more than there are selected peers: that of the ring.
-      const count = Math.min(
-        copies[position] ?? 0,
-        file.selected ? file.replicaBytes.length : Infinity,
-      );
+      const count = Math.min(holders.length, file.selected ? file.replicaBytes.length : Infinity);
       for (let copy = 0; copy < count; copy += 1)
         file.replicaBytes[copy] = (file.replicaBytes[copy] ?? 0) + lengthBytes;
     }

@@ -16,6 +16,10 @@ import type { FileRecord } from '../cache/file-catalog.ts';
 import type { ChangesInForce, LaterChanges } from './changes-in-force.ts';
 import type { SweptCatalog } from './swept-catalog.ts';
 import { groupBy } from '../base/collections/group-by.ts';
+import type { ReplicatedState } from '../cluster/membership/consensus/replicated-state.ts';
+import { isActiveState } from '../cluster/state/records/job-record.ts';
+import { RootSet } from '../cluster/state/root-set.ts';
+import type { ClusterState } from '../cluster/state/cluster-state.ts';
 
 const PAGE_MAX_COUNT = 1000;
 /** A restart sweeps so many changes again. They are few enough for the state to have their paths. */
@@ -27,8 +31,7 @@ export interface RecordSweepOptions {
   readonly changes: ChangesInForce;
   /** Stores the number up to which all changes are swept. Resolves when it is durable. */
   readonly save: (swept: number) => Promise<void>;
-  /** Whether a running job may load the file. */
-  readonly isInUse: (path: string) => boolean;
+  readonly state: ReplicatedState;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -108,14 +111,16 @@ export class RecordSweep {
   }
 
   async #sweepFiles(files: LaterChanges['files']): Promise<void> {
-    const { catalog, isInUse } = this.#options;
+    const { catalog, state } = this.#options;
     for (let at = 0; at < files.length; at += PAGE_MAX_COUNT) {
       const byPath = groupBy(files.slice(at, at + PAGE_MAX_COUNT), ({ path }) => [path]);
       const isKept = ({ path, version }: FileRecord): boolean =>
         byPath
           .get(path)
           ?.every((change) =>
-            change.version === undefined ? isInUse(path) : change.version !== version,
+            change.version === undefined
+              ? isInUse(state.current, path)
+              : change.version !== version,
           ) === true;
       const records = await catalog.getAll([...byPath.keys()]);
       await this.#revise(records, (record) => (isKept(record) ? record : undefined));
@@ -143,4 +148,13 @@ export class RecordSweep {
     const paths = records.flatMap((record) => (record?.isDoubted ? record.path : []));
     if (paths.length > 0) await this.#options.catalog.revise(paths, decide);
   }
+}
+
+/** Whether a running job may load the path. One with an index file, which is not read here, may load any. */
+export function isInUse({ jobs }: ClusterState, path: string): boolean {
+  return [...jobs.values()].some(
+    ({ state, spec }) =>
+      isActiveState(state) &&
+      (spec.index !== undefined || RootSet.of(spec.paths ?? [spec.path]).covers(path)),
+  );
 }

@@ -1,7 +1,7 @@
 import test from 'ava';
 
 import { SeededRandom, randomInt } from '../../src/base/random.ts';
-import { spaceOf } from '../../src/cache/regions/layout.ts';
+import { paddedBytesOf } from '../../src/cache/regions/layout.ts';
 import { RegionSet } from '../../src/cache/regions/region-set.ts';
 import { Region } from '../../src/cache/regions/region.ts';
 import { seedOf } from '../support/seed.ts';
@@ -41,10 +41,11 @@ test('region: random allocations and returns never overlap', (t) => {
         const length = randomInt(random, 4) === 0 ? 65_536 : 1 + randomInt(random, 3000);
         const offset = region.allocate(length);
         if (offset === undefined) continue;
-        const end = offset + spaceOf(length);
+        const end = offset + paddedBytesOf(length);
         t.true(end <= SIZE);
         for (const other of extents) {
-          const isApart = end <= other.offset || offset >= other.offset + spaceOf(other.length);
+          const isApart =
+            end <= other.offset || offset >= other.offset + paddedBytesOf(other.length);
           if (!isApart) t.fail('extents overlap');
         }
         extents.push({ offset, length });

@@ -25,6 +25,7 @@ import { newMutes } from '../load/fill/support.ts';
 import { recordOf } from '../repair/support/world.ts';
 import { errorOf } from './support/fakes.ts';
 import { ZERO_TALLY } from '../../src/load/job/leader/progress/counters.ts';
+import { ReplicatedState } from '../../src/cluster/membership/consensus/replicated-state.ts';
 
 async function twoPeers(): Promise<{ world: MemoryWorld; a: TestPeer; b: TestPeer }> {
   const world = new MemoryWorld();
@@ -39,7 +40,7 @@ const PASS = { jobId: jobId('j'), run: 1, term: term(2), pass: 1 };
 const INVENTORY = { segmentCount: 3, bytes: 30, digest: '00000000000000ff' };
 
 function ownerLink(peer: TestPeer, trace: string[]) {
-  const link = openOwnerLink(peer.calls, () => 0);
+  const link = openOwnerLink(peer.calls, new ReplicatedState());
   const executor: Pick<Executor, 'accept' | 'inventory' | 'recall' | 'cancel'> = {
     accept: (from, batch) => {
       trace.push(`${peer.id} accepts ${batch.jobId} of ${from}`);

@@ -12,7 +12,7 @@ import { copyInto } from '../../src/load/fill/io/lanes/target-sink.ts';
 import { FRAMES } from '../../src/http/contract/batch-formats.ts';
 import { inPieces, oneOf, someOf } from '../support/mutations.ts';
 import { drawnBytes, type Parser } from './parser.ts';
-import { spaceOf } from '../../src/cache/regions/layout.ts';
+import { paddedBytesOf } from '../../src/cache/regions/layout.ts';
 
 const LENGTH_WORDS = ['\0', '\0\0\0\0', '\x01', '\x80', '\xff\xff\xff\x7f', '\xff\xff\xff\xff'];
 
@@ -118,13 +118,13 @@ export const BATCH_FOR_PEER: Parser = {
         assert.ok(sink.isFull);
         await sink.finish();
         for (const [position, { length }] of files.written) {
-          assert.equal(length, spaceOf(targets[position / 100]!.length));
+          assert.equal(length, paddedBytesOf(targets[position / 100]!.length));
         }
         return Array.from(sink.facts().states!, (state, index) => {
           if (state === PART.stored)
             assert.deepEqual(
               files.written.get(100 * index),
-              Buffer.concat([segments[index]!.content], spaceOf(targets[index]!.length)),
+              Buffer.concat([segments[index]!.content], paddedBytesOf(targets[index]!.length)),
             );
           return state === PART.stored;
         });

@@ -7,6 +7,7 @@ import { MemoryFileCatalog } from '../support/memory/memory-file-catalog.ts';
 import { noSums } from '../support/no-sums.ts';
 import { recordOf, RepairWorld } from './support/world.ts';
 import { LastCopies } from '../../src/repair/snapshots/last-copies.ts';
+import { ReplicatedState } from '../../src/cluster/membership/consensus/replicated-state.ts';
 
 test('rescue: a file whose record arrives in the middle of a round is not passed over', async (t) => {
   const world = new RepairWorld(['a', 'b']);
@@ -30,13 +31,11 @@ test('rescue: a file whose record arrives in the middle of a round is not passed
         catalog,
         loop: world.peer('a').loop,
         ranges: noSums,
-        snapshots: () => [],
-        placement: () => world.placementOf(self),
-        isAway: () => false,
-        isStopping: () => false,
-        release: async (findSpare) => {
-          await findSpare();
-        },
+        state: new ReplicatedState(),
+        ring: { repairPlacement: () => world.placementOf(self) },
+        away: { isAway: () => false },
+        stopping: { isStopping: () => false },
+        keeper: { release: (findSpare) => findSpare().then(() => undefined) },
         network: {
           holds: (_peer, keys) => Promise.resolve(keys.map(() => true)),
           keep: (_peer, files) => Promise.resolve(files.map(() => copied)),

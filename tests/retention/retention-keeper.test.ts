@@ -1,11 +1,10 @@
 import test from 'ava';
-import { RANK_LOW, RANK_PINNED } from '../../src/cache/index/retention.ts';
+import { RANK_LOW, RANK_PINNED, type Retention } from '../../src/cache/index/retention.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import { clusterId } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/base/logger.ts';
 import type { PathRule } from '../../src/base/model/path-rule.ts';
-import type { Retention } from '../../src/cache/index/retention.ts';
-import { RuleBook, RulesInForce } from '../../src/cluster/state/rule-book.ts';
+import { RuleBook, RulesInForce, type RuledMount } from '../../src/cluster/state/rule-book.ts';
 import { RetentionKeeper, retentionOf } from '../../src/retention/retention-keeper.ts';
 import { ReplicatedState } from '../../src/cluster/membership/consensus/replicated-state.ts';
 import { settle } from '../load/fill/support.ts';
@@ -19,7 +18,7 @@ class World {
   expireCount = 0;
   readonly keeper: RetentionKeeper;
 
-  constructor(mounts: ReturnType<ConstructorParameters<typeof RulesInForce>[1]> = []) {
+  constructor(mounts: readonly RuledMount[] = []) {
     const rules = new RulesInForce(
       () => this.state.current,
       () => mounts,

@@ -17,12 +17,12 @@ import { catchUp, type CatchUpOptions } from './catch-up.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
 import type { Risks } from '../../repair/snapshots/risks.ts';
+import type { Coordinator } from '../../load/job/leader/coordinator.ts';
 
-export interface SnapshotServiceOptions extends CatchUpOptions, Pick<ClusterParts, 'proposer'> {
-  readonly state: () => ClusterState;
+export interface SnapshotServiceOptions
+  extends CatchUpOptions, Pick<ClusterParts, 'proposer' | 'state'> {
   readonly risks: Pick<Risks, 'count'>;
-  readonly isLeading: () => boolean;
-  readonly onChange: (listener: () => void) => void;
+  readonly coordinator: Coordinator;
   readonly newId: () => string;
   readonly steps: Pick<StepParts, 'take'>;
 }
@@ -41,10 +41,10 @@ export class NodeSnapshotService implements SnapshotService {
   constructor(options: SnapshotServiceOptions) {
     this.#options = options;
     const follow = (): void => {
-      if (options.state().lastSnapshot === 0 || this.#isClosed) return;
+      if (options.state.current.lastSnapshot === 0 || this.#isClosed) return;
       this.#timer ??= repeat(options.clock, TICK_MS, () => this.#expire());
     };
-    options.onChange(follow);
+    options.state.onChange(follow);
     follow();
   }
 
@@ -55,15 +55,13 @@ export class NodeSnapshotService implements SnapshotService {
   }
 
   known(): SnapshotStatus[] {
-    const sets = [...this.#options.state().snapshots.values()];
+    const sets = [...this.#options.state.current.snapshots.values()];
     return sets.flatMap((set) => set.snapshots.map((each) => statusOf(set, each)));
   }
 
   async missing({ root, id }: SnapshotStatus): ReturnType<SnapshotService['missing']> {
     const { state, risks } = this.#options;
-    const snapshot = state()
-      .snapshots.get(root)
-      ?.snapshots.find((each) => each.id === id);
+    const snapshot = state.current.snapshots.get(root)?.snapshots.find((each) => each.id === id);
     if (!snapshot) throw new RingloadError('not_found', `${root} has no snapshot ${id}`);
     const { lostFiles, examples } = await risks.count({ ...snapshot, root });
     return { count: lostFiles, examples };
@@ -122,15 +120,17 @@ export class NodeSnapshotService implements SnapshotService {
 
   /** By the monotonic clock, and anew under each leader: nobody can renew a hold without one. */
   async #expire(): Promise<void> {
-    const { state, clock, isLeading, proposer } = this.#options;
+    const { state, clock, proposer, coordinator } = this.#options;
     const before = this.#sinceMs;
     this.#sinceMs = new Map();
-    const due = (isLeading() ? endsOf(state()) : []).filter(({ command, afterMs }) => {
-      const name = JSON.stringify(command);
-      const sinceMs = before.get(name) ?? clock.nowMs();
-      this.#sinceMs.set(name, sinceMs);
-      return clock.nowMs() - sinceMs >= afterMs;
-    });
+    const due = (coordinator.isLeading ? endsOf(state.current) : []).filter(
+      ({ command, afterMs }) => {
+        const name = JSON.stringify(command);
+        const sinceMs = before.get(name) ?? clock.nowMs();
+        this.#sinceMs.set(name, sinceMs);
+        return clock.nowMs() - sinceMs >= afterMs;
+      },
+    );
     // What is not committed is due again at the next tick.
     await Promise.allSettled(due.map(({ command }) => proposer.commitAsLeader(command)));
   }

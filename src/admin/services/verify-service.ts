@@ -6,7 +6,7 @@ import type { JobId, PeerId } from '../../base/ids.ts';
 import { copiesOf } from '../../base/model/copies.ts';
 import { wholeCopyAmong } from '../../cluster/state/records/job-record.ts';
 import { RingloadError } from '../../base/errors.ts';
-import type { FileCatalog, FileRecord } from '../../cache/file-catalog.ts';
+import type { FileCatalog } from '../../cache/file-catalog.ts';
 import { Attempts, type AttemptsOptions } from '../../load/job/leader/attempts.ts';
 import { compileFilters } from '../../load/job/spec/file-filter.ts';
 import type { JobStatus } from '../../load/job/report/job-status.ts';
@@ -17,7 +17,7 @@ import type { UnderStores } from '../../stores/under-store.ts';
 import { overriding, wrapStores } from '../../stores/wrap-stores.ts';
 import { JobVerifier, type VerifiedJob } from '../../repair/verify/job-verifier.ts';
 import type { VerifyEvent } from '../../repair/verify/verify-report.ts';
-import type { LocalVerifier } from '../../repair/verify/local-verifier.ts';
+import { LocalVerifier, type LocalVerifierOptions } from '../../repair/verify/local-verifier.ts';
 
 /**
  * Most verifications at a time. Each reads whole disks, so more would only slow each other down.
@@ -25,14 +25,13 @@ import type { LocalVerifier } from '../../repair/verify/local-verifier.ts';
 const RUNNING_MAX_COUNT = 2;
 
 export interface VerifyServiceOptions
-  extends AttemptsOptions, Pick<ClusterParts, 'calls' | 'ring'> {
-  readonly here: LocalVerifier;
+  extends
+    AttemptsOptions,
+    LocalVerifierOptions,
+    Pick<ClusterParts, 'calls' | 'ring' | 'state' | 'changes'> {
   readonly catalog: FileCatalog;
   readonly stores: UnderStores;
   readonly jobOrder: JobOrder;
-  /** The owners for which others stood in during a job because their disks were full. */
-  readonly fullPeersOf: (job: JobId) => readonly PeerId[];
-  readonly isFreed: (record: FileRecord) => boolean;
 }
 
 export class VerifyService {
@@ -40,14 +39,15 @@ export class VerifyService {
   #runningCount = 0;
 
   constructor(options: VerifyServiceOptions) {
-    const { calls, here, catalog, jobOrder, isFreed } = options;
+    const { calls, catalog, jobOrder, changes } = options;
+    const here = new LocalVerifier(options);
     this.#options = options;
     calls.verifyCheck.handle((lists) => here.check(lists));
     calls.verifyRestore.handle((orders) => here.restore(orders));
     calls.verifyRecords.handle(async (records) => {
       // A doubted one may come from a member that has missed a load, and would count as current here.
       const offered = records.filter(({ isDoubted }) => !isDoubted);
-      const { kept } = await storeOffered(catalog, offered, jobOrder, isFreed);
+      const { kept } = await storeOffered(catalog, offered, jobOrder, (it) => changes.isFreed(it));
       const outdated = new Set(kept.map(({ path }) => path));
       return records.map(({ path, isDoubted }) => !isDoubted && !outdated.has(path));
     });
@@ -91,14 +91,15 @@ export class VerifyService {
     return this.#counted(verifier.run(signal));
   }
 
+  /** Those whose disks are full, or were during the job. */
   async #fullPeers(job: JobId): Promise<PeerId[]> {
-    const { ring, calls, fullPeersOf } = this.#options;
+    const { ring, calls, state } = this.#options;
     const { members, isReachable } = ring.readPlacement();
     const { responses } = await calls.repairStatus.askAll(members.filter(isReachable), null);
     const fullNow = [...responses].flatMap(([peer, { fullDisks, hasNoDisk }]) =>
       hasNoDisk === true || fullDisks?.length ? peer : [],
     );
-    return [...fullPeersOf(job), ...fullNow];
+    return [...(state.current.jobs.get(job)?.checkpoint?.fullPeers ?? []), ...fullNow];
   }
 
   /** Without the selectors that stand for guests alone: their copies are in no certificate. */

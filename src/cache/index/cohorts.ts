@@ -6,7 +6,7 @@
  * Invariant: a segment leaves its cohort before its lease set or standing changes, and no cohort is empty.
  */
 import { DigestSum } from '../digest.ts';
-import { spaceOf } from '../regions/layout.ts';
+import { paddedBytesOf } from '../regions/layout.ts';
 import { NO_ENTRY, type EntryId, type SegmentIndex } from './segment-index.ts';
 import { ON_TRIAL, STANDING } from './segment-memory.ts';
 
@@ -80,7 +80,7 @@ export class Cohorts {
     this.#link(cohort, cohort.last, id);
     this.#link(cohort, id, NO_ENTRY);
     cohort.count++;
-    cohort.space += spaceOf(index.lengthOf(id));
+    cohort.space += paddedBytesOf(index.lengthOf(id));
     cohort.usedAt = Math.max(cohort.usedAt, usedAt);
     cohort.bytes += index.lengthOf(id);
     cohort.digest.addHalves(index.digestHighOf(id), index.digestLowOf(id));
@@ -101,7 +101,7 @@ export class Cohorts {
     this.countInRegion(id, -1);
     this.#setWord(id, COHORT, 0);
     this.#link(cohort, this.#word(id, BEFORE), this.#word(id, AFTER));
-    cohort.space -= spaceOf(index.lengthOf(id));
+    cohort.space -= paddedBytesOf(index.lengthOf(id));
     cohort.bytes -= index.lengthOf(id);
     cohort.digest.subtractHalves(index.digestHighOf(id), index.digestLowOf(id));
     if (--cohort.count === 0) {
@@ -118,7 +118,7 @@ export class Cohorts {
   countInRegion(id: EntryId, sign: 1 | -1): void {
     const cohort = this.of(id);
     const spaces = (this.#bySlot[this.#index.slotOf(id)] ??= new Map<Cohort, number>());
-    const space = (spaces.get(cohort) ?? 0) + sign * spaceOf(this.#index.lengthOf(id));
+    const space = (spaces.get(cohort) ?? 0) + sign * paddedBytesOf(this.#index.lengthOf(id));
     if (space > 0) spaces.set(cohort, space);
     else spaces.delete(cohort);
   }

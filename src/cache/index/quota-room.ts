@@ -2,7 +2,7 @@
  * Keeps what is cached below a path within its quota: for each new segment, others of the path are
  * evicted (`eviction-order.ts`).
  */
-import { spaceOf } from '../regions/layout.ts';
+import { paddedBytesOf } from '../regions/layout.ts';
 import type { Cohort, Cohorts } from './cohorts.ts';
 import type { CohortTest } from './eviction-order.ts';
 import type { Quota, Ranks, Retention } from './retention.ts';
@@ -82,7 +82,7 @@ export class QuotaRoom {
         // A step does not reach into data that should go later.
         if (used - gone <= quota.bytes && cache.table.cohorts.of(id) !== cohort) return true;
         cohort = cache.table.cohorts.of(id);
-        gone += spaceOf(cache.table.index.lengthOf(id));
+        gone += paddedBytesOf(cache.table.index.lengthOf(id));
         cache.evict(id);
         const isStep = isMiss || ++count >= STEP_MAX_COUNT || gone >= quota.bytes * STEP_SHARE;
         if (isStep && used - gone <= quota.bytes) return true;

@@ -19,7 +19,7 @@ import {
 } from './eviction-order.ts';
 import type { KeyHash } from './key-hash.ts';
 import { DigestSum } from '../digest.ts';
-import { spaceOf } from '../regions/layout.ts';
+import { paddedBytesOf } from '../regions/layout.ts';
 import {
   HEAT_MAX,
   NO_ENTRY,
@@ -170,7 +170,7 @@ export class SegmentTable {
       this.kill(older);
     }
     const leaseSet = this.#leaseSets.of(segment.loadedBy, leases, segment.group ?? '');
-    const space = spaceOf(segment.lengthBytes);
+    const space = paddedBytesOf(segment.lengthBytes);
     this.#leaseSets.enter(leaseSet, space);
     this.#usedBytes += space;
     this.#countSpace(segment.slot, space);
@@ -200,7 +200,7 @@ export class SegmentTable {
   kill(id: EntryId): void {
     if (this.isLoaded(id)) this.changeCount++;
     const leaseSet = this.index.leaseSetOf(id);
-    const space = spaceOf(this.index.lengthOf(id));
+    const space = paddedBytesOf(this.index.lengthOf(id));
     this.#countRank(id, -space);
     this.#countRetired(id, -1);
     this.cohorts.leave(id);
@@ -238,7 +238,7 @@ export class SegmentTable {
    * of its counted reads.
    */
   move(id: EntryId, location: SegmentLocation): void {
-    const space = spaceOf(this.index.lengthOf(id));
+    const space = paddedBytesOf(this.index.lengthOf(id));
     this.#countSpace(this.index.slotOf(id), -space);
     this.#countSpace(location.slot, space);
     this.#countRank(id, -space);
@@ -290,7 +290,7 @@ export class SegmentTable {
 
   #setStanding(id: EntryId, standing: number): void {
     if (standing === this.index.standingOf(id)) return;
-    const space = spaceOf(this.index.lengthOf(id));
+    const space = paddedBytesOf(this.index.lengthOf(id));
     const slot = this.index.slotOf(id);
     this.#countRank(id, -space);
     const left = this.cohorts.leave(id);
@@ -313,7 +313,7 @@ export class SegmentTable {
   #countRetired(id: EntryId, sign: 1 | -1): void {
     if (!this.isRetired(id)) return;
     const slot = this.index.slotOf(id);
-    const space = sign * spaceOf(this.index.lengthOf(id));
+    const space = sign * paddedBytesOf(this.index.lengthOf(id));
     const sum = (this.#retiredSpace.get(slot) ?? 0) + space;
     if (sign > 0 || sum === 0) this.#retiredSpace.delete(slot);
     if (sum > 0) this.#retiredSpace.set(slot, sum);
@@ -348,7 +348,7 @@ export class SegmentTable {
     const from = this.index.leaseSetOf(id);
     if (to === from) return;
     this.changeCount++;
-    const space = spaceOf(this.index.lengthOf(id));
+    const space = paddedBytesOf(this.index.lengthOf(id));
     this.#leaseSets.enter(to, space);
     this.#leaseSets.leave(from, space);
     const left = this.cohorts.leave(id);
@@ -388,7 +388,7 @@ export class SegmentTable {
 
   #changeGroup(id: EntryId, leaseSet: number): void {
     if (leaseSet === this.index.leaseSetOf(id)) return;
-    const space = spaceOf(this.index.lengthOf(id));
+    const space = paddedBytesOf(this.index.lengthOf(id));
     this.#countRank(id, -space);
     this.#countRetired(id, -1);
     this.#setLeaseSet(id, leaseSet);

@@ -9,7 +9,7 @@ import {
   stepsOfSparingLoad,
   stepsWithin,
 } from '../regions/eviction-steps.ts';
-import { spaceOf } from '../regions/layout.ts';
+import { paddedBytesOf } from '../regions/layout.ts';
 import type { FoundPlace } from '../regions/place-finder.ts';
 import type { ReadPolicy } from '../regions/read-policy.ts';
 import { SmallMisses } from '../regions/small-misses.ts';
@@ -19,7 +19,7 @@ import type { CacheParts } from './cache-parts.ts';
 import type { ReservedSegment } from './file-reservation.ts';
 import type { CacheDirectory } from './regions/cache-directory.ts';
 
-interface AdmissionParts {
+export interface AdmissionParts {
   readonly parts: CacheParts;
   readonly retention: AppliedRetention;
   readonly policy: ReadPolicy;
@@ -39,21 +39,27 @@ export class Admissions {
   /** As `SegmentCache.declines`. */
   declines(key: SegmentKey, lengthBytes: number, range: SegmentRange): boolean {
     const { parts, policy } = this.#parts;
-    const [{ rank, quotas }, space] = [this.#policyOf(key.path), spaceOf(lengthBytes)];
+    const [{ rank, quotas }, paddedBytes] = [this.#policyOf(key.path), paddedBytesOf(lengthBytes)];
     policy.findIdle();
-    this.#noteMiss(key, space);
+    this.#noteMiss(key, paddedBytes);
     const hasRoom =
-      parts.directories.some(({ state, set }) => state === 'ok' && policy.hasRoom(set, space)) &&
-      quotas.every((quota) => policy.quotas.hasRoom(quota, space));
+      parts.directories.some(
+        ({ state, set }) => state === 'ok' && policy.hasRoom(set, paddedBytes),
+      ) && quotas.every((quota) => policy.quotas.hasRoom(quota, paddedBytes));
     return !hasRoom && rank < RANK_HIGH && !this.#smallMisses.isWorthFill(key, lengthBytes, range);
   }
 
-  underQuotas(admission: Admission, key: SegmentKey, space: number, job?: JobId): QuotaEviction {
+  underQuotas(
+    admission: Admission,
+    key: SegmentKey,
+    paddedBytes: number,
+    job?: JobId,
+  ): QuotaEviction {
     const { policy, retention } = this.#parts;
     if (admission !== 'trial')
       return { ranks: retention.evictableBy(admission, key.path), isExpected: this.#testOf(job) };
-    this.#noteMiss(key, space);
-    return (quota) => policy.quotas.steps(quota, space);
+    this.#noteMiss(key, paddedBytes);
+    return (quota) => policy.quotas.steps(quota, paddedBytes);
   }
 
   stepsOf(admission: Admission, path: string, job?: JobId): EvictionSteps {
@@ -73,15 +79,15 @@ export class Admissions {
       directory.set,
       place.region,
       hash,
-      spaceOf(lengthBytes),
+      paddedBytesOf(lengthBytes),
       quotas,
     );
   }
 
-  #noteMiss(key: SegmentKey, space: number): void {
+  #noteMiss(key: SegmentKey, paddedBytes: number): void {
     const { policy, regionSizeBytes } = this.#parts;
     for (const quota of this.#policyOf(key.path).quotas)
-      policy.quotas.noteMiss(quota, key, space, regionSizeBytes);
+      policy.quotas.noteMiss(quota, key, paddedBytes, regionSizeBytes);
   }
 
   /** Most fills evict nothing, and never ask. */

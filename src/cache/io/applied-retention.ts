@@ -4,13 +4,12 @@
  */
 import { setImmediate as pause } from 'node:timers/promises';
 
-import { QuotaRoom, type QuotaEviction } from '../index/quota-room.ts';
+import { QuotaRoom } from '../index/quota-room.ts';
 import {
   evictableBy,
   NO_RETENTION,
   RANK_PINNED,
   type Admission,
-  type Quota,
   type Ranks,
   type Retention,
 } from '../index/retention.ts';
@@ -20,7 +19,9 @@ import { SCAN_SLICE_ENTRIES } from '../index/segment-table.ts';
 import { PathSorting } from './path-sorting.ts';
 
 export class AppliedRetention {
-  readonly #quotas = new QuotaRoom(NO_RETENTION);
+  readonly quotas = new QuotaRoom(NO_RETENTION);
+  /** Set until segments whose protection the index logs may lack have it again. */
+  protecting: Promise<void> | undefined;
   readonly #sorting = new PathSorting();
   #pending = 0;
   #isAwaited: boolean;
@@ -35,15 +36,17 @@ export class AppliedRetention {
   }
 
   /** Evicts nothing until the promise is settled. */
-  async waitFor(work: Promise<unknown>): Promise<void> {
+  waitFor(work: Promise<unknown>): Promise<void> {
     this.#pending += 1;
-    await work.catch(() => undefined);
-    this.#pending -= 1;
+    return (this.protecting = Promise.allSettled([work]).then(() => {
+      this.#pending -= 1;
+      this.protecting = undefined;
+    }));
   }
 
   /** The current rules. */
   get rules(): Retention {
-    return this.#quotas.rules;
+    return this.quotas.rules;
   }
 
   get pinnedPaths(): readonly string[] {
@@ -70,7 +73,7 @@ export class AppliedRetention {
   async set(cache: CacheParts, rules: Retention): Promise<void> {
     const isRegrouping = rules.groupsKey !== this.rules.groupsKey;
     if (isRegrouping) this.#sorting.changed(this.rules.groupPaths, rules.groupPaths);
-    this.#quotas.rules = rules;
+    this.quotas.rules = rules;
     this.#isAwaited = false;
     cache.table.setPolicy((group) => rules.policyOf(group));
     if (!isRegrouping) return;
@@ -104,32 +107,9 @@ export class AppliedRetention {
     }
     return count;
   }
-
-  /** As {@link QuotaRoom.exceeds}. */
-  exceedsQuota({ table }: CacheParts, path: string, space: number): boolean {
-    return this.#quotas.exceeds(table, path, space);
-  }
-
-  /** As {@link QuotaRoom.reserve}. */
-  reserve(
-    cache: CacheParts,
-    path: string,
-    space: number,
-    eviction: QuotaEviction,
-  ): Quota | undefined {
-    const evict = (id: EntryId): void => {
-      evictSegment(cache, id);
-    };
-    return this.#quotas.reserve({ table: cache.table, evict }, path, space, eviction);
-  }
-
-  /** As {@link QuotaRoom.giveBack}. */
-  giveBack(group: string, space: number): void {
-    this.#quotas.giveBack(group, space);
-  }
 }
 
-function evictSegment(cache: CacheParts, id: EntryId): void {
+export function evictSegment(cache: CacheParts, id: EntryId): void {
   const copy = copyOf(cache, id);
   cache.table.kill(id);
   cache.counters.evicted += 1;

@@ -9,7 +9,7 @@ import type { CacheParts } from './cache-parts.ts';
 import { DiskWatch, type DiskWatchOptions } from './disk-watch.ts';
 import type { CacheDirectory } from './regions/cache-directory.ts';
 
-interface DiskCareOptions extends Pick<DiskWatchOptions, 'lease' | 'stamp'> {
+interface DiskCareOptions extends Pick<DiskWatchOptions, 'protect' | 'stamp'> {
   readonly parts: CacheParts;
   readonly places: PlaceFinder<CacheDirectory>;
   readonly policy: ReadPolicy;
@@ -58,9 +58,9 @@ export class DiskCare {
 
   /** From now on the directories are probed, reported, and taken back after a fault. */
   watch(ailments: Ailments, relock?: DiskWatchOptions['relock']): void {
-    const { parts, places, lease, stamp, clock } = this.#options;
+    const { parts, places, protect, stamp, clock } = this.#options;
     const onChange = (): void => this.#listeners.forEach((listener) => listener());
-    const common = { cache: parts, lease, stamp, clock, ailments, relock, onChange };
+    const common = { cache: parts, protect, stamp, clock, ailments, relock, onChange };
     this.watches = parts.directories.map(
       (directory) =>
         new DiskWatch({

@@ -30,8 +30,8 @@ export interface DiskWatchOptions {
   readonly restartPlaces: () => Promise<void>;
   /** Called after each probe. */
   readonly onProbed: () => void;
-  /** Takes the leases that must outlast a fault. */
-  readonly lease: () => Promise<unknown>;
+  /** Protects the segments that must outlast a fault. */
+  readonly protect: () => Promise<unknown>;
   /** The directory has gone out of service, or is back. */
   readonly onChange: () => void;
   /** The time from which the age of a segment counts. */
@@ -110,7 +110,7 @@ export class DiskWatch {
 
   /** @throws if the disk does not work yet */
   async #takeBack(): Promise<void> {
-    const { cache, directory, restartPlaces, lease, clock } = this.#options;
+    const { cache, directory, restartPlaces, protect, clock } = this.#options;
     if (directory.state !== 'failed' || !directory.health.mayReturn || !cache.reading.isDone)
       return;
     await directory.files.reopen();
@@ -128,7 +128,7 @@ export class DiskWatch {
       await this.#add(await region.read());
       region.setAdded();
     }
-    if (this.#isReturning()) await lease();
+    if (this.#isReturning()) await protect();
     await this.#applyRules();
     if (this.#isReturning()) directory.endReturn();
   }

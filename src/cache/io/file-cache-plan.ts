@@ -11,7 +11,7 @@ import {
   type PlannedSegment,
   type SegmentPlan,
 } from '../plan/cache-plan.ts';
-import { spaceOf } from '../regions/layout.ts';
+import { paddedBytesOf } from '../regions/layout.ts';
 import { decodeBody } from '../regions/sidecar-format.ts';
 import type { SegmentKey } from '../segment-cache.ts';
 import { listRegion } from './list-segments.ts';
@@ -79,7 +79,7 @@ export class FileCachePlan extends CachePlan implements SegmentPlan {
 
   #describe(id: EntryId): EvictedSegments {
     const { table } = this.#options.parts;
-    const bytes = spaceOf(table.index.lengthOf(id));
+    const bytes = paddedBytesOf(table.index.lengthOf(id));
     return { group: table.groupOf(id), rank: table.policyOf(id).rank, segmentCount: 1, bytes };
   }
 }

@@ -12,7 +12,7 @@ import {
   type LargestParts,
   type PartDemand,
 } from '../plan/part-room.ts';
-import { spaceOf } from '../regions/layout.ts';
+import { paddedBytesOf } from '../regions/layout.ts';
 import { decodeBody } from '../regions/sidecar-format.ts';
 import type { SegmentKey } from '../segment-cache.ts';
 import { listEntries } from './list-segments.ts';
@@ -106,7 +106,7 @@ export class FileCacheRoom {
           table.endLease(id, lease);
           ended.add(lease);
         }
-        leftBytes -= spaceOf(table.index.lengthOf(id));
+        leftBytes -= paddedBytesOf(table.index.lengthOf(id));
         count++;
       });
     }
@@ -154,7 +154,7 @@ export class FileCacheRoom {
     for await (const { id, indexRecord } of listEntries(this.#parts, paths)) {
       const { path, index } = decodeBody(indexRecord).key;
       if (!isOwn(path)) continue;
-      const [step, space] = [stepOf(path, index), spaceOf(indexRecord.lengthBytes)];
+      const [step, space] = [stepOf(path, index), paddedBytesOf(indexRecord.lengthBytes)];
       add(heldBytes, step, space);
       for (const contents of this.#isKept(id) ? [] : around(id, table.index.slotOf(id))) {
         add(contents.ownBytes, step, space);

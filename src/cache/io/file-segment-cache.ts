@@ -1,41 +1,33 @@
 /**
  * The segment cache on disk: region files in several directories, with one index in memory. This
- * file implements lookups, leases and reservations; `place-finder.ts` decides where a segment goes,
+ * file implements lookups and the protection of segments; `reservations.ts` makes room for a segment,
  * and `file-segment-reader.ts` opens and reads it.
  *
  * Invariant: the data and the record of a segment were durable before `lookup` reports it.
  */
-import { within, type Clock } from '../../base/clock.ts';
+import type { Clock } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
 import type { ExpectedFiles } from '../index/eviction-order.ts';
-import { checkKey, type HashKey } from '../index/key-hash.ts';
-import { spaceOf } from '../regions/layout.ts';
-import { EVICTABLE, quotaFull, RANK_PINNED, type Retention } from '../index/retention.ts';
+import type { HashKey } from '../index/key-hash.ts';
+import { EVICTABLE, RANK_PINNED, type Retention } from '../index/retention.ts';
 import type { BeforeEviction } from '../regions/reclaimed-parts.ts';
 import type { ReadPolicy } from '../regions/read-policy.ts';
 import { NO_ENTRY, type EntryId } from '../index/segment-index.ts';
 import type { SharedSegmentCache } from '../index/shared-segments.ts';
-import {
-  segmentKeyOf,
-  type Admission,
-  type CacheUsage,
-  type Extent,
-  type HashedSegments,
-  type Inventory,
-  type Reservation,
-  type ResidentSegment,
-  type SegmentCheck,
-  type SegmentKey,
-  type SegmentCache,
-  type SegmentRange,
+import type {
+  CacheUsage,
+  Extent,
+  HashedSegments,
+  Inventory,
+  Reservation,
+  ResidentSegment,
+  SegmentCheck,
+  SegmentKey,
+  SegmentCache,
+  SegmentRange,
 } from '../segment-cache.ts';
-import {
-  type ChangeSignal,
-  capacityOf,
-  PlaceFinder,
-  type FoundPlace,
-} from '../regions/place-finder.ts';
+import { type ChangeSignal, capacityOf, PlaceFinder } from '../regions/place-finder.ts';
 import { Admissions } from './admissions.ts';
 import {
   recordDrop,
@@ -46,13 +38,7 @@ import {
   type CacheParts,
 } from './cache-parts.ts';
 import type { FilePool } from '../../base/limits/file-pool.ts';
-import { cacheIoError, type DiskFile } from './regions/disk.ts';
-import {
-  FileReservation,
-  type ExtentPlace,
-  type ReservedSegment,
-  type Reserver,
-} from './file-reservation.ts';
+import type { DiskFile } from './regions/disk.ts';
 import { openSegment, type FileSegmentReader } from './file-segment-reader.ts';
 import { listSegments } from './list-segments.ts';
 import type { AppliedRetention } from './applied-retention.ts';
@@ -66,6 +52,7 @@ import type { CachedBytesCount } from './cached-bytes.ts';
 import { DiskCare } from './disk-care.ts';
 import { FileCachePlan } from './file-cache-plan.ts';
 import { hashedSegmentsOf } from './hashed-segments.ts';
+import { Reservations } from './reservations.ts';
 
 interface Wiring {
   readonly parts: CacheParts;
@@ -82,46 +69,36 @@ interface Wiring {
 
 export class FileSegmentCache implements SegmentCache {
   readonly disks: DiskCare;
+  readonly reservations: Reservations;
   /** The cached files that a job has yet to ask for. It is called only for an eviction. */
   expectedBy: (job: JobId) => ExpectedFiles | undefined = () => undefined;
   readonly #admissions: Admissions;
   readonly #wiring: Wiring;
   readonly #parts: CacheParts;
   readonly #places: PlaceFinder<CacheDirectory>;
-  readonly #reservations = new Map<Extent, FileReservation>();
-  readonly #reserver: Reserver;
-  readonly #leasers: (() => Promise<unknown>)[] = [];
+  readonly #stamp: () => number;
+  readonly #protectors: (() => Promise<unknown>)[] = [];
   #isClosed = false;
-  /** Set until leases that the index logs may lack were taken again. */
-  #leasing: Promise<void> | undefined;
 
   constructor(wiring: Wiring) {
     this.#wiring = wiring;
     this.#parts = wiring.parts;
     this.#admissions = new Admissions(wiring, (job) => this.expectedBy(job));
     const openedMs = wiring.clock.nowMs();
-    this.#reserver = {
-      cache: wiring.parts,
-      // The age of a segment that was found at the start is not known. It counts from the start.
-      stamp: () => Math.floor((wiring.clock.nowMs() - openedMs) / 1000),
-      onEnd: (extent, segment) => {
-        this.#giveBackQuota(segment);
-        if (segment.stableIn) wiring.policy.ended(segment.stableIn, spaceOf(segment.lengthBytes));
-        this.#reservations.delete(extent);
-      },
-    };
-    this.#places = new PlaceFinder({
-      ...wiring,
+    // The age of a segment that was found at the start is not known. It counts from the start.
+    this.#stamp = () => Math.floor((wiring.clock.nowMs() - openedMs) / 1000);
+    const shared = { ...wiring, stamp: this.#stamp, checkOpen: () => this.#checkOpen() };
+    const places = (this.#places = new PlaceFinder({
+      ...shared,
       moveSegment: (move) => moveSegment({ ...move, cache: wiring.parts }),
-      checkOpen: () => {
-        this.#checkOpen();
-      },
-    });
-    this.disks = new DiskCare({
-      ...wiring,
-      places: this.#places,
-      lease: () => Promise.all(this.#leasers.map((lease) => lease())),
-      stamp: this.#reserver.stamp,
+    }));
+    const protect = () => Promise.all(this.#protectors.map((each) => each()));
+    const disks = (this.disks = new DiskCare({ ...shared, places, protect }));
+    this.reservations = new Reservations({
+      ...shared,
+      places,
+      disks,
+      admissions: this.#admissions,
     });
   }
 
@@ -146,34 +123,16 @@ export class FileSegmentCache implements SegmentCache {
     return id === NO_ENTRY ? undefined : residentOf(this.#parts, id, key);
   }
 
-  /** Gets ready for the first reservation. */
-  expectSegments(): void {
-    this.#places.expect();
+  reserve(...wanted: Parameters<Reservations['reserve']>): Promise<Reservation> {
+    return this.reservations.reserve(...wanted);
   }
 
-  async reserve(
-    key: SegmentKey,
-    lengthBytes: number,
-    loadedBy?: JobId,
-    admission: Admission = 'wanted',
-  ): Promise<Reservation> {
-    this.#checkReservable(key, lengthBytes);
-    for (const { refilling } of this.disks.watches)
-      if (refilling) await within(this.#wiring.clock, this.#wiring.placeWaitMs, refilling);
-    // Before that the bytes below a quota are not known.
-    if (this.#wiring.retention.hasQuota(key.path)) {
-      await Promise.all([this.#parts.reading.done, this.#leasing]);
-      await this.#beforeQuotaEvicts(key, lengthBytes);
-    }
-    const segment = this.#reserveQuota(key, lengthBytes, loadedBy, admission);
-    const steps = this.#admissions.stepsOf(admission, key.path, loadedBy);
-    const found =
-      this.#places.findNow(lengthBytes) ??
-      (await this.#places.find(lengthBytes, steps).catch((error: unknown) => {
-        this.#giveBackQuota(segment);
-        throw error;
-      }));
-    return this.#reserveAt(found, segment);
+  reserveNow(...wanted: Parameters<Reservations['reserve']>): Reservation | undefined {
+    return this.reservations.reserveNow(...wanted);
+  }
+
+  write(extent: Extent, position: number, bytes: Uint8Array): Promise<void> {
+    return this.reservations.write(extent, position, bytes);
   }
 
   declines(key: SegmentKey, lengthBytes: number, range: SegmentRange): boolean {
@@ -182,123 +141,6 @@ export class FileSegmentCache implements SegmentCache {
 
   lacks(key: SegmentKey): boolean {
     return this.#parts.reading.isDone && this.#find(key) === NO_ENTRY;
-  }
-
-  reserveNow(
-    key: SegmentKey,
-    lengthBytes: number,
-    loadedBy?: JobId,
-    admission: Admission = 'wanted',
-  ): Reservation | undefined {
-    this.#checkReservable(key, lengthBytes);
-    if (this.#wiring.retention.hasQuota(key.path)) {
-      if (!this.#parts.reading.isDone) return undefined;
-      if (this.#leasing ?? this.#beforeQuotaEvicts(key, lengthBytes)) return undefined;
-    }
-    const segment = this.#reserveQuota(key, lengthBytes, loadedBy, admission);
-    const found = this.#places.findNow(lengthBytes);
-    if (!found) this.#giveBackQuota(segment);
-    return found && this.#reserveAt(found, segment);
-  }
-
-  #beforeQuotaEvicts({ path }: SegmentKey, lengthBytes: number): Promise<void> | undefined {
-    const isFull = this.#wiring.retention.exceedsQuota(this.#parts, path, spaceOf(lengthBytes));
-    return isFull ? this.#parts.listeners.beforeEviction?.() : undefined;
-  }
-
-  #checkReservable(key: SegmentKey, lengthBytes: number): void {
-    this.#checkOpen();
-    checkKey(key);
-    if (!Number.isSafeInteger(lengthBytes) || lengthBytes < 0) {
-      throw new RingloadError('invalid_argument', `cannot reserve ${lengthBytes} bytes`);
-    }
-    if (spaceOf(lengthBytes) > this.#wiring.regionSizeBytes) {
-      throw new RingloadError(
-        'invalid_argument',
-        `cannot reserve ${lengthBytes} bytes for a segment: a cache file has ${this.#wiring.regionSizeBytes}`,
-      );
-    }
-  }
-
-  /**
-   * Counts the bytes in the quotas of the path until they are given back.
-   * @throws cache_full
-   */
-  #reserveQuota(
-    key: SegmentKey,
-    lengthBytes: number,
-    loadedBy: JobId | undefined,
-    admission: Admission,
-  ): ReservedSegment {
-    const { policy, retention } = this.#wiring;
-    policy.findIdle();
-    const quota = retention.reserve(
-      this.#parts,
-      key.path,
-      spaceOf(lengthBytes),
-      this.#admissions.underQuotas(admission, key, spaceOf(lengthBytes), loadedBy),
-    );
-    if (quota) throw quotaFull(key.path, lengthBytes, quota);
-    return {
-      key: segmentKeyOf(key, key.index),
-      hash: this.#wiring.hashKey(key),
-      lengthBytes,
-      loadedBy,
-      isLoaded: admission !== 'trial',
-      quotaGroup: retention.groupOf(key.path),
-    };
-  }
-
-  #giveBackQuota({ quotaGroup, lengthBytes }: ReservedSegment): void {
-    this.#wiring.retention.giveBack(quotaGroup, spaceOf(lengthBytes));
-  }
-
-  #reserveAt(found: FoundPlace<CacheDirectory>, segment: ReservedSegment): Reservation {
-    if (this.#admissions.joinsStablePart(found, segment)) segment.stableIn = found.place.region;
-    const reservation = new FileReservation(this.#reserver, found, segment);
-    this.#reservations.set(reservation.extent, reservation);
-    return reservation;
-  }
-
-  /**
-   * Writes all of `bytes` at `position` of a reserved extent.
-   * @throws cache_io, also when the reservation has ended.
-   */
-  async write(extent: Extent, position: number, bytes: Uint8Array): Promise<void> {
-    if (bytes.length > 0) await this.#reservationOf(extent).write(position, bytes);
-  }
-
-  /**
-   * The place of a reserved extent.
-   * @throws cache_io
-   */
-  place(extent: Extent): ExtentPlace {
-    return this.#reservationOf(extent).place();
-  }
-
-  /** Call it when another writer has written all bytes of a reserved extent. */
-  written(extent: Extent): void {
-    this.#parts.directories[extent.directoryIndex]?.files.markWritten();
-  }
-
-  /**
-   * Call it when another writer failed to write to a reserved extent.
-   * @returns the error as `cache_io`.
-   */
-  writeFailed(extent: Extent, systemCode: string, message: string): RingloadError {
-    const error = Object.assign(new Error(message), { code: systemCode });
-    const directory = this.#parts.directories[extent.directoryIndex];
-    const region = directory?.set.regions[extent.regionId];
-    if (directory && region) return directory.writeFailed(region, error);
-    return cacheIoError(`write cache file ${extent.regionId}`, error);
-  }
-
-  #reservationOf(extent: Extent): FileReservation {
-    this.#checkOpen();
-    const reservation = this.#reservations.get(extent);
-    if (reservation) return reservation;
-    const name = `${extent.directoryIndex}:${extent.regionId}:${extent.offset}`;
-    throw new RingloadError('cache_io', `cannot write to extent ${name}: it is not reserved`);
   }
 
   /**
@@ -417,7 +259,7 @@ export class FileSegmentCache implements SegmentCache {
   async free(key: SegmentKey): Promise<'freed' | 'leased' | 'missing'> {
     // Before that a lease may be unknown.
     if (!this.#parts.reading.isDone) await this.#parts.reading.done;
-    if (this.#leasing) await this.#leasing;
+    if (this.#wiring.retention.protecting) await this.#wiring.retention.protecting;
     const id = this.#find(key);
     if (id !== NO_ENTRY && this.#parts.table.isLeased(id)) return 'leased';
     this.#checkOpen();
@@ -428,7 +270,7 @@ export class FileSegmentCache implements SegmentCache {
 
   async retire(key: SegmentKey): Promise<'freed' | 'leased' | 'missing'> {
     const { table, reading } = this.#parts;
-    await Promise.all([reading.done, this.#leasing]);
+    await Promise.all([reading.done, this.#wiring.retention.protecting]);
     const id = this.#find(key);
     if (id === NO_ENTRY || table.isRetired(id)) return 'missing';
     if (table.isLeased(id)) return 'leased';
@@ -476,15 +318,12 @@ export class FileSegmentCache implements SegmentCache {
   }
 
   /**
-   * Evicts and frees nothing until `lease` has taken the leases that must outlast a restart. It is called
-   * again for each directory that returns.
+   * Evicts and frees nothing until `protect` has protected what must outlast a restart. It is called again
+   * for each directory that returns.
    */
-  awaitLeases(lease: () => Promise<unknown>): void {
-    this.#leasers.push(lease);
-    this.#leasing = this.#wiring.retention.waitFor(lease()).then(() => {
-      this.#leasing = undefined;
-      this.#wiring.changes.notify();
-    });
+  awaitProtection(protect: () => Promise<unknown>): void {
+    this.#protectors.push(protect);
+    void this.#wiring.retention.waitFor(protect()).then(() => this.#wiring.changes.notify());
   }
 
   /** Lets `job` lease what is left of the segments of `from`. These leases end with the process. */
@@ -514,8 +353,8 @@ export class FileSegmentCache implements SegmentCache {
   }
 
   async expire(): Promise<number> {
-    await this.#leasing;
-    const count = await this.#wiring.retention.expire(this.#parts, this.#reserver.stamp());
+    await this.#wiring.retention.protecting;
+    const count = await this.#wiring.retention.expire(this.#parts, this.#stamp());
     if (count > 0) this.#wiring.changes.notify();
     return count;
   }
@@ -564,15 +403,6 @@ export class FileSegmentCache implements SegmentCache {
   /** Bytes that the directories can hold when their disks work and have room for the configured size. */
   get configuredBytes(): number {
     return this.#parts.directories.reduce((sum, { configuredBytes }) => sum + configuredBytes, 0);
-  }
-
-  /** Bytes of the regions that segments of this path can get without any eviction. None below a quota. */
-  unusedBytes(path: string): number {
-    const { retention, regionSizeBytes } = this.#wiring;
-    if (!retention.isKnown || retention.hasQuota(path)) return 0;
-    return this.#parts.directories
-      .filter(({ state, room }) => state === 'ok' && !room.obstacle)
-      .reduce((sum, { set }) => sum + Math.max(0, set.freeCount - 1) * regionSizeBytes, 0);
   }
 
   /** Bytes by the group of their paths (see `retention.ts`). */

@@ -14,7 +14,7 @@ import { NO_ENTRY, type EntryId } from '../index/segment-index.ts';
 import type { SegmentTable } from '../index/segment-table.ts';
 import { ChangeSignal, PlaceFinder } from '../regions/place-finder.ts';
 import { stepsOfLoad, stepsOfSparingLoad } from '../regions/eviction-steps.ts';
-import { spaceOf } from '../regions/layout.ts';
+import { paddedBytesOf } from '../regions/layout.ts';
 import type { ReclaimedDirectory, ReclaimedTable } from '../regions/reclaimed-parts.ts';
 import type { RegionSet } from '../regions/region-set.ts';
 import type { Region } from '../regions/region.ts';
@@ -140,7 +140,7 @@ export class CachePlan {
     if (lengthBytes >= this.#fullFromBytes) return false;
     const { rules } = this.#quotas;
     const group = rules.groupOf(path);
-    const space = spaceOf(lengthBytes);
+    const space = paddedBytesOf(lengthBytes);
     const quota = this.#quotas.reserve(this.#cache, path, space, {
       ranks: EVICTABLE[admission],
       isExpected: this.#isExpected,

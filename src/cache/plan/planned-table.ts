@@ -8,7 +8,7 @@
  */
 import type { Cohort, Cohorts } from '../index/cohorts.ts';
 import type { CohortTest, RankedCohort, Spared } from '../index/eviction-order.ts';
-import { spaceOf } from '../regions/layout.ts';
+import { paddedBytesOf } from '../regions/layout.ts';
 import type { ReclaimedTable } from '../regions/reclaimed-parts.ts';
 import { hasRank, type Rank, type Ranks } from '../index/retention.ts';
 import type { QuotaTable } from '../index/quota-room.ts';
@@ -108,7 +108,7 @@ export class PlannedTable implements ReclaimedTable, QuotaTable {
     let space = 0;
     for (const id of this.#contentsOf(slot))
       if (this.index.isLive(id) && (this.isKept(id, ranks) || this.isSpared(id, spared)))
-        space += spaceOf(this.index.lengthOf(id));
+        space += paddedBytesOf(this.index.lengthOf(id));
     return space;
   }
 
@@ -169,7 +169,7 @@ export class PlannedTable implements ReclaimedTable, QuotaTable {
 
   /** The planned load stores a segment in the region. */
   put(slot: number, lengthBytes: number, { group, rank }: { group: string; rank: Rank }): void {
-    const space = spaceOf(lengthBytes);
+    const space = paddedBytesOf(lengthBytes);
     this.#lengths.push(lengthBytes);
     this.#addTo(slot, FIRST_PLANNED + this.#lengths.length - 1, space);
     add(this.#spaceByGroup, group, space);
@@ -182,7 +182,7 @@ export class PlannedTable implements ReclaimedTable, QuotaTable {
   lease(id: EntryId): void {
     if (this.isLeased(id)) return;
     this.#leased.add(id);
-    const space = spaceOf(this.index.lengthOf(id));
+    const space = paddedBytesOf(this.index.lengthOf(id));
     add(this.#takenSpace, this.cohorts.of(id), space);
     add(this.#leasedSpace, this.#moved.get(id)?.slot ?? this.#table.index.slotOf(id), space);
     add(this.#space, this.#table.index.slotOf(id), 0);
@@ -198,7 +198,7 @@ export class PlannedTable implements ReclaimedTable, QuotaTable {
   /** Removes a segment whose region stays. */
   remove(id: EntryId): void {
     const slot = this.#moved.get(id)?.slot ?? this.#table.index.slotOf(id);
-    add(this.#space, slot, -spaceOf(this.index.lengthOf(id)));
+    add(this.#space, slot, -paddedBytesOf(this.index.lengthOf(id)));
     add(this.#releaseCounts, slot, 1);
     this.#forget(id);
   }
@@ -215,16 +215,17 @@ export class PlannedTable implements ReclaimedTable, QuotaTable {
 
   putBack(ids: Iterable<EntryId>): void {
     for (const id of ids)
-      if (this.index.isLive(id)) this.#addTo(this.#takenSlot, id, spaceOf(this.index.lengthOf(id)));
+      if (this.index.isLive(id))
+        this.#addTo(this.#takenSlot, id, paddedBytesOf(this.index.lengthOf(id)));
   }
 
   move(id: EntryId, slot: number): void {
-    this.#addTo(slot, id, spaceOf(this.index.lengthOf(id)));
+    this.#addTo(slot, id, paddedBytesOf(this.index.lengthOf(id)));
     this.#moved.set(id, { slot, count: (this.#moved.get(id)?.count ?? 0) + 1 });
   }
 
   #forget(id: EntryId): void {
-    const space = spaceOf(this.index.lengthOf(id));
+    const space = paddedBytesOf(this.index.lengthOf(id));
     const rank = this.rankOf(id);
     this.spaceAtRank[rank] = (this.spaceAtRank[rank] ?? 0) - space;
     add(this.#spaceByGroup, this.groupOf(id), -space);

@@ -31,7 +31,7 @@ function roundUp(value: number, multiple: number): number {
 }
 
 /** Bytes of a region that a segment occupies, padding included. */
-export function spaceOf(lengthBytes: number): number {
+export function paddedBytesOf(lengthBytes: number): number {
   return roundUp(lengthBytes, alignmentOf(lengthBytes));
 }
 

@@ -14,7 +14,7 @@
  * place before its old region is reset.
  */
 import type { RingloadError } from '../../base/errors.ts';
-import { spaceOf } from './layout.ts';
+import { paddedBytesOf } from './layout.ts';
 import type { Place, Region } from './region.ts';
 import { GAIN_MIN_SHARE, paddingOf, type PlaceRequest, DEAD_MIN_SHARE } from './region-set.ts';
 import { NO_RANKS, RANK_ON_TRIAL, type Ranks } from '../index/retention.ts';
@@ -139,7 +139,7 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
   needsEviction(lengthBytes: number): boolean {
     const { set } = this.#directory;
     if (set.freeCount > 1) return false;
-    return !this.#findEmptiest(this.#requestFor(spaceOf(lengthBytes)));
+    return !this.#findEmptiest(this.#requestFor(paddedBytesOf(lengthBytes)));
   }
 
   /** Segments will come: the first one shall not wait for the files of its region. */
@@ -172,7 +172,7 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     const offset = region?.allocate(lengthBytes);
     if (!region || offset === undefined) return undefined;
     this.#directory.pin(region);
-    this.#directory.reservedBytes += spaceOf(lengthBytes);
+    this.#directory.reservedBytes += paddedBytesOf(lengthBytes);
     if (region.tailSpace < region.sizeBytes / 2) this.#prepareNext();
     return { region, offset };
   }
@@ -193,7 +193,7 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
       const place = this.#allocate(lengthBytes);
       if (place) return place;
       if (this.needsEviction(lengthBytes)) await this.#parts.listeners?.beforeEviction?.();
-      const obstacle = await this.#advance(spaceOf(lengthBytes), steps);
+      const obstacle = await this.#advance(paddedBytesOf(lengthBytes), steps);
       if (obstacle) return obstacle;
     }
     return 'busy';
@@ -465,7 +465,7 @@ export class RegionReclaimer<Directory extends ReclaimedDirectory> {
     let budget = Math.min(half, room) - Math.max(0, used) - paddingOf(1);
     const hot = [...remaining].filter((id) => {
       if (!table.index.isLive(id) || !isHot(id)) return false;
-      budget -= spaceOf(table.index.lengthOf(id));
+      budget -= paddedBytesOf(table.index.lengthOf(id));
       return budget >= 0;
     });
     await this.#moveAll(hot, remaining);

@@ -6,7 +6,7 @@
  * again.
  */
 import { invariant } from '../../base/invariant.ts';
-import { placeAfter, spaceOf } from './layout.ts';
+import { placeAfter, paddedBytesOf } from './layout.ts';
 import { SidecarPaths } from './sidecar-paths.ts';
 
 /**
@@ -93,7 +93,7 @@ export class Region {
 
   /** The offset for a new segment; undefined when the region has no space for it. */
   allocate(lengthBytes: number): number | undefined {
-    const space = spaceOf(lengthBytes);
+    const space = paddedBytesOf(lengthBytes);
     const fromHole = this.#takeHole(lengthBytes, space);
     if (fromHole !== undefined) return fromHole;
     const offset = placeAfter(this.#tail, lengthBytes);
@@ -105,7 +105,7 @@ export class Region {
 
   /** Frees the extent of an aborted reservation. */
   giveBack(offset: number, lengthBytes: number): void {
-    const space = spaceOf(lengthBytes);
+    const space = paddedBytesOf(lengthBytes);
     invariant(offset + space <= this.#tail, `extent at ${offset} was handed out`);
     if (space === 0) return;
     if (offset + space === this.#tail) {
@@ -118,7 +118,7 @@ export class Region {
 
   /** Marks everything up to the end of this extent as used. */
   extendTail(offset: number, lengthBytes: number): void {
-    this.#tail = Math.max(this.#tail, offset + spaceOf(lengthBytes));
+    this.#tail = Math.max(this.#tail, offset + paddedBytesOf(lengthBytes));
   }
 
   /** Forgets all extents and holes. */

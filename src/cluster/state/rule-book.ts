@@ -118,6 +118,8 @@ export interface RuledMount {
   readonly freshness?: string;
 }
 
+const NO_MOUNTS: readonly RuledMount[] = [];
+
 /** The rules of all paths: those from the settings of mounts, and those that users have set. */
 export class RulesInForce {
   readonly #state: () => RuledState;
@@ -127,7 +129,7 @@ export class RulesInForce {
   #book = new RuleBook([]);
 
   /** @param mounts gives the same array until a mount changes */
-  constructor(state: () => RuledState, mounts: () => readonly RuledMount[]) {
+  constructor(state: () => RuledState, mounts = () => NO_MOUNTS) {
     this.#state = state;
     this.#mounts = mounts;
   }
@@ -151,6 +153,10 @@ export class RulesInForce {
   /** The freshness that a rule or a mount sets; undefined: none. */
   explicitFreshnessOf(path: string): Freshness | undefined {
     return this.book.effective(path).freshness;
+  }
+
+  isPinned(path: string): boolean {
+    return this.book.effective(path).pinned === true;
   }
 
   /** Whether a rule lets the bytes of the file expire. */

@@ -1,62 +1,66 @@
 /** Carries tasks and results between the leader and the owners, which may be the same peer. */
-import { type Call, type Message } from '../../base/calls/peer-call.ts';
+import type { Call, Message } from '../../base/calls/peer-call.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { Coordinator } from './leader/coordinator.ts';
 import type { Executor } from './owner/executor.ts';
-import type {
-  BatchAck,
-  ComparedRecord,
-  DiscardedFile,
-  HashReply,
-  HashRequest,
-  InventoryReply,
-  InventoryRequest,
-  LeaderTransport,
-  OwnerTransport,
-  PassRef,
-  ResultFrame,
-  TaskBatch,
-  TaskRecall,
-} from './protocol.ts';
+import type * as task from './protocol.ts';
+import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
+import { spaceOfPass } from '../../cluster/state/records/snapshot-record.ts';
+import type { Comparison, RangeReply } from './comparison.ts';
+import type { DriverOptions } from './leader/effects/effect-context.ts';
 
 interface TaskCalls {
-  readonly taskBatch: Call<TaskBatch, BatchAck>;
-  readonly taskResults: Call<ResultFrame>;
-  readonly taskInventory: Call<InventoryRequest, InventoryReply>;
-  readonly taskDiscard: Call<DiscardedFile>;
-  readonly taskHash: Call<HashRequest, HashReply>;
-  readonly taskRecord: Call<ComparedRecord>;
-  readonly taskCancel: Message<PassRef>;
-  readonly taskRecall: Message<TaskRecall>;
+  readonly taskBatch: Call<task.TaskBatch, task.BatchAck>;
+  readonly taskResults: Call<task.ResultFrame>;
+  readonly taskInventory: Call<task.InventoryRequest, task.InventoryReply>;
+  readonly taskDiscard: Call<task.DiscardedFile>;
+  readonly taskHash: Call<task.HashRequest, task.HashReply>;
+  readonly taskRecord: Call<task.ComparedRecord>;
+  readonly taskCompare: Call<Comparison, readonly RangeReply[]>;
+  readonly taskMove: Call<task.MoveRequest, task.MoveReply>;
+  readonly taskFreeze: Call<task.FreezeRequest>;
+  readonly taskLacking: Call<task.LackingRequest, task.LackingReply>;
+  readonly taskCancel: Message<task.PassRef>;
+  readonly taskRecall: Message<task.TaskRecall>;
 }
 
-export interface OwnerLink extends OwnerTransport, LeaderTransport {
+type OwnerCalls = DriverOptions['owners'];
+
+export interface OwnerLink extends OwnerCalls, task.LeaderTransport {
+  readonly compare: TaskCalls['taskCompare']['ask'];
   /** Starts accepting orders and results. */
   attach(executor: Executor, coordinator: Coordinator): void;
 }
 
-/**
- * @param lastFree returns the number of the newest free that this peer knows.
- * @param spaceOf returns the space of a pass that makes a snapshot.
- */
-export function ownerLink(
-  calls: TaskCalls,
-  lastFree: () => number,
-  spaceOf?: (pass: PassRef) => string | undefined,
-): OwnerLink {
+/** Orders get the number of the newest free, and the space of a pass that makes a snapshot. */
+export function ownerLink(calls: TaskCalls, state: ReplicatedState): OwnerLink {
+  const lastFree = (): number => state.current.lastFree;
+  const spaceOf = ({ jobId, run, pass }: task.PassRef): string | undefined => {
+    const job = state.current.jobs.get(jobId);
+    return job?.run === run ? spaceOfPass(job, pass) : undefined;
+  };
   const stamped = (record: FileRecord): FileRecord =>
     lastFree() > 0 ? { ...record, afterFree: lastFree() } : record;
   return {
     sendBatch: (to, batch) =>
-      calls.taskBatch.ask(to, { ...batch, afterFree: lastFree(), space: spaceOf?.(batch) }),
+      calls.taskBatch.ask(to, { ...batch, afterFree: lastFree(), space: spaceOf(batch) }),
     sendResults: calls.taskResults.ask,
     inventory: (to, request) =>
-      calls.taskInventory.ask(to, { ...request, space: spaceOf?.(request) }),
+      calls.taskInventory.ask(to, { ...request, space: spaceOf(request) }),
     discard: (to, file) =>
       calls.taskDiscard.ask(to, file.mark ? { ...file, mark: stamped(file.mark) } : file),
     hash: calls.taskHash.ask,
     record: (to, compared) =>
       calls.taskRecord.ask(to, { ...compared, record: stamped(compared.record) }),
+    compare: (to, request) =>
+      calls.taskCompare.ask(to, {
+        ...request,
+        space: spaceOf(request.pass),
+        afterFree: lastFree(),
+      }),
+    move: (to, request) => calls.taskMove.ask(to, { ...request, space: spaceOf(request) }),
+    freeze: (to, request) => calls.taskFreeze.ask(to, { ...request, space: spaceOf(request) }),
+    lacking: (to, request) => calls.taskLacking.ask(to, { ...request, space: spaceOf(request) }),
     cancel: calls.taskCancel.send,
     recall: calls.taskRecall.send,
     attach: (executor, coordinator) => {

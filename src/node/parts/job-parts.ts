@@ -8,7 +8,7 @@ import type { Logger } from '../../base/logger.ts';
 import { withoutSlow } from '../../base/model/placement.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { Command } from '../../cluster/state/commands.ts';
-import { isActiveState } from '../../cluster/state/records/job-record.ts';
+import { isActiveState, isJobActive } from '../../cluster/state/records/job-record.ts';
 import { isPresent, isSuspected } from '../../cluster/state/records/member.ts';
 import type { RingloadConfig } from '../../admin/config/schema/schema.ts';
 import { sumOf } from '../../base/io/running-sum.ts';
@@ -18,10 +18,8 @@ import type { FailureSink } from '../../load/job/leader/effects/effect-context.t
 import type { CachedObjects } from '../../load/job/leader/job-lister.ts';
 import type { RunLimits } from '../../load/job/leader/run/run-contract.ts';
 import { RangeComparer } from '../../load/job/owner/range-comparer.ts';
-import { touches } from '../../cluster/state/records/loaded-paths.ts';
 import { countBeyondRing } from '../../load/job/owner/moves/held-items.ts';
 import { Mover } from '../../load/job/owner/moves/mover.ts';
-import type { PassRef } from '../../load/job/protocol.ts';
 import { SurplusLeases } from '../../load/job/owner/surplus-leases.ts';
 import type { Rooms } from '../../load/job/room/rooms.ts';
 import { RunTimes } from '../../load/job/leader/progress/run-times.ts';
@@ -36,11 +34,9 @@ import type { LocalParts } from './local-parts.ts';
 import { ownerLink, type OwnerLink } from '../../load/job/owner-link.ts';
 import type { RemovalLink, RemovalLinkOptions } from '../../write/removals/removal-link.ts';
 import type { RepairParts } from './caches/repair-parts.ts';
-import { openDeadVersions } from './caches/version-parts.ts';
+import { openDeadVersions, openRemovals } from './write/removal-parts.ts';
 import type { DeadVersions } from '../../retention/versions/dead-versions.ts';
-import { spaceOfPass } from '../../cluster/state/records/snapshot-record.ts';
 import type { ChangeParts } from './write/change-parts.ts';
-import { openRemovals } from './write/removal-parts.ts';
 import { FormerHomes } from '../../versions/loads/former-homes.ts';
 import { RunNews } from '../../versions/loads/run-news.ts';
 import { UnfinishedRuns } from '../../versions/loads/unfinished-runs.ts';
@@ -120,33 +116,22 @@ export function openJobParts(context: Context): {
     if (command.kind === 'job.missed') await context.order.writes.untilApplied();
     if (command.kind === 'job.finish') countFiles(metrics, command.checkpoint.counters);
   };
-  const spaceOf = ({ jobId, run, pass }: PassRef): string | undefined => {
-    const job = state.current.jobs.get(jobId);
-    return job?.run === run ? spaceOfPass(job, pass) : undefined;
-  };
-  const link = ownerLink(calls, () => state.current.lastFree, spaceOf);
+  const link = ownerLink(calls, state);
   const deadVersions = openDeadVersions(context);
   const executor = openExecutor(context, link, deadVersions);
   openMover(context, executor);
   watchSuspects(cluster, local.loader);
   calls.attributes.handle((key) => executor.chained.attributesOf(key));
   const caches = context.readers && openRemovals(context, context.readers);
-  openComparer(context, executor);
+  const comparer = new RangeComparer({ ...local, ...cluster, sums: context.repair.sums, executor });
+  calls.taskCompare.handle((request) => comparer.compare(request));
   const coordinator = new Coordinator({
-    compare: (to, request) =>
-      calls.taskCompare.ask(to, {
-        ...request,
-        space: spaceOf(request.pass),
-        afterFree: state.current.lastFree,
-      }),
     stores: local.stores,
     ...(context.names && { cached: context.names }),
     ...(caches && { caches }),
     isPublished: context.isPublished,
     owners: link,
-    askToMove: (to, request) => calls.taskMove.ask(to, { ...request, space: spaceOf(request) }),
-    askToFreeze: (to, request) => calls.taskFreeze.ask(to, { ...request, space: spaceOf(request) }),
-    askLacking: (to, request) => calls.taskLacking.ask(to, { ...request, space: spaceOf(request) }),
+    compare: link.compare,
     rooms: context.rooms,
     commit,
     failuresOf: context.failuresOf,
@@ -229,12 +214,10 @@ function openExecutor(
 ): Executor {
   const { state, consensus, endpointOf, changes } = cluster;
   const formerHomes = new FormerHomes({
-    self: cluster.self,
+    ...cluster,
     call: cluster.calls.narrowed,
     catalog: local.catalog,
-    store: repair.storeRecords,
-    supersede: repair.supersede,
-    placement: () => withoutSlow(cluster.ring.readPlacement()),
+    offered: repair.offered,
   });
   const news = openRunNews({ local, cluster, repair });
   const executor = new Executor({
@@ -270,7 +253,7 @@ function openExecutor(
         ? undefined
         : changes.whenMayStore({ path, afterFree }, signal),
     hasLetGo: (afterFree) => changes.hasLetGo(afterFree),
-    countBeyondRing: (request) => countBeyondRing(heldPartsOf(local, cluster), request),
+    countBeyondRing: (request) => countBeyondRing({ ...local, ...cluster }, request),
     currentTerm: () => consensus.status().term,
     endpointOf,
     attributesAt: async (peer, key) => {
@@ -310,21 +293,6 @@ function openExecutor(
   return executor;
 }
 
-function openComparer({ local, cluster, repair }: Context, executor: Executor): void {
-  const { self, state, consensus, calls } = cluster;
-  const comparer = new RangeComparer({
-    ...local,
-    sums: repair.sums,
-    owesFree: (root, afterFree) =>
-      afterFree > state.current.lastFree ||
-      state.current.frees.some((it) => it.waitsFor.includes(self) && touches([it.path], root)),
-    isStale: ({ jobId, run, term }) =>
-      term < consensus.status().term || executor.isOver(jobId, run),
-    betweenTasks: (work) => executor.writer.inTurn(work),
-  });
-  calls.taskCompare.handle((request) => comparer.compare(request));
-}
-
 /** Opens the owner's and the leader's part in runs that stop or fail. */
 function openRunNews({
   local,
@@ -341,10 +309,7 @@ function openRunNews({
   const news = new RunNews({ ...view, calls, jobOrder: repair.jobOrder, versionAtStore });
   calls.runUnfinished.handle((job) => news.flush(job));
   cluster.state.onChange(() => news.sweep());
-  const commit = (command: Command) => proposer.commitAsLeader(command);
-  proposer.preparers.push(
-    new UnfinishedRuns({ ...view, call: calls.runUnfinished, commit, clock }),
-  );
+  proposer.preparers.push(new UnfinishedRuns({ ...cluster, call: calls.runUnfinished, clock }));
   return news;
 }
 
@@ -383,25 +348,16 @@ function watchSuspects({ state, ring }: ClusterParts, loader: Context['local']['
   });
 }
 
-function heldPartsOf({ cache, catalog, clock }: Context['local'], { self, ring }: ClusterParts) {
-  return { self, cache, catalog, clock, ownersAt: (epoch: number) => ring.ownersAt(epoch) };
-}
-
 function openMover({ local, cluster, repair, closer, logger }: Context, executor: Executor): void {
-  const { self, state, ring, calls, changes, stopping, endpointOf } = cluster;
+  const { state, ring } = cluster;
   const mover = new Mover({
-    ...heldPartsOf(local, cluster),
-    copier: local.copier,
-    calls,
-    endpointOf,
+    ...local,
+    ...cluster,
+    executor,
     tallies: executor.tallies,
-    storeRecords: repair.storeRecords,
-    keep: repair.keep,
+    offered: repair.offered,
+    keep: (files) => repair.keeper.keep(files),
     notes: local.snapshotRecords?.notes,
-    mayStore: (file) => changes.mayStore(file),
-    lastFree: () => state.current.lastFree,
-    isOver: (jobId, run) => executor.isOver(jobId, run),
-    isStopping: () => stopping.isStopping(self),
     logger,
   });
   ring.follow();
@@ -412,11 +368,10 @@ function openMover({ local, cluster, repair, closer, logger }: Context, executor
   closer.add('moves of loads', () => mover.close());
 }
 
-/** Releases leases that were restored at a restart but belong to jobs that have ended. */
-export function releaseEndedJobLeases(cache: LocalParts['cache'], { jobs }: ClusterState): void {
+/** A restart also restores the protection of segments for jobs that have ended meanwhile. */
+export function unprotectEndedJobs(cache: LocalParts['cache'], state: ClusterState): void {
   for (const holder of cache.leaseHolders()) {
     if (isSpace(holder)) continue;
-    const job = jobs.get(holder.split('/')[0] as JobId);
-    if (!job || !isActiveState(job.state)) cache.releaseLease(holder);
+    if (!isJobActive(state, holder.split('/')[0] as JobId)) cache.releaseLease(holder);
   }
 }

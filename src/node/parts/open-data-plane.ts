@@ -75,7 +75,7 @@ export function openControl(loaded: LoadedConfig): RequestControl {
 export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): OpenedDataPlane {
   const { cache, stores, storeThreads, peers, descriptors, bandwidth, control, closer } = parts;
   const direct = measureDirectories(options, cache.usage().directories, closer);
-  const placer = orNowhere(cache);
+  const placer = orNowhere(cache.reservations);
   const inThread = new ThreadDataPlane({ thread: storeThreads, placer, peers, direct });
   const here = new StreamDataPlane({ stores, peers: parts.client, writer: cache });
   const gate = new StreamGate({
@@ -151,7 +151,7 @@ export function openDataPlane(options: NodeOptions, parts: DataPlaneParts): Open
     plane,
     expectLoad: () => {
       threads.expectLoad();
-      cache.expectSegments();
+      cache.reservations.expectSegments();
       if (stores.mounts.some((mount) => !stores.storeOf(mount).moveRange)) storeThreads.prepare();
     },
   };

@@ -52,23 +52,22 @@ import type { ReadLink } from '../../read/engine/sources/read-link.ts';
 import { refuseOversized } from '../../load/job/room/early-check.ts';
 import type { Rooms } from '../../load/job/room/rooms.ts';
 import { RulesInForce } from '../../cluster/state/rule-book.ts';
-import { LocalVerifier } from '../../repair/verify/local-verifier.ts';
 import { VerifyService } from '../../admin/services/verify-service.ts';
 import { openReadParts, type ReadParts } from './read-parts.ts';
 import { pathsOf } from '../../http/contract/buckets.ts';
 import type { ChangeParts } from './write/change-parts.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
 import { NodeSnapshotService } from '../../admin/services/snapshot-service.ts';
-import type { OpenSnapshotParts } from './snapshot-parts.ts';
+import type { SnapshotParts } from '../../read/snapshots/snapshot-reader.ts';
 import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
-import { openGuestUse, openPinMeter, openUsage } from './caches/usage-parts.ts';
+import { openGuestUse, openUsage } from './caches/usage-parts.ts';
 import type { RecordedSpec } from '../../cluster/state/records/job-record.ts';
 import { StartSync } from '../../admin/services/start-sync.ts';
 import { PathReadiness } from '../../read/readiness/path-readiness.ts';
 import { provenRevision } from '../proven-revision.ts';
 import { connectMountPoints } from './mount-signs.ts';
-import type { FileRecord } from '../../cache/file-catalog.ts';
 import { RingloadError } from '../../base/errors.ts';
+import { PinMeter, bytesByRuleOf } from '../../retention/usage/pin-meter.ts';
 
 interface Context extends Wiring {
   readonly rooms: Rooms;
@@ -86,7 +85,7 @@ interface Context extends Wiring {
   readonly order: ChangeParts;
   readonly renames: RenameParts;
   readonly attempts: Attempts;
-  readonly snapshots: OpenSnapshotParts;
+  readonly snapshots: SnapshotParts;
   readonly write: HttpServices['write'];
 }
 
@@ -98,7 +97,7 @@ export interface Services extends ReadParts {
 }
 
 export function openServices(context: Context): Services {
-  const { local, cluster, metrics, repair, closer, logger } = context;
+  const { local, cluster, metrics, repair, coordinator, closer, logger } = context;
   const { state, consensus, network, calls, ring, self } = cluster;
   const { clock, cache: segmentCache } = local;
   const { http, load, cache, peer } = context.loaded.config;
@@ -122,7 +121,8 @@ export function openServices(context: Context): Services {
       ignoresPins: follower !== undefined,
     }),
   );
-  openPinMeter(context, () => context.coordinator.isLeading);
+  calls.bytesByRule.handle(() => bytesByRuleOf(state.current, local.cache));
+  closer.own('pin meter', new PinMeter({ ...cluster, coordinator, clock, logger }));
   const reads = openReadParts(context, rules);
   const { files } = reads;
   local.caches.have = async (root) => (await files.list({ root, limit: 1 })).files.length > 0;
@@ -134,7 +134,6 @@ export function openServices(context: Context): Services {
     ...context,
     state: readState,
     jobOrder: repair.jobOrder,
-    isFreed: (record: FileRecord) => cluster.changes.isFreed(record),
     steps: context.order.steps,
     untilNumbered: (spec: RecordedSpec) => context.order.writes.untilNumbered(spec),
     isSkipped: (path: string) => rules.freshnessOf(path) === 'skip',
@@ -193,11 +192,7 @@ export function openServices(context: Context): Services {
   });
   const jobs = new NodeJobService({
     ...parts,
-    verifier: new VerifyService({
-      ...parts,
-      here: new LocalVerifier(parts),
-      fullPeersOf: (job) => state.current.jobs.get(job)?.checkpoint?.fullPeers ?? [],
-    }),
+    verifier: new VerifyService({ ...parts, state }),
     refuseOversized: (spec) => refuseOversized(spec, ring.placement(false), parts),
     failureListOf: (jobId) => failureListPath(dataDir, jobId),
   });
@@ -208,7 +203,7 @@ export function openServices(context: Context): Services {
       new PlannedTasks({
         ...local,
         placement: () => cluster.ring.readPlacement(),
-        isPinned: (path) => book().effective(path).pinned === true,
+        isPinned: (path) => rules.isPinned(path),
         hasSnapshots: (path) => snapshotSetAt(state.current, path) !== undefined,
       }),
     ),
@@ -225,6 +220,7 @@ export function openServices(context: Context): Services {
     ...parts,
     files,
     network: context.readLink,
+    isFreed: (record) => cluster.changes.isFreed(record),
     offer: async (home, record) => (await calls.verifyRecords.ask(home, [record]))[0] === true,
     placement: () => ring.readPlacement(),
     lastFree: () => state.current.lastFree,
@@ -240,7 +236,7 @@ export function openServices(context: Context): Services {
     void repositories.keepIndexes(services.files, paths ?? [path]);
   const schedules = new NodeScheduleService({
     ...parts,
-    isLeading: () => context.coordinator.isLeading,
+    isLeading: () => coordinator.isLeading,
     onChange: (listener) => state.onChange(listener),
     onJob,
   });
@@ -256,13 +252,7 @@ export function openServices(context: Context): Services {
     schedules: closer.own('schedules', schedules),
     snapshots: closer.own(
       'holds of snapshots',
-      new NodeSnapshotService({
-        ...parts,
-        risks: repair.risks,
-        isLeading: () => context.coordinator.isLeading,
-        onChange: (listener) => state.onChange(listener),
-        newId: randomUUID,
-      }),
+      new NodeSnapshotService({ ...parts, state, risks: repair.risks, newId: randomUUID }),
     ),
     plans,
     waits,
@@ -345,7 +335,7 @@ export function openServices(context: Context): Services {
     members: () => membersSeen(localView()),
     links: () => network.links(),
     jobs: () => {
-      const { places } = context.coordinator.queueOf(state.current);
+      const { places } = coordinator.queueOf(state.current);
       const jobs = [...state.current.jobs.values()];
       return jobs.map((job) => (places.has(job.id) ? { state: 'WAITING' } : job));
     },

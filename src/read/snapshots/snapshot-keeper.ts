@@ -48,7 +48,7 @@ export interface SnapshotKeeperOptions extends SharingParts {
     leaseHolders(): ReadonlySet<JobId>;
     leasesOf(key: SegmentKey): JobId[];
     endLease(key: SegmentKey, job: JobId): unknown;
-    awaitLeases(lease: () => Promise<unknown>): void;
+    awaitProtection(protect: () => Promise<unknown>): void;
   };
   /** No snapshot keeps these versions any more: the judge of versions may drop them. */
   readonly onGivenUp: (records: readonly FileRecord[]) => Promise<unknown>;
@@ -81,7 +81,7 @@ export class SnapshotKeeper {
     this.#options = options;
     if (options.snapshotRecords)
       options.snapshotRecords.isDead = (space) => isDeadSpace(options.state.current, space);
-    options.cache.awaitLeases(() => this.#queue(() => this.#leaseAll()));
+    options.cache.awaitProtection(() => this.#queue(() => this.#leaseAll()));
     this.#unsubscribe = options.state.onChange(() => {
       this.#follow();
     });

@@ -11,20 +11,10 @@
  * `@PASS` is also the holder of the leases that keep the segments of the snapshot.
  */
 import { nameOf, type FileCatalog, type FileRecord } from '../../cache/file-catalog.ts';
-import {
-  isDeadSpace,
-  snapshotSetAt,
-  type SnapshotState,
-} from '../../cluster/state/records/snapshot-record.ts';
+import { snapshotSetAt, type SnapshotState } from '../../cluster/state/records/snapshot-record.ts';
 import type { LevelScan } from '../engine/records/level-scan.ts';
-import { passSpaceOf } from '../../cache/sharing/shared-spaces.ts';
-import { isSpace } from '../../base/model/snapshot-path.ts';
 
 const PAGE_MAX_COUNT = 500;
-
-export function isRepaired(state: SnapshotState, space: string): boolean {
-  return isSpace(space) && space === passSpaceOf(space) && !isDeadSpace(state, space);
-}
 
 /** The names under which the snapshots would have the file. */
 export function namesInSnapshots(state: SnapshotState, path: string): string[] {

@@ -1,11 +1,9 @@
 /** Counts the files of snapshots that are lost or have one copy: by sums, and by name where the members differ. */
-import { groupBy } from '../../base/collections/group-by.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { hasSecondCopy, ownersOfCopies } from '../../base/model/copies.ts';
 import type { Owners } from '../../base/model/placement.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import { type FileRecord, type Span, nameOf } from '../../cache/file-catalog.ts';
-import { segmentKeyOf } from '../../cache/segment-cache.ts';
 import { spacesOf } from '../../cache/sharing/shared-spaces.ts';
 import type { RangeQuery, RingRanges, RingSum } from '../../versions/sums/ring-sums.ts';
 import { batchesOf } from '../copy-plan.ts';
@@ -16,6 +14,7 @@ import {
   type KnownFile,
   MergedCatalogue,
 } from '../verify/merged-catalogue.ts';
+import { askHolders, holdersIn, isHeldAt, type AskedSegment } from '../holders.ts';
 
 export interface CopyCountParts {
   readonly ranges: RingRanges;
@@ -131,23 +130,16 @@ async function countHolders(
   const ring = placement();
   const counts = new Map<FileRecord, number>();
   for (const batch of batchesOf(records)) {
-    const segments = batch.map((segment) => ({ ...segment, holders: new Set<PeerId>() }));
-    const ask = async (peer: PeerId, asked: typeof segments): Promise<void> => {
-      if (unasked.has(peer) || asked.length === 0) return;
-      const keys = asked.map(({ record, index }) => segmentKeyOf(record, index));
-      const held = await network.holds(peer, keys).catch(() => void unasked.add(peer));
-      for (const [at, { holders }] of asked.entries()) if (held?.[at] === true) holders.add(peer);
-    };
-    const byOwner = groupBy(segments, ({ record, index }) =>
-      ownersOfCopies(ring, { ...record, index }, record).slice(0, record.replicaCount + 1),
-    );
-    await Promise.all([...byOwner].map(([peer, owned]) => ask(peer, owned)));
+    const segments = batch.map((segment): AskedSegment => ({ ...segment, copies: new Map() }));
+    const ownersOf = ({ record, index }: AskedSegment) =>
+      ownersOfCopies(ring, { ...record, index }, record).slice(0, record.replicaCount + 1);
+    await askHolders(segments, ownersOf, isHeldAt(network), unasked);
     const short = segments.filter(
-      (it) => it.holders.size <= Number(hasSecondCopy(it.record, ring)),
+      (it) => holdersIn(it).length <= Number(hasSecondCopy(it.record, ring)),
     );
-    await Promise.all(ring.members.map((peer) => ask(peer, short)));
-    for (const { record, holders } of segments)
-      counts.set(record, Math.min(holders.size, counts.get(record) ?? Infinity));
+    await askHolders(short, () => ring.members, isHeldAt(network), unasked);
+    for (const it of segments)
+      counts.set(it.record, Math.min(holdersIn(it).length, counts.get(it.record) ?? Infinity));
   }
   return counts;
 }

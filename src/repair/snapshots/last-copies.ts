@@ -47,23 +47,25 @@ import {
 import type { RepairLoop } from '../repair-loop.ts';
 import { peersOn } from '../ring-moves.ts';
 import type { SegmentNotes } from '../../cache/sharing/segment-notes.ts';
+import type { RingView } from '../../cluster/membership/ring-view.ts';
+import type { StoppingPeers } from '../../cluster/membership/stopping.ts';
+import type { SnapshotKeeper } from '../../read/snapshots/snapshot-keeper.ts';
+import type { AwayMembers } from './away-members.ts';
 
 export interface RescueOptions extends DifferenceParts {
   readonly self: PeerId;
   readonly loop: RepairLoop;
-  readonly placement: () => RepairPlacement;
-  /** Whether the member is suspect or worse. Its copies do not count, though it may be on the ring. */
-  readonly isAway: (peer: PeerId) => boolean;
+  readonly ring: Pick<RingView, 'repairPlacement'>;
+  /** Their copies do not count, though they may be on the ring. */
+  readonly away: Pick<AwayMembers, 'isAway'>;
+  readonly stopping: Pick<StoppingPeers, 'isStopping'>;
+  readonly keeper: Pick<SnapshotKeeper, 'release'>;
   readonly catalog: FileCatalog;
   readonly notes?: Pick<SegmentNotes, 'joints'> | undefined;
   readonly network: Required<Omit<RepairNetwork, 'move'>> & {
     /** Those of these records that the peer has. */
     records(peer: PeerId, names: readonly string[]): Promise<readonly FileRecord[]>;
   };
-  /** Whether the member is known to refuse all copies, so that it need not be asked. */
-  readonly isStopping: (peer: PeerId) => boolean;
-  /** Ends the snapshots' leases of the segments that `findSpare` finds, unless a peer counts on them meanwhile. */
-  readonly release: (findSpare: () => Promise<RecordSegment[]>) => Promise<void>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -125,7 +127,7 @@ export class LastCopies {
   constructor(options: RescueOptions, manner: Manner) {
     this.#options = options;
     this.#manner = manner;
-    this.#ring = options.placement();
+    this.#ring = options.ring.repairPlacement();
   }
 
   /** Ends early when no other peer is left to ask. */
@@ -168,7 +170,7 @@ export class LastCopies {
   }
 
   async #compare(group: SnapshotGroup): Promise<Compared> {
-    const { epoch, members } = (this.#ring = this.#options.placement());
+    const { epoch, members } = (this.#ring = this.#options.ring.repairPlacement());
     const peers = members.filter((peer) => peer === this.#options.self || this.#mayAsk(peer));
     const takenCount = this.#manner.takenCount();
     const isDue = (it: SnapshotCounts): boolean =>
@@ -201,7 +203,7 @@ export class LastCopies {
 
   #mayGoOn(): boolean {
     this.#manner.signal.throwIfAborted();
-    this.#ring = this.#options.placement();
+    this.#ring = this.#options.ring.repairPlacement();
     return this.#ring.members.some(this.#mayAsk);
   }
 
@@ -273,8 +275,8 @@ export class LastCopies {
   }
 
   async #saveSegments(batch: readonly Held[], group: Compared): Promise<void> {
-    const { self, network, release, placement } = this.#options;
-    await release(async () => {
+    const { self, network, keeper } = this.#options;
+    await keeper.release(async () => {
       await this.#askToKeep(batch, ({ owners, keepers }) =>
         owners.filter((it) => !keepers.has(it)),
       );
@@ -284,7 +286,9 @@ export class LastCopies {
         spare = spare.map((held) => ({ ...held, keepers: new Set() }));
         await this.#askToKeep(spare, ({ owners }) => owners, refOf);
       }
-      return placement().epoch === this.#ring.epoch ? spare.filter(isSpare) : [];
+      return this.#options.ring.repairPlacement().epoch === this.#ring.epoch
+        ? spare.filter(isSpare)
+        : [];
     });
     await network.keep(self, byFile(batch.filter((held) => !isSpare(held))));
     await this.#askToKeep(batch.filter(this.#needsCopy), (held) => [
@@ -395,8 +399,9 @@ export class LastCopies {
   }
 
   readonly #mayAsk = (peer: PeerId): boolean => {
-    const { self, isAway, isStopping } = this.#options;
-    if (peer === self || this.#failed.has(peer) || isAway(peer) || isStopping(peer)) return false;
+    const { self, away, stopping } = this.#options;
+    if (peer === self || this.#failed.has(peer) || away.isAway(peer) || stopping.isStopping(peer))
+      return false;
     return this.#ring.isReachable(peer);
   };
 
@@ -404,7 +409,8 @@ export class LastCopies {
     keepers.size === 0 && (this.#manner.isLeaving === true || hasSecondCopy(record, this.#ring));
 
   readonly #needsCopy = (held: Held): boolean => {
-    const isAwaited = (peer: PeerId): boolean => !this.#mayAsk(peer) && !this.#options.isAway(peer);
+    const isAwaited = (peer: PeerId): boolean =>
+      !this.#mayAsk(peer) && !this.#options.away.isAway(peer);
     return this.#isLast(held) && !(this.#manner.isPatient === true && held.owners.some(isAwaited));
   };
 }

@@ -12,7 +12,7 @@
  */
 import { errorFields, RingloadError } from '../../base/errors.ts';
 import { StopController, unlessAborted } from '../../base/stop-signal.ts';
-import type { KeptSnapshot } from '../differences.ts';
+import { type KeptSnapshot, keptSnapshots } from '../differences.ts';
 import type { Duty } from '../repair-loop.ts';
 import { LastCopies, type RescueOptions, type Tally } from './last-copies.ts';
 
@@ -36,9 +36,11 @@ export class Rescue {
         const [signal, isPatient] = [this.#stopping, failureCount < PATIENT_ROUND_COUNT];
         const takenCount = (): number => this.#takenCount;
         const round = new LastCopies(options, { isPatient, signal, copying: signal, takenCount });
-        await round.run(signal.aborted ? [] : options.snapshots()).catch((thrown: unknown) => {
-          if (!signal.aborted) throw thrown;
-        });
+        await round
+          .run(signal.aborted ? [] : keptSnapshots(options.state.current))
+          .catch((thrown: unknown) => {
+            if (!signal.aborted) throw thrown;
+          });
         for (const [{ root, id }, { savedCount }] of round.tallies) {
           const fields = { path: root, snapshot: id, segments: savedCount };
           if (savedCount > 0) options.logger.info('last copies of a snapshot doubled', fields);
@@ -74,9 +76,9 @@ export class Rescue {
    * @returns the snapshots of which this peer may still have the only copy of something
    */
   async handOver(limitMs: number): Promise<KeptSnapshot[]> {
-    const { clock, snapshots, placement, logger } = this.#options;
+    const { clock, state, ring, logger } = this.#options;
     this.close();
-    if (placement().members.length < 2) return [];
+    if (ring.repairPlacement().members.length < 2) return [];
     const [signal, copying] = [new StopController(), new StopController()];
     const timers = [
       clock.setTimer(COPYING_SHARE * limitMs, () => copying.abort()),
@@ -91,10 +93,10 @@ export class Rescue {
     const seen = new Set<string>();
     try {
       // A load may publish a further one meanwhile.
-      for (let fresh = snapshots(); fresh.length > 0;) {
+      for (let fresh = keptSnapshots(state.current); fresh.length > 0;) {
         for (const { space } of fresh) seen.add(space);
         await unlessAborted(round.run(fresh), signal);
-        fresh = snapshots().filter(({ space }) => !seen.has(space));
+        fresh = keptSnapshots(state.current).filter(({ space }) => !seen.has(space));
       }
     } catch (thrown) {
       if (!signal.aborted) logger.warn('check of snapshots not finished', errorFields(thrown));

@@ -6,17 +6,17 @@ import { sleep } from '../../base/clock.ts';
 import { type SnapshotRisk, riskText } from '../../base/model/snapshot-risk.ts';
 import { firstOnRing } from '../../base/model/stand-ins.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
-import type { KeptSnapshot } from '../differences.ts';
+import { type KeptSnapshot, keptSnapshots } from '../differences.ts';
 import type { Duty } from '../repair-loop.ts';
 import { type CopyCount, type CopyCountParts, countCopies } from './copy-counts.ts';
 import type { RescueOptions } from './last-copies.ts';
+import type { NameProofs } from '../../read/snapshots/name-proofs.ts';
 
 export interface RisksOptions
   extends
     CopyCountParts,
-    Pick<RescueOptions, 'self' | 'snapshots' | 'isAway' | 'loop' | 'clock' | 'logger'> {
-  /** No file of it is lost. */
-  readonly onWhole: (snapshot: KeptSnapshot) => Promise<unknown>;
+    Pick<RescueOptions, 'self' | 'state' | 'away' | 'loop' | 'clock' | 'logger'> {
+  readonly proofs: NameProofs;
 }
 
 /** The rescue of a small snapshot is over by then. */
@@ -46,7 +46,7 @@ export class Risks {
   }
 
   async #round(failureCount: number, signal: StopSignal): Promise<boolean> {
-    const { clock, isAway, snapshots, onWhole, logger } = this.#options;
+    const { clock, away, state, proofs, placement, logger } = this.#options;
     if (this.#own().length > 0) await sleep(clock, SETTLE_MS, signal);
     const own = this.#own();
     for (const space of this.#risks.keys())
@@ -57,22 +57,32 @@ export class Risks {
       const { root, id, fileCount, space } = snapshot;
       const risk = { root, id, fileCount, lostFiles, singleCopyFiles };
       // The records of a snapshot that was removed during the count are gone.
-      if (lostFiles + singleCopyFiles === 0 || !snapshots().some((it) => it.space === space)) {
+      if (
+        lostFiles + singleCopyFiles === 0 ||
+        !keptSnapshots(state.current).some((it) => it.space === space)
+      ) {
         this.#risks.delete(space);
-      } else if (failureCount >= PATIENT_ROUND_COUNT || [...unasked].every(isAway)) {
+      } else if (
+        failureCount >= PATIENT_ROUND_COUNT ||
+        [...unasked].every((it) => away.isAway(it))
+      ) {
         if (lostFiles > (this.#risks.get(space)?.lostFiles ?? 0)) logger.warn(riskText(risk));
         this.#risks.set(space, risk);
       }
     }
-    for (const { snapshot, lostFiles } of counts) if (lostFiles === 0) await onWhole(snapshot);
+    // The proof is ready before the next change of the ring.
+    for (const { snapshot } of counts.filter(({ lostFiles }) => lostFiles === 0)) {
+      const { members, isReachable } = placement();
+      await proofs.prove(snapshot.space, snapshot.root, members.filter(isReachable));
+    }
     return counts.every(({ lostFiles, singleCopyFiles }) => lostFiles + singleCopyFiles === 0);
   }
 
   #own(): KeptSnapshot[] {
-    const { self, snapshots, isAway, placement } = this.#options;
-    return snapshots().filter(({ root }) => {
+    const { self, state, away, placement } = this.#options;
+    return keptSnapshots(state.current).filter(({ root }) => {
       const place = { path: root, index: 0, segmented: true };
-      return firstOnRing(placement(), place, 1, (peer) => !isAway(peer))[0] === self;
+      return firstOnRing(placement(), place, 1, (peer) => !away.isAway(peer))[0] === self;
     });
   }
 }

@@ -16,6 +16,7 @@ import type { Difference } from './verify-report.ts';
 import type { Restored, VerifyNetwork, VerifyPlacement } from './verify-network.ts';
 import { sendOrders } from '../copy-orders.ts';
 import { byFile } from '../copy-plan.ts';
+import { askHolders } from '../holders.ts';
 
 /** A group of files with common results. */
 export interface FileGroup {
@@ -35,7 +36,7 @@ export class CheckedSegment {
   readonly index: number;
   /** With the peers that stand in for full disks, once the owners have been asked. */
   owners: readonly PeerId[];
-  readonly checks = new Map<PeerId, CopyCheck>();
+  readonly copies = new Map<PeerId, CopyCheck>();
   readonly repairs = new Map<PeerId, Repair>();
   readonly #scope: FileGroup;
   readonly #sound: { readonly lengthBytes: number; readonly crc32c: number }[] = [];
@@ -56,13 +57,13 @@ export class CheckedSegment {
   }
 
   get soundCount(): number {
-    return this.owners.filter((owner) => this.checks.get(owner)?.state === 'sound').length;
+    return this.owners.filter((owner) => this.copies.get(owner)?.state === 'sound').length;
   }
 
   /** The CRC32C that all copies should have: that of the first sound copy, in ring order. */
   get expectedCrc32c(): number | undefined {
     for (const owner of this.owners) {
-      const check = this.checks.get(owner);
+      const check = this.copies.get(owner);
       if (check?.state === 'sound' && check.lengthBytes === this.lengthBytes) return check.crc32c;
     }
     return undefined;
@@ -80,7 +81,7 @@ export class CheckedSegment {
 
   /** Whether the owner's copy is missing or damaged. Only such a copy can be restored safely. */
   isLacking(owner: PeerId): boolean {
-    const state = this.checks.get(owner)?.state;
+    const state = this.copies.get(owner)?.state;
     return state === 'missing' || state === 'damaged';
   }
 
@@ -97,7 +98,7 @@ export class CheckedSegment {
 
   #settleCopy(owner: PeerId): void {
     const { findings } = this.#scope;
-    const check = this.checks.get(owner) ?? { state: 'unreachable' };
+    const check = this.copies.get(owner) ?? { state: 'unreachable' };
     if (check.state === 'sound' && this.#isAsExpected(owner)) {
       this.#sound.push(check);
       return;
@@ -116,7 +117,7 @@ export class CheckedSegment {
   }
 
   #isAsExpected(owner: PeerId): boolean {
-    const check = this.checks.get(owner);
+    const check = this.copies.get(owner);
     if (check?.state !== 'sound' || check.lengthBytes !== this.lengthBytes) return false;
     return check.crc32c === this.expectedCrc32c;
   }
@@ -145,32 +146,17 @@ export async function checkSegments(
   placement: VerifyPlacement,
   peers?: readonly PeerId[],
 ): Promise<void> {
-  const byOwner = groupBy(segments, ({ owners, checks }) =>
-    (peers ?? owners).filter((peer) => !checks.has(peer)),
-  );
-  await Promise.all(
-    [...byOwner].map(async ([owner, asked]) => {
-      for (const part of partsOf(asked)) await checkPart(owner, part, network, placement);
-    }),
-  );
-}
-
-async function checkPart(
-  owner: PeerId,
-  part: readonly CheckedSegment[],
-  network: VerifyNetwork,
-  placement: VerifyPlacement,
-): Promise<void> {
-  if (!placement.isReachable(owner)) return;
-  try {
-    const checks = await network.check(owner, byFile(part));
-    part.forEach((segment, position) => {
-      const check = checks[position];
-      if (check) segment.checks.set(owner, check);
-    });
-  } catch {
-    // Nothing to do: a copy without a response counts as unreachable.
-  }
+  const ask = async (peer: PeerId, asked: readonly CheckedSegment[]) => {
+    const found: (CopyCheck | undefined)[] = [];
+    for (const part of partsOf(asked)) {
+      if (!placement.isReachable(peer)) break;
+      // A copy without a response counts as unreachable.
+      const checks = await network.check(peer, byFile(part)).catch(() => []);
+      found.push(...part.map((_, at) => checks[at]));
+    }
+    return found;
+  };
+  await askHolders(segments, ({ owners }) => peers ?? owners, ask);
 }
 
 function* partsOf(segments: readonly CheckedSegment[]): Generator<readonly CheckedSegment[]> {

@@ -26,7 +26,6 @@ import type { Epoch, JobId, PeerId } from '../../base/ids.ts';
 import { holdersOf, ownersWithout, type RingOwners } from '../../base/model/stand-ins.ts';
 import { isInPart } from '../../base/model/part.ts';
 import { isSameContent, type FileRecord } from '../../cache/file-catalog.ts';
-import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import { newestRecord, type JobOrder } from '../../versions/record-order.ts';
 import type { UfsObject } from '../../stores/under-store.ts';
 import {
@@ -273,10 +272,10 @@ export class JobVerifier {
     const full = (this.#fullPeers ??= (await network.fullPeers?.()) ?? []);
     while (open.length > 0) {
       open = open.filter((segment) => {
-        const { record, index, owners, checks } = segment;
+        const { record, index, owners, copies } = segment;
         const place = { path: record.path, index, segmented: record.segmented };
         const lacksRoom = (peer: PeerId): boolean =>
-          full.includes(peer) && checks.get(peer)?.state === 'missing';
+          full.includes(peer) && copies.get(peer)?.state === 'missing';
         segment.owners = holdersOf(this.#owners, place, job, lacksRoom);
         return segment.owners.some((peer) => !owners.includes(peer));
       });
@@ -297,7 +296,7 @@ export class JobVerifier {
     }
     await checkSegments(open, network, placement);
     for (const [segment, owners] of present) {
-      const stateAt = (peer: PeerId) => segment.checks.get(peer)?.state ?? 'unreachable';
+      const stateAt = (peer: PeerId) => segment.copies.get(peer)?.state ?? 'unreachable';
       segment.owners = holdersAmong(owners, segment.owners, stateAt);
     }
   }
@@ -309,11 +308,16 @@ export class JobVerifier {
     );
   }
 
+  /** Finds the files that the store lists, that no catalogue has, and that are older than the end of the job. */
   async *#lookForLost(signal: AbortSignal): AsyncGenerator<VerifyEvent> {
     const { job, network, placement, list } = this.#options;
     const catalogue = new MergedCatalogue(job.roots, network, placement);
     try {
-      for await (const record of lostFiles(job, catalogue, list(signal))) {
+      for await (const { known, object } of catalogue.beside(list(signal))) {
+        if (known || !object || object.mtimeMs > job.endedAtMs || !job.accepts(object)) continue;
+        const { segmentSizeBytes, segmented, id: loadedBy } = job;
+        const { hash: _, ...file } = object;
+        const record = { ...file, segmentSizeBytes, segmented, ...copiesOf(job), loadedBy };
         this.#jobFiles.fileCount += 1;
         this.#takeRecord({ path: record.path, records: new Map() }, record, this.#jobFiles);
         yield* this.#takeSegments(record, this.#jobFiles, signal);
@@ -400,27 +404,3 @@ function holdersAmong(
 }
 
 const TOO_FEW_PEERS = 'the ring has fewer peers than the job wants copies';
-
-/**
- * Finds files of a job that are missing in all catalogues: files in the listing of the under store
- * that the catalogues do not have and that were not written after the job. Both lists are in order
- * of paths and are merged page by page.
- *
- * @throws ufs_*
- */
-async function* lostFiles(
-  job: VerifiedJob,
-  catalogue: MergedCatalogue,
-  listing: AsyncIterable<UfsObject>,
-): AsyncGenerator<FileRecord> {
-  const known = catalogue.files();
-  let next = await known.next();
-  for await (const object of listing) {
-    while (!next.done && compareUtf8(next.value.path, object.path) < 0) next = await known.next();
-    if (!next.done && next.value.path === object.path) continue;
-    if (object.mtimeMs > job.endedAtMs || !job.accepts(object)) continue;
-    const { segmentSizeBytes, segmented, id: loadedBy } = job;
-    const { hash: _, ...file } = object;
-    yield { ...file, segmentSizeBytes, segmented, ...copiesOf(job), loadedBy };
-  }
-}

@@ -7,6 +7,7 @@ import { nameOf, type FileRecord, type Span } from '../../cache/file-catalog.ts'
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import type { VerifyNetwork, VerifyPlacement } from './verify-network.ts';
 import { cursorBefore, isBefore } from '../../cache/sums/spans.ts';
+import type { UfsObject } from '../../stores/under-store.ts';
 
 const PAGE_MAX_COUNT = 500;
 
@@ -33,6 +34,24 @@ export class MergedCatalogue {
 
   async *files(): AsyncGenerator<KnownFile> {
     for (const root of this.#roots) yield* this.#filesBelow(root);
+  }
+
+  /** Each path that the catalogues or a sorted listing of the store have, with what both know of it. */
+  async *beside(
+    listing: AsyncIterable<UfsObject>,
+  ): AsyncGenerator<{ readonly known?: KnownFile; readonly object?: UfsObject }> {
+    const files = this.files();
+    let next = await files.next();
+    for await (const object of listing) {
+      for (; !next.done && compareUtf8(next.value.path, object.path) < 0; next = await files.next())
+        yield { known: next.value };
+      if (next.done || next.value.path !== object.path) yield { object };
+      else {
+        yield { known: next.value, object };
+        next = await files.next();
+      }
+    }
+    for (; !next.done; next = await files.next()) yield { known: next.value };
   }
 
   async *filesIn(root: string, span: Span): AsyncGenerator<KnownFile> {

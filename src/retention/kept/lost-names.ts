@@ -22,6 +22,8 @@ import type { UnderStores } from '../../stores/under-store.ts';
 import type { CompileFilters } from '../../versions/loads/mark-table.ts';
 import { newestRecord, firstNumberOf } from '../../versions/record-order.ts';
 import { recordsAround } from '../../cluster/state/records/loaded-paths.ts';
+import type { RingView } from '../../cluster/membership/ring-view.ts';
+import { handToHomes, type WitnessesOptions } from '../../versions/loads/witnesses.ts';
 
 export interface LostNamesOptions extends CountParts {
   readonly state: ClusterState;
@@ -29,8 +31,8 @@ export interface LostNamesOptions extends CountParts {
   readonly compileFilters: CompileFilters;
   /** For a path of which neither a record nor the job is left. */
   readonly defaultSegmentBytes: number;
-  /** Gives records to their homes. */
-  readonly store: (records: readonly FileRecord[]) => Promise<void>;
+  readonly ring: RingView;
+  readonly calls: WitnessesOptions['calls'];
   readonly clock: Clock;
   readonly signal: StopSignal;
 }
@@ -74,7 +76,10 @@ export async function restoreNames(
       // The guesses may not fit into memory, so they are made again.
       for await (const page of walk(new DigestSum()))
         if (pages.has(digestOf(page)))
-          await options.store(page.map((it) => recordOf(it, watched, options.state)));
+          await handToHomes(
+            options,
+            page.map((it) => recordOf(it, watched, options.state)),
+          );
       return true;
     }
   }

@@ -30,13 +30,10 @@ import { isOnRing } from '../../cluster/state/records/member.ts';
 export interface PathCareOptions
   extends
     Omit<CopyCountParts, 'placement'>,
-    Pick<
-      LostNamesOptions,
-      'stores' | 'compileFilters' | 'defaultSegmentBytes' | 'store' | 'clock'
-    > {
+    Pick<LostNamesOptions, 'stores' | 'compileFilters' | 'defaultSegmentBytes' | 'ring' | 'clock'> {
   readonly state: { readonly current: ClusterState };
   readonly placement: () => RepairPlacement;
-  readonly mend: Call<MendRequest, MendReply>['ask'];
+  readonly calls: LostNamesOptions['calls'] & { readonly pathMend: Call<MendRequest, MendReply> };
 }
 
 /** Empty if the path is whole. */
@@ -173,7 +170,8 @@ export class PathCare {
     const ask = async (peer: PeerId, root: string, { from, to }: Span): Promise<void> => {
       for (let next = from; next !== to && !(task === 'count' && found.missing);) {
         this.#signal.throwIfAborted();
-        const reply = await this.#options.mend(peer, { ...common, root, span: { from: next, to } });
+        const request = { ...common, root, span: { from: next, to } };
+        const reply = await this.#options.calls.pathMend.ask(peer, request);
         found.missing ??= reply.missing;
         found.unasked ??= reply.unasked;
         found.thin ??= reply.thin;

@@ -30,6 +30,7 @@ import { firstNumberOf } from '../../versions/record-order.ts';
 import type { OwnSums } from '../../versions/sums/own-sums.ts';
 import { withPart } from '../../base/model/part.ts';
 import { othersAt } from '../../cluster/state/narrow-pins.ts';
+import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 
 export interface MendRequest {
   readonly root: string;
@@ -58,7 +59,7 @@ export interface MendReply {
 export interface PathMenderOptions extends PageOptions {
   readonly sums: Pick<OwnSums, 'shelves' | 'kindOf'>;
   readonly cache: Pick<SegmentCache, 'hashed'>;
-  readonly state: { readonly current: ClusterState };
+  readonly state: ReplicatedState;
   readonly witnesses: Pick<Witnesses, 'bringBack'>;
   readonly compileFilters: CompileFilters;
   readonly loop: RepairLoop;

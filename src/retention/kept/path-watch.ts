@@ -39,18 +39,22 @@ import {
 import type { RepairLoop, Duty } from '../../repair/repair-loop.ts';
 import type { RepairStatus } from '../../repair/repairer.ts';
 import { peersOn } from '../../repair/ring-moves.ts';
-import type { LimitsOf } from '../../base/model/principal-limits.ts';
 import { isOnRing } from '../../cluster/state/records/member.ts';
+import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
+import type { Proposer } from '../../cluster/membership/consensus/proposer.ts';
 
 export interface PathWatchOptions extends PathCareOptions {
-  readonly state: { readonly current: ClusterState; onChange(listener: () => void): unknown };
-  readonly isLeading: () => boolean;
-  readonly statuses: Pick<Call<null, RepairStatus>, 'askAll'>;
+  readonly state: ReplicatedState;
+  readonly self: PeerId;
+  readonly leader: () => PeerId | undefined;
+  readonly proposer: Proposer;
+  readonly calls: PathCareOptions['calls'] & {
+    readonly repairStatus: Pick<Call<null, RepairStatus>, 'askAll'>;
+    /** Segments may be back that members count as missing. */
+    readonly pathRestored: Call<null>;
+  };
   /** False: kept paths are only counted. */
   readonly restores: boolean;
-  /** Called when segments may be back that members count as missing. */
-  readonly onRestored: () => void;
-  readonly limitsOf: LimitsOf;
   readonly loop: RepairLoop;
   readonly logger: Logger;
 }
@@ -186,8 +190,8 @@ export class PathWatch {
   }
 
   #follow(): void {
-    const { state, isLeading, placement, clock } = this.#options;
-    const [before, now] = [this.#seen, isLeading() ? state.current : undefined];
+    const { state, placement, clock, self, leader } = this.#options;
+    const [before, now] = [this.#seen, leader() === self ? state.current : undefined];
     this.#seen = now;
     const parts = ['epoch', 'format', 'rules', 'snapshots'] as const;
     if (parts.every((it) => before?.[it] === now?.[it]) && isSameLoads(before, now)) return;
@@ -251,8 +255,8 @@ export class PathWatch {
   }
 
   async #isSettled(): Promise<boolean> {
-    const { statuses, placement } = this.#options;
-    const { responses } = await statuses.askAll(this.#peers, null);
+    const { placement, calls } = this.#options;
+    const { responses } = await calls.repairStatus.askAll(this.#peers, null);
     return this.#peers.every((peer) => responses.get(peer)?.epoch === placement().epoch);
   }
 
@@ -319,10 +323,10 @@ export class PathWatch {
 
   /** Resolves with why the path stays short. */
   async #restore(entry: Entry): Promise<string | undefined> {
-    const { state, limitsOf, logger } = this.#options;
+    const { state, logger, calls, proposer, placement } = this.#options;
     const { watched, stop } = entry;
     const { load, path } = watched;
-    if (load && isLacking(entry) && exceedsLimits(state.current, path, limitsOf))
+    if (load && isLacking(entry) && exceedsLimits(state.current, path, proposer.limitsOf))
       return 'the loads below its pin exceed the maxKept of its owner';
     const care = new PathCare(this.#options, watched, stop);
     // The count of a load leaves out the files that were written since.
@@ -342,7 +346,8 @@ export class PathWatch {
         logger.info('restoring a kept path', { path, reason: entry.finding.reason });
       failure = (await care.restore(entry.finding)) ?? failure;
       await this.#count(entry);
-      if (entry.failureCount === 0 || !isLacking(entry)) this.#options.onRestored();
+      if (entry.failureCount === 0 || !isLacking(entry))
+        void calls.pathRestored.askAll(placement().members, null);
     }
     const isStuck = isLacking(entry) && entry.failureCount >= STUCK_COUNT;
     return (

@@ -6,26 +6,26 @@ import { repeat, type Clock, type Timer } from '../../base/clock.ts';
 import { errorFields } from '../../base/errors.ts';
 import type { PeerId, JobId } from '../../base/ids.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { LimitsOf } from '../../base/model/principal-limits.ts';
 import { UsagePaths } from '../../base/model/read-tally.ts';
 import { measurePins } from '../../cluster/state/apply/apply-pin.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import type { CommandOf } from '../../cluster/state/commands.ts';
 import { isActiveState } from '../../cluster/state/records/job-record.ts';
 import { presentIds } from '../../cluster/state/records/member.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
 import { KEPT_PATHS_FORMAT } from '../../cluster/state/records/pin-record.ts';
+import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
+import type { Proposer } from '../../cluster/membership/consensus/proposer.ts';
+import type { Call } from '../../base/calls/peer-call.ts';
+import type { Coordinator } from '../../load/job/leader/coordinator.ts';
 
 /** The bytes of one cache, by the innermost rule of their paths. With an owner: those of its pin if it were narrowed. */
-export type SpaceByRule = readonly (readonly [path: string, bytes: number, owner?: string])[];
+export type BytesByRule = readonly (readonly [path: string, bytes: number, owner?: string])[];
 
 export interface PinMeterOptions {
-  readonly state: { readonly current: ClusterState; onChange(listener: () => void): () => void };
-  readonly isLeading: () => boolean;
-  readonly limitsOf: LimitsOf;
-  /** The responses of those peers that respond. */
-  readonly ask: (peers: readonly PeerId[]) => Promise<ReadonlyMap<PeerId, SpaceByRule>>;
-  readonly commit: (command: CommandOf<'pin.measure'>) => Promise<void>;
+  readonly state: ReplicatedState;
+  readonly coordinator: Coordinator;
+  readonly proposer: Proposer;
+  readonly calls: { readonly bytesByRule: Call<null, BytesByRule> };
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -38,7 +38,7 @@ export class PinMeter {
   readonly #options: PinMeterOptions;
   readonly #unsubscribe: () => void;
   /** The last response of a member stands while it is silent. */
-  readonly #responses = new Map<PeerId, SpaceByRule>();
+  readonly #responses = new Map<PeerId, BytesByRule>();
   #timer: Timer | undefined;
   #tickCount = 0;
   #isMeasuring = false;
@@ -60,9 +60,9 @@ export class PinMeter {
   }
 
   async #tick(): Promise<void> {
-    const { state, isLeading, logger } = this.#options;
+    const { state, logger, coordinator } = this.#options;
     const stretch = Math.ceil(state.current.members.size / ROUND_MEMBER_COUNT);
-    if (!isLeading() || this.#isMeasuring || ++this.#tickCount % stretch !== 0) return;
+    if (!coordinator.isLeading || this.#isMeasuring || ++this.#tickCount % stretch !== 0) return;
     this.#isMeasuring = true;
     try {
       await this.#measure(state.current);
@@ -74,17 +74,18 @@ export class PinMeter {
   }
 
   async #measure({ pins, claims, jobs, members }: ClusterState): Promise<void> {
-    const { state, limitsOf, ask, commit, logger } = this.#options;
+    const { state, logger, calls, proposer } = this.#options;
     const limitOf = (owner: string): number | undefined =>
-      owner === '' ? undefined : limitsOf(owner)?.maxKept;
+      owner === '' ? undefined : proposer.limitsOf(owner)?.maxKept;
     const owners = new Set([...pins, ...claims].map(({ owner }) => owner));
     const present = presentIds(members);
     if (pins.some(({ owner }) => limitOf(owner) !== undefined)) {
-      for (const [peer, response] of await ask(present)) this.#responses.set(peer, response);
+      const { responses } = await calls.bytesByRule.askAll(present, null);
+      for (const [peer, response] of responses) this.#responses.set(peer, response);
     }
     const isUp = (peer: PeerId): boolean => members.get(peer)?.state !== 'down';
-    const space = present.filter(isUp).flatMap((peer) => this.#responses.get(peer) ?? []);
-    const spaceOf = (owner?: string): SpaceByRule => space.filter((it) => it[2] === owner);
+    const padded = present.filter(isUp).flatMap((peer) => this.#responses.get(peer) ?? []);
+    const bytesOf = (owner?: string): BytesByRule => padded.filter((it) => it[2] === owner);
     const settled = claims
       .map(({ jobId }) => jobId)
       .filter((jobId) => !isActiveState(jobs.get(jobId)?.state ?? 'STOPPED'));
@@ -94,16 +95,16 @@ export class PinMeter {
       const command = {
         kind: 'pin.measure',
         owner,
-        sizes: sizesOf(paths, maxKept === undefined ? [] : spaceOf(undefined)),
+        sizes: sizesOf(paths, maxKept === undefined ? [] : bytesOf(undefined)),
         ...(maxKept !== undefined &&
-          spaceOf(owner).length > 0 && { ownSizes: sizesOf(paths, spaceOf(owner)) }),
+          bytesOf(owner).length > 0 && { ownSizes: sizesOf(paths, bytesOf(owner)) }),
         settled: settled.filter((id) => (jobs.get(id)?.spec.owner ?? owner) === owner),
         ...(maxKept !== undefined && { maxKept }),
       } as const;
       const before = state.current;
       const after = measurePins(before, command).state;
       if (textOf(before) === textOf(after)) continue;
-      await commit(command);
+      await proposer.commitAsLeader(command);
       for (const [at, { path, isLifted }] of after.pins.entries()) {
         if (!isLifted || before.pins[at]?.isLifted) continue;
         logger.warn('a pin exceeds the limit of its principal, and is suspended', { path, owner });
@@ -113,29 +114,29 @@ export class PinMeter {
 }
 
 /** The response of one peer. */
-export function spaceByRuleOf(
+export function bytesByRuleOf(
   { pins, format }: ClusterState,
   cache: {
     spaceByGroup(): ReadonlyMap<string, number>;
-    ownSpaceByGroup(othersOf: (group: string) => readonly JobId[]): SpaceByRule;
+    ownSpaceByGroup(othersOf: (group: string) => readonly JobId[]): BytesByRule;
   },
-): SpaceByRule {
+): BytesByRule {
   const byOwner = groupBy(format < KEPT_PATHS_FORMAT ? [] : pins, ({ owner }) => [owner]);
-  const narrowed = [...byOwner].flatMap(([owner, own]): SpaceByRule => {
+  const narrowed = [...byOwner].flatMap(([owner, own]): BytesByRule => {
     const jobs = new Map(own.map(({ path, others }) => [path, others?.ids]));
     const named = [...jobs.keys()];
     const innermost = new UsagePaths({ named, mounts: [] });
-    const space = cache.ownSpaceByGroup((group) => jobs.get(innermost.of(group)) ?? []);
-    return sizesOf(named, space).map(([path, bytes]) => [path, bytes, owner]);
+    const padded = cache.ownSpaceByGroup((group) => jobs.get(innermost.of(group)) ?? []);
+    return sizesOf(named, padded).map(([path, bytes]) => [path, bytes, owner]);
   });
   return [...cache.spaceByGroup(), ...narrowed];
 }
 
 /** Each byte counts for the innermost of the paths. */
-function sizesOf(paths: readonly string[], space: SpaceByRule): [string, number][] {
+function sizesOf(paths: readonly string[], padded: BytesByRule): [string, number][] {
   const innermost = new UsagePaths({ named: paths, mounts: [] });
   const sizes = new Map(paths.map((path) => [path, 0]));
-  for (const [rule, bytes] of space) {
+  for (const [rule, bytes] of padded) {
     const path = innermost.of(rule);
     const known = sizes.get(path);
     if (known !== undefined) sizes.set(path, known + bytes);

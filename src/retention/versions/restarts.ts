@@ -14,6 +14,8 @@ import { isPresent } from '../../cluster/state/records/member.ts';
 import type { ChangesInForce } from '../../versions/changes-in-force.ts';
 import type { DeadVersions } from './dead-versions.ts';
 import type { NoteFile } from '../../base/model/note-file.ts';
+import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
+import type { SegmentCache } from '../../cache/segment-cache.ts';
 
 /** One process of a member. */
 export type Start = readonly [peer: PeerId, generation: number];
@@ -32,10 +34,9 @@ export interface RestartsOptions {
   readonly start: Start;
   readonly calls: { readonly versionsSettled: Call<Start> };
   readonly dead: DeadVersions;
-  readonly state: { readonly current: ClusterState };
+  readonly state: ReplicatedState;
   readonly changes: Pick<ChangesInForce, 'since'>;
-  /** The cache directories in service. */
-  readonly directories: () => readonly string[];
+  readonly cache: SegmentCache;
   readonly file: NoteFile<StopNote> | undefined;
 }
 
@@ -49,10 +50,11 @@ export class Restarts {
   constructor(options: RestartsOptions) {
     this.#options = options;
     options.calls.versionsSettled.handle((start) => void this.#settled.set(...start));
+    options.state.onChange(() => this.#follow());
+    this.#follow();
   }
 
-  /** Must be called after every change of the replicated state. */
-  follow(): void {
+  #follow(): void {
     const {
       state,
       dead,
@@ -117,12 +119,12 @@ export class Restarts {
   }
 
   #describe(generation: number): string {
-    const { start, state, directories } = this.#options;
+    const { start, state, cache } = this.#options;
     const snapshots = [...state.current.snapshots.values()].flatMap((set) => set.snapshots);
     return JSON.stringify([
       start[0],
       generation,
-      directories(),
+      cache.usage().directories.flatMap((it) => (it.state === 'ok' ? it.path : [])),
       snapshots.map(({ space }) => space).sort(),
     ]);
   }

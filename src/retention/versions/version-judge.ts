@@ -17,12 +17,19 @@ import { homesOf } from '../../base/model/copies.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
 import type { JobId, PeerId } from '../../base/ids.ts';
 import { type Call, gather } from '../../base/calls/peer-call.ts';
-import type { Owners } from '../../base/model/placement.ts';
 import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import { isCorrupt, type FileCatalog, type FileRecord } from '../../cache/file-catalog.ts';
 import type { OpenReads, VersionName } from '../../cache/index/open-reads.ts';
 import { peersNearFile, recordsNear } from '../../versions/loads/records-near.ts';
 import type { JobOrder } from '../../versions/record-order.ts';
+import type { RingView } from '../../cluster/membership/ring-view.ts';
+import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
+import type { ChangesInForce } from '../../versions/changes-in-force.ts';
+import type { RulesInForce } from '../../cluster/state/rule-book.ts';
+import { type SegmentCache, type SegmentKey, segmentKeyOf } from '../../cache/segment-cache.ts';
+import type { GuestHost } from '../../cluster/membership/guests/guest-host.ts';
+import { isJobActive } from '../../cluster/state/records/job-record.ts';
+import { isSpace } from '../../base/model/snapshot-path.ts';
 
 /** A version of which this peer has segments. */
 export interface CachedVersion extends VersionName {
@@ -44,15 +51,13 @@ export interface VersionJudgeOptions {
   };
   readonly catalog: Pick<FileCatalog, 'getAll'>;
   readonly reads: Pick<OpenReads, 'has'>;
-  /** Those of which this peer is the host. It responds for their readers too. Default: none. */
-  readonly guests?: () => readonly PeerId[];
-  readonly placement: () => Owners;
-  /** Whether something other than a record keeps the version. Default: nothing does. */
-  readonly isHeld?: (version: CachedVersion) => boolean | Promise<boolean>;
-  /** Whether a free is about to drop the version here, or it is gone already. */
-  readonly isFreed: (version: CachedVersion) => Promise<boolean>;
-  readonly isPinned: (path: string) => boolean;
-  readonly isJobActive: (job: JobId) => boolean;
+  /** A host responds for the readers of its guests too. */
+  readonly guests: { readonly host?: GuestHost };
+  readonly ring: RingView;
+  readonly state: ReplicatedState;
+  readonly changes: ChangesInForce;
+  readonly rules: RulesInForce;
+  readonly cache: SegmentCache & { leasesOf(key: SegmentKey): JobId[] };
   readonly jobOrder: JobOrder;
   /** Undefined: the file does not exist. @throws when the store does not respond */
   readonly versionAtStore: (path: string) => Promise<string | undefined>;
@@ -74,13 +79,13 @@ export class VersionJudge {
   }
 
   async verdictsOn(versions: readonly CachedVersion[]): Promise<Map<CachedVersion, Verdict>> {
-    const { catalog, placement, self } = this.#options;
+    const { catalog, self } = this.#options;
     const verdicts = new Map<CachedVersion, Verdict>();
     const own = await catalog.getAll(versions.map(({ path }) => path));
     const doubted = versions.filter((version, at) => {
       const record = own[at];
       if (!record || !isRecordOf(version, record)) return true;
-      return !homesOf(placement(), record.path, record).includes(self);
+      return !homesOf(this.#options.ring.readPlacement(), record.path, record).includes(self);
     });
     for (const version of versions) verdicts.set(version, 'alive');
     if (doubted.length === 0) return verdicts;
@@ -95,25 +100,29 @@ export class VersionJudge {
   }
 
   async #verdictOn(cached: CachedVersion, records: InForce): Promise<Verdict> {
-    const { isHeld, isFreed, isPinned, isJobActive, jobOrder, versionAtStore } = this.#options;
+    const { jobOrder, versionAtStore, state, changes, rules, cache } = this.#options;
     const { path, version, cause, loadedBy } = cached;
     if (records?.some((record) => isRecordOf(cached, record))) return 'alive';
-    if (cause === 'sweep' && loadedBy !== undefined && isJobActive(loadedBy)) return 'alive';
-    if (await isHeld?.(cached)) return 'alive';
+    if (cause === 'sweep' && loadedBy !== undefined && isJobActive(state.current, loadedBy))
+      return 'alive';
+    const keys = cached.indexes.map((index) => segmentKeyOf(cached, index));
+    if (keys.some((key) => cache.leasesOf(key).some(isSpace))) return 'alive';
     if (!records) return 'later';
     const isLater = ({ loadedBy: other, loadNumber }: FileRecord): boolean =>
       loadedBy !== undefined &&
       other !== undefined &&
       (jobOrder(loadedBy) ?? -1) < (loadNumber ?? jobOrder(other) ?? -1);
     if (records.some((record) => cause === 'replaced' || isLater(record))) return 'dead';
-    if (cause === 'sweep' && !isPinned(path)) return 'alive';
-    if (await isFreed(cached)) return 'alive';
+    if (cause === 'sweep' && !rules.isPinned(path)) return 'alive';
+    // A free is about to drop the version here, or it is gone already.
+    if (!changes.mayStore({ path })) return 'alive';
+    if (!(await Promise.all(keys.map((key) => cache.lookup(key)))).some(Boolean)) return 'alive';
     return (await versionAtStore(path)) === version ? 'alive' : 'dead';
   }
 
   /** The records of the homes; of other peers only while they have yet to hand theirs over. */
   async #recordsInForce(paths: readonly string[]): Promise<Map<string, InForce>> {
-    const placement = this.#options.placement();
+    const placement = this.#options.ring.readPlacement();
     const { calls, self } = this.#options;
     const { found, heard } = await recordsNear(calls.records, placement, paths, [self]);
     const byPath = groupBy(found, ({ record }) => (isCorrupt(record) ? [] : [record.path]));
@@ -135,7 +144,7 @@ export class VersionJudge {
   #areRead(names: readonly VersionName[]): boolean[] | Promise<boolean[]> {
     const { reads, guests, calls } = this.#options;
     const own = names.map((name) => reads.has(name));
-    const asked = guests?.() ?? [];
+    const asked = guests.host?.list().map(({ id }) => id) ?? [];
     if (asked.length === 0) return own;
     // Guests have no links to each other, so no tree can carry the request.
     return gather(asked, (guest) => calls.versionsRead.ask(guest, names, GUEST_DEADLINE_MS)).then(
@@ -152,7 +161,7 @@ export class VersionJudge {
   async #stillRead(dead: readonly CachedVersion[]): Promise<CachedVersion[]> {
     const asked = dead.filter(({ indexes }) => indexes.some((index) => index > 0));
     if (asked.length === 0) return [];
-    const { members, isReachable } = this.#options.placement();
+    const { members, isReachable } = this.#options.ring.readPlacement();
     const names = asked.map(({ path, version }) => ({ path, version }));
     const { responses } = await this.#options.calls.versionsRead.askAll(
       members.filter(isReachable),

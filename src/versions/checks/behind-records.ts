@@ -7,6 +7,7 @@ import type { ChangesInForce } from '../changes-in-force.ts';
 import type { MarkTable } from '../loads/mark-table.ts';
 import type { SweptCatalog } from '../swept-catalog.ts';
 import type { Check } from './record-checker.ts';
+import type { OfferedRecords } from '../offered-records.ts';
 
 type Records = readonly FileRecord[];
 
@@ -16,8 +17,7 @@ export interface BehindRecordsOptions {
   readonly catalog: Pick<SweptCatalog, 'revise'>;
   /** The call also has the files that were read through. */
   readonly calls: { readonly deletedCandidates: Call<ScanRequest, Records> };
-  /** Stores those records that are newer than the own ones. */
-  readonly take: (records: Records) => Promise<unknown>;
+  readonly offered: OfferedRecords;
   /** Removes these versions through the log, so that a member which is away brings back no other old one. */
   readonly remove: (records: Records) => Promise<void>;
   readonly stores: Pick<UnderStores, 'mounts'>;
@@ -27,7 +27,7 @@ const PAGE_MAX_COUNT = 256;
 
 /** After this check, the marks doubt no record of the member. */
 export function behindRecords(options: BehindRecordsOptions, marks: MarkTable): Check {
-  const { self, changes, catalog, calls, take, remove, stores } = options;
+  const { self, changes, catalog, calls, offered, remove, stores } = options;
   const roots = marks.of(self).flatMap(({ paths }) => paths);
   return {
     cause: 'pass',
@@ -44,7 +44,7 @@ export function behindRecords(options: BehindRecordsOptions, marks: MarkTable): 
       } while (page.length === PAGE_MAX_COUNT);
     },
     async settle({ taken, staying, going }) {
-      if (taken.length > 0) await take(taken);
+      if (taken.length > 0) await offered.store(taken);
       if (going.length > 0) await remove(going);
       const others = new Map(taken.map((record) => [record.path, record]));
       const paths = [...others.keys(), ...staying.keys(), ...going.map(({ path }) => path)];

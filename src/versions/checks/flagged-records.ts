@@ -7,6 +7,8 @@ import { nameOf, withTimeOf } from '../../cache/file-catalog.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
 import type { SweptCatalog } from '../swept-catalog.ts';
 import type { Findings, RecordChecker } from './record-checker.ts';
+import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
+import { isInUse } from '../record-sweep.ts';
 
 /** Beyond so many paths, a walk through the catalogue finds the others. */
 const WAITING_MAX_COUNT = 10_000;
@@ -18,8 +20,7 @@ export interface FlaggedRecordsOptions {
   readonly catalog: SweptCatalog;
   readonly changes: ChangesInForce;
   readonly checker: RecordChecker;
-  /** Whether a running job may load the file. */
-  readonly isInUse: (path: string) => boolean;
+  readonly state: ReplicatedState;
   readonly clock: Clock;
 }
 
@@ -49,7 +50,7 @@ export class FlaggedRecords {
   }
 
   async #run(): Promise<void> {
-    const { clock, isInUse } = this.#options;
+    const { clock } = this.#options;
     const { signal } = this.#closed;
     const hasWork = (): boolean => this.#waiting.size > 0 || this.#hasOverflowed || !!this.#walk;
     this.#isRunning = true;
@@ -59,7 +60,8 @@ export class FlaggedRecords {
       await sleep(clock, isResting ? RETRY_MS : PAUSE_MS, signal).catch(() => undefined);
       if (signal.aborted) return;
       for (const path of isResting ? this.#outdated : []) {
-        if (!isInUse(path) && this.#outdated.delete(path)) this.#waiting.add(path);
+        if (!isInUse(this.#options.state.current, path) && this.#outdated.delete(path))
+          this.#waiting.add(path);
       }
       const step = this.#waiting.size > 0 ? this.#checkBatch() : this.#walkOn();
       isStuck = !(await step.catch(() => false));
@@ -113,12 +115,12 @@ export class FlaggedRecords {
 
   /** @param found the version in force of each file */
   #revise(found: Findings['staying'], afterChange: number): Promise<void> {
-    const { catalog, isInUse } = this.#options;
+    const { catalog } = this.#options;
     return catalog.revise([...found.keys()], (record) => {
       const { path, version } = record;
       const object = found.get(path);
       if (object?.version === version) return { ...withTimeOf(record, object), afterChange };
-      if (!isInUse(path)) return undefined;
+      if (!isInUse(this.#options.state.current, path)) return undefined;
       this.#waiting.delete(path);
       this.#outdated.add(path);
       return record;

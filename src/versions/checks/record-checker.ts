@@ -7,7 +7,6 @@ import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { isGuestId, type PeerId } from '../../base/ids.ts';
 import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
-import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { LoadMark } from '../../cluster/state/records/load-marks.ts';
 import { provedLoadOf } from '../../cluster/state/records/loaded-paths.ts';
 import { snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
@@ -18,13 +17,14 @@ import type { UfsObject, UnderStores } from '../../stores/under-store.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
 import { recordsInForce, type RingSearch } from '../loads/records-near.ts';
 import { fateByPeers, fateByStore, type Cause, type Facts, type Stored } from './fate.ts';
+import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 
 type Records = readonly FileRecord[];
 
 export interface RecordCheckerOptions extends RingSearch {
   readonly self: PeerId;
   readonly changes: ChangesInForce;
-  readonly state: { readonly current: ClusterState };
+  readonly state: ReplicatedState;
   readonly stores: UnderStores;
   /** Undefined: the file does not exist. @throws when the store does not respond */
   readonly objectAtStore: (path: string) => Promise<UfsObject | undefined>;

@@ -8,7 +8,6 @@ import { hashOfText } from '../../base/collections/change-marks.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { isSelected, homesOf } from '../../base/model/copies.ts';
-import type { Owners } from '../../base/model/placement.ts';
 import type { FileRecord, Span, Unchanged } from '../../cache/file-catalog.ts';
 import type { Shelf } from '../../cache/sums/shelves.ts';
 import { appendSpan } from '../../cache/sums/spans.ts';
@@ -19,6 +18,7 @@ import { type MemberSum, type SumsRequest, addSum, emptySum } from '../sums/ring
 import { addDigest, copyDigestOf } from './copy-shelf.ts';
 import { type Subtree, type ViewParts, Views } from './views.ts';
 import type { LastingFilters } from '../../base/model/shortfall.ts';
+import type { RingView } from '../../cluster/membership/ring-view.ts';
 
 /** A file is chosen if its record selects these labels, or if it passes the filters of one of these paths. */
 export interface FileChoice {
@@ -62,7 +62,7 @@ export interface CopyItems {
 
 export interface CopyResponderOptions extends ViewParts {
   readonly self: PeerId;
-  readonly placement: () => Pick<Owners, 'ownersOf' | 'selected'>;
+  readonly ring: RingView;
   readonly compileFilters: CompileChoice;
 }
 
@@ -103,7 +103,7 @@ export class CopyResponder {
 
   /** Null: the span has too many records. @throws as {@link sums} */
   async items(request: CopyItemsRequest): Promise<CopyItems | null> {
-    const { self, placement, compileFilters } = this.#options;
+    const { self, compileFilters } = this.#options;
     const { space, span, items, choice } = request;
     await this.#catchUp(request);
     const records = await this.#views.recordsIn(request, span, ITEM_MAX_COUNT);
@@ -117,7 +117,7 @@ export class CopyResponder {
       if (!isChosen(record) && !names.has(hashOfText(path))) continue;
       const at = places.get(itemOf(record, space));
       if (at === undefined || !this.#views.isSound(record, space)) differing.push(path);
-      else if (homesOf(placement(), path, record).includes(self))
+      else if (homesOf(this.#options.ring.readPlacement(), path, record).includes(self))
         confirmed.push([at, record.loadNumber ?? 0]);
     }
     return { confirmed, differing };
@@ -171,14 +171,16 @@ export class CopyResponder {
   }
 
   #summing({ space, choice, peers }: CopyRequest): (records: readonly FileRecord[]) => ChosenShelf {
-    const { self, placement, compileFilters } = this.#options;
+    const { self, compileFilters } = this.#options;
     const [isChosen, present] = [chooserOf(choice, compileFilters), new Set(peers)];
     return (records) => {
       const sum = { ...emptySum(), ...nameSumOf(records), fileCount: 0 };
       const others: string[] = [];
       const numbers: number[] = [];
       for (const record of records) {
-        const homes = homesOf(placement(), record.path, record).filter((it) => present.has(it));
+        const homes = homesOf(this.#options.ring.readPlacement(), record.path, record).filter(
+          (it) => present.has(it),
+        );
         const [isFirst, isOther] = [homes[0] === self, !isChosen(record)];
         // With a weight of its own, the caller's record cannot stand in for that of a home.
         const weight = isFirst ? 2 * (homes.length - 1) + Number(!isOther) : -2;

@@ -14,10 +14,10 @@ import {
 } from '../../cache/file-catalog.ts';
 import { type Shelf, Shelves, recordsIn } from '../../cache/sums/shelves.ts';
 import { nameAfter } from '../../cache/sums/spans.ts';
-import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { isDeadSpace } from '../../cluster/state/records/snapshot-record.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
 import { isInForce } from '../decide.ts';
+import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 
 /** The records at and below a path. */
 export interface Subtree {
@@ -29,7 +29,7 @@ export interface Subtree {
 export interface ViewParts {
   readonly catalog: Pick<FileCatalog, 'scan' | 'onChange'>;
   readonly changes: Pick<ChangesInForce, 'standingOf' | 'keepCurrent'>;
-  readonly state: { readonly current: ClusterState; onChange(listener: () => void): unknown };
+  readonly state: ReplicatedState;
   readonly clock: Clock;
 }
 

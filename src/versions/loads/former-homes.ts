@@ -8,9 +8,10 @@ import { gather, type Call } from '../../base/calls/peer-call.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { homesOf, type Copies } from '../../base/model/copies.ts';
-import type { Owners } from '../../base/model/placement.ts';
+import { withoutSlow } from '../../base/model/placement.ts';
 import { nameOf, type FileCatalog, type FileRecord } from '../../cache/file-catalog.ts';
-import type { OfferOutcome } from '../record-order.ts';
+import type { RingView } from '../../cluster/membership/ring-view.ts';
+import type { OfferedRecords } from '../offered-records.ts';
 
 type Records = readonly FileRecord[];
 
@@ -26,11 +27,8 @@ export interface FormerHomesOptions {
   readonly self: PeerId;
   readonly call: Call<Records>;
   readonly catalog: Pick<FileCatalog, 'deleteAll'>;
-  /** As `storeOffered`, which also releases the segments of the old versions. */
-  readonly store: (records: Records) => Promise<OfferOutcome>;
-  /** Makes `store` refuse older records of these files, which the repair of a stand-in may be sending. */
-  readonly supersede: (records: Records) => void;
-  readonly placement: () => Owners;
+  readonly offered: OfferedRecords;
+  readonly ring: RingView;
 }
 
 export class FormerHomes {
@@ -44,7 +42,7 @@ export class FormerHomes {
   /** Never rejects. */
   async tell(narrowed: readonly Narrowed[]): Promise<void> {
     const { call } = this.#options;
-    const placement = this.#options.placement();
+    const placement = withoutSlow(this.#options.ring.readPlacement());
     const byPeer = groupBy(narrowed, ({ old, record, written }) => {
       const homes = homesOf(placement, record.path, written);
       const former = homesOf(placement, old.path, old).filter((peer) => !homes.includes(peer));
@@ -60,15 +58,15 @@ export class FormerHomes {
 
   /** A record stays if this peer may stand in for one of its homes. */
   async #forget(records: Records): Promise<void> {
-    const { self, catalog, store } = this.#options;
-    const { taken } = await store(records);
-    const placement = this.#options.placement();
+    const { self, catalog, offered } = this.#options;
+    const { taken } = await offered.store(records);
+    const placement = withoutSlow(this.#options.ring.readPlacement());
     const isOther = (home: PeerId): boolean => home !== self && placement.isReachable(home);
     // The record of a snapshot is never outdated.
     const surplus = taken.filter(
       (it) => !it.space && homesOf(placement, it.path, it).every(isOther),
     );
-    this.#options.supersede(surplus);
+    offered.supersede(surplus);
     if (surplus.length > 0) await catalog.deleteAll(surplus.map(nameOf));
   }
 }

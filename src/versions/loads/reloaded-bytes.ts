@@ -7,11 +7,12 @@ import { gather, type Call } from '../../base/calls/peer-call.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
 import { RingloadError } from '../../base/errors.ts';
 import type { JobId, PeerId } from '../../base/ids.ts';
-import { peersNear, type Owners } from '../../base/model/placement.ts';
+import { peersNear } from '../../base/model/placement.ts';
 import type { ResidentSegment, SegmentCache, SegmentKey } from '../../cache/segment-cache.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import { reachOf } from '../../cluster/state/records/guests.ts';
 import { RootSet } from '../../cluster/state/root-set.ts';
+import type { RingView } from '../../cluster/membership/ring-view.ts';
 
 const BATCH_MAX_COUNT = 1000;
 /** Enough for the owners and their stand-ins. */
@@ -27,7 +28,7 @@ export interface ReloadedBytesOptions {
   readonly self: PeerId;
   readonly cache: Pick<SegmentCache, 'segments' | 'lookup' | 'drop'>;
   readonly sums: Call<readonly SegmentKey[], readonly (number | null)[]>;
-  readonly placement: () => Owners;
+  readonly ring: RingView;
   /** Repair may have counted on the copies. */
   readonly onDropped: () => void;
 }
@@ -74,7 +75,7 @@ async function compare(
   segments: readonly ResidentSegment[],
 ): Promise<void> {
   const { self, cache, sums, onDropped } = options;
-  const placement = options.placement();
+  const placement = options.ring.readPlacement();
   const byPeer = groupBy(segments, ({ key: { path, index } }) => {
     const near = [true, false].flatMap((segmented) =>
       peersNear(placement, { path, index, segmented }, NEAR_COUNT),

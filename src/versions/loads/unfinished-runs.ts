@@ -9,19 +9,20 @@ import { gather, type Call } from '../../base/calls/peer-call.ts';
 import { within, type Clock } from '../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { JobId } from '../../base/ids.ts';
-import type { Owners } from '../../base/model/placement.ts';
-import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import { withoutSlow } from '../../base/model/placement.ts';
 import type { Command } from '../../cluster/state/commands.ts';
 import { isActiveState, rootsOf, type JobRecord } from '../../cluster/state/records/job-record.ts';
 import { fewPathsAbove } from '../../cluster/state/records/loaded-paths.ts';
 import type { Untold } from './run-news.ts';
+import type { RingView } from '../../cluster/membership/ring-view.ts';
+import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
+import type { Proposer } from '../../cluster/membership/consensus/proposer.ts';
 
 export interface UnfinishedRunsOptions {
   readonly call: Call<JobId, Untold>;
-  readonly state: () => ClusterState;
-  readonly placement: () => Owners;
-  /** @throws unless this peer leads */
-  readonly commit: (command: Command) => Promise<void>;
+  readonly state: ReplicatedState;
+  readonly proposer: Proposer;
+  readonly ring: RingView;
   readonly clock: Clock;
 }
 
@@ -41,7 +42,7 @@ export class UnfinishedRuns {
     const isStop = command.kind === 'job.stop';
     if (!isStop && (command.kind !== 'job.finish' || command.state !== 'FAILED')) return undefined;
     const { state, clock } = this.#options;
-    const job = state().jobs.get(command.jobId);
+    const job = state.current.jobs.get(command.jobId);
     if (!job?.numbers || !isActiveState(job.state)) return undefined;
     const mayHaveLoaded = isStop || (command.checkpoint.counters['loadedFiles'] ?? 0) > 0;
     const marking =
@@ -57,8 +58,8 @@ export class UnfinishedRuns {
   }
 
   async #mark({ id: jobId, run, spec }: JobRecord, mayHaveLoaded: boolean): Promise<void> {
-    const { call, state, placement, commit } = this.#options;
-    const { members, isReachable } = placement();
+    const { call, state, proposer } = this.#options;
+    const { members, isReachable } = withoutSlow(this.#options.ring.readPlacement());
     const { responses } = await gather(members.filter(isReachable), (peer) =>
       call.askTogether(peer, jobId).catch((thrown: unknown): Untold => {
         if (toRingloadError(thrown).code !== 'method_not_allowed') throw thrown;
@@ -73,10 +74,18 @@ export class UnfinishedRuns {
     const paths = isIndexed ? fewPathsAbove(replaced) : rootsOf(spec);
     const silent = members.filter((peer) => !responses.has(peer));
     const missed = [...new Set([...silent, ...reports.flatMap(({ peers }) => peers)])];
-    const term = state().jobs.get(jobId)?.term;
+    const term = state.current.jobs.get(jobId)?.term;
     if (missed.length === 0 || term === undefined) return;
     try {
-      await commit({ kind: 'job.missed', jobId, run, term, paths, missed, isUnfinished: true });
+      await proposer.commitAsLeader({
+        kind: 'job.missed',
+        jobId,
+        run,
+        term,
+        paths,
+        missed,
+        isUnfinished: true,
+      });
     } catch (thrown) {
       // The run has ended meanwhile.
       if (toRingloadError(thrown).code !== 'stale_term') throw thrown;

@@ -24,6 +24,10 @@ import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import { homesOf, EVERY_PEER } from '../../base/model/copies.ts';
 import { recordsIn } from '../../cache/sums/shelves.ts';
 import { nameAfter } from '../../cache/sums/spans.ts';
+import type { RingView } from '../../cluster/membership/ring-view.ts';
+import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
+import type { RulesInForce } from '../../cluster/state/rule-book.ts';
+import { currentOf, snapshotSetAt } from '../../cluster/state/records/snapshot-record.ts';
 
 type Records = readonly FileRecord[];
 export type WitnessedRecord = FileRecord & { readonly heldAt: PeerId };
@@ -34,24 +38,18 @@ export interface WitnessSearch {
   readonly placement: () => Pick<Owners, 'members' | 'isReachable'>;
 }
 
-export interface WitnessesOptions extends WitnessSearch {
+export interface WitnessesOptions extends Omit<WitnessSearch, 'placement'> {
   readonly self: PeerId;
   readonly calls: WitnessSearch['calls'] & {
     readonly witness: Call<Records>;
     readonly repairHandOver: Pick<Call<Records, Records>, 'ask'>;
   };
   readonly catalog: Pick<FileCatalog, 'scan' | 'getAll' | 'putAll' | 'deleteAll'>;
-  readonly placement: () => Owners;
-  readonly lastChange: () => number;
-  /** Whether the file is pinned, or in a snapshot directory. */
-  readonly isKept: (path: string) => boolean;
-  /** Of the snapshot that readers are on. */
-  readonly currentSpaceAt: (path: string) => string | undefined;
+  readonly ring: RingView;
+  readonly state: ReplicatedState;
+  readonly rules: RulesInForce;
   /** Undefined: the store has no such file. */
   readonly versionAtStore: (path: string) => Promise<string | undefined>;
-  /** Gives records to their homes. */
-  readonly store: (records: Records) => Promise<void>;
-  readonly isMember: (peer: PeerId) => boolean;
   readonly clock: Clock;
 }
 
@@ -84,6 +82,15 @@ export function witnessOf({ members }: Pick<Owners, 'members'>, owner: PeerId): 
   return candidatesOf({ members, isReachable: () => true }, owner)[0];
 }
 
+export async function handToHomes(
+  { ring, calls }: Pick<WitnessesOptions, 'ring' | 'calls'>,
+  records: readonly FileRecord[],
+): Promise<void> {
+  const placement = ring.repairPlacement();
+  const byHome = groupBy(records, (record) => homesOf(placement, record.path, record));
+  await Promise.all([...byHome].map(([home, own]) => calls.repairHandOver.ask(home, own)));
+}
+
 export class Witnesses {
   readonly #options: WitnessesOptions;
   readonly #waiting: FileRecord[] = [];
@@ -105,15 +112,20 @@ export class Witnesses {
 
   /** For a page of the catalogue, after members have come or gone. Deletes what nobody would ask for. */
   async repair(page: Records): Promise<void> {
-    const { self, catalog, changes, placement, isMember, isKept } = this.#options;
+    const { self, catalog, changes, state } = this.#options;
     const witnessed = page.filter((record): record is WitnessedRecord => record.space === space);
     const owners = [...new Set(witnessed.map(({ heldAt }) => heldAt))].filter(
-      (owner) => isMember(owner) && candidatesOf(placement(), owner).includes(self),
+      (owner) =>
+        state.current.members.has(owner) &&
+        candidatesOf(this.#options.ring.readPlacement(), owner).includes(self),
     );
-    const { isReachable } = placement();
+    const { isReachable } = this.#options.ring.readPlacement();
     const useless = witnessed
       .filter((it) => !owners.includes(it.heldAt) || !isStillHeld(changes, it))
-      .filter(({ heldAt, path }) => (isMember(heldAt) && isReachable(heldAt)) || !isKept(path));
+      .filter(
+        ({ heldAt, path }) =>
+          (state.current.members.has(heldAt) && isReachable(heldAt)) || !this.#isKept(path),
+      );
     if (useless.length > 0) await catalog.deleteAll(useless.map(nameOf));
     const own = page.filter((record) => this.#isDue(record, false));
     if (own.length > 0) await this.#send(own);
@@ -129,14 +141,13 @@ export class Witnesses {
     jobOf: (record: FileRecord) => JobId,
     takes: (record: FileRecord) => boolean = () => true,
   ): Promise<{ readonly next: string; readonly gone: string | undefined }> {
-    const { catalog, calls, changes, placement, isKept, lastChange, versionAtStore, store } =
-      this.#options;
+    const { catalog, calls, changes, versionAtStore, state } = this.#options;
     const named = (path: string): string => nameOf({ path, space });
     const names = { from: named(span.from), to: named(span.to) };
     const page = await recordsIn((it) => catalog.scan(it), named(root), names, BATCH_MAX_COUNT);
-    const [ring, afterChange] = [placement(), lastChange()];
+    const [ring, afterChange] = [this.#options.ring.readPlacement(), state.current.changes.last];
     const byHome = groupBy(page as WitnessedRecord[], (it) =>
-      isKept(it.path) && takes(it)
+      this.#isKept(it.path) && takes(it)
         ? homesOf(ring, it.path, it)
             .slice(0, 1)
             .filter((home) => home !== it.heldAt)
@@ -163,18 +174,27 @@ export class Witnesses {
     }
     // A free that has ended meanwhile is forgotten, but has deleted these.
     const left = await catalog.getAll(found.map(({ path }) => named(path)));
-    await store(found.filter((_, at) => left[at]));
+    await handToHomes(
+      this.#options,
+      found.filter((_, at) => left[at]),
+    );
     const last = page[BATCH_MAX_COUNT - 1];
     return { next: last ? nameAfter(last.path) : span.to, gone };
   }
 
+  #isKept(path: string): boolean {
+    const { rules, state } = this.#options;
+    return rules.isPinned(path) || snapshotSetAt(state.current, path) !== undefined;
+  }
+
   #isDue(record: FileRecord, isCopiedOut: boolean): boolean {
-    const { self, placement, currentSpaceAt } = this.#options;
+    const { self, state } = this.#options;
     const { path, spaces, replicaCount } = record;
     if (!spaces) return needsWitness(record);
-    if (replicaCount > 1 || (!isCopiedOut && spaces.includes(currentSpaceAt(path) ?? '')))
+    const set = snapshotSetAt(state.current, path);
+    if (replicaCount > 1 || (!isCopiedOut && set && spaces.includes(currentOf(set).space)))
       return false;
-    return homesOf(placement(), path, record).join() === self;
+    return homesOf(this.#options.ring.readPlacement(), path, record).join() === self;
   }
 
   async #sendWaiting(): Promise<void> {
@@ -186,12 +206,12 @@ export class Witnesses {
   }
 
   async #send(records: Records): Promise<void> {
-    const { self, calls, placement } = this.#options;
+    const { self, calls } = this.#options;
     const joints = records.filter(({ spaces }) => spaces);
     const bare = records
       .filter(({ spaces }) => !spaces)
       .map(({ attributes: _, comparison: _sum, loadedBy: _job, ...rest }) => rest);
-    const ring = placement();
+    const ring = this.#options.ring.readPlacement();
     // One that drains would take them along.
     const members = ring.selected?.([EVERY_PEER]).map(({ id }) => id) ?? ring.members;
     for (const candidate of candidatesOf({ ...ring, members }, self)) {

@@ -13,19 +13,19 @@ import type { FileCatalog, FileRecord, Span } from '../../cache/file-catalog.ts'
 import type { SegmentCache } from '../../cache/segment-cache.ts';
 import { Shelves } from '../../cache/sums/shelves.ts';
 import { nameAfter } from '../../cache/sums/spans.ts';
-import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
 import { isInForce } from '../decide.ts';
 import { addSum, emptySum, type MemberSum, type SumsRequest, type RingSum } from './ring-sums.ts';
 import { kindOf, ShelfSum, type RecordKind } from './shelf-sum.ts';
 import { SnapshotShelves, type SnapshotShelvesOptions } from './snapshot-shelves.ts';
+import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 
 export interface OwnSumsOptions extends SnapshotShelvesOptions {
   /** As `SweptCatalog` hands its records out. */
   readonly catalog: Pick<FileCatalog, 'scan' | 'onChange' | 'damageCount'>;
   readonly cache: Pick<SegmentCache, 'hashed'>;
   readonly changes: Pick<ChangesInForce, 'standingOf' | 'keepCurrent'>;
-  readonly state: { readonly current: ClusterState; onChange(listener: () => void): unknown };
+  readonly state: ReplicatedState;
   readonly clock: Clock;
 }
 
@@ -176,7 +176,7 @@ export class OwnSums {
   }
 
   #homesOf(record: FileRecord): readonly PeerId[] {
-    const homes = homesOf(this.#options.placement(), record.path, record);
+    const homes = homesOf(this.#options.ring.readPlacement(), record.path, record);
     const name = homes.join();
     const known = this.#homes.get(name);
     if (!known) this.#homes.set(name, homes);

@@ -16,7 +16,6 @@ import type { SnapshotRecords } from '../../cache/sharing/snapshot-records.ts';
 import { type SnapshotView, isUnder } from '../../cache/sharing/snapshot-view.ts';
 import { Shelves } from '../../cache/sums/shelves.ts';
 import { nameAfter } from '../../cache/sums/spans.ts';
-import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import {
   isDeadSpace,
   snapshotSetAt,
@@ -25,13 +24,15 @@ import {
 import type { SumsRequest } from './ring-sums.ts';
 import { type Role, type ShelfQuery, type SnapshotFile, SnapshotShelf } from './snapshot-shelf.ts';
 import { isSpace } from '../../base/model/snapshot-path.ts';
+import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
+import type { RingView } from '../../cluster/membership/ring-view.ts';
 
 export interface SnapshotShelvesOptions {
   readonly self: PeerId;
   readonly catalog: Pick<FileCatalog, 'scan' | 'onChange'>;
   readonly snapshotRecords?: Pick<SnapshotRecords, 'read' | 'notes'>;
-  readonly state: { readonly current: ClusterState };
-  readonly placement: () => RingOwners;
+  readonly state: ReplicatedState;
+  readonly ring: RingView;
 }
 
 /** Peers after the owners that a place tells. Where more are absent, files are looked at by name. */
@@ -97,9 +98,12 @@ export class SnapshotShelves {
   }
 
   #roleOf(place: number, copies: Copies, present: ReadonlySet<PeerId>): Role {
-    const { self, placement } = this.#options;
+    const { self } = this.#options;
     const order = this.#peersAt[place]?.slice(0, copies.replicaCount + NEAR_COUNT) ?? [];
-    const ring: RingOwners = { ...placement(), ownersOf: (_, count) => order.slice(0, count) };
+    const ring: RingOwners = {
+      ...this.#options.ring.readPlacement(),
+      ownersOf: (_, count) => order.slice(0, count),
+    };
     const near = order.filter((peer) => present.has(peer));
     const owners = homesOf(ring, '', copies).filter((peer) => present.has(peer));
     const keepers = owners.length > 0 ? owners : near.slice(0, 1);
@@ -111,7 +115,7 @@ export class SnapshotShelves {
   }
 
   readonly #placeOf = (segment: FileSegment): number => {
-    const peers = this.#options.placement().ownersOf(segment, this.#peerCount);
+    const peers = this.#options.ring.readPlacement().ownersOf(segment, this.#peerCount);
     const name = peers.join();
     const place = this.#places.get(name) ?? this.#peersAt.push(peers) - 1;
     this.#places.set(name, place);

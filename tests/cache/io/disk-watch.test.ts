@@ -92,7 +92,9 @@ test('disks: a disk that hangs at the start loses nothing', async (t) => {
 
 test('disks: what was dropped or freed meanwhile stays away, unless a snapshot leases it', async (t) => {
   const { cache, strike, served } = await open(t);
-  cache.awaitLeases(async () => [0, 2, 4].map((file) => cache.lease(key(file), jobId('snapshot'))));
+  cache.awaitProtection(async () =>
+    [0, 2, 4].map((file) => cache.lease(key(file), jobId('snapshot'))),
+  );
   await strike('EHUNG');
   await cache.drop(key(0));
   for (const file of [1, 2]) await cache.free(key(file));

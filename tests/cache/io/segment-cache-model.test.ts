@@ -8,7 +8,7 @@ import test from 'ava';
 import { jobId, type JobId } from '../../../src/base/ids.ts';
 import { addDigests, formatDigest, segmentDigest } from '../../../src/cache/digest.ts';
 import type { FileSegmentCache } from '../../../src/cache/io/file-segment-cache.ts';
-import { spaceOf } from '../../../src/cache/regions/layout.ts';
+import { paddedBytesOf } from '../../../src/cache/regions/layout.ts';
 import {
   bytesOf,
   checksumsOf,
@@ -96,7 +96,7 @@ class Run {
     let leasedBytes = 0;
     for (const [number, jobs] of this.#leases) {
       if (jobs.size === 0) continue;
-      leasedBytes += spaceOf(contentOf(number).length);
+      leasedBytes += paddedBytesOf(contentOf(number).length);
       const bytes = await loadBytes(this.#cache, keyOf(number));
       if (!bytes) throw new Error(`leased segment ${number} is gone`);
       checkBytes(number, bytes);

@@ -5,7 +5,6 @@
 import { VerifyService } from '../../../src/admin/services/verify-service.ts';
 import { Ailments } from '../../../src/base/ailments.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
-import { LocalVerifier } from '../../../src/repair/verify/local-verifier.ts';
 import { toRingloadError } from '../../../src/base/errors.ts';
 import { jobId, peerId, type JobId, type PeerId, guestIdOf } from '../../../src/base/ids.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
@@ -21,7 +20,7 @@ import type { Identity } from '../../../src/cluster/membership/membership.ts';
 import { Closer } from '../../../src/node/closer.ts';
 import { NodeClusterService } from '../../../src/admin/services/cluster-service.ts';
 import { formCluster, type LinkRules } from '../../../src/node/parts/cluster/form-cluster.ts';
-import { openJobParts, releaseEndedJobLeases } from '../../../src/node/parts/job-parts.ts';
+import { openJobParts, unprotectEndedJobs } from '../../../src/node/parts/job-parts.ts';
 import { NodeJobService } from '../../../src/admin/services/job-service.ts';
 import { NodeScheduleService } from '../../../src/admin/services/schedule-service.ts';
 import { NodeSnapshotService } from '../../../src/admin/services/snapshot-service.ts';
@@ -49,7 +48,7 @@ import { planeOf } from '../../../src/load/fill/data-plane.ts';
 import { Copier } from '../../../src/load/fill/copier.ts';
 import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
 import { DEFAULT_TIMERS } from '../../../src/base/short-timers.ts';
-import { openSnapshotParts } from '../../../src/node/parts/snapshot-parts.ts';
+import { openSnapshotParts } from '../../../src/node/parts/caches/name-parts.ts';
 import type { RecordedSpec } from '../../../src/cluster/state/records/job-record.ts';
 import { openRenameParts, type RenameParts } from '../../../src/node/parts/write/rename-parts.ts';
 import { visitCluster } from '../../../src/node/parts/cluster/visit-cluster.ts';
@@ -330,7 +329,7 @@ export class SimPeer {
       failuresOf: () => ({ append: () => undefined }),
       metrics: { count: ignore },
     });
-    if (!cluster.guests.follower) releaseEndedJobLeases(cache, cluster.state.current);
+    if (!cluster.guests.follower) unprotectEndedJobs(cache, cluster.state.current);
     const { state, consensus } = cluster;
     const announcer = new Announcer({ ...cluster, clock, logger });
     announcer.start();
@@ -364,7 +363,8 @@ export class SimPeer {
         'holds',
         new NodeSnapshotService({
           ...shared,
-          ...duties,
+          state,
+          coordinator,
           risks: repair.risks,
           steps: order.steps,
           newId: loads.newJobId,
@@ -387,10 +387,7 @@ export class SimPeer {
         verifier: new VerifyService({
           ...local,
           ...cluster,
-          here: new LocalVerifier({ ...local, ...cluster }),
           jobOrder: repair.jobOrder,
-          isFreed: (record) => cluster.changes.isOvertaken(record),
-          fullPeersOf: (job) => state.current.jobs.get(job)?.checkpoint?.fullPeers ?? [],
           limits: config.run,
           random: new SeededRandom(1),
         }),

@@ -43,7 +43,7 @@ import { openReading, type Reading } from '../cluster/sim-reader.ts';
 import type { World } from '../cluster/world.ts';
 import { Chance } from '../raft/chance.ts';
 import { DEFAULT_TIMERS } from '../../../src/base/short-timers.ts';
-import { openSnapshotParts } from '../../../src/node/parts/snapshot-parts.ts';
+import { openSnapshotParts } from '../../../src/node/parts/caches/name-parts.ts';
 import { visitCluster } from '../../../src/node/parts/cluster/visit-cluster.ts';
 import { StoreReach } from '../../../src/stores/reach.ts';
 import { memoryStateFile } from '../../support/memory/memory-state-file.ts';

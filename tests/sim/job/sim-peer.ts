@@ -110,9 +110,8 @@ export class SimPeer {
       },
     });
     this.coordinator = new Coordinator({
-      ...NO_MOVES,
       stores,
-      owners: network.owners(this.id),
+      owners: { ...NO_MOVES, ...network.owners(this.id) },
       commit: (command) => commit(this, command),
       failuresOf: () => ({ append: () => undefined }),
       limits: runLimits,

@@ -1,6 +1,6 @@
 /** The segments and open reservations of a memory store, and the space that they take. */
 import type { JobId } from '../../../src/base/ids.ts';
-import { spaceOf } from '../../../src/cache/regions/layout.ts';
+import { paddedBytesOf } from '../../../src/cache/regions/layout.ts';
 import {
   segmentName,
   type SegmentChecksums,
@@ -57,6 +57,6 @@ export class MemoryContents {
   remove(held: HeldSegment): void {
     this.segments.delete(segmentName(held.key));
     if (this.watched.delete(held)) this.watchedLossCount += 1;
-    if (held.readerCount === 0) this.takenBytes -= spaceOf(held.lengthBytes);
+    if (held.readerCount === 0) this.takenBytes -= paddedBytesOf(held.lengthBytes);
   }
 }

@@ -3,7 +3,7 @@
  * the oldest first. What was read through goes before what was loaded.
  */
 import { RingloadError } from '../../../src/base/errors.ts';
-import { spaceOf } from '../../../src/cache/regions/layout.ts';
+import { paddedBytesOf } from '../../../src/cache/regions/layout.ts';
 import type { HeldSegment, MemoryContents } from './memory-contents.ts';
 import {
   DEFAULT_POLICY,
@@ -54,7 +54,7 @@ export class MemoryEviction {
   get leasedBytes(): number {
     let bytes = 0;
     for (const held of this.#contents.segments.values())
-      if (held.leases.size > 0) bytes += spaceOf(held.lengthBytes);
+      if (held.leases.size > 0) bytes += paddedBytesOf(held.lengthBytes);
     return bytes;
   }
 
@@ -93,14 +93,14 @@ export class MemoryEviction {
     const sums = Array.from({ length: RANK_COUNT }, () => 0);
     for (const held of this.#contents.segments.values()) {
       const rank = this.#rankOf(held);
-      sums[rank] = (sums[rank] ?? 0) + spaceOf(held.lengthBytes);
+      sums[rank] = (sums[rank] ?? 0) + paddedBytesOf(held.lengthBytes);
     }
     return sums;
   }
 
   /** @throws cache_full */
   makeQuotaRoom(path: string, lengthBytes: number, admission: Admission): void {
-    const space = spaceOf(lengthBytes);
+    const space = paddedBytesOf(lengthBytes);
     const { quotas } = this.#retention.policyOf(this.#retention.groupOf(path));
     for (const quota of quotas) {
       const isInside = (other: string): boolean =>
@@ -109,9 +109,9 @@ export class MemoryEviction {
           .quotas.some((each) => each.path === quota.path);
       const inside = [...this.#contents.segments.values()].filter(({ key }) => isInside(key.path));
       let used = space;
-      for (const held of inside) used += spaceOf(held.lengthBytes);
+      for (const held of inside) used += paddedBytesOf(held.lengthBytes);
       for (const reserved of this.#contents.reserved.values())
-        if (isInside(reserved.path)) used += spaceOf(reserved.lengthBytes);
+        if (isInside(reserved.path)) used += paddedBytesOf(reserved.lengthBytes);
       const order = (held: HeldSegment): number => this.#rankOf(held) * 2 ** 32 + held.stamp;
       const movable = inside.filter(
         (held) =>
@@ -119,13 +119,13 @@ export class MemoryEviction {
           hasRank(evictableBy(admission, DEFAULT_POLICY.rank), this.#rankOf(held)),
       );
       movable.sort((a, b) => order(a) - order(b));
-      const most = movable.reduce((sum, held) => sum + spaceOf(held.lengthBytes), 0);
+      const most = movable.reduce((sum, held) => sum + paddedBytesOf(held.lengthBytes), 0);
       if (used - most > quota.bytes) {
         throw quotaFull(path, lengthBytes, quota);
       }
       for (const held of movable) {
         if (used <= quota.bytes) break;
-        used -= spaceOf(held.lengthBytes);
+        used -= paddedBytesOf(held.lengthBytes);
         this.#evict(held);
       }
     }

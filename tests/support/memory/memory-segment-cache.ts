@@ -33,7 +33,7 @@ import {
   segmentDigestText,
 } from '../../../src/cache/digest.ts';
 import { checkKey, hashSegmentKey, memoized } from '../../../src/cache/index/key-hash.ts';
-import { spaceOf } from '../../../src/cache/regions/layout.ts';
+import { paddedBytesOf } from '../../../src/cache/regions/layout.ts';
 import { HEAT_MAX, MemoryEviction } from './memory-eviction.ts';
 import { MemoryContents, type HeldSegment } from './memory-contents.ts';
 import type { Retention } from '../../../src/cache/index/retention.ts';
@@ -88,7 +88,7 @@ export class MemorySegmentCache implements SegmentCache {
     admission: Admission = 'wanted',
   ): Reservation | undefined {
     const { takenBytes, capacityBytes } = this.#contents;
-    if (takenBytes + spaceOf(lengthBytes) > capacityBytes) return undefined;
+    if (takenBytes + paddedBytesOf(lengthBytes) > capacityBytes) return undefined;
     return this.#reserve(key, lengthBytes, loadedBy, admission);
   }
 
@@ -100,7 +100,7 @@ export class MemorySegmentCache implements SegmentCache {
   ): Reservation {
     this.#checkOpen();
     checkKey(key);
-    const space = spaceOf(lengthBytes);
+    const space = paddedBytesOf(lengthBytes);
     if (
       !Number.isSafeInteger(lengthBytes) ||
       lengthBytes < 0 ||
@@ -170,7 +170,7 @@ export class MemorySegmentCache implements SegmentCache {
         isClosed = true;
         held.readerCount--;
         if (held.readerCount === 0 && !this.#contents.isResident(held)) {
-          this.#contents.takenBytes -= spaceOf(held.lengthBytes);
+          this.#contents.takenBytes -= paddedBytesOf(held.lengthBytes);
         }
       },
     };
@@ -284,9 +284,9 @@ export class MemorySegmentCache implements SegmentCache {
     return [...(this.#contents.find(key)?.leases ?? [])];
   }
 
-  awaitLeases(lease: () => Promise<unknown>): void {
+  awaitProtection(protect: () => Promise<unknown>): void {
     this.#checkOpen();
-    void lease();
+    void protect();
   }
 
   /** Jobs that hold leases here. */
@@ -338,7 +338,7 @@ export class MemorySegmentCache implements SegmentCache {
   usage(): CacheUsage {
     let usedBytes = 0;
     for (const { lengthBytes } of this.#contents.segments.values())
-      usedBytes += spaceOf(lengthBytes);
+      usedBytes += paddedBytesOf(lengthBytes);
     return {
       capacityBytes: this.#contents.capacityBytes,
       usedBytes,

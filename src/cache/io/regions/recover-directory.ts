@@ -8,7 +8,7 @@ import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
 import { isSameHash, type KeyHash } from '../../index/key-hash.ts';
 import type { NewSegment } from '../../index/segment-table.ts';
 import { FoundSegments } from '../../regions/found-segments.ts';
-import { SMALL_ALIGNMENT_BYTES, spaceOf } from '../../regions/layout.ts';
+import { SMALL_ALIGNMENT_BYTES, paddedBytesOf } from '../../regions/layout.ts';
 import { decodeSummary, type RegionSummary } from '../../regions/region-summary.ts';
 import type { Region } from '../../regions/region.ts';
 import {
@@ -283,7 +283,7 @@ function newSegmentOf(
   indexOffset: number,
 ): NewSegment | undefined {
   const { hash, digest, crc32c, loadedBy, isLoaded, offset, lengthBytes } = indexRecord;
-  const isInside = offset + spaceOf(lengthBytes) <= sizeBytes;
+  const isInside = offset + paddedBytesOf(lengthBytes) <= sizeBytes;
   if (!isInside || offset % SMALL_ALIGNMENT_BYTES !== 0) return undefined;
   return { hash, digest, crc32c, loadedBy, isLoaded, offset, lengthBytes, slot, indexOffset };
 }

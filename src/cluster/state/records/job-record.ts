@@ -382,3 +382,10 @@ export function refText(ref: JobRef): string {
   if ('index' in ref) return `index '${ref.index}'`;
   return 'path' in ref ? `path '${ref.path}'` : `paths '${ref.paths.join("', '")}'`;
 }
+
+export function isJobActive(
+  { jobs }: { readonly jobs: ReadonlyMap<JobId, JobRecord> },
+  id: JobId,
+): boolean {
+  return isActiveState(jobs.get(id)?.state ?? 'STOPPED');
+}

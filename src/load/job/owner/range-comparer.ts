@@ -22,19 +22,21 @@ import {
   UNCOMPARABLE,
 } from '../comparison.ts';
 import { InventorySum } from '../leader/progress/counters.ts';
-import { leaseOf, type PassRef } from '../protocol.ts';
-import type { JobId } from '../../../base/ids.ts';
+import { leaseOf } from '../protocol.ts';
+import type { JobId, PeerId } from '../../../base/ids.ts';
 import type { SharingParts } from '../../../cache/sharing/sharing-catalog.ts';
+import type { ReplicatedState } from '../../../cluster/membership/consensus/replicated-state.ts';
+import type { Executor } from './executor.ts';
+import type { Consensus } from '../../../raft/consensus.ts';
+import { touches } from '../../../cluster/state/records/loaded-paths.ts';
 
 export interface RangeComparerOptions extends SharingParts {
   readonly sums: Pick<OwnSums, 'shelves' | 'kindOf'>;
   readonly cache: Pick<SegmentCache, 'hashed' | 'confirmFiles'>;
-  /** Whether this peer may have yet to carry out a free up to that number, at, above or below the root. */
-  readonly owesFree: (root: string, afterFree: number) => boolean;
-  /** Whether the run has ended, or its leader is deposed. */
-  readonly isStale: (pass: PassRef) => boolean;
-  /** Runs `work` while no task is between reading and writing a record. */
-  readonly betweenTasks: (work: () => Promise<void>) => Promise<void>;
+  readonly self: PeerId;
+  readonly state: ReplicatedState;
+  readonly consensus: Consensus;
+  readonly executor: Executor;
 }
 
 /** A range whose records were compared. */
@@ -60,7 +62,7 @@ export class RangeComparer {
 
   /** @throws stale_term, cache_io */
   async compare(request: Comparison): Promise<RangeReply[]> {
-    const { cache, owesFree, snapshotRecords } = this.#options;
+    const { cache, snapshotRecords } = this.#options;
     const { space, noted = [] } = request;
     if (space) await snapshotRecords?.notes.add(noted.map((file) => ({ ...file, space })));
     if (request.isFirst) await cache.confirmFiles();
@@ -70,7 +72,7 @@ export class RangeComparer {
     try {
       const found: (Found | 'differs' | 'lacking')[] = [];
       for (const range of request.ranges) {
-        if (owesFree(range.root, request.afterFree ?? 0)) found.push('lacking');
+        if (owesFree(this.#options, range.root, request.afterFree ?? 0)) found.push('lacking');
         else if ('digest' in range) found.push(await this.#bySum(range, request));
         else found.push(await this.#byItems(range, request));
       }
@@ -96,9 +98,11 @@ export class RangeComparer {
   }
 
   #confirm(pass: Comparison['pass'], choose: () => Unchanged): Promise<void> {
-    const { catalog, betweenTasks, isStale } = this.#options;
-    return betweenTasks(async () => {
-      if (isStale(pass)) throw new RingloadError('stale_term', `job ${pass.jobId} has gone on`);
+    const { catalog, consensus, executor } = this.#options;
+    // No task is between reading and writing a record then.
+    return executor.writer.inTurn(async () => {
+      if (pass.term < consensus.status().term || executor.isOver(pass.jobId, pass.run))
+        throw new RingloadError('stale_term', `job ${pass.jobId} has gone on`);
       await catalog.confirm({ holder: leaseOf(pass), loadNumber: pass.loadNumber, choose });
     });
   }
@@ -195,4 +199,12 @@ function sumsOf(segments: readonly (HashedSegment | undefined)[], range: SummedR
   }
   all.addAll(firsts);
   return { all: all.toJSON(), firsts: firsts.toJSON() };
+}
+
+/** Whether this peer may have yet to carry out a free up to that number, at, above or below the root. */
+function owesFree({ self, state }: RangeComparerOptions, root: string, number: number): boolean {
+  const { lastFree, frees } = state.current;
+  return (
+    number > lastFree || frees.some((it) => it.waitsFor.includes(self) && touches([it.path], root))
+  );
 }

@@ -8,7 +8,7 @@ import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { stepOf, WHOLE_PART } from '../../../base/model/part.ts';
 import { bytesBelow, largestPart, type PartDemand } from '../../../cache/plan/part-room.ts';
-import { spaceOf } from '../../../cache/regions/layout.ts';
+import { paddedBytesOf } from '../../../cache/regions/layout.ts';
 import { segmentLengthOf } from '../../../cache/segment-cache.ts';
 import type { Fit } from '../../../cluster/state/records/job-record.ts';
 import type { ListPage } from '../../../stores/under-store.ts';
@@ -130,7 +130,7 @@ async function demandsOf({ spec, placement, list, rest }: PartOptions) {
     for (const owner of ownersOfCopies(placement, { path, index, segmented }, spec)) {
       const demand = demands.byOwner.get(owner) ?? new Demand();
       demands.byOwner.set(owner, demand);
-      demand.add(step, spaceOf(length));
+      demand.add(step, paddedBytesOf(length));
       demands.all.add(step, length);
     }
   };

@@ -6,7 +6,7 @@ import { ownersOfCopies } from '../../../base/model/copies.ts';
 import type { WireError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { formatSize } from '../../../base/units.ts';
-import { spaceOf } from '../../../cache/regions/layout.ts';
+import { paddedBytesOf } from '../../../cache/regions/layout.ts';
 import { segmentLengthOf } from '../../../cache/segment-cache.ts';
 import type { UfsObject } from '../../../stores/under-store.ts';
 import { lackOfCapacity, lackOfRoom } from '../leader/feasibility.ts';
@@ -71,7 +71,7 @@ export class RoomCheck {
     for (const { path, sizeBytes } of files) {
       for (let index = 0; index * segmentSizeBytes < sizeBytes; index += 1) {
         if (++count > PLACED_MAX_COUNT) return;
-        const space = spaceOf(segmentLengthOf({ sizeBytes, segmentSizeBytes }, index));
+        const space = paddedBytesOf(segmentLengthOf({ sizeBytes, segmentSizeBytes }, index));
         for (const owner of ownersOfCopies(placement, { path, index, segmented }, this.#spec))
           this.#neededBytes.set(owner, (this.#neededBytes.get(owner) ?? 0) + space);
       }

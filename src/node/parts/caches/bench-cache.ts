@@ -10,7 +10,7 @@ import { diskQueueOf } from '../../../base/io/disk-queues.ts';
 import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
 import { GIB, MIB } from '../../../base/units.ts';
 import { Checksummer } from '../../../cache/io/checksums/checksummer.ts';
-import { spaceOf } from '../../../cache/regions/layout.ts';
+import { paddedBytesOf } from '../../../cache/regions/layout.ts';
 import { HELD_PATH, type SegmentKey } from '../../../cache/segment-cache.ts';
 import type { BenchPiece } from '../../../http/contract/schemas/bench.ts';
 import type { RangeRequest } from '../../../stores/range-reads.ts';
@@ -80,7 +80,7 @@ export class NodeBenchCache implements BenchCache {
     const lengthBytes = Math.min(OFFERED_BYTES.max, loaded.config.cache.regionSizeBytes);
     const key = { path: HELD_PATH, version: randomUUID(), segmentSizeBytes: lengthBytes, index: 0 };
     const reservation =
-      cache.unusedBytes(key.path) > 0
+      cache.reservations.unusedBytes(key.path) > 0
         ? await cache.reserve(key, lengthBytes, undefined, 'trial')
         : cache.reserveNow(key, lengthBytes, undefined, 'trial');
     if (reservation) {
@@ -118,7 +118,8 @@ export class NodeBenchCache implements BenchCache {
       const key = { path, version, segmentSizeBytes, index: offset / segmentSizeBytes };
       const isWhole = length === Math.min(segmentSizeBytes, sizeBytes - offset);
       const hasRoom =
-        cache.entryOf(key) > 0 || cache.unusedBytes(path) >= 2 * atOnce * spaceOf(length);
+        cache.entryOf(key) > 0 ||
+        cache.reservations.unusedBytes(path) >= 2 * atOnce * paddedBytesOf(length);
       if (!isWhole || !hasRoom || this.#isSkipped(path) || ended.aborted || clock.nowMs() > endMs)
         return;
       const request = {

@@ -32,7 +32,7 @@ export function openCopyParts({ cluster, catalog, repaired, clock }: Context): C
     announcement,
   } = cluster;
   const placement = () => ring.readPlacement();
-  const responder = new CopyResponder({ ...cluster, catalog, clock, placement, compileFilters });
+  const responder = new CopyResponder({ ...cluster, catalog, clock, compileFilters });
   catalog.onConfirmed = (unchanged, number) => responder.confirmed(unchanged, number);
   calls.copySums.handle((request) => responder.sums(request));
   calls.copyItems.handle((request) => responder.items(request));

@@ -1,4 +1,4 @@
-/** Opens the names that the caches know. */
+/** Opens the names that the caches know, and those of snapshots. */
 import { KnownNames } from '../../../read/engine/listing/known-names.ts';
 import type { ChangeParts } from '../write/change-parts.ts';
 import type { FileReader } from '../../../read/engine/file-reader.ts';
@@ -11,6 +11,11 @@ import { ringRangesOf } from '../../../versions/sums/ring-sums.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { touches } from '../../../cluster/state/records/loaded-paths.ts';
 import { summedAmong } from './copy-parts.ts';
+import type { ReadLink } from '../../../read/engine/sources/read-link.ts';
+import { SnapshotNames } from '../../../read/snapshots/snapshot-names.ts';
+import type { SnapshotParts } from '../../../read/snapshots/snapshot-reader.ts';
+import type { LocalParts } from '../local-parts.ts';
+import type { RepairParts } from './repair-parts.ts';
 
 interface Context {
   readonly cluster: ClusterParts;
@@ -67,4 +72,32 @@ export function openNames(context: Context): KnownNames {
     if (connected) names.noteAlive(peerId);
   });
   return names;
+}
+
+interface SnapshotContext {
+  readonly cluster: ClusterParts;
+  readonly local: Pick<LocalParts, 'clock' | 'catalog'>;
+  readonly repair: Pick<RepairParts, 'proofs'>;
+  readonly readLink: ReadLink;
+  readonly order: Pick<ChangeParts, 'currency' | 'steps' | 'laterWrites' | 'guestNames'>;
+}
+
+export function openSnapshotParts(context: SnapshotContext): SnapshotParts {
+  const { local, cluster, readLink, order, repair } = context;
+  const { clock, catalog } = local;
+  const state = () => cluster.state.current;
+  const placement = () => cluster.ring.readPlacement();
+  const names = new SnapshotNames({
+    state,
+    catalog,
+    network: readLink,
+    placement,
+    proofs: repair.proofs,
+    kept: order.guestNames,
+    clock,
+  });
+  cluster.network.onLinkChange(({ peerId, connected }) => {
+    if (connected) names.noteAlive(peerId);
+  });
+  return { state, names, writes: order.laterWrites, steps: order.steps, currency: order.currency };
 }

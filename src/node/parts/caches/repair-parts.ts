@@ -1,46 +1,36 @@
 /** Opens repair on this peer, and responds to the repair requests of other peers. */
-import { RingloadError } from '../../../base/errors.ts';
-import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { hasNoDisk } from '../../../cache/segment-cache.ts';
-import { nameOf, type FileRecord, type FileRef } from '../../../cache/file-catalog.ts';
+import { nameOf, type FileRef } from '../../../cache/file-catalog.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
-import { isActiveState } from '../../../cluster/state/records/job-record.ts';
-import { RuleBook } from '../../../cluster/state/rule-book.ts';
+import { isJobActive } from '../../../cluster/state/records/job-record.ts';
+import { RuleBook, RulesInForce } from '../../../cluster/state/rule-book.ts';
 import type { RepairReport } from '../../../peers/peer-calls.ts';
-import {
-  type JobOrder,
-  type OfferOutcome,
-  storeOffered,
-  firstNumberOf,
-} from '../../../versions/record-order.ts';
+import { type JobOrder, firstNumberOf } from '../../../versions/record-order.ts';
 import { Repairer } from '../../../repair/repairer.ts';
 import type { Pins, PageOptions } from '../../../repair/repair-page.ts';
 import { copySegments } from '../../../repair/copy-orders.ts';
 import { OwnStart, type OwnStartOptions } from '../../../peers/own-start.ts';
-import { isRepaired, namesInSnapshots } from '../../../read/snapshots/spaces.ts';
+import { namesInSnapshots } from '../../../read/snapshots/spaces.ts';
 import { openSnapshotCare, type CareContext, type SnapshotCare } from './snapshot-care.ts';
 import { EARLIER_RELEASES } from '../../earlier-releases.ts';
 import { Witnesses } from '../../../versions/loads/witnesses.ts';
 import { OwnSums } from '../../../versions/sums/own-sums.ts';
-import { spacesOf } from '../../../cache/sharing/shared-spaces.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { sharesRecords } from '../../../cluster/state/cluster-format.ts';
 import { differencesOf } from '../../../repair/differences.ts';
 import { LossNews } from '../../../repair/loss-news.ts';
 import { RepairLoop } from '../../../repair/repair-loop.ts';
 import { unfolded } from '../../../repair/ring-moves.ts';
-import { groupBy } from '../../../base/collections/group-by.ts';
-import { homesOf } from '../../../base/model/copies.ts';
-import { snapshotSetAt, currentOf } from '../../../cluster/state/records/snapshot-record.ts';
+import { snapshotSetAt } from '../../../cluster/state/records/snapshot-record.ts';
 import { compileFilters } from '../../../load/job/spec/file-filter.ts';
 import { mendPath } from '../../../retention/kept/path-mender.ts';
 import { PathWatch } from '../../../retention/kept/path-watch.ts';
 import { othersAt } from '../../../cluster/state/narrow-pins.ts';
 import { JOB_DEFAULTS } from '../../../load/job/spec/spec.ts';
 import { versionsAt } from '../../../stores/store-versions.ts';
+import { OfferedRecords } from '../../../versions/offered-records.ts';
 
 const SETTLE_DELAY_MS = 1000;
-const SUPERSEDED_MAX_COUNT = 20_000;
 
 interface Context extends CareContext {
   /** As in {@link RepairReport}. Default false. */
@@ -52,7 +42,7 @@ interface Context extends CareContext {
   readonly restores?: boolean;
 }
 
-export interface RepairParts extends Pick<SnapshotCare, 'rescue' | 'risks' | 'proofs'> {
+export interface RepairParts extends Pick<SnapshotCare, 'keeper' | 'rescue' | 'risks' | 'proofs'> {
   readonly news: LossNews;
   readonly paths: PathWatch;
   readonly repairer: Repairer;
@@ -60,11 +50,7 @@ export interface RepairParts extends Pick<SnapshotCare, 'rescue' | 'risks' | 'pr
   readonly witnesses: Witnesses;
   readonly report: () => RepairReport;
   readonly jobOrder: JobOrder;
-  /** Stores those of the records that are neither outdated here nor freed. */
-  readonly storeRecords: (records: readonly FileRecord[]) => Promise<OfferOutcome>;
-  /** Older records of these files count as outdated here, although this peer keeps none. */
-  readonly supersede: (records: readonly FileRecord[]) => void;
-  readonly keep: SnapshotCare['keeper']['keep'];
+  readonly offered: OfferedRecords;
   /** Number of segments that were copied to this peer since its start. */
   readonly copiedSegmentCount: () => number;
 }
@@ -73,48 +59,30 @@ export function openRepairParts(context: Context): RepairParts {
   const { local, cluster, closer, logger } = context;
   const { self, state, ring, calls, consensus, changes } = cluster;
   const jobOrder = jobOrderOf(() => state.current);
-  const isFreed = (record: FileRef): boolean =>
-    record.space === undefined
-      ? changes.isOvertaken(record)
-      : !spacesOf(record).some((space) => isRepaired(state.current, space));
   const loop = new RepairLoop(local.clock, logger);
   const care = openSnapshotCare(context, loop);
   const { keeper, rescue, risks, proofs, network } = care;
   let copiedSegmentCount = 0;
-  const keep: RepairParts['keep'] = (files) => keeper.keep(files);
   const copying = {
     copier: local.copier,
     endpointOf: cluster.endpointOf,
     clock: local.clock,
     logger,
-    mayStore: (record: FileRef) => changes.mayStore(record) && !isFreed(record),
-    keep,
+    mayStore: (record: FileRef) => changes.mayStore(record) && !offered.isFreed(record),
+    keep: keeper.keep.bind(keeper),
     endLease: local.cache.endLease.bind(local.cache),
     onCopied: () => {
       copiedSegmentCount += 1;
     },
   };
-  const pins = pinsOf(() => state.current);
-  const hasSnapshots = (path: string): boolean => snapshotSetAt(state.current, path) !== undefined;
-  const store = (records: readonly FileRecord[]): Promise<void> => handToHomes(cluster, records);
-  const witnesses = new Witnesses({
-    ...local,
-    ...cluster,
-    placement: () => ring.readPlacement(),
-    lastChange: () => state.current.changes.last,
-    isKept: (path) => pins().has(path) || hasSnapshots(path),
-    currentSpaceAt: (path) => {
-      const set = snapshotSetAt(state.current, path);
-      return set && currentOf(set).space;
-    },
-    versionAtStore: versionsAt(local.stores, local.clock),
-    store,
-    isMember: (peer) => state.current.members.has(peer),
-  });
+  const rules = new RulesInForce(() => state.current);
+  const versionAtStore = versionsAt(local.stores, local.clock);
+  const witnesses = new Witnesses({ ...local, ...cluster, rules, versionAtStore });
+  const offered = new OfferedRecords({ ...local, ...cluster, witnesses, jobOrder });
   if (local.snapshotRecords)
     local.snapshotRecords.onCopiedOut = (joints) => witnesses.tell(joints, true);
   const placement = () => ring.readPlacement();
-  const sums = closer.own('sums', new OwnSums({ ...local, ...cluster, placement }));
+  const sums = closer.own('sums', new OwnSums({ ...local, ...cluster }));
   calls.sums.handle((request, from) => {
     const respond = () => sums.respond(request);
     return request.snapshots && request.needsSegments && from !== self
@@ -126,14 +94,11 @@ export function openRepairParts(context: Context): RepairParts {
     catalog: local.catalog,
     network,
     placement: () => ring.repairPlacement(),
-    isJobActive: (jobId) => {
-      const job = state.current.jobs.get(jobId);
-      return job !== undefined && isActiveState(job.state);
-    },
+    isJobActive: (id) => isJobActive(state.current, id),
     jobOrder,
-    isFreed,
+    isFreed: (record) => offered.isFreed(record),
     isBehind: (record) => changes.isBehind(record),
-    pins,
+    pins: pinsOf(() => state.current),
     logger,
   };
   const repairer = new Repairer({
@@ -146,7 +111,7 @@ export function openRepairParts(context: Context): RepairParts {
     },
     onCompared: risks.duty.request,
     onPause: () => void sums.readAhead(),
-    hasSnapshots,
+    hasSnapshots: (path) => snapshotSetAt(state.current, path) !== undefined,
     onMissing: () => void calls.pathDoubt.askAll([cluster.leader() ?? self], null),
     witnesses,
     // A peer of 0.5.0 takes no moves.
@@ -169,17 +134,12 @@ export function openRepairParts(context: Context): RepairParts {
   const start = cluster.guests.follower ? undefined : openOwnStart(context, repairer, news);
   const mending = { ...local, ...pages, state, sums, witnesses, loop, compileFilters };
   const paths = new PathWatch({
+    ...cluster,
     ...mending,
     ranges: care.counting.ranges,
     network: care.counting.network,
-    store,
-    mend: calls.pathMend.ask,
-    statuses: calls.repairStatus,
-    isLeading: () => cluster.leader() === self,
     defaultSegmentBytes: JOB_DEFAULTS.segmentSizeBytes,
-    limitsOf: cluster.proposer.limitsOf,
     restores: context.restores ?? true,
-    onRestored: () => void calls.pathRestored.askAll(placement().members, null),
   });
   closer.own('states of paths', paths);
   calls.pathMend.handle((request) => mendPath(mending, request));
@@ -199,29 +159,13 @@ export function openRepairParts(context: Context): RepairParts {
     ...paths.report(),
   });
   calls.repairStatus.handle(report);
-  const superseded = new BoundedMap<string, number>(SUPERSEDED_MAX_COUNT);
-  const isRefused = (record: FileRecord): boolean =>
-    isFreed(record) || (record.loadNumber ?? 0) < (superseded.get(nameOf(record)) ?? 0);
-  const storeRecords: RepairParts['storeRecords'] = async (records) => {
-    const outcome = await storeOffered(local.catalog, records, jobOrder, isRefused);
-    witnesses.tell(outcome.taken);
-    return outcome;
-  };
-  const takeOver = async (offered: readonly FileRecord[]): Promise<OfferOutcome> => {
-    if (!offered.every((record) => changes.mayStore(record)))
-      throw new RingloadError(
-        'overloaded',
-        'this peer must first remove freed files from its cache',
-      );
-    return storeRecords(offered);
-  };
-  calls.repairHandOver.handle(async (offered) => {
-    const { taken, kept } = await rescue.take(() => takeOver(offered));
+  calls.repairHandOver.handle(async (records) => {
+    const { taken, kept } = await rescue.take(() => offered.takeOver(records));
     if (taken.length > 0) repairer.request(taken.map(nameOf));
     return kept;
   });
   calls.repairMove.handle(async (moved, from) => {
-    const { kept } = await rescue.take(() => takeOver(unfolded(moved)));
+    const { kept } = await rescue.take(() => offered.takeOver(unfolded(moved)));
     repairer.requestMoves(from);
     return kept;
   });
@@ -237,22 +181,10 @@ export function openRepairParts(context: Context): RepairParts {
     paths,
     report,
     jobOrder,
-    storeRecords,
-    supersede: (records) => {
-      for (const { path, loadNumber = 0 } of records) superseded.set(path, loadNumber);
-    },
-    keep,
+    offered,
+    keeper,
     copiedSegmentCount: () => copiedSegmentCount,
   };
-}
-
-async function handToHomes(
-  { ring, calls }: Context['cluster'],
-  records: readonly FileRecord[],
-): Promise<void> {
-  const placement = ring.repairPlacement();
-  const byHome = groupBy(records, (record) => homesOf(placement, record.path, record));
-  await Promise.all([...byHome].map(([home, own]) => calls.repairHandOver.ask(home, own)));
 }
 
 function pinsOf(state: () => ClusterState): () => Pins {

@@ -3,7 +3,6 @@ import type { PeerId } from '../../../base/ids.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { ClusterParts } from '../../../peers/cluster-parts.ts';
 import { WHOLE_CACHE_MS } from '../../../peers/peer-calls.ts';
-import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import type { ReadLink } from '../../../read/engine/sources/read-link.ts';
 import { SnapshotKeeper } from '../../../read/snapshots/snapshot-keeper.ts';
 import type { FileSegments, RepairNetwork } from '../../../repair/repair-network.ts';
@@ -13,13 +12,13 @@ import type { LocalParts } from '../local-parts.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { leaseOf, type FreezeRequest } from '../../../load/job/protocol.ts';
 import { NameProofs } from '../../../read/snapshots/name-proofs.ts';
-import type { DifferenceParts, KeptSnapshot } from '../../../repair/differences.ts';
+import { type DifferenceParts, keptSnapshots } from '../../../repair/differences.ts';
 import type { RepairLoop } from '../../../repair/repair-loop.ts';
 import { folded } from '../../../repair/ring-moves.ts';
 import { type CopyCountParts, countCopies } from '../../../repair/snapshots/copy-counts.ts';
 import { Risks } from '../../../repair/snapshots/risks.ts';
 import { ringRangesOf } from '../../../versions/sums/ring-sums.ts';
-import { AwayMembers, type AwayMembersOptions } from '../../../peers/away-members.ts';
+import { AwayMembers, type AwayMembersOptions } from '../../../repair/snapshots/away-members.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import { segmentKeysOf } from '../../../cache/segment-cache.ts';
 
@@ -79,6 +78,15 @@ export function openSnapshotCare(context: CareContext, loop: RepairLoop): Snapsh
         ? keeper.keep(files)
         : calls.repairKeepSegments.ask(peer, files, keepDeadlineMs),
   });
+  const { generation } = local.identity;
+  const onChange: AwayMembersOptions['onChange'] = (what) => {
+    if (what === 'copies' || !rescue.duty.isAtRest()) rescue.duty.request();
+    // Another peer may count these snapshots from now on, and has to find what this one has found.
+    if (what !== 'copies' && !risks.duty.isAtRest())
+      void calls.snapshotRecount.askAll(view.placement().members, null);
+    if (what !== 'ring') risks.duty.request();
+  };
+  const away = new AwayMembers({ ...cluster, generation, suspectAfterMs, onChange, clock });
   const view = {
     self,
     loop,
@@ -89,9 +97,9 @@ export function openSnapshotCare(context: CareContext, loop: RepairLoop): Snapsh
       patienceMs: async () =>
         calls.sums.deadlineMs + Math.floor((await catalog.count().catch(() => 0)) / NAMES_PER_MS),
     }),
-    snapshots: () => keptSnapshots(state.current),
+    state,
     placement: () => ring.repairPlacement(),
-    isAway: (peer: PeerId) => away.isAway(peer),
+    away,
     clock,
     logger,
   };
@@ -99,48 +107,26 @@ export function openSnapshotCare(context: CareContext, loop: RepairLoop): Snapsh
     ...view,
     network: { ...networkWith(calls.repairKeepSegments.deadlineMs), records: calls.records.ask },
     notes: local.snapshotRecords?.notes,
-    isStopping: (peer) => cluster.stopping.isStopping(peer),
-    release: (findSpare) => keeper.release(findSpare),
+    ring,
+    stopping: cluster.stopping,
+    keeper,
   });
   const network = networkWith(WHOLE_CACHE_MS);
   const counting: CopyCountParts = {
     ...view,
     network: { ...network, scan: (peer, request) => readLink.listAt(peer, request) },
   };
-  const { generation } = local.identity;
   const proofs = new NameProofs({
     ...cluster,
     ...view,
     generation,
     hasAllNames: async (space, peers) => {
-      const meant = view.snapshots().filter((it) => it.space === space);
+      const meant = keptSnapshots(state.current).filter((it) => it.space === space);
       const [count] = await countCopies(counting, meant, { peers, needsSegments: false });
       return count?.lostFiles === 0;
     },
   });
-  const risks = new Risks({
-    ...view,
-    ...counting,
-    // The proof is ready before the next change of the ring.
-    onWhole: ({ space, root }) => {
-      const { members, isReachable } = view.placement();
-      return proofs.prove(space, root, members.filter(isReachable));
-    },
-  });
-  const onChange: AwayMembersOptions['onChange'] = (what) => {
-    if (what === 'copies' || !rescue.duty.isAtRest()) rescue.duty.request();
-    // Another peer may count these snapshots from now on, and has to find what this one has found.
-    if (what !== 'copies' && !risks.duty.isAtRest())
-      void calls.snapshotRecount.askAll(view.placement().members, null);
-    if (what !== 'ring') risks.duty.request();
-  };
-  const away: AwayMembers = new AwayMembers({
-    ...cluster,
-    generation,
-    suspectAfterMs,
-    onChange,
-    clock,
-  });
+  const risks = new Risks({ ...view, ...counting, proofs });
   closer.add('care for snapshots', () => {
     for (const part of [away, rescue]) part.close();
   });
@@ -176,17 +162,4 @@ async function freeze(
     return;
   const message = `no snapshot of ${root} was made: writes or other loads keep changing its cached files`;
   throw new RingloadError('conflict', message);
-}
-
-function keptSnapshots({ snapshots: sets }: ClusterState): KeptSnapshot[] {
-  const all = [...sets.values()].flatMap(({ root, current, snapshots }) =>
-    snapshots.map(({ id, space, fileCount }) => ({
-      root,
-      id,
-      space,
-      fileCount,
-      isShown: id === current,
-    })),
-  );
-  return all.sort((a, b) => Number(b.isShown) - Number(a.isShown));
 }

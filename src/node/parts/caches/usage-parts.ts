@@ -3,7 +3,6 @@ import { ReadBook } from '../../../retention/usage/read-book.ts';
 import { BYTE_SOURCES } from '../../../base/waits/activity.ts';
 import type { WaitMeter } from '../../../base/waits/wait-meter.ts';
 import { namedPaths } from '../../../retention/usage/named-paths.ts';
-import { PinMeter, spaceByRuleOf } from '../../../retention/usage/pin-meter.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
 import type { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import { NodeUsageService } from '../../../admin/services/usage-service.ts';
@@ -71,24 +70,6 @@ export function openGuestUse(
         onAmounts: (amounts) => history.addOfGuest(amounts),
       });
   closer.own('reads at guests', use);
-}
-
-export function openPinMeter(
-  { local, cluster, closer, logger }: Wiring,
-  isLeading: () => boolean,
-): void {
-  const { state, calls, proposer } = cluster;
-  calls.spaceByRule.handle(() => spaceByRuleOf(state.current, local.cache));
-  const meter = new PinMeter({
-    state,
-    isLeading,
-    limitsOf: proposer.limitsOf,
-    ask: async (peers) => (await calls.spaceByRule.askAll(peers, null)).responses,
-    commit: (command) => proposer.commitAsLeader(command),
-    clock: local.clock,
-    logger,
-  });
-  closer.own('pin meter', meter);
 }
 
 export function openUsage(

@@ -25,8 +25,6 @@ import { openSteps, type StepParts } from '../../../write/changes/steps.ts';
 import { SweptCatalog } from '../../../versions/swept-catalog.ts';
 import { UnorderedChanges } from '../../../write/changes/unordered-changes.ts';
 import { WriteOrder } from '../../../write/changes/write-order.ts';
-import { isActiveState, type JobRecord } from '../../../cluster/state/records/job-record.ts';
-import { RootSet } from '../../../cluster/state/root-set.ts';
 import { Currency, CUT_OFF } from '../../../versions/leases/currency.ts';
 import { MissedWrites } from '../../../versions/leases/missed-writes.ts';
 import type { LaterWrites } from '../../../read/snapshots/written-files.ts';
@@ -100,7 +98,6 @@ export function openChangeParts(context: Context): ChangeParts {
     catalog,
     members: () => ring.readPlacement().members,
     writableMounts: () => stores.mounts.filter((mount) => takesWrites(stores, mount)),
-    isInUse: (path: string) => [...state.current.jobs.values()].some((job) => mayLoad(job, path)),
     objectAtStore,
     clock,
     logger,
@@ -292,14 +289,4 @@ function takesWrites(stores: UnderStores, mount: string): boolean {
     // This peer cannot use the mount at all.
     return false;
   }
-}
-
-/**
- * Whether the job may load the path. A job with an index file may load any path, because the index
- * is not read here.
- */
-function mayLoad({ state, spec }: JobRecord, path: string): boolean {
-  if (!isActiveState(state)) return false;
-  if (spec.index !== undefined) return true;
-  return RootSet.of(spec.paths ?? [spec.path]).covers(path);
 }

@@ -1,4 +1,4 @@
-/** Opens what takes outdated files out of the caches: for a load, and after loads that this peer has missed. */
+/** Opens what takes outdated files and versions out of the caches: for a load, and after loads that this peer has missed. */
 import { errorFields } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { withoutSlow } from '../../../base/model/placement.ts';
@@ -18,16 +18,23 @@ import {
 import { RemovalLink, type RemovalLinkOptions } from '../../../write/removals/removal-link.ts';
 import type { Closer } from '../../closer.ts';
 import type { RepairParts } from '../caches/repair-parts.ts';
-import type { LocalParts } from '../local-parts.ts';
+import type { LocalParts, OpenedLocalParts } from '../local-parts.ts';
 import type { ChangeParts } from './change-parts.ts';
 import { versionsAt } from '../../../stores/store-versions.ts';
+import { homesOf } from '../../../base/model/copies.ts';
+import { OpenReads } from '../../../cache/index/open-reads.ts';
+import { DeadVersions } from '../../../retention/versions/dead-versions.ts';
+import { VersionJudge } from '../../../retention/versions/version-judge.ts';
+import { Restarts } from '../../../retention/versions/restarts.ts';
+import { RulesInForce } from '../../../cluster/state/rule-book.ts';
 
 const CHECK_RETRY_MS = 10_000;
 
 interface Context {
-  readonly local: Pick<LocalParts, 'clock' | 'identity' | 'cache' | 'catalog' | 'stores'>;
+  readonly local: Pick<LocalParts, 'clock' | 'identity' | 'cache' | 'catalog' | 'stores'> &
+    Partial<Pick<OpenedLocalParts, 'shared' | 'stopNote'>>;
   readonly cluster: ClusterParts;
-  readonly repair: Pick<RepairParts, 'jobOrder' | 'storeRecords' | 'news'>;
+  readonly repair: Pick<RepairParts, 'jobOrder' | 'offered' | 'news'>;
   readonly order: Pick<ChangeParts, 'writes' | 'catalog' | 'checker' | 'repaired'>;
   readonly closer: Closer;
   readonly logger: Logger;
@@ -53,7 +60,7 @@ export function openRemovals(
   const checking: BehindRecordsOptions = {
     ...cluster,
     catalog: order.catalog,
-    take: repair.storeRecords,
+    offered: repair.offered,
     remove: (records) => caches.remove(records, new Set()),
     stores,
   };
@@ -118,7 +125,7 @@ function openReloadedBytes(
     self,
     cache,
     sums: cluster.bindCalls(COPY_CALLS).sums,
-    placement: () => ring.readPlacement(),
+    ring,
     onDropped: () => repair.news.tell(),
   };
   calls.reloadEnded.handle((reload) => dropOutdatedBytes(options, [reload], 'now'));
@@ -141,4 +148,47 @@ function openReloadedBytes(
     owed.check();
   });
   return options;
+}
+
+/** Connects the dropping of replaced versions with the catalogue, the store and the other peers. */
+export function openDeadVersions(context: Context): DeadVersions {
+  const { local, cluster, repair, closer, logger } = context;
+  const { self, calls, state, ring, changes } = cluster;
+  const { clock, catalog, cache, stores } = local;
+  const placement = () => ring.readPlacement();
+  const rules = new RulesInForce(() => state.current);
+  const judge = new VersionJudge({
+    ...cluster,
+    cache,
+    catalog,
+    rules,
+    reads: local.shared?.reads ?? new OpenReads(),
+    jobOrder: repair.jobOrder,
+    versionAtStore: versionsAt(stores, clock),
+  });
+  const dead = new DeadVersions({
+    calls,
+    judge,
+    cache,
+    // Loads wait for the reports. A slow member sweeps when it has recovered.
+    placement: () => withoutSlow(placement()),
+    isPinned: (path) => rules.isPinned(path),
+    clock,
+    logger,
+  });
+  cache.disks.onChange(() => dead.sweep());
+  cache.beforeEviction = () => dead.beforeEviction();
+  // A free drops its segments itself, and a record that was handed over is still in force.
+  // What a snapshot gives up, each peer reports to itself.
+  catalog.onReplaced((records) => {
+    const isHome = (record: (typeof records)[number]): boolean =>
+      homesOf(placement(), record.path, record).includes(self);
+    dead.replaced(
+      records.filter((record) => !record.space && !changes.isFreed(record) && isHome(record)),
+    );
+  });
+  const start = [self, local.identity.generation] as const;
+  const restarts = new Restarts({ ...cluster, dead, cache, start, file: local.stopNote });
+  closer.own('dead versions', restarts);
+  return dead;
 }

@@ -36,7 +36,6 @@ function open({ runningMaxCount = 10 } = {}) {
     before: (_command: Command): Command | undefined => undefined,
   };
   const coordinator = new Coordinator({
-    ...NO_MOVES,
     stores: {
       mounts: [],
       storeOf: () => {
@@ -48,6 +47,7 @@ function open({ runningMaxCount = 10 } = {}) {
       },
     },
     owners: {
+      ...NO_MOVES,
       sendBatch: (_to, batch) => {
         batches.push(batch);
         return world.sendError

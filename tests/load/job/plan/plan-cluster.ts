@@ -99,7 +99,6 @@ export class PlanCluster {
     this.#running.add(jobId);
     let verdict: Verdict | undefined;
     const driver = new JobDriver({
-      ...NO_MOVES,
       start: {
         ref: { jobId, run: 1, term: term(1) },
         spec,
@@ -110,7 +109,7 @@ export class PlanCluster {
         random: this.#random,
       },
       stores: { storeOf: () => this.under, mounts: ['s3://b'] },
-      owners: this.#owners(),
+      owners: { ...NO_MOVES, ...this.#owners() },
       commit: (command) => {
         if (command.kind === 'job.finish') verdict = command;
         return Promise.resolve();

@@ -145,7 +145,7 @@ async function start(t: ExecutionContext): Promise<Stage> {
   const client = new SegmentClient({ ...peers, socketMaxCount: 4 });
   const stores = {} as UnderStores;
   const plane = new LaneDataPlane({
-    ...{ threads, stores, placer: copier, peers },
+    ...{ threads, stores, placer: copier.reservations, peers },
     streams: new StreamDataPlane({ stores, peers: client, writer: copier }),
     direct: { allows: () => true },
     onFallback: () => undefined,

@@ -124,7 +124,7 @@ async function startPeer(
     logger: silentLogger,
   });
   const plane = new LaneDataPlane({
-    ...{ threads, stores, placer: cache, peers },
+    ...{ threads, stores, placer: cache.reservations, peers },
     streams: new StreamDataPlane({ stores, peers: client, writer: cache }),
     direct: { allows: () => true },
     onFallback: () => undefined,

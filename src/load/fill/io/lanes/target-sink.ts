@@ -16,7 +16,7 @@ import { crc32cOf } from '../../../../cache/io/checksums/folding-memory.ts';
 import type { BatchReport, BlockRun, LaneTarget } from './lane-orders.ts';
 import { PAGE_BYTES, type PageBuffers } from './page-buffers.ts';
 import type { TargetFiles } from './target-files.ts';
-import { spaceOf } from '../../../../cache/regions/layout.ts';
+import { paddedBytesOf } from '../../../../cache/regions/layout.ts';
 
 /** The main thread would take long to read and to join so many checksums. */
 const MANY_BLOCKS = 32;
@@ -276,7 +276,7 @@ export class TargetSink implements BodySink {
     const how = { isAhead: () => this.isAhead, isPart: byteCount < this.#target.length };
     if (!this.#target.ownsPages) {
       // With their padding, small segments lie side by side and leave in one write.
-      const bytes = buffer.subarray(0, spaceOf(byteCount)).fill(0, byteCount);
+      const bytes = buffer.subarray(0, paddedBytesOf(byteCount)).fill(0, byteCount);
       return this.#parts.files.write(path, bytes, position, { direct: false, ...how });
     }
     if (!this.#isDirect) {

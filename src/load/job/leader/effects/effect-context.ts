@@ -45,11 +45,12 @@ export interface DriverOptions {
   /** Resolves when every current peer knows that these members have missed the pass. */
   readonly markMissed?: (paths: readonly string[], missed: readonly PeerId[]) => Promise<void>;
   readonly stores: UnderStores;
-  readonly owners: OwnerTransport;
-  readonly askToMove: (to: PeerId, request: MoveRequest) => Promise<MoveReply>;
-  /** Absent: no run freezes. */
-  readonly askToFreeze?: (to: PeerId, request: FreezeRequest) => Promise<unknown>;
-  readonly askLacking: (to: PeerId, request: LackingRequest) => Promise<LackingReply>;
+  readonly owners: OwnerTransport & {
+    readonly move: (to: PeerId, request: MoveRequest) => Promise<MoveReply>;
+    /** Absent: no run freezes. */
+    readonly freeze?: (to: PeerId, request: FreezeRequest) => Promise<unknown>;
+    readonly lacking: (to: PeerId, request: LackingRequest) => Promise<LackingReply>;
+  };
   /** @throws stale_term or not_leader when this driver may not change the job any more. */
   readonly commit: (command: Command) => Promise<void>;
   readonly failures: FailureSink;

@@ -18,7 +18,7 @@ export async function freeze(
   { checkpoint, expected }: EffectOf<'freeze'>,
   signal: AbortSignal,
 ): Promise<void> {
-  const { commit, askToFreeze, start } = context.options;
+  const { commit, owners, start } = context.options;
   const pass = context.run.passRef;
   const order = { ...pass, root: start.spec.path, copies: copiesOf(start.spec) };
   try {
@@ -31,7 +31,7 @@ export async function freeze(
           recordDigest: digest = String(new DigestSum()),
         } = held;
         if (segmentCount + recordCount > 0)
-          await askToFreeze?.(to as PeerId, { ...order, sum: { recordCount, digest } });
+          await owners.freeze?.(to as PeerId, { ...order, sum: { recordCount, digest } });
       }),
     );
   } catch (thrown) {

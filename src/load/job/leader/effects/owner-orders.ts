@@ -50,7 +50,7 @@ export async function askToMove(
   context: EffectContext,
   { to, request }: EffectOf<'ask-to-move'>,
 ): Promise<void> {
-  const asked = context.options.askToMove(to, { ...request, ...pathOf(context) });
+  const asked = context.options.owners.move(to, { ...request, ...pathOf(context) });
   const reply = await asked.catch(toWireError);
   context.dispatch({ kind: 'moved', from: to, round: request.round, reply });
 }

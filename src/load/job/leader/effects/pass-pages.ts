@@ -66,7 +66,7 @@ export class PassPages {
           (await this.#comparedOf(after, true)?.holdEqual(page, after)) ?? [],
         part: run.fit?.part,
         placement: () => run.placement,
-        ask: (to, files) => options.askLacking(to, { ...asked, files }).catch(() => undefined),
+        ask: (to, files) => options.owners.lacking(to, { ...asked, files }).catch(() => undefined),
       });
       dispatch({ kind: 'page', ...found });
     } catch (thrown) {

@@ -18,13 +18,13 @@ import type {
 import { InventorySum } from '../../leader/progress/counters.ts';
 import { leaseOf, type MoveRequest } from '../../protocol.ts';
 import { secondSpaceOf } from '../../../../cache/sharing/shared-spaces.ts';
+import type { RingView } from '../../../../cluster/membership/ring-view.ts';
 
 export interface HeldParts {
   readonly self: PeerId;
   readonly cache: Pick<SegmentCache, 'segments'> & { leasesOf(key: SegmentKey): readonly JobId[] };
   readonly catalog: FileCatalog;
-  /** Undefined if this peer does not know the ring of that epoch. */
-  readonly ownersAt: (epoch: number) => RingOwners | undefined;
+  readonly ring: RingView;
   readonly clock: Clock;
 }
 
@@ -66,7 +66,7 @@ export function ownersUnder(
   parts: HeldParts,
   { epoch, missed, hasSpares }: PassPlacement,
 ): RingOwners | undefined {
-  const ring = parts.ownersAt(epoch);
+  const ring = parts.ring.ownersAt(epoch);
   const owners = ring && ownersWithout(ring, new Set(missed));
   return owners && hasSpares ? ownersWithSpares(owners) : owners;
 }

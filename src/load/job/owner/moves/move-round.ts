@@ -31,13 +31,14 @@ import {
 } from './held-items.ts';
 import { secondSpaceOf } from '../../../../cache/sharing/shared-spaces.ts';
 import type { SegmentNotes } from '../../../../cache/sharing/segment-notes.ts';
+import type { ReplicatedState } from '../../../../cluster/membership/consensus/replicated-state.ts';
+import type { Call } from '../../../../base/calls/peer-call.ts';
 
 export interface RoundParts extends HeldParts {
   readonly cache: HeldParts['cache'] & { endLease(key: SegmentKey, job: JobId): unknown };
   readonly notes?: Pick<SegmentNotes, 'find'> | undefined;
-  readonly offer: (to: PeerId, offer: MoveOffer) => Promise<OfferReply>;
-  /** Number of the newest free that this peer knows. */
-  readonly lastFree: () => number;
+  readonly calls: { readonly taskOffer: Call<MoveOffer, OfferReply> };
+  readonly state: ReplicatedState;
   readonly logger: Logger;
 }
 
@@ -180,12 +181,12 @@ export class MoveRound {
       options,
       segments,
       records,
-      afterFree: this.#parts.lastFree(),
+      afterFree: this.#parts.state.current.lastFree,
     };
     let reply: OfferReply = 'running';
     while (reply === 'running') {
       this.#signal.throwIfAborted();
-      reply = await this.#parts.offer(to, offer);
+      reply = await this.#parts.calls.taskOffer.ask(to, offer);
     }
     for (const move of reply.refused.flatMap((at) => ofSegments[at] ?? []))
       this.#noteRefusal(move, to);

@@ -19,18 +19,19 @@ import type {
 import { findLacking, type LackingParts } from './lacking-items.ts';
 import { MoveRound, type RoundParts } from './move-round.ts';
 import { takeOffer, type TakerParts } from './offer-taker.ts';
+import type { StoppingPeers } from '../../../../cluster/membership/stopping.ts';
+import type { Executor } from '../executor.ts';
 
-export type MoverOptions = Omit<RoundParts, 'offer'> &
+export type MoverOptions = RoundParts &
   LackingParts &
   TakerParts & {
     readonly calls: {
       readonly taskMove: Call<MoveRequest, MoveReply>;
-      readonly taskOffer: Call<MoveOffer, OfferReply>;
       readonly taskLacking: Call<LackingRequest, LackingReply>;
     };
-    readonly isOver: (jobId: JobId, run: number) => boolean;
+    readonly executor: Executor;
     /** A peer that stops takes no copies, but offers its own. */
-    readonly isStopping: () => boolean;
+    readonly stopping: StoppingPeers;
   };
 
 /** The moves of one run of a job on this peer. */
@@ -60,7 +61,7 @@ export class Mover {
     options.calls.taskMove.handle((request) => this.#move(request));
     options.calls.taskOffer.handle((offer, from) => this.#take(offer, from));
     options.calls.taskLacking.handle((request) => {
-      if (options.isOver(request.jobId, request.run)) throw ENDED;
+      if (options.executor.isOver(request.jobId, request.run)) throw ENDED;
       return findLacking(options, request);
     });
   }
@@ -68,7 +69,7 @@ export class Mover {
   /** Must be called after every change of the replicated state. */
   sweep(): void {
     for (const [jobId, { run }] of this.#runs)
-      if (this.#options.isOver(jobId, run)) this.#end(jobId);
+      if (this.#options.executor.isOver(jobId, run)) this.#end(jobId);
   }
 
   close(): void {
@@ -76,14 +77,14 @@ export class Mover {
   }
 
   async #move(request: MoveRequest): Promise<MoveReply> {
-    const { calls, clock, logger } = this.#options;
+    const { clock, logger } = this.#options;
     const moves = this.#movesOf(request);
     const known = moves.latest?.request;
     const lead = known ? request.term - known.term || request.round - known.round : 1;
     if (lead < 0) throw ENDED;
     if (lead > 0 || !moves.latest) {
       const stop = new StopController();
-      const round = new MoveRound({ ...this.#options, offer: calls.taskOffer.ask }, request, stop);
+      const round = new MoveRound(this.#options, request, stop);
       moves.latest?.stop.abort(ENDED);
       const ended = round.run().then(
         (isPlaced) => (isPlaced ? 'done' : 'failed'),
@@ -100,8 +101,9 @@ export class Mover {
   }
 
   async #take(offer: MoveOffer, from: PeerId): Promise<OfferReply> {
-    const { clock, isStopping } = this.#options;
-    if (isStopping()) throw new RingloadError('cancelled', 'this peer is shutting down');
+    const { clock } = this.#options;
+    if (this.#options.stopping.isStopping(this.#options.self))
+      throw new RingloadError('cancelled', 'this peer is shutting down');
     const { taking, copying } = this.#movesOf(offer);
     const name = JSON.stringify([from, offer]);
     const taken =
@@ -115,7 +117,7 @@ export class Mover {
   /** @throws cancelled if the run has ended */
   #movesOf({ jobId, run }: PassRef): RunMoves {
     const known = this.#runs.get(jobId);
-    if (this.#options.isOver(jobId, run) || (known && known.run > run)) throw ENDED;
+    if (this.#options.executor.isOver(jobId, run) || (known && known.run > run)) throw ENDED;
     if (known?.run === run) return known;
     this.#end(jobId);
     const moves: RunMoves = { run, copying: new StopController(), taking: new Map() };

@@ -20,6 +20,8 @@ import { isStoredNow, type Copier } from '../../../fill/copier.ts';
 import { leaseOf, shareOf, type MoveOffer, type OfferedSegment } from '../../protocol.ts';
 import type { JobTallies } from '../job-tallies.ts';
 import type { HeldParts } from './held-items.ts';
+import type { ChangesInForce } from '../../../../versions/changes-in-force.ts';
+import type { OfferedRecords } from '../../../../versions/offered-records.ts';
 
 export interface TakerParts {
   readonly cache: Pick<SegmentCache, 'lease'> & Pick<HeldParts['cache'], 'leasesOf'>;
@@ -27,10 +29,8 @@ export interface TakerParts {
   readonly copier: Copier;
   readonly tallies: JobTallies;
   readonly endpointOf: (peer: PeerId) => string | undefined;
-  /** Whether this peer has deleted what frees up to this number cover at the path. */
-  readonly mayStore: (file: { readonly path: string; readonly afterFree: number }) => boolean;
-  /** Stores records as repair does: not those that are outdated here, or freed. */
-  readonly storeRecords: (records: readonly FileRecord[]) => Promise<unknown>;
+  readonly changes: ChangesInForce;
+  readonly offered: OfferedRecords;
   /** Lets snapshots keep segments. Resolves with the indexes that are kept, for each file. */
   readonly keep: (
     files: readonly { readonly record: FileRecord; readonly indexes: readonly number[] }[],
@@ -46,7 +46,7 @@ export async function takeOffer(
 ): Promise<number[]> {
   const { segments, records, afterFree } = offer;
   const files = [...records, ...segments.map(({ key }) => key)];
-  if (!files.every(({ path }) => parts.mayStore({ path, afterFree })))
+  if (!files.every(({ path }) => parts.changes.mayStore({ path, afterFree })))
     throw new RingloadError('overloaded', 'this peer must first remove freed files from its cache');
   const lease = leaseOf(offer);
   const lacking = segments.filter(({ key }) => !parts.cache.leasesOf(key).includes(lease));
@@ -112,10 +112,10 @@ async function copy(
 }
 
 /** A record that is not stored is missing in the inventory, and the next pass looks at its file. */
-async function holdRecords({ catalog, storeRecords }: TakerParts, offer: MoveOffer): Promise<void> {
+async function holdRecords({ catalog, offered }: TakerParts, offer: MoveOffer): Promise<void> {
   const { records } = offer;
   if (records.length === 0) return;
-  await storeRecords(records);
+  await offered.store(records);
   const stored = await catalog.getAll(records.map(nameOf));
   const held = records.flatMap((offered, at) => {
     const record = stored[at];

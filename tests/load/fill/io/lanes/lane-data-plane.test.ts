@@ -86,7 +86,7 @@ async function startLoader(
   const stores = { storeOf: () => underStore, mounts: [] };
   const client = new SegmentClient({ ...peers, socketMaxCount: 4 });
   const plane = new LaneDataPlane({
-    ...{ threads, stores, placer: cache, peers },
+    ...{ threads, stores, placer: cache.reservations, peers },
     streams: new StreamDataPlane({ stores, peers: client, writer: cache }),
     direct: { allows: () => true },
     onFallback: () => undefined,

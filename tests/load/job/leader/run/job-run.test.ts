@@ -765,7 +765,7 @@ test('job run: figures never go down while a verification pass counts again', as
   const before = new Map<string, number>();
   while (!world.verdict) {
     await world.advance(1);
-    for (const [name, value] of Object.entries(world.run.counters) as [string, number][]) {
+    for (const [name, value] of Object.entries(world.run.counters)) {
       t.true(value >= (before.get(name) ?? 0), `${name} went from ${before.get(name)} to ${value}`);
       before.set(name, value);
     }

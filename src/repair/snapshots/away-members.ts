@@ -4,13 +4,17 @@
  * A member is *away* by the leader's verdict. Without a leader there is none, so a member is also away when
  * this peer has not reached it for the time after which it would be suspect.
  */
-import { type Clock, type Timer, repeat } from '../base/clock.ts';
-import type { PeerId } from '../base/ids.ts';
-import { sharesRecords } from '../cluster/state/cluster-format.ts';
-import { isOnRing, isPresent } from '../cluster/state/records/member.ts';
-import type { ClusterParts } from './cluster-parts.ts';
+import { type Clock, type Timer, repeat } from '../../base/clock.ts';
+import type { PeerId } from '../../base/ids.ts';
+import { sharesRecords } from '../../cluster/state/cluster-format.ts';
+import { isOnRing, isPresent } from '../../cluster/state/records/member.ts';
+import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
+import type { PeerNetwork } from '../../cluster/peer-network.ts';
 
-export interface AwayMembersOptions extends Pick<ClusterParts, 'self' | 'state' | 'network'> {
+export interface AwayMembersOptions {
+  readonly self: PeerId;
+  readonly state: ReplicatedState;
+  readonly network: PeerNetwork;
   /** Start generation of this process. */
   readonly generation: number;
   readonly suspectAfterMs: number;

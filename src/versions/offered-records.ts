@@ -1,0 +1,62 @@
+/** Takes the records that other members offer to this one: in repair, in moves, and after missed loads. */
+import { BoundedMap } from '../base/collections/bounded-map.ts';
+import { RingloadError } from '../base/errors.ts';
+import { isSpace } from '../base/model/snapshot-path.ts';
+import { nameOf, type FileCatalog, type FileRecord, type FileRef } from '../cache/file-catalog.ts';
+import { passSpaceOf, spacesOf } from '../cache/sharing/shared-spaces.ts';
+import type { ReplicatedState } from '../cluster/membership/consensus/replicated-state.ts';
+import { isDeadSpace } from '../cluster/state/records/snapshot-record.ts';
+import type { ChangesInForce } from './changes-in-force.ts';
+import type { Witnesses } from './loads/witnesses.ts';
+import { storeOffered, type JobOrder, type OfferOutcome } from './record-order.ts';
+
+interface Options {
+  readonly catalog: FileCatalog;
+  readonly changes: ChangesInForce;
+  readonly state: ReplicatedState;
+  readonly witnesses: Witnesses;
+  readonly jobOrder: JobOrder;
+}
+
+const SUPERSEDED_MAX_COUNT = 20_000;
+
+export class OfferedRecords {
+  readonly #options: Options;
+  readonly #superseded = new BoundedMap<string, number>(SUPERSEDED_MAX_COUNT);
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  /** Whether a change has overtaken the record, or all its snapshots are gone. */
+  isFreed(record: FileRef): boolean {
+    const { changes, state } = this.#options;
+    if (record.space === undefined) return changes.isOvertaken(record);
+    return !spacesOf(record).some(
+      (space) =>
+        isSpace(space) && space === passSpaceOf(space) && !isDeadSpace(state.current, space),
+    );
+  }
+
+  /** Stores those of the records that are neither outdated here nor freed. */
+  async store(records: readonly FileRecord[]): Promise<OfferOutcome> {
+    const { catalog, jobOrder, witnesses } = this.#options;
+    const isRefused = (it: FileRecord): boolean =>
+      this.isFreed(it) || (it.loadNumber ?? 0) < (this.#superseded.get(nameOf(it)) ?? 0);
+    const outcome = await storeOffered(catalog, records, jobOrder, isRefused);
+    witnesses.tell(outcome.taken);
+    return outcome;
+  }
+
+  /** The same for records that their sender may delete afterwards. @throws overloaded */
+  async takeOver(records: readonly FileRecord[]): Promise<OfferOutcome> {
+    if (records.every((record) => this.#options.changes.mayStore(record)))
+      return this.store(records);
+    throw new RingloadError('overloaded', 'this peer must first remove freed files from its cache');
+  }
+
+  /** Refuses older records of these files, which a stand-in may be sending, although this peer keeps none. */
+  supersede(records: readonly FileRecord[]): void {
+    for (const { path, loadNumber = 0 } of records) this.#superseded.set(path, loadNumber);
+  }
+}
