@@ -42,8 +42,8 @@ runs=(
   # Ringload by itself.
   "writes --pairs 3 --against $released_0_2"
   'restart --pairs 3'
-  "day --counts 128000 --names flat --against $released_0_5"
-  'day --counts 1280000 --names nested'
+  'day --counts 128000,1280000 --names flat,nested'
+  'day --counts 10000000 --names flat --replicas 1 --bytes 8'
   'schedule --rounds 3'
   'listing --pairs 3'
   'fuse-changes --rounds 20'
