@@ -7,7 +7,6 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # `TEST_DEPTH=all npm run test:released` builds them.
 released_0_2=.cache/released/7894ce9/dist
-released_0_5=.cache/released/7d370f4/dist
 # The data of read-sweep takes several GB of memory, so it is removed after each line.
 sweep=/dev/shm/ringload-sweep-$$
 trap 'rm -rf "$sweep"' EXIT

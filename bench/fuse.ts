@@ -8,36 +8,19 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { NO_FUSE } from '../tests/fuse/folder.ts';
 import { tempFolder } from '../tests/support/temp-folder.ts';
-import {
-  type Action,
-  type DataSet,
-  makeOnce,
-  read,
-  type Reading,
-  sourceOf,
-} from './support/fuse/data-set.ts';
+import { BLOCKS, type DataSet, makeOnce, read, type Reading, sourceOf } from './support/fuse/data-set.ts';
 import { isInstalled, type Mount, type System, SYSTEMS } from './support/fuse/mounts.ts';
 import { type Medium, readNextFrom } from './support/page-cache.ts';
 import { median } from './support/pairs.ts';
 import { hostLine, printTable, spread } from './support/report.ts';
 import { cpuSeconds, peakBytes, resetPeaks } from './support/usage.ts';
 import { threadSeconds } from '../src/base/io/thread-times.ts';
+import type { Counters } from '../src/fuse/settings.ts';
+import { memoryGroupMissing } from '../tests/extended/support/memory-group.ts';
+import { readBeyondMemory } from './support/fuse/beyond-memory.ts';
+import { FETCHED_AIM, isLarge, type Name, type Row, ROWS } from './support/fuse/rows.ts';
 
 export const question = 'How fast does unchanged training code read a mounted folder?';
-
-type Name = keyof typeof SYSTEMS;
-
-interface Row {
-  readonly name: string;
-  readonly title: string;
-  readonly action: Action;
-  /** Ringload's rate is to be `rate` times the best of these, at `cpu` times its processor time. */
-  readonly aim: { readonly over: readonly Name[]; readonly rate: number; readonly cpu?: number };
-  /** The row that has to run before it on the same mount, whether it is shown or not. */
-  readonly after?: string;
-  /** The module of Python that it needs. */
-  readonly needs?: string;
-}
 
 interface Sample extends Reading {
   readonly row: Row;
@@ -50,31 +33,9 @@ interface Sample extends Reading {
   /** Of the thread that takes all requests of the kernel. The rest is known only of Ringload. */
   readonly firstThreadSeconds: number;
   readonly requestCount: number;
+  readonly peerRequestCount: number;
   readonly fetchedBytes: number;
 }
-
-const AS_LOCAL = { over: ['local'], rate: 0.6 } as const;
-const OVER_JUICEFS = { over: ['juicefs'], rate: 1.3, cpu: 1 } as const;
-/** For large files: fetched bytes by those of the file, and µs for a MiB in the thread that all reads pass. */
-const LARGE_AIMS = { fetched: 1.05, firstThreadUs: 100 };
-/** In the order in which they run. A data set is listed before it is read, as `ImageFolder` does. */
-const ROWS: readonly Row[] = [
-  { name: 'walk', title: 'first os.walk with stat', action: 'walk', aim: AS_LOCAL },
-  { name: 'walk2', title: 'second os.walk', action: 'walk', aim: AS_LOCAL, after: 'walk' },
-  {
-    name: 'epoch',
-    title: 'first epoch',
-    action: 'epoch',
-    aim: { over: ['juicefs', 'rclone'], rate: 3, cpu: 1 / 3 },
-    after: 'walk',
-  },
-  { name: 'epoch2', title: 'second epoch', action: 'epoch', aim: AS_LOCAL, after: 'epoch' },
-  { name: 'large', title: 'a large file in order', action: 'in-order', aim: OVER_JUICEFS },
-  modelRow('model', 'safe_open', 'safetensors'),
-  modelRow('streamer', 'Run:ai in 16 threads', 'runai_model_streamer'),
-  modelRow('streamer-direct', 'Run:ai with io_uring', 'runai_model_streamer'),
-  modelRow('fastsafetensors', 'fastsafetensors', 'fastsafetensors'),
-];
 
 const OPTIONS = {
   count: { type: 'string', default: '20000' },
@@ -89,6 +50,7 @@ const OPTIONS = {
   python: { type: 'string', default: '.cache/model-servers/bin/python' },
   against: { type: 'string' },
   'read-ahead': { type: 'string' },
+  cores: { type: 'string' },
   busy: { type: 'string', default: '0' },
 } as const;
 const SETTLE = { intervalMs: 250, maxCount: 120, idleSeconds: 0.015 };
@@ -109,8 +71,15 @@ export async function run(args: readonly string[]): Promise<void> {
     values.rows,
     ROWS.map(({ name }) => name),
   );
-  const rows = ROWS.filter(({ name, needs }) => {
+  const rows = ROWS.filter(({ name, needs, isBeyondMemory }) => {
     if (!rowNames.includes(name)) return false;
+    const isSmall = Number(values.count) * Number(values['size-kib']) < 2 ** 21;
+    const missing =
+      isBeyondMemory && (isSmall ? 'small files of 2 GiB together' : memoryGroupMissing());
+    if (missing) {
+      notes.push(`left out: ${name}, which needs ${missing}`);
+      return false;
+    }
     if (needs === undefined || hasModule(values.python, needs)) return true;
     notes.push(
       `left out: ${name}, which needs --python or tests/extended/install-model-servers.sh`,
@@ -130,6 +99,7 @@ export async function run(args: readonly string[]): Promise<void> {
     processCount: Number(values.processes),
     python: rows.some(({ needs }) => needs) ? values.python : 'python3',
     mountFlags: values['read-ahead'] === undefined ? [] : ['--read-ahead', values['read-ahead']],
+    coreCount: Number(values.cores ?? 0),
     against: values.against && join(resolve(values.against), 'cli/main.js'),
     home: join(resolve(values.folder ?? temp.path), `${count}-${sizeBytes}-${largeMib}`),
   };
@@ -165,20 +135,12 @@ function chosen<T extends string>(flag: string, text: string, known: readonly T[
   return known.filter((name) => text.split(',').includes(name));
 }
 
-function isLarge({ action }: Row): boolean {
-  return action !== 'walk' && action !== 'epoch';
-}
-
-function modelRow(action: Action, reader: string, needs: string): Row {
-  return { name: action, title: `a model by ${reader}`, action, aim: OVER_JUICEFS, needs };
-}
-
 function hasModule(python: string, name: string): boolean {
   const script = `import importlib.util as u, sys; sys.exit(not u.find_spec('${name}'))`;
   return spawnSync(python, ['-c', script]).status === 0;
 }
 
-/** The small files share a mount. Each row of a large file has one of its own. */
+/** The walks and their epochs share a mount. Each other row has its own. */
 async function measureRows(
   set: DataSet,
   rows: readonly Row[],
@@ -188,16 +150,29 @@ async function measureRows(
 ): Promise<Sample[]> {
   const isNeeded = (row: Row): boolean =>
     rows.includes(row) || ROWS.some((later) => later.after === row.name && isNeeded(later));
-  const small = ROWS.filter((row) => isNeeded(row) && !isLarge(row));
-  const groups = [small, ...rows.filter(isLarge).map((row) => [row])];
+  const isAlone = (row: Row): boolean => row.hasOwnMount ?? isLarge(row);
+  const small = ROWS.filter((row) => isNeeded(row) && !isAlone(row));
+  const groups = [small, ...rows.filter(isAlone).map((row) => [row])];
   const samples: Sample[] = [];
-  for (const [index, group] of groups.filter(({ length }) => length > 0).entries()) {
-    if (index === 0 || from === 'disk') {
-      for (const folder of system.cacheDirs) await readNextFrom(from, folder);
-    }
+  let cached: Medium | undefined;
+  for (const group of groups.filter(({ length }) => length > 0)) {
+    const medium = group[0]?.isBeyondMemory ? 'disk' : from;
+    if (medium === 'disk' || cached !== medium)
+      for (const folder of system.cacheDirs) await readNextFrom(medium, folder);
+    cached = medium;
     await using mount = await system.mount();
     for (const row of group) {
-      const sample = { row, system: name, ...(await measure(set, row, mount, busyCount)) };
+      const work = () =>
+        row.isBeyondMemory
+          ? readBeyondMemory(set, system, mount)
+          : read(set, row.action, mount.path);
+      // The second peer may be killed.
+      const peerPids = mount.peerPids.filter((_pid, at) => at !== 1 || !row.isBeyondMemory);
+      const sample = {
+        row,
+        system: name,
+        ...(await measure(work, { ...mount, peerPids }, busyCount)),
+      };
       console.error(`${SYSTEMS[name].title}, ${row.title}: ${sample.seconds.toFixed(2)} s`);
       samples.push(sample);
     }
@@ -205,8 +180,8 @@ async function measureRows(
   return samples;
 }
 
-async function measure(set: DataSet, { action }: Row, mount: Mount, busyCount: number) {
-  const { path, pids, peerPids, status } = mount;
+async function measure(work: () => Promise<Reading>, mount: Mount, busyCount: number) {
+  const { pids, peerPids, status } = mount;
   const all = [...pids, ...peerPids];
   // A new mount may still scan its cache, and a peer warms up after a load.
   for (let count = 0; count < SETTLE.maxCount && all.length > 0; count++) {
@@ -219,7 +194,7 @@ async function measure(set: DataSet, { action }: Row, mount: Mount, busyCount: n
   const threadsBefore = await threadSeconds(all);
   const [mountBefore, peersBefore] = [await ownCpuSeconds(pids), await ownCpuSeconds(peerPids)];
   const busy = Array.from({ length: busyCount }, () => spawn('yes', { stdio: 'ignore' }));
-  const reading = await read(set, action, path).finally(() => {
+  const reading = await work().finally(() => {
     for (const child of busy) child.kill();
   });
   const threads = await threadSeconds(all);
@@ -233,12 +208,15 @@ async function measure(set: DataSet, { action }: Row, mount: Mount, busyCount: n
     peersPeakBytes: await peakBytes(peerPids),
   };
   const { counters } = (await status?.()) ?? {};
-  const counted = (name: 'requests' | 'fetchedBytes'): number =>
+  const counted = (name: keyof Counters): number =>
     (counters?.[name] ?? Number.NaN) - (statusBefore?.counters[name] ?? 0);
   return {
     ...reading,
     ...used,
     requestCount: counted('requests'),
+    peerRequestCount: (
+      ['lookups', 'listedPages', 'rangeRequests', 'batchRequests'] as const
+    ).reduce((sum, name) => sum + counted(name), counted('namePages') || 0),
     fetchedBytes: counted('fetchedBytes'),
   };
 }
@@ -256,10 +234,15 @@ function report(set: DataSet, rows: readonly Row[], all: readonly Sample[], note
     const samplesOf = (name: Name): Sample[] =>
       all.filter((sample) => sample.row === row && sample.system === name);
     const names = (Object.keys(SYSTEMS) as Name[]).filter((name) => samplesOf(name).length > 0);
-    const [unit, unitCount] = isLarge(row) ? ['MiB', set.largeMib] : ['file', set.count];
-    const totalBytes = unitCount * (isLarge(row) ? 2 ** 20 : set.sizeBytes);
+    const [unit, unitCount, unitBytes] =
+      row.action === 'blocks'
+        ? ['read', BLOCKS.count, BLOCKS.bytes]
+        : isLarge(row)
+          ? ['MiB', set.largeMib, 2 ** 20]
+          : ['file', set.count, set.sizeBytes];
+    const totalBytes = unitCount * unitBytes;
     const columns: Record<string, (sample: Sample) => number> = {
-      [`${unit === 'file' ? 'files' : unit}/s`]: (sample) => unitCount / sample.seconds,
+      [`${unit === 'MiB' ? unit : `${unit}s`}/s`]: (sample) => unitCount / sample.seconds,
       [`CPU µs/${unit}`]: (sample) => (1e6 * cpuOf(sample)) / unitCount,
       'of it mount': (sample) => (1e6 * sample.mountCpuSeconds) / unitCount,
       'of it peers': (sample) => (1e6 * sample.peersCpuSeconds) / unitCount,
@@ -267,6 +250,7 @@ function report(set: DataSet, rows: readonly Row[], all: readonly Sample[], note
       'thread of requests': (sample) => (1e6 * sample.firstThreadSeconds) / unitCount,
       'readers besides': (sample) => (1e6 * sample.readerCpuSeconds) / unitCount,
       requests: (sample) => sample.requestCount,
+      'to peers': (sample) => sample.peerRequestCount,
       'fetched %': (sample) => (100 * sample.fetchedBytes) / totalBytes,
       'peak MB: mount': (sample) => sample.mountPeakBytes / 1e6,
       peers: (sample) => sample.peersPeakBytes / 1e6,
@@ -284,7 +268,9 @@ function report(set: DataSet, rows: readonly Row[], all: readonly Sample[], note
       .filter((name) => names.includes(name))
       .sort((a, b) => secondsOf(a) - secondsOf(b));
     if (best === undefined) continue;
-    for (const name of names.filter((each) => each === 'ringload' || each === 'cluster')) {
+    for (const name of names.filter((each) => SYSTEMS[each].title.startsWith('Ringload'))) {
+      const aimedRate = name.startsWith('remote') ? row.aim.remoteRate : row.aim.rate;
+      if (aimedRate === undefined) continue;
       const theirs = samplesOf(best);
       const ratiosOf = (figure: (sample: Sample) => number): number[] =>
         samplesOf(name).map((own, pair) => figure(own) / figure(theirs[pair] ?? own));
@@ -294,11 +280,10 @@ function report(set: DataSet, rows: readonly Row[], all: readonly Sample[], note
         const title = `${row.title}, ${SYSTEMS[name].title}: ${what}`;
         aims.push([title, SYSTEMS[best].title, spread(ratios, 2), aim, isMet ? 'met' : 'MISSED']);
       };
-      add('rate', rates, `≥ ${row.aim.rate}`, rate >= row.aim.rate);
-      if (row.aim.cpu === undefined) continue;
-      add('CPU', cpus, `≤ ${row.aim.cpu.toFixed(2)}`, cpu <= row.aim.cpu);
+      add('rate', rates, `≥ ${aimedRate}`, rate >= aimedRate);
+      if (row.aim.cpu !== undefined)
+        add('CPU', cpus, `≤ ${row.aim.cpu.toFixed(2)}`, cpu <= row.aim.cpu);
       if (name === 'ringload' && row.name === 'epoch') Object.assign(closing, { rate, cpu });
-      if (!isLarge(row)) continue;
       const limit = (what: string, aim: number, figure: (sample: Sample) => number): void => {
         const values = samplesOf(name).map(figure);
         const title = `${row.title}, ${SYSTEMS[name].title}: ${what}`;
@@ -310,12 +295,14 @@ function report(set: DataSet, rows: readonly Row[], all: readonly Sample[], note
           median(values) <= aim ? 'met' : 'MISSED',
         ]);
       };
-      limit('fetched', LARGE_AIMS.fetched, ({ fetchedBytes }) => fetchedBytes / totalBytes);
-      limit(
-        'µs/MiB in the thread of requests',
-        LARGE_AIMS.firstThreadUs,
-        (sample) => (1e6 * sample.firstThreadSeconds) / unitCount,
-      );
+      if (unit === 'MiB')
+        limit('fetched', FETCHED_AIM, ({ fetchedBytes }) => fetchedBytes / totalBytes);
+      if (row.aim.firstThreadUs)
+        limit(
+          `µs/${unit} in the thread of requests`,
+          row.aim.firstThreadUs,
+          (sample) => (1e6 * sample.firstThreadSeconds) / unitCount,
+        );
     }
   }
   console.log();

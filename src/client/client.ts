@@ -39,6 +39,7 @@ import { call, readReport, send, type Call, type Routes } from './route-calls.ts
 import { scheduleCalls, setupCalls, snapshotCalls } from './setup-calls.ts';
 import { usage, type Usage } from '../http/contract/schemas/usage.ts';
 import type { PathLoad, UnfinishedLoad } from '../load/job/report/path-load.ts';
+import type { LookupBy } from '../read/engine/door.ts';
 
 /** Time for the peers to tell what would be evicted, after the listing has ended. */
 const PLAN_EXTRA_MS = 60_000;
@@ -312,6 +313,12 @@ export class RingloadClient implements AsyncDisposable {
     return this.#value(call('GET /v1/files', files.fileStat, { path }));
   }
 
+  /** As {@link stat}, for a FUSE mount. `isDirectory` in the details of an error tells what else the name is. */
+  async lookUp(path: string, by: LookupBy): Promise<FileStat> {
+    const headers = { prefer: `return=minimal, lookup=${by}` };
+    return this.#value({ ...call('GET /v1/files', files.fileStat, { path }), headers });
+  }
+
   /** All pages. Ends early, with `next`, when the file changes meanwhile. */
   async placement(path: string): Promise<FilePlacement> {
     const pageAt = (from?: string): Promise<FilePlacement> =>
@@ -354,13 +361,20 @@ export class RingloadClient implements AsyncDisposable {
     recursive?: true;
     /** The store's own page, whatever is loaded. It waits for the store. */
     check?: true;
+    /** Loaded files at every depth, without the store. */
+    loaded?: true;
   }): Promise<ChildrenPage> {
     // The peer takes one slash away, and the last part of a path may be empty.
     const input = { path: `${request.path}/`, after: request.after, limit: String(request.limit) };
     const depth = request.recursive && { recursive: 'true' };
     const check = request.check && { check: 'true' };
     return this.#value(
-      call('GET /v1/files/children', files.children, { ...input, ...depth, ...check }),
+      call('GET /v1/files/children', files.children, {
+        ...input,
+        ...depth,
+        ...check,
+        ...(request.loaded && { loaded: 'true' }),
+      }),
     );
   }
 

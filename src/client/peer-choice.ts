@@ -8,7 +8,7 @@ import { isIP } from 'node:net';
 import { hostname as hostName, networkInterfaces } from 'node:os';
 import { SourceChoice } from '../base/calls/source-choice.ts';
 import type { Timer } from '../base/clock.ts';
-import { shortTimers } from '../base/short-timers.ts';
+import { shortTimers, type ShortTimers } from '../base/short-timers.ts';
 import { errorFields, type RingloadError } from '../base/errors.ts';
 import type { Epoch } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
@@ -70,6 +70,17 @@ export interface Peer {
   /** Known while owners are spread over zones. */
   zone?: string | undefined;
   fetchedBytes: number;
+  /** It has refused `GET /v1/files/ranges` since the ring last changed, as a peer of 0.5.0 does. */
+  refusesRanges: boolean;
+}
+
+/** What another thread needs to choose alike. Plain values. */
+export interface KnownPeers {
+  readonly members: readonly RingPeer[];
+  readonly guest: string | undefined;
+  readonly timers: ShortTimers;
+  /** Origins. */
+  readonly local: readonly string[];
 }
 
 export class PeerChoice {
@@ -82,6 +93,7 @@ export class PeerChoice {
   #members = new Map<string, Peer>();
   #guest: Peer | undefined;
   #ring: Ring | undefined;
+  #told: readonly RingPeer[] = [];
   #zone: string | undefined;
 
   constructor(options: PeerChoiceOptions) {
@@ -94,6 +106,25 @@ export class PeerChoice {
     });
     options.signal?.addEventListener('abort', () => this.sources.close());
     this.setMembers([]);
+  }
+
+  get all(): Peer[] {
+    return [...this.#peers.values()];
+  }
+
+  get known(): KnownPeers {
+    const local = this.all.filter(isLocal).map(({ origin }) => origin);
+    return { members: this.#told, guest: this.#guest?.host, timers: this.sources.timers, local };
+  }
+
+  adopt({ members, guest, timers, local }: KnownPeers): void {
+    for (const origin of local)
+      this.#peers.set(
+        origin,
+        Object.assign(this.#peers.get(origin) ?? this.#newPeer(origin), { isLocal: true }),
+      );
+    this.sources.timers = timers;
+    this.setMembers(members, guest);
   }
 
   /** The members that are known to be on this host. */
@@ -118,10 +149,12 @@ export class PeerChoice {
   setMembers(members: readonly RingPeer[], guest?: string): void {
     const { peers: named } = this.#options.settings;
     const scheme = new URL(named[0] ?? '').protocol;
+    this.#told = members;
     const known = this.#peers;
     const peers = (this.#peers = new Map<string, Peer>());
     const enter = (origin: string): Peer => {
       const peer = peers.get(origin) ?? known.get(origin) ?? this.#newPeer(origin);
+      peer.refusesRanges = false;
       peers.set(origin, peer);
       return peer;
     };
@@ -144,7 +177,7 @@ export class PeerChoice {
   }
 
   status(): PeerStatus[] {
-    return [...this.#peers.values()].map((peer) => ({
+    return this.all.map((peer) => ({
       address: addressOf(peer.origin),
       isLocal: peer.isLocal,
       isReachable: this.#isReachable(peer),
@@ -171,7 +204,7 @@ export class PeerChoice {
       preferred.find(isLocal) ??
       this.#peers.get(this.sources.order(preferred.map(({ origin }) => origin))[0] ?? '');
     if (best) yield best;
-    const all = [...this.#peers.values()];
+    const { all } = this;
     const usable = all.filter(this.#isUsable);
     for (const peer of new Set([
       ...near,
@@ -237,6 +270,7 @@ export class PeerChoice {
       isLocal: ['localhost', hostName(), ...own.map((each) => each.address)].includes(address),
       isSuspect: false,
       fetchedBytes: 0,
+      refusesRanges: false,
     };
   }
 }

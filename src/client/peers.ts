@@ -17,6 +17,7 @@ import { CHECK_MS, retried } from './retried.ts';
 import { type Carrier, Transfers } from './transfers.ts';
 import { CLUSTER_HEADER } from '../base/http/cluster-header.ts';
 import { formatOpened, OPENED_HEADER } from '../base/http/opened-version.ts';
+import { RANGES_TARGET } from '../base/net/places.ts';
 
 export interface PeersOptions extends PeerChoiceOptions {
   readonly meter?: WaitMeter;
@@ -100,6 +101,44 @@ export class Peers {
       const wait = this.#options.meter?.begin('peer', batch[0]?.node.path ?? '', peer.host);
       void this.#batch(peer, batch).then(() => wait?.end());
     }
+  }
+
+  /**
+   * One attempt at `GET /v1/files/ranges`. Never rejects.
+   * @param sample one of the ranges @param wanted all of them, as JSON
+   * @returns the length of the body, or 0
+   */
+  async readRanges(
+    peer: Peer,
+    sample: { readonly file: PlacedFile; readonly offset: number },
+    wanted: string,
+    target: Buffer,
+  ): Promise<number> {
+    const { counters, meter } = this.#options;
+    const { origin, endpoint } = peer;
+    const request = `GET ${RANGES_TARGET}${Buffer.from(wanted).toString('base64url')} HTTP/1.1\r\n${this.#fieldsFor(peer)}\r\n`;
+    const silenceMs = this.choice.sources.msUntil('stalled');
+    const wait = meter?.begin('peer', sample.file.path, peer.host);
+    let bodyBytes = 0;
+    counters.batchRequests++;
+    try {
+      await this.#unlessLeft(
+        peer,
+        () => this.choice.inOrder(sample.file, sample.offset),
+        new Set(),
+        async (id) => {
+          bodyBytes = await this.#carrier.ranges(
+            { origin, endpoint, request, silenceMs, id },
+            target,
+          );
+        },
+      );
+    } catch (thrown) {
+      const { code } = this.choice.noted(peer, thrown);
+      if (code === 'not_found' || code === 'payload_too_large') peer.refusesRanges = true;
+    }
+    wait?.end();
+    return bodyBytes;
   }
 
   /** False: the peer was left for a better one. */

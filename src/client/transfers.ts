@@ -20,9 +20,11 @@ export interface RangeTransfer extends Transfer {
   readonly sizeBytes: number;
 }
 
-/** Nothing is written into the memory after a call has ended. Both throw what peers or connections report. */
+/** Nothing is written into the memory after a call has ended. They throw what peers or connections report. */
 export interface Carrier {
   range(transfer: RangeTransfer, target: Buffer): Promise<void>;
+  /** @returns the length of the body, which may be shorter than `target` */
+  ranges(transfer: Transfer, target: Buffer): Promise<number>;
   /** Calls `done` of the files that arrive, in their order. */
   batch(transfer: Transfer, files: readonly WantedFile[]): Promise<void>;
   /** As {@link PeerConnections.leave}. */
@@ -43,8 +45,25 @@ export class Transfers implements Carrier {
   range(transfer: RangeTransfer, target: Buffer): Promise<void> {
     const { origin, endpoint } = transfer;
     return this.#connections.run(origin, endpoint, transfer, (turn) =>
-      this.#receiveRange(turn, transfer, target),
+      this.#receive(turn, transfer.request, 206, (response) =>
+        response.head.status === 206 && response.bodyBytes === target.length
+          ? target
+          : refusalOf(origin, transfer, response),
+      ),
     );
+  }
+
+  async ranges(transfer: Transfer, target: Buffer): Promise<number> {
+    const { origin, endpoint, request } = transfer;
+    let length = 0;
+    const targetOf = ({ head, bodyBytes, rest }: HttpResponse): Buffer | Error =>
+      head.status === 200 && bodyBytes <= target.length
+        ? target.subarray(0, (length = bodyBytes))
+        : problemOf({ origin, ...head }, rest.toString());
+    await this.#connections.run(origin, endpoint, transfer, (turn) =>
+      this.#receive(turn, request, 200, targetOf),
+    );
+    return length;
   }
 
   batch(transfer: Transfer, files: readonly WantedFile[]): Promise<void> {
@@ -59,8 +78,15 @@ export class Transfers implements Carrier {
     this.#connections.leave(id, quietMs);
   }
 
-  #receiveRange({ connection, heard }: Turn, wanted: RangeTransfer, target: Buffer): Promise<void> {
+  /** @param targetOf gives the memory for the whole body */
+  #receive(
+    { connection, heard }: Turn,
+    request: string,
+    status: number,
+    targetOf: (response: HttpResponse) => Buffer | Error,
+  ): Promise<void> {
     return new Promise((resolve, reject) => {
+      let target: Buffer;
       let filledBytes = 0;
       const took = (bytes: Buffer): boolean => {
         if (filledBytes + bytes.length > target.length) {
@@ -73,11 +99,13 @@ export class Transfers implements Carrier {
         if (filledBytes === target.length) resolve();
         return true;
       };
-      connection.begin(wanted.request, {
-        streams: ({ status }) => status === 206,
+      connection.begin(request, {
+        streams: (head) => head.status === status,
         reject,
         resolve: (response) => {
-          if (response.head.status === 206 && response.bodyBytes === target.length) {
+          const found = targetOf(response);
+          if (!(found instanceof Error)) {
+            target = found;
             connection.flow({
               room: () => (filledBytes < target.length ? target.subarray(filledBytes) : undefined),
               took,
@@ -86,8 +114,8 @@ export class Transfers implements Carrier {
             took(response.rest);
             return;
           }
-          reject(refusalOf(connection.endpoint, wanted, response));
-          if (response.head.status === 206) connection.close('the range has another length');
+          reject(found);
+          if (response.head.status === status) connection.close('the range has another length');
         },
       });
     });

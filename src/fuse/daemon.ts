@@ -27,9 +27,14 @@ import { cloneDevice, listFuseMounts } from './kernel/system.ts';
 import { Tree } from './nodes/tree.ts';
 import type { Writing } from './writing/operations.ts';
 import { exitAtOnce } from '../base/io/disk-queues.ts';
+import { SharedReads } from '../client/shared-reads.ts';
+import { ChangedPaths } from './nodes/changed-paths.ts';
+import { ReadPool } from './pool/read-pool.ts';
 
 /** To one peer, for names. A lookup that hangs keeps two, also after its program was killed. */
 const CONNECTION_MAX_COUNT = 64;
+/** They share the kernel's one queue of requests. */
+const READ_THREAD_MAX_COUNT = 32;
 const HEARTBEAT_MS = 1000;
 /** Longest wait for the rules of the cluster before requests are served. */
 const RULES_WAIT_MS = 2000;
@@ -70,10 +75,10 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   const onEnd = (): void =>
     void Promise.all([writing?.settle(), waits.close()])
       .then(() => carrier.close())
-      .then(() => threads.stop())
+      .then(() => Promise.all([threads.stop(), pool?.close()]))
       .then(async (haveEnded) => {
         await channel.settle();
-        if (haveEnded) process.exit(0);
+        if (!haveEnded.includes(false)) process.exit(0);
         exitAtOnce(0);
       });
   const coreCount = usableCpuCount();
@@ -105,6 +110,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     cluster,
     table,
     channel,
+    changed: new ChangedPaths(),
   };
   // The request thread and a reader need a core each. Without a further one, threads only add their messages.
   const spareCount = Math.max(0, coreCount - 2);
@@ -131,10 +137,10 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     threads,
     grants,
     isWatched,
-    needsRelief,
   });
   const tree: Tree = new Tree({
     ...shared,
+    isCurrent: () => changes.isCurrent,
     onListed: (nodes) => local.locator.listed(nodes),
     onStoreChanged: (path) => changes.dropListingsBelow(path),
   });
@@ -146,8 +152,15 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     peers: versions,
     local,
     lending,
+    // A lone READ asks for its range, which the owner also fetches if it lacks it.
+    sharing: { reads: new SharedReads(peers, 2), choice: peers.choice, tree },
     ...(spareCount > 0 && { grants }),
   });
+  const pooled = { ...shared, ...access, deviceFd: fd, tree, changes, local, peers, reader };
+  const pool =
+    spareCount > 0
+      ? new ReadPool({ ...pooled, threadMaxCount: Math.min(READ_THREAD_MAX_COUNT, coreCount - 1) })
+      : undefined;
   // The kernel would go on serving the names and pages that it has, and only those.
   const onLost = (): void => changes.report(settings.path);
   const renewal = settings.hold && new Renewal({ hold: settings.hold, client, logger, onLost });
@@ -155,6 +168,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     const { token: _token, ...shown } = settings;
     local.copies.collect();
     lending.collect();
+    pool?.collect();
     const { user, system } = process.cpuUsage();
     const link = changes.isConnected ? 'connected' : 'disconnected';
     return {
@@ -184,7 +198,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
       ...(lastError && { lastError }),
     };
   };
-  const parts = { ...shared, peers, tree, changes, reader, status, waits };
+  const parts = { ...shared, peers, tree, changes, reader, pool, status, waits };
   if (settings.write) {
     const [{ Uploads }, { startWriting }] = await Promise.all([
       import('./writing/uploads.ts'),
@@ -217,6 +231,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     // An orderly exit would wait for threads that wait for requests, and would stand for an unmount.
     const die = (): void => void process.kill(process.pid, 'SIGKILL');
     lending.stop();
+    pool?.stop();
     channel.stopReading();
     setTimeout(die, STOP_MAX_MS);
     void Promise.allSettled([writing?.stop(), waits.close()]).finally(die);

@@ -9,7 +9,7 @@ import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { Changes } from './nodes/changes.ts';
 import { ERRNO, type FuseRequest, type Operations } from './kernel/channel.ts';
 import { isAlias, shownName } from './nodes/names.ts';
-import { nameOf, type Node, type NodeTable } from './nodes/node-table.ts';
+import { nameOf, type Node, type NodeTable, isShortRead } from './nodes/node-table.ts';
 import {
   type Attributes,
   attributesResponse,
@@ -21,6 +21,7 @@ import {
   readU64,
   ROOT_ID,
   statfsResponse,
+  wantedBytesIn,
 } from './kernel/protocol.ts';
 import type { Reader } from './reading/reader.ts';
 import {
@@ -32,12 +33,15 @@ import {
 } from './settings.ts';
 import { compareKeys, type Entry, type Tree } from './nodes/tree.ts';
 import { LISTING } from '../base/waits/activity.ts';
+import type { ReadPool } from './pool/read-pool.ts';
 
 export interface ReadingParts {
   readonly settings: FuseSettings;
   readonly table: NodeTable;
   readonly tree: Tree;
   readonly reader: Reader;
+  /** Absent on a host with few cores. */
+  readonly pool: ReadPool | undefined;
   readonly changes: Changes;
   readonly counters: Counters;
   readonly status: () => DaemonStatus;
@@ -66,7 +70,7 @@ const [AFTER_DOT, AFTER_DOTS] = [1, 2];
 const STATUS_FIRST_ID = 2 ** 52;
 
 export function readingOperations(parts: ReadingParts): Operations {
-  const { settings, table, tree, reader, changes, counters, waits, overlay } = parts;
+  const { settings, table, tree, reader, pool, changes, counters, waits, overlay } = parts;
   const statuses = new StatusFiles();
   const lookingUp = <T>(request: FuseRequest, work: () => Promise<T>): Promise<T> => {
     const path = `${table.get(request.nodeId).path}/`;
@@ -88,9 +92,15 @@ export function readingOperations(parts: ReadingParts): Operations {
         return;
       }
       // A key is text, and a key that has an alias has no other name.
-      const isText = body.subarray(0, nameBytes).equals(Buffer.from(name));
+      const isText =
+        !name.includes('\ufffd') || body.subarray(0, nameBytes).equals(Buffer.from(name));
       if (!isText || (!isAlias(name) && shownName(name) !== name)) {
         request.fail(ERRNO.ENOENT);
+        return;
+      }
+      const known = !overlay && tree.names.find(request.nodeId, name);
+      if (known) {
+        request.respond(entryResponse(known.node, settings, Infinity));
         return;
       }
       const parent = table.get(request.nodeId);
@@ -116,13 +126,14 @@ export function readingOperations(parts: ReadingParts): Operations {
       lookingUp(request, () => list(parts, request, readU64(body, 8), body.readUInt32LE(16))),
 
     [OP.READ]: async (request, body) => {
-      const offset = readU64(body, 8);
-      const length = body.readUInt32LE(16);
+      const wanted = wantedBytesIn(body);
+      const { offset, length } = wanted;
       if (request.nodeId >= STATUS_FIRST_ID) {
         request.respond(statuses.bytes(request.nodeId).subarray(offset, offset + length));
         return;
       }
       const node = table.get(request.nodeId);
+      if (isShortRead(node, length) && pool?.take(request, body)) return;
       counters.reads++;
       request.wait = waits.meter.begin('read', node.path, '', request.arrivedAtMs);
       if (offset === 0) request.wait.amount = 1;
@@ -132,7 +143,7 @@ export function readingOperations(parts: ReadingParts): Operations {
             'ufs_changed',
             `a reload may have changed the bytes of ${node.path}`,
           );
-        await reader.read(request, node, { offset, length, flags: body.readUInt32LE(32) });
+        await reader.read(request, node, wanted);
       } catch (thrown) {
         // The next open gets the version that is there.
         if (toRingloadError(thrown).code === 'ufs_changed') changes.report(node.path);

@@ -121,11 +121,15 @@ export class Counters {
   failedRequests = 0;
   lookups = 0;
   listedPages = 0;
+  /** Pages of loaded files that were fetched for lookups. */
+  namePages = 0;
   reads = 0;
   readBytes = 0;
   /** Those of them whose requests the copying threads have taken by themselves. */
   grantedBytes = 0;
-  /** Requests to peers for one range, and for many files. */
+  /** Those that the reading threads have served. */
+  pooledBytes = 0;
+  /** Requests to peers for one range, and for many files or ranges. */
   rangeRequests = 0;
   batchRequests = 0;
   fetchedBytes = 0;

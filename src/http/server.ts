@@ -106,6 +106,7 @@ const FILE_TARGETS = {
     '/v1/files/?',
     '/v1/files/content',
     '/v1/files/batch',
+    '/v1/files/ranges',
     '/v1/files/list',
     '/v1/files/children',
     '/v1/writes',

@@ -136,7 +136,7 @@ export interface ListPage {
 }
 
 /** Asks for one level of the objects whose paths begin with a prefix. */
-export interface BrowseRequest extends LinkLimit, GapRequest {
+export interface BrowseRequest extends LinkLimit, GapRequest, Pick<ListRequest, 'isGuess'> {
   /** May end within a name: `s3://bucket/phot`, `file:///data/`. */
   readonly prefix: string;
   /**

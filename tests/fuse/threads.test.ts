@@ -135,8 +135,8 @@ withFuse('several threads fetch one file, and their end loses nothing', async (t
     if (request.method === 'POST')
       response.end(Buffer.concat([...['1', '2', '1'].flatMap(frame), FRAMES.end]));
     else if (request.url?.endsWith('gone')) response.writeHead(412, { 'content-length': 0 }).end();
-    else if (request.headers.range === 'bytes=0-99')
-      response.writeHead(206, { 'content-length': 100 }).end(part.subarray(0, 100));
+    else if (request.headers.range === `bytes=0-${MIB - 1}`)
+      response.writeHead(206, { 'content-length': MIB }).end(part);
     else {
       response.writeHead(206, { 'content-length': CONTENT.length }).write(part);
       void Promise.all(dying.map((worker) => worker.terminate())).then(() =>
@@ -194,9 +194,9 @@ withFuse('several threads fetch one file, and their end loses nothing', async (t
   const all = [...used];
   for (isBehind of [false, true]) {
     used.clear();
-    await peers.read(NODE, 0, shared(100), Infinity);
+    await peers.read({ ...NODE, sizeBytes: MIB }, 0, shared(MIB), Infinity);
     await setImmediate();
-    t.is(used.size, Number(isBehind), 'a thread gets a short range only to relieve this one');
+    t.is(used.size, Number(isBehind), 'a thread gets a small file only to relieve this one');
   }
   dying = all;
   await readAll();

@@ -4,7 +4,7 @@ import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../../../tests/fuse/folder.ts';
 
-export type Action = 'walk' | 'epoch' | 'in-order' | 'model' | Loader;
+export type Action = 'walk' | 'epoch' | 'blocks' | 'in-order' | 'model' | Loader;
 type Loader = 'streamer' | 'streamer-direct' | 'fastsafetensors';
 
 export interface DataSet {
@@ -18,6 +18,8 @@ export interface DataSet {
   readonly python: string;
   /** Further flags of Ringload's `fuse mount`. */
   readonly mountFlags?: readonly string[];
+  /** Ringload's mounts are told that the host has so many cores. */
+  readonly coreCount?: number | undefined;
   /** The `cli/main.js` of the other build. */
   readonly against?: string | undefined;
   /** Has the files in `source`, and a folder for each contender. */
@@ -29,6 +31,8 @@ export interface Reading {
   readonly readerCpuSeconds: number;
 }
 
+/** The reads of the action `blocks`, as `reader.py` has them. */
+export const BLOCKS = { count: 64_000, bytes: 4096 };
 const DEADLINE_S = 3600;
 
 export function sourceOf({ home }: DataSet): string {
@@ -51,10 +55,11 @@ export async function read(
   set: DataSet,
   action: Action | 'write',
   folder: string,
+  prefix: readonly string[] = [],
 ): Promise<Reading> {
   const numbers = [set.count, set.sizeBytes, set.largeMib, set.processCount].map(String);
   const words = [set.python, 'bench/support/fuse/reader.py', action, folder, ...numbers];
-  return JSON.parse(await runToEnd(words)) as Reading;
+  return JSON.parse(await runToEnd([...prefix, ...words])) as Reading;
 }
 
 /** Makes the folder, unless an earlier run has completed it. */

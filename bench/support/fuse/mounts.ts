@@ -10,6 +10,7 @@ import { Cluster, DEFAULT_PROGRAM } from '../../../tests/support/cluster.ts';
 import { freePort } from '../../../tests/support/free-port.ts';
 import { waitFor } from '../../../tests/support/wait-for.ts';
 import { bytesOf, type DataSet, makeOnce, runToEnd, sourceOf } from './data-set.ts';
+import { withCores } from '../../../tests/support/cores.ts';
 
 export interface Mount extends AsyncDisposable {
   readonly path: string;
@@ -25,6 +26,8 @@ export interface System extends Partial<AsyncDisposable> {
   readonly cacheDirs: readonly string[];
   /** A new mount, of which the kernel has no name and no page. */
   mount(): Promise<Mount>;
+  /** Of a cluster: kills an owner. @returns starts it again */
+  readonly killOwner?: () => Promise<() => Promise<void>>;
 }
 
 export interface SystemKind {
@@ -42,6 +45,10 @@ export const SYSTEMS = {
   ringload: { title: 'Ringload, 1 peer', start: (set) => startRingload(set, 1) },
   cluster: { title: 'Ringload, 3 peers', start: (set) => startRingload(set, 3) },
   remote: { title: 'Ringload, by the network', start: (set) => startRingload(set, 1, 'off') },
+  'remote-cluster': {
+    title: 'Ringload, 3 peers by the network',
+    start: (set) => startRingload(set, 3, 'off'),
+  },
   against: { title: 'the other build', start: (set) => startRingload(set, 1, 'auto', set.against) },
   'against-remote': {
     title: 'the other build, by the network',
@@ -91,9 +98,20 @@ async function startRingload(
   }
   return {
     cacheDirs: cluster.peers.map(({ dataDir }) => join(dataDir, 'cache')),
+    ...(peers > 1 && {
+      async killOwner() {
+        const owner = cluster.peers[1];
+        await owner?.kill();
+        return async () => {
+          await owner?.start();
+          await owner?.waitReady();
+        };
+      },
+    }),
     async mount() {
       const folder = await Folder.mount(cluster.peers[0]?.restUrl ?? '', path, set.mountFlags, {
         program,
+        env: set.coreCount ? withCores(set.coreCount) : {},
       });
       return {
         path: folder.path,

@@ -7,6 +7,7 @@ every byte with a comparison of memory. Prints the seconds and the processor tim
 """
 
 import json
+import mmap
 import os
 import random
 import struct
@@ -17,6 +18,7 @@ import traceback
 MIB = 1 << 20
 SPAN = 4 * MIB
 POOL = random.Random(1).randbytes(SPAN + MIB)
+BLOCK, BLOCK_COUNT = 4096, 64_000
 FILES_PER_DIRECTORY = 1000
 # The tensors of a layer, in MiB.
 LAYER = {"attn.q": 4, "attn.k": 1, "attn.v": 1, "attn.o": 4, "mlp.up": 11, "mlp.down": 11}
@@ -90,15 +92,36 @@ def walk():
         raise ValueError(f"the walk has found {len(sizes)} files with {sum(sizes)} bytes")
 
 
+def read_small(number):
+    path = small_path(number)
+    with open(path, "rb") as file:
+        check(file.read(), number, size, path)
+
+
 def epoch():
+    in_processes(read_small, order)
+
+
+def blocks():
+    fd = os.open(LARGE, os.O_DIRECT)
+    data = mmap.mmap(-1, BLOCK, mmap.MAP_PRIVATE)
+
+    def read_block(number):
+        mib, at = divmod(number * BLOCK, MIB)
+        length = os.preadv(fd, [data], number * BLOCK)
+        if length != BLOCK or not POOL.startswith(data, place(mib) + at):
+            raise ValueError(f"{LARGE} has other bytes")
+
+    in_processes(read_block, random.choices(range(large_mib * MIB // BLOCK), k=BLOCK_COUNT))
+
+
+def in_processes(read, numbers):
     for worker in range(processes):
         if os.fork() > 0:
             continue
         try:
-            for number in order[worker::processes]:
-                path = small_path(number)
-                with open(path, "rb") as file:
-                    check(file.read(), number, size, path)
+            for number in numbers[worker::processes]:
+                read(number)
         except Exception:
             traceback.print_exc()
             os._exit(1)
@@ -161,6 +184,7 @@ began, cpu_before = time.perf_counter(), cpu_seconds()
     "write": write,
     "walk": walk,
     "epoch": epoch,
+    "blocks": blocks,
     "in-order": in_order,
     "model": model,
     "streamer": stream,

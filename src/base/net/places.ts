@@ -117,6 +117,24 @@ export function readPlaceRequest(line: string): PlaceRequest {
   return request as PlaceRequest;
 }
 
+/** At the REST port, a mount gets the bytes of short ranges from the same places. */
+export const RANGES_TARGET = '/v1/files/ranges?wanted=';
+export const RANGES_LIMITS = { count: 64, bytes: 1024 * 1024 } as const;
+
+/** @param text JSON in base64url @throws invalid_argument */
+export function readWantedRanges(text: string): WantedPlace[] {
+  const { count, bytes } = RANGES_LIMITS;
+  const wanted = jsonIn(
+    Buffer.from(text, 'base64url').toString(),
+    'parameter wanted is no JSON in base64url',
+  );
+  const isSound = isListOf(wanted, isWantedPlace) && wanted.length > 0 && wanted.length <= count;
+  if (isSound && wanted.reduce((sum, [, , , length]) => sum + length, 0) <= bytes) return wanted;
+  throw invalidArgument(
+    `parameter wanted must list 1 to ${count} of [path, version, offset, length], with at most ${bytes} bytes together`,
+  );
+}
+
 /** @throws invalid_argument if it is no response within the limits */
 export function readPlaceResponse(line: string): PlaceResponse {
   const response = jsonIn(line);
@@ -182,11 +200,11 @@ function fieldsOf(value: unknown): Partial<Record<string, unknown>> {
   return value ?? {};
 }
 
-function jsonIn(line: string): unknown {
+function jsonIn(line: string, refusal = 'a message is no JSON'): unknown {
   try {
     return JSON.parse(line);
   } catch (cause) {
-    throw invalidArgument('a message is no JSON', { cause });
+    throw invalidArgument(refusal, { cause });
   }
 }
 

@@ -136,7 +136,7 @@ async function checkDirectory(
 ): Promise<void> {
   const client = await context.connect();
   // Loaded directories below it can be read while the store is away.
-  const { hasCachedBelow } = await import('../../fuse/nodes/tree.ts');
+  const { hasCachedBelow } = await import('../../fuse/nodes/name-search.ts');
   const cached = await hasCachedBelow(client, path).catch(() => undefined);
   if (cached === true) return;
   const { files, directories } = await client

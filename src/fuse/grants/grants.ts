@@ -74,7 +74,10 @@ export class Grants {
     if (!isPlace) {
       words[at + PIECE.fd] = IN_MEMORY;
       words[at + PIECE.address] = Number(system().address(source));
-    } else if (writePiece(words, at, at + COPY_LIMITS.wordCount, source) === undefined)
+    } else if (
+      writePiece(words, at, at + COPY_LIMITS.wordCount, source, source.place.region.files) ===
+      undefined
+    )
       return undefined;
     const first = job * FACT_COUNT;
     facts[first + GRANT.nodeId] = node.id;

@@ -100,7 +100,7 @@ export class Lending {
     request.fill(0, 0, 4);
     this.#isLent = false;
     this.#credit = 0;
-    channel.resume();
+    channel.resume(this);
     if (left.length > 0) channel.accept(left, performance.now());
   }
 
@@ -115,7 +115,7 @@ export class Lending {
     const { control, waitFd, deviceFd } = this.#queue;
     Atomics.store(control, CONTROL.device, DEVICE.changing);
     this.#isLent = watch(waitFd, deviceFd, true) === 0;
-    if (this.#isLent) this.#options.channel.pause();
+    if (this.#isLent) this.#options.channel.pause(this);
     Atomics.store(control, CONTROL.device, this.#isLent ? DEVICE.free : DEVICE.main);
     Atomics.notify(control, CONTROL.device);
     this.#startChecks();

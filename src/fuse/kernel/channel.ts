@@ -31,6 +31,7 @@ import {
 } from './protocol.ts';
 import type { Counters } from '../settings.ts';
 import { stopBlocking, system } from './system.ts';
+import { Responder } from './responder.ts';
 
 export const { errno: ERRNO } = constants;
 
@@ -43,6 +44,8 @@ export interface FuseRequest {
   readonly pid: number;
   readonly uid: number;
   readonly arrivedAtMs: number;
+  /** Another thread has had it, and has not served it. */
+  readonly isFromThread: boolean;
   /** By `performance.now()`. An operation may move it. */
   deadlineMs: number;
   /** Set by an operation that reads. It ends with the response. */
@@ -127,6 +130,9 @@ export class Channel {
   /** A store may wait for a READ, and that for a peer. Changes must not wait behind it. */
   readonly #storer: Notifier;
   readonly #intake: Intake;
+  readonly #responder: Responder;
+  /** The pools that read the device. */
+  readonly #borrowers = new Set<object>();
   /** Undefined: no further request is served. */
   #operations: Operations | undefined;
   #polling: { close(): void } | undefined;
@@ -136,6 +142,7 @@ export class Channel {
     this.#options = options;
     const { fd, storerMaxCount, logger } = options;
     this.#intake = new Intake(fd, options.writeMaxBytes ?? TRANSFER_MAX_BYTES);
+    this.#responder = new Responder(fd);
     this.#notifier = new Notifier(fd, { name: 'notifying thread', maxCount: 1, logger });
     this.#storer = new Notifier(fd, { name: 'storing thread', maxCount: storerMaxCount, logger });
   }
@@ -153,7 +160,7 @@ export class Channel {
     const { fd, onFailure, timeoutMs } = this.#options;
     this.#operations = operations;
     stopBlocking(fd);
-    this.resume();
+    this.resume(this);
     setInterval(() => {
       const nowMs = performance.now();
       this.#endKilled(this.#nextToInspect(nowMs - DEADLINE_CHECK_MS));
@@ -174,17 +181,20 @@ export class Channel {
   /** Further requests wait in the kernel. Those that were read still get their responses. */
   stopReading(): void {
     this.#operations = undefined;
-    this.pause();
+    this.pause(this);
   }
 
   /** Other threads read the device until {@link resume}. */
-  pause(): void {
+  pause(borrower: object): void {
+    this.#borrowers.add(borrower);
     this.#polling?.close();
     this.#polling = undefined;
   }
 
-  resume(): void {
-    if (this.#operations) this.#polling ??= system().poll(this.#options.fd, () => this.#readTurn());
+  resume(borrower: object): void {
+    this.#borrowers.delete(borrower);
+    if (this.#operations && this.#borrowers.size === 0)
+      this.#polling ??= system().poll(this.#options.fd, () => this.#readTurn());
   }
 
   /** Serves a request that another thread has read. */
@@ -273,7 +283,7 @@ export class Channel {
     counters.requests++;
     if (opcode === OP.IOCTL) {
       // Python asks each file that it opens whether it is a terminal, in every epoch.
-      this.send(responseHead(unique, ERRNO.ENOTTY, 0));
+      this.#responder.fail(unique, ERRNO.ENOTTY);
       return;
     }
     if (opcode === OP.INTERRUPT) {
@@ -292,6 +302,7 @@ export class Channel {
       uid: buffer.readUInt32LE(24),
       arrivedAtMs,
       deadlineMs: arrivedAtMs + timeoutMs,
+      isFromThread: buffer !== this.#intake.buffer,
       isKilled: false,
       wait: undefined,
       takePayload: () => {
@@ -301,7 +312,9 @@ export class Channel {
         return taken;
       },
       respond: (...parts) => {
-        if (this.#end(request)) this.send(...responseOf(unique, parts));
+        if (!this.#end(request)) return;
+        if (parts[0] && parts.length === 1) this.#responder.respond(unique, parts[0]);
+        else this.send(...responseOf(unique, parts));
       },
       respondBeside: (parts) =>
         new Promise((resolve) => {
@@ -310,7 +323,7 @@ export class Channel {
         }),
       responded: (atMs) => void this.#end(request, atMs),
       fail: (errno) => {
-        if (this.#end(request)) this.send(responseHead(unique, errno, 0));
+        if (this.#end(request)) this.#responder.fail(unique, errno);
       },
     };
     const failed = (thrown: unknown): void => {

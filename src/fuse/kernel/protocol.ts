@@ -105,9 +105,34 @@ export function readName(body: Buffer, at = 0): string {
   return body.toString('utf8', at, body.indexOf(0, at));
 }
 
+/** `flags` are those with which the file was opened. */
+export interface WantedBytes {
+  readonly offset: number;
+  readonly length: number;
+  readonly flags: number;
+}
+
+/** @param at where the body of a READ begins */
+export function wantedBytesIn(bytes: Buffer, at = 0): WantedBytes {
+  return {
+    offset: readU64(bytes, at + 8),
+    length: bytes.readUInt32LE(at + 16),
+    flags: bytes.readUInt32LE(at + 32),
+  };
+}
+
+/** The whole request. @param body a part of the memory into which it was read */
+export function requestAround({ buffer, byteOffset, length }: Buffer): Uint8Array {
+  return new Uint8Array(buffer, byteOffset - IN_HEAD_BYTES, IN_HEAD_BYTES + length);
+}
+
 /** @param unique as the request has it. @param errno positive, or 0 */
-export function responseHead(unique: bigint, errno: number, bodyBytes: number): Buffer {
-  const head = Buffer.allocUnsafe(OUT_HEAD_BYTES);
+export function responseHead(
+  unique: bigint,
+  errno: number,
+  bodyBytes: number,
+  head: Buffer = Buffer.allocUnsafe(OUT_HEAD_BYTES),
+): Buffer {
   head.writeUInt32LE(OUT_HEAD_BYTES + bodyBytes, 0);
   head.writeInt32LE(-errno, 4);
   head.writeBigUInt64LE(unique, 8);
@@ -179,7 +204,7 @@ function writeEntry(bytes: Buffer, at: number, node: Attributes, owner: Owner, v
 
 /** @param node undefined: the name does not exist. @param validMs how long the kernel may keep that */
 export function entryResponse(node: Attributes | undefined, owner: Owner, validMs: number): Buffer {
-  const bytes = Buffer.alloc(ENTRY_BYTES);
+  const bytes = Buffer.allocUnsafe(ENTRY_BYTES).fill(0);
   if (node) writeEntry(bytes, 0, node, owner, validMs);
   else writeTimeout(bytes, 16, 32, validMs);
   return bytes;

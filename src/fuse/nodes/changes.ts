@@ -33,7 +33,7 @@ export interface ChangesOptions {
   readonly channel: Pick<Channel, 'notify' | 'send'>;
   readonly client: RingloadClient;
   readonly grants: Pick<Grants, 'review'>;
-  readonly local: Pick<LocalPeers, 'setMembers' | 'locator'>;
+  readonly local: Pick<LocalPeers, 'setMembers'>;
   readonly counters: Counters;
   readonly logger: Logger;
 }
@@ -63,6 +63,10 @@ export class Changes {
   ring: FileChanges['ring'];
   /** Hears of each change before the kernel does. */
   onChanged: ((path: string) => void) | undefined;
+  /** Called when a line of the stream has been taken in, and when the stream has ended. */
+  onHeard: (() => void) | undefined;
+  /** Whether a rule limits the age of any file of the mount. */
+  hasBounds = false;
   readonly #options: ChangesOptions;
   /** By directory, when the listing that the kernel has becomes too old. */
   readonly #listings = new BoundedMap<number, number>(LISTING_MAX_COUNT, {
@@ -88,7 +92,11 @@ export class Changes {
 
   /** Whether changes are being heard of in time. */
   get isCurrent(): boolean {
-    return this.isConnected && performance.now() - this.#heardAtMs < LATE_MS;
+    return performance.now() < this.currentUntilMs;
+  }
+
+  get currentUntilMs(): number {
+    return this.isConnected ? this.#heardAtMs + LATE_MS : -Infinity;
   }
 
   /**
@@ -133,9 +141,8 @@ export class Changes {
 
   /** Something at or below the path has changed. Resolves when the kernel knows. */
   async invalidate(path: string, isUrgent = true): Promise<void> {
-    const { table, tree, local, channel } = this.#options;
+    const { table, tree, channel } = this.#options;
     tree.changed(path);
-    local.locator.changed(path);
     this.#options.grants.review(path);
     this.onChanged?.(path);
     const messages: Buffer[] = [];
@@ -221,17 +228,20 @@ export class Changes {
         freshness: parseFreshness(value),
       }));
       tree.rules = new RuleBook(rules);
+      this.hasBounds = rules.some((rule) => rule.freshness !== 'immutable');
     }
     for (const each of refetched) tree.refetched.add(each);
     this.#options.grants.review();
     counters.changes += changed.length;
     for (const path of changed) this.report(path);
+    this.onHeard?.();
   }
 
   /** @returns the pause before the next stream */
   #lost(thrown: unknown): number {
     const { table, tree, logger } = this.#options;
     this.isConnected = false;
+    this.onHeard?.();
     if (toRingloadError(thrown).code !== 'not_found') {
       logger.warn('no peer reports changes: names may be out of date', errorFields(thrown));
       return RETRY_MS;

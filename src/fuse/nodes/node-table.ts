@@ -23,6 +23,22 @@ import { isLaterTime } from '../../base/model/file-time.ts';
 import { shownName } from './names.ts';
 import { type SpareFile, TableFile } from './table-file.ts';
 import { ROOT_ID, TRANSFER_MAX_BYTES } from '../kernel/protocol.ts';
+import {
+  ALIGNMENT,
+  AT,
+  decodeNode,
+  DIRECTORY,
+  FIRST_ID,
+  ID_BYTES,
+  idOf,
+  KEPT,
+  LATER,
+  MOVED,
+  ownerOf,
+  placeOf,
+  RECORD_MAX_BYTES,
+  SHADOWED,
+} from './node-record.ts';
 
 export interface NodeFacts extends Layout {
   readonly parentId: number;
@@ -41,30 +57,8 @@ export interface Node extends NodeFacts {
   readonly id: number;
 }
 
-/** Places of the fields of a record. Its key, which is the path below the root, and its version follow. */
-const AT = {
-  length: 0,
-  keyLength: 2,
-  versionLength: 4,
-  flags: 6,
-  replicas: 7,
-  hash: 8,
-  previous: 12,
-  parent: 16,
-  segmentSize: 20,
-  size: 24,
-  mtime: 32,
-  key: 40,
-} as const;
-/** A MOVED record has the place of its node's LATER one in place of the parent. */
-const [DIRECTORY, SHADOWED, KEPT, MOVED, LATER] = [1, 2, 4, 8, 16];
-const ID_BYTES = 4;
-const ALIGNMENT = 8;
-/** Lower ids are for the root, and for the offsets of `.` and `..` in a listing. */
-const FIRST_ID = 8;
 const BUCKET_COUNT = 2 ** 22;
 const CACHED_MAX_COUNT = 32_768;
-const RECORD_MAX_BYTES = 65_528;
 /** A record is read with those that follow it, which are mostly wanted next. */
 const READ_BYTES = 2048;
 const BLOCK_BYTES = 256 * 1024;
@@ -78,6 +72,14 @@ export function isSmallFile({ sizeBytes }: Pick<NodeFacts, 'sizeBytes'>): boolea
   return sizeBytes > 0 && sizeBytes <= TRANSFER_MAX_BYTES;
 }
 
+/** Longer READs of a large file are mostly in order, and have read-ahead. */
+const SHORT_MAX_BYTES = 128 * 1024;
+
+/** Whether a READ of so many bytes can share a request, or go to a reading thread. */
+export function isShortRead(node: NodeFacts, length: number): boolean {
+  return length > 0 && node.replicaCount > 0 && (length < SHORT_MAX_BYTES || isSmallFile(node));
+}
+
 export class NodeTable {
   readonly root: Node;
   count = 0;
@@ -87,6 +89,9 @@ export class NodeTable {
   readonly kept: Node[] = [];
   /** Whether the node may have more bytes than its version, so that only `writing/logs.ts` may serve it. */
   isFollower: (id: number) => boolean = () => false;
+  /** The directories that this daemon has listed. */
+  readonly listedIds = new Set<number>();
+  readonly #ownFromId: number;
   readonly #file: TableFile;
   readonly #heads = new Uint32Array(BUCKET_COUNT);
   readonly #cached = new BoundedMap<number, Node>(CACHED_MAX_COUNT);
@@ -107,11 +112,22 @@ export class NodeTable {
     for (const [block, at, id] of this.#records(FIRST_ID)) {
       this.#enter(id, block.readUInt32LE(at + AT.hash), block.readDoubleLE(at + AT.size));
       const flags = block.readUInt8(at + AT.flags);
-      if ((flags & (KEPT | MOVED)) === KEPT) this.kept.push(this.#decode(block, at, id));
+      if ((flags & (KEPT | MOVED)) === KEPT)
+        this.kept.push(decodeNode(this.root.path, block, at, id));
       end = placeOf(id) + block.readUInt16LE(at);
     }
     // A daemon that was killed may have left a part of a record.
     ftruncateSync(fd, (this.#fileBytes = end));
+    this.#ownFromId = idOf(end);
+  }
+
+  get fd(): number {
+    return this.#file.fd;
+  }
+
+  /** Whether a listing may have given it to the kernel. Pages of loaded names do not get there. */
+  mayBeListed({ id, parentId }: Node): boolean {
+    return id < this.#ownFromId || this.listedIds.has(parentId);
   }
 
   get sizeBytes(): number {
@@ -122,7 +138,11 @@ export class NodeTable {
   get(id: number): Node {
     if (id === ROOT_ID) return this.root;
     let node = this.#cached.get(id);
-    if (!node) this.#cached.set(id, (node = this.#decode(this.#read(this.#recordOf(id)), 0, id)));
+    if (!node)
+      this.#cached.set(
+        id,
+        (node = decodeNode(this.root.path, this.#read(this.#recordOf(id)), 0, id)),
+      );
     return node;
   }
 
@@ -141,7 +161,8 @@ export class NodeTable {
       const record = this.#read(id);
       const previous = record.readUInt32LE(AT.previous);
       if (record.readUInt32LE(AT.hash) === hash && !(record.readUInt8(AT.flags) & MOVED)) {
-        const node = this.#cached.get(ownerOf(record, 0, id)) ?? this.#decode(record, 0, id);
+        const node =
+          this.#cached.get(ownerOf(record, 0, id)) ?? decodeNode(this.root.path, record, 0, id);
         if (isSame(node, facts)) return node;
       }
       id = previous;
@@ -219,7 +240,7 @@ export class NodeTable {
         !(block.readUInt8(at + AT.flags) & MOVED) &&
         block.readUInt16LE(at + AT.keyLength) >= prefix.length &&
         prefix.compare(block, keyAt, keyAt + prefix.length) === 0;
-      if (isBelow) yield this.#decode(block, at, id);
+      if (isBelow) yield decodeNode(this.root.path, block, at, id);
       else if (++skippedCount % 64 === 0) yield undefined;
     }
   }
@@ -273,24 +294,6 @@ export class NodeTable {
     const length = scratch.readUInt16LE(0);
     this.#scratchBytes = length > count ? readUpTo(length) : count;
     return scratch;
-  }
-
-  #decode(bytes: Buffer, at: number, id: number): Node {
-    const versionAt = at + AT.key + bytes.readUInt16LE(at + AT.keyLength);
-    const end = versionAt + bytes.readUInt16LE(at + AT.versionLength);
-    const flags = bytes.readUInt8(at + AT.flags);
-    return {
-      parentId: bytes.readUInt32LE(at + AT.parent),
-      path: this.root.path + bytes.toString('utf8', at + AT.key, versionAt),
-      isDirectory: (flags & DIRECTORY) !== 0,
-      isShadowed: (flags & SHADOWED) !== 0,
-      version: bytes.toString('utf8', versionAt, end),
-      sizeBytes: bytes.readDoubleLE(at + AT.size),
-      mtimeMs: bytes.readDoubleLE(at + AT.mtime),
-      segmentSizeBytes: bytes.readUInt32LE(at + AT.segmentSize),
-      replicaCount: bytes.readUInt8(at + AT.replicas),
-      id: ownerOf(bytes, at, id),
-    };
   }
 
   /** @param owner the node whose later record this is */
@@ -354,22 +357,6 @@ export function directoryFacts(
 function writeLayout(bytes: Buffer, at: number, layout: Layout): void {
   bytes.writeUInt8(Math.min(layout.replicaCount, 255), at + AT.replicas);
   bytes.writeUInt32LE(layout.segmentSizeBytes % 2 ** 32, at + AT.segmentSize);
-}
-
-/** The id of the node whose record is at the place of `id`. */
-function ownerOf(bytes: Buffer, at: number, id: number): number {
-  if (!(bytes.readUInt8(at + AT.flags) & LATER)) return id;
-  const textBytes =
-    bytes.readUInt16LE(at + AT.keyLength) + bytes.readUInt16LE(at + AT.versionLength);
-  return bytes.readUInt32LE(at + AT.key + textBytes);
-}
-
-function placeOf(id: number): number {
-  return (id - FIRST_ID) * ALIGNMENT;
-}
-
-function idOf(place: number): number {
-  return FIRST_ID + place / ALIGNMENT;
 }
 
 function hashOf({ path, version }: NodeFacts): number {

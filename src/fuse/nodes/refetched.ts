@@ -11,6 +11,8 @@ import { STATUS_NAME } from '../settings.ts';
 import { directoryFacts, type Node, type NodeTable } from './node-table.ts';
 
 export class Refetched {
+  /** {@link wouldMix} is false for the nodes from this one on. */
+  unmixedFromId = 0;
   readonly #table: NodeTable;
   /** By path, the place of the newest record: of any refetch, and of one that has found other bytes. */
   readonly #any = new Map<string, number>();
@@ -28,6 +30,7 @@ export class Refetched {
       version: `${id} ${path}`,
     }).id;
     this.#table.flush();
+    if (hasOtherBytes) this.unmixedFromId = Math.max(this.unmixedFromId, place);
     for (const places of hasOtherBytes ? [this.#any, this.#withOtherBytes] : [this.#any])
       places.set(path, Math.max(place, places.get(path) ?? 0));
   }

@@ -19,13 +19,13 @@
  * and the tree remembers them for as long as they are valid.
  */
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
-import { type ErrorCode, RingloadError, toRingloadError } from '../../base/errors.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import { ON_SELECTED } from '../../client/peer-choice.ts';
 import { RuleBook } from '../../cluster/state/rule-book.ts';
-import type { ChildrenPage } from '../../http/contract/services.ts';
+import type { ChildrenPage, FileStat } from '../../http/contract/services.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import { logCaveats } from '../../client/caveats.ts';
 import { isAlias } from './names.ts';
@@ -33,14 +33,19 @@ import { directoryFacts, nameOf, type Node, type NodeTable } from './node-table.
 import { retried } from '../../client/retried.ts';
 import { MINOR } from '../kernel/protocol.ts';
 import type { Counters, KernelFacts, FuseSettings } from '../settings.ts';
-import type { FileRecord } from '../../cache/file-catalog.ts';
 import { Refetched } from './refetched.ts';
+import type { ChangedPaths } from './changed-paths.ts';
+import { LoadedNames } from './loaded-names.ts';
+import { type NameClient, findName, MISSING } from './name-search.ts';
 
 export interface TreeOptions {
-  readonly settings: Pick<FuseSettings, 'refreshMs' | 'refreshesLoaded' | 'timeoutMs'>;
+  readonly settings: Pick<FuseSettings, 'refreshMs' | 'refreshesLoaded' | 'timeoutMs' | 'write'>;
   readonly kernel: Pick<KernelFacts, 'minor'>;
   readonly table: NodeTable;
-  readonly client: Pick<RingloadClient, 'stat' | 'children' | 'listFiles'>;
+  readonly client: NameClient & Pick<RingloadClient, 'stat'>;
+  readonly changed: ChangedPaths;
+  /** Whether changes are being heard of in time. */
+  readonly isCurrent: () => boolean;
   readonly counters: Counters;
   readonly logger: Logger;
   /** Gets the nodes of each page that the peers have listed. */
@@ -93,8 +98,6 @@ const CHANGE_MAX_COUNT = 256;
 const MISSING_VALID_MS = 500;
 const SELF_EXPIRY_MS = 500;
 const DIRECTORY_MAX_COUNT = 100_000;
-const STORE_SILENCE_MS = 2000;
-const MISSING: readonly ErrorCode[] = ['ufs_not_found', 'not_found', 'invalid_argument'];
 
 export class Tree {
   /** The rules of the cluster that touch the mount. */
@@ -102,6 +105,7 @@ export class Tree {
   /** False until the rules are known, and with peers of a version that reports no changes. */
   areChangesReported = false;
   readonly refetched: Refetched;
+  readonly names: LoadedNames;
   readonly #options: TreeOptions;
   readonly #pages = new BoundedMap<KeptPage, KeptPage>(KEPT_MAX_COUNT, {
     weightOf: ({ entries }) => Math.max(entries.length, PAGE_COUNT / 8),
@@ -116,21 +120,21 @@ export class Tree {
   readonly #changedPaths = new BoundedMap<string, true>(CHANGE_MAX_COUNT);
   readonly #changes: string[] = [];
   readonly #isKernelOld: boolean;
-  #changeCount = 0;
 
   constructor(options: TreeOptions) {
     this.#options = options;
     this.refetched = new Refetched(options.table);
+    this.names = new LoadedNames(this, options);
     this.#isKernelOld = options.kernel.minor < MINOR.EXPIRE_ONLY;
   }
 
   stamp(): Stamp {
-    return { atMs: performance.now(), changeCount: this.#changeCount };
+    return { atMs: performance.now(), changeCount: this.#options.changed.count };
   }
 
   /** What was asked of the peers before now is not valid at and below the path. */
   changed(path: string): void {
-    this.#changeCount++;
+    this.#options.changed.add(path);
     for (const root of this.#changedPaths.keys())
       if (isAtOrBelow(path, root)) this.#changedPaths.delete(root);
     if (this.#changes.push(path) > CHANGE_MAX_COUNT) this.#changes.shift();
@@ -192,7 +196,7 @@ export class Tree {
     const known = this.#directories.use(key);
     if (known && this.#validMs(known.entry.node.path, 'directory', known.stamp) > 0) {
       // Changes of other paths do not age it.
-      known.stamp = { ...known.stamp, changeCount: this.#changeCount };
+      known.stamp = { ...known.stamp, changeCount: this.#options.changed.count };
       return known.entry;
     }
     const stamp = this.stamp();
@@ -211,8 +215,20 @@ export class Tree {
     if (isAlias(name)) return this.#search(parent, name, deadlineMs);
     const path = `${parent.path}/${name}`;
     return retried(deadlineMs, this.#options.logger, async () => {
-      const entry = await this.#findInTime(parent, path);
-      this.#options.table.flush();
+      const { client, table, settings, logger } = this.#options;
+      const stamp = this.stamp();
+      let found = await findName(client, path, settings.write !== undefined);
+      // A listing has shown a file of that name.
+      if (found === 'directory' && table.find(directoryFacts(parent.id, path, true, 0)))
+        found = (await this.#stat(path)) ?? found;
+      if (!found) return undefined;
+      if (found !== 'directory') logCaveats(logger, path, found);
+      const entry =
+        found === 'directory'
+          ? this.#directoryEntry(parent, path, false)
+          : this.fileEntry(parent, found, found.source === 'catalog', found);
+      table.flush();
+      this.names.lookedUp(entry, stamp);
       return entry;
     });
   }
@@ -241,7 +257,7 @@ export class Tree {
   }
 
   #validMs(path: string, isLoaded: boolean | 'directory', { atMs, changeCount }: Stamp): number {
-    const newCount = this.#changeCount - changeCount;
+    const newCount = this.#options.changed.count - changeCount;
     if (newCount > this.#changes.length) return 0;
     const touches = (other: string) => isAtOrBelow(other, path) || isAtOrBelow(path, other);
     if (newCount > 0 && this.#changes.slice(-newCount).some(touches)) return 0;
@@ -251,63 +267,6 @@ export class Tree {
     if (isBounded && isLoaded !== 'directory') return 0;
     if (!isBounded && isLoaded !== false && this.areChangesReported) return Infinity;
     return atMs + this.#options.settings.refreshMs - performance.now();
-  }
-
-  /** A file comes first, so that its lookup needs no listing. */
-  async #find(parent: Node, path: string): Promise<Entry | undefined> {
-    const { client } = this.#options;
-    let failure: RingloadError | undefined;
-    try {
-      const { source, ...file } = await client.stat(path);
-      logCaveats(this.#options.logger, path, file);
-      return this.#fileEntry(parent, file, source === 'catalog', file);
-    } catch (thrown) {
-      // A token may not ask for a file above its paths, and the store may be away: both leave a directory.
-      failure = toRingloadError(thrown);
-      if (!('httpStatus' in failure.details)) throw failure;
-    }
-    if (failure.details['isDirectory'] === true || (await this.#isDirectory(parent, path)))
-      return this.#directoryEntry(parent, path, false);
-    if (MISSING.includes(failure.code)) return undefined;
-    throw failure;
-  }
-
-  /** While the store is silent, cached files below a name prove that it is a directory. */
-  #findInTime(parent: Node, path: string): Promise<Entry | undefined> {
-    let timer: NodeJS.Timeout | undefined;
-    return new Promise<Entry | undefined>((resolve, reject) => {
-      const askCaches = async (): Promise<void> => {
-        if (await hasCachedBelow(this.#options.client, path))
-          resolve(this.#directoryEntry(parent, path, false));
-      };
-      timer = setTimeout(() => void askCaches().catch(() => undefined), STORE_SILENCE_MS);
-      this.#find(parent, path).then(resolve, reject);
-    }).finally(() => {
-      clearTimeout(timer);
-    });
-  }
-
-  async #isDirectory(parent: Node, path: string): Promise<boolean> {
-    const { client } = this.#options;
-    try {
-      const { files, directories, hasMarker, next } = await client.children({ path, limit: 2 });
-      if (hasMarker === true || files.length + directories.length > 0 || next !== undefined)
-        return true;
-    } catch (thrown) {
-      const error = toRingloadError(thrown);
-      if (MISSING.includes(error.code)) return false;
-      if (!error.code.startsWith('ufs_')) throw error;
-      // Without the store, the way to loaded directories is still known.
-      if (await hasCachedBelow(this.#options.client, path)) return true;
-      throw error;
-    }
-    // Without a marker, an empty directory shows only in its parent.
-    // A dot is the last character before a slash.
-    const beside = { path: parent.path, after: `${path}.\u{10ffff}`, limit: 1 };
-    return client.children(beside).then(
-      ({ directories }) => directories.includes(path),
-      () => false,
-    );
   }
 
   /** An alias does not say which key it stands for. */
@@ -364,14 +323,18 @@ export class Tree {
       if (after?.startsWith(path) === true && (await this.#stat(path))) paths.add(path);
     }
     const entries = [
-      ...files.map((file) => this.#fileEntry(directory, file, file.loaded !== undefined)),
+      ...files.map((file) => this.fileEntry(directory, file, file.loaded !== undefined)),
       ...listed.directories.map((path) => this.#directoryEntry(directory, path, paths.has(path))),
     ];
     if (listed.directories.length > 0) {
       entries.sort((a, b) => compareKeys(a.node, b.node));
     }
     table.flush();
-    for (const entry of entries) this.#remember(entry, stamp);
+    table.listedIds.add(directory.id);
+    for (const entry of entries) {
+      this.#remember(entry, stamp);
+      this.names.listed(entry, stamp);
+    }
     counters.listedPages++;
     logCaveats(this.#options.logger, directory.path, listed);
     this.#options.onListed?.(entries.map(({ node }) => node));
@@ -381,7 +344,7 @@ export class Tree {
     return page;
   }
 
-  async #stat(path: string): Promise<FileRecord | undefined> {
+  async #stat(path: string): Promise<FileStat | undefined> {
     try {
       return await this.#options.client.stat(path);
     } catch (thrown) {
@@ -390,7 +353,7 @@ export class Tree {
     }
   }
 
-  #fileEntry(parent: Node, file: ListedFile, isLoaded: boolean, layout = file.loaded): Entry {
+  fileEntry(parent: Node, file: ListedFile, isLoaded: boolean, layout = file.loaded): Entry {
     const facts = {
       parentId: parent.id,
       path: file.path,
@@ -422,15 +385,6 @@ export class Tree {
     }
     return { node, name, isLoaded };
   }
-}
-
-/** A file of that very path does not count. */
-export async function hasCachedBelow(
-  client: TreeOptions['client'],
-  path: string,
-): Promise<boolean> {
-  const { files } = await client.listFiles({ root: path, limit: 2 });
-  return files.some((file) => file.path !== path);
 }
 
 /** The order of a listing. */

@@ -8,7 +8,7 @@ import { Copier, COPY_LIMITS, HEAD, KIND, OUTCOME, PIECE } from './copier.ts';
 import { CONTROL, type CopyQueue, factOf, JOB_COUNT, STATE, TICKET } from './copy-queue.ts';
 import type { CopyThreads } from './copy-threads.ts';
 import type { Place } from './place-source.ts';
-import type { RegionFiles } from './regions.ts';
+import type { RegionFiles, Descriptors } from './regions.ts';
 
 /** The bytes of a file from `from` up to `to`, which lie in one place. */
 export interface Piece {
@@ -18,6 +18,11 @@ export interface Piece {
   readonly to: number;
   /** Of a copy that fills. */
   readonly target?: Buffer | undefined;
+}
+
+/** A piece as any thread knows it. */
+interface Bytes extends Omit<Piece, 'path' | 'place'> {
+  readonly place: Omit<Place, 'source' | 'region'>;
 }
 
 export interface Copy {
@@ -99,7 +104,7 @@ export class Copies {
     let at: number | undefined = first + HEAD.pieces;
     for (const piece of pieces) {
       if (kind === KIND.fill && piece.target?.length !== piece.to - piece.from) return false;
-      at = writePiece(words, at, first + COPY_LIMITS.wordCount, piece);
+      at = writePiece(words, at, first + COPY_LIMITS.wordCount, piece, piece.place.region.files);
       if (at === undefined) return false;
     }
     words[first + HEAD.kind] = kind;
@@ -148,10 +153,10 @@ export function writePiece(
   words: Float64Array,
   at: number,
   end: number,
-  piece: Piece,
+  piece: Bytes,
+  files: Descriptors | undefined,
 ): number | undefined {
   const { place, from, to, target } = piece;
-  const { files } = place.region;
   const first = firstBlockOf(piece);
   const length = blockBytesOf(piece);
   const count = Math.ceil(length / CHECKSUM_BLOCK_BYTES);
@@ -172,13 +177,13 @@ export function writePiece(
 }
 
 /** The length of the whole blocks that have the piece. */
-export function blockBytesOf(piece: Piece): number {
+export function blockBytesOf(piece: Bytes): number {
   const { place, to } = piece;
   const end = Math.ceil((to - place.offset) / CHECKSUM_BLOCK_BYTES) * CHECKSUM_BLOCK_BYTES;
   return Math.min(end, place.lengthBytes) - firstBlockOf(piece) * CHECKSUM_BLOCK_BYTES;
 }
 
-function firstBlockOf({ place, from }: Piece): number {
+function firstBlockOf({ place, from }: Bytes): number {
   return Math.floor((from - place.offset) / CHECKSUM_BLOCK_BYTES);
 }
 

@@ -12,7 +12,7 @@ import { CONTROL, type CopyQueue, type CopyThreadData, FIRST, JOB_COUNT } from '
 import { newCopyQueue, OWN, ringWordOf } from './copy-queue.ts';
 
 /** A thread that gets no further for so long hangs on its disk. */
-const STUCK_MS = 3000;
+export const STUCK_MS = 3000;
 
 export interface CopyThreadsOptions {
   readonly deviceFd: number;

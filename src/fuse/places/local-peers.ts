@@ -14,22 +14,24 @@ import type { RingPeer } from '../../http/contract/services.ts';
 import type { Grants } from '../grants/grants.ts';
 import type { FuseRequest } from '../kernel/channel.ts';
 import { TRANSFER_MAX_BYTES } from '../kernel/protocol.ts';
-import { isSmallFile, type Node } from '../nodes/node-table.ts';
+import type { Node } from '../nodes/node-table.ts';
 import type { Counters } from '../settings.ts';
 import { COPY_LIMITS, KIND } from './copier.ts';
 import { blockBytesOf, Copies, type Piece } from './copies.ts';
 import type { CopyThreads } from './copy-threads.ts';
 import { type Found, Locator, type LocatorOptions } from './locator.ts';
 import { Neighbours, type NeighboursOptions } from './neighbours.ts';
+import type { PlaceSource } from './place-source.ts';
+import { SharedPlaces } from './shared-places.ts';
 
 export interface LocalPeersOptions
-  extends Omit<LocatorOptions, 'neighbours'>, Omit<NeighboursOptions, 'choice' | 'onConnected'> {
+  extends
+    Omit<LocatorOptions, 'neighbours' | 'places'>,
+    Omit<NeighboursOptions, 'choice' | 'onConnected' | 'places'> {
   readonly peers: Peers;
   readonly threads: CopyThreads;
   readonly grants: Grants;
   readonly counters: Counters;
-  /** Whether the threads also get the short reads of large files. */
-  readonly needsRelief: () => boolean;
 }
 
 interface WantedNode extends WantedFile {
@@ -54,6 +56,7 @@ const SEEK_GUEST_MS = 5000;
 
 export class LocalPeers {
   readonly locator: Locator;
+  readonly places: SharedPlaces;
   readonly copies: Copies;
   readonly #options: LocalPeersOptions;
   readonly #neighbours: Neighbours;
@@ -62,14 +65,31 @@ export class LocalPeers {
   constructor(options: LocalPeersOptions) {
     this.#options = options;
     this.copies = new Copies(options.threads);
+    const places = (this.places = new SharedPlaces(options.changed));
     const onConnected = (): void => this.copies.prepare();
-    this.#neighbours = new Neighbours({ ...options, choice: options.peers.choice, onConnected });
-    this.locator = new Locator({ ...options, neighbours: this.#neighbours });
+    this.#neighbours = new Neighbours({
+      ...options,
+      places,
+      choice: options.peers.choice,
+      onConnected,
+    });
+    this.locator = new Locator({ ...options, places, neighbours: this.#neighbours });
     setInterval(() => {
       void this.#neighbours.seekGuest().then((guest) => {
         if (guest !== undefined) this.setMembers(this.#members, guest);
       });
     }, SEEK_GUEST_MS).unref();
+  }
+
+  get usesPlaces(): boolean {
+    return this.#neighbours.sources.size > 0 && this.#options.threads.isUsable;
+  }
+
+  /** A reading thread has read so many bytes of a file in that region. */
+  countIn(regionNumber: number, path: string, entry: number, byteCount: number): void {
+    const owner = this.#neighbours.regionNumbered(regionNumber);
+    if (owner?.region.files) owner.region.files.wasUsed = true;
+    if (owner) this.#countAt(owner.source, path, entry, byteCount);
   }
 
   setMembers(members: readonly RingPeer[], guest?: string, patienceMs?: number): void {
@@ -100,9 +120,7 @@ export class LocalPeers {
         } else this.locator.drop(node, pieces);
         resolve(isGood);
       };
-      const isShort =
-        (length < HANDED_MIN_BYTES || node.sizeBytes === HANDED_MIN_BYTES) &&
-        (isSmallFile(node) || !this.#options.needsRelief());
+      const isShort = length < HANDED_MIN_BYTES || node.sizeBytes === HANDED_MIN_BYTES;
       this.copies.run({ kind: KIND.respond, pieces, isShort, unique: request.unique, done });
     });
   }
@@ -190,12 +208,14 @@ export class LocalPeers {
   }
 
   #count(pieces: readonly Piece[]): void {
-    const { peers, counters } = this.#options;
-    for (const { path, place, from, to } of pieces) {
-      place.source.count(path, place, to - from);
-      peers.choice.count(place.source.peer, to - from);
-      counters.placedBytes += to - from;
-    }
+    for (const { path, place, from, to } of pieces)
+      this.#countAt(place.source, path, place.entry, to - from);
+  }
+
+  #countAt(source: PlaceSource, path: string, entry: number, byteCount: number): void {
+    source.count(path, entry, byteCount);
+    this.#options.peers.choice.count(source.peer, byteCount);
+    this.#options.counters.placedBytes += byteCount;
   }
 }
 

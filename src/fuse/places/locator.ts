@@ -2,12 +2,11 @@
 import type { PlacedFile } from '../../client/peer-choice.ts';
 import { isSmallFile, type Node, type NodeTable } from '../nodes/node-table.ts';
 import type { Piece } from './copies.ts';
-import { isOneSmall, KeptPlaces, keyOf, type Window, windowOf } from './kept-places.ts';
-import type { Neighbours } from './neighbours.ts';
+import { KeptPlaces, type KeptPlacesOptions, keyOf } from './kept-places.ts';
+import { isOneSmall, type Window, windowOf } from './shared-places.ts';
 import type { Place, PlaceSource } from './place-source.ts';
 
-export interface LocatorOptions {
-  readonly neighbours: Neighbours;
+export interface LocatorOptions extends KeptPlacesOptions {
   readonly table: Pick<NodeTable, 'after'>;
   /** Whether a change of the file would be reported now. Only then are its places kept and used. */
   readonly isWatched: (path: string) => boolean;
@@ -30,19 +29,14 @@ export class Locator {
 
   constructor(options: LocatorOptions) {
     this.#options = options;
-    this.#kept = new KeptPlaces(options.neighbours.sources);
-  }
-
-  /** Something at or below the path has changed. */
-  changed(path: string): void {
-    this.#kept.changed(path);
+    this.#kept = new KeptPlaces(options);
   }
 
   /** Gets the places of the small files of a listing. */
   listed(nodes: readonly Node[]): void {
     const { neighbours, isWatched } = this.#options;
     if (neighbours.sources.size === 0) return;
-    const { changeCount } = this.#kept;
+    const changeCount = this.#options.changed.count;
     for (const node of nodes) {
       if (!isSmallFile(node) || !isWatched(node.path)) continue;
       const window = windowOf(node, 0);
@@ -144,7 +138,7 @@ export class Locator {
   }
 
   async #keep(source: PlaceSource, node: Node, window: Window): Promise<Places> {
-    const { changeCount } = this.#kept;
+    const changeCount = this.#options.changed.count;
     const places = await order(source, node, window);
     // A guest gets what it lacks with the read that follows.
     if (places.length > 0 || !this.#options.neighbours.isGuest(source))

@@ -3,7 +3,8 @@ import { RingloadError } from '../../base/errors.ts';
 import type { PlaceOffer } from '../../base/net/places.ts';
 import { Exchanger } from '../../client/exchange.ts';
 import type { Peer, PeerChoice, PlacedFile } from '../../client/peer-choice.ts';
-import { PlaceSource } from './place-source.ts';
+import { PlaceSource, type Place } from './place-source.ts';
+import type { SharedPlaces } from './shared-places.ts';
 
 export interface NeighboursOptions {
   readonly choice: PeerChoice;
@@ -11,7 +12,8 @@ export interface NeighboursOptions {
   readonly cluster?: () => string | undefined;
   readonly ca: string | undefined;
   readonly onConnected: () => void;
-  /** Passed to `Regions`. */
+  /** Both are passed to `Regions`. */
+  readonly places: SharedPlaces;
   readonly idleMs?: number | undefined;
 }
 
@@ -43,6 +45,15 @@ export class Neighbours {
     if (file.replicaCount === 0) return undefined;
     const [peer] = this.#options.choice.inOrder(file, offset);
     return peer && this.connect(peer);
+  }
+
+  /** Undefined: it is lost. */
+  regionNumbered(number: number): Pick<Place, 'source' | 'region'> | undefined {
+    for (const source of this.sources) {
+      const region = source.regions.numbered(number);
+      if (region) return { source, region };
+    }
+    return undefined;
   }
 
   isGuest(source: PlaceSource): boolean {
@@ -77,7 +88,7 @@ export class Neighbours {
   }
 
   async #open(peer: Peer, neighbour: Neighbour): Promise<void> {
-    const { choice, token, idleMs, onConnected } = this.#options;
+    const { choice, token, places, idleMs, onConnected } = this.#options;
     const onEnd = (silence: Error | undefined): void => {
       if (neighbour.source) this.sources.delete(neighbour.source);
       neighbour.source = undefined;
@@ -90,6 +101,7 @@ export class Neighbours {
         sources: choice.sources,
         peer,
         token,
+        places,
         idleMs,
         onEnd,
       });

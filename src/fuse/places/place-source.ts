@@ -14,6 +14,7 @@ import type { Peer, PlacedFile } from '../../client/peer-choice.ts';
 import type { SourceChoice } from '../../base/calls/source-choice.ts';
 import { closeAll, PlaceLink } from './place-link.ts';
 import { type Region, Regions } from './regions.ts';
+import type { SharedPlaces } from './shared-places.ts';
 
 /** Whole blocks of one segment. */
 export interface Place {
@@ -41,6 +42,7 @@ export interface PlaceSourceOptions {
   readonly token: () => string | undefined;
   /** The connection has ended. @param silence as a connection would throw it, if the peer did not respond */
   readonly onEnd: (silence: Error | undefined) => void;
+  readonly places: SharedPlaces;
   readonly idleMs?: number | undefined;
 }
 
@@ -71,7 +73,7 @@ export class PlaceSource {
   private constructor(link: PlaceLink, keeps: boolean, options: PlaceSourceOptions) {
     this.peer = options.peer;
     this.keeps = keeps;
-    this.regions = new Regions(link, options.idleMs ?? IDLE_MS);
+    this.regions = new Regions(link, options.places, options.idleMs ?? IDLE_MS);
     this.#options = options;
     this.#link = link;
     link.onClose = () => {
@@ -120,7 +122,7 @@ export class PlaceSource {
   }
 
   /** So many bytes were read at a place of the file. */
-  count(path: string, { entry }: Place, byteCount: number): void {
+  count(path: string, entry: number, byteCount: number): void {
     if (!this.keeps) return;
     const last = this.#read.at(-1);
     if (last?.[1] === entry && last[0] === path) last[2] += byteCount;

@@ -5,6 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { closeAll, type PlaceLink } from './place-link.ts';
+import type { SharedPlaces } from './shared-places.ts';
 
 /** One generation of a region, as one connection to its peer has named it. */
 export interface Region {
@@ -51,7 +52,10 @@ export class RegionFiles {
   }
 }
 
+export type Descriptors = Pick<RegionFiles, 'fd' | 'logFd' | 'linkFd' | 'stampWords' | 'wasUsed'>;
+
 export class Regions {
+  readonly #places: SharedPlaces;
   readonly #link: PlaceLink;
   readonly #byNumber = new Map<number, Region>();
   readonly #byStamp = new BoundedMap<string, Region>(REGION_MAX_COUNT, {
@@ -63,7 +67,8 @@ export class Regions {
   readonly #timer: NodeJS.Timeout;
 
   /** @param idleMs descriptors are closed after once to twice this time without a read */
-  constructor(link: PlaceLink, idleMs: number) {
+  constructor(link: PlaceLink, places: SharedPlaces, idleMs: number) {
+    this.#places = places;
     this.#link = link;
     this.#timer = setInterval(() => {
       for (const region of this.#open.values()) {
@@ -99,6 +104,7 @@ export class Regions {
       const region = this.of(stamp);
       if (region.files) closeAll([fd, logFd]);
       region.files ??= new RegionFiles(this.#link, stamp, fd, logFd);
+      this.#places.setDescriptors(region.number, region.files);
       this.#open.set(region.number, region);
     });
   }
@@ -119,6 +125,7 @@ export class Regions {
 
   #close(region: Region): void {
     this.#open.delete(region.number);
+    this.#places.setDescriptors(region.number, undefined);
     region.files?.release();
     region.files = undefined;
   }

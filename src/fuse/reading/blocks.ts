@@ -61,7 +61,11 @@ const SPARE_SLAB_COUNT = 2;
 const LEFT_SHARE = 1 / 4;
 export const PAGE_BYTES = 4096;
 
+const COUNT_BITS = 18;
+
 export class Blocks {
+  /** Of the blocks, by {@link countPlaceOf}. Other threads see there which READs to leave to this one. */
+  readonly counts = new Uint16Array(new SharedArrayBuffer(2 * 2 ** COUNT_BITS));
   /** Most blocks that one request to a peer fetches. */
   readonly runMaxCount: number;
   readonly #slabBytes: number;
@@ -227,6 +231,7 @@ export class Blocks {
     const earlier = this.#blocks.get(keyOf(node, index));
     if (earlier) this.#drop(earlier);
     this.#blocks.set(keyOf(node, index), block);
+    Atomics.add(this.counts, countPlaceOf(node.id, index), 1);
     return block;
   }
 
@@ -234,6 +239,7 @@ export class Blocks {
     const key = keyOf(block.node, block.index);
     if (this.#blocks.get(key) !== block) return;
     this.#blocks.delete(key);
+    Atomics.sub(this.counts, countPlaceOf(block.node.id, block.index), 1);
     this.release(block);
     block.onDropped?.();
   }
@@ -258,6 +264,10 @@ export class Blocks {
     this.#unmadeCount--;
     return (this.#current = { bytes: newSlabMemory(this.#slabBytes), usedBytes: 0, holders: 0 });
   }
+}
+
+export function countPlaceOf(nodeId: number, index: number): number {
+  return ((Math.imul(nodeId, 0x9e3779b1) >>> (32 - COUNT_BITS)) + index) % 2 ** COUNT_BITS;
 }
 
 export function blockIndexOf(offset: number): number {

@@ -37,7 +37,7 @@ interface FetchThreadsOptions extends Pick<
   WorkerPoolOptions<never>,
   'maxCount' | 'busyShare' | 'logger'
 > {
-  /** Whether the threads also get the short ranges of large files. */
+  /** Whether the threads also get small files. */
   readonly needsRelief: () => boolean;
 }
 
@@ -66,9 +66,13 @@ export class FetchThreads implements Carrier {
   }
 
   range(transfer: RangeTransfer, target: Buffer): Promise<void> {
-    const minBytes = this.#needsRelief() ? 0 : HANDED_MIN_BYTES;
-    const thread = isSmallFile(transfer) ? undefined : this.#threadFor([target], minBytes);
+    const isOwn = isSmallFile(transfer) && !this.#needsRelief();
+    const thread = isOwn ? undefined : this.#threadFor([target]);
     return thread?.run({ transfer, target }, []) ?? this.#own.range(transfer, target);
+  }
+
+  ranges(transfer: Transfer, target: Buffer): Promise<number> {
+    return this.#own.ranges(transfer, target);
   }
 
   batch(transfer: Transfer, wanted: readonly WantedFile[]): Promise<void> {
@@ -88,9 +92,9 @@ export class FetchThreads implements Carrier {
     return this.#pool.close();
   }
 
-  #threadFor(targets: readonly Buffer[], minBytes = HANDED_MIN_BYTES): FetchThread | undefined {
+  #threadFor(targets: readonly Buffer[]): FetchThread | undefined {
     const byteCount = targets.reduce((sum, { length }) => sum + length, 0);
-    if (byteCount < targets.length * minBytes) return undefined;
+    if (byteCount < targets.length * HANDED_MIN_BYTES) return undefined;
     if (!targets.every(({ buffer }) => buffer instanceof SharedArrayBuffer)) return undefined;
     if ((this.#wantedBytes += byteCount) < FIRST_BYTES) return undefined;
     const mayPick = this.#pool.threads[0] ?? (this.#mayStart && this.#pool.grow());

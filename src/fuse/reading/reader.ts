@@ -8,24 +8,27 @@ import { toRingloadError } from '../../base/errors.ts';
 import { BLOCK_BYTES, blockIndexOf, Blocks, type BlocksOptions, type Memory } from './blocks.ts';
 import type { Lending } from '../grants/lending.ts';
 import type { FuseRequest } from '../kernel/channel.ts';
-import { isSmallFile, type Node, type NodeTable } from '../nodes/node-table.ts';
+import { isSmallFile, type Node, type NodeTable, isShortRead } from '../nodes/node-table.ts';
 import type { LocalPeers } from '../places/local-peers.ts';
 import { LargeFiles } from './read-ahead.ts';
 import { SmallFiles } from './small-files.ts';
 import type { Counters } from '../settings.ts';
+import type { PeerChoice } from '../../client/peer-choice.ts';
+import type { SharedReads, ShortRead } from '../../client/shared-reads.ts';
+import type { WantedBytes } from '../kernel/protocol.ts';
+import type { Tree } from '../nodes/tree.ts';
 
 export interface ReaderOptions extends BlocksOptions {
   readonly local: Pick<LocalPeers, 'respond' | 'isNear' | 'readAhead'>;
   readonly lending: Pick<Lending, 'noteRead'>;
+  /** Absent: each READ has its own request. */
+  readonly sharing?: {
+    readonly reads: SharedReads;
+    readonly choice: PeerChoice;
+    readonly tree: Pick<Tree, 'isBounded'>;
+  };
   readonly table: NodeTable;
   readonly counters: Counters;
-}
-
-/** `flags` are those with which the file was opened. */
-export interface WantedBytes {
-  readonly offset: number;
-  readonly length: number;
-  readonly flags: number;
 }
 
 /** A peer trusts what the store said about a file that was never loaded for a second. */
@@ -34,6 +37,8 @@ const PEER_MEMORY_MS = 1100;
 const BESIDE_MIN_BYTES = 128 * 1024;
 
 export class Reader {
+  /** A short READ has come that nothing was fetched ahead for. */
+  onUnforeseen: (() => void) | undefined;
   readonly #options: ReaderOptions;
   readonly #blocks: Blocks;
   readonly #small: SmallFiles;
@@ -46,9 +51,23 @@ export class Reader {
     this.#large = new LargeFiles(this.#blocks, options);
   }
 
+  get blockCounts(): Uint16Array {
+    return this.#blocks.counts;
+  }
+
+  /** A reading thread has served so many bytes of a READ. False: this thread would have read them ahead. */
+  noteServed(node: Node, wanted: WantedBytes, length: number): boolean {
+    if (this.#options.settings.readAheadBytes === 0) return true;
+    this.#large.countRead();
+    if (isSmallFile(node))
+      return wanted.offset > 0 || !this.#small.follow(node, this.#mayStore(wanted));
+    this.#large.readAhead(node, wanted.offset, length, this.#mayStore(wanted));
+    return true;
+  }
+
   /** @throws as `Peers.read` */
   async read(request: FuseRequest, node: Node, wanted: WantedBytes): Promise<void> {
-    const { offset, flags } = wanted;
+    const { offset } = wanted;
     const end = Math.min(offset + wanted.length, node.sizeBytes);
     if (end <= offset) {
       request.respond();
@@ -59,14 +78,39 @@ export class Reader {
     if (settings.readAheadBytes > 0) {
       this.#large.countRead();
       const files = isSmallFile(node) ? this.#small : this.#large;
-      const mayStore = (flags & constants.O_DIRECT) === 0 && settings.isKilledAtOnce !== true;
-      files.readAhead(node, offset, end - offset, mayStore);
+      files.readAhead(node, offset, end - offset, this.#mayStore(wanted));
       if (files === this.#large) this.#options.lending.noteRead(node, offset, end);
     }
     const isHeld =
       this.#blocks.has(node, blockIndexOf(offset)) || this.#blocks.has(node, blockIndexOf(end - 1));
+    const isShort = !isHeld && !request.isFromThread && isShortRead(node, end - offset);
+    if (isShort) this.onUnforeseen?.();
     if (!isHeld && (await local.respond(request, node, offset, end - offset))) return;
+    if (isShort && (await this.#withOthers(request, node, offset, end - offset))) return;
     await this.#byBlocks(request, node, offset, end);
+  }
+
+  #mayStore({ flags }: WantedBytes): boolean {
+    return (flags & constants.O_DIRECT) === 0 && this.#options.settings.isKilledAtOnce !== true;
+  }
+
+  /** False: it has not responded. */
+  #withOthers(
+    request: FuseRequest,
+    file: Node,
+    offset: number,
+    length: number,
+  ): Promise<boolean> | false {
+    const { sharing } = this.#options;
+    if (!sharing || sharing.tree.isBounded(file.path)) return false;
+    return new Promise((resolve) => {
+      const done: ShortRead['done'] = (bytes, peer) => {
+        if (bytes && peer) sharing.choice.count(peer, length);
+        if (bytes) request.respond(bytes);
+        resolve(bytes !== undefined);
+      };
+      sharing.reads.add({ file, offset, length, done });
+    });
   }
 
   async #byBlocks(request: FuseRequest, node: Node, offset: number, end: number): Promise<void> {

@@ -49,16 +49,22 @@ export class SmallFiles {
     // The kernel asks for the rest next.
     const isPart = !isHeld && length < node.sizeBytes;
     if (isPart && blocks.roomBytes > 0 && !this.#local.isNear(node, 0)) blocks.fetchRun(node, 0, 1);
+    const walk = this.follow(node, mayStore && !isHeld);
+    if (walk) this.#planWalk(walk);
+  }
+
+  /** The kernel gets the file. @param isMiss of the page cache, and unforeseen @returns the walk that it is part of */
+  follow(node: Node, isMiss: boolean): Walk | undefined {
     const walk = this.#walks.get(node.id) ?? { count: 0, last: node, aheadCount: 0 };
     this.#walks.delete(node.id);
     const next = this.#sibling(node);
     if (next) this.#walks.set(next.id, walk);
     if (--walk.aheadCount <= 0) Object.assign(walk, { last: node, aheadCount: 0 });
     const isWalk = ++walk.count >= WALK.minCount;
-    const isDrawn = !isWalk && mayStore && !isHeld;
+    const isDrawn = !isWalk && isMiss;
     this.#epoch = this.#epoch.afterRead(node, isDrawn);
-    if (isWalk) this.#planWalk(walk);
-    else if (isDrawn) this.#planEpoch(this.#epoch);
+    if (isDrawn && this.#table.mayBeListed(node)) this.#planEpoch(this.#epoch);
+    return isWalk ? walk : undefined;
   }
 
   #planWalk(walk: Walk): void {
@@ -116,7 +122,8 @@ export class SmallFiles {
         epoch.isSwept = !next;
         if (!next) break;
         epoch.last = next;
-        if (!isSmallFile(next) || next.replicaCount === 0) continue;
+        if (!isSmallFile(next) || next.replicaCount === 0 || !this.#table.mayBeListed(next))
+          continue;
         if (this.#blocks.has(next, 0) || !epoch.takeAhead(next)) continue;
         nodes.push(next);
         bytes += next.sizeBytes;

@@ -279,10 +279,13 @@ export class WrittenFolder implements Overlay {
   }
 
   #find({ pid, deadlineMs }: FuseRequest, parent: Node, name: string, mayBeNew = false) {
-    const ask = async () =>
-      mayBeNew && (await this.#busy.lacks(parent, name))
-        ? undefined
-        : this.#parts.tree.lookup(parent, name, deadlineMs);
+    const { tree } = this.#parts;
+    const ask = async () => {
+      if (mayBeNew && (await this.#busy.lacks(parent, name))) return undefined;
+      return (
+        (mayBeNew && tree.names.find(parent.id, name)) || tree.lookup(parent, name, deadlineMs)
+      );
+    };
     return this.#drafts.find(pid, `${parent.path}/${name}`, ask);
   }
 

@@ -6,7 +6,7 @@ import { workerData } from 'node:worker_threads';
 import type { Principal } from '../../read/rights/principal.ts';
 import { sidecarBeside } from '../../cache/regions/layout.ts';
 import { plannedHead, type FileRequest, type FileResponse } from '../../read/engine/door.ts';
-import { FilePlaces } from '../../read/engine/file-places.ts';
+import { FilePlaces, type RangesRequest } from '../../read/engine/file-places.ts';
 import { PermittedNames, type ListingRequest } from '../../read/engine/permitted-files.ts';
 import { memoryLimit } from '../../base/limits/process-limits.ts';
 import { AHEAD_MAX_BYTES, pacedMaxBytes } from '../../read/engine/sources/ahead-room.ts';
@@ -53,6 +53,7 @@ import { RingloadError } from '../../base/errors.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
 import { livePathOf } from '../../base/model/snapshot-path.ts';
 import { UsagePaths, type UsagePathList } from '../../base/model/read-tally.ts';
+import { CachedRanges } from '../../read/server/io/threads/clients/cached-ranges.ts';
 
 type Mounts = Pick<UnderStores, 'mounts' | 'named'>;
 
@@ -166,15 +167,26 @@ const files = new ThreadFiles({
   choice: new SourceChoice(choosing),
   nowMs,
 });
+const places = new FilePlaces({
+  principalOf: (token) => doors.principalOf(token === undefined ? '' : `Bearer ${token}`),
+  isFilePath,
+  findRecord: (path) => records.find(path),
+  findSoon: main.findSoon,
+  segments,
+  files,
+  waits,
+});
 
 function match(
   head: RequestHead,
   guest: GuestClient | undefined,
-): FileRequest | ListingRequest | FileResponse | undefined {
+): FileRequest | ListingRequest | RangesRequest | FileResponse | undefined {
   if (head.method !== 'GET' && head.method !== 'HEAD') return undefined;
   if (!guest) return objects.match(head);
   try {
-    return doors.match(head, guest) ?? doors.matchListing(head, guest);
+    return (
+      doors.matchRanges(head, guest) ?? doors.match(head, guest) ?? doors.matchListing(head, guest)
+    );
   } catch {
     // The route refuses the request and sends the error.
     return undefined;
@@ -191,6 +203,7 @@ const engine: ThreadEngine = {
     const request = match(head, guest);
     if (!request) return undefined;
     if ('path' in request) return files.read(request);
+    if ('wanted' in request) return places.planRanges(request, bodies);
     if ('list' in request) return listingPlan(request);
     return { plan: plannedHead(request), replan: () => undefined };
   },
@@ -232,6 +245,7 @@ const engine: ThreadEngine = {
   },
 };
 const dispatcher: Dispatcher = new Dispatcher(data, { engine, files: sourceFiles, logger });
+const bodies = new CachedRanges(dispatcher.senders);
 dispatcher.listen();
 const placeSocket =
   data.localSocket &&
@@ -242,14 +256,7 @@ const placeSocket =
     logger,
     logOf: sidecarBeside,
     onRequest: () => dispatcher.noteClient(),
-    places: new FilePlaces({
-      principalOf: (token) => doors.principalOf(token === undefined ? '' : `Bearer ${token}`),
-      isFilePath,
-      findRecord: (path) => records.find(path),
-      findSoon: main.findSoon,
-      segments,
-      files,
-    }),
+    places,
   });
 
 function isFilePath(path: string): boolean {

@@ -54,8 +54,8 @@ export function fileHandlers(
       lists.run(() => files.list(request), by).then(textOf),
     );
     thread.handle(BROWSE, (request) => files.browse(request).then(textOf));
-    thread.handle(FIND, async ([path, opened]) => {
-      const found = await (opened ? files.findOpened(path, opened) : files.find(path));
+    thread.handle(FIND, async ([path, opened, lookupBy]) => {
+      const found = await (opened ? files.findOpened(path, opened) : files.find(path, lookupBy));
       return { found, skipsCaches: files.skipsCaches(found) };
     });
     thread.handle(SKIPS_CACHES, (input) => files.skipsCaches(...input));

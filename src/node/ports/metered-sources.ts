@@ -10,8 +10,8 @@ export function meteredFiles<Files extends MainThreadFiles & NameSource>(
   files: Files,
   waits: WaitMeter,
 ): Files {
-  const find: Files['find'] = (path, opened) =>
-    waits.during('lookup', path, files.find(path, opened));
+  const find: Files['find'] = (path, ...how) =>
+    waits.during('lookup', path, files.find(path, ...how));
   const browse: Files['browse'] = (request) =>
     metered(
       waits,

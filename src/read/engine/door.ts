@@ -32,6 +32,12 @@ export interface FileResponse {
   readonly bytes?: Uint8Array | undefined;
 }
 
+/**
+ * A FUSE mount looks a name up, so loaded files below the name make it a directory. For one that writes, no
+ * listing proves that a name is absent.
+ */
+export type LookupBy = 'reader' | 'writer';
+
 export interface FileRequest {
   readonly path: string;
   readonly principal: Principal;
@@ -41,6 +47,7 @@ export interface FileRequest {
   readonly isBareRange?: boolean;
   /** The client wants this version, even if it was replaced. @throws invalid_argument */
   readonly opened?: OpenedVersion | undefined;
+  readonly lookupBy?: LookupBy | undefined;
   /** Only the record is needed. */
   readonly isHead: boolean;
   /** No record of the caches is enough for the response. */
@@ -74,6 +81,7 @@ export interface MainThreadFiles extends StoreFacts {
   find(
     path: string,
     opened?: OpenedVersion,
+    lookupBy?: LookupBy,
   ): Promise<{ readonly found: MarkedFile; readonly skipsCaches: boolean }>;
   /** Whether the bytes have to come from the store, by the rule of the path. */
   skipsCaches(file: FileRecord): Promise<boolean>;
@@ -146,6 +154,8 @@ export interface LevelRequest extends BrowseRequest, OfPrincipal {
   readonly mount?: string;
   /** True: the store's own page, whatever is loaded. It waits for the store, and fails with it. */
   readonly needsStore?: boolean;
+  /** True: files at any depth that a read gets without the store, which is not asked. The page may lack some. */
+  readonly isLoadedOnly?: boolean;
 }
 
 /** Where the segments of a loaded file are. */

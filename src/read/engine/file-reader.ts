@@ -21,13 +21,14 @@ import {
   type FilesRequest,
   type LevelRequest,
   type OpenRange,
+  type LookupBy,
 } from './door.ts';
 import { FileFinder, type FileFinderOptions, type MarkedFile } from './records/file-finder.ts';
 import { findOpened } from './records/opened-files.ts';
 import { RangeReader, type Loss, type RangeWatch } from './range-reader.ts';
 import { RangeBody } from './sources/range-pieces.ts';
 import { AHEAD_MAX_BYTES } from './sources/ahead-room.ts';
-import { hasRecords, listFiles, type LeftOut } from './records/names.ts';
+import { hasRecords, listFiles, type LeftOut, hasFileBelow } from './records/names.ts';
 import type { SegmentSources } from './sources/segment-sources.ts';
 import type { UfsObject } from '../../stores/under-store.ts';
 import { Lister, type ListerParts } from './listing/lister.ts';
@@ -35,6 +36,7 @@ import { decide } from '../../versions/decide.ts';
 import type { MixedListings } from './listing/mixed-listings.ts';
 import { uncachedAmong } from './listing/cached-files.ts';
 import { pagesOf } from '../../stores/browse.ts';
+import { isTouchedByLoad } from '../../cluster/state/records/loaded-paths.ts';
 
 export interface FileReaderOptions extends FileFinderOptions, RangeWatch, ListerParts {
   readonly catalog: Pick<FileCatalog, 'get' | 'scan'>;
@@ -116,6 +118,25 @@ export class FileReader extends FileFinder implements FileService {
     return this.#lister.lookUp(path, stat, wasSeen);
   }
 
+  protected unlessAbsent<T>(path: string, stat: () => Promise<T>): Promise<T> {
+    return this.#lister.absent.unlessAbsent(path, stat);
+  }
+
+  protected async isLoadedDirectory(path: string): Promise<boolean> {
+    const state = this.#options.loaded?.();
+    if (
+      !state ||
+      !isTouchedByLoad(state, path) ||
+      this.#lister.absent.browse({ prefix: `${path}/` })
+    )
+      return false;
+    return hasFileBelow(
+      this.#options,
+      path,
+      (record) => this.decisionOf(record.path, record) === 'serve',
+    );
+  }
+
   protected mayBeLoaded(path: string): Promise<boolean> {
     return this.#lister.mayBeLoaded(path);
   }
@@ -130,9 +151,9 @@ export class FileReader extends FileFinder implements FileService {
     this.#lister.forget(root);
   }
 
-  override async find(path: string): Promise<MarkedFile> {
+  override async find(path: string, by?: LookupBy): Promise<MarkedFile> {
     const { renames, onFound } = this.#options;
-    const find = () => super.find(path);
+    const find = () => super.find(path, by);
     const found = await (renames?.find(path, find) ?? find());
     onFound?.(found);
     return found;

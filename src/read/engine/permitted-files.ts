@@ -32,7 +32,10 @@ import { livePathOf } from '../../base/model/snapshot-path.ts';
 import { withMarkerAttributes } from './records/markers.ts';
 import { caveatsOf, parsedLevel, type Caveats } from './door.ts';
 
-export interface ChildrenRequest extends Pick<LevelRequest, 'after' | 'limit' | 'needsStore'> {
+export interface ChildrenRequest extends Pick<
+  LevelRequest,
+  'after' | 'limit' | 'needsStore' | 'isLoadedOnly'
+> {
   readonly path: string;
   /** True: the files at every depth, and no directories. */
   readonly isRecursive?: boolean;
@@ -151,6 +154,7 @@ export class PermittedNames {
       limit,
       after,
       ...(needsStore && { needsStore }),
+      ...(request.isLoadedOnly && { isLoadedOnly: true }),
     });
     const marker = page.objects.find((object) => object.path === prefix);
     const mtimeMs = isRecursive ? (marker ?? page).mtimeMs : undefined;

@@ -254,13 +254,13 @@ function marked(response: FileResponse, isUnsure: boolean): FileResponse {
 
 /** @throws forbidden, and as `find` does */
 async function findFor(
-  { principal, path, opened }: FileRequest,
+  { principal, path, opened, lookupBy }: FileRequest,
   main: MainThreadFiles,
 ): ReturnType<MainThreadFiles['find']> {
   requireUse(principal, path);
   const links = new LinkRights(principal, main.resolveLinks);
   // Nobody knows where symbolic links led a version that was replaced.
-  const finding = main.find(path, links.concern(path) ? undefined : opened);
+  const finding = main.find(path, links.concern(path) ? undefined : opened, lookupBy);
   await links.found(path, async () => (await finding).found);
   return finding;
 }

@@ -39,6 +39,7 @@ import {
   type FilePage,
   type LevelRequest,
   type NameLevel,
+  type LookupBy,
 } from '../engine/door.ts';
 import type { MarkedFile } from '../engine/records/file-finder.ts';
 import type { LevelScan } from '../engine/records/level-scan.ts';
@@ -91,10 +92,10 @@ export class SnapshotReader extends FileReader {
     this.#parts = parts;
   }
 
-  override find(path: string): Promise<MarkedFile> {
+  override find(path: string, by?: LookupBy): Promise<MarkedFile> {
     return this.#read(path, {
       isPlain: () => !snapshotSetAt(this.#parts.state(), path),
-      plain: () => super.find(path),
+      plain: () => super.find(path, by),
       withSnapshots: () => this.#find(path),
     });
   }
@@ -378,7 +379,7 @@ export class SnapshotReader extends FileReader {
     if (place) return levelOf(await levelRunOf((scan) => this.#ownRun(place, scan), request));
     const sets = this.#setsOf(prefix);
     const roots = sets.map(({ root }) => root);
-    const inStore = this.#writtenInStore();
+    const written = request.isLoadedOnly ? this.#writtenInCaches() : this.#writtenInStore();
     const gaps: ListingGap[] = [];
     let caveats: Caveats = {};
     for (let next = request; ;) {
@@ -386,7 +387,7 @@ export class SnapshotReader extends FileReader {
       if (!isInOrder(page, next)) return withOwnOrder(page, next, roots);
       gaps.push(...(page.gaps ?? []).filter(({ path }) => !isAmong(roots, path)));
       caveats = { ...caveats, ...caveatsOf(page) };
-      const runs = sets.map((set) => levelRunOf((scan) => this.#liveRun(set, scan, inStore), next));
+      const runs = sets.map((set) => levelRunOf((scan) => this.#liveRun(set, scan, written), next));
       const ids = sets.map((set) => idsOf(set, next));
       const run = mergeRuns([storeRunOf(page, roots), ...(await Promise.all(runs)), ...ids], limit);
       if (run.items.length > 0 || run.end === undefined)

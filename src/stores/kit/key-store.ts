@@ -204,6 +204,7 @@ export abstract class KeyStore extends HttpStore {
       name: `${prefix}\0${delimiter}`,
       after: isStart ? undefined : after,
       limit,
+      isGuess: request.isGuess,
       fetch: (from) => this.#level(request, from, signal),
     });
     const cursor = entries.at(-1)?.path;

@@ -23,7 +23,14 @@ export class MemoryGroup implements AsyncDisposable {
 
   /** Of nobody yet. */
   static async create(maxBytes: number): Promise<MemoryGroup> {
-    const group = new MemoryGroup(join(ROOT, `ringload-test-${randomUUID()}`));
+    // Inside the group of this process, whose limit still holds.
+    const own = join(
+      ROOT,
+      /:memory:(.*)/.exec(await readFile('/proc/self/cgroup', 'utf8'))?.[1] ?? '',
+    );
+    const group = new MemoryGroup(
+      join(existsSync(own) ? own : ROOT, `ringload-test-${randomUUID()}`),
+    );
     await mkdir(group.#path);
     await writeFile(join(group.#path, 'memory.limit_in_bytes'), String(maxBytes));
     return group;
@@ -32,6 +39,17 @@ export class MemoryGroup implements AsyncDisposable {
   /** The process is bounded from now on; what it has already is not counted. */
   async add(pid: number): Promise<void> {
     await writeFile(join(this.#path, 'cgroup.procs'), String(pid));
+  }
+
+  /** Lets all its processes go. */
+  async release(): Promise<void> {
+    for (const pid of (await readFile(join(this.#path, 'cgroup.procs'), 'utf8')).split('\n'))
+      if (pid !== '') await writeFile(join(this.#path, '../cgroup.procs'), pid);
+  }
+
+  /** Runs the command that follows it in this group. */
+  get prefix(): string[] {
+    return ['sh', '-c', 'echo $$ >"$0" && exec "$@"', join(this.#path, 'cgroup.procs')];
   }
 
   /** Figures of the kernel: `max_usage_in_bytes`, or `failcnt`, how often the limit was met. */

@@ -25,6 +25,7 @@ import { tempFolder } from '../../support/temp-folder.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { Folder, isRunning, lacks, load, NO_FUSE, ringload, run } from '../folder.ts';
 import { untilPlaced } from '../local-reads.ts';
+import { ChangedPaths } from '../../../src/fuse/nodes/changed-paths.ts';
 
 const withFuse = requires(NO_FUSE);
 const PATIENCE_MS = 20_000;
@@ -126,10 +127,11 @@ function localReader(restUrl: string, token?: string, idleMs?: number) {
   const shared = { token: () => token, ca: undefined, counters, logger: silentLogger };
   const peers = new Peers({ ...shared, settings: { peers: [restUrl], caFile: undefined } });
   peers.readFiles = (files) => files.forEach(({ done }) => done(false));
+  const changed = new ChangedPaths();
   const watch = { isOn: true };
   const threads = new CopyThreads({ ...shared, deviceFd: -1, threadMaxCount: 1 });
   const local = new LocalPeers({
-    needsRelief: () => false,
+    changed,
     ...{ ...shared, peers, idleMs, threads, grants: new Grants(threads, () => false) },
     table: { after: () => undefined },
     isWatched: () => watch.isOn,
@@ -147,6 +149,7 @@ function localReader(restUrl: string, token?: string, idleMs?: number) {
     until('a place', async () => (await read(node)) && isKept(node));
   return {
     local,
+    changed,
     watch,
     read,
     isKept,
@@ -201,10 +204,10 @@ withFuse(
     await until('the report', async () => (await hitBytes()) >= 400_000);
     t.is(await hitBytes(), 400_000, 'a file that was only listed is no hit');
 
-    local.locator.changed(`${set.root}/a`);
+    reader.changed.add(`${set.root}/a`);
     t.deepEqual([first, second, beside].map(isKept), [false, false, true]);
     await untilKept(first);
-    local.locator.changed(first.path);
+    reader.changed.add(first.path);
     t.deepEqual([first, beside].map(isKept), [false, true]);
     t.is(await read({ ...beside, version: 'other' }), undefined);
     reader.watch.isOn = false;

@@ -19,6 +19,7 @@ import { FRAMES } from '../../../src/http/contract/batch-formats.ts';
 import { segmentKey } from '../../../src/ring/hash-points.ts';
 import { Ring } from '../../../src/ring/ring.ts';
 import { tempFolder } from '../../support/temp-folder.ts';
+import { ChangedPaths } from '../../../src/fuse/nodes/changed-paths.ts';
 
 const fileFacts = (parentId: number, path: string, version = '"1"'): NodeFacts => ({
   ...directoryFacts(parentId, path, false, 5),
@@ -189,6 +190,8 @@ test('listings at the same time share their request, unless the directory has ch
   const tree = new Tree({
     settings: { refreshMs: Infinity, timeoutMs: 1000 },
     kernel: { minor: 40 },
+    changed: new ChangedPaths(),
+    isCurrent: () => true,
     table,
     client: { children } as unknown as TreeOptions['client'],
     counters: new Counters(),

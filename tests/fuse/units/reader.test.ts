@@ -192,6 +192,7 @@ async function epochsWithRoomFor(share: number) {
     table: {
       ...UNWRITTEN,
       root: { ...NODE, id: 3 },
+      mayBeListed: (_node: Node): boolean => true,
       small: { count, bytes: count * 4 * KIB },
       after: ({ id }: Node) => nodes[(id - 3) / 5],
     } as NodeTable,
@@ -255,6 +256,7 @@ function smallFiles(count: number) {
     channel: { store: (parts) => Promise.resolve(parts.map(({ nodeId }) => !!cached.add(nodeId))) },
     table: {
       root: { ...NODE, id: 3 },
+      mayBeListed: (_node: Node): boolean => true,
       small: { count, bytes: count * 4 * KIB },
       after: ({ id }: Node) => nodes[(id - 3) / 5],
     } as NodeTable,

@@ -18,6 +18,7 @@ export async function startS3(
   const objects = new ObjectSet();
   const contents = new Map<string, { readonly bytes: Buffer; readonly sum: string }>();
   let sentBytes = 0;
+  let requestCount = 0;
   let throttledCount = 0;
   let throttledUntilMs = 0;
   const options: SampleStoreOptions = {
@@ -36,6 +37,7 @@ export async function startS3(
       }),
     }),
     intercept: (request, proceed) => {
+      requestCount++;
       const waitMs = throttledUntilMs - performance.now();
       if (waitMs <= 0) return proceed();
       throttledCount++;
@@ -50,6 +52,9 @@ export async function startS3(
   return {
     mount: `s3://bucket,endpoint=${server.endpoint},region=us-east-1,credentials=anonymous`,
     env: {},
+    get requestCount() {
+      return requestCount;
+    },
     root: `s3://bucket/${prefix}`.slice(0, -1),
     put: async (key, given) => {
       const bytes = Buffer.from(given);

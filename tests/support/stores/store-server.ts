@@ -15,6 +15,7 @@ export interface StoreServer extends AsyncDisposable {
 
   // Only a fake can do the rest.
 
+  readonly requestCount?: number;
   /** Bytes of objects that it has sent so far. */
   readonly sentBytes?: number;
   /** Flips a bit in what it sends of the object, and keeps its version and checksum. */

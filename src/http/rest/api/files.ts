@@ -16,6 +16,7 @@ import { OPENED_HEADER } from '../../../base/http/opened-version.ts';
 import { UNSURE_FIELD } from '../../../base/http/unsure.ts';
 import { partsOf, type Principal } from '../../../read/rights/principal.ts';
 import type { FileChanges } from '../../contract/services.ts';
+import { readWantedRanges } from '../../../base/net/places.ts';
 
 const path = z
   .string()
@@ -39,7 +40,8 @@ export const FILE_ROUTES = [
     input: { path },
     headers: {
       ...headers,
-      Prefer: '`return=minimal`: metadata without its optional fields',
+      Prefer:
+        '`return=minimal`: metadata without its optional fields. `lookup=reader` or `lookup=writer`, as a FUSE mount sends it: a name with loaded files below it is a directory, and for a writer no listing proves that a name is absent',
     },
     output: { 200: json(schemas.fileStat, 'metadata'), 206: bytes },
     run: async ({ path }, { services, ctx }) => {
@@ -88,6 +90,26 @@ export const FILE_ROUTES = [
     run: ({ body }, { ctx, deps }) => serveBatch(ctx, deps, body),
   }),
 
+  route('GET /v1/files/ranges', {
+    right: { role: 'read', paths: 'own' },
+    summary: "Return those of several short ranges that this peer's own cache has at hand",
+    input: {
+      wanted: z
+        .string()
+        .transform(readWantedRanges)
+        .describe(
+          'JSON in base64url: up to 64 of `[path, version, offset, length]`, with 1 MiB together',
+        ),
+    },
+    output: {
+      200: raw(
+        'a byte for each range, which is 1 if it is sent, and then the bytes of those',
+        'application/octet-stream',
+      ),
+    },
+    // A serving thread has no room for it.
+    run: ({ wanted }, { ctx }) => void (ctx.body = Buffer.alloc(wanted.length)),
+  }),
   route('GET /v1/files/list', {
     right: { role: 'read', paths: 'own' },
     summary: 'List the cached files of the cluster in the order of their UTF-8 bytes',
@@ -121,13 +143,17 @@ export const FILE_ROUTES = [
       check: boolean(false).describe(
         '`true`: wait for the store, and show its own versions, whatever is loaded',
       ),
+      loaded: boolean(false).describe(
+        '`true`: loaded files at every depth, without a request to the store. The pages may lack some',
+      ),
     },
     output: { 200: json(schemas.children, 'a page') },
-    run: ({ path, after, limit, recursive, check }, { services, deps, ctx }) => {
+    run: ({ path, after, limit, recursive, check, loaded }, { services, deps, ctx }) => {
       const request = {
         path,
         limit,
-        isRecursive: recursive,
+        isRecursive: recursive || loaded,
+        ...(loaded && { isLoadedOnly: true }),
         ...(check && { needsStore: true }),
         ...(after !== '' && { after }),
       };

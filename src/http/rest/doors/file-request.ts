@@ -14,6 +14,7 @@ import type {
   FileResponse,
   FoundResponder,
   StoreFacts,
+  LookupBy,
 } from '../../../read/engine/door.ts';
 import type { MarkedFile } from '../../../read/engine/records/file-finder.ts';
 import type { Principal } from '../../../read/rights/principal.ts';
@@ -94,6 +95,13 @@ export class RestFileRequest implements FileRequest, FoundResponder {
     // A window has no conditions.
     if (window) return (window.range ?? window.edge) !== undefined;
     return this.range !== undefined && !namesVersion(this.#asker.headers);
+  }
+
+  get lookupBy(): LookupBy | undefined {
+    const named = this.#isStat
+      ? /\blookup=(reader|writer)\b/.exec(this.#asker.headers.get('prefer'))
+      : null;
+    return named?.[1] as LookupBy | undefined;
   }
 
   get opened(): OpenedVersion | undefined {

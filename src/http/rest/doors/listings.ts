@@ -31,11 +31,15 @@ export function listingOf({
     const request = { root, limit, after: after && checkFilePath(after) };
     return (names) => names.list(request);
   }
-  query.allowOnly('path', 'after', 'limit', 'recursive');
+  query.allowOnly('path', 'after', 'limit', 'recursive', 'loaded');
   const path = checkFilePath(jobPathOf(query.require('path')));
   const recursive = query.get('recursive') ?? 'false';
   if (recursive !== 'true' && recursive !== 'false') return undefined;
-  return (names) => names.children({ path, limit, after, isRecursive: recursive === 'true' });
+  const loaded = query.get('loaded');
+  if (loaded !== undefined && loaded !== 'true') return undefined;
+  const isLoadedOnly = loaded === 'true';
+  const isRecursive = isLoadedOnly || recursive === 'true';
+  return (names) => names.children({ path, limit, after, isRecursive, isLoadedOnly });
 }
 
 export function jsonResponse(value: object, status = 200, type = JSON_TYPE): FileResponse {

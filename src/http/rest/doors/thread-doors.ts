@@ -26,6 +26,8 @@ import { parseBatchRequest } from '../../contract/batch-request.ts';
 import { FORMATS, type BatchOrder } from './batch.ts';
 import { RestFileRequest, type Named } from './file-request.ts';
 import { jsonResponse, listingOf, problemResponse } from './listings.ts';
+import { RANGES_TARGET, readWantedRanges } from '../../../base/net/places.ts';
+import type { RangesRequest } from '../../../read/engine/file-places.ts';
 
 /** Plain values. */
 export interface DoorSettings {
@@ -156,6 +158,36 @@ export class ThreadDoors {
       },
       onDone: () => {
         if (status) this.#count(target.path, 'GET', status).push((this.#nowMs() - sinceMs) / 1000);
+      },
+    };
+  }
+
+  /** Undefined: it asks for no short ranges. @throws where the route would refuse the request */
+  matchRanges(
+    { method, target, headers: fields }: RequestHead,
+    client: GuestClient,
+  ): RangesRequest | undefined {
+    if (method !== 'GET' || client.port === 'worker' || !target.startsWith(RANGES_TARGET))
+      return undefined;
+    const sinceMs = this.#nowMs();
+    const { path: route, query } = parseTarget(target, this.#settings.queryMaxBytes);
+    const headers = HeaderMap.ofFlat(fields);
+    const principal = this.principalOf(headers.find('authorization') ?? '');
+    if (!principal) return undefined;
+    this.#refuseStray(headers, client);
+    const id = requestIdOf(headers.get('x-request-id'));
+    return {
+      principal,
+      wanted: readWantedRanges(query.allowOnly('wanted').require('wanted')),
+      respond: (bytes) => {
+        this.#count(route, method, 200).push((this.#nowMs() - sinceMs) / 1000);
+        const content = [
+          'Content-Type',
+          'application/octet-stream',
+          'Content-Length',
+          String(bytes.length),
+        ];
+        return { status: 200, headers: ['X-Request-Id', id, ...NOSNIFF, ...content], bytes };
       },
     };
   }

@@ -16,6 +16,8 @@ import { ServedLevels, type ServedLevel, type ServedLevelsOptions } from './serv
 import { Walks, type WalksOptions } from './walks.ts';
 import { MixedListings, type Mixture } from './mixed-listings.ts';
 import { StoreChanges, type Scope } from './store-changes.ts';
+import { AbsentNames } from './absent-names.ts';
+import { directoryError } from '../records/store-lookups.ts';
 
 /** Pages of stores that are requested at once; others wait. Each costs about 1 MB of memory. */
 const BROWSE_MAX_COUNT = 16;
@@ -39,6 +41,7 @@ interface ListerOptions
 
 export class Lister {
   readonly mixed: MixedListings;
+  readonly absent: AbsentNames;
   readonly #options: ListerOptions;
   readonly #limit: WorkLimit;
   readonly #served: ServedLevels;
@@ -56,6 +59,7 @@ export class Lister {
     this.#changes = changes;
     this.#served = new ServedLevels(options, changes);
     this.mixed = new MixedListings({ ...options, mixtureOf }, changes);
+    this.absent = new AbsentNames({ ...options, browse });
     this.#walks = new Walks({ ...options, browse });
   }
 
@@ -63,6 +67,7 @@ export class Lister {
   async browse({
     mount: given,
     needsStore = false,
+    isLoadedOnly = false,
     by,
     ...request
   }: LevelRequest): Promise<NameLevel | string> {
@@ -72,11 +77,13 @@ export class Lister {
     const store = stores.storeOf(mount);
     const ask = async (): Promise<NameLevel | string> =>
       inThread?.(mount, request) ?? browseStore(store, request);
+    if (isLoadedOnly) return this.#limit.run(() => this.#served.loadedOnly(request), by);
     if (needsStore) return this.#limit.run(ask, by);
     return this.#limit.run(async () => {
       const page = await reach.ask<NameLevel | string>(
         mount,
-        async () => (await this.#walks.browse(mount, request)) ?? ask(),
+        async () =>
+          this.absent.browse(request) ?? (await this.#walks.browse(mount, request)) ?? ask(),
         async () => names?.browse(request),
       );
       const isFinal =
@@ -120,10 +127,7 @@ export class Lister {
    */
   async lookUp(path: string, stat: () => Promise<UfsObject>, wasSeen: boolean): Promise<UfsObject> {
     const { reach, names } = this.#options;
-    if (this.#walks.isOnlyDirectory(path)) {
-      const details = { isDirectory: true };
-      throw new RingloadError('ufs_not_found', `${path} is a directory`, { details });
-    }
+    if (this.#walks.isOnlyDirectory(path)) throw directoryError(path);
     return reach.ask(path, stat, async () => {
       const { listsPartly = false, isDirectory = false } = kindOf(path) ?? {};
       // A load by a partial listing has not seen that a file is missing.
@@ -137,5 +141,6 @@ export class Lister {
   /** Something at or below the path has changed. An empty text stands for all paths. */
   forget(path: string): void {
     this.#walks.forget(path);
+    this.absent.forget(path);
   }
 }

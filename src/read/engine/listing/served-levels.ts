@@ -17,7 +17,7 @@ import {
   provedLoadOf,
 } from '../../../cluster/state/records/loaded-paths.ts';
 import { pathsUpwards } from '../../../cluster/state/rule-book.ts';
-import { directoryIn, groupOf } from '../../../stores/browse.ts';
+import { directoryIn, groupOf, isWithinLimit } from '../../../stores/browse.ts';
 import { comparePaths } from '../../../stores/path.ts';
 import type { BrowsedObject, BrowseRequest } from '../../../stores/under-store.ts';
 import type { FilePage, NameLevel, ShownObject } from '../door.ts';
@@ -119,6 +119,32 @@ export class ServedLevels {
     const isOfOneState =
       !isMixed && !shown.isMixed && (await this.#options.uncachedAmong(older)).size === 0;
     return isOfOneState ? shown : { ...shown, isMixed: true, mixture };
+  }
+
+  /** The files that a read gets without the store. Those about which members differ are left out. */
+  async loadedOnly(request: BrowseRequest): Promise<NameLevel> {
+    const { list, decisionOf, guest } = this.#options;
+    const { prefix, after, limit } = request;
+    const disputed: Disputed = new Map();
+    const { files, next } = await listWithoutSilent(
+      list,
+      { root: directoryIn(prefix), after, limit },
+      new Set(),
+      disputed,
+    );
+    const isShown = (record: FileRecord): boolean =>
+      record.path.startsWith(prefix) &&
+      !disputed.has(record.path) &&
+      isWithinLimit(record, request) &&
+      (guest?.borrowed(record.path) ?? record).version === record.version &&
+      decisionOf(record.path, record) === 'serve';
+    const objects = files.filter(isShown).map((record) => shownAs(record));
+    return {
+      objects,
+      groups: [],
+      done: next === undefined,
+      ...(next !== undefined && { cursor: next }),
+    };
   }
 
   /** The records of the members. Where those differ, the page has the one that a read gets. */

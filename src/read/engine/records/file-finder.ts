@@ -32,8 +32,9 @@ import {
 } from '../../../versions/decide.ts';
 import { asUnsure } from '../../../base/http/unsure.ts';
 import type { AbsentRecords } from './absent-records.ts';
-import { asAbsence, StoreLookups, type FoundFile } from './store-lookups.ts';
 import type { WaitMeter } from '../../../base/waits/wait-meter.ts';
+import { asAbsence, StoreLookups, type FoundFile, directoryError } from './store-lookups.ts';
+import type { LookupBy } from '../door.ts';
 
 export interface KeptVersions {
   readonly records: Pick<ReadThroughRecords, 'find' | 'scan' | 'tidy'>;
@@ -93,6 +94,7 @@ interface Lookup extends SearchResult {
   readonly path: string;
   readonly facts: FileFacts;
   readonly mark: Mark | undefined;
+  readonly by: LookupBy | undefined;
 }
 
 export abstract class FileFinder {
@@ -132,7 +134,7 @@ export abstract class FileFinder {
   }
 
   /** As `stat`, with marks that tell how long the result stays true. */
-  async find(path: string): Promise<MarkedFile> {
+  async find(path: string, by?: LookupBy): Promise<MarkedFile> {
     // First: a path outside the mounts is refused, even if it is cached.
     this.#options.stores.storeOf(path);
     // Before the search, so that every later change raises the mark.
@@ -140,7 +142,7 @@ export abstract class FileFinder {
     const ofPath = this.#factsOf(path);
     const search = decide(ofPath) === 'bypass' ? {} : await this.#records.find(path);
     const facts = { ...ofPath, record: this.#recordFactOf(path, search.record) };
-    return this.#carryOut({ ...search, path, facts, mark });
+    return this.#carryOut({ ...search, path, facts, mark, by });
   }
 
   /** What a read does if this is the best record of the file. */
@@ -178,17 +180,32 @@ export abstract class FileFinder {
       return found ?? this.#carryOut({ ...lookup, facts: { ...facts, mayLackWrites: false } });
     }
     if (decision === 'confirm') return this.#besideAbsent(lookup, confirm(metadataMaxAgeMs));
+    if (lookup.by && !this.#heads.seenVersionOf(path) && (await this.isLoadedDirectory(path)))
+      throw directoryError(path);
     const atCommit = atLoadedCommit?.(path);
     const loaded = atCommit === undefined ? undefined : await this.#asAt(atCommit, path);
     return loaded ?? this.#besideAbsent(lookup, this.#lookUp(lookup, decision === 'remember'));
   }
 
-  async #lookUp({ path, mark }: Lookup, isRemembered: boolean): Promise<MarkedFile> {
-    const { metadataMaxAgeMs = 0, onLookup, partOf } = this.#options;
-    const kept = isRemembered && (await this.#keptVersion({ path }, mark));
+  async #lookUp({ path, mark, by }: Lookup, isRemembered: boolean): Promise<MarkedFile> {
+    const { onLookup, partOf } = this.#options;
+    const kept = isRemembered && (await this.#keptVersion({ path }, mark, by));
     if (kept) return kept;
-    const limits = { onAsked: isRemembered ? undefined : onLookup };
-    return this.store.fileOf(await this.#heads.get(path, metadataMaxAgeMs, limits), partOf?.(path));
+    const object = await this.#objectAt(path, by, isRemembered ? undefined : onLookup);
+    return this.store.fileOf(object, partOf?.(path));
+  }
+
+  /** Of a file without a record. */
+  #objectAt(
+    path: string,
+    by: LookupBy | undefined,
+    onAsked?: (path: string) => void,
+  ): Promise<UfsObject> {
+    const { metadataMaxAgeMs = 0 } = this.#options;
+    const stat = () => this.#heads.get(path, metadataMaxAgeMs, { onAsked });
+    return by === 'writer' || this.#heads.knows(path, metadataMaxAgeMs)
+      ? stat()
+      : this.unlessAbsent(path, stat);
   }
 
   /** Decides again, with what the members that do not respond may have in place of the store's state. */
@@ -234,6 +251,11 @@ export abstract class FileFinder {
     stat: () => Promise<UfsObject>,
     wasSeen: boolean,
   ): Promise<UfsObject>;
+
+  /** As `AbsentNames` has it. */
+  protected abstract unlessAbsent<T>(path: string, stat: () => Promise<T>): Promise<T>;
+
+  protected abstract isLoadedDirectory(path: string): Promise<boolean>;
 
   /** False if no member has a record in the directory of the file. */
   protected abstract mayBeLoaded(path: string): Promise<boolean>;
@@ -323,11 +345,15 @@ export abstract class FileFinder {
   }
 
   /** Undefined if the first home is away, keeps none, or knows of fewer changes than this peer. */
-  async #keptVersion(request: VersionRequest, mark?: Mark): Promise<MarkedFile | undefined> {
+  async #keptVersion(
+    request: VersionRequest,
+    mark?: Mark,
+    by?: LookupBy,
+  ): Promise<MarkedFile | undefined> {
     const placement = this.#options.placement();
     const home = this.#firstHomeOf(request.path);
     if (home === placement.self) {
-      const record = await this.#keptHere(request);
+      const record = await this.#keptHere(request, by);
       return record && this.#asReadThrough(record, mark);
     }
     if (home === undefined || !placement.isReachable(home)) return undefined;
@@ -338,15 +364,13 @@ export abstract class FileFinder {
       : undefined;
   }
 
-  async #keptHere(request: VersionRequest): Promise<FileRecord | undefined> {
-    const { kept, catalog, metadataMaxAgeMs = 0 } = this.#options;
+  async #keptHere(request: VersionRequest, by?: LookupBy): Promise<FileRecord | undefined> {
+    const { kept, catalog } = this.#options;
     const { path } = request;
     if (!kept || (await catalog.get(path))) return undefined;
     return kept.records.find(request, async () => {
       if (request.lost !== undefined) this.forget(path);
-      const { source: _, ...record } = this.store.fileOf(
-        await this.#heads.get(path, metadataMaxAgeMs),
-      );
+      const { source: _, ...record } = this.store.fileOf(await this.#objectAt(path, by));
       return record;
     });
   }

@@ -81,6 +81,12 @@ export class HeadCache {
     }
   }
 
+  /** Whether the store was asked for the file within that time, or has had it at its last answer. */
+  knows(path: string, maxAgeMs: number): boolean {
+    const askedMs = this.#entries.get(path)?.askedMs ?? -Infinity;
+    return this.#clock.nowMs() - askedMs < maxAgeMs || this.seenVersionOf(path) !== undefined;
+  }
+
   /** The remembered object, of any age. */
   peek(path: string): UfsObject | undefined {
     return this.#entries.get(path)?.object;

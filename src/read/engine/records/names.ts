@@ -7,12 +7,13 @@ import { nameOf, type FileCatalog, type FileRecord } from '../../../cache/file-c
 import { comparePaths } from '../../../stores/path.ts';
 import type { FilePage } from '../door.ts';
 import type { ReadNetwork } from '../sources/read-network.ts';
-import type { ReadPlacement } from '../../../base/model/placement.ts';
+import { type ReadPlacement, withoutSlow } from '../../../base/model/placement.ts';
 import { groupShownBy, LevelFilter, scanLevel, type LevelScan } from './level-scan.ts';
 import type { Standing } from '../../../cluster/state/records/changes.ts';
 import { isSameCopies } from '../../../base/model/copies.ts';
 import type { GuestNames } from './record-search.ts';
 import { isInForce } from '../../../versions/decide.ts';
+import { LATE } from '../../../base/calls/source-choice.ts';
 
 /** Most files of one page. A peer sends no more than these, so a larger page would have gaps. */
 const LIST_MAX_COUNT = 1000;
@@ -120,6 +121,28 @@ export async function hasRecords(parts: ListParts, root: string): Promise<boolea
     { root, limit: LIST_MAX_COUNT },
   );
   return files.length > 0 || next !== undefined;
+}
+
+/** Whether the first record below a directory is such a one, at this peer or at a member that is not late. */
+export async function hasFileBelow(
+  parts: ListParts,
+  directory: string,
+  counts: (record: FileRecord) => boolean,
+): Promise<boolean> {
+  const { catalog, network } = parts;
+  const request = { root: `${directory}/`, limit: 1 };
+  const hasOne = (records: readonly FileRecord[] | typeof LATE): boolean =>
+    records !== LATE &&
+    records.some((record) => record.path.startsWith(request.root) && counts(record));
+  if (hasOne(await catalog.scan(request))) return true;
+  const { members, self, isReachable } = withoutSlow(parts.placement());
+  const asked = members
+    .filter((peer) => peer !== self && isReachable(peer))
+    .map((peer) => {
+      const response = network.listAt(peer, request).catch(() => []);
+      return network.hung?.unlessLate(peer, response) ?? response;
+    });
+  return (await Promise.all(asked)).some(hasOne);
 }
 
 function hidesGroup({ changes }: ListParts, { records }: Share, { level }: LevelScan): boolean {

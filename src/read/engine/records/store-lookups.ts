@@ -66,6 +66,12 @@ export class StoreLookups {
   }
 }
 
+export function directoryError(path: string): RingloadError {
+  return new RingloadError('ufs_not_found', `${path} is a directory`, {
+    details: { isDirectory: true },
+  });
+}
+
 /** Turns "not found" into a result. @throws any other error */
 export function asAbsence(thrown: unknown): RingloadError {
   const error = toRingloadError(thrown);

@@ -1,0 +1,94 @@
+/**
+ * Fills the index of names: with what lookups and listings have shown, and with pages of loaded files. A name gets
+ * there only if the kernel may keep it without a limit.
+ *
+ * Writers on several hosts expect each other's files at once, so a mount that writes takes only the pages.
+ */
+import { compareUtf8 } from '../../base/text/utf8-order.ts';
+import { NameIndex } from './name-index.ts';
+import { NamePager } from './name-pager.ts';
+import { type Node, directoryFacts, nameOf } from './node-table.ts';
+import type { Tree, TreeOptions, Entry, Stamp } from './tree.ts';
+
+const PAGE_COUNT = 1000;
+
+export class LoadedNames {
+  readonly index: NameIndex;
+  readonly #tree: Tree;
+  readonly #options: TreeOptions;
+  readonly #pager: NamePager;
+
+  constructor(tree: Tree, options: TreeOptions) {
+    this.#tree = tree;
+    this.#options = options;
+    this.index = new NameIndex(options.changed, (id) => options.table.get(id));
+    this.#pager = new NamePager(options.changed, (path, after) => this.#fetch(path, after));
+  }
+
+  /** Undefined: a peer has to be asked. */
+  find(parentId: number, name: string): Entry | undefined {
+    const node = this.#options.isCurrent() && this.index.get(parentId, name)?.node;
+    return node ? { node, name, isLoaded: !node.isDirectory } : undefined;
+  }
+
+  lookedUp(entry: Entry, stamp: Stamp): void {
+    if (this.listed(entry, stamp) && !this.index.isFull) this.#pager.missed(entry.node.path);
+  }
+
+  /** @returns whether it is a file whose name lasts */
+  listed(entry: Entry, stamp: Stamp): boolean {
+    const { node, name } = entry;
+    if (node.isDirectory) return false;
+    const lasts = this.#lasts(entry, stamp);
+    if (!lasts || !this.#options.settings.write)
+      this.index.set(node.parentId, name, lasts ? node : undefined, stamp.changeCount);
+    return lasts;
+  }
+
+  #lasts(entry: Entry, stamp: Stamp): boolean {
+    return this.#tree.entryValidMs(entry, stamp) === Infinity;
+  }
+
+  async #fetch(path: string, after: string): Promise<string | undefined> {
+    const { client, table, counters, onListed } = this.#options;
+    const stamp = this.#tree.stamp();
+    counters.namePages++;
+    const { files, next } = await client.children({ path, after, limit: PAGE_COUNT, loaded: true });
+    const paths = new Set(files.map((file) => file.path));
+    const directories = new Map<string, Node | undefined>([[table.root.path, table.root]]);
+    const added: Node[] = [];
+    const parentOf = (below: string): Node | undefined => {
+      const above = below.slice(0, below.lastIndexOf('/'));
+      if (directories.has(above)) return directories.get(above);
+      const parent = paths.has(above) ? undefined : parentOf(above);
+      const node = parent && this.#directoryAt(parent, above);
+      directories.set(above, node);
+      // A file with the name of an earlier directory would be on another page.
+      if (node && compareUtf8(after, above) < 0) added.push(node);
+      return node;
+    };
+    const found = files.flatMap((file) => {
+      const parent = file.loaded && !file.path.endsWith('/') && parentOf(file.path);
+      return parent
+        ? { entry: this.#tree.fileEntry(parent, file, true), above: added.splice(0) }
+        : [];
+    });
+    table.flush();
+    for (const { entry, above } of found) {
+      if (!this.#lasts(entry, stamp)) continue;
+      this.index.set(entry.node.parentId, entry.name, entry.node, stamp.changeCount);
+      for (const node of above)
+        if (this.#tree.limitedMs(node, Infinity) === Infinity)
+          this.index.set(node.parentId, nameOf(node), entry.node, stamp.changeCount);
+    }
+    onListed?.(found.map(({ entry }) => entry.node));
+    return next;
+  }
+
+  /** Undefined: a listing has shown a file of that name. */
+  #directoryAt({ id, mtimeMs }: Node, path: string): Node | undefined {
+    const { table } = this.#options;
+    if (table.find(directoryFacts(id, path, true, 0))) return undefined;
+    return table.intern(directoryFacts(id, path, false, mtimeMs));
+  }
+}
