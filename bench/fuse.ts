@@ -8,7 +8,14 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { NO_FUSE } from '../tests/fuse/folder.ts';
 import { tempFolder } from '../tests/support/temp-folder.ts';
-import { BLOCKS, type DataSet, makeOnce, read, type Reading, sourceOf } from './support/fuse/data-set.ts';
+import {
+  BLOCKS,
+  type DataSet,
+  makeOnce,
+  read,
+  type Reading,
+  sourceOf,
+} from './support/fuse/data-set.ts';
 import { isInstalled, type Mount, type System, SYSTEMS } from './support/fuse/mounts.ts';
 import { type Medium, readNextFrom } from './support/page-cache.ts';
 import { median } from './support/pairs.ts';

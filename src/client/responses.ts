@@ -41,12 +41,9 @@ const WORDS: Readonly<Record<string, string>> = {
  * @param at the place of the value in the response.
  */
 function checkForm(schema: Schema, value: unknown, at: string): void {
-  const { type, items, properties = {}, required = [], additionalProperties } = schema;
+  const { type, items, properties, required, additionalProperties, oneOf } = schema;
   // The alternatives of a response differ in their types.
-  const { oneOf = [] } = schema;
-  const isOfType = (each: Schema): boolean =>
-    each.type?.replace('integer', 'number') === typeOf(value);
-  const alternative = oneOf.find(isOfType) ?? oneOf[0];
+  const alternative = oneOf?.find((each) => isOfType(each, value)) ?? oneOf?.[0];
   if (alternative) {
     if (value !== null) checkForm(alternative, value, at);
     return;
@@ -55,19 +52,24 @@ function checkForm(schema: Schema, value: unknown, at: string): void {
   if (schema.enum && !schema.enum.includes(value as string)) {
     throw wrong(at, `one of ${schema.enum.join(', ')}`);
   }
-  if (typeOf(value) !== type.replace('integer', 'number')) throw wrong(at, WORDS[type] ?? type);
+  if (!isOfType(schema, value)) throw wrong(at, WORDS[type] ?? type);
   if (items) {
     const list = value as readonly unknown[];
     if (list.length < (schema.minItems ?? 0)) throw wrong(at, 'complete');
     for (const [index, item] of list.entries()) checkForm(items, item, `${at}[${index}]`);
   }
   if (type !== 'object') return;
-  const members = new Map(Object.entries(value as object));
-  const place = at === '' ? '' : `${at}.`;
-  for (const name of new Set([...required, ...members.keys()])) {
-    const member = properties[name] ?? additionalProperties;
-    if (member) checkForm(member, members.get(name), `${place}${name}`);
-  }
+  const members = value as Record<string, unknown>;
+  const check = (name: string): void => {
+    const member = properties?.[name] ?? additionalProperties;
+    if (member) checkForm(member, members[name], at === '' ? name : `${at}.${name}`);
+  };
+  required?.forEach(check);
+  for (const name in members) if (!required?.includes(name)) check(name);
+}
+
+function isOfType({ type }: Schema, value: unknown): boolean {
+  return (type === 'integer' ? 'number' : type) === typeOf(value);
 }
 
 /** The type in the words of JSON Schema. Null and numbers that are not finite have none. */

@@ -5,7 +5,7 @@
 import { SpareBuffers } from '../base/collections/spare-buffers.ts';
 import { RANGES_LIMITS } from '../base/net/places.ts';
 import type { Peer, PlacedFile } from './peer-choice.ts';
-import { Peers } from './peers.ts';
+import type { Peers } from './peers.ts';
 
 export interface ShortRead {
   readonly file: PlacedFile;

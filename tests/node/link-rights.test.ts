@@ -157,7 +157,18 @@ async function expectNothingOfB(t: ExecutionContext): Promise<void> {
       t.regex(listing.text, /A\/own/);
       t.notRegex(listing.text, OF_B);
     }
+    const wanted = await Promise.all(
+      FOREIGN.map(async (key) => {
+        const { text } = await doorsOf(peer, 'ops').rest(`/v1/files?path=${root}/${key}`);
+        return [`${root}/${key}`, (JSON.parse(text) as { version?: string }).version ?? '', 0, 1];
+      }),
+    );
+    const ranges = await rest(
+      `/v1/files/ranges?wanted=${Buffer.from(JSON.stringify(wanted)).toString('base64url')}`,
+    );
+    t.is(ranges.text, '\0'.repeat(FOREIGN.length));
     for (const listing of [
+      await rest(`/v1/files/children?path=${root}/A&loaded=true`),
       await rest(`/v1/files/list?root=${root}/A&limit=2`),
       await rest(`/v1/files/children?path=${root}/A/link`),
       await worker(`/v1/files?path=${root}/A/link`),

@@ -44,8 +44,22 @@ export function encodeRecord(record: DescribedFile): string {
   return JSON.stringify(encoded);
 }
 
+/** Size, version and time, if the version has no escape but that of the quotes around it. */
+const OWN_FIELDS = /^\[(\d+),"(\\"|)([^"\\]*)\2",([\d.]+),/;
+/** The files of a load mostly agree in the rest, which is then parsed once. */
+let last: { readonly rest: string; readonly record: DescribedFile } | undefined;
+
 /** @param text as {@link encodeRecord} made it; anything else gives a useless record or an error */
 export function decodeRecord(path: string, text: string): DescribedFile {
+const own = OWN_FIELDS.exec(text);
+if (!own) return parseRecord(path, text);
+const rest = text.slice(own[0].length);
+if (last?.rest !== rest) last = { rest, record: parseRecord(path, text) };
+const version = own[2] ? `"${own[3] ?? ''}"` : (own[3] ?? '');
+return { ...last.record, path, sizeBytes: Number(own[1]), version, mtimeMs: Number(own[4]) };
+}
+
+function parseRecord(path: string, text: string): DescribedFile {
   const encoded = JSON.parse(text) as Encoded;
   const [, , , , , , , linkTarget, hasOwnAttributes, others] = encoded;
   const record = {

@@ -99,8 +99,7 @@ export class SharedSegments {
   }
 
   /** As {@link open}, but the segment counts as read only after {@link markRead}. */
-  locate(key: SegmentKey): HeldSegment | undefined {
-    const hash = hashSegmentKey(key);
+  locate(key: SegmentKey, hash = hashSegmentKey(key)): HeldSegment | undefined {
     return this.#enter(hash, (found) => this.#checksumsOf(key, hash, found), false);
   }
 

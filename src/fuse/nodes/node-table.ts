@@ -323,7 +323,30 @@ export class NodeTable {
     if (owner) bytes.writeUInt32LE(owner, at + end);
     this.#unwrittenBytes += length;
     this.#enter(id, hash, facts.sizeBytes);
-    return { ...facts, id };
+    // A spread costs more than all the rest.
+    const {
+      parentId,
+      path,
+      isDirectory,
+      isShadowed,
+      version,
+      sizeBytes,
+      mtimeMs,
+      segmentSizeBytes,
+      replicaCount,
+    } = facts;
+    return {
+      parentId,
+      path,
+      isDirectory,
+      isShadowed,
+      version,
+      sizeBytes,
+      mtimeMs,
+      segmentSizeBytes,
+      replicaCount,
+      id,
+    };
   }
 
   #enter(id: number, hash: number, sizeBytes: number): void {

@@ -37,6 +37,7 @@ import { Refetched } from './refetched.ts';
 import type { ChangedPaths } from './changed-paths.ts';
 import { LoadedNames } from './loaded-names.ts';
 import { type NameClient, findName, MISSING } from './name-search.ts';
+import { WalkAhead } from './walk-ahead.ts';
 
 export interface TreeOptions {
   readonly settings: Pick<FuseSettings, 'refreshMs' | 'refreshesLoaded' | 'timeoutMs' | 'write'>;
@@ -119,12 +120,18 @@ export class Tree {
   /** Loaded paths whose names the store has changed. */
   readonly #changedPaths = new BoundedMap<string, true>(CHANGE_MAX_COUNT);
   readonly #changes: string[] = [];
+  readonly #walks: WalkAhead<KeptPage>;
   readonly #isKernelOld: boolean;
 
   constructor(options: TreeOptions) {
     this.#options = options;
     this.refetched = new Refetched(options.table);
     this.names = new LoadedNames(this, options);
+    this.#walks = new WalkAhead(options.table, async (directory) => {
+      const page = await this.#fetchPage(directory, undefined, performance.now());
+      this.#fetchFollowing(directory, page);
+      return page;
+    });
     this.#isKernelOld = options.kernel.minor < MINOR.EXPIRE_ONLY;
   }
 
@@ -237,15 +244,12 @@ export class Tree {
   async list(directory: Node, after: Node | undefined, deadlineMs: number): Promise<Position> {
     let page = after && this.#pageWith(directory, after);
     let index = (after && page?.indexes.get(after.id)) ?? 0;
-    page ??= await this.#fetchPage(directory, after && keyOf(after), deadlineMs);
+    page ??= await (after
+      ? this.#fetchPage(directory, keyOf(after), deadlineMs)
+      : this.#firstPage(directory, deadlineMs));
     for (; page.next !== undefined; index = 0) {
       const next: string = page.next;
-      if (!page.following) {
-        const laterMs = performance.now() + this.#options.settings.timeoutMs;
-        const ahead = page;
-        ahead.following = this.#fetchPage(directory, next, laterMs);
-        ahead.following.catch(() => (ahead.following = undefined));
-      }
+      this.#fetchFollowing(directory, page);
       if (index < page.entries.length) break;
       const before: KeptPage = page;
       page = await (before.following ?? this.#fetchPage(directory, next, deadlineMs));
@@ -254,6 +258,26 @@ export class Tree {
       this.#pages.set(page, page);
     }
     return { page, index };
+  }
+
+  async #firstPage(directory: Node, deadlineMs: number): Promise<KeptPage> {
+    const ahead = this.#walks.take(directory);
+    let page = ahead && (await ahead);
+    if (page && this.#validMs(directory.path, false, page.stamp) > 0) this.#pages.set(page, page);
+    else page = await this.#fetchPage(directory, undefined, deadlineMs);
+    if (!this.#options.settings.write && this.listingValidMs(directory, page) === Infinity)
+      this.#walks.listed(directory);
+    return page;
+  }
+
+  #fetchFollowing(directory: Node, page: KeptPage): void {
+    if (page.following || page.next === undefined) return;
+    page.following = this.#fetchPage(
+      directory,
+      page.next,
+      performance.now() + this.#options.settings.timeoutMs,
+    );
+    page.following.catch(() => (page.following = undefined));
   }
 
   #validMs(path: string, isLoaded: boolean | 'directory', { atMs, changeCount }: Stamp): number {

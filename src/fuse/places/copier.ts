@@ -59,7 +59,7 @@ export class Copier {
   #words: Float64Array = new Float64Array();
   readonly #deviceFd: number;
   readonly #calls = system();
-  readonly #lacksPages = pageCacheCheck();
+  readonly #lacksPages: ReturnType<typeof pageCacheCheck> | undefined;
   readonly #sockets = localSockets();
   readonly #bytes = newSlabMemory(BUFFER_BYTES);
   readonly #address = Number(this.#calls.address(this.#bytes));
@@ -72,7 +72,9 @@ export class Copier {
   /** The wanted bytes of the copy that was read last: for each piece their address, length and target. */
   readonly #parts: number[] = [];
 
-  constructor(deviceFd: number) {
+/** @param mayStall a read that may not wait for its bytes may still wait for the disk's queue */
+  constructor(deviceFd: number, mayStall = false) {
+ this.#lacksPages = mayStall ? undefined : pageCacheCheck();
     this.#deviceFd = deviceFd;
   }
 
@@ -170,7 +172,7 @@ export class Copier {
     length: number,
     mayWait: boolean,
   ): Outcome {
-    if (!mayWait && this.#lacksPages(fd, position, length)) return OUTCOME.wouldWait;
+    if (!mayWait && this.#lacksPages?.(fd, position, length)) return OUTCOME.wouldWait;
     this.#setVector(0, address, length);
     let count = this.#calls.readWith(fd, this.#vectors, 1, position, RWF_NOWAIT);
     if (count === length) return OUTCOME.good;

@@ -89,7 +89,7 @@ export class ThreadRequests {
     });
     this.#shared = new SharedReads(this.#peers, 1);
     this.#responder = new Responder(deviceFd);
-    this.#copier = new Copier(deviceFd);
+    this.#copier = new Copier(deviceFd, true);
   }
 
   learn(access: Access, names: Uint32Array): void {

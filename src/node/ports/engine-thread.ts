@@ -170,7 +170,7 @@ const files = new ThreadFiles({
 const places = new FilePlaces({
   principalOf: (token) => doors.principalOf(token === undefined ? '' : `Bearer ${token}`),
   isFilePath,
-  findRecord: (path) => records.find(path),
+  findRecord: (path) => records.findWhole(path),
   findSoon: main.findSoon,
   segments,
   files,

@@ -9,13 +9,14 @@ import { keyOf, slicesOf } from './sources/segment-slice.ts';
 import type { ThreadFiles } from './thread-files.ts';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import type { WaitMeter } from '../../base/waits/wait-meter.ts';
+import type { ServedFile } from './served-file.ts';
 
 export interface FilePlacesOptions {
   /** Undefined: the token is refused. */
   readonly principalOf: (token: string | undefined) => Principal | undefined;
   /** Whether it is in the form to which rights apply. */
   readonly isFilePath: (path: string) => boolean;
-  readonly findRecord: (path: string) => FileRecord | undefined;
+  readonly findRecord: (path: string) => ServedFile | undefined;
   /** Asks the main thread for a record that this thread lacks. */
   readonly findSoon: (path: string) => Promise<FileRecord | undefined>;
   readonly segments: Pick<SharedSegments, 'locate' | 'pendingRecord' | 'markRead'>;
@@ -99,23 +100,28 @@ export class FilePlaces {
     findSoon?: FilePlacesOptions['findSoon'],
   ): Promise<Found> {
     const { isFilePath, findRecord } = this.#options;
-    const records = new Map<string, FileRecord | undefined>();
+    const records = new Map<string, ServedFile | undefined>();
     const asked: Promise<unknown>[] = [];
     for (const [path] of wanted) {
       if (records.has(path) || !isFilePath(path) || !mayUse(principal, path)) continue;
       const record = findRecord(path);
       records.set(path, record);
       if (!record && findSoon) {
-        asked.push(findSoon(path).then((found) => records.set(path, found)));
+        asked.push(findSoon(path).then((found) => records.set(path, found && { record: found })));
       }
     }
     if (asked.length > 0) await Promise.allSettled(asked);
-    return Promise.all(
-      wanted.map(async (place) => {
-        const record = records.get(place[0]);
-        return record && staysWithin(principal, record) ? this.#placesOf(record, place) : undefined;
-      }),
-    );
+    const found: Found = [];
+    const pending: Promise<unknown>[] = [];
+    wanted.forEach((place, index) => {
+      const file = records.get(place[0]);
+      const places =
+        file && staysWithin(principal, file.record) ? this.#placesOf(file, place) : undefined;
+      if (places instanceof Promise) pending.push(places.then((later) => (found[index] = later)));
+      else found[index] = places;
+    });
+    if (pending.length > 0) await Promise.all(pending);
+    return found;
   }
 
   count(token: string | undefined, read: readonly ReadPlace[]): void {
@@ -129,22 +135,24 @@ export class FilePlaces {
     this.#options.files.countHit(name, path, entry, byteCount);
   }
 
-  async #placesOf(
-    record: FileRecord,
-    [, version, offset, length]: WantedPlace,
-  ): Promise<FoundPlace[] | undefined> {
+  /** @param awaitedIndex the last segment whose checksums were waited for */
+  #placesOf(
+    file: ServedFile,
+    wanted: WantedPlace,
+    awaitedIndex = -1,
+  ): Found[number] | Promise<Found[number]> {
+    const [{ record, firstHash }, [, version, offset, length]] = [file, wanted];
     if (record.version !== version || offset + length > record.sizeBytes) return undefined;
     const { segments } = this.#options;
     const places: FoundPlace[] = [];
     for (const slice of slicesOf(record, offset, length)) {
       const key = keyOf(slice);
-      const held =
-        segments.locate(key) ??
-        (await segments.pendingRecord(key)?.then(() => segments.locate(key)));
+      const held = segments.locate(key, slice.index === 0 ? firstHash : undefined);
       const range = held && heldRange(held, slice.offset, slice.length);
       if (!range) {
         for (const { close } of places) close();
-        return undefined;
+        const pending = slice.index > awaitedIndex ? segments.pendingRecord(key) : undefined;
+        return pending?.then(() => this.#placesOf(file, wanted, slice.index));
       }
       places.push({ range, entry: held.id, close: held.close });
     }

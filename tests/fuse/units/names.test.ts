@@ -5,6 +5,7 @@ import { ChangedPaths } from '../../../src/fuse/nodes/changed-paths.ts';
 import { NameIndex } from '../../../src/fuse/nodes/name-index.ts';
 import { NamePager } from '../../../src/fuse/nodes/name-pager.ts';
 import type { Node } from '../../../src/fuse/nodes/node-table.ts';
+import { WalkAhead } from '../../../src/fuse/nodes/walk-ahead.ts';
 
 const pathOf = (at: number): string => `s3://b/d/${String(at).padStart(7, '0')}`;
 
@@ -67,4 +68,17 @@ test('a name lasts until its file or a directory above it changes, also in anoth
   index.set(2, '3', nodeOf(3), 2);
   index.set(2, '9999', nodeOf(9999), 1);
   t.deepEqual(ids(), [0, 3, 0, 0]);
+});
+
+test('a walk gets its next directories ahead, and single listings get none', async (t) => {
+  const nodeOf = (id: number) => ({ id, parentId: 1, isDirectory: id < 50 }) as Node;
+  const fetched: number[] = [];
+  const walks = new WalkAhead({ after: ({ id }) => nodeOf(id + 1) }, ({ id }) => Promise.resolve(fetched.push(id) && id));
+  for (const id of [30, 20, 21, 22, 40, 9]) walks.listed(nodeOf(id));
+  t.deepEqual(fetched, []);
+  for (let id = 42; id < 50; id++) {
+    t.is(await walks.take(nodeOf(id)), id < 47 ? undefined : id);
+    walks.listed(nodeOf(id));
+  }
+  t.deepEqual(fetched, [47, 48, 49]);
 });

@@ -62,7 +62,7 @@ const SCRATCH_BYTES =
   Math.ceil((REST_AT + inVectors(REST_BYTES)) / WASM_PAGE_BYTES) * WASM_PAGE_BYTES;
 const BEGIN_VALUE = 0xffffffff;
 /** Of a shorter block too little is folded to be worth it. */
-const FOLD_MIN_BYTES = 16 * 1024;
+export const FOLD_MIN_BYTES = 16 * 1024;
 
 /** By whether their memory is shared. */
 const modules = new Map<boolean, object>();
