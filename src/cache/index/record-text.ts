@@ -51,12 +51,12 @@ let last: { readonly rest: string; readonly record: DescribedFile } | undefined;
 
 /** @param text as {@link encodeRecord} made it; anything else gives a useless record or an error */
 export function decodeRecord(path: string, text: string): DescribedFile {
-const own = OWN_FIELDS.exec(text);
-if (!own) return parseRecord(path, text);
-const rest = text.slice(own[0].length);
-if (last?.rest !== rest) last = { rest, record: parseRecord(path, text) };
-const version = own[2] ? `"${own[3] ?? ''}"` : (own[3] ?? '');
-return { ...last.record, path, sizeBytes: Number(own[1]), version, mtimeMs: Number(own[4]) };
+  const own = OWN_FIELDS.exec(text);
+  if (!own) return parseRecord(path, text);
+  const rest = text.slice(own[0].length);
+  if (last?.rest !== rest) last = { rest, record: parseRecord(path, text) };
+  const version = own[2] ? `"${own[3] ?? ''}"` : (own[3] ?? '');
+  return { ...last.record, path, sizeBytes: Number(own[1]), version, mtimeMs: Number(own[4]) };
 }
 
 function parseRecord(path: string, text: string): DescribedFile {

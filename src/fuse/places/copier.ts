@@ -72,9 +72,9 @@ export class Copier {
   /** The wanted bytes of the copy that was read last: for each piece their address, length and target. */
   readonly #parts: number[] = [];
 
-/** @param mayStall a read that may not wait for its bytes may still wait for the disk's queue */
+  /** @param mayStall a read that may not wait for its bytes may still wait for the disk's queue */
   constructor(deviceFd: number, mayStall = false) {
- this.#lacksPages = mayStall ? undefined : pageCacheCheck();
+    this.#lacksPages = mayStall ? undefined : pageCacheCheck();
     this.#deviceFd = deviceFd;
   }
 

@@ -73,7 +73,9 @@ test('a name lasts until its file or a directory above it changes, also in anoth
 test('a walk gets its next directories ahead, and single listings get none', async (t) => {
   const nodeOf = (id: number) => ({ id, parentId: 1, isDirectory: id < 50 }) as Node;
   const fetched: number[] = [];
-  const walks = new WalkAhead({ after: ({ id }) => nodeOf(id + 1) }, ({ id }) => Promise.resolve(fetched.push(id) && id));
+  const walks = new WalkAhead({ after: ({ id }) => nodeOf(id + 1) }, ({ id }) =>
+    Promise.resolve(fetched.push(id) && id),
+  );
   for (const id of [30, 20, 21, 22, 40, 9]) walks.listed(nodeOf(id));
   t.deepEqual(fetched, []);
   for (let id = 42; id < 50; id++) {

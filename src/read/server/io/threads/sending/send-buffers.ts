@@ -4,7 +4,10 @@
  */
 import { CHECKSUM_BLOCK_BYTES } from '../../../../../cache/segment-cache.ts';
 import { whenUntouched } from '../../../../../base/io/io-queue.ts';
-import { spareFoldingMemory, FOLD_MIN_BYTES } from '../../../../../cache/io/checksums/folding-memory.ts';
+import {
+  spareFoldingMemory,
+  FOLD_MIN_BYTES,
+} from '../../../../../cache/io/checksums/folding-memory.ts';
 
 export const HEAD_ROOM_BYTES = 512;
 /** What stays in the processor's cache between reading, checking and sending. */
@@ -32,8 +35,7 @@ export class SendBuffers {
 
   /** As {@link take}, for bytes that are to be checked. The buffer may be a part of a larger one. */
   takeForCheck(bodyBytes: number): Buffer {
-    const folding =
-      bodyBytes >= FOLD_MIN_BYTES ? (this.#folding ??= foldingBuffers()) : undefined;
+    const folding = bodyBytes >= FOLD_MIN_BYTES ? (this.#folding ??= foldingBuffers()) : undefined;
     return folding?.free.pop() ?? this.take(bodyBytes);
   }
 
