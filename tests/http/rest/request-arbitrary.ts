@@ -128,51 +128,55 @@ export function requestsOf(
       .filter(([method]) => isHarmless(method, path))
       .map(([method, operation]) => ({ path, method: method.toUpperCase(), operation })),
   );
-  return fc.constantFrom(...operations).chain(({ path, method, operation }) => {
-    const query = (operation.parameters ?? []).filter((parameter) => parameter.in === 'query');
-    const pairs = query.map(({ name }) =>
-      fc
-        .array(encoded, { maxLength: 2, size: 'max' })
-        .map((values) => values.map((value) => `${name}=${value}`)),
-    );
-    const stray = rarely(fc.tuple(encoded, encoded).map((pair) => pair.join('=')));
-    const type = fc.oneof(
-      { weight: 6, arbitrary: fc.constant('application/json') },
-      fc.constantFrom('text/plain', 'application/json; charset=utf-16', 'multipart/form-data'),
-    );
-    return fc
-      .record({
-        path: fc.tuple(
-          ...path
-            .split(/(\{\w+\})/)
-            .map((part) => (part.startsWith('{') ? encoded : fc.constant(part))),
-        ),
-        pairs: fc.tuple(...pairs),
-        stray,
-        type,
-        range: rarely(fc.constantFrom(...RANGES)),
-        body: fc.option(body, { freq: operation.requestBody === undefined ? 1 : 20 }),
-        other: rarely(fc.constantFrom('PUT', 'PATCH', 'DELETE', 'OPTIONS', 'HEAD')),
-      })
-      .map((drawn): FuzzRequest => {
-        const text = [...drawn.pairs.flat(), ...(drawn.stray === null ? [] : [drawn.stray])].join(
-          '&',
-        );
-        const used =
-          drawn.other !== null && isHarmless(drawn.other.toLowerCase(), path)
-            ? drawn.other
-            : method;
-        return {
-          method: used,
-          target: drawn.path.join('') + (text === '' ? '' : `?${text}`),
-          headers: {
-            'content-type': drawn.type,
-            ...(drawn.range !== null && { range: drawn.range }),
-          },
-          body: drawn.body ?? undefined,
-        };
-      });
-  });
+  // A body has more ways to be wrong, and is seldom drawn right.
+  const withBody = operations.filter(({ operation }) => operation.requestBody !== undefined);
+  return fc
+    .constantFrom(...operations, ...withBody, ...withBody)
+    .chain(({ path, method, operation }) => {
+      const query = (operation.parameters ?? []).filter((parameter) => parameter.in === 'query');
+      const pairs = query.map(({ name }) =>
+        fc
+          .array(encoded, { maxLength: 2, size: 'max' })
+          .map((values) => values.map((value) => `${name}=${value}`)),
+      );
+      const stray = rarely(fc.tuple(encoded, encoded).map((pair) => pair.join('=')));
+      const type = fc.oneof(
+        { weight: 6, arbitrary: fc.constant('application/json') },
+        fc.constantFrom('text/plain', 'application/json; charset=utf-16', 'multipart/form-data'),
+      );
+      return fc
+        .record({
+          path: fc.tuple(
+            ...path
+              .split(/(\{\w+\})/)
+              .map((part) => (part.startsWith('{') ? encoded : fc.constant(part))),
+          ),
+          pairs: fc.tuple(...pairs),
+          stray,
+          type,
+          range: rarely(fc.constantFrom(...RANGES)),
+          body: fc.option(body, { freq: operation.requestBody === undefined ? 1 : 20 }),
+          other: rarely(fc.constantFrom('PUT', 'PATCH', 'DELETE', 'OPTIONS', 'HEAD')),
+        })
+        .map((drawn): FuzzRequest => {
+          const text = [...drawn.pairs.flat(), ...(drawn.stray === null ? [] : [drawn.stray])].join(
+            '&',
+          );
+          const used =
+            drawn.other !== null && isHarmless(drawn.other.toLowerCase(), path)
+              ? drawn.other
+              : method;
+          return {
+            method: used,
+            target: drawn.path.join('') + (text === '' ? '' : `?${text}`),
+            headers: {
+              'content-type': drawn.type,
+              ...(drawn.range !== null && { range: drawn.range }),
+            },
+            body: drawn.body ?? undefined,
+          };
+        });
+    });
 }
 
 /** The request as it is: no client library puts it in order first. */
