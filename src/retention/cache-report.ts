@@ -16,6 +16,13 @@ import {
   type ValueOf,
 } from '../base/model/json-schema.ts';
 
+export interface FreeRequest {
+  readonly path: string;
+  readonly evenPinned: boolean;
+  /** The principal. */
+  readonly owner?: string;
+}
+
 const amount = object(counts('segments', 'bytes'));
 const amounts = {
   freed: amount,

@@ -18,14 +18,8 @@ import {
   type FreeEvent,
   type FreeReport,
   type FreeStatus,
+  type FreeRequest,
 } from './cache-report.ts';
-
-export interface FreeRequest {
-  readonly path: string;
-  readonly evenPinned: boolean;
-  /** The principal. */
-  readonly owner?: string;
-}
 
 export interface FreeParts extends CountParts {
   readonly network: CountParts['network'] & {

@@ -1,6 +1,7 @@
 /** Peers in memory with files on them, and a network between them that may fail. */
 import type { CheckOptions } from '../../src/retention/check-path.ts';
-import type { FreeParts, FreeRequest } from '../../src/retention/free-path.ts';
+import type { FreeParts } from '../../src/retention/free-path.ts';
+import type { FreeRequest } from '../../src/retention/cache-report.ts';
 import { ManualClock } from '../support/memory/manual-clock.ts';
 import { RingloadError, fromWireError } from '../../src/base/errors.ts';
 import { clusterId, jobId, peerId, type PeerId } from '../../src/base/ids.ts';

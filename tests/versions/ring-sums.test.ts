@@ -1,10 +1,12 @@
 /** Listings without the store, counts and repair look only at the ranges in which the members differ. */
 import test, { type ExecutionContext } from 'ava';
 import { segmentKeyOf } from '../../src/cache/segment-cache.ts';
-import { countPartsOf, ringNamesOf } from '../../src/repair/verify/ring-names.ts';
+import { ringNamesOf } from '../../src/repair/verify/ring-names.ts';
 import { countNames } from '../../src/versions/loads/whole-names.ts';
 import { costsOf } from './support/costs.ts';
 import { ROOT, Story } from './support/story.ts';
+import { ringRangesOf } from '../../src/versions/sums/ring-sums.ts';
+import type { ClusterParts } from '../../src/peers/cluster-parts.ts';
 
 const path = `${ROOT}-many`;
 const NOTHING = { read: 0, written: 0, sent: 0 };
@@ -19,10 +21,7 @@ async function loaded(t: ExecutionContext, count: number): Promise<Story> {
 
 function countOf({ fleet, leader }: Story): Promise<number> {
   const count = async (fileCount = 0): Promise<number> => {
-    for await ({ fileCount } of countNames(
-      [path],
-      ringNamesOf(countPartsOf(leader.services!.cluster)),
-    ));
+    for await ({ fileCount } of countNames([path], namesAt(leader.services!.cluster)));
     return fileCount;
   };
   return fleet.settle('a count', count());
@@ -131,3 +130,12 @@ test.serial('sums: a later segment that is lost in an equal range comes back', a
   const { sent } = await costsOf(fleet, async () => third.services!.repair.news.tell());
   t.deepEqual([third.cache.lacks(key), sent], [false, 0]);
 });
+
+function namesAt(cluster: ClusterParts) {
+  const network = { scan: cluster.calls.scan.askTogether };
+  return ringNamesOf({
+    ranges: ringRangesOf(cluster),
+    network,
+    placement: cluster.ring.readPlacement(),
+  });
+}

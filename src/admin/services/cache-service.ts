@@ -17,17 +17,17 @@ import type { FileCatalog } from '../../cache/file-catalog.ts';
 import type { SegmentKey, SegmentCache } from '../../cache/segment-cache.ts';
 import type { Logger } from '../../base/logger.ts';
 import { type CheckOptions, checkPath, listed } from '../../retention/check-path.ts';
-import {
-  type FreeParts,
-  freePath,
-  type FreeRequest,
-  SubmittedFrees,
-} from '../../retention/free-path.ts';
+import { type FreeParts, freePath, SubmittedFrees } from '../../retention/free-path.ts';
+import type {
+  FreeRequest,
+  CheckEvent,
+  FreeEvent,
+  FreeStatus,
+} from '../../retention/cache-report.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
 import { newestRecord, type JobOrder } from '../../versions/record-order.ts';
 import type { CheckRequest, CacheService } from '../../http/contract/services.ts';
 import { FreeExecutor } from '../../retention/free-executor.ts';
-import type { CheckEvent, FreeEvent, FreeStatus } from '../../retention/cache-report.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
 import type { ReadLink } from '../../read/engine/sources/read-link.ts';
 import type { PathRule, RuleChanges } from '../../base/model/path-rule.ts';

@@ -7,7 +7,7 @@ import { type Clock, pollUntil } from '../../base/clock.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { clusterId, type PeerId } from '../../base/ids.ts';
 import type { FileCatalog } from '../../cache/file-catalog.ts';
-import type { CacheUsage, SegmentCache } from '../../cache/segment-cache.ts';
+import type { SegmentCache } from '../../cache/segment-cache.ts';
 import type { PlacementKind } from '../../base/model/placement.ts';
 import type { SnapshotRisk } from '../../base/model/snapshot-risk.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
@@ -127,12 +127,7 @@ export class NodeClusterService implements ClusterService {
     };
   }
 
-  self(): {
-    readonly id: PeerId;
-    readonly address: string;
-    readonly usage: CacheUsage;
-    readonly catalogCount: number;
-  } {
+  self(): ReturnType<ClusterService['self']> {
     const { self, announcement, state, cache, catalog } = this.#options;
     void catalog.count().then(
       (count) => (this.#catalogCount = count),

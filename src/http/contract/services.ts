@@ -7,7 +7,6 @@ import type { Writes } from '../../write/objects/writes.ts';
 import type { Principal } from '../../read/rights/principal.ts';
 import type { ResolveLinks } from '../../read/rights/link-rights.ts';
 import type { JobId, LogIndex, PeerId } from '../../base/ids.ts';
-import type { CacheUsage } from '../../cache/segment-cache.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { ClusterEvent } from '../../cluster/state/cluster-events.ts';
 import type { SubmitResult } from '../../cluster/state/commands.ts';
@@ -19,14 +18,20 @@ import type { JobState, JobStatus } from '../../load/job/report/job-status.ts';
 import type { LoadPlan } from '../../load/job/report/load-plan.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
 import type { PathRule, RuleChanges } from '../../base/model/path-rule.ts';
-import type { CheckEvent, CheckList, FreeEvent, FreeStatus } from '../../retention/cache-report.ts';
+import type {
+  CheckEvent,
+  CheckList,
+  FreeEvent,
+  FreeStatus,
+  FreeRequest,
+} from '../../retention/cache-report.ts';
 import type { LinkLimit } from '../../stores/under-store.ts';
 import type { VerifyEvent } from '../../repair/verify/verify-report.ts';
 import type { PlaceOffer } from '../../base/net/places.ts';
 import type { ScheduleService, SetupService } from './setup-services.ts';
 import type { BenchService } from './schemas/bench.ts';
 import type * as schemas from './schemas/cluster.ts';
-import type { renamed } from './schemas/files.ts';
+import type { renamed, written } from './schemas/files.ts';
 import type { ValueOf } from '../../base/model/json-schema.ts';
 import type { Usage } from './schemas/usage.ts';
 import type { SnapshotService } from './snapshot-services.ts';
@@ -113,12 +118,7 @@ export type RecoveryPlan = ValueOf<typeof schemas.recoveryPlan>;
 export interface ClusterService {
   view(): Promise<ClusterView>;
   /** Facts about this peer. Needs no quorum. */
-  self(): {
-    readonly id: PeerId;
-    readonly address: string;
-    readonly usage: CacheUsage;
-    readonly catalogCount: number;
-  };
+  self(): ValueOf<typeof schemas.self>;
   transferLeadership(to: PeerId): Promise<void>;
   /** Drains and removes a member. `force` removes a dead member without a drain. */
   remove(id: PeerId, options: { readonly force: boolean }, attempt?: Attempt): Promise<void>;
@@ -141,14 +141,6 @@ export interface FileStat extends FileRecord {
 
 export type { FilePlacement, FileService, SegmentPlacement } from '../../read/engine/door.ts';
 export type { ChildrenPage } from '../../read/engine/permitted-files.ts';
-
-/** Asks to remove a path from the caches. `evenPinned` also removes pinned files. */
-export interface FreeRequest {
-  readonly path: string;
-  readonly evenPinned: boolean;
-  /** The principal. */
-  readonly owner?: string;
-}
 
 export interface CheckRequest extends LinkLimit {
   readonly path: string;
@@ -363,10 +355,7 @@ export interface MetricsService {
   render(): Promise<string>;
 }
 
-export interface WriteOutcome {
-  readonly etag?: string;
-  readonly upload?: string;
-}
+export type WriteOutcome = ValueOf<typeof written>;
 
 /** The route checks the caller's rights. */
 export interface RenameService {

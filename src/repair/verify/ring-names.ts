@@ -2,7 +2,7 @@
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { NameHolders } from '../../versions/loads/whole-names.ts';
 import { newestRecord } from '../../versions/record-order.ts';
-import { ringRangesOf, type RingRanges, type RingSumParts } from '../../versions/sums/ring-sums.ts';
+import type { RingRanges } from '../../versions/sums/ring-sums.ts';
 import {
   MergedCatalogue,
   type CatalogueNetwork,
@@ -13,16 +13,6 @@ export interface CountParts {
   readonly ranges: RingRanges;
   readonly network: CatalogueNetwork;
   readonly placement: CataloguePlacement;
-}
-
-export function countPartsOf(
-  cluster: RingSumParts & {
-    readonly calls: { readonly scan: { readonly askTogether: CatalogueNetwork['scan'] } };
-    readonly ring: { readPlacement(): CataloguePlacement };
-  },
-): CountParts {
-  const network = { scan: cluster.calls.scan.askTogether };
-  return { ranges: ringRangesOf(cluster), network, placement: cluster.ring.readPlacement() };
 }
 
 /** For one count. It never fails: a member that does not respond counts as absent. */

@@ -3,8 +3,9 @@ import { RingloadError } from '../../../src/base/errors.ts';
 import type { PathRule, RuleChanges } from '../../../src/base/model/path-rule.ts';
 import { setRule } from '../../../src/cluster/state/apply/apply-rule.ts';
 import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/state/cluster-state.ts';
-import type { CacheService, FreeRequest } from '../../../src/http/contract/services.ts';
+import type { CacheService } from '../../../src/http/contract/services.ts';
 import type {
+  FreeRequest,
   CheckedFile,
   CheckEvent,
   CheckReport,

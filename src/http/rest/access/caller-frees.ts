@@ -3,7 +3,8 @@ import { adminPinsOf } from '../../../cluster/state/rule-book.ts';
 import { requireUse } from '../../../read/rights/principal.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import type { Attempt } from '../../../write/once/attempt.ts';
-import type { FreeRequest, HttpServices } from '../../contract/services.ts';
+import type { HttpServices } from '../../contract/services.ts';
+import type { FreeRequest } from '../../../retention/cache-report.ts';
 import type { SnapshotStatus } from '../../contract/snapshot-services.ts';
 import { ownerOf, requireAdmin, type Use } from './use.ts';
 

@@ -160,6 +160,21 @@ test('paths: every documented request that names a path refuses one of others', 
   t.deepEqual(accepted, ['get /v1/jobs {"jobs":[]}']);
 });
 
+test('paths: what concerns all paths is refused, also to an admin', async (t) => {
+  await using server = await TestServer.start({ callers });
+  const [owner, keeper] = [new Client(server, 'owner'), new Client(server, 'keeper')];
+  for (const [method, target, body] of [
+    ['POST', `/v1/bench?path=${OWN}`],
+    ['GET', '/v1/bench/use'],
+    ['GET', '/v1/support'],
+    ['GET', '/v1/cluster/setup'],
+    ['POST', '/v1/cluster/setup', {}],
+  ] as const) {
+    t.is((await owner.call(method, target, body)).status, 403, target);
+    t.is((await keeper.call(method, target, body)).status, 200, target);
+  }
+});
+
 test('paths: lists show only what lies below the own ones', async (t) => {
   await using server = await TestServer.start({ callers }, servicesWithFiles());
   const [owner, keeper] = [new Client(server, 'owner'), new Client(server, 'keeper')];
