@@ -80,14 +80,7 @@ const IMPORTS = {
     'findings',
     'admin',
   ],
-  client: [
-    'ring',
-    'types:cache',
-    'load/job/report',
-    ...REPORT_TYPES,
-    'types:http',
-    'http/contract',
-  ],
+  client: ['ring', 'load/job/report', ...REPORT_TYPES, 'types:http', 'http/contract'],
   fuse: ['cache', 'stores', 'cluster/state', 'http/contract', 'findings', 'client'],
   csi: [...JOB_FORMS, 'client'],
   cli: [

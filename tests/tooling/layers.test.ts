@@ -36,7 +36,7 @@ const PLANTED: readonly Planted[] = [
   ['peers', 'type load/job'],
   ['peers', 'value load/job', 'layer-peers-types-only'],
   ['versions', 'type read/engine', 'layer-versions'],
-  ['load/fill/io', 'value raft', 'layer-load'],
+  ['load/fill/io', 'value ring', 'layer-load'],
   ['repair/verify', 'type load/job'],
   ['repair/verify', 'value load/job', 'layer-repair-types-only'],
   ['http/rest', 'value load/job/spec'],
