@@ -126,7 +126,7 @@ export class ServedLevels {
     const { list, decisionOf, guest } = this.#options;
     const { prefix, after, limit } = request;
     const disputed: Disputed = new Map();
-    const { files, next } = await listWithoutSilent(
+    const { files, next, unanswered } = await listWithoutSilent(
       list,
       { root: directoryIn(prefix), after, limit },
       new Set(),
@@ -138,7 +138,13 @@ export class ServedLevels {
       isWithinLimit(record, request) &&
       (guest?.borrowed(record.path) ?? record).version === record.version &&
       decisionOf(record.path, record) === 'serve';
-    const objects = files.filter(isShown).map((record) => shownAs(record));
+    const shown = files.filter(isShown);
+    // A former home may have an outdated record, which only the silent member would dispute.
+    const read = unanswered && (await this.#findAll(shown));
+    const objects = shown.flatMap((record) => {
+      const file = read?.get(record.path);
+      return !read || file?.source === 'catalog' ? shownAs(file ?? record) : [];
+    });
     return {
       objects,
       groups: [],
