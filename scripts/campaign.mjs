@@ -37,6 +37,11 @@ const OTHER_PROGRAMS = {
     programs: ['hub-libraries', 'model-servers', 'seaweedfs', 'fuse'],
     files: ['fuse-torch', 'model-loaders'],
   },
+  'frameworks of training, formats of tables and a real model in a folder': {
+    seconds: 600,
+    programs: ['frameworks', 'seaweedfs', 'fuse', 'nftables'],
+    files: ['fuse-frameworks'],
+  },
   'Azurite and web servers as stores': {
     seconds: 150,
     programs: ['azurite', 'nginx'],

@@ -211,7 +211,7 @@ for (const [name, start] of Object.entries({
       await using writer = await Folder.mount(peer, server.root, ['--write']);
       await writer.sh(`cd "$M"; head -c 17M /dev/urandom > "$T/large"; mkdir step
       cp "$T/large" step/partial; mv step/partial step/large
-      echo old > small; echo new > small; echo gone > gone; rm gone
+      echo old > small; echo new > small; echo gone > gone; ln gone linked; cmp gone linked; rm gone linked
       mkdir empty removed; rmdir removed; echo end | tee -a "$T/large" >> step/large`);
       await using other = await Folder.mount(peer, server.root, ['--write']);
       const env = { N: other.path };

@@ -1,7 +1,10 @@
 /** Logs and links on a real S3 server, where equal bytes have equal versions. */
+import type { AddressInfo } from 'node:net';
+import { startProxy } from '../../fuse/proxies.ts';
+import { Cluster } from '../../support/cluster.ts';
 import { Folder } from '../../fuse/folder.ts';
 import { PRELUDE } from '../../fuse/scripts.ts';
-import { peer, requested, withFuse } from './cluster.ts';
+import { cluster, further, peer, requested, withFuse } from './cluster.ts';
 
 withFuse(
   'an append costs three requests, and a version that returns has its own bytes',
@@ -26,3 +29,20 @@ same(sorted(os.listdir('logs/7')), ['events', 'staged']); append(LOG, b'.')`);
     await python(`same(read(LOG), b'head' + b'.' * 21)`);
   },
 );
+
+further('link is refused, with the reason, at a store that ignores conditions', async (t) => {
+  await using store = await startProxy(cluster.peers[0]!.s3Url, ({ headers }) => {
+    delete headers['if-none-match'];
+    return undefined;
+  });
+  const endpoint = `endpoint=http://127.0.0.1:${(store.address() as AddressInfo).port}`;
+  const mounts = [`s3://disk,${endpoint},region=local,credentials=anonymous,writes=through`];
+  await using own = await Cluster.start({ peers: 1, mounts });
+  await using folder = await Folder.mount(own.peers[0]!.restUrl, 's3://disk', ['--write']);
+  const { stdout, stderr } = await folder.try(
+    'mkdir "$M/links"; cd "$M/links"; echo > a; ln a b || ls',
+  );
+  t.is(stdout, 'a\n');
+  t.regex(stderr, /Operation not permitted/);
+  t.regex(folder.log(), /a link is refused.*does not obey If-None-Match/);
+});

@@ -320,6 +320,24 @@ same(os.pread(tail.fileno(), 99, 0), b'onetwo')
 );
 
 furtherStory(
+  'readers that come and go get every byte of a log that grows quickly',
+  `
+data, size = os.urandom(3_000_000 + 200 * 777), 3_000_000; write(S + '/log', data[:size])
+early = open('log', 'rb', buffering=0); head = early.read()
+def work(rank):
+    if rank == 0:
+        for at in range(size, len(data), 777): append('log', data[at:at + 777])
+        return
+    if rank > 1: until(lambda: len(stored('log')) > size)
+    got = head if rank == 1 else b''
+    while len(got) < len(data):
+        got = got + early.read() if rank == 1 else read('log')
+        assert got == data[:len(got)]; time.sleep(0.02 * rank)
+together(work, 3); assert stored('log') == data
+`,
+);
+
+furtherStory(
   'shared mappings are one memory, and reach the store',
   `
 fd = create('a'); os.ftruncate(fd, 8192); view = mmap.mmap(fd, 8192); os.close(fd)
