@@ -97,7 +97,7 @@ const SCENES: Record<string, readonly [commands: string[], ...RegExp[]]> = {
   'a free': [['load @ --exclude o*', 'cache free @/dir'], /was freed/],
   'a small part': [['load @ --fit=100KiB'], /--fit has loaded only/],
   'a quota': [['cache rule @ --quota 64KiB', 'load @'], /quota of 64/, /failed for lack of room/],
-  'a stopped load': [['job submit @ --bandwidth 1KiB', 'job stop @'], /was stopped/],
+  'a stopped load': [['job load --path @ --submit --bandwidth 1KiB', 'job stop @'], /was stopped/],
 };
 for (const [name, [commands, ...patterns]] of Object.entries(SCENES)) {
   inCampaign(`remedies: a reader waits after ${name}`, async (t) => {
@@ -153,6 +153,7 @@ inCampaign(
       stage.calm();
       await cli(stage, 'load', path);
       stage.origin.objects.delete(keys[0]!);
+      stage.origin.objects.put(keys[1]!, 2 * KIB);
       stage.origin.objects.put(`${prefix}dir/new`, KIB);
       await (await fetch(`${somePeer(stage).s3Url}/origin?list-type=2&prefix=${prefix}`)).text();
       await mend(t, DOCTOR, /can mix its loaded files/, stage, choice);
@@ -176,6 +177,7 @@ inCampaign(
       timers: 'quick',
       envOf: (at) => ({ RINGLOAD_PEER_ZONE: `z${at}` }),
     });
+    await cli(own, 'cluster', 'placement', 'ring');
     await mend(t, DOCTOR, /no effect on placement/, own);
     const [pinned, frozen] = [0, 1].map(() => own.addFiles({ count: 30, sizeBytes: KIB })) as [
       FileSet,
