@@ -24,7 +24,9 @@ export async function urgentFindings(client: RingloadClient): Promise<Finding[]>
 
 /** So that a command at the end of the text reaches the same cluster. */
 export function withPeer(text: string, peerFlag: string): string {
-  return /(?:→|Run:) ringload (?:load|cache) /.test(text) ? text + peerFlag : text;
+  return /(?:→|[Rr]un:|good:) ringload (?:load|cache|snapshot|cluster) /.test(text)
+    ? text + peerFlag
+    : text;
 }
 
 export function findingLines(findings: readonly Finding[], peerFlag = ''): string[] {

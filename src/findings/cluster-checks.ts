@@ -1,7 +1,7 @@
 /** Checks the cluster as a whole: leader, members, and what differs between them. */
 import { groupBy } from '../base/collections/group-by.ts';
 import { isDiskAilment } from '../base/ailments.ts';
-import { riskRemedy, riskText } from '../base/model/snapshot-risk.ts';
+import { riskText } from '../base/model/snapshot-risk.ts';
 import type { CheckResult, ClusterView, MemberView } from '../http/contract/services.ts';
 import type { ScheduleStatus } from '../http/contract/setup-services.ts';
 import { CLUSTER, hint, note, ok, startOrRemove, wrong } from './check.ts';
@@ -10,7 +10,7 @@ import { quorumOf, spareVotersText } from '../base/model/quorum.ts';
 import { smallCachesAmong } from '../base/model/weights.ts';
 import { isReplaced } from '../cluster/state/records/member.ts';
 import { formatSize } from '../base/units.ts';
-import { pathStateText, MAY_HAVE_LOST } from '../base/model/path-state.ts';
+import { pathStateText, MAY_HAVE_LOST, type KeptPath } from '../base/model/path-state.ts';
 import { shortageText } from '../base/model/disk-shortage.ts';
 import { lossText } from '../base/model/lost-files.ts';
 import { shellWord } from '../base/text/shell-word.ts';
@@ -245,14 +245,28 @@ function checkGuests({ guests = [], ailments = [] }: ClusterView): readonly Chec
   ];
 }
 
-function checkSnapshots({ snapshotsAtRisk = [] }: ClusterView): readonly CheckResult[] {
-  return snapshotsAtRisk.map((risk) => ({
-    ...wrong(SNAPSHOT, riskText(risk), riskRemedy(risk)),
-    path: risk.root,
-  }));
+function checkSnapshots(view: ClusterView): readonly CheckResult[] {
+  return (view.snapshotsAtRisk ?? []).map((risk) => {
+    const remedy =
+      risk.lostFiles > 0
+        ? `start the peers that are down; if they are gone for good: ${replacementOf(view, risk.root, risk.id)}`
+        : 'peers copy these files by themselves; if this lasts, add a peer or make room in the caches';
+    return { ...wrong(SNAPSHOT, riskText(risk), remedy), path: risk.root };
+  });
 }
 
-function checkKeptPaths({ keptPaths = [] }: ClusterView): readonly CheckResult[] {
+/** A new snapshot does not mend a lost one, which then has to go. An id begins with its number. */
+function replacementOf({ keptPaths = [] }: ClusterView, root: string, id?: string): string {
+  if (id === undefined) return `ringload load ${shellWord(root)}`;
+  const isReplacedBy = ({ path, snapshot = '', pathState }: KeptPath): boolean =>
+    path === root && pathState === 'whole' && parseInt(snapshot, 10) > parseInt(id, 10);
+  return keptPaths.some(isReplacedBy)
+    ? `ringload snapshot remove ${shellWord(root)} ${id}`
+    : `ringload load ${shellWord(root)} --snapshot`;
+}
+
+function checkKeptPaths(view: ClusterView): readonly CheckResult[] {
+  const { keptPaths = [] } = view;
   return keptPaths.flatMap((kept) => {
     const { path, pathState, snapshot } = kept;
     const text = pathStateText(kept);
@@ -263,7 +277,7 @@ function checkKeptPaths({ keptPaths = [] }: ClusterView): readonly CheckResult[]
       };
     if (pathState === 'restoring')
       return { ...note('loads', text, 'wait: it comes back by itself'), path };
-    const remedy = `remove the cause, or take the files that the store has now, and run: ringload load ${shellWord(path)}${snapshot ? ' --snapshot' : ''}`;
+    const remedy = `remove the cause, or take the files that the store has now, and run: ${replacementOf(view, path, snapshot)}`;
     return pathState === 'short' ? { ...wrong('loads', text, remedy), path } : [];
   });
 }

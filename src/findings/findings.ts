@@ -62,8 +62,12 @@ export function findingsOf({
   const merged = new Map<string, Finding>();
   for (const check of all) {
     const found = { at: [CLUSTER], ...check };
-    // The id of a request to a store differs from peer to peer: one of them is shown.
-    const name = [check.level, check.text.replace(/, request [^\s)]+/g, ''), check.remedy].join();
+    // Peers fail at different requests to one store: one of them is shown.
+    const name = [
+      check.level,
+      check.text.replace(/, request [^\s)]+|(?<=be used:) cannot \w+ .*?: /g, ''),
+      check.remedy,
+    ].join();
     merged.set(name, {
       ...found,
       at: [...new Set(merged.get(name)?.at.concat(found.at) ?? found.at)],

@@ -44,6 +44,8 @@ type Asked = PathFacts & Need & { readonly load: PathRecord | undefined };
 const MORE_ROOM = 'add disks or peers, or free or unpin other data';
 /** If other loads take so much of the caches, `--fit` finds hardly any room. */
 const CROWDED_SHARE = 0.75;
+/** No cache fills evenly, or to its last byte. */
+const USABLE_SHARE = 0.9;
 const FILTER_FLAGS: Readonly<Record<keyof LastingFilters, string>> = {
   fileFilterRegex: '--file-filter-regx',
   include: '--include',
@@ -67,7 +69,9 @@ export async function pathCauseOf(need: Need, facts: PathFacts): Promise<Reason>
     reachOf(spec).some((root) => root !== '' && isWithin(root, directory)),
   );
   if (job?.state === 'WAITING') return ['loading', `the load of ${directory} has not begun yet`];
-  if (job) return ['loading', `${directory} is still being loaded`];
+  const { bandwidthBps } = (job?.spec ?? {}) as { bandwidthBps?: number };
+  const pace = bandwidthBps ? `, with a --bandwidth of ${formatSize(bandwidthBps)}/s` : '';
+  if (job) return ['loading', `${directory} is still being loaded${pace}`];
   if (isSnapshot) return ['unknown', `it asks the store for ${directory}, which has a snapshot`];
   if (load) return loadReason(load, asked);
   const text = `${directory} is not ${isTouchedByLoad(state, directory) ? 'fully ' : ''}loaded`;
@@ -164,7 +168,14 @@ async function withLoad([cause, text]: Reason, wanted: WantedLoad, asked: Asked)
   );
   const command = ['ringload load', shellWord(path), ...flags].join(' ');
   const others = loadedPathsOf(state).filter(({ paths }) => !touches(paths, path));
-  const lacksRoom = plan?.fits === false && plan.counters.listedBytes > 0;
+  const bytes = Math.max(plan?.counters.listedBytes ?? 0, load ? spaceOf(state, load) : 0);
+  const capacityBytes = sumOf([...state.members.values()].filter(isOnRing), 'capacityBytes');
+  const quota = rules.quotasOf(path).find((it) => it.quotaBytes < Math.min(bytes, capacityBytes));
+  const takenBytes = others.reduce((sum, it) => sum + (it.proof ? spaceOf(state, it) : 0), 0);
+  // Without a plan, only the sizes of earlier loads tell. Two loads would then evict each other in turn.
+  const isTight =
+    !plan && load?.proof && (quota ?? bytes + takenBytes > USABLE_SHARE * capacityBytes);
+  const lacksRoom = Boolean(isTight) || (plan?.fits === false && plan.counters.listedBytes > 0);
   if (!lacksRoom && (plan?.complete === true || cause !== 'room')) {
     const { ttlMs } = rules.effective(path);
     const evicted = plan?.evictions.filter((it) =>
@@ -178,20 +189,18 @@ async function withLoad([cause, text]: Reason, wanted: WantedLoad, asked: Asked)
     const all = [text, ...remarks].filter(Boolean).join('; ');
     return [cause === 'room' ? 'not-loaded' : cause, all, command];
   }
-  const bytes = Math.max(plan?.counters.listedBytes ?? 0, load ? spaceOf(state, load) : 0);
-  const capacityBytes = sumOf([...state.members.values()].filter(isOnRing), 'capacityBytes');
-  const quota = rules.quotasOf(path).find((it) => it.quotaBytes < Math.min(bytes, capacityBytes));
   if (quota) {
     const small = `the quota of ${formatSize(quota.quotaBytes)} on ${quota.path} is too small for it`;
     const remedy = `ringload cache rule ${shellWord(quota.path)} --quota none`;
     return ['room', `${text}, and ${small}`, remedy];
   }
-  const takenBytes = others.reduce((sum, it) => sum + (it.proof ? spaceOf(state, it) : 0), 0);
   if (takenBytes > CROWDED_SHARE * capacityBytes)
     return ['room', `${text}, and other loaded or pinned data fills the caches`, MORE_ROOM];
   const wasFitted = load && (load.part ?? state.jobs.get(load.jobId)?.spec.fit) !== undefined;
-  const size = lacksRoom ? `, and the caches have no room for all of it` : '';
-  return ['room', text + size, wasFitted ? MORE_ROOM : `${command} --fit`];
+  const beside =
+    takenBytes > 0 ? ` beside ${formatSize(takenBytes)} of other loaded or pinned data` : '';
+  const size = lacksRoom ? `, and the caches have no room for all of it${beside}` : '';
+  return ['room', text + size, wasFitted || isTight ? MORE_ROOM : `${command} --fit`];
 }
 
 function spaceOf(state: ClusterState, load: PathRecord): number {

@@ -6,7 +6,7 @@
  * network, so it is blamed only while both its ends are clearly idle. Facts that prove no cause get no remedy.
  */
 import { formatSize } from '../base/units.ts';
-import { endedCountOf, entriesOf, sumOf } from '../base/waits/activity.ts';
+import { BYTE_SOURCES, endedCountOf, entriesOf, sumOf } from '../base/waits/activity.ts';
 import type { Activity, Entry } from '../base/waits/activity.ts';
 import { isCommand, sentenceEndOf, unknown } from '../base/waits/cause.ts';
 import type { Cause, Reason, Station, Surroundings } from '../base/waits/cause.ts';
@@ -71,14 +71,17 @@ async function reasonOf(station: Measured, around: Surroundings): Promise<Reason
 }
 
 function isUsed({ kind, activity }: Measured, { isPast }: Surroundings): boolean {
-  const [reads, hits] = [entriesOf(activity, 'read'), entriesOf(activity, 'hit')];
-  if (!isPast) return reads.length + hits.length + entriesOf(activity, 'write').length > 0;
+  const [reads, bytes] = [
+    entriesOf(activity, 'read'),
+    BYTE_SOURCES.flatMap((it) => entriesOf(activity, it)),
+  ];
+  if (!isPast) return reads.length + bytes.length + entriesOf(activity, 'write').length > 0;
   if (
-    sumOf([...reads, ...hits], 'amount') > 0 ||
+    sumOf([...reads, ...bytes], 'amount') > 0 ||
     waitShareOf({ ...activity, waitMs: 0 }) >= WAITING_MIN_SHARE
   )
     return true;
-  const lookups = entriesOf(activity, 'lookup').filter((it) => kind === 'fuse' || it.subject);
+  const lookups = entriesOf(activity, 'lookup');
   return (
     endedCountOf(reads) > endedCountOf(lookups) || (kind === 'fuse' && activity.waitMs >= GLANCE_MS)
   );
@@ -101,7 +104,7 @@ function failuresOf(activity: Activity, around: Surroundings, path = '') {
   const { message = '', subject, directory } = failed[0];
   const count = sumOf(failed, 'amount');
   const setback = subject === 'ufs_throttled' && around.storeOf?.(directory).setback;
-  const text = `${count} failed request${count === 1 ? '' : 's'}: ${message}${setback ? `; the store ${setback}` : ''}`;
+  const text = `${count} failed request${count === 1 ? '' : 's'}: ${message.replace(/\.$/, '')}${setback ? `; the store ${setback}` : ''}`;
   return { text, isCommon: count >= FAILING_SHARE * ended };
 }
 
@@ -166,7 +169,9 @@ async function peerReason(
   if (full && around.isPast !== true) return cpuReason(full.name);
   const cpuShare = cpuShareOf(activity) + cpuShareOf(reader.activity);
   if (cpuShare >= EXPLAINING_SHARE * waitShareOf(reader.activity))
-    return unknown(`it may be the network to ${name}, or the CPU at either end`);
+    return unknown(
+      `the bytes are cached, and it may be the round trips to ${name}, or the CPU at either end`,
+    );
   const alike = all.filter(({ waitMs }) => waitMs >= EXPLAINING_SHARE * asked.waitMs);
   const from = alike.length >= ALIKE_PEER_COUNT ? 'the peers' : name;
   if (reader.activity.waitingSeconds < LASTING_SECONDS)

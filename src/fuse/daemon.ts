@@ -219,11 +219,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     new Promise((go) => setTimeout(go, RULES_WAIT_MS)),
   ]);
   if (restarts > 0 && kernel.resends) channel.send(notifications.resend());
-  channel.serve(
-    writing
-      ? waits.timingWrites(writing.operations, (id) => pathOf(table, id))
-      : readingOperations(parts),
-  );
+  channel.serve(writing?.operations ?? readingOperations(parts));
   let isStopping = false;
   const stop = (): void => {
     if (isStopping) return;

@@ -26,7 +26,7 @@ const FAR = { action: { kind: 'delay', delayMs: 100 } } as const;
 
 async function find(words: string[], pattern: RegExp, isThere = true, at = stage) {
   let all: Finding[] = [];
-  const match = () => all.find(({ text }) => pattern.test(text));
+  const match = () => all.find(({ text, remedy }) => pattern.test(`${text} → ${remedy}`));
   const look = async (): Promise<boolean> => {
     await delay(500);
     const told = JSON.parse((await cli(at, ...words, '--json')).stdout) as Record<
@@ -140,7 +140,10 @@ inCampaign(
     await mend(t, STATUS, /^the last load .* lack of room/);
     const { path } = await fresh(100 * KIB);
     await cli(stage, 'load', path, '--exclude', 'o*');
-    await cli(stage, 'load', stage.addFiles({ count: 100, sizeBytes: 100 * KIB }).path);
+    const other = stage.addFiles({ count: 100, sizeBytes: 100 * KIB });
+    await cli(stage, 'load', other.path);
+    await find(STATUS, /lack a part .* beside .* → add disks/);
+    await cli(stage, 'cache', 'free', other.path);
     await mend(t, STATUS, new RegExp(`^the caches lack a part of ${path}`));
   },
 );
@@ -190,6 +193,7 @@ inCampaign(
     await own.cluster.peers[2]!.kill();
     await mend(t, STATUS, /^peer \S+ is down/, own);
     await mend(t, STATUS, new RegExp(`^${pinned.path} is short`), own);
-    await mend(t, STATUS, /^snapshot .* is lost in part/, own);
+    await mend(t, STATUS, /^snapshot .* is lost in part.* --snapshot$/, own);
+    await mend(t, STATUS, /^snapshot /, own);
   },
 );

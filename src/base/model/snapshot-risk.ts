@@ -18,9 +18,3 @@ export function riskText(risk: SnapshotRisk): string {
   const rest = singleCopyFiles > 0 ? `, and ${String(singleCopyFiles)} more have one copy` : '';
   return `snapshot ${id} of ${root} is lost in part: no reachable peer has ${share(lostFiles)}${rest}`;
 }
-
-export function riskRemedy({ root, lostFiles }: SnapshotRisk): string {
-  return lostFiles > 0
-    ? `start the peers that are down; if they are gone for good: ringload load ${root} --snapshot`
-    : 'peers copy these files by themselves; if this lasts, add a peer or make room in the caches';
-}

@@ -12,8 +12,6 @@ import type { PeerStatus } from '../../client/peer-choice.ts';
 import type { FuseReport } from '../../http/contract/requests.ts';
 import { LEAVE_MAX_MS, type FuseSettings } from '../settings.ts';
 import { READ_KINDS, type Activity } from '../../base/waits/activity.ts';
-import type { Operations } from '../kernel/channel.ts';
-import { OP } from '../kernel/protocol.ts';
 import { NO_SURROUNDINGS, rowOf } from '../../findings/reader-row.ts';
 import type { Surroundings } from '../../base/waits/cause.ts';
 
@@ -40,7 +38,6 @@ const ALONE: Surroundings = {
   peerAt: (name) => ({ kind: 'member', name, activity: 'silent' }),
   silent: 'its peer',
 };
-const WRITES = [OP.WRITE, OP.FSYNC, OP.FLUSH, OP.CREATE, OP.RENAME, OP.UNLINK, OP.MKDIR, OP.RMDIR];
 
 export class MountWaits {
   readonly #book = new WaitBook({
@@ -69,17 +66,6 @@ export class MountWaits {
       const mayReport = performance.now() - this.#refusedMs >= REFUSED_PAUSE_MS;
       if (mayReport && (this.#isActive || this.#isAwaited)) this.#sending ??= this.#send();
     }, STEP_MS).unref();
-  }
-
-  timingWrites(operations: Operations, pathOf: (nodeId: number) => string | undefined): Operations {
-    const timed = { ...operations };
-    for (const opcode of WRITES)
-      timed[opcode] &&= (request, body) => {
-        const path = pathOf(request.nodeId);
-        if (path) request.wait = this.meter.begin('write', path, '', request.arrivedAtMs);
-        return operations[opcode]?.(request, body);
-      };
-    return timed;
   }
 
   /** Tells the peer that the silence which follows is no fault. Never rejects. */

@@ -55,6 +55,8 @@ const RELEASE_FLOCK_UNLOCK = 1 << 1;
 const BY_PATH: readonly number[] = (
   ['LOOKUP', 'READDIRPLUS', 'READ', 'CREATE', 'MKDIR', 'RMDIR', 'UNLINK', 'RENAME', 'LINK'] as const
 ).map((name) => OP[name]);
+/** In these a writer may wait for the store. */
+const TIMED = [OP.WRITE, OP.FSYNC, OP.FLUSH, OP.CREATE, OP.RENAME, OP.LINK, OP.UNLINK, OP.MKDIR];
 
 /** @param locksFd undefined: the kernel keeps the locks */
 export function startWriting(
@@ -213,6 +215,15 @@ export function startWriting(
     operations[opcode] = orphans.guard(
       BY_PATH.includes(opcode) ? renames.guard(operation) : operation,
     );
+  }
+  for (const opcode of TIMED) {
+    const operation = operations[opcode];
+    operations[opcode] = (request, body) => {
+      // Readers close files too.
+      const path = drafts.get(request.nodeId)?.path ?? (opcode !== OP.FLUSH && `${settings.path}/`);
+      if (path) request.wait = parts.waits.meter.begin('write', path, '', request.arrivedAtMs);
+      return operation?.(request, body);
+    };
   }
   return {
     operations,

@@ -5,6 +5,10 @@ import type { Piece } from '../../load/fill/pieces.ts';
 import type { MainThreadFiles, NameSource } from '../../read/engine/door.ts';
 import { LISTING } from '../../base/waits/activity.ts';
 import type { Writes } from '../../write/objects/writes.ts';
+import { toRingloadError } from '../../base/errors.ts';
+
+/** With so short a page, a client only asks whether a directory exists. */
+const PROBE_MAX_COUNT = 3;
 
 export function meteredFiles<Files extends MainThreadFiles & NameSource>(
   files: Files,
@@ -17,7 +21,12 @@ export function meteredFiles<Files extends MainThreadFiles & NameSource>(
       waits,
       'read',
       request.prefix,
-      waits.during('lookup', request.prefix, files.browse(request), LISTING),
+      waits.during(
+        'lookup',
+        request.prefix,
+        files.browse(request),
+        request.limit > PROBE_MAX_COUNT ? LISTING : '',
+      ),
     );
   return { ...files, find, browse };
 }
@@ -46,7 +55,10 @@ export function meteredWrites(writes: Writes, waits: WaitMeter): Writes {
 }
 
 function metered<T>(waits: WaitMeter, kind: 'read' | 'write', path: string, work: Promise<T>) {
-  work.catch((thrown: unknown) => waits.fail(path, thrown));
+  work.catch((thrown: unknown) => {
+    // A writer that sets a condition expects to lose at times.
+    if (toRingloadError(thrown).code !== 'ufs_changed') waits.fail(path, thrown);
+  });
   return waits.during(kind, path, work);
 }
 

@@ -1,8 +1,9 @@
 /** A read through a mount shows up in `top`, `fuse status` and the metrics. */
+import { mkdir, open } from 'node:fs/promises';
 import type { Readers } from '../../../src/http/contract/schemas/readers.ts';
 import { runInside } from '../../cli/support/run-inside.ts';
 import { Folder } from '../../fuse/folder.ts';
-import { cluster, peer, store, withFuse } from './cluster.ts';
+import { cluster, disk, peer, store, withFuse } from './cluster.ts';
 
 withFuse(
   'top shows a mount that reads from the store, as do its status and the metrics',
@@ -36,3 +37,15 @@ withFuse(
     t.regex((await runInside(['top', store.root])).stderr, /must be the directory of a FUSE mount/);
   },
 );
+
+withFuse('top shows a mount whose program only writes', async (t) => {
+  await mkdir(`${disk.path}/top`);
+  await using folder = await Folder.mount(peer(), `file://${disk.path}/top`, ['--write']);
+  await using file = await open(`${folder.path}/log`, 'w');
+  await cluster.waitFor(async () => {
+    for (const endMs = Date.now() + 1000; Date.now() < endMs;)
+      await file.write('x').then(() => file.sync());
+    return (await runInside(['top', '--count', '1', folder.path])).stdout.includes('it writes to');
+  }, 'top to name the writer');
+  t.pass();
+});
