@@ -39,7 +39,7 @@ import { call, readReport, send, type Call, type Routes } from './route-calls.ts
 import { scheduleCalls, setupCalls, snapshotCalls } from './setup-calls.ts';
 import { usage, type Usage } from '../http/contract/schemas/usage.ts';
 import type { PathLoad, UnfinishedLoad } from '../load/job/report/path-load.ts';
-import type { LookupBy } from '../read/engine/door.ts';
+import type { LookupBy } from '../base/http/lookup-by.ts';
 
 /** Time for the peers to tell what would be evicted, after the listing has ended. */
 const PLAN_EXTRA_MS = 60_000;

@@ -52,7 +52,7 @@ export interface PlaceResponse {
   /** For each wanted range. Null: it has to be asked for at the REST port. */
   readonly places: readonly (readonly Extent[] | null)[];
   /**
-   * The lease of each region: the first bytes of its index log, in hex. A peer removes them before it writes
+   * The stamp of each region: the first bytes of its index log, in hex. A peer removes them before it writes
    * over a segment.
    */
   readonly stamps: readonly string[];

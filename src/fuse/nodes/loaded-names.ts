@@ -7,18 +7,57 @@
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import { NameIndex } from './name-index.ts';
 import { NamePager } from './name-pager.ts';
-import { type Node, directoryFacts, nameOf } from './node-table.ts';
-import type { Tree, TreeOptions, Entry, Stamp } from './tree.ts';
+import { type Node, directoryFacts, nameOf, type NodeTable } from './node-table.ts';
+import type { ChildrenPage } from '../../http/contract/services.ts';
+import type { RingloadClient } from '../../client/client.ts';
+import type { ChangedPaths } from './changed-paths.ts';
+import type { NameClient } from './name-search.ts';
+import type { FuseSettings, Counters } from '../settings.ts';
+
+export interface LoadedNamesOptions {
+  readonly settings: Pick<FuseSettings, 'refreshMs' | 'refreshesLoaded' | 'timeoutMs' | 'write'>;
+  readonly table: NodeTable;
+  readonly client: NameClient & Pick<RingloadClient, 'stat'>;
+  readonly changed: ChangedPaths;
+  /** Whether changes are being heard of in time. */
+  readonly isCurrent: () => boolean;
+  readonly counters: Counters;
+  /** Gets the nodes of each page that the peers have listed. */
+  readonly onListed?: (nodes: readonly Node[]) => void;
+}
+
+export interface Entry {
+  readonly node: Node;
+  readonly name: string;
+  readonly isLoaded: boolean;
+}
+
+/** When the peers were asked. */
+export interface Stamp {
+  readonly atMs: number;
+  /** Changes that had been reported until then. */
+  readonly changeCount: number;
+}
+
+export type ListedFile = ChildrenPage['files'][number];
+
+/** As `Tree` has them. */
+interface Entries {
+  stamp(): Stamp;
+  fileEntry(parent: Node, file: ListedFile, isLoaded: boolean): Entry;
+  entryValidMs(entry: Entry, stamp: Stamp): number;
+  limitedMs(node: Node, validMs: number): number;
+}
 
 const PAGE_COUNT = 1000;
 
 export class LoadedNames {
   readonly index: NameIndex;
-  readonly #tree: Tree;
-  readonly #options: TreeOptions;
+  readonly #tree: Entries;
+  readonly #options: LoadedNamesOptions;
   readonly #pager: NamePager;
 
-  constructor(tree: Tree, options: TreeOptions) {
+  constructor(tree: Entries, options: LoadedNamesOptions) {
     this.#tree = tree;
     this.#options = options;
     this.index = new NameIndex(options.changed, (id) => options.table.get(id));

@@ -1,6 +1,23 @@
 /** The records in the file of `node-table.ts`. */
 import { readSync } from 'node:fs';
-import type { Node } from './node-table.ts';
+import type { Layout } from '../../client/peer-choice.ts';
+
+export interface NodeFacts extends Layout {
+  readonly parentId: number;
+  /** The whole path in the cluster. */
+  readonly path: string;
+  readonly isDirectory: boolean;
+  /** A directory whose name a file has too. */
+  readonly isShadowed: boolean;
+  /** Empty for a directory. */
+  readonly version: string;
+  readonly sizeBytes: number;
+  readonly mtimeMs: number;
+}
+
+export interface Node extends NodeFacts {
+  readonly id: number;
+}
 
 /** Places of the fields of a record. Its key, which is the path below the root, and its version follow. */
 export const AT = {

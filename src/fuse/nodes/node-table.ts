@@ -38,24 +38,11 @@ import {
   placeOf,
   RECORD_MAX_BYTES,
   SHADOWED,
+  type Node,
+  type NodeFacts,
 } from './node-record.ts';
 
-export interface NodeFacts extends Layout {
-  readonly parentId: number;
-  /** The whole path in the cluster. */
-  readonly path: string;
-  readonly isDirectory: boolean;
-  /** A directory whose name a file has too. */
-  readonly isShadowed: boolean;
-  /** Empty for a directory. */
-  readonly version: string;
-  readonly sizeBytes: number;
-  readonly mtimeMs: number;
-}
-
-export interface Node extends NodeFacts {
-  readonly id: number;
-}
+export type { Node, NodeFacts };
 
 const BUCKET_COUNT = 2 ** 22;
 const CACHED_MAX_COUNT = 32_768;

@@ -22,51 +22,35 @@ import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
-import type { RingloadClient } from '../../client/client.ts';
 import { ON_SELECTED } from '../../client/peer-choice.ts';
 import { RuleBook } from '../../cluster/state/rule-book.ts';
-import type { ChildrenPage, FileStat } from '../../http/contract/services.ts';
+import type { FileStat } from '../../http/contract/services.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import { logCaveats } from '../../client/caveats.ts';
 import { isAlias } from './names.ts';
-import { directoryFacts, nameOf, type Node, type NodeTable } from './node-table.ts';
+import { directoryFacts, nameOf, type Node } from './node-table.ts';
 import { retried } from '../../client/retried.ts';
 import { MINOR } from '../kernel/protocol.ts';
-import type { Counters, KernelFacts, FuseSettings } from '../settings.ts';
+import type { KernelFacts } from '../settings.ts';
 import { Refetched } from './refetched.ts';
-import type { ChangedPaths } from './changed-paths.ts';
-import { LoadedNames } from './loaded-names.ts';
-import { type NameClient, findName, MISSING } from './name-search.ts';
+import {
+  LoadedNames,
+  type Entry,
+  type Stamp,
+  type ListedFile,
+  type LoadedNamesOptions,
+} from './loaded-names.ts';
+import { findName, MISSING } from './name-search.ts';
 import { WalkAhead } from './walk-ahead.ts';
 
-export interface TreeOptions {
-  readonly settings: Pick<FuseSettings, 'refreshMs' | 'refreshesLoaded' | 'timeoutMs' | 'write'>;
+export interface TreeOptions extends LoadedNamesOptions {
   readonly kernel: Pick<KernelFacts, 'minor'>;
-  readonly table: NodeTable;
-  readonly client: NameClient & Pick<RingloadClient, 'stat'>;
-  readonly changed: ChangedPaths;
-  /** Whether changes are being heard of in time. */
-  readonly isCurrent: () => boolean;
-  readonly counters: Counters;
   readonly logger: Logger;
-  /** Gets the nodes of each page that the peers have listed. */
-  readonly onListed?: (nodes: readonly Node[]) => void;
   /** The listings that are kept below this path may not fit a later one. */
   readonly onStoreChanged?: (path: string) => void;
 }
 
-export interface Entry {
-  readonly node: Node;
-  readonly name: string;
-  readonly isLoaded: boolean;
-}
-
-/** When the peers were asked. */
-export interface Stamp {
-  readonly atMs: number;
-  /** Changes that had been reported until then. */
-  readonly changeCount: number;
-}
+export type { Entry };
 
 export interface Page {
   readonly entries: readonly Entry[];
@@ -89,8 +73,6 @@ interface KeptPage extends Page {
   readonly indexes: ReadonlyMap<number, number>;
   following?: Promise<KeptPage> | undefined;
 }
-
-type ListedFile = ChildrenPage['files'][number];
 
 const PAGE_COUNT = 1000;
 const KEPT_MAX_COUNT = 16 * PAGE_COUNT;

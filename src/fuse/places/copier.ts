@@ -3,7 +3,7 @@
  * and for each piece its fields, the stamp of its region and its checksums.
  *
  * The bytes are read into memory of this thread and checked there. No region is mapped, so a disk error is no
- * signal, and the bytes that were checked are the bytes that leave. The lease is checked after the read: if the
+ * signal, and the bytes that were checked are the bytes that leave. The stamp is checked after the read: if the
  * region has its stamp still, and the peer that gave it still runs, nothing was written over the piece. So no
  * pause of the daemon mixes versions or holds up an eviction.
  */
@@ -100,8 +100,8 @@ export class Copier {
       if (usedBytes + length > BUFFER_BYTES) return OUTCOME.failed;
       const outcome = this.#readAt(fd, position, this.#address + usedBytes, length, mayWait);
       if (outcome === OUTCOME.wouldWait) return outcome;
-      const lease = this.#checkLease(piece, mayWait);
-      if (lease !== OUTCOME.good) return lease;
+      const stamped = this.#checkStamp(piece, mayWait);
+      if (stamped !== OUTCOME.good) return stamped;
       if (outcome !== OUTCOME.good) return outcome;
       for (; piece < spanEnd; piece = this.#after(piece)) {
         const begin = usedBytes + this.#at(piece + PIECE.position) - position;
@@ -153,7 +153,7 @@ export class Copier {
     this.#vectors[4 * index + 2] = length;
   }
 
-  #checkLease(piece: number, mayWait: boolean): Outcome {
+  #checkStamp(piece: number, mayWait: boolean): Outcome {
     const logFd = this.#at(piece + PIECE.logFd);
     const outcome = this.#readAt(logFd, 0, this.#stampAddress, STAMP_BYTES, mayWait);
     if (outcome !== OUTCOME.good) return outcome === OUTCOME.failed ? OUTCOME.lost : outcome;

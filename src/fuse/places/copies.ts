@@ -8,7 +8,8 @@ import { Copier, COPY_LIMITS, HEAD, KIND, OUTCOME, PIECE } from './copier.ts';
 import { CONTROL, type CopyQueue, factOf, JOB_COUNT, STATE, TICKET } from './copy-queue.ts';
 import type { CopyThreads } from './copy-threads.ts';
 import type { Place } from './place-source.ts';
-import type { RegionFiles, Descriptors } from './regions.ts';
+import type { RegionFiles } from './regions.ts';
+import type { PlacedBlocks, Descriptors } from './shared-places.ts';
 
 /** The bytes of a file from `from` up to `to`, which lie in one place. */
 export interface Piece {
@@ -22,7 +23,7 @@ export interface Piece {
 
 /** A piece as any thread knows it. */
 interface Bytes extends Omit<Piece, 'path' | 'place'> {
-  readonly place: Omit<Place, 'source' | 'region'>;
+  readonly place: PlacedBlocks;
 }
 
 export interface Copy {

@@ -1,6 +1,6 @@
 /**
  * Reads the cache of a peer on this host without that peer's help: it hands out places, and the daemon reads
- * and checks the bytes. Whatever has no place, fails its check or has lost its lease goes by the network,
+ * and checks the bytes. Whatever has no place, fails its check or has lost its stamp goes by the network,
  * where the peer finds the cause.
  *
  * The daemon sends its token only to a socket that knows the proof of `GET /v1/files/places`. Only the

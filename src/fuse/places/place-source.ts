@@ -14,18 +14,11 @@ import type { Peer, PlacedFile } from '../../client/peer-choice.ts';
 import type { SourceChoice } from '../../base/calls/source-choice.ts';
 import { closeAll, PlaceLink } from './place-link.ts';
 import { type Region, Regions } from './regions.ts';
-import type { SharedPlaces } from './shared-places.ts';
+import type { SharedPlaces, PlacedBlocks } from './shared-places.ts';
 
-/** Whole blocks of one segment. */
-export interface Place {
+export interface Place extends PlacedBlocks {
   readonly source: PlaceSource;
   readonly region: Region;
-  /** Of the first block: in the region, and in the file. */
-  readonly position: number;
-  readonly offset: number;
-  readonly lengthBytes: number;
-  readonly checksums: readonly number[];
-  readonly entry: number;
 }
 
 export interface Order {

@@ -52,8 +52,6 @@ export class RegionFiles {
   }
 }
 
-export type Descriptors = Pick<RegionFiles, 'fd' | 'logFd' | 'linkFd' | 'stampWords' | 'wasUsed'>;
-
 export class Regions {
   readonly #places: SharedPlaces;
   readonly #link: PlaceLink;

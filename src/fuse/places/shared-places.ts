@@ -12,8 +12,6 @@ import { STAMP_BYTES } from '../../base/net/places.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../cache/segment-cache.ts';
 import type { ChangedPaths } from '../nodes/changed-paths.ts';
 import { type Node, isSmallFile } from '../nodes/node-table.ts';
-import type { Place } from './place-source.ts';
-import type { Descriptors } from './regions.ts';
 
 /** A range of a file that one peer has. */
 export interface Window {
@@ -21,7 +19,26 @@ export interface Window {
   readonly length: number;
 }
 
-export interface SharedPlace extends Omit<Place, 'source' | 'region'> {
+/** Whole blocks of one segment. */
+export interface PlacedBlocks {
+  /** Of the first block: in the region, and in the file. */
+  readonly position: number;
+  readonly offset: number;
+  readonly lengthBytes: number;
+  readonly checksums: readonly number[];
+  readonly entry: number;
+}
+
+/** Of a region, its log, and the connection to its peer. */
+export interface Descriptors {
+  readonly fd: number;
+  readonly logFd: number;
+  readonly linkFd: number;
+  readonly stampWords: Uint32Array;
+  wasUsed: boolean;
+}
+
+interface SharedPlace extends PlacedBlocks {
   readonly regionNumber: number;
 }
 
@@ -91,7 +108,12 @@ export class SharedPlaces {
   }
 
   /** @param changeCount as it was before the peer was asked @returns false: the place is not just that window */
-  set(node: Node, window: Window, place: Place, changeCount: number): boolean {
+  set(
+    node: Node,
+    window: Window,
+    place: PlacedBlocks & { readonly region: { readonly number: number } },
+    changeCount: number,
+  ): boolean {
     if (place.offset !== window.offset || place.lengthBytes !== window.length) return false;
     const isSmall = isOneSmall(node, window);
     const at = this.#wordsOf(node, window) || this.#makeRoom(node, window);

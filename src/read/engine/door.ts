@@ -17,6 +17,7 @@ import type { DescribedFile, FileRecord, ScanRequest } from '../../cache/file-ca
 import type { BrowsedObject, BrowsePage, BrowseRequest } from '../../stores/under-store.ts';
 import type { FixedFields, PlannedHead } from '../read-plan.ts';
 import type { FileFinder, MarkedFile } from './records/file-finder.ts';
+import type { LookupBy } from '../../base/http/lookup-by.ts';
 
 /** Each of them has a row in the test of all doors. */
 export const DOORS = ['s3', 'rest', 'hub', 'batch', 'alluxio'] as const;
@@ -31,12 +32,6 @@ export interface FileResponse {
   /** In place of `range`, in a serving thread: a body that the door has made of the record. */
   readonly bytes?: Uint8Array | undefined;
 }
-
-/**
- * A FUSE mount looks a name up, so loaded files below the name make it a directory. For one that writes, no
- * listing proves that a name is absent.
- */
-export type LookupBy = 'reader' | 'writer';
 
 export interface FileRequest {
   readonly path: string;

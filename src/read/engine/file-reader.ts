@@ -21,8 +21,8 @@ import {
   type FilesRequest,
   type LevelRequest,
   type OpenRange,
-  type LookupBy,
 } from './door.ts';
+import type { LookupBy } from '../../base/http/lookup-by.ts';
 import { FileFinder, type FileFinderOptions, type MarkedFile } from './records/file-finder.ts';
 import { findOpened } from './records/opened-files.ts';
 import { RangeReader, type Loss, type RangeWatch } from './range-reader.ts';

@@ -39,8 +39,8 @@ import {
   type FilePage,
   type LevelRequest,
   type NameLevel,
-  type LookupBy,
 } from '../engine/door.ts';
+import type { LookupBy } from '../../base/http/lookup-by.ts';
 import type { MarkedFile } from '../engine/records/file-finder.ts';
 import type { LevelScan } from '../engine/records/level-scan.ts';
 import { FileReader, type FileReaderOptions } from '../engine/file-reader.ts';

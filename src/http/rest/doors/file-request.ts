@@ -14,8 +14,8 @@ import type {
   FileResponse,
   FoundResponder,
   StoreFacts,
-  LookupBy,
 } from '../../../read/engine/door.ts';
+import { type LookupBy, lookupByIn } from '../../../base/http/lookup-by.ts';
 import type { MarkedFile } from '../../../read/engine/records/file-finder.ts';
 import type { Principal } from '../../../read/rights/principal.ts';
 import { pageError } from '../../alluxio/worker/windows.ts';
@@ -98,10 +98,7 @@ export class RestFileRequest implements FileRequest, FoundResponder {
   }
 
   get lookupBy(): LookupBy | undefined {
-    const named = this.#isStat
-      ? /\blookup=(reader|writer)\b/.exec(this.#asker.headers.get('prefer'))
-      : null;
-    return named?.[1] as LookupBy | undefined;
+    return this.#isStat ? lookupByIn(this.#asker.headers.get('prefer')) : undefined;
   }
 
   get opened(): OpenedVersion | undefined {

@@ -34,7 +34,7 @@ import { asUnsure } from '../../../base/http/unsure.ts';
 import type { AbsentRecords } from './absent-records.ts';
 import type { WaitMeter } from '../../../base/waits/wait-meter.ts';
 import { asAbsence, StoreLookups, type FoundFile, directoryError } from './store-lookups.ts';
-import type { LookupBy } from '../door.ts';
+import type { LookupBy } from '../../../base/http/lookup-by.ts';
 
 export interface KeptVersions {
   readonly records: Pick<ReadThroughRecords, 'find' | 'scan' | 'tidy'>;
