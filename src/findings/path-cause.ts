@@ -168,10 +168,10 @@ async function withLoad([cause, text]: Reason, wanted: WantedLoad, asked: Asked)
   );
   const command = ['ringload load', shellWord(path), ...flags].join(' ');
   const others = loadedPathsOf(state).filter(({ paths }) => !touches(paths, path));
-  const bytes = Math.max(plan?.counters.listedBytes ?? 0, load ? spaceOf(state, load) : 0);
+  const bytes = Math.max(plan?.counters.listedBytes ?? 0, load ? takenBytesOf(state, load) : 0);
   const capacityBytes = sumOf([...state.members.values()].filter(isOnRing), 'capacityBytes');
   const quota = rules.quotasOf(path).find((it) => it.quotaBytes < Math.min(bytes, capacityBytes));
-  const takenBytes = others.reduce((sum, it) => sum + (it.proof ? spaceOf(state, it) : 0), 0);
+  const takenBytes = others.reduce((sum, it) => sum + (it.proof ? takenBytesOf(state, it) : 0), 0);
   // Without a plan, only the sizes of earlier loads tell. Two loads would then evict each other in turn.
   const isTight =
     !plan && load?.proof && (quota ?? bytes + takenBytes > USABLE_SHARE * capacityBytes);
@@ -203,6 +203,6 @@ async function withLoad([cause, text]: Reason, wanted: WantedLoad, asked: Asked)
   return ['room', text + size, wasFitted || isTight ? MORE_ROOM : `${command} --fit`];
 }
 
-function spaceOf(state: ClusterState, load: PathRecord): number {
+function takenBytesOf(state: ClusterState, load: PathRecord): number {
   return load.metadataOnly ? 0 : load.bytes * copyCountOf(state, load);
 }

@@ -88,6 +88,7 @@ test('recovery: two of three disks are lost, and nothing that the survivor holds
   const confirmed = await recoverWithAnswer(survivor, 'yes\n');
   t.regex(confirmed.stdout, /^recovered: .* 1 member\n/, confirmed.stderr);
   await survivor.waitReady();
+  t.notRegex((await run('doctor')).stdout, /no quorum/);
   t.regex(await succeed('cluster', 'audit'), /recover/);
   t.regex(await succeed('cluster', 'export'), /every: 1h/);
   t.regex(await succeed('mount', 'list'), /s3:\/\/other/);

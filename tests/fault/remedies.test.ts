@@ -9,6 +9,8 @@ import { sharedByTests } from '../support/shared.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { cli, somePeer } from './commands.ts';
 import { Stage, type FileSet } from './stage.ts';
+import { Cluster } from '../support/cluster.ts';
+import { freePort } from '../support/free-port.ts';
 
 let stage: Stage;
 sharedByTests(
@@ -44,12 +46,17 @@ async function find(words: string[], pattern: RegExp, isThere = true, at = stage
 /** @param choice among several commands of one remedy */
 async function mend(t: ExecutionContext, words: string[], pattern: RegExp, at = stage, choice = 0) {
   const { text, remedy = '' } = (await find(words, pattern, true, at))!;
-  const command = remedy.match(/(?<=ringload )[^)]*/g)?.[choice];
   t.log(`${text} → ${remedy}`);
+  await runPrinted(t, remedy, at, choice);
+  await find(words, pattern, false, at);
+}
+
+/** The user puts the address of the store in the place of `…`. */
+async function runPrinted(t: ExecutionContext, remedy: string, at = stage, choice = 0) {
+  const command = remedy.match(/(?<=ringload )[^),]*/g)?.[choice]?.replace('…', at.origin.endpoint);
   const given = execFileSync('sh', ['-c', `printf '%s\\n' ${command}`], { encoding: 'utf8' });
   const { exitCode, stderr } = await cli(at, ...given.trimEnd().split('\n'));
   t.is(exitCode, 0, stderr);
-  await find(words, pattern, false, at);
 }
 
 async function fresh(sizeBytes = KIB): Promise<FileSet> {
@@ -195,5 +202,36 @@ inCampaign(
     await mend(t, STATUS, new RegExp(`^${pinned.path} is short`), own);
     await mend(t, STATUS, /^snapshot .* is lost in part.* --snapshot$/, own);
     await mend(t, STATUS, /^snapshot /, own);
+  },
+);
+
+inCampaign(
+  'remedies: no store, one without credentials, at a wrong address, and on one peer only',
+  async (t) => {
+    const { origin } = stage;
+    stage.calm();
+    const env = {
+      AWS_ENDPOINT_URL: origin.endpoint,
+      AWS_EC2_METADATA_DISABLED: 'true',
+      ID: 'id',
+      SECRET: 'secret',
+    };
+    const envOf = (at: number) => (at === 1 ? { RINGLOAD_UFS_MOUNTS: 's3://other' } : {});
+    await using cluster = await Cluster.start({ peers: 1, mounts: [], env, envOf });
+    const own = { cluster, origin } as Stage;
+    await mend(t, DOCTOR, /no store is configured/, own);
+    await cli(own, 'mount', 'remove', 's3://bucket');
+    await cli(
+      own,
+      'mount',
+      'add',
+      's3://origin',
+      `endpoint=http://127.0.0.1:${await freePort()}`,
+      'credentials=env:NO:SUCH',
+    );
+    await mend(t, DOCTOR, /mount set \S+ credentials=/, own);
+    await mend(t, DOCTOR, /mount set \S+ endpoint=/, own);
+    await cluster.addPeer();
+    await mend(t, DOCTOR, /s3:..other differs/, own);
   },
 );

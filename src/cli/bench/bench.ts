@@ -21,7 +21,8 @@ import { printable } from '../text/format.ts';
 import { benchLines, planText } from './bench-text.ts';
 import { limitOf, type Row } from './limit.ts';
 import { findingLines, urgentFindings } from '../findings.ts';
-import { shellWord } from '../../base/text/shell-word.ts';
+
+const UNLOADED = 'the caches lack the files, and these reads need some that are loaded';
 
 type Mount = Awaited<ReturnType<typeof mountAt>>;
 
@@ -42,7 +43,7 @@ export async function runBench(context: CliContext, input: CommandInput): Promis
   const client = await context.connect();
   // Before the run, whose own reads would be among them.
   const findings = await urgentFindings(client);
-  const reads = new ReadRows(context, client, path, timeMs / BENCH_STEP_COUNT);
+  const reads = new ReadRows(context, client, timeMs / BENCH_STEP_COUNT);
   let said = '';
   const say = (text: string): void => {
     if (text !== said) context.terminal.message(printable(`ringload: ${(said = text)}`));
@@ -106,20 +107,18 @@ class ReadRows {
   readonly #readers = new Readers();
   readonly #context: CliContext;
   readonly #client: RingloadClient;
-  readonly #unloaded: string;
   readonly #ms: number;
 
-  constructor(context: CliContext, client: RingloadClient, path: string, stepMs: number) {
+  constructor(context: CliContext, client: RingloadClient, stepMs: number) {
     this.#context = context;
     this.#client = client;
-    this.#unloaded = `the caches lack the files. Run: ringload load ${shellWord(path)}${context.peerFlag}`;
     this.#ms = Math.ceil(stepMs / 2);
   }
 
   async measure(report: BenchReport, mount: Mount | undefined): Promise<void> {
     const access = await this.#context.access();
     try {
-      if (report.cached.length === 0) this.failures.push(`reads by HTTP: ${this.#unloaded}`);
+      if (report.cached.length === 0) this.failures.push(`reads by HTTP: ${UNLOADED}`);
       for (const holder of report.cached) {
         const watch = () => this.#client.bench.use(this.#ms, holder.peerId);
         await this.#add('http', holder.address, { reads: httpReads(holder, access), watch });
@@ -150,7 +149,7 @@ class ReadRows {
       this.failures.push(`${mountpoint}: it reads through a guest, so use --peer ${guest.address}`);
     else if (files.length === 0)
       this.failures.push(
-        `${mountpoint}: ${asked === undefined ? this.#unloaded : `the guest ${asked} lacks the files: read them once`}`,
+        `${mountpoint}: ${asked === undefined ? UNLOADED : `the guest ${asked} lacks the files: read them once`}`,
       );
     else
       await this.#add('mount', mountpoint, {
