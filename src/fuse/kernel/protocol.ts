@@ -269,7 +269,7 @@ export class DirectoryResponse {
     const end = (at + DIRENT_BYTES + nameBytes + 7) & ~7;
     if (end > bytes.length) return false;
     if (validMs !== undefined) writeEntry(bytes, this.#usedBytes, node, this.#owner, validMs);
-    writeU64(bytes, at, node.id);
+    writeU64(bytes, at, node.inode ?? node.id);
     writeU64(bytes, at + 8, cookie);
     bytes.writeUInt32LE(nameBytes, at + 16);
     bytes.writeUInt32LE((node.isDirectory ? S_IFDIR : S_IFREG) >> 12, at + 20);

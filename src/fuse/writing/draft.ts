@@ -104,7 +104,7 @@ export class Draft implements Attributes {
     this.id = place.id;
     this.parentId = place.parentId;
     this.path = place.path;
-    this.inode = base?.id ?? place.id;
+    this.inode = base ? parts.logs.inodes.inheritedFrom(base.id) : place.id;
     this.mtimeMs = base?.mtimeMs ?? Date.now();
     this.content = new Content(parts, base);
     this.#file = { device: parts.device, inode: this.inode };

@@ -289,6 +289,7 @@ export class Drafts implements DraftOwner {
       if (storedLog) {
         upload.log = this.nodeOf(draft, storedLog.etag, storedLog.log.sizeBytes);
         this.#parts.logs.follow(storedLog.log, upload.log);
+        this.#parts.logs.inodes.logged(upload.log.id, draft.inode);
         this.#times.logged(draft.parentId);
       }
     }

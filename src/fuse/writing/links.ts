@@ -14,7 +14,7 @@ const UNABLE: readonly ErrorCode[] = ['method_not_allowed', 'invalid_argument'];
 
 /** @param id of the file. If it is open for writing, it is stored first @returns the node of the copy */
 export async function linkFile(
-  { table, uploads, logger, drafts }: WritingParts & { readonly drafts: Drafts },
+  { table, uploads, logger, drafts, logs }: WritingParts & { readonly drafts: Drafts },
   request: FuseRequest,
   id: number,
   to: Place,
@@ -23,7 +23,9 @@ export async function linkFile(
   const source = id < DRAFT_FIRST_ID ? table.get(id) : await storedOf(drafts, id);
   try {
     const etag = await uploads.copyToNew(source, to.path);
-    return drafts.nodeOf(to, etag, source.sizeBytes);
+    const node = drafts.nodeOf(to, etag, source.sizeBytes);
+    logs.inodes.linked(node.id, source.id);
+    return node;
   } catch (cause) {
     const { code, details } = toRingloadError(cause);
     if (code === 'conflict') {

@@ -15,6 +15,7 @@ import type { Channel } from '../kernel/channel.ts';
 import { type Attributes, notifications } from '../kernel/protocol.ts';
 import type { Node, NodeTable } from '../nodes/node-table.ts';
 import type { Spool, SpoolFile } from './spool.ts';
+import { Inodes } from './inodes.ts';
 
 export interface LogsParts {
   readonly table: NodeTable;
@@ -43,6 +44,7 @@ const UNOPENED_MAX_COUNT = 64;
 export class Logs {
   /** The handle of every open node. Earlier daemons have given out others. */
   readonly handleId = Date.now();
+  readonly inodes = new Inodes();
   readonly #parts: LogsParts;
   readonly #byNode = new Map<number, Log>();
   /** By node, also for those that follow no log yet. */
@@ -68,8 +70,9 @@ export class Logs {
 
   attributesOf(node: Node): Attributes {
     const log = this.#byNode.get(node.id);
-    if (!log || log.wholeIds.has(node.id)) return node;
-    return { ...node, sizeBytes: log.sizeBytes, mtimeMs: log.mtimeMs, validMs: 0 };
+    const shown = this.inodes.shown(node);
+    if (!log || log.wholeIds.has(node.id)) return shown;
+    return { ...shown, sizeBytes: log.sizeBytes, mtimeMs: log.mtimeMs, validMs: 0 };
   }
 
   /** Undefined: the node follows no log. */

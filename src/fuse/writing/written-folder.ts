@@ -72,7 +72,7 @@ export class WrittenFolder implements Overlay {
     const busy = this.#drafts.at(path) ? undefined : this.#busy.find(parent, name);
     if (busy) return { own: this.attributesOf(busy) };
     const seen = this.#drafts.findSeen(request.pid, path);
-    if (seen) return { own: seen };
+    if (seen) return { own: this.#parts.logs.inodes.shown(seen) };
     const found = await this.#find(request, parent, name, !this.#drafts.hasStored(path));
     if (found instanceof Draft) return { own: found };
     if (found) return { entry: found };
@@ -231,7 +231,7 @@ export class WrittenFolder implements Overlay {
     await this.#change(request, [to.path], async () => {
       const node = await linkFile(parts, request, id, to);
       this.#times.written(parent.id);
-      request.respond(entryResponse(node, parts.settings, 0));
+      request.respond(entryResponse(this.attributesOf(node), parts.settings, 0));
     });
   }
 

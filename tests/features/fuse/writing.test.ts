@@ -98,6 +98,18 @@ together(commit); same(sorted(stored(f'{version}.json') for version in range(4))
 );
 
 story(
+  'a log keeps its inode number, and a link shares one until either file changes',
+  `
+def append(name):
+    with open(name, 'ab') as file: file.write(b'line'); during = os.stat(name).st_ino
+    return {during, os.stat(name).st_ino}
+same(len(append('log') | append('log') | append('log')), 1)
+os.link('log', 'copy'); assert os.path.samefile('log', 'copy')
+append('log'); assert not os.path.samefile('log', 'copy')
+`,
+);
+
+story(
   'writers seek, read back and truncate, and large files go in parts',
   `
 with zipfile.ZipFile('a.zip', 'w') as archive:
