@@ -48,6 +48,9 @@ export function findingsOf({
 }: Facts): Finding[] {
   const all = [
     ...readerChecks(readers),
+    ...readers
+      .filter(({ kind, figures }) => kind === 'fuse' && !figures)
+      .map(({ name }) => note(READERS, `${name} has fallen silent`, 'if it is dead, mount again')),
     ...(view ? [...checkCluster(view, new Map()), ...checkReports(view)] : []),
     // A probe may be older than the view.
     ...probed.filter(({ subject }) => !view || subject !== CLUSTER),
@@ -100,7 +103,8 @@ function readerChecks(readers: readonly ReaderRow[]): CheckResult[] {
   return [...alike.values()].flatMap(([first, ...others]) => {
     if (!first) return [];
     const { cause, sentence, remedy } = first;
-    const more = others.length > 0 ? ` (${others.length + 1} readers have this cause)` : '';
+    const more =
+      others.length > 0 ? ` (${others.length + 1} mounts and peers have this cause)` : '';
     const text = sentence.slice(0, -sentenceEndOf(remedy).length) + more;
     return (cause === 'cpu' || cause === 'writing' ? hint : note)(READERS, text, remedy);
   });

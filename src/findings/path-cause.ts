@@ -146,7 +146,7 @@ async function loadReason(load: PathRecord, asked: Asked): Promise<Reason> {
   if (Math.abs(wallMs - endedAtMs) < sinceMs)
     return ['loading', `the load of ${path} has only just ended`];
   // A read puts evicted bytes back, but makes no new file a loaded one.
-  return pathState === 'whole' && asked.hasChecks
+  return asked.hasChecks
     ? again(['not-loaded', `${directory} has files that are new or changed since its load`])
     : again(['evicted', `the caches lack a part of ${path}`]);
 }
@@ -171,11 +171,14 @@ async function withLoad([cause, text]: Reason, wanted: WantedLoad, asked: Asked)
   const bytes = Math.max(plan?.counters.listedBytes ?? 0, load ? takenBytesOf(state, load) : 0);
   const capacityBytes = sumOf([...state.members.values()].filter(isOnRing), 'capacityBytes');
   const quota = rules.quotasOf(path).find((it) => it.quotaBytes < Math.min(bytes, capacityBytes));
-  const takenBytes = others.reduce((sum, it) => sum + (it.proof ? takenBytesOf(state, it) : 0), 0);
+  const held = others.filter((it) => it.proof ?? rules.effective(it.paths[0] ?? '').pinned);
+  const takenBytes = held.reduce((sum, it) => sum + takenBytesOf(state, it), 0);
   // Without a plan, only the sizes of earlier loads tell. Two loads would then evict each other in turn.
   const isTight =
     !plan && load?.proof && (quota ?? bytes + takenBytes > USABLE_SHARE * capacityBytes);
   const lacksRoom = Boolean(isTight) || (plan?.fits === false && plan.counters.listedBytes > 0);
+  if (asked.planOf && !plan?.counters.listedBytes && !plan?.complete && others[0] && !isTight)
+    return [cause, `${text}, and it is not known yet whether it has room beside other data`];
   if (!lacksRoom && (plan?.complete === true || cause !== 'room')) {
     const { ttlMs } = rules.effective(path);
     const evicted = plan?.evictions.filter((it) =>
@@ -184,7 +187,10 @@ async function withLoad([cause, text]: Reason, wanted: WantedLoad, asked: Asked)
     const remarks = [
       ttlMs !== undefined && `a rule lets its files expire after ${ttlMs / 1000} s`,
       evicted?.[0] && `a load evicts ${formatSize(sumOf(evicted, 'bytes'))} of other loaded data`,
-      plan?.complete === false && !load && 'if it is larger than the caches, its load needs --fit',
+      asked.planOf &&
+        !plan?.complete &&
+        !load &&
+        'if it is larger than the caches, its load needs --fit',
     ];
     const all = [text, ...remarks].filter(Boolean).join('; ');
     return [cause === 'room' ? 'not-loaded' : cause, all, command];

@@ -67,6 +67,7 @@ async function reasonOf(station: Measured, around: Surroundings): Promise<Reason
     read && activity.waitMs >= leastMs
       ? await reasonAt(station, read, around)
       : writeReason(activity, around);
+  if (failed && cause === 'writing') return ['failing', `${has} ${failed.text}`];
   return [cause, `${waits}: ${text}${failed ? `; it ${has} ${failed.text}` : ''}`, remedy];
 }
 

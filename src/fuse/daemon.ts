@@ -97,7 +97,6 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   const waits: MountWaits = new MountWaits({
     settings,
     client,
-    restarts,
     peers: () => peers.status(),
   });
   const shared = {

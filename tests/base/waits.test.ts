@@ -159,6 +159,11 @@ const SCENES: Record<string, readonly [Scene, cause: string, RegExp]> = {
     'program',
     /pace/,
   ],
+  'a checkpoint that fails among many writes': [
+    { mount: activityOf([entry('write', 5000, { durations: [900] }), failed('cache_full', 1)]) },
+    'failing',
+    /1 failed request: why/,
+  ],
   'a checkpoint': [
     { mount: activityOf([entry('write', 5000)]) },
     'writing',

@@ -176,7 +176,7 @@ export function errorsPage(): string {
     '',
     NOTICE,
     '',
-    'Every failure has one of these codes. The code is in the field `code` of a problem document and of `--json` output, and in the log. Codes keep their meaning in later versions.',
+    'Every failure has one of these codes. The code is in the field `code` of a problem document and of `--json` output, and in the log. Codes keep their meaning in later versions. Where HTTP has a more exact status, such as 412 or 415, a response has that one.',
     '',
     'Retryable means that the same request may succeed later without any change by the caller. If the details say `final: true`, a setting has to be changed first, for example the endpoint of a store.',
     '',

@@ -49,7 +49,7 @@ test('findings: all kinds of facts are in one list, the worst first', async (t) 
     { level: 'wrong', text: 'peer host-3:19999 is down' },
     { level: 'wrong', text: 'a clock is ahead' },
     {
-      text: 'gpu7:/mnt/data waits 92% of the time: s3://data/val is not loaded (2 readers have this cause)',
+      text: 'gpu7:/mnt/data waits 92% of the time: s3://data/val is not loaded (2 mounts and peers have this cause)',
       remedy: 'ringload load s3://data/val',
     },
     { subject: 'disk', at: ['host-2:19999'] },
@@ -78,4 +78,9 @@ test('console: a leader that is dead, or that nobody confirms, is not shown as l
   };
   t.true(leads({}));
   t.false(leads({ reachable: false }) || leads({ state: 'down' }) || leads({}, { stale: true }));
+});
+
+test('a mount that has fallen silent is a finding', (t) => {
+  const readers = [{ kind: 'fuse', name: 'gpu7:/mnt', cause: 'unknown', sentence: '' }] as const;
+  t.like(findingsOf({ readers }), [{ level: 'note', text: 'gpu7:/mnt has fallen silent' }]);
 });

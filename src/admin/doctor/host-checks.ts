@@ -30,5 +30,6 @@ export function withHostCheck(
   if (slowdown > 0) {
     facts.push(`the CPUs are overloaded: work takes ${slowdown.toFixed()} times as long`);
   }
-  return facts.length === 0 ? checks : [note('host', facts.join('; '), BUSY_REMEDY), ...checks];
+  const remedy = slowdown > 0 ? BUSY_REMEDY : `${BUSY_REMEDY}, unless it was suspended`;
+  return facts.length === 0 ? checks : [note('host', facts.join('; '), remedy), ...checks];
 }

@@ -18,8 +18,6 @@ import type { Surroundings } from '../../base/waits/cause.ts';
 export interface MountWaitsOptions {
   readonly settings: Pick<FuseSettings, 'path' | 'mountpoint'>;
   readonly client: Pick<RingloadClient, 'readers'>;
-  /** The peer may still wait for a report of an earlier daemon. */
-  readonly restarts: number;
   readonly peers: () => readonly PeerStatus[];
 }
 
@@ -52,13 +50,12 @@ export class MountWaits {
   #sending: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
   #refusedMs = -Infinity;
-  /** The last report had reads, so the peer expects another. */
-  #isAwaited: boolean;
+  /** The last report, also that of a dead mount at this place, had reads, so the peer expects another. */
+  #isAwaited = true;
   readonly #timer: NodeJS.Timeout;
 
   constructor(options: MountWaitsOptions) {
     this.#options = options;
-    this.#isAwaited = options.restarts > 0;
     this.meter.paths = new UsagePaths({ named: [livePathOf(options.settings.path)], mounts: [] });
     this.#timer = setInterval(() => {
       this.#countBytes();
