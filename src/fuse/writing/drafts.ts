@@ -168,9 +168,10 @@ export class Drafts implements DraftOwner {
     return this.#opened(draft, request, handleId, flags);
   }
 
-  async create(request: FuseRequest, place: Place, flags: number) {
+  /** @param claim stores the empty file at once */
+  async create(request: FuseRequest, place: Place, flags: number, claim?: () => Promise<Node>) {
     const opener = writerOf(request);
-    const [draft, handleId] = [this.#add(place), ++this.#lastId];
+    const [draft, handleId] = [this.#add(place, claim && (await claim())), ++this.#lastId];
     this.#times.written(place.parentId);
     draft.create(handleId, opener, (flags & O_APPEND) !== 0);
     await this.#opened(draft, request, handleId, flags);

@@ -12,6 +12,24 @@ import type { WritingParts } from './parts.ts';
 /** `invalid_argument`: the file is too large, or the peer too old. */
 const UNABLE: readonly ErrorCode[] = ['method_not_allowed', 'invalid_argument'];
 
+/** Rust's `object_store`, below Lance and delta-rs, stages a file under the first free name of this form. */
+export const STAGING_NAME = /#\d+$/;
+
+/**
+ * All hosts try the same staging name, and one could then link the bytes of another. So for such a name the store
+ * decides O_EXCL at the open. For other names that would publish an empty file where readers look.
+ */
+export async function claimName(
+  { uploads }: WritingParts,
+  drafts: Drafts,
+  place: Place,
+): Promise<Node> {
+  const etag = await uploads.claim(place.path).catch((thrown: unknown) => {
+    throw toRingloadError(thrown).code === 'ufs_changed' ? new Refusal(ERRNO.EEXIST) : thrown;
+  });
+  return { ...drafts.nodeOf(place, etag, 0), mtimeMs: Date.now() };
+}
+
 /** @param id of the file. If it is open for writing, it is stored first @returns the node of the copy */
 export async function linkFile(
   { table, uploads, logger, drafts, logs }: WritingParts & { readonly drafts: Drafts },

@@ -146,6 +146,13 @@ export class Uploads {
     return etag;
   }
 
+  /** Stores an empty file. @returns its ETag @throws ufs_changed if the path has a file */
+  async claim(path: string): Promise<string> {
+    const step = { method: 'PUT', route: '', query: { path }, bytes: Buffer.alloc(0) } as const;
+    const { etag } = await this.#commit({ path, sizeBytes: 0, expected: 'nothing' }, () => step);
+    return etag ?? '*';
+  }
+
   async makeDirectory(path: string): Promise<void> {
     const query = { path: `${path}/` };
     await this.#run(() => ({ method: 'PUT', route: '', query, bytes: Buffer.alloc(0) }));

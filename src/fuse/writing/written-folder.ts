@@ -31,7 +31,7 @@ import { DRAFT_END_ID, type Drafts, type Place, writes } from './drafts.ts';
 import { FileRenames } from './file-renames.ts';
 import type { LockKey, Locks } from './locks.ts';
 import type { WritingParts } from './parts.ts';
-import { linkFile } from './links.ts';
+import { claimName, linkFile, STAGING_NAME } from './links.ts';
 
 const REMEMBERED_MAX_COUNT = 65_536;
 const PAGE_COUNT = 100;
@@ -120,12 +120,15 @@ export class WrittenFolder implements Overlay {
     const flags = body.readUInt32LE(0);
     const parent = table.get(request.nodeId);
     const path = newPath(parent, body, 16);
+    const isExclusive = (flags & constants.O_EXCL) !== 0;
     if (this.#drafts.at(path)) {
-      const isExclusive = (flags & constants.O_EXCL) !== 0;
       throw isExclusive ? new Refusal(ERRNO.EEXIST) : this.#drafts.reopen(request, flags);
     }
     const place = { parentId: parent.id, path };
-    const { draft, handleId } = await this.#drafts.create(request, place, flags);
+    const isStaged = isExclusive && STAGING_NAME.test(path);
+    const claim = isStaged ? () => claimName(this.#parts, this.#drafts, place) : undefined;
+    request.deadlineMs = Infinity;
+    const { draft, handleId } = await this.#drafts.create(request, place, flags, claim);
     const opened = openResponse(handleId, OPEN_FLAG.KEEP_CACHE);
     request.respond(entryResponse(draft, settings, 0), opened);
   }

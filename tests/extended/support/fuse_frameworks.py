@@ -209,8 +209,9 @@ def run_delta(data, here, there):
     DeltaTable(there).delete("id < 50")
     DeltaTable(there).optimize.compact()
     DeltaTable(there).create_checkpoint()
-    ids = sorted(DeltaTable(there).to_pyarrow_table()["id"].to_pylist())
-    return {"count": len(ids), "ids": ids, "first": len(DeltaTable(there, 0).to_pyarrow_table())}
+    # The threads of the deprecated engine "pyarrow" can abort Python while it exits.
+    last, first = (DeltaTable(there, at).to_pyarrow_table(engine="datafusion") for at in (None, 0))
+    return {"count": len(last), "ids": sorted(last["id"].to_pylist()), "first": len(first)}
 
 
 def run_transformers(model, here, there):

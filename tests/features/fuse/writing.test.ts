@@ -88,6 +88,14 @@ story(
 fd = create('open'); os.write(fd, b'one'); os.link('open', 'copy'); os.write(fd, b' two'); os.close(fd)
 same((read('copy'), stored('copy'), stored('open')), (b'one', b'one', b'one two'))
 fails(errno.EEXIST, os.link, 'open', 'copy'); assert abs(os.stat('copy').st_mtime - os.stat(S + '/copy').st_mtime) < 0.002
+with open('staged#1', 'xb') as f: fails(errno.EEXIST, open, N + '/staged#1', 'xb'); f.write(b'mine')
+same(stored('staged#1'), b'mine')
+def stage(rank):
+    for number in range(4):
+        try:
+            with open(f'{[M, N][rank % 2]}/raced#{number}', 'xb') as f: return f.write(b'%d' % rank)
+        except FileExistsError: pass
+together(stage); same(sorted(stored(f'raced#{number}') for number in range(4)), [b'0', b'1', b'2', b'3'])
 def commit(rank):
     os.chdir([M, N][rank % 2]); write(f'staged-{rank}', b'%d' % rank)
     for version in range(4):
