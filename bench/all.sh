@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs the benchmarks and simulators that docs/benchmarks cites, one after the other, on the Node of
-# the wheel. Each benchmark has at least three rounds. On two cores they take about two hours.
+# the wheel. Most benchmarks have at least three rounds. On two cores they take about two hours.
 # `bench/all.sh PATTERN` runs the lines that match. bench/README.md says what has to be installed.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -13,6 +13,7 @@ trap 'rm -rf "$sweep"' EXIT
 
 read_flags='--pairs 3 --seconds 2 --warm-seconds 4'
 small_files='fuse --pairs 3 --only ringload --rows epoch --size-kib 4'
+shuffled='fuse --rows by-name,blocks --size-kib 32 --large-mib 256 --processes 16'
 fuse_rows=walk,walk2,epoch,epoch2,large,model,streamer,fastsafetensors
 
 runs=(
@@ -33,6 +34,9 @@ runs=(
   'load-small --pairs 3 --count 10000 --tools s5cmd'
   'images --pairs 3 --peers 1 --tools urllib3,fsspec --files 3000 --size-kib 64'
   'images --pairs 3 --peers 1 --tools urllib3,fsspec --files 400 --size-kib 1024'
+  "$shuffled --pairs 3 --only ringload,remote,juicefs"
+  "$shuffled --pairs 1 --only ringload,remote --cores 64"
+  'fuse --pairs 1 --rows beyond --count 7000 --size-kib 315 --processes 16 --only remote-cluster,juicefs'
   'fuse-write --pairs 3'
   'fuse-write --fast --pairs 3'
   'get --pairs 3'
