@@ -70,6 +70,7 @@ runs=(
   'fuse-names --rounds 3 --table 0'
   'snapshots --rounds 3'
   "read-sweep $read_flags --sets 4x4000,4x200000 --folder $sweep"
+  "read-sweep --pairs 3 --seconds 2 --warm-seconds 8 --sets 16x60000 --folder $sweep"
   'dlio --rounds 3 --count 2000'
 
   # From here on nothing is timed, so the host may do other work.
