@@ -262,9 +262,9 @@ next_steps() {
   printf '\nOpen http://127.0.0.1:%d/ in a browser to see the cluster.\n' "$(port_of 1)"
   printf '\nTry:\n  alias ringload="node %s/%s"\n' "$PWD" "$program"
   if [ -n "$mount" ]; then
-    printf '  ringload load %s --replicas 2%s\n' "$mount" "$peer_option"
+    printf '  ringload load %s --snapshot --replicas 2%s\n' "$mount" "$peer_option"
     printf '  ringload ls %s%s\n' "$mount" "$peer_option"
-    [ ! -e /dev/fuse ] || printf '  mkdir -p /tmp/data && ringload fuse mount %s /tmp/data%s\n' "$mount" "$peer_option"
+    [ ! -e /dev/fuse ] || printf '  ringload fuse mount %s /tmp/data%s\n' "$mount" "$peer_option"
   else
     printf '  ./local-cluster.sh stop && ./local-cluster.sh start --mount s3://your-bucket\n'
   fi

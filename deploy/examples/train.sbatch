@@ -6,7 +6,7 @@
 # RINGLOAD_PEER names peers of the cluster, RINGLOAD_TOKEN is for clusters with an access file.
 set -euo pipefail
 
-job=$(ringload load "$1" --keep 3d --no-wait)
+job=$(ringload load "$1" --snapshot --replicas 2 --no-wait)
 # Whatever needs no data can be done here, while the peers load.
 ringload job status "$job" --wait
 exec "${@:2}"

@@ -23,6 +23,8 @@ export interface Example {
 export interface CommandSpec {
   readonly name: string;
   readonly summary: string;
+  /** The heading under which the help lists it. */
+  readonly group?: string;
   readonly examples: readonly Example[];
   readonly arguments?: readonly ArgumentSpec[];
   /** A function, when the options are in a module that other commands need not load. */
@@ -49,6 +51,8 @@ export interface OptionSpec {
   readonly description: string;
   /** Accepted, but not shown in help and completion; used for alternative names. */
   readonly hidden?: boolean;
+  /** The heading under which the help lists it. */
+  readonly group?: string;
   /** Shown only by `--help --all`. */
   readonly advanced?: boolean;
   /** May be given more than once; the value is then a list. */

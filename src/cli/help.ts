@@ -34,6 +34,8 @@ export function helpText({ names, command, options, columns, all }: HelpRequest)
   ].join(' ');
   const everyday = options.filter((option) => option.advanced !== true);
   const advanced = options.filter((option) => option.advanced === true);
+  const commands = (command.subcommands ?? []).filter(({ hidden }) => hidden !== true);
+  const nameWidth = Math.max(...commands.map(({ name }) => name.length));
   const sections = [
     `${command.summary}\n`,
     section(
@@ -42,9 +44,17 @@ export function helpText({ names, command, options, columns, all }: HelpRequest)
       { width, termMaxWidth: 64 },
     ),
     `Usage: ${usage}\n`,
-    section('Commands:', commandTerms(command), { width }),
+    ...groupsOf(commands, 'Commands').map(([title, members]) =>
+      section(
+        title,
+        members.map(({ name, summary }) => [name.padEnd(nameWidth), summary]),
+        { width },
+      ),
+    ),
     section('Arguments:', argumentTerms(command.arguments ?? []), { width }),
-    section('Options:', optionTerms([...everyday, ...(isGroup ? [HELP_OPTION] : [])]), { width }),
+    ...groupsOf([...everyday, ...(isGroup ? [HELP_OPTION] : [])], 'Options').map(
+      ([title, members]) => section(title, optionTerms(members), { width }),
+    ),
     section('Common options:', isGroup ? [] : optionTerms(commonOptions(command)), { width }),
     all || advanced.length === 0
       ? section('Advanced options:', optionTerms(advanced), { width })
@@ -64,10 +74,15 @@ export function commonOptions(command: CommandSpec): readonly OptionSpec[] {
 
 type Term = readonly [term: string, description: string];
 
-function commandTerms(command: CommandSpec): Term[] {
-  return (command.subcommands ?? [])
-    .filter((child) => child.hidden !== true)
-    .map((child) => [child.name, child.summary]);
+function groupsOf<Spec extends CommandSpec | OptionSpec>(
+  specs: readonly Spec[],
+  other: string,
+): [title: string, members: Spec[]][] {
+  const titles = new Set(specs.map(({ group = other }) => group));
+  return [...titles].map((title) => [
+    `${title}:`,
+    specs.filter(({ group = other }) => group === title),
+  ]);
 }
 
 function argumentTerms(specs: readonly ArgumentSpec[]): Term[] {
@@ -87,7 +102,9 @@ function section(
 ): string {
   if (terms.length === 0) return '';
   const longest = Math.max(...terms.map(([term]) => term.length));
-  const termWidth = Math.min(termMaxWidth, longest, width - 22);
+  const fitted = Math.min(termMaxWidth, longest, width - 22);
+  // Where long terms leave a narrow column, all descriptions go below their terms.
+  const termWidth = longest > TERM_MAX_WIDTH && width - fitted < 28 ? 2 : fitted;
   const indent = ' '.repeat(termWidth + 4);
   const lines = terms.flatMap(([term, description]) => {
     const text = wrap(description, width - indent.length);

@@ -8,11 +8,14 @@ import { type CommandSpec, type OptionSpec, OUTPUT_OPTIONS, PEER_OPTIONS } from 
 import { CommandInput } from './input.ts';
 import { CliContext } from './context.ts';
 import { printable } from './text/format.ts';
+import { meantBy } from './guesses.ts';
 import { commonOptions, helpText } from './help.ts';
 import { Terminal, type TerminalOptions } from './terminal.ts';
 import { ROOT } from './tree.ts';
 
 const USAGE_EXIT_CODE = 2;
+const NO_PEER_ADVICE =
+  ": check --peer or RINGLOAD_PEER, start a peer with 'ringload serve', or use 'ringload run', which needs no cluster";
 
 /** @param words the command line without the program's name. Resolves with the exit code. */
 export async function runCli(words: readonly string[], io: TerminalOptions): Promise<number> {
@@ -72,6 +75,14 @@ class Run {
           const program = command.args[0] ?? '';
           const [option] = error.message.split('\n');
           error.message = `${option ?? ''}: if it is one of ${program}, write -- before ${program}`;
+        }
+        if (error.code === 'commander.unknownCommand') {
+          const [word = ''] = command.args;
+          const meant = meantBy(spec, word).map((line) => `'ringload ${line}'`);
+          if (meant.length > 0)
+            error.message = `unknown command '${word}' (did you mean ${meant.join(' or ')}?)`;
+          else if (!error.message.includes('\n'))
+            error.message += `: see '${names.join(' ')} --help'`;
         }
         throw error;
       })
@@ -177,7 +188,8 @@ function textError(error: RingloadError): string {
   const request =
     error.code === 'internal' && requestId !== undefined ? ` (request ${String(requestId)})` : '';
   const lines = error.message.split('\n').map(printable);
-  return `ringload: ${lines.join('\n')}${request}`;
+  const isAlone = error.code === 'peer_unreachable' && /^no peer answers .*\)$/.test(error.message);
+  return `ringload: ${lines.join('\n')}${request}${isAlone ? NO_PEER_ADVICE : ''}`;
 }
 
 /**

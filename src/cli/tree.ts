@@ -222,21 +222,22 @@ const files: readonly CommandSpec[] = [
     run: async (context, input) =>
       (await import('./commands/data/files.ts')).runGet(context, input),
   },
-  {
-    name: 'explain',
-    summary: 'explain why a file is, or is not, cached',
-    examples: [
-      {
-        line: 'explain s3://bucket/data/part-0',
-        does: 'its owners, the peers that hold it, and why',
-      },
-    ],
-    arguments: [FILE_ARGUMENT],
-    options: [{ flags: '--all', description: 'show every segment' }],
-    run: async (context, input) =>
-      (await import('./commands/data/files.ts')).runExplain(context, input),
-  },
 ];
+
+const explain: CommandSpec = {
+  name: 'explain',
+  summary: 'explain why a file is, or is not, cached',
+  examples: [
+    {
+      line: 'explain s3://bucket/data/part-0',
+      does: 'its owners, the peers that hold it, and why',
+    },
+  ],
+  arguments: [FILE_ARGUMENT],
+  options: [{ flags: '--all', description: 'show every segment' }],
+  run: async (context, input) =>
+    (await import('./commands/data/files.ts')).runExplain(context, input),
+};
 
 const serverOptions = async (): Promise<readonly OptionSpec[]> =>
   (await import('./commands/server.ts')).serverOptions();
@@ -245,6 +246,7 @@ const serve: CommandSpec = {
   name: 'serve',
   summary: 'run a peer',
   examples: [
+    { line: 'serve --mount s3://bucket --cache-dir /mnt/nvme=80%', does: 'one peer for a bucket' },
     { line: 'serve --config ringload.yaml', does: 'settings from a file' },
     { line: 'config show --origin', does: 'the settings that serve would use' },
   ],
@@ -345,17 +347,23 @@ export const ROOT: CommandSpec = {
     'Ringload: load data into the disk caches of a peer-to-peer cluster, serve it from there',
   examples: [
     { line: 'demo', does: 'try it on this host' },
-    { line: 'run --load s3://bucket/data -- CMD', does: 'run one job with its own cache' },
-    { line: 'serve --config ringload.yaml', does: 'run a peer of a cluster' },
-    { line: 'load s3://bucket/data --replicas 2', does: 'load a path and show progress' },
-    { line: 'job list', does: 'list load jobs' },
-    { line: 'explain s3://bucket/data/part-0', does: 'why is it (not) cached?' },
+    {
+      line: 'run --load s3://bucket/data --mount data -- python train.py',
+      does: 'give one job a cache of its own, without a cluster',
+    },
+    {
+      line: 'load s3://bucket/data --snapshot --replicas 2',
+      does: 'load a data set into a cluster',
+    },
+    { line: 'fuse mount s3://bucket/data data', does: 'read it there as a local directory' },
+    { line: 'top', does: 'see whether a program waits for data' },
   ],
-  subcommands: [
-    ...[demo, run, serve],
-    ...[load, job, ...files, fuse, cache, snapshot],
-    ...[mount, cluster, top, events, doctor, bench, support, access],
-    ...[csi, config, sampleStore, completion, version],
-    ...[fs, priority],
-  ],
+  subcommands: Object.entries({
+    'Start without a cluster': [demo, run, sampleStore],
+    'Load data': [load, job, snapshot, cache],
+    'Read data': [fuse, ...files],
+    'Run a cluster': [serve, mount, cluster, access, config, csi],
+    'Find a problem': [top, doctor, explain, bench, events, support],
+    'Other commands': [completion, version, fs, priority],
+  }).flatMap(([group, commands]) => commands.map((command) => ({ ...command, group }))),
 };

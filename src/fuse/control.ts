@@ -55,7 +55,7 @@ export function mountpointOf(typed: string): string {
     const inParent = join(realpathSync(dirname(absolute)), basename(absolute));
     return isMounted(inParent) ? inParent : realpathSync(absolute);
   } catch {
-    return absolute;
+    return absolute === '/' ? absolute : join(mountpointOf(dirname(absolute)), basename(absolute));
   }
 }
 
@@ -71,8 +71,8 @@ export async function prepareMountpoint(mountpoint: string): Promise<void> {
       `${mountpoint} is in use: ${there.path} is mounted at it${hint}`,
     );
   }
-  if (statSync(mountpoint, { throwIfNoEntry: false })?.isDirectory() !== true) {
-    throw invalidArgument(`${mountpoint} is not a directory: create it first`);
+  if (statSync(mountpoint, { throwIfNoEntry: false })?.isDirectory() === false) {
+    throw invalidArgument(`${mountpoint} is not a directory`);
   }
 }
 

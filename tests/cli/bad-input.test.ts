@@ -125,6 +125,22 @@ const ALLUXIO: readonly BadInput[] = [
 const OWN: readonly BadInput[] = [
   { words: ['lod'], exitCode: 2, says: "unknown command 'lod' (did you mean load?)" },
   { words: ['job', 'lsit'], exitCode: 2, says: "unknown command 'lsit' (did you mean list?)" },
+  ...[
+    ['mount s3://b/d', "'ringload fuse mount' or 'ringload mount add'"],
+    ['unmount', "'ringload fuse unmount'"],
+    ['fuse umount', "'ringload fuse unmount'"],
+    ['status', "'ringload job status' or 'ringload fuse status' or 'ringload cluster status'"],
+    ['cache s3://b/d', "'ringload load'"],
+  ].map(([line = '', meant]) => ({
+    words: [...line.split(' '), 'data'],
+    exitCode: 2,
+    says: `unknown command '${line.split(' ').at(-1)}' (did you mean ${meant}?)`,
+  })),
+  {
+    words: ['job', 'dance'],
+    exitCode: 2,
+    says: "unknown command 'dance': see 'ringload job --help'",
+  },
   { words: ['load'], exitCode: 2, says: "missing required argument 'paths', or --index-file" },
   {
     words: ['load', 's3://b/p', '--max-wait', 'soon'],

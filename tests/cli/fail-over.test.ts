@@ -24,7 +24,10 @@ test.serial('fail-over: --quiet says nothing about it', async (t) => {
 test.serial('fail-over: when every peer is dead the error names them all, exit 75', async (t) => {
   const [one, two] = [await deadAddress(), await deadAddress()];
   const result = await runInside(['job', 'list', '-q', '--peer', `${one},${two}`]);
-  t.regex(result.stderr, /^ringload: no peer answers \(.*connection refused; .*refused\)\n$/);
+  t.regex(
+    result.stderr,
+    /^ringload: no peer answers \(.*connection refused; .*refused\): .*ringload serve.*\n$/,
+  );
   t.true(result.stderr.includes(one) && result.stderr.includes(two));
   t.is(result.exitCode, 75);
 });

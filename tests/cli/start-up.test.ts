@@ -65,6 +65,8 @@ test.serial('help: serve shows advanced settings only with --all, and takes them
 
   const short = await runInside(['serve', '--help']);
   t.deepEqual(flagsIn(short.stdout), flags(false));
+  const [, main = ''] = short.stdout.split(/^(?:Main options|Options):$/m);
+  t.is(main.match(/^ {2}--/gm)?.length, 10);
   t.true(short.stdout.endsWith(' advanced options: ringload serve --help --all\n'));
 
   const long = await runInside(['serve', '--help', '--all']);

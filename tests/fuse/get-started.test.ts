@@ -7,7 +7,7 @@ import { freePort } from '../support/free-port.ts';
 import { requires } from '../support/requires.ts';
 import { Folder, lacks, NO_FUSE } from './folder.ts';
 
-const test = requires(NO_FUSE ?? lacks('curl'));
+const test = requires(NO_FUSE ?? lacks('curl', 'python3'));
 const PORTS = ['9000', '19999', '20000', '20001', '20002', '29998', '29999', '30000', '30001'];
 /** Only the campaign runs it. */
 const GUEST_SECTION = /^## Put a model on a guest$[^]*?(?=^## )/m;
@@ -19,7 +19,7 @@ printf '#!/bin/sh\\nexec "$NODE" "$PROGRAM" "$@"\\n' > bin/ringload; chmod +x bi
 trap 'kill $(jobs -pr) 2> /dev/null || true' EXIT
 `;
 
-test('get started: three peers load, serve, and lose one of them', async (t) => {
+test('get started: three peers load, lose one of them, and serve an epoch without the store', async (t) => {
   t.timeout(300_000);
   const whole = await readFile('docs/get-started.md', 'utf8');
   const page = IS_CAMPAIGN ? whole : whole.replace(GUEST_SECTION, '');
@@ -41,10 +41,11 @@ test('get started: three peers load, serve, and lose one of them', async (t) => 
     const [, count, size] = /is cached: (\d+) files, (.+), 2 copies/.exec(page)!;
     t.true(output.includes(`${count} listed: ${count} loaded`));
     t.true(output.includes(`${size} listed`));
-    t.regex(output, /^2 copies +100%$/m);
-    t.regex(output, /part-0002\.safetensors$/m);
+    const epochsOf = (text: string) => text.match(/epoch: \d+ files, .* in/g) ?? [];
+    const [fromStore, fromCache] = epochsOf(page);
+    t.deepEqual(epochsOf(output), [fromStore, fromCache, fromCache]);
     t.regex(output, /^([0-9a-f]{64}) {2}-\n\1 {2}-$/m);
-    if (IS_CAMPAIGN) t.regex(output, /^([0-9a-f]{64}) {2}-$[^]*guests +1 of 1 ha[^]*^\1 {2}-$/m);
+    if (IS_CAMPAIGN) t.regex(output, /guests +1 of 1 ha/);
   } finally {
     for (const { mountpoint } of listFuseMounts()) {
       if (mountpoint.startsWith(`${folder.scratch}/`)) unmountDevice(mountpoint, true);

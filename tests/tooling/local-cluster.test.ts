@@ -87,7 +87,7 @@ onUnix('local cluster: starts, shows, kills, restarts, pauses and stops peers', 
     started.stdout,
     new RegExp(`peer 1 {2}http://127.0.0.1:${cluster.basePort + 1} {2}ready`),
   );
-  t.regex(started.stdout, /ringload load s3:\/\/data --replicas 2/);
+  t.regex(started.stdout, /ringload load s3:\/\/data --snapshot --replicas 2/);
   const [first, second] = [await cluster.pid(1), await cluster.pid(2)];
   t.true(isAlive(first) && isAlive(second));
   const args = await readFile(`/proc/${second}/cmdline`, 'utf8').catch(() => '');

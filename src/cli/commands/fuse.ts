@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { readerTable } from '../text/reader-text.ts';
 import type { ReaderRow } from '../../base/waits/reader-rows.ts';
 import { accessSync, constants, statfsSync } from 'node:fs';
+import { mkdir } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import {
@@ -16,7 +17,14 @@ import type { FuseMountStatus } from '../../fuse/control.ts';
 import type { DaemonOrder, FuseSettings, WriteSettings } from '../../fuse/settings.ts';
 import { canonicalRoot } from '../../load/job/spec/canonical-path.ts';
 import { type CliContext, parseTimeoutMs } from '../context.ts';
-import { formatCount, formatSize, plural, printable, tableLines } from '../text/format.ts';
+import {
+  formatCount,
+  formatSize,
+  plural,
+  printable,
+  systemWords,
+  tableLines,
+} from '../text/format.ts';
 import type { CommandInput } from '../input.ts';
 import { packageVersion } from './version.ts';
 import { writeProbeIn } from '../../base/model/write-probe.ts';
@@ -58,6 +66,11 @@ async function startMount(
   const { path, mountpoint } = settings;
   await checkDirectory(context, path, input.flag('needsFiles'));
   if (settings.write) await checkWritable(context, path);
+  if (!input.flag('cover')) {
+    await mkdir(mountpoint, { recursive: true }).catch((cause: unknown) => {
+      throw invalidArgument(`create ${mountpoint}: ${systemWords(cause)}`, { cause });
+    });
+  }
   // From here on, signals are the keeper's.
   context.release();
   const print = (pid: number): Promise<void> =>

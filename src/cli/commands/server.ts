@@ -30,8 +30,29 @@ const GENERAL_OPTIONS: readonly OptionSpec[] = [
   },
 ];
 
+/** What a first cluster needs. */
+const MAIN_FLAGS = [
+  '--config',
+  '--mount',
+  '--cache-dir',
+  '--data-dir',
+  '--host',
+  '--advertise-host',
+  '--join',
+  '--expect',
+  '--cluster-secret-file',
+  '--access-file',
+];
+
 export function serverOptions(): readonly OptionSpec[] {
-  return [...GENERAL_OPTIONS, ...CONFIG_OPTIONS.flatMap(optionSpec)];
+  const all = [...GENERAL_OPTIONS, ...CONFIG_OPTIONS.flatMap(optionSpec)];
+  const main = MAIN_FLAGS.flatMap((name) =>
+    all.filter(({ flags }) => flags.startsWith(`${name} `)),
+  );
+  return [
+    ...main.map((option) => ({ ...option, group: 'Main options' })),
+    ...all.filter((option) => !main.includes(option)),
+  ];
 }
 
 /** Returns the given flags by their names with dashes, as the configuration expects them. */

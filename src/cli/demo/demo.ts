@@ -73,7 +73,7 @@ async function play(scene: Scene, ports: readonly number[]): Promise<void> {
   await say(...peers.map(({ number, address }) => `peer ${number}        http://${address}`));
 
   await say('', `2. Load ${MOUNT}, two copies of everything`, '');
-  const words = ['load', MOUNT, '--replicas', '2', ...peerFlag(peers)];
+  const words = ['load', MOUNT, '--snapshot', '--replicas', '2', ...peerFlag(peers)];
   const load = processes.start(words, { isLive: true });
   const killed = await killLeaderHalfWay(processes, peers, load);
   await processes.until('the load to end', () => load.exit !== undefined, LOAD_MAX_MS);

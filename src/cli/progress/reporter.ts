@@ -128,7 +128,7 @@ function plainLine(view: ProgressView): string {
     view.peers,
     view.note,
   ].filter((part) => part !== '');
-  return `${view.state} ${figures.join(', ')}`;
+  return `${view.state} ${figures.join(', ')}`.trimEnd();
 }
 
 // Calculates the speed of a job from its counters, over a sliding window.

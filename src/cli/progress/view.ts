@@ -50,14 +50,19 @@ export function progressView(status: JobStatus, rates: ProgressRates, note = '')
   const perSecond = countsBytes ? rates.bytesPerSecond : rates.filesPerSecond;
   const peerCount = status.peers.filter(({ absence }) => absence === undefined).length;
   const atLeast = status.listingDone ? '' : '≥';
+  const hasCounts = status.listingDone || counters.listedFiles > 0;
   return {
     state: status.state,
     fraction: fractionOf(status),
     isWaiting:
       isActive(status.state) &&
       (status.stalledMs !== undefined || (status.listingDone && total > 0 && done >= total)),
-    bytes: `${formatSize(cachedBytes)}/${atLeast}${formatSize(counters.listedBytes)}`,
-    files: `${formatCount(doneFiles)}/${atLeast}${formatCount(counters.listedFiles)} files`,
+    bytes: hasCounts
+      ? `${formatSize(cachedBytes)}/${atLeast}${formatSize(counters.listedBytes)}`
+      : '',
+    files: hasCounts
+      ? `${formatCount(doneFiles)}/${atLeast}${formatCount(counters.listedFiles)} files`
+      : '',
     rate: rateOf(spec.metadataOnly, rates),
     eta: etaOf(status, total - done, perSecond),
     peers: peerCount === 0 ? '' : plural(peerCount, 'peer'),

@@ -75,7 +75,10 @@ export const fuse: CommandSpec = {
         { line: 'fuse mount s3://bucket/data /mnt/data', does: 'returns when it is ready' },
         { line: 'fuse mount hf://org/model /mnt/model --allow-other', does: 'for all users' },
       ],
-      arguments: [{ name: '<path>', description: 'such as s3://bucket/data' }, FOLDER],
+      arguments: [
+        { name: '<path>', description: 'such as s3://bucket/data' },
+        { ...FOLDER, description: 'the mount point, which is created if it is missing' },
+      ],
       options: MOUNT_OPTIONS,
       run: async (context, input) => (await import('../commands/fuse.ts')).runMount(context, input),
     },

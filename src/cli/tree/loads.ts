@@ -38,8 +38,10 @@ export const load: CommandSpec = {
   name: 'load',
   summary: 'load a path into the caches of the cluster and wait until the job has ended',
   examples: [
-    { line: 'load s3://bucket/data', does: 'load, show progress, report' },
-    { line: 'load s3://bucket/data --replicas 2 --verify', does: 'two copies, checked' },
+    {
+      line: 'load s3://bucket/data --snapshot --replicas 2',
+      does: 'keep one version on two peers',
+    },
     { line: 'load s3://bucket/data -d', does: 'print the id of the job, do not wait' },
     { line: 'load s3://bucket/data --every 10m', does: 'and keep it current' },
     { line: 'load s3://bucket/data --plan', does: 'only show what it would do' },

@@ -1,5 +1,5 @@
 /** The ways to make a mount, who may read it, and what a host that cannot mount is told. */
-import { cp, mkdir, symlink, writeFile } from 'node:fs/promises';
+import { cp, mkdir, readdir, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { wordsOfFstab } from '../../../src/cli/commands/fuse.ts';
 import { inCampaignWith } from '../../support/campaign.ts';
@@ -113,8 +113,19 @@ asRoot('a mount is made by root, by a user and by a line of fstab', async (t) =>
   t.is(without.code, 78);
   t.regex((await folder.tryMount(peer, `${root}/file`)).stderr, /is a file/);
   t.regex((await folder.tryMount(peer, 's3://other')).stderr, /path_not_mounted/);
-  t.regex((await ringload(['fuse', 'mount', root, `${path}/none`])).stderr, /create it first/);
   t.false(folder.isMounted);
+
+  // A missing directory is made, also behind a link, but not for a mount that is refused.
+  const mountAt = (at: string, from = root) =>
+    ringload(['fuse', 'mount', from, at, ...flags, '--log-file', folder.logFile]);
+  t.regex((await mountAt(folder.logFile)).stderr, /is not a directory/);
+  await symlink(path, `${folder.scratch}/way`);
+  const fresh = `${folder.scratch}/way/new/data`;
+  await mountAt(fresh, 's3://other');
+  t.deepEqual(await readdir(path), []);
+  const made = await mountAt(fresh);
+  t.is((await ringload(['fuse', 'unmount', fresh])).code, 0, made.stderr);
+  t.true(made.stdout.endsWith(` is at ${path}/new/data\n`));
 });
 
 // The kernel drops a response with attributes that a notification of a change has overtaken.
