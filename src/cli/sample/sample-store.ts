@@ -209,6 +209,8 @@ function cut(outgoing: ServerResponse, how: 'reset' | 'fin'): void {
   else socket.end();
 }
 
+const PACE_IDLE_MS = 100;
+
 /** Limits the bytes per second of all connections together. */
 class Pace {
   readonly #bytesPerMs: number;
@@ -220,7 +222,9 @@ class Pace {
 
   async admit(bytes: number, gone: AbortSignal): Promise<void> {
     const nowMs = performance.now();
-    this.#freeAtMs = Math.max(this.#freeAtMs, nowMs) + bytes / this.#bytesPerMs;
+    // A late timer is made up for, or a busy host would get a fraction of the rate.
+    if (nowMs - this.#freeAtMs > PACE_IDLE_MS) this.#freeAtMs = nowMs;
+    this.#freeAtMs += bytes / this.#bytesPerMs;
     const delayMs = this.#freeAtMs - nowMs;
     // The caller notices a client that has gone.
     if (delayMs >= 1) await delay(delayMs, undefined, { signal: gone }).catch(() => undefined);
