@@ -1,18 +1,15 @@
 #!/usr/bin/env bash
 # Runs the benchmarks and simulators that docs/benchmarks cites, one after the other, on the Node of
-# the wheel. Most benchmarks have at least three rounds. On two cores they take about two hours.
+# the wheel. Most benchmarks have at least three rounds. On two cores they take several hours.
 # `bench/all.sh PATTERN` runs the lines that match. bench/README.md says what has to be installed.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-# `TEST_DEPTH=all npm run test:released` builds them.
-released_0_2=.cache/released/7894ce9/dist
 # The data of read-sweep takes several GB of memory, so it is removed after each line.
 sweep=/dev/shm/ringload-sweep-$$
 trap 'rm -rf "$sweep"' EXIT
 
 read_flags='--pairs 3 --seconds 2 --warm-seconds 4'
-small_files='fuse --pairs 3 --only ringload --rows epoch --size-kib 4'
 shuffled='fuse --rows by-name,blocks --size-kib 32 --large-mib 256 --processes 16'
 fuse_rows=walk,walk2,epoch,epoch2,large,model,streamer,fastsafetensors
 
@@ -22,59 +19,38 @@ runs=(
   "fuse --pairs 3 --only ringload,remote,juicefs,local --rows $fuse_rows --large-mib 512"
   "read-sweep $read_flags --sets 16x4000,128x4000,1024x500"
   'load-far --rounds 3 --limit-s 12'
+  'epochs --rounds 3 --ways s3'
+  'day --counts 10000000 --names flat --replicas 1 --bytes 8'
+  'fuse --pairs 1 --rows beyond --count 7000 --size-kib 315 --processes 16 --only remote-cluster,juicefs'
+  "$shuffled --pairs 3 --only ringload,remote,juicefs"
 
   # Beside other systems.
   "read $read_flags --size-kib 64 --count 4000 --only 'S3,nginx,S3 via another peer,REST,hub'"
   "read $read_flags --size-kib 64 --count 4000 --tls --only S3,nginx"
-  'read --pairs 3 --seconds 2 --warm-seconds 2 --size-kib 1024 --memory 0 --only S3,nginx'
-  "read $read_flags --size-kib 8192 --count 8 --file-mib 32 --only S3,nginx"
-  'epoch --pairs 3 --size-kib 64 --only S3,nginx'
-  'epoch --pairs 3 --size-kib 64 --only S3,nginx --from memory'
-  'load-large --pairs 3 --count 16 --size-mib 64 --tools s5cmd,rclone'
-  'load-small --pairs 3 --count 10000 --tools s5cmd'
   'images --pairs 3 --peers 1 --tools urllib3,fsspec --files 3000 --size-kib 64'
   'images --pairs 3 --peers 1 --tools urllib3,fsspec --files 400 --size-kib 1024'
-  "$shuffled --pairs 3 --only ringload,remote,juicefs"
   "$shuffled --pairs 1 --only ringload,remote --cores 64"
-  'fuse --pairs 1 --rows beyond --count 7000 --size-kib 315 --processes 16 --only remote-cluster,juicefs'
   'fuse-write --pairs 3'
   'fuse-write --fast --pairs 3'
   'get --pairs 3'
   'read-peers --pairs 3 --tools "ringload,alluxio,juicefs,nginx cache" --count 4000'
 
   # Ringload by itself.
-  "writes --pairs 3 --against $released_0_2"
-  'restart --pairs 3'
   'day --counts 128000,1280000 --names flat,nested'
-  'day --counts 10000000 --names flat --replicas 1 --bytes 8'
-  'schedule --rounds 3'
   'listing --pairs 3'
   'fuse-changes --rounds 20'
-  'second-run --rounds 3'
   'load-cluster --pairs 3 --count 512'
-  "read-sweep --pairs 3 --seconds 2 --warm-seconds 8 --sets 16x60000 --beside frees,pins,snapshots,writes,put --folder $sweep"
-  'load-sizes --rounds 3 --rows 330k,limited,reload,busy,few,many --contenders ringload --scale 0.5'
-  'isolation --rounds 3 --files 3'
   'idle --rounds 3 --peers 3 --seconds 10'
   'idle --rounds 3 --peers 30 --seconds 10'
   'failover --runs 5 --count 1000'
   'threads --files 4'
-  'slow-member'
-  'copies --count 5000'
   'guests --rounds 3 --rows new,replaced'
   'fan-out --rounds 3 --peers 4,8 --rows data-set,model'
   'load-small --pairs 3 --count 4000 --store all'
   'load-large --pairs 3 --count 2 --size-mib 256 --store all'
-  "$small_files --count 5000"
-  "$small_files --count 50000"
-  'fuse-names --rounds 3 --table 0'
-  'snapshots --rounds 3'
-  "read-sweep $read_flags --sets 4x4000,4x200000 --folder $sweep"
   "read-sweep --pairs 3 --seconds 2 --warm-seconds 8 --sets 16x60000 --folder $sweep"
-  'dlio --rounds 3 --count 2000'
 
   # From here on nothing is timed, so the host may do other work.
-  'epochs --rounds 3 --ways s3'
   'guests --rows joins'
 )
 
@@ -89,8 +65,6 @@ needed=(
   .cache/bench-tools/{alluxio,bin/{s5cmd,rclone,juicefs}}
   .cache/bench-tools/lib/python*/site-packages/awscrt
   .cache/{model-servers,python-package,s3-clients,s3-clients/libraries}/bin/python
-  .cache/dlio/bin/dlio_benchmark
-  "$released_0_2"
   /usr/sbin/{nginx,nft} /usr/bin/{wrk,fio,java,curl,fusermount3}
 )
 if (($# == 0)) && ! ls -d "${needed[@]}" >/dev/null; then

@@ -1,6 +1,10 @@
 /**
  * What bounds each path of data on a large host: the CPU time of a thread of which there is only one, and
  * the bytes in flight. Needs root, nginx and FUSE.
+ *
+ * `--rows` names paths of `data-paths.ts`, or `disk` and `link`. These two delay every byte by 100 ms, so what
+ * passes in that time is in flight. `--files` and `--mib` size the data, `--cores` is what the processes are
+ * told of, and `--against` names another build, which takes turns with this one.
  */
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';

@@ -9,8 +9,8 @@ import { Folder, lacks, NO_FUSE } from './folder.ts';
 
 const test = requires(NO_FUSE ?? lacks('curl', 'python3'));
 const PORTS = ['9000', '19999', '20000', '20001', '20002', '29998', '29999', '30000', '30001'];
-/** Only the campaign runs it. */
-const GUEST_SECTION = /^## Put a model on a guest$[^]*?(?=^## )/m;
+/** Only the campaign runs these. */
+const GUEST_AND_RUN = /^## Put a model on a guest$[^]*?(?=^## )|^ringload run .*/gm;
 
 /** A program and no function, so that `$!` is the peer itself. */
 const PRELUDE = `
@@ -22,7 +22,7 @@ trap 'kill $(jobs -pr) 2> /dev/null || true' EXIT
 test('get started: three peers load, lose one of them, and serve an epoch without the store', async (t) => {
   t.timeout(300_000);
   const whole = await readFile('docs/get-started.md', 'utf8');
-  const page = IS_CAMPAIGN ? whole : whole.replace(GUEST_SECTION, '');
+  const page = IS_CAMPAIGN ? whole : whole.replace(GUEST_AND_RUN, '');
   const ports = new Map<string, number>();
   for (const port of PORTS) ports.set(port, await freePort());
   const commands = [...page.matchAll(/^```sh\n([^]*?)^```$/gm)]
@@ -43,7 +43,7 @@ test('get started: three peers load, lose one of them, and serve an epoch withou
     t.true(output.includes(`${size} listed`));
     const epochsOf = (text: string) => text.match(/epoch: \d+ files, .* in/g) ?? [];
     const [fromStore, fromCache] = epochsOf(page);
-    t.deepEqual(epochsOf(output), [fromStore, fromCache, fromCache]);
+    t.deepEqual(epochsOf(output), [fromStore, fromCache, ...(IS_CAMPAIGN ? [fromCache] : [])]);
     t.regex(output, /^([0-9a-f]{64}) {2}-\n\1 {2}-$/m);
     if (IS_CAMPAIGN) t.regex(output, /guests +1 of 1 ha/);
   } finally {

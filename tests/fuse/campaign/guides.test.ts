@@ -125,11 +125,11 @@ test('guides: save checkpoints', async (t) => {
 });
 
 test('guides: keep a path current', async (t) => {
-  t.regex(await follow('schedules'), /CURRENT +10m .*s3:\/\/demo\/datasets\/events$/m);
+  t.regex(await follow('schedules'), /CURRENT +10m .*s3:\/\/demo\/datasets$/m);
 });
 
 test('guides: publish a data set as a snapshot', async (t) => {
-  t.regex(await follow('snapshots'), /\(current\) .*s3:\/\/demo\/datasets\/labels\/\.snapshot\//);
+  t.regex(await follow('snapshots'), /\(current\) .*s3:\/\/demo\/datasets\/\.snapshot\//);
 });
 
 test('guides: decide what the caches keep', async (t) => {
