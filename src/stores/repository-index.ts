@@ -85,6 +85,17 @@ export function infoIn(attributes: ObjectAttributes = []): HubInfo | undefined {
   return text === undefined ? undefined : (JSON.parse(text) as HubInfo);
 }
 
+const XET_ATTRIBUTE = 'x-amz-meta-xet';
+
+/** For a file that has this xet id at the hub. */
+export function xetAttributes(id: string): ObjectAttributes {
+  return [[XET_ATTRIBUTE, id]];
+}
+
+export function xetIdIn(attributes: ObjectAttributes = []): string | undefined {
+  return attributes.find(([name]) => name === XET_ATTRIBUTE)?.[1];
+}
+
 /** JSON that a header can carry. */
 function encodeInfo(value: unknown): string {
   return JSON.stringify(value).replace(

@@ -234,6 +234,8 @@ export interface UnderStore {
   probe?(signal: AbortSignal): Promise<void>;
   /** Asks the store's own API about a path, for the door that speaks its protocol. @throws ufs_* */
   askApi?(path: string, question: string, signal: AbortSignal): Promise<ApiResponse>;
+  /** The hub's xet ids of the files of a commit, by their names. @throws ufs_* */
+  xetIdsAt?(root: string, commit: string): Promise<ReadonlyMap<string, string>>;
   /** @throws ufs_not_found, ufs_forbidden, ufs_unavailable, … */
   stat(path: string, signal: AbortSignal): Promise<UfsObject>;
   /**

@@ -8,6 +8,7 @@ source tests/extended/support/from-pypi.sh
 
 home=$PWD/.cache/hub-libraries
 packages=(huggingface_hub==2.8.0 transformers==5.27.1 sentence-transformers==6.3.0 datasets==5.2.0 accelerate==1.16.0)
+packages+=(kernels==0.19.3)
 
 skip() {
   printf 'SKIPPED %s: %s\n' "${packages[*]}" "$1"

@@ -19,6 +19,8 @@ let cluster: Cluster;
 let turn = 0;
 /** By target below `/hf`: what has to be served without the hub. */
 const promised = new Map<string, Buffer>();
+const SMALL = randomBytes(10_000).toString('hex');
+let smallId: string;
 const commits: Record<string, string> = {};
 
 sharedByTests(
@@ -64,6 +66,21 @@ async function firstXorbOf(target: string): Promise<string> {
     headers: { authorization: `Bearer ${accessToken}` },
   });
   return /"url":"([^"]+)"/.exec(await plan.text())![1]!;
+}
+
+async function xetIdAt(endpoint: string, id: string): Promise<string> {
+  const tree = await fetch(`${endpoint}/api/models/${id}/tree/main`);
+  return /"xetHash":"(\w+)"/.exec(await tree.text())![1]!;
+}
+
+/** The first xorb of a file that a client knows only by its id, or the status of the refusal. */
+async function xorbById(id: string, xetId: string): Promise<string> {
+  const granted = await json(`api/models/${id}/xet-read-token/${commits[id]}`);
+  const { casUrl, accessToken } = granted as Record<string, string>;
+  const headers = { authorization: `Bearer ${accessToken}` };
+  const plan = await fetch(`${casUrl}/v1/reconstructions/${xetId}`, { headers });
+  const url = /"url":"([^"]+)"/.exec(await plan.text())?.[1];
+  return url ? Buffer.from(await (await fetch(url)).arrayBuffer()).toString() : String(plan.status);
 }
 
 async function load(path: string, more: object = {}) {
@@ -161,6 +178,29 @@ step('hub: a repository that is read through, or loaded in part, has its index',
   hub.commit('org/later', { file: 'first read, then loaded' });
   await bytesAt('org/later/resolve/main/file');
   t.like((await load('hf://org/later')).counters, { removedFiles: 0 });
+});
+
+step('hub: files are found by the xet ids of the hub, in their own repository', async (t) => {
+  commits['org/model'] = commits['main']!;
+  commits['org/ids'] = hub.commit('org/ids', { small: SMALL });
+  smallId = await xetIdAt(hub.url, 'org/ids');
+  t.true((await xorbById('org/ids', smallId)).includes(SMALL), 'not loaded');
+  t.is(await xorbById('org/model', smallId), '404');
+  await load('hf://org/ids');
+  t.is(await xetIdAt(`${nextPeer().restUrl}/hf`, 'org/model'), await xetIdAt(hub.url, 'org/model'));
+});
+
+step('hub: kernels and spaces are served, and what is public of a publisher', async (t) => {
+  for (const id of ['kernels/trusted/fast', 'spaces/trusted/fast']) {
+    commits[id] = hub.commit(id, { 'build/a.py': id }, 'v1');
+    await load(`hf://${id}@v1`);
+    t.true(await promise(id, [commits[id]], { 'build/a.py': id }));
+  }
+  t.deepEqual(await json('api/organizations/other/overview'), {
+    name: 'other',
+    trustedKernelPublisher: false,
+  });
+  t.regex(await errorAt('api/organizations/a%2Fb/overview'), /^404/);
 });
 
 step('hub: short and former names lead to the loaded repository', async (t) => {
@@ -300,6 +340,12 @@ step('hub: all of it is served without the hub, after a restart', async (t) => {
   }
   t.like(await json('api/models/org/model'), { ...INFO, sha: commits['main'] });
   t.like(await json('api/datasets/org/read'), INFO);
+  for (const _ of cluster.peers) t.true((await xorbById('org/ids', smallId)).includes(SMALL));
+  t.is(await xorbById('org/model', smallId), '502', 'only the hub could tell');
+  t.like(await json('api/organizations/trusted/overview'), { trustedKernelPublisher: true });
+  t.like(await json('api/kernels/trusted/fast/refs'), {
+    branches: [{ name: 'v1', targetCommit: commits['kernels/trusted/fast'] }],
+  });
   t.like(await json('api/models/org/model/refs'), {
     branches: [{ name: 'main' }, { name: 'v1', targetCommit: commits['v1'] }],
     pullRequests: [{ name: '1', ref: 'refs/pr/1' }],

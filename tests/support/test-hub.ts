@@ -13,7 +13,7 @@ export const LARGE_BYTES = 10_000;
 /** A peer without retries fails the request that meets the close of an idle connection. */
 const KEPT_OPEN = { keepAliveTimeout: 120_000 };
 const API =
-  /^\/api\/(models|datasets)\/(.+?)(?:\/(revision|tree|commits)\/([^/]+)|\/(refs|auth-check))?$/;
+  /^\/api\/(models|datasets|kernels|spaces)\/(.+?)(?:\/(revision|tree|commits)\/([^/]+)|\/(refs|auth-check))?$/;
 const RESOLVE = /^\/(.+?)\/resolve\/([^/]+)\/(.+)$/;
 
 interface Blob {
@@ -32,7 +32,7 @@ interface Commit {
 interface Repository {
   /** The newest first. */
   commits: Commit[];
-  /** A name that begins with `v` is a tag. */
+  /** A name that begins with `v` is a tag, except in a kernel. */
   readonly refs: Map<string, Commit>;
 }
 
@@ -162,7 +162,8 @@ export class TestHub implements AsyncDisposable {
     const url = new URL(request.url ?? '/', this.url);
     const [, kind, name = '', verb, apiRevision, question] = API.exec(url.pathname) ?? [];
     const [, place = '', fileRevision, file] = (kind ? [] : RESOLVE.exec(url.pathname)) ?? [];
-    const id = kind === 'datasets' ? `datasets/${name}` : kind ? name : place;
+    const id = kind === 'models' ? name : kind ? `${kind}/${name}` : place;
+    const org = /^\/api\/organizations\/([^/]+)\/overview$/.exec(url.pathname)?.[1];
     const refuse = (status: number, code: string): void => {
       response.writeHead(status, { 'X-Error-Code': code }).end(`{"error":"${code}"}`);
     };
@@ -180,6 +181,12 @@ export class TestHub implements AsyncDisposable {
       response.writeHead(429, { RateLimit: `"api";r=0;t=${Math.ceil(waitMs / 1000)}` }).end();
     } else if (this.token !== undefined && authorization !== `Bearer ${this.token}`) {
       refuse(401, 'RepoNotFound');
+    } else if (org !== undefined) {
+      sendJson(response, {
+        name: org,
+        trustedKernelPublisher: org === 'trusted',
+        userRole: 'admin',
+      });
     } else if (renamed !== undefined) {
       const location = request.url?.replace(`/${id}`, `/${renamed}`);
       response.writeHead(307, { Location: location, 'Content-Length': 0 }).end();
@@ -194,7 +201,7 @@ export class TestHub implements AsyncDisposable {
       else refuse(404, 'EntryNotFound');
     } else if (verb === 'tree') sendJson(response, this.#page(url, commit, isBarred, response));
     else if (verb === 'commits') sendJson(response, historyOf(repository, commit));
-    else if (question === 'refs') sendJson(response, refsOf(repository));
+    else if (question === 'refs') sendJson(response, refsOf(repository, kind !== 'kernels'));
     else {
       const siblings = commit.paths.slice(0, 100_000).map((rfilename) => ({ rfilename }));
       const gated = this.gated.has(id) && 'manual';
@@ -214,7 +221,14 @@ export class TestHub implements AsyncDisposable {
       const { content, oid, sha256 } = files.get(path)!;
       const size = content.length;
       const lfs = sha256 && { oid: isMasked ? '*'.repeat(64) : sha256, size, pointerSize: 130 };
-      return { type: 'file', path, size, oid, lfs };
+      return {
+        type: 'file',
+        path,
+        size,
+        oid,
+        lfs,
+        xetHash: lfs && (isMasked ? lfs.oid : hex('sha256', lfs.oid)),
+      };
     });
     return [{ type: 'directory', path: 'folder', size: 0, oid: '0'.repeat(40) }, ...entries];
   }
@@ -267,10 +281,10 @@ function historyOf({ commits }: Repository, newest: Commit): object[] {
   }));
 }
 
-function refsOf({ refs }: Repository): object {
+function refsOf({ refs }: Repository, hasTags: boolean): object {
   const named = (isTag: boolean): object[] =>
     [...refs]
-      .filter(([name]) => name.startsWith('v') === isTag)
+      .filter(([name]) => (hasTags && name.startsWith('v')) === isTag)
       .map(([name, { sha }]) => {
         return { name, ref: `refs/${isTag ? 'tags' : 'heads'}/${name}`, targetCommit: sha };
       });

@@ -7,7 +7,7 @@ import { isUnreachable } from '../../stores/reach.ts';
 
 const MESSAGE_FIELD = 'X-Error-Message';
 const ONLY_READS =
-  'HF_ENDPOINT is a Ringload peer, which only serves reads of models and data sets: use the hub itself for this call';
+  'HF_ENDPOINT is a Ringload peer, which only serves reads of repositories: use the hub itself for this call';
 
 /** For a request that no route has matched, such as an upload. Clients show this field to their user. */
 export function explainUnrouted(ctx: HttpContext, next: () => Promise<void>): Promise<void> {

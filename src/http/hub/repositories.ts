@@ -1,12 +1,18 @@
 /**
  * The repositories that the caches can serve: those of `hf://` mounts, and directories of another mount
- * that have the layout `PREFIX/org/name/file` (datasets: `PREFIX/datasets/org/name/file`).
+ * that have the layout `PREFIX/org/name/file` (other types: `PREFIX/type/org/name/file`).
  *
  * A repository at a revision is its index. The hub is asked only for what no load has brought, and where
  * it is slow or unreachable, the note of the last read tells which index the caches have. A commit is
  * found at any revision that is cached, because clients ask for a name once and then for its commit.
  */
-import { ANYONE, mayUse, type Principal } from '../../read/rights/principal.ts';
+import {
+  ANYONE,
+  mayUse,
+  partsOf,
+  requireUse,
+  type Principal,
+} from '../../read/rights/principal.ts';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError, toRingloadError, type ErrorCode } from '../../base/errors.ts';
@@ -20,12 +26,14 @@ import {
   HUB_INDEX_FILE,
   HUB_NOTE_FILE,
   isRepositoryId,
+  OVERVIEW,
   placeOf,
 } from '../../stores/hub/kind.ts';
-import { isAmong } from '../../stores/path.ts';
+import { isAmong, isAtOrBelow } from '../../stores/path.ts';
 import { infoAttributes, infoIn, versionOf } from '../../stores/repository-index.ts';
 import type { HubFile, HubIndex, HubInfo } from '../../stores/repository-index.ts';
 import type { ApiResponse, UnderStores } from '../../stores/under-store.ts';
+import { HubIds } from './hub-ids.ts';
 import { orCached } from './patience.ts';
 import { folderOf, isCommit, openFolder, pinnedPathOf } from './repository.ts';
 import type { OpenRepository, Reader, RepositoryName } from './repository.ts';
@@ -39,6 +47,9 @@ const NAME_KEPT_MS = 30_000;
 const ASKED_MOUNT_MAX_COUNT = 4;
 /** The caller gets nothing at this path, but may get the repository at another one. */
 const ELSEWHERE: readonly ErrorCode[] = ['path_not_mounted', 'ufs_not_found', 'forbidden'];
+
+/** The rest of an overview may be only for the eyes of the store's token. */
+const PUBLISHER_FIELDS = ['name', 'fullname', 'isVerified', 'trustedKernelPublisher'];
 
 type HubRepository = Required<OpenRepository>;
 
@@ -61,6 +72,7 @@ export interface HubSettings {
 
 export class HubRepositories {
   readonly xetThresholdBytes: number;
+  readonly ids: HubIds;
   readonly #prefix: string;
   readonly #parts: HubParts;
   /** By path, version, and the last free before they were read. */
@@ -75,6 +87,7 @@ export class HubRepositories {
     this.xetThresholdBytes = settings.xetThresholdBytes;
     this.#prefix = settings.repositories;
     this.#parts = parts;
+    this.ids = new HubIds(parts);
     this.#indexes = new SharedResults(
       parts.clock,
       INDEX_KEPT_MAX_BYTES,
@@ -145,9 +158,12 @@ export class HubRepositories {
   }
 
   /** The cached branches and tags that the caller may read: their commits, and whether a load fixes them. */
-  async cachedRefs({ caller }: Reader, { hub }: OpenRepository): Promise<Map<string, MarkedFile>> {
+  async cachedRefs(
+    { caller }: Reader,
+    plain: string | undefined,
+  ): Promise<Map<string, MarkedFile>> {
     const refs = new Map<string, MarkedFile>();
-    for (const root of hub ? await this.#rootsFor(caller, hub.plain) : []) {
+    for (const root of plain ? await this.#rootsFor(caller, plain) : []) {
       const revision = placeOf(root)?.revision ?? DEFAULT_REVISION;
       const index = isCommit(revision) ? undefined : await this.#cachedIndex(root);
       if (index) refs.set(revision, index);
@@ -155,13 +171,44 @@ export class HubRepositories {
     return refs;
   }
 
-  /** Caches the index beside a load of a part of its repository. Never rejects. */
+  /**
+   * Clients run a kernel only if the hub trusts its publisher. The store of the kernels says that, and a note
+   * has its last word. @throws forbidden, ufs_*
+   */
+  async publisher(caller: Principal, org: string): Promise<HubInfo> {
+    const { stores, revisions } = this.#parts;
+    const path = `hf://kernels/${org}`;
+    if (partsOf(caller, path).length === 0) requireUse(caller, path);
+    const mounted = isAmong(stores.mounts, path)
+      ? path
+      : stores.mounts.find((mount) => isAtOrBelow(path, mount));
+    if (mounted === undefined || org.includes('/') || !isRepositoryId(org))
+      throw new RingloadError('ufs_not_found', `no store covers ${path}`);
+    // The hub allows no repository this name.
+    const root = `${path}/--`;
+    const asked = this.#names.get(root, NAME_KEPT_MS, async () => {
+      const all = (await this.#ask(mounted, `hf://${org}`, OVERVIEW)).value as HubInfo;
+      return Object.fromEntries(PUBLISHER_FIELDS.map((name) => [name, all[name]]));
+    }) as Promise<HubInfo>;
+    const noted = asked.then(async (info) => {
+      await this.#note(root, String(info['trustedKernelPublisher'] === true), infoAttributes(info));
+      return info;
+    });
+    const cached = async () =>
+      infoIn((await revisions.recordOf(`${root}/${HUB_NOTE_FILE}`))?.attributes);
+    return orCached(this.#parts, mounted, noted, { cached, quality: 'older' });
+  }
+
+  /** Caches the index beside a load of a part of its repository, and the publisher of a kernel. Never rejects. */
   async keepIndexes(files: Reader['files'], paths: readonly string[]): Promise<void> {
     const roots = new Map<string, string>();
+    const publishers = new Set<string>();
     for (const path of paths) {
       const place = placeOf(path);
       if (place && place.root !== path) roots.set(place.root, `hf://${place.name}`);
+      if (place?.name.startsWith('kernels/')) publishers.add(place.id.replace(/\/.*/, ''));
     }
+    for (const org of publishers) await this.publisher(ANYONE, org).catch(() => undefined);
     for (const [root, plain] of roots) {
       await this.#at({ caller: ANYONE, files }, plain, root).catch(() => undefined);
     }

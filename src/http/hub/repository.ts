@@ -10,10 +10,11 @@ import { pagesOf } from '../../stores/browse.ts';
 import type { HubFile, HubIndex, HubInfo } from '../../stores/repository-index.ts';
 import type { FileService } from '../contract/services.ts';
 
-const PAGE_MAX_COUNT = 1_000;
+export const PAGE_MAX_COUNT = 1_000;
 
 export interface RepositoryName {
-  readonly kind: 'models' | 'datasets';
+  /** `models`, or one of `PREFIXED_TYPES`. */
+  readonly kind: string;
   /** `org/name`, or a name of the time before organisations. */
   readonly id: string;
   readonly revision: string;
@@ -82,5 +83,5 @@ export function isCommit(revision: string): boolean {
 }
 
 export function folderOf({ kind, id }: RepositoryName): string {
-  return kind === 'datasets' ? `datasets/${id}` : id;
+  return kind === 'models' ? id : `${kind}/${id}`;
 }

@@ -2,7 +2,7 @@
 import { NOBODY } from '../../read/rights/principal.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { MarkedFile } from '../../read/engine/records/file-finder.ts';
-import { DEFAULT_REVISION } from '../../stores/hub/kind.ts';
+import { DEFAULT_REVISION, PREFIXED_TYPES } from '../../stores/hub/kind.ts';
 import type { HubFile } from '../../stores/repository-index.ts';
 import type { HttpContext, HttpDeps } from '../rest/context.ts';
 import { foreignRoute, type Route, type RouteContext, type RouteName } from '../rest/route.ts';
@@ -57,17 +57,17 @@ export function hubRoute(
   });
 }
 
-/** Opens the repository that the URL names. */
-export async function opened(
-  request: HubRequest,
-  kind = request.ctx.params['kind'],
-): Promise<Asked> {
+/** The repository that the URL names. */
+export function nameIn({ ctx }: HubRequest, kind = ctx.params['kind'] ?? ''): RepositoryName {
+  const { org, name = '', revision = DEFAULT_REVISION } = ctx.params;
+  if (kind !== 'models' && !PREFIXED_TYPES.includes(kind))
+    throw missing(ctx, 'RepoNotFound', `the hub has no ${kind} here`);
+  return { kind, id: org === undefined ? name : `${org}/${name}`, revision };
+}
+
+export async function opened(request: HubRequest, name = nameIn(request)): Promise<Asked> {
   const { ctx, reader, repositories } = request;
-  const { org, name: last = '', revision = DEFAULT_REVISION } = ctx.params;
-  if (kind !== 'models' && kind !== 'datasets') {
-    throw missing(ctx, 'RepoNotFound', `the hub has no ${kind ?? ''} here`);
-  }
-  const name = { kind, id: org === undefined ? last : `${org}/${last}`, revision } as const;
+  const { revision } = name;
   try {
     return { ...request, name, repository: await repositories.open(reader, name) };
   } catch (thrown) {

@@ -1,9 +1,9 @@
 /**
  * The protocol of the Hugging Face hub, as far as clients need it to read: with
- * `HF_ENDPOINT=http://peer:19999/hf` they read models and data sets from the caches. The responses follow
+ * `HF_ENDPOINT=http://peer:19999/hf` they read repositories of all types from the caches. The responses follow
  * the hub's API as `huggingface_hub` reads it.
  */
-import { DEFAULT_REVISION } from '../../stores/hub/kind.ts';
+import { DEFAULT_REVISION, PREFIXED_TYPES } from '../../stores/hub/kind.ts';
 import {
   essentialsOf,
   fileIn,
@@ -23,10 +23,11 @@ import { RESOLVE, type RepositoryAdvice } from '../rest/doors/thread-doors.ts';
 import { routeOf } from '../rest/middleware.ts';
 import type { Route, RouteContext, RouteName } from '../rest/route.ts';
 import { parseJsonObject } from '../contract/strict-json.ts';
-import { isCommit, type OpenRepository } from './repository.ts';
+import { folderOf, isCommit, type OpenRepository } from './repository.ts';
 import type { HubRepositories } from './repositories.ts';
-import { API_PATHS, findFile, hubRoute, missing, opened, originOf, type Asked } from './request.ts';
-import { xetFields, xetHashOf, xetRoutes } from './xet/routes.ts';
+import { API_PATHS, findFile, hubRoute, missing, nameIn, opened, originOf } from './request.ts';
+import type { Asked, HubRequest } from './request.ts';
+import { xetFields, xetHashesOf, xetRoutes } from './xet/routes.ts';
 import { whileUnreachable } from './errors.ts';
 
 const FOLDER_ID = '0'.repeat(40);
@@ -39,21 +40,28 @@ type Respond = (asked: Asked) => object | Promise<object | undefined>;
 
 export function hubRoutes(repositories: HubRepositories, grants: Grants): readonly Route[] {
   const route = (name: RouteName, respond: Respond, kind?: string): Route =>
-    hubRoute(name, repositories, async (request) => respond(await opened(request, kind)));
+    hubRoute(name, repositories, async (request) =>
+      respond(await opened(request, nameIn(request, kind))),
+    );
   const [full, short] = API_PATHS;
   return [
+    hubRoute('GET /hf/api/organizations/:org/overview', repositories, ({ ctx, reader }) =>
+      repositories.publisher(reader.caller, ctx.params['org'] ?? ''),
+    ),
     ...API_PATHS.flatMap((api) => [
       route(`GET ${api}/revision/:revision`, describe),
       route(`GET ${api}/tree/:revision`, listTree),
       route(`GET ${api}/tree/:revision/*folder`, listTree),
       route(`POST ${api}/paths-info/:revision`, describePaths),
       route(`GET ${api}/commits/:revision`, listCommits),
-      route(`GET ${api}/refs`, listRefs),
+      hubRoute(`GET ${api}/refs`, repositories, listRefs),
       route(`GET ${api}/auth-check`, checkAccess),
     ]),
     route(`GET ${full}`, describe),
     route(`GET ${short}`, describe),
-    route('GET /hf/datasets/:org/:name/resolve/:revision/*file', send, 'datasets'),
+    ...PREFIXED_TYPES.map((type) =>
+      route(`GET /hf/${type}/:org/:name/resolve/:revision/*file`, send, type),
+    ),
     route('GET /hf/datasets/:name/resolve/:revision/*file', send, 'datasets'),
     route('GET /hf/:org/:name/resolve/:revision/*file', send, 'models'),
     route('GET /hf/:name/resolve/:revision/*file', send, 'models'),
@@ -90,7 +98,7 @@ async function describe({ ctx, repositories, repository }: Asked): Promise<objec
 }
 
 /** Files and folders below a folder, in the order of their paths. A page ends with a file. */
-function listTree(asked: Asked): object {
+async function listTree(asked: Asked): Promise<object> {
   const { ctx, repository } = asked;
   const { files } = repository;
   const folder = restOf(ctx, 'folder');
@@ -99,6 +107,7 @@ function listTree(asked: Asked): object {
   const cursor = ctx.state.query.get('cursor') ?? '';
   let last = cursor.startsWith(start) ? cursor : start;
   const entries: object[] = [];
+  const xetHashOf = await xetHashesOf(asked);
   for (let at = firstAfter(files, last), count = 0; ; count++) {
     const file = files[at++];
     if (!file?.path.startsWith(start)) break;
@@ -117,7 +126,7 @@ function listTree(asked: Asked): object {
     for (; end >= 0; end = path.indexOf('/', end + 1)) {
       if (!last.startsWith(path.slice(0, end + 1))) entries.push(folderEntry(path.slice(0, end)));
     }
-    entries.push(fileEntry(asked, file));
+    entries.push(fileEntry(file, xetHashOf(file)));
     last = path;
   }
   if (entries.length > 0 || folder === '') return entries;
@@ -127,10 +136,14 @@ function listTree(asked: Asked): object {
 async function describePaths(asked: Asked): Promise<object> {
   const { ctx, deps, repository } = asked;
   const { files } = repository;
+  const xetHashOf = await xetHashesOf(asked);
   return [...new Set(await pathsIn(ctx, deps))].sort(comparePaths).flatMap((path) => {
     const file = fileIn(files, path);
     const isFolder = files[firstAfter(files, `${path}/`)]?.path.startsWith(`${path}/`) === true;
-    return [...(file ? [fileEntry(asked, file)] : []), ...(isFolder ? [folderEntry(path)] : [])];
+    return [
+      ...(file ? [fileEntry(file, xetHashOf(file))] : []),
+      ...(isFolder ? [folderEntry(path)] : []),
+    ];
   });
 }
 
@@ -149,13 +162,22 @@ async function listCommits({ ctx, repositories, repository }: Asked): Promise<ob
 }
 
 /** The hub's branches and tags, each at the commit that this cluster serves for it. */
-async function listRefs({ ctx, reader, repositories, repository }: Asked): Promise<object> {
+async function listRefs(request: HubRequest): Promise<object> {
+  const { ctx, reader, repositories } = request;
+  const named = nameIn(request);
+  const plain = `hf://${folderOf(named)}`;
+  const own = await repositories.cachedRefs(reader, plain);
+  // A kernel is loaded at the branch of its version, and its `main` may be in no cache.
+  const [revision = DEFAULT_REVISION] =
+    [...own].find(([name, { loadedBy }]) => name === DEFAULT_REVISION || loadedBy !== undefined) ??
+    [];
+  const { repository } = await opened(request, { ...named, revision });
   const query = ctx.state.query.get('include_prs') === undefined ? '' : '?include_prs=1';
   const [reported, cached] = await Promise.all([
     repositories.ask(repository, `/refs${query}`),
-    repositories.cachedRefs(reader, repository),
+    repository.hub?.plain === plain ? own : repositories.cachedRefs(reader, repository.hub?.plain),
   ]);
-  const served = new Map([[DEFAULT_REVISION, repository.commit]]);
+  const served = new Map([[revision, repository.commit]]);
   for (const [name, { version, loadedBy }] of cached) {
     if (isCommit(version) && (loadedBy !== undefined || !reported)) served.set(name, version);
   }
@@ -224,10 +246,10 @@ function folderEntry(path: string): object {
 }
 
 /** `isUnhashed` is for a Ringload that has this one as its mirror. */
-function fileEntry(asked: Asked, file: HubFile): object {
+function fileEntry(file: HubFile, xetHash: string | undefined): object {
   const { path, size, oid, sha256, isUnhashed } = file;
   const lfs = sha256 === undefined ? undefined : { oid: sha256, size, pointerSize: POINTER_BYTES };
-  return { type: 'file', path, size, oid, lfs, xetHash: xetHashOf(asked, file), isUnhashed };
+  return { type: 'file', path, size, oid, lfs, xetHash, isUnhashed };
 }
 
 function linkNext(ctx: HttpContext, query: string): void {

@@ -15,6 +15,11 @@ const Entry = z.object({
   size: z.int().min(0),
   oid: GitId,
   lfs: z.object({ oid: z.string().regex(/^[0-9a-f*]{64}$/), size: z.int().min(0) }).optional(),
+  xetHash: z
+    .string()
+    .regex(/^[0-9a-f]{64}$/)
+    .optional()
+    .catch(undefined),
   isUnhashed: z.boolean().optional(),
 });
 

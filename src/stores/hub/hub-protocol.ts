@@ -11,6 +11,7 @@ import { CREDENTIALS, FORBIDDEN, NOT_FOUND, type StoreDialect } from '../kit/fai
 import { anonymous, checkExtent, isWhole, rangeHeader, withHeaders } from '../kit/protocol.ts';
 import type { RangeFacts, Refusal, Signer, StoreProtocol, StoreRequest } from '../kit/protocol.ts';
 import { Secrets } from '../kit/secrets.ts';
+import { OVERVIEW, PREFIXED_TYPES } from './kind.ts';
 
 const HUB_ENDPOINT = 'https://huggingface.co';
 /** What the hub's own clients read. */
@@ -78,7 +79,10 @@ export class HubProtocol implements StoreProtocol {
 
   /** @param rest what follows the name of the repository in the hub's API, such as `/refs` */
   api(name: string, rest: string): StoreRequest {
-    return this.at(`/api/${name.startsWith('datasets/') ? '' : 'models/'}${name}${rest}`);
+    if (rest === OVERVIEW) return this.at(`/api/organizations/${name}${rest}`);
+    return this.at(
+      `/api/${PREFIXED_TYPES.includes(name.split('/')[0] ?? '') ? '' : 'models/'}${name}${rest}`,
+    );
   }
 
   /** The hub's large files are on servers of other names. */

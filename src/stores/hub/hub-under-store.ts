@@ -13,7 +13,13 @@ import { SharedResults } from '../../base/collections/shared-results.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
 import type { MountConfig } from '../mounts.ts';
 import { comparePaths, parsePath } from '../path.ts';
-import { fileIn, firstAfter, infoAttributes, versionOf } from '../repository-index.ts';
+import {
+  fileIn,
+  firstAfter,
+  infoAttributes,
+  versionOf,
+  xetAttributes,
+} from '../repository-index.ts';
 import { checkRange, type RangeMover, type RangeRequest } from '../range-reads.ts';
 import type { ApiResponse, ListPage, ListRequest, UfsObject } from '../under-store.ts';
 import { onMainThread, openScope, type UnderStoreDependencies } from '../dependencies.ts';
@@ -150,6 +156,10 @@ export class HubUnderStore extends HttpStore {
     }));
   }
 
+  async xetIdsAt(root: string, commit: string): Promise<ReadonlyMap<string, string>> {
+    return (await this.#snapshots.at(parseHubPath(root), commit)).xetIds;
+  }
+
   override async *readRange(range: RangeRequest, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     if (!isOwnFile(range.path)) {
       yield* super.readRange(range, signal);
@@ -198,7 +208,9 @@ export class HubUnderStore extends HttpStore {
     if (!file) return undefined;
     const version = versionOf(file);
     const hash = this.#mount.responseChecksums === 'ignore' ? undefined : hashOf(version);
-    return { path, sizeBytes: file.size, version, mtimeMs: 0, ...(hash && { hash }) };
+    const object = { path, sizeBytes: file.size, version, mtimeMs: 0, ...(hash && { hash }) };
+    const id = snapshot.xetIds.get(name);
+    return id === undefined ? object : { ...object, attributes: xetAttributes(id) };
   }
 
   async #indexRange(range: IndexRange): Promise<Uint8Array> {
@@ -303,7 +315,7 @@ export function parseHubPath(path: string): HubPlace {
   const rule =
     place && isRepositoryId(place.id)
       ? `has the unfit revision '${place.revision}'`
-      : 'names no repository: write hf://org/name or hf://datasets/org/name';
+      : 'names no repository: write hf://org/name or hf://datasets/org/name, likewise for kernels and spaces';
   throw new RingloadError('invalid_argument', `path '${path}' ${rule}`);
 }
 

@@ -1,5 +1,5 @@
 /**
- * The Hugging Face hub, or a mirror of it. Its paths are `hf://[datasets/]org/name[@revision]/file`. A
+ * The Hugging Face hub, or a mirror of it. Its paths are `hf://[type/]org/name[@revision]/file`. A
  * slash within a revision is written `%2F`, as the hub's own clients do.
  */
 import { bucketFault, ENDPOINT_WITH_PATH, RESPONSE_CHECKSUMS, type StoreKind } from '../kind.ts';
@@ -16,14 +16,26 @@ export const HUB_NOTE_FILE = '.ringload-hub.seen';
 
 export const DEFAULT_REVISION = 'main';
 
-const PLACE = /^(hf:\/\/((?:datasets\/|(?!datasets\/))([^/@]+\/[^/@]+))(?:@([^/]+))?)(?:\/(.*))?$/s;
+/** The types of repositories besides `models`. Their paths and addresses begin with the type. */
+export const PREFIXED_TYPES: readonly string[] = ['datasets', 'kernels', 'spaces'];
+/** For regular expressions. */
+export const TYPE_PREFIX = `(?:(?:${PREFIXED_TYPES.join('|')})/)`;
+/** The one question to the hub's API that is about an organisation, and not a repository. */
+export const OVERVIEW = '/overview';
+
+const PLACE = new RegExp(
+  `^(hf://((?:${TYPE_PREFIX}|(?!${TYPE_PREFIX}))([^/@]+/[^/@]+))(?:@([^/]+))?)(?:/(.*))?$`,
+  's',
+);
 /** The web page of an owner or a repository, or one below it. */
-const PAGE = /^https?:\/\/(?:huggingface|hf)\.co\/((?:datasets\/)?[\w.-]+(?:\/[\w.-]+)?)/;
+const PAGE = new RegExp(
+  String.raw`^https?://(?:huggingface|hf)\.co/(${TYPE_PREFIX}?[\w.-]+(?:/[\w.-]+)?)`,
+);
 
 export interface HubPlace {
   /** `hf://org/name@revision`, as in the paths of its files. */
   readonly root: string;
-  /** `org/name` or `datasets/org/name`. */
+  /** `org/name` or `type/org/name`. */
   readonly name: string;
   /** `org/name`. */
   readonly id: string;
@@ -63,7 +75,9 @@ export const HUB: StoreKind<typeof settings> = {
     return name === HUB_INDEX_FILE || name === HUB_NOTE_FILE;
   },
   mountOf: ({ authority, key }) =>
-    authority === 'datasets' ? `hf://datasets/${key.split('/')[0] ?? ''}` : `hf://${authority}`,
+    PREFIXED_TYPES.includes(authority)
+      ? `hf://${authority}/${key.split('/')[0] ?? ''}`
+      : `hf://${authority}`,
   settings,
   credentials: { absent: 'the token in HF_TOKEN, if it is set', one: 'an access token' },
   ignores: ['region', 'forcePathStyle', 'requestPayer', 'writes'],

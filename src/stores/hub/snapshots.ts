@@ -22,7 +22,7 @@ import { HUB_INDEX_FILE, HUB_NOTE_FILE, type HubPlace } from './kind.ts';
 
 /** So long the hub is not asked again where a branch is, except by a load. */
 export const BRANCH_KEPT_MS = 30_000;
-/** Of all snapshots together, about 300 MB. A larger repository is kept alone. */
+/** Of all snapshots together, up to 450 MB. A larger repository is kept alone. */
 const FILE_MAX_COUNT = 1_000_000;
 /** What a head or a snapshot counts besides its files. */
 const BASE_COUNT = 100;
@@ -40,6 +40,8 @@ export interface Head {
 export interface Snapshot extends HubIndex {
   /** The hub hides the hashes of a gated repository from those who have no access. */
   readonly isMasked: boolean;
+  /** By the names of the files. */
+  readonly xetIds: ReadonlyMap<string, string>;
   /** Of the parts of the index file. Their text is made again for each read, and not kept. */
   readonly partBytes: readonly number[];
   readonly index: { readonly version: string; readonly sizeBytes: number };
@@ -47,6 +49,7 @@ export interface Snapshot extends HubIndex {
 
 interface Listing {
   readonly files: HubFile[];
+  readonly xetIds: Map<string, string>;
   isMasked: boolean;
   next: StoreRequest | undefined;
 }
@@ -123,7 +126,7 @@ export class Snapshots {
   at({ root, name, id }: HubPlace, commit: string): Promise<Snapshot> {
     return this.#kept.get(`${name} ${commit}`, Infinity, async () => {
       const first = this.#protocol.api(name, `/tree/${commit}?recursive=true`);
-      const { files: listed, isMasked } = await this.#list(root, first);
+      const { files: listed, isMasked, xetIds } = await this.#list(root, first);
       listed.sort((a, b) => comparePaths(a.path, b.path));
       const files = listed.filter(({ path }, at) => path !== listed[at + 1]?.path);
       const length = Math.max(1, Math.ceil(files.length / INDEX_PART_FILES));
@@ -133,14 +136,19 @@ export class Snapshots {
       );
       const sizeBytes = partBytes.reduce((sum, bytes) => sum + bytes);
       const index = { version: isMasked ? `${commit}-gated` : commit, sizeBytes };
-      return { id, commit, files, isMasked, partBytes, index };
+      return { id, commit, files, isMasked, xetIds, partBytes, index };
     });
   }
 
   async #list(root: string, first: StoreRequest): Promise<Listing> {
     const action = `list ${root}`;
     const store = this.#store;
-    const listing = this.#partial.get(first.target) ?? { files: [], isMasked: false, next: first };
+    const listing = this.#partial.get(first.target) ?? {
+      files: [],
+      xetIds: new Map<string, string>(),
+      isMasked: false,
+      next: first,
+    };
     this.#partial.delete(first.target);
     try {
       for (let chain = new TokenChain(), ends = new Set<string | undefined>(); listing.next;) {
@@ -201,10 +209,11 @@ function isReserved(path: string): boolean {
 }
 
 function addFile(listing: Listing, entry: Entry): void {
-  const { type, path, oid, lfs } = entry;
+  const { type, path, oid, lfs, xetHash } = entry;
   if (type !== 'file' || isReserved(path)) return;
   const isMasked = lfs?.oid.includes('*') === true;
   listing.isMasked ||= isMasked;
+  if (xetHash !== undefined) listing.xetIds.set(path, xetHash);
   const { size } = lfs ?? entry;
   // A longer id is of a git that uses SHA-256, whose blobs Ringload does not hash.
   if (isMasked || entry.isUnhashed === true || (!lfs && oid.length !== 40)) {

@@ -41,7 +41,7 @@ test('hub: cached directories are repositories', async (t) => {
     ['org/name/resolve/main/none', 'EntryNotFound'],
     ['org/name/resolve/other/config.json', 'RevisionNotFound'],
     ['org/none/resolve/main/config.json', 'RepoNotFound'],
-    ['api/spaces/org/name', 'RepoNotFound'],
+    ['api/buckets/org/name', 'RepoNotFound'],
   ]) {
     const missing = await get(target!);
     t.deepEqual([missing.status, missing.headers.get('x-error-code')], [404, code!], target);

@@ -1,6 +1,7 @@
 /**
  * The ids of xet, 64 hex digits each. The hub computes them from the content; here they follow from the
- * version of a file, because clients use them only as names, also in their own caches.
+ * version of a file, because clients use them only as names, also in their own caches. The hub's ids
+ * are accepted too: see `../hub-ids.ts`.
  */
 import { createHash } from 'node:crypto';
 import type { ByteRange } from '../../../base/http/byte-range.ts';

@@ -67,9 +67,18 @@ export function xetRoutes(repositories: HubRepositories, grants: Grants): readon
   ]);
 }
 
-/** For the entry of a file in a tree. Undefined: the file is not offered by xet. */
-export function xetHashOf({ repositories, repository }: Asked, file: HubFile): string | undefined {
-  return file.size > repositories.xetThresholdBytes ? idIn(repository, file) : undefined;
+/**
+ * The ids for a tree. Undefined: the file is not offered by xet. A client may take the tree to the hub, so a
+ * loaded file has the hub's id.
+ */
+export async function xetHashesOf(asked: Asked): Promise<(file: HubFile) => string | undefined> {
+  const { reader, repositories, repository } = asked;
+  const isOffered = ({ size }: HubFile): boolean => size > repositories.xetThresholdBytes;
+  const ids =
+    repository.hub && repository.files.some(isOffered)
+      ? await repositories.ids.loaded(reader, repository).catch(() => undefined)
+      : undefined;
+  return (file) => (isOffered(file) ? (ids?.get(file.path) ?? idIn(repository, file)) : undefined);
 }
 
 /** For the response to a HEAD that has found this version of the file. */
@@ -100,10 +109,10 @@ function grantReading(asked: Asked, grants: Grants): object {
 }
 
 /** Each term is a whole xorb, and the first one begins with the range. */
-function reconstruct(asked: Asked, grants: Grants, version: 1 | 2): object {
+async function reconstruct(asked: Asked, grants: Grants, version: 1 | 2): Promise<object> {
   const { ctx, repository } = asked;
-  const { id = '' } = ctx.params;
-  const file = fileOf(asked);
+  const file = await fileOf(asked);
+  const id = idIn(repository, file);
   const header = ctx.get('Range');
   // The response does not say where it begins, so a client would not notice that its range was ignored.
   const part = parseRange(header === '' ? 'bytes=0-' : header);
@@ -180,13 +189,14 @@ async function findVersion(request: HubRequest): Promise<FoundFile> {
     return matching(path, { path, found: await reader.files.find(path) });
   }
   const asked = await opened(request);
-  const file = fileOf(asked);
+  const file = await fileOf(asked);
   return matching(lastingPathOf(asked.repository, file.path), await findFile(asked, file));
 }
 
-function fileOf({ ctx, repository }: Asked): HubFile {
+async function fileOf({ ctx, reader, repositories, repository }: Asked): Promise<HubFile> {
   const { id = '' } = ctx.params;
-  const file = fileWithId(repository, id);
+  const file =
+    fileWithId(repository, id) ?? (await repositories.ids.fileWith(reader, repository, id));
   if (file) return file;
   const message = `repository ${repository.id} has no file with the id ${quoted(id)}: the file may have changed`;
   throw missing(ctx, 'EntryNotFound', message);
