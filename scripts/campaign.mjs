@@ -26,7 +26,11 @@ if (!(minutes > 0) || !Number.isSafeInteger(seed) || seed < 0) {
 
 /** Files of `tests/extended` by what they need; those that no row names need nothing. */
 const OTHER_PROGRAMS = {
-  'every S3 client': { seconds: 400, programs: ['s3-clients', 'fuse'], files: ['s3-clients'] },
+  'every S3 client': {
+    seconds: 400,
+    programs: ['s3-clients', 'aws-cli', 'fuse'],
+    files: ['s3-clients'],
+  },
   'clients of the hub and of Alluxio, and libraries of Python': {
     seconds: 300,
     programs: ['hub-clients', 'alluxio-clients', 'python-readers'],
@@ -49,7 +53,7 @@ const OTHER_PROGRAMS = {
   },
   'other object stores': {
     seconds: 150,
-    programs: ['seaweedfs', 'ceph-rgw', 's3-clients', 'fuse'],
+    programs: ['seaweedfs', 'ceph-rgw', 's3-clients', 'aws-cli', 'fuse'],
     files: [
       'fuse-ceph-rgw',
       'load-ceph-rgw',

@@ -23,6 +23,7 @@ import {
   type Streamed,
   WILD,
 } from './support/client-stage.ts';
+import { AWS_CLI_2 } from './support/client-environment.ts';
 import { fuseMissing, FuseMount, programPath } from './support/fuse.ts';
 
 const TAIL_BYTES = 1000;
@@ -71,20 +72,23 @@ const named = (key: string): readonly string[] => ['--bucket', BUCKET, '--key', 
 // Tags of this origin look like an MD5 and are none; the bytes are compared below.
 const UNHASHED = '--ignore-checksum';
 
-const COMMANDS: readonly CommandClient[] = [
-  {
-    name: 'aws-cli',
-    program: 'aws',
-    list: () => ['s3', 'ls', '--recursive', url('odd/'), ...at()],
-    head: (key) => ['s3api', 'head-object', ...named(key), ...at()],
-    get: (key, to) => ['s3', 'cp', '--quiet', url(key), to, ...at()],
-    getAll: (to) => ['s3', 'cp', '--quiet', '--recursive', url('odd/'), to, ...at()],
-    stream: (key) => ['s3', 'cp', url(key), '-', ...at()],
-    tail: (key, to) => {
-      const first = stage.sizeOf(key) - TAIL_BYTES;
-      return ['s3api', 'get-object', ...named(key), '--range', `bytes=${first}-`, to, ...at()];
-    },
+const AWS_CLI: CommandClient = {
+  name: 'aws-cli',
+  program: 'aws',
+  list: () => ['s3', 'ls', '--recursive', url('odd/'), ...at()],
+  head: (key) => ['s3api', 'head-object', ...named(key), ...at()],
+  get: (key, to) => ['s3', 'cp', '--quiet', url(key), to, ...at()],
+  getAll: (to) => ['s3', 'cp', '--quiet', '--recursive', url('odd/'), to, ...at()],
+  stream: (key) => ['s3', 'cp', url(key), '-', ...at()],
+  tail: (key, to) => {
+    const first = stage.sizeOf(key) - TAIL_BYTES;
+    return ['s3api', 'get-object', ...named(key), '--range', `bytes=${first}-`, to, ...at()];
   },
+};
+
+const COMMANDS: readonly CommandClient[] = [
+  AWS_CLI,
+  { ...AWS_CLI, name: 'aws-cli-2', program: AWS_CLI_2 },
   {
     name: 's5cmd',
     program: 's5cmd',
@@ -108,7 +112,7 @@ const COMMANDS: readonly CommandClient[] = [
 
 for (const client of COMMANDS) {
   const { name } = client;
-  const program = join(CLIENTS_HOME, 'bin', client.program);
+  const program = resolve(CLIENTS_HOME, 'bin', client.program);
   const run = (args: readonly string[]): Promise<Buffer> => stage.run(program, args);
   const title = `clients: ${name} lists, looks at and copies objects of every kind`;
   requires(clientMissing(name, program))(title, async (t) => {
@@ -300,7 +304,7 @@ requires(clientMissing('aws-cli', join(CLIENTS_HOME, 'bin/aws')))(
     await stage.cluster.waitForState(await stage.cluster.submit({ path }), 'SUCCEEDED');
     await stage.closeStore();
     for (const { name, program, list, getAll } of COMMANDS) {
-      const installed = join(CLIENTS_HOME, 'bin', program);
+      const installed = resolve(CLIENTS_HOME, 'bin', program);
       if (clientMissing(name, installed)) continue;
       const listed = (await stage.run(installed, list())).toString();
       for (const key of ODD) t.true(listed.includes(key.slice(4)), `${name}: ${key} in ${listed}`);

@@ -23,7 +23,7 @@ import { Cluster } from '../support/cluster.ts';
 import { requires } from '../support/requires.ts';
 import { type SeaweedFs, seaweedFsMissing, startSeaweedFs } from '../support/seaweedfs.ts';
 import { tempFolder, type TempFolder } from '../support/temp-folder.ts';
-import { clientEnvironment, KEY_ID, SECRET } from './support/client-environment.ts';
+import { AWS_CLI_2, clientEnvironment, KEY_ID, SECRET } from './support/client-environment.ts';
 import { SEED } from '../support/seed.ts';
 
 const HOME = resolve('.cache/s3-clients');
@@ -90,7 +90,7 @@ function run(program: string, ...args: string[]): Promise<string> {
   const env = clientEnvironment(folder.path);
   return new Promise((settle, fail) => {
     const options = { env, timeout: STEP_DEADLINE_MS, maxBuffer: 16 * MIB };
-    execFile(join(HOME, 'bin', program), args, options, (error, stdout, stderr) => {
+    execFile(resolve(HOME, 'bin', program), args, options, (error, stdout, stderr) => {
       if (error) fail(new Error(`${program} ${args.join(' ')}: ${stdout}${stderr}`));
       else settle(stdout);
     });
@@ -149,6 +149,43 @@ for (const { program, put, remove } of TOOLS) {
     },
   );
 }
+
+requires(existsSync(AWS_CLI_2) ? missing : 'install-aws-cli.sh')(
+  'writes: the AWS CLI 2 copies, syncs and moves in parts, also from a snapshot',
+  async (t) => {
+    t.timeout(300_000);
+    const [client] = clients as [S3Client];
+    const aws = (...words: string[]) => run(AWS_CLI_2, ...words, '--endpoint-url', endpoint());
+    const files = Object.entries({ small: randomBytes(1000), large: randomBytes(9 * MIB) });
+    for (const [name, Body] of files) {
+      const object = { Bucket: store.bucket, Key: `cli/a/${name}`, Body, Tagging: 'step=seven' };
+      await client.send(new PutObjectCommand(object));
+    }
+    await aws('s3', 'sync', at('cli/a'), at('cli/b'));
+    await aws('s3', 'mv', '--recursive', at('cli/b'), at('cli/c'));
+    t.regex(
+      await aws('s3api', 'get-object-tagging', '--bucket', store.bucket, '--key', 'cli/c/large'),
+      /seven/,
+    );
+    await cluster.waitForState(
+      await cluster.submit({ path: at('cli/c'), snapshot: true }),
+      'SUCCEEDED',
+    );
+    const direct = new S3Client({
+      endpoint: store.endpoint,
+      region: 'us-east-1',
+      forcePathStyle: true,
+      credentials: { accessKeyId: store.accessKeyId, secretAccessKey: store.secretAccessKey },
+    });
+    t.teardown(() => direct.destroy());
+    await direct.send(new DeleteObjectCommand({ Bucket: store.bucket, Key: 'cli/c/large' }));
+    await aws('s3', 'cp', '--recursive', at('cli/c'), at('cli/d'));
+    for (const [name, bytes] of files) {
+      t.is(await sumThrough(client, `cli/b/${name}`), 'NoSuchKey');
+      t.deepEqual(new Set(await sumsOf(`cli/d/${name}`)), new Set([sha256(bytes)]));
+    }
+  },
+);
 
 requires(missing)(
   'writes: a copy replaces a loaded object on all peers, with the metadata that was asked for',

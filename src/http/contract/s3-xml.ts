@@ -58,6 +58,13 @@ export function locationXml(region: string): string {
   return document('LocationConstraint', [region === 'us-east-1' ? '' : escapeXml(region)]);
 }
 
+export function taggingXml(tags: readonly Field[]): string {
+  const listed = tags.map(([key, value]) =>
+    parent('Tag', element('Key', key), element('Value', value)),
+  );
+  return document('Tagging', [parent('TagSet', listed.join(''))]);
+}
+
 export function bucketsXml({ owner, buckets, prefix, next }: BucketsDocument): string {
   const listed = buckets.map(({ name, createdMs }) =>
     parent('Bucket', element('Name', name), element('CreationDate', timeOf(createdMs))),

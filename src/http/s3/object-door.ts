@@ -91,7 +91,10 @@ export class ObjectDoor {
 function isRead(method: string, target: Target): boolean {
   if (target.bucket === '') return false;
   if (target.key === '') return method === 'GET' && queryValue(target, 'location') === undefined;
-  return method !== 'GET' || queryValue(target, 'uploadId') === undefined;
+  return (
+    method !== 'GET' ||
+    (queryValue(target, 'uploadId') ?? queryValue(target, 'tagging')) === undefined
+  );
 }
 
 class ObjectRequest implements FileRequest, FoundResponder {

@@ -22,6 +22,7 @@ import { commonHeaders, refusalResponse, xmlResponse } from './message.ts';
 import type { LongResponse, S3Response, S3Request } from './message.ts';
 import { refuseSubResources, bucketLimitOf } from './parameters.ts';
 import { noSuchBucket, S3Error, toS3Error } from './s3-error.ts';
+import { getTagging } from './tagging.ts';
 import { bucketOfHost, parseTarget, queryValue } from './target.ts';
 import { respondToWrite } from './writes/write-door.ts';
 import type { Writes } from '../../write/objects/writes.ts';
@@ -107,7 +108,9 @@ export class S3Service {
     if (target.bucket === '') return this.#listBuckets(call);
     const bucket = this.#buckets.get(target.bucket);
     if (!bucket) throw noSuchBucket(target.bucket);
-    // The one GET of a key that comes here is for the parts of an upload.
+    if (method === 'GET' && target.key !== '' && queryValue(target, 'tagging') !== undefined)
+      return getTagging(this.#options, call, bucket);
+    // The other GET of a key that comes here is for the parts of an upload.
     if (isWrite || target.key !== '') {
       const { stores, writes, clock } = this.#options;
       return respondToWrite({ stores, writes: arrivedAt(writes, clock.nowMs()) }, call, bucket);

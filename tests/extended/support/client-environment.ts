@@ -1,6 +1,9 @@
 /** What clients of S3 find around them: our keys, and nothing of whoever runs the tests. */
+import { resolve } from 'node:path';
 import { cleanEnvironment } from '../../support/child.ts';
 
+/** Of `install-aws-cli.sh`. */
+export const AWS_CLI_2 = resolve('.cache/aws-cli/bin/aws');
 export const KEY_ID = 'RINGLOADKEY';
 export const SECRET = 'ringload-client-secret';
 

@@ -290,7 +290,7 @@ for (const [target, code] of [
   ['/b/nul%00', 'InvalidURI'],
   [`/b/${'k'.repeat(1025)}`, 'KeyTooLongError'],
   ['/b/fox?acl', 'NotImplemented'],
-  ['/b/fox?tagging', 'NotImplemented'],
+  ['/b?tagging', 'NotImplemented'],
   ['/b/fox?attributes', 'NotImplemented'],
   ['/b/fox?versionId=abc', 'NoSuchVersion'],
   ['/b?versions', 'NotImplemented'],

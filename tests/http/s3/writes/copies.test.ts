@@ -58,7 +58,11 @@ async function open(paths?: readonly string[]): Promise<Setting> {
         url.searchParams.has('uploadId') ? 'CopyPartResult' : 'CopyObjectResult',
       );
     } else if (method === 'PUT') response.writeHead(200, { etag: '"put"' }).end();
-    else {
+    else if (url.searchParams.has('tagging')) {
+      response.end(
+        '<Tagging><TagSet><Tag><Key>a b+</Key><Value>1&amp;2</Value></Tag></TagSet></Tagging>',
+      );
+    } else {
       response.writeHead(headers.range ? 206 : 200, {
         etag: store.etag,
         'content-length': store.sizeBytes,
@@ -66,6 +70,7 @@ async function open(paths?: readonly string[]): Promise<Setting> {
         'content-type': 'text/plain',
         'x-amz-meta-step': '7',
         'x-amz-version-id': 'v1',
+        ...(url.pathname.endsWith('/tagged') && { 'x-amz-tagging-count': 1 }),
         ...(headers.range && { 'content-range': 'bytes 0-9/10' }),
       });
       response.end(TEXT);
@@ -223,6 +228,19 @@ test('copies: ranges of files become the parts of a file', async (t) => {
   await s3.completeMultipartUpload({ ...upload, MultipartUpload: { Parts } });
   t.is(await readFile(join(folder, 'two/joined'), 'utf8'), `789${TEXT}0`);
   t.is(await codeOf(copyPart(1)), 'NoSuchUpload');
+});
+
+test('copies: a client gets the tags of a source that it may read', async (t) => {
+  await using setting = await open();
+  await using limited = await open(['one']);
+  const { s3 } = setting;
+  const tagged = { Bucket: 'b', Key: 'tagged' };
+  t.deepEqual((await s3.getObjectTagging(tagged)).TagSet, [{ Key: 'a b+', Value: '1&2' }]);
+  for (const Bucket of ['b', 'fixed'])
+    t.deepEqual((await s3.getObjectTagging({ Bucket, Key: 'a' })).TagSet, []);
+  t.is(await codeOf(s3.getObjectTagging({ Bucket: 'one', Key: 'none' })), 'NoSuchKey');
+  t.is(await codeOf(s3.getObjectTagging({ ...tagged, VersionId: 'v0' })), 'NoSuchVersion');
+  t.is(await codeOf(limited.s3.getObjectTagging(tagged)), 'AccessDenied');
 });
 
 test('copies: within a mount the store copies the version that was checked', async (t) => {
