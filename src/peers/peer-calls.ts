@@ -287,6 +287,8 @@ export interface DoctorReport {
   readonly atMs: number;
   /** From the arrival of the request to the response. */
   readonly heldMs?: number;
+  /** Absent or empty: unknown, or a trial on loopback. */
+  readonly machine?: string;
   readonly checks: readonly {
     level: 'wrong' | 'note' | 'ok';
     subject: string;

@@ -61,6 +61,7 @@ sharedByTests(
         RINGLOAD_CLUSTER_SECRET: SECRETS.cluster,
         RINGLOAD_CLUSTER_PREVIOUS_SECRET: SECRETS.formerCluster,
         RINGLOAD_S3_ACCESS_KEYS_FILE: place('clients'),
+        POD_MACHINE: 'node-1',
         RINGLOAD_LOG_LEVEL: 'debug',
         // A secret in a place where none belongs.
         RINGLOAD_HTTP_HOSTS: SECRETS.store,
@@ -139,6 +140,7 @@ test.serial('doctor: nothing is wrong, then a mount without keys is', async (t) 
     'limits',
     'mount',
     'network',
+    'quorum',
     'sending',
   ];
   t.deepEqual(

@@ -2,6 +2,7 @@ import test from 'ava';
 import { clusterId, epoch, peerId, term } from '../../src/base/ids.ts';
 import type { ClusterView, MemberView } from '../../src/http/contract/services.ts';
 import { checkCluster, leastOffset } from '../../src/findings/cluster-checks.ts';
+import { checkQuorum } from '../../src/findings/quorum-check.ts';
 
 const idOf = (name: string) => peerId(`${name.repeat(8)}-0000-4000-8000-000000000000`);
 
@@ -31,6 +32,23 @@ test('cluster checks: a sound cluster has nothing but good news', (t) => {
     checks.map(({ subject }) => subject),
     ['cluster', 'clock', 'version', 'config'],
   );
+});
+
+test('cluster checks: a machine is named if the other voters are no quorum', (t) => {
+  /** A letter for the machine of each peer, and a blank for none. */
+  const found = (voters: string, learners = ''): string => {
+    const places = (voters + learners).split('');
+    const members = places.map((_, at) =>
+      member(String(at), { role: at < voters.length ? 'voter' : 'learner' }),
+    );
+    const machines = new Map(members.map(({ address }, at) => [address, places[at]!.trim()]));
+    return checkQuorum(view({ members }), machines)
+      .map(({ level, text }) => `${level} ${text}`)
+      .join();
+  };
+  t.regex(found('xyx'), /^note 2 of 3 voters run on x \(0:19999, 2:19999\)/);
+  t.regex(found('xyyyz'), /^note 3 of 5 voters run on y/);
+  for (const voters of ['x', 'xyz', 'xxyyz', '   ', 'x  ']) t.is(found(voters, 'xx'), '', voters);
 });
 
 test('cluster checks: each trouble names the peers and what mends it', (t) => {

@@ -13,6 +13,7 @@ import type {
 import type { ScheduleStatus } from '../../http/contract/setup-services.ts';
 import { inTime } from '../../findings/check.ts';
 import { checkCluster, checkSchedules, leastOffset } from '../../findings/cluster-checks.ts';
+import { checkQuorum } from '../../findings/quorum-check.ts';
 import { withHostCheck } from './host-checks.ts';
 import { checkReach } from './peer-checks.ts';
 import type { ClusterParts } from '../../peers/cluster-parts.ts';
@@ -44,6 +45,7 @@ export interface DoctorOptions extends Pick<
   readonly schedules: () => readonly ScheduleStatus[];
   /** Default: there is no access file. */
   readonly principals?: () => readonly Principal[];
+  readonly machine: string;
   readonly stalls: StallWatch;
   readonly clock: Clock;
 }
@@ -56,13 +58,13 @@ export class NodeDoctorService implements DoctorService {
 
   constructor(options: DoctorOptions) {
     this.#options = options;
-    const { calls, clock } = options;
+    const { calls, clock, machine } = options;
     this.#runs = new SharedResults(clock, 1);
     this.#faults = new SharedResults(clock, 1);
     calls.doctor.handle(async (depth) => {
       const arrivedMs = clock.nowMs();
       const report = await this.#runs.get(String(depth), 0, () => this.#check(depth === 'light'));
-      return { ...report, heldMs: clock.nowMs() - arrivedMs };
+      return { ...report, machine, heldMs: clock.nowMs() - arrivedMs };
     });
   }
 
@@ -96,9 +98,16 @@ export class NodeDoctorService implements DoctorService {
     const { members } = state.current;
     const addressOf = (peer: PeerId): string => members.get(peer)?.address ?? announcement.address;
     const offsets = new Map<string, number>();
+    const machines = new Map<string, string>();
     const checksOf = async (peer: PeerId): Promise<readonly CheckResult[]> => {
       const sentMs = clock.nowMs();
-      const { atMs, heldMs = 0, checks } = await calls.doctor.askTogether(peer, depth);
+      const {
+        atMs,
+        heldMs = 0,
+        machine = '',
+        checks,
+      } = await calls.doctor.askTogether(peer, depth);
+      machines.set(addressOf(peer), machine);
       const travelMs = clock.nowMs() - sentMs - heldMs;
       offsets.set(
         addressOf(peer),
@@ -115,6 +124,7 @@ export class NodeDoctorService implements DoctorService {
       atMs: clock.wallMs(),
       cluster: [
         ...checkCluster(view, offsets),
+        ...checkQuorum(view, machines),
         ...checkSchedules(this.#options.schedules()),
         ...checkTeams(this.#options.principals?.() ?? [], state.current.pins),
       ],

@@ -1,4 +1,6 @@
 /** Gives the service behind `ringload doctor` the checks of this peer. */
+import { hostname } from 'node:os';
+import { isLoopback } from '../../admin/config/trust.ts';
 import type {
   CheckResult,
   ClusterService,
@@ -43,7 +45,7 @@ export function openDoctor({
   services,
 }: Context): DoctorService {
   const { clock, cache, stores, health, mounted } = local;
-  const { dataDir } = loaded.config.peer;
+  const { dataDir, host, machine } = loaded.config.peer;
   const checkReadiness = (): readonly CheckResult[] => [
     ...services.health
       .notReadyReasons('reads')
@@ -63,6 +65,7 @@ export function openDoctor({
     cluster: services.cluster,
     schedules: () => services.schedules.known(),
     principals: () => access.list?.principals ?? [],
+    machine: machine || (isLoopback(host) ? '' : hostname()),
     stalls: local.stalls,
     clock,
     groups: [

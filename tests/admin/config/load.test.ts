@@ -99,6 +99,7 @@ function sample(key: string): string | undefined {
     'peer.host': '127.0.0.2',
     'peer.advertiseHost': 'here',
     'peer.zone': 'z1',
+    'peer.machine': 'node-1',
     'peer.revision': 'r1',
     'peer.whenCutOff': 'refuse',
     'peer.weight': '2.5',

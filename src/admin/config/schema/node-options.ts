@@ -144,6 +144,14 @@ export const peer = z.strictObject({
     values: ['serve', 'refuse'],
     default: 'serve',
   }),
+  machine: text({
+    description:
+      'Name of the machine that runs this peer; the Helm chart uses that of the node. `doctor` reports a quorum that depends on one machine.',
+    default: '',
+    defaultText: 'the host name, or none for a peer on loopback',
+    placeholder: 'name',
+    schema: z.string().max(253),
+  }),
   revision: text({
     description:
       'Any text that changes with each rolling upgrade; the Helm chart uses the hash of the pod template. A peer that reaches no other member passes `/readyz?synced=true` only if it has passed it before with this revision.',

@@ -107,6 +107,7 @@ const KUBERNETES_URL = /^(?:tcp|udp|sctp):\/\//;
 
 /** The names by which the chart sets these options, also that of 0.4.0. */
 const NAMES_IN_CHART = {
+  POD_MACHINE: 'RINGLOAD_PEER_MACHINE',
   POD_REJOINS_AFTER_REMOVAL: 'RINGLOAD_PEER_REJOIN_AFTER_REMOVAL',
   POD_REVISION: 'RINGLOAD_PEER_REVISION',
 };
