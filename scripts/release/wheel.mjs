@@ -6,6 +6,20 @@ import * as fs from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { filesBelow, run, succeeds } from './tools.mjs';
 
+/** Ringload's own, and then those of Node, its libraries, the packages and the console's font. */
+const LICENCES = [
+  'Apache-2.0',
+  '0BSD',
+  'BlueOak-1.0.0',
+  'BSD-2-Clause',
+  'BSD-3-Clause',
+  'ISC',
+  'MIT',
+  'OFL-1.1',
+  'Unicode-3.0',
+  'Zlib',
+].join(' AND ');
+
 /** @returns a function that moves a tree into a wheel, and returns the file */
 export function wheelPacker({ work, source, timeS }, versionSuffix) {
   const options = { cwd: join(source, 'python'), env: { SOURCE_DATE_EPOCH: String(timeS) } };
@@ -68,8 +82,11 @@ function editMetadata(info, { version, tag }) {
   edit('WHEEL', 'Purelib: true', 'Purelib: false');
   edit('entry_points.txt', /$/, '\n[console_scripts]\nringload=ringload_program:main\n');
   edit('METADATA', /^Version: .*/m, `Version: ${version}`);
-  // The expression is that of the Python client alone.
-  edit('METADATA', /^License-Expression: .*/m, 'License-File: LICENSES.txt');
+  edit(
+    'METADATA',
+    /^License-Expression: .*/m,
+    `License-Expression: ${LICENCES}\nLicense-File: LICENSES.txt`,
+  );
 }
 
 /** The newest version of glibc that any compiled file names, for the platform tag of PEP 600. */

@@ -108,6 +108,7 @@ withTools(
       );
       // twine lets a local version pass.
       t.is(await sh(`grep ^Version: ${cpu}/*.dist-info/METADATA`), `Version: ${version}`);
+      t.regex(await sh(`cat ${cpu}/*.dist-info/METADATA`), /^License-Expression: Apache-2.0 AND /m);
       t.true((await stat(at('files', wheelOf(cpu)))).size < PYPI_MAX_BYTES);
     }
   },
