@@ -18,7 +18,7 @@ spec:
         - name: data
           image: registry.example/ringload:latest
           imagePullPolicy: IfNotPresent
-          args: [load, s3://datasets/train, --keep, 3d]
+          args: [load, s3://datasets/train, --snapshot, --replicas=2]
           securityContext:
             # The user of the image.
             runAsUser: 10001

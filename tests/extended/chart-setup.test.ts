@@ -234,11 +234,6 @@ requires(missing)('chart: Jobs run where the peers do, unless values say otherwi
   const place = { nodeSelector: { pool: 'core' }, tolerations: [{ key: 'core' }] };
   const usual = await templatesOf(place);
   t.like(usual('Job').spec, place);
-  const annotations = { 'karpenter.sh/do-not-disrupt': 'true' };
-  t.like(
-    [usual('Job'), usual('StatefulSet')],
-    [{ metadata: { annotations } }, { metadata: { annotations } }],
-  );
 
   const other = { nodeSelector: { pool: 'jobs' }, tolerations: [{ key: 'jobs' }] };
   const resources = { limits: { cpu: '1' } };
@@ -248,6 +243,43 @@ requires(missing)('chart: Jobs run where the peers do, unless values say otherwi
     metadata: { annotations: podAnnotations, labels: jobs.podLabels },
     spec: { ...other, initContainers: [{ resources }], containers: [{ resources }] },
   });
+});
+
+requires(missing)(
+  'chart: Karpenter may drain peers, and each autoscaler is a choice',
+  async (t) => {
+    for (const [blockEviction, ofPeer, ofJob, isSafe] of [
+      [null, undefined, 'true', 'false'],
+      [{ karpenter: true }, 'true', 'true', 'false'],
+      [{ karpenter: false, clusterAutoscaler: false }, undefined, undefined, 'true'],
+    ] as const) {
+      const of = await templatesOf({ blockEviction });
+      const expected = [ofPeer, ofJob].map((stays) => ({
+        metadata: {
+          annotations: {
+            'karpenter.sh/do-not-disrupt': stays,
+            'cluster-autoscaler.kubernetes.io/safe-to-evict': isSafe,
+          },
+        },
+      }));
+      t.like([of('StatefulSet'), of('Job')], expected);
+    }
+  },
+);
+
+requires(missing)('chart: only pods with a host path get the SELinux options', async (t) => {
+  const seLinuxOptions = { type: 'spc_t' };
+  for (const localReads of [false, true]) {
+    const of = await templatesOf({
+      seLinuxOptions,
+      guests: { ...GUESTS, enabled: !localReads },
+      csi: { enabled: localReads, localReads },
+    });
+    t.like(of(localReads ? 'StatefulSet' : 'DaemonSet').spec.securityContext, { seLinuxOptions });
+    t.like(of(localReads ? 'Job' : 'StatefulSet').spec.securityContext, {
+      seLinuxOptions: undefined,
+    });
+  }
 });
 
 requires(missing)('chart: the user is a value, or left to the platform', async (t) => {

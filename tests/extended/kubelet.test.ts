@@ -342,7 +342,7 @@ step('the last peer serves its cache again after a restart', async (t) => {
   });
   // The ConfigMap has changed since this pod began, which must not fail the restart.
   t.is(restartsOf((await pods(PEERS))[0]!), 1);
-  // It has about a third of the files. The Service gets its endpoint a moment later.
+  // It has about two thirds of the files. The Service gets its endpoint a moment later.
   const script = `until ${CURL} http://ringload:19999/livez >/dev/null 2>&1; do sleep 1; done
     ${CURL} --parallel --parallel-immediate --max-time 5 ${urlOf('ringload', `train/[0-${FILE_COUNT - 1}]`)}`;
   t.regex(await runPod('survivor', { node: 'gpu-7', script }), /^sample \d+$/m);

@@ -15,6 +15,14 @@ replicas: 3
 # scheduler only prefers such a node. Leave it false if local volumes already tie two peers to one node.
 onePeerPerNode: false
 
+# Whether annotations keep an autoscaler from evicting peers and Jobs. Otherwise it moves one peer at a time.
+blockEviction: {}
+#  # Default: only for Jobs. Set it for peers on local disks, but only if their node pool has no
+#  # terminationGracePeriod: at its end, the peers of all expired nodes are deleted at once.
+#  karpenter: true
+#  # Default: true. On GKE Autopilot it holds for only seven days, and raises the minimum requests.
+#  clusterAutoscaler: false
+
 # A rolling upgrade waits so long after a peer is back. The cluster's DNS may cache its old address for 30 s.
 minReadySeconds: 30
 
@@ -79,6 +87,10 @@ serviceAccount:
 # demands. Choose it at the install, because the files on the disks belong to it.
 user: 10001
 
+# For the pods that write to directories of their node: guests, and peers with csi.localReads. Where SELinux is
+# enforced, as on OpenShift, they need { type: spc_t } unless you relabel these directories.
+seLinuxOptions: {}
+
 # For peers and guests, written as in a pod: a store's private CA, a credentials file, or a file:// store.
 extraVolumes: []
 #  - { name: ca, configMap: { name: store-ca } }
@@ -101,7 +113,7 @@ setupToken: ''
 
 # Paths to load, each by a job of its own: { name, path, options }.
 loads: []
-#  - { name: train, path: s3://datasets/train, options: [--replicas, '2'] }
+#  - { name: train, path: s3://datasets/train, options: [--snapshot, --replicas=2] }
 
 # Secret with the key `token`, for the jobs of `loads`; needed with `secrets.access`.
 loadToken: ''

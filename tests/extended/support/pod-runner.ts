@@ -165,6 +165,7 @@ export class PodRunner implements AsyncDisposable {
     const address = this.addressOf(pod.metadata.name);
     const fields: Record<string, string | undefined> = {
       'metadata.name': pod.metadata.name,
+      'spec.nodeName': pod.spec.nodeName,
       'status.podIP': address,
       "metadata.labels['controller-revision-hash']":
         pod.metadata.labels['controller-revision-hash'],

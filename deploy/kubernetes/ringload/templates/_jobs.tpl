@@ -17,7 +17,7 @@ metadata:
     {{- with $jobs.podLabels }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
-  annotations: {{- include "ringload.stayingAnnotations" $jobs.podAnnotations | nindent 4 }}
+  annotations: {{- include "ringload.stayingAnnotations" (list .root $jobs.podAnnotations true) | nindent 4 }}
 spec:
   restartPolicy: Never
   automountServiceAccountToken: false

@@ -73,6 +73,14 @@ fsGroup: {{ . }}
 seccompProfile: { type: RuntimeDefault }
 {{- end }}
 
+{{/* For a pod with directories of the node, which keep the node's SELinux labels. */}}
+{{- define "ringload.hostPathSecurity" -}}
+{{ include "ringload.podSecurity" . }}
+{{- with .Values.seLinuxOptions }}
+seLinuxOptions: {{ toJson . }}
+{{- end }}
+{{- end }}
+
 {{- define "ringload.confined" -}}
 allowPrivilegeEscalation: false
 readOnlyRootFilesystem: true
@@ -104,9 +112,19 @@ securityContext:
 {{ mergeOverwrite (dict "cluster-autoscaler.kubernetes.io/enable-ds-eviction" "false") (.podAnnotations | default dict) | toYaml }}
 {{- end }}
 
-{{/* These annotations, and those that keep autoscalers from evicting the pod to save a node. */}}
+{{/*
+Annotations that keep autoscalers from evicting a pod: the root, the pod's own, and whether Karpenter is told by
+default. Its annotation also blocks the orderly drain of an expired node, whose pods are then deleted whatever
+their disruption budget says. So peers lack it: their nodes tend to expire together.
+*/}}
 {{- define "ringload.stayingAnnotations" -}}
-{{ mergeOverwrite (dict "karpenter.sh/do-not-disrupt" "true" "cluster-autoscaler.kubernetes.io/safe-to-evict" "false") (. | default dict) | toYaml }}
+{{- $blocks := (index . 0).Values.blockEviction | default dict -}}
+{{- $all := dict -}}
+{{- if dig "karpenter" (index . 2) $blocks -}}
+{{- $_ := set $all "karpenter.sh/do-not-disrupt" "true" -}}
+{{- end -}}
+{{- $_ := set $all "cluster-autoscaler.kubernetes.io/safe-to-evict" (dig "clusterAutoscaler" true $blocks | not | toString) -}}
+{{ mergeOverwrite $all (index . 1 | default dict) | toYaml }}
 {{- end }}
 
 {{/*

@@ -114,7 +114,7 @@ spec:
       serviceAccountName: {{ $account }}
       automountServiceAccountToken: false
       enableServiceLinks: false
-      securityContext: {{- include "ringload.podSecurity" . | nindent 8 }}
+      securityContext: {{- include "ringload.hostPathSecurity" . | nindent 8 }}
       {{- with .Values.image.pullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
       {{- end }}

@@ -22,7 +22,8 @@ spec:
       annotations:
         # Changed settings restart the peers one by one; more replicas restart none.
         checksum/settings: {{ include "ringload.settings" . | sha256sum }}
-        {{- mergeOverwrite dict (.Values.annotations | default dict) (.Values.podAnnotations | default dict) | include "ringload.stayingAnnotations" | nindent 8 }}
+        {{- $own := mergeOverwrite dict (.Values.annotations | default dict) (.Values.podAnnotations | default dict) }}
+        {{- include "ringload.stayingAnnotations" (list . $own false) | nindent 8 }}
     spec:
       serviceAccountName: {{ include "ringload.account" . }}
       {{- with .Values.priorityClassName }}
@@ -31,7 +32,7 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       terminationGracePeriodSeconds: 60
-      securityContext: {{- include "ringload.podSecurity" . | nindent 8 }}
+      securityContext: {{- include (empty $sockets | ternary "ringload.podSecurity" "ringload.hostPathSecurity") . | nindent 8 }}
         fsGroupChangePolicy: OnRootMismatch
       {{- with .Values.image.pullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
@@ -96,7 +97,9 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: RINGLOAD_PEER_ADVERTISE_HOST
               value: $(POD_NAME).{{ include "ringload.peerDomain" . }}
-            # The settings peer.revision and peer.rejoinAfterRemoval.
+            # The settings peer.machine, peer.revision and peer.rejoinAfterRemoval.
+            - name: POD_MACHINE
+              valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
             - name: POD_REVISION
               valueFrom: { fieldRef: { fieldPath: "metadata.labels['controller-revision-hash']" } }
             - name: POD_REJOINS_AFTER_REMOVAL
