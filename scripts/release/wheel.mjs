@@ -13,6 +13,7 @@ const LICENCES = [
   'BlueOak-1.0.0',
   'BSD-2-Clause',
   'BSD-3-Clause',
+  'CC0-1.0',
   'ISC',
   'MIT',
   'OFL-1.1',
