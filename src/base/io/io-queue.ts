@@ -4,7 +4,8 @@
  * whatever hangs takes only its own share.
  *
  * A call is *overdue* when no call of its direction, reading or changing, has ended for a while, here or on
- * the block device. So a frozen file system hangs, and a busy disk does not. Time is counted in ticks of the
+ * the block device. So a frozen file system hangs, and a busy disk does not. A disk without counters may be busy
+ * with other programs, so only the limits of a single call apply there. Time is counted in ticks of the
  * calling thread, so a process that gets no CPU blames no disk. A queue *hangs* until its overdue calls return.
  *
  * A system call cannot be cancelled. Its caller gets the error {@link HUNG}, and the call keeps its slot:
@@ -257,9 +258,13 @@ export class IoQueue {
     const { words } = this.memory;
     const isSlow = [...this.#running.values()].some(({ ageMs }) => ageMs > 0);
     const [reads, writes] = isSlow ? requestsOf(words[MAJOR], words[MINOR]) : [0, 0];
+    // A mounted disk has been written to, so its counters do not work if they say otherwise.
+    const isDisk = !this.isMemory && (words[MAJOR] !== 0 || words[MINOR] !== 0);
+    const mayBeBusy = isSlow && isDisk && writes === 0;
     this.#directions.forEach((direction, word) => {
       const endedCount = Atomics.load(words, word) + writes + (word === READS ? reads : 0);
-      direction.silentMs = endedCount === direction.endedCount ? direction.silentMs + TICK_MS : 0;
+      const isSilent = endedCount === direction.endedCount && !mayBeBusy;
+      direction.silentMs = isSilent ? direction.silentMs + TICK_MS : 0;
       direction.endedCount = endedCount;
     });
   }

@@ -83,6 +83,16 @@ for (const [kind, meanwhile, ms, isHung] of [
   });
 }
 
+test('queue: on a disk without counters, only the limit of a single call applies', async (t) => {
+  const queue = new IoQueue(queueMemory('/overlay', 2));
+  queue.identify(42, 0x794c7630);
+  hang(queue, 'write');
+  await pass(queue, CALL_MAX_MS - TICK_MS);
+  t.false(queue.isHung);
+  queue.tick();
+  t.true(queue.isHung);
+});
+
 test('queue: the buffer of an abandoned call is used again only after its end', async (t) => {
   for (const pool of [new PageBuffers(), new SendBuffers()]) {
     const queue = new IoQueue(queueMemory('/disk', 1));
