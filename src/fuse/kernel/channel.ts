@@ -163,6 +163,7 @@ export class Channel {
     this.resume(this);
     setInterval(() => {
       const nowMs = performance.now();
+      this.#intake.closeIdle();
       this.#endKilled(this.#nextToInspect(nowMs - DEADLINE_CHECK_MS));
       for (const request of this.#pending) {
         if (request.deadlineMs > nowMs) continue;

@@ -2,6 +2,7 @@
  * Takes requests from `/dev/fuse`. While large WRITEs arrive, it splices requests into pipes: the kernel then
  * only refers to the written pages, and another thread copies them. Otherwise it spares that second call.
  */
+import { closeSync } from 'node:fs';
 import { constants } from 'node:os';
 import type { Payload } from './payloads.ts';
 import { IN_HEAD_BYTES, OP, REQUEST_MAX_BYTES } from './protocol.ts';
@@ -25,7 +26,10 @@ export class Intake {
   readonly #writeMaxBytes: number;
   readonly #calls = system();
   readonly #free: Pipe[] = [];
-  #unmadeCount = PIPE_MAX_COUNT;
+  #openCount = 0;
+  /** So many of the first free pipes were not needed since {@link closeIdle}. */
+  #idleCount = 0;
+  #isRefused = false;
   #splicesLeft = 0;
   #length = 0;
   /** Has the payload of the last request. */
@@ -39,6 +43,7 @@ export class Intake {
   /** @returns the length of the next request, or the negative `errno` */
   next(): number {
     const pipe = this.#splicesLeft > 0 ? (this.#free.pop() ?? this.#newPipe()) : undefined;
+    this.#idleCount = Math.min(this.#idleCount, this.#free.length);
     const length = pipe ? this.#splice(pipe) : this.#read();
     if (length > 0)
       this.#splicesLeft = this.#isLargeWrite(length) ? SPLICED_COUNT : this.#splicesLeft - 1;
@@ -53,12 +58,25 @@ export class Intake {
     return copiedPayload(this.buffer.subarray(0, this.#length));
   }
 
+  /** To be called regularly: an empty pipe counts against the allowance of the user, too. */
+  closeIdle(): void {
+    for (const pipe of this.#free.splice(0, this.#idleCount)) this.#close(pipe);
+    this.#idleCount = this.#free.length;
+    this.#isRefused = false;
+  }
+
+  #close(pipe: Pipe): void {
+    for (const fd of pipe) closeSync(fd);
+    this.#openCount--;
+  }
+
   #splice(pipe: Pipe): number {
     const { splice, read } = this.#calls;
     const length = splice(this.#fd, 0, pipe[1], 0, REQUEST_MAX_BYTES, 0);
     if (length === -EINVAL || length === -ENOSYS || length === -EPERM) {
       // A sandbox refuses the call.
-      this.#unmadeCount = 0;
+      this.#isRefused = true;
+      this.#close(pipe);
       return this.#read();
     }
     if (length > 0) read(pipe[0], this.buffer, length < LARGE_BYTES ? length : PAYLOAD_AT);
@@ -79,8 +97,10 @@ export class Intake {
   }
 
   #newPipe(): Pipe | undefined {
-    const pipe = this.#unmadeCount > 0 ? openRequestPipe(this.#writeMaxBytes) : undefined;
-    this.#unmadeCount = pipe ? this.#unmadeCount - 1 : 0;
+    if (this.#isRefused || this.#openCount >= PIPE_MAX_COUNT) return undefined;
+    const pipe = openRequestPipe(this.#writeMaxBytes);
+    if (pipe) this.#openCount++;
+    else this.#isRefused = true;
     return pipe;
   }
 

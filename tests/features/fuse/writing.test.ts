@@ -51,6 +51,31 @@ same(stored('twice'), b'by name')
 );
 
 story(
+  'a mount closes the pipes of large writes when it has no use for them',
+  `
+import fcntl, json, time
+fds = '/proc/%d/fd/' % json.loads(read('../~ringload-status'))['daemonPid']
+def pipes():
+    found = set()
+    for name in os.listdir(fds):
+        try:
+            if not os.readlink(fds + name).startswith('pipe:'): continue
+            end = os.open(fds + name, os.O_RDONLY | os.O_NONBLOCK)
+            try:
+                if fcntl.fcntl(end, fcntl.F_GETPIPE_SZ) >= 1 << 20: found.add(name)
+            finally: os.close(end)
+        except OSError: pass
+    return found
+data = os.urandom(4 << 20)
+for name in 'ab':
+    fd = create(name); os.write(fd, data)
+    while not pipes(): os.pwrite(fd, data, 0)
+    os.close(fd); assert stored(name) == data
+    while pipes(): time.sleep(0.05)
+`,
+);
+
+story(
   'a reader keeps its version while the file is replaced',
   `
 write('a', b'old' * 1000)

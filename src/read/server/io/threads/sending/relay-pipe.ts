@@ -4,26 +4,32 @@
  *
  * Invariant: the pipe is empty between two calls, so one pipe serves all readers of a thread.
  */
-import { readSync } from 'node:fs';
+import { closeSync, readSync } from 'node:fs';
 import type { Splicer } from '../../../../../load/fill/io/peer-read.ts';
 import { type Kernel, kernel } from '../../kernel.ts';
 import { FileBytes } from './memory-file.ts';
 
+/** An empty pipe counts against the allowance that all programs of a user share. */
+const IDLE_MS = 1000;
+
 export class RelayPipe implements Splicer<FileBytes> {
-  /** Opened at its first use. False: there is none. */
+  /** Open while it is used. False: there is none. */
   #pipe: { readonly calls: Kernel; readonly fd: number } | false | undefined;
+  #idle: NodeJS.Timeout | undefined;
 
   get isUsable(): boolean {
     if (this.#pipe === undefined) {
       const calls = kernel();
       const fd = calls?.openPipe();
       this.#pipe = calls !== undefined && fd !== undefined && { calls, fd };
+      this.#idle = setTimeout(() => this.#close(), IDLE_MS).unref();
     }
     return this.#pipe !== false;
   }
 
   splice(socketFd: number, maxBytes: number, write: (bytes: FileBytes) => void): void {
-    if (!this.#pipe) return;
+    if (!this.isUsable || !this.#pipe) return;
+    this.#idle?.refresh();
     const { calls, fd } = this.#pipe;
     const count = calls.splice(socketFd, fd, maxBytes);
     // Node's next read meets the end of the connection, or waits for bytes.
@@ -35,6 +41,11 @@ export class RelayPipe implements Splicer<FileBytes> {
       // A response that is over takes nothing.
       if (bytes.leftBytes > 0) bytes.copy(0, Buffer.allocUnsafe(bytes.leftBytes));
     }
+  }
+
+  #close(): void {
+    if (this.#pipe) closeSync(this.#pipe.fd);
+    this.#pipe = undefined;
   }
 }
 

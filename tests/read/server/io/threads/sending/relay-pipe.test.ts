@@ -1,10 +1,12 @@
 /** Bodies of other peers that go from socket to socket. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
+import { statSync } from 'node:fs';
 import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import type { ExecutionContext } from 'ava';
 import { ReadBudget } from '../../../../../../src/cache/read-budget.ts';
 import { PeerConnections } from '../../../../../../src/load/fill/io/peer-connections.ts';
+import { kernel } from '../../../../../../src/read/server/io/kernel.ts';
 import { FileBytes } from '../../../../../../src/read/server/io/threads/sending/memory-file.ts';
 import { RelayPipe } from '../../../../../../src/read/server/io/threads/sending/relay-pipe.ts';
 import { SendBuffers } from '../../../../../../src/read/server/io/threads/sending/send-buffers.ts';
@@ -95,6 +97,25 @@ test('relay: a slow and a fast client get their bytes, and the connection serves
   t.true((await (await relay()).readAll()).body.equals(BYTES));
   t.is(counts.connections, 2);
   t.true(counts.splicedBytes > 0);
+});
+
+test('relay: an idle pipe is closed, and the next body gets another', async (t) => {
+  const { relay } = await stageOf(t);
+  const calls = kernel()!;
+  const openPipe = calls.openPipe.bind(calls);
+  const checks: (() => boolean)[] = [];
+  t.teardown(() => void (calls.openPipe = openPipe));
+  calls.openPipe = () => {
+    const fd = openPipe();
+    const inodeOf = () => statSync(`/proc/self/fd/${fd}`, { throwIfNoEntry: false })?.ino;
+    const inode = inodeOf();
+    checks.push(() => inodeOf() !== inode);
+    return fd;
+  };
+  await (await relay()).readAll();
+  await waitFor(() => checks.every((isClosed) => isClosed()), { what: 'the pipe to be closed' });
+  t.true((await (await relay()).readAll()).body.equals(BYTES));
+  t.true(checks.length > 1);
 });
 
 test('relay: bytes that a response did not take reach no other client', async (t) => {
