@@ -7,9 +7,10 @@
  *
  * Percentages become bytes when the configuration is loaded, so no other part knows of them.
  */
-import { stat, statfs } from 'node:fs/promises';
+import { stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { GIB, MIB } from '../../base/units.ts';
+import { diskSpace } from '../../base/io/disk-space.ts';
 import { configInvalid, type Layer, printable } from './sources/layer.ts';
 import { HUNG } from '../../base/errors.ts';
 import { diskQueueOf } from '../../base/io/disk-queues.ts';
@@ -43,12 +44,8 @@ export async function diskOf(path: string): Promise<Disk & { readonly freeBytes:
   for (let known = resolve(path); ; known = dirname(known)) {
     try {
       const { dev } = await queue.run('read', () => stat(known));
-      const { blocks, bfree, bavail, bsize } = await queue.run('read', () => statfs(known));
-      return {
-        device: dev,
-        usableBytes: (blocks - bfree + bavail) * bsize,
-        freeBytes: bavail * bsize,
-      };
+      const { usableBytes, freeBytes } = await queue.run('read', () => diskSpace(known));
+      return { device: dev, usableBytes, freeBytes };
     } catch (cause) {
       if (known !== dirname(known) && (cause as NodeJS.ErrnoException).code !== HUNG) continue;
       throw configInvalid(

@@ -1,6 +1,9 @@
 import { createRequire } from 'node:module';
 
-type CFunction = (...args: unknown[]) => number;
+interface CFunction {
+  (...args: unknown[]): number;
+  async(...argsAndCallback: unknown[]): void;
+}
 
 interface Koffi {
   load(path: null): { func(prototype: string): CFunction };
@@ -13,4 +16,17 @@ export function cFunction(prototype: string): CFunction | undefined {
   } catch {
     return undefined;
   }
+}
+
+const declared = new Map<string, CFunction | undefined>();
+
+/** A call of Linux on x64 or arm64 that may wait for a disk, in the thread pool. -1: it fails, or is missing. */
+export function pooledCall(prototype: string, ...args: unknown[]): Promise<number> {
+  const isKnown = process.platform === 'linux' && ['x64', 'arm64'].includes(process.arch);
+  if (isKnown && !declared.has(prototype)) declared.set(prototype, cFunction(prototype));
+  const call = declared.get(prototype);
+  return new Promise<number>((resolve) => {
+    if (call) call.async(...args, (error: unknown, result: number) => resolve(error ? -1 : result));
+    else resolve(-1);
+  }).catch(() => -1);
 }

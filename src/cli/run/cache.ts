@@ -5,10 +5,11 @@
  * of its peer: the ring follows from the ids, so the same hosts own the same segments in their next job.
  */
 import { randomUUID } from 'node:crypto';
-import { link, mkdir, readdir, readFile, rm, stat, statfs, writeFile } from 'node:fs/promises';
+import { link, mkdir, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RingloadError } from '../../base/errors.ts';
+import { diskSpace } from '../../base/io/disk-space.ts';
 import { isUuid, type PeerId, peerId } from '../../base/ids.ts';
 import { MIB } from '../../base/units.ts';
 import { formatSize, systemWords } from '../text/format.ts';
@@ -58,7 +59,7 @@ export async function adviceOnSize({ path, capacityBytes }: Cache, plan: Plan): 
 }
 
 async function roomOf(path: string, freeShare: number): Promise<number> {
-  const { bavail, bsize, type } = await statfs(path);
+  const { freeBytes, type } = await diskSpace(path);
   let keptBytes = 0;
   for (const name of await readdir(path)) {
     keptBytes += await stat(join(path, name)).then(
@@ -68,7 +69,7 @@ async function roomOf(path: string, freeShare: number): Promise<number> {
   }
   // The files of a tmpfs count against the memory of the job, which needs most of it.
   const maxBytes = type === TMPFS_TYPE ? (freeShare * memoryLimit()) / 2 : Infinity;
-  return Math.floor(Math.min(keptBytes + freeShare * bavail * bsize, maxBytes) / MIB) * MIB;
+  return Math.floor(Math.min(keptBytes + freeShare * freeBytes, maxBytes) / MIB) * MIB;
 }
 
 /** Of two jobs that begin at once, both get the same id. */

@@ -6,11 +6,12 @@
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { closeSync, constants, fstatSync, openSync, renameSync, writeFileSync } from 'node:fs';
-import { mkdir, readdir, readFile, rm, rmdir, statfs } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rm, rmdir } from 'node:fs/promises';
 import { connect, createServer, type Socket } from 'node:net';
 import { hostname, tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { RingloadError } from '../../base/errors.ts';
+import { diskSpace } from '../../base/io/disk-space.ts';
 import { MIB } from '../../base/units.ts';
 import { formatSize, systemWords } from '../text/format.ts';
 import { isPrivate, leaveMeeting, type Seat } from './meeting.ts';
@@ -65,10 +66,10 @@ export async function openWorkspace(
 
 /** Undefined: TMPDIR has room for a workspace. */
 export async function whyTooFull(): Promise<string | undefined> {
-  const disk = await statfs(tmpdir()).catch(() => undefined);
+  const disk = await diskSpace(tmpdir()).catch(() => undefined);
   // Some file systems tell no sizes.
-  if (!disk?.blocks || disk.bavail * disk.bsize >= FREE_MIN_BYTES) return undefined;
-  const sizes = `${formatSize(disk.bavail * disk.bsize)} are free, and a job needs ${formatSize(FREE_MIN_BYTES)} there beside its cache`;
+  if (!disk?.usableBytes || disk.freeBytes >= FREE_MIN_BYTES) return undefined;
+  const sizes = `${formatSize(disk.freeBytes)} are free, and a job needs ${formatSize(FREE_MIN_BYTES)} there beside its cache`;
   return `TMPDIR (${tmpdir()}) is full: ${sizes}; free some space, or name another directory in TMPDIR`;
 }
 

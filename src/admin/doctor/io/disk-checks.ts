@@ -1,7 +1,7 @@
 /** Checks the directories of this peer: room, file system, speed. */
-import { statfs } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import type { Clock } from '../../../base/clock.ts';
+import { diskSpace } from '../../../base/io/disk-space.ts';
 import { isOutOfUse, type Ailment } from '../../../base/ailments.ts';
 import { formatSize, MIB } from '../../../base/units.ts';
 import type { CacheUsage } from '../../../cache/segment-cache.ts';
@@ -81,8 +81,7 @@ async function checkDevice(
 ): Promise<readonly CheckResult[]> {
   const [path = ''] = paths;
   const names = paths.join(', ');
-  const { type, bavail, bsize } = await diskQueueOf(resolve(path)).run('read', () => statfs(path));
-  const freeBytes = bavail * bsize;
+  const { type, freeBytes } = await diskQueueOf(resolve(path)).run('read', () => diskSpace(path));
   const system = FILE_SYSTEMS[type >>> 0] ?? 'another file system';
   const reason = UNFIT[system];
   const results =

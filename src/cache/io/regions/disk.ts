@@ -4,12 +4,14 @@
  */
 import { spawn, type ChildProcessByStdio } from 'node:child_process';
 import { constants } from 'node:fs';
-import { open, readdir, rm, stat, statfs, truncate } from 'node:fs/promises';
+import { open, readdir, rm, stat, truncate } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import { retryForDescriptor, isOutOfDescriptors } from '../../../base/limits/descriptors.ts';
+import { diskSpace } from '../../../base/io/disk-space.ts';
 import { RingloadError } from '../../../base/errors.ts';
+import { countFreedBlocks, keepsCopying } from './btrfs.ts';
 import { makeOwnDirectory } from './own-directory.ts';
 import { diskQueueOf } from '../../../base/io/disk-queues.ts';
 import type { IoQueue } from '../../../base/io/io-queue.ts';
@@ -134,6 +136,10 @@ export interface Disk {
    * @returns why the blocks are not allocated; empty when they are.
    */
   preallocate(path: string, lengthBytes: number): Promise<string>;
+  /** Asks that the file be overwritten in place. True: overwriting it takes further blocks all the same. */
+  keepsCopying?(path: string): Promise<boolean>;
+  /** Resolves when {@link freeBytes} has the blocks that the file has given back. */
+  countFreedBlocks?(path: string): Promise<void>;
   /** Bytes that this process may still write in the directory. */
   freeBytes(path: string): Promise<number>;
   /** Makes creations and removals in the directory durable. */
@@ -182,6 +188,7 @@ const unqueued: Required<Omit<Disk, 'open'>> = {
   async preallocate(path, lengthBytes) {
     const preallocator = preallocators.get(diskQueueOf(path)) ?? new Preallocator();
     preallocators.set(diskQueueOf(path), preallocator);
+    await keepsCopying(path);
     const errorText = await preallocator.allocate(path, lengthBytes);
     const full = FULL_DISK.find((each) => each.errorText.test(errorText));
     if (full) {
@@ -194,10 +201,9 @@ const unqueued: Required<Omit<Disk, 'open'>> = {
     return errorText;
   },
 
-  async freeBytes(path) {
-    const { bavail, bsize } = await statfs(path);
-    return bavail * bsize;
-  },
+  keepsCopying,
+  countFreedBlocks,
+  freeBytes: async (path) => (await diskSpace(path)).freeBytes,
 
   async syncDirectory(path) {
     const flags = constants.O_RDONLY | constants.O_DIRECTORY;
@@ -225,6 +231,10 @@ export const nodeDisk: Required<Disk> = {
     withDescriptor(() =>
       diskQueueOf(path).run('sync', () => unqueued.preallocate(path, lengthBytes)),
     ),
+  keepsCopying: (path) =>
+    withDescriptor(() => diskQueueOf(path).run('write', () => unqueued.keepsCopying(path))),
+  countFreedBlocks: (path) =>
+    withDescriptor(() => diskQueueOf(path).run('sync', () => unqueued.countFreedBlocks(path))),
   freeBytes: (path) => diskQueueOf(path).run('read', () => unqueued.freeBytes(path)),
   syncDirectory: (path) =>
     withDescriptor(() => diskQueueOf(path).run('sync', () => unqueued.syncDirectory(path))),

@@ -61,6 +61,11 @@ export async function recoverDirectory(directory: CacheDirectory): Promise<Recov
   if (newest && newest.indexTail < newest.knownIndexTail) set.sealEarly(newest);
   // The region that is filled further may come from a system that could not reserve its blocks.
   if (newest) newest.isSparse = await files.isSparse(newest).catch(() => false);
+  // Files that are copied on write may have filled the disk. They get no further segment until they are emptied.
+  if (newest && (await files.keepsCopying(newest).catch(() => false))) {
+    set.sealEarly(newest);
+    if (set.next) await files.dropCopied(set.next).catch(() => undefined);
+  }
   await directory.room.fit();
   const unread = named.map((region) => new UnreadRegion(directory, region));
   await forEachAtOnce(unread, FILES_AT_ONCE, (each) => each.readSummary());

@@ -223,6 +223,7 @@ export class RegionFiles {
    */
   async create(region: Region): Promise<string> {
     const create = !this.#present.has(region.id);
+    if (!create) await this.dropCopied(region);
     const allocatedBytes = await this.#allocatedSize(region, { create });
     region.isAllocated = allocatedBytes === region.sizeBytes;
     const errorText = region.isAllocated ? '' : await this.#allocate(region, allocatedBytes);
@@ -252,6 +253,16 @@ export class RegionFiles {
       await file.truncate(0);
       await file.datasync();
     });
+    await this.#disk.countFreedBlocks?.(this.dataPath(region));
+  }
+
+  async keepsCopying(region: Region): Promise<boolean> {
+    return (await this.#disk.keepsCopying?.(this.dataPath(region))) ?? false;
+  }
+
+  /** A free region gives back blocks that cannot be overwritten. */
+  async dropCopied(region: Region): Promise<void> {
+    if (region.isAllocated && (await this.keepsCopying(region))) await this.deallocate(region);
   }
 
   async #allocatedSize(region: Region, options: { create: boolean }): Promise<number> {
